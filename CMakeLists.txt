@@ -16,12 +16,12 @@ option(DISCOVERY_BUILD_EXAMPLES "Build the examples" "${PROJECT_IS_TOP_LEVEL}")
 option(DISCOVERY_INSTALL "Create the rules for installing" "${PROJECT_IS_TOP_LEVEL}")
 option(DISCOVERY_PACKAGES "Create the rules for Debian packages" OFF)
 option(DISCOVERY_WERROR "Treat warnings as errors" OFF)
-option(DISCOVERY_PCH "Precompile heavy headers" "${PROJECT_IS_TOP_LEVEL}")
+option(DISCOVERY_PCH "Precompile heavy headers" OFF)
 option(DISCOVERY_STATIC_RUNTIME "Link libstdc++, RE2 and Abseil into discoveryd" ON)
 option(DISCOVERY_LTO "Optimise across translation units at link time" OFF)
 option(DISCOVERY_COVERAGE "Instrument for coverage (gcov)" OFF)
 option(DISCOVERY_FUZZ "Build the fuzz targets as libFuzzer programs; needs clang" OFF)
-set(DISCOVERY_BATCH 1 CACHE STRING "How many sources are compiled together")
+set(DISCOVERY_BATCH 12 CACHE STRING "How many sources are compiled together")
 set(DISCOVERY_SANITIZE "" CACHE STRING "Sanitizers, separated by commas: address,undefined or thread")
 
 list(APPEND CMAKE_MODULE_PATH "${PROJECT_SOURCE_DIR}/cmake")
@@ -40,14 +40,6 @@ if(PROJECT_VERSION_MAJOR EQUAL 0)
 endif()
 
 file(GLOB_RECURSE library_sources CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/lib/*.cc" "${PROJECT_SOURCE_DIR}/lib/*.h")
-# Moving a variant into a Result looks uninitialised to GCC 12 when it optimises (GCC bug 105562).
-if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
-  set_source_files_properties("${PROJECT_SOURCE_DIR}/lib/model/command.cc" PROPERTIES COMPILE_OPTIONS
-                                                                         -Wno-maybe-uninitialized)
-endif()
-# A square root that leaves errno alone is one instruction, and needs no libm. A precompiled header would bring its own options.
-set_source_files_properties("${PROJECT_SOURCE_DIR}/lib/model/records.cc" "${PROJECT_SOURCE_DIR}/lib/metrics/registry.cc"
-                            PROPERTIES COMPILE_OPTIONS -fno-math-errno SKIP_PRECOMPILE_HEADERS ON)
 file(GLOB_RECURSE public_headers CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/include/discovery/*.h")
 
 set(face_sources ${library_sources})
@@ -65,9 +57,25 @@ function(discovery_library_objects target)
 endfunction()
 
 # What no request waits for is optimised for size: it is half of the code, and a third smaller so.
-set(lean_sources ${library_sources})
-list(FILTER lean_sources INCLUDE REGEX
-     "/lib/((agent|api|auth|hcl|http2|http/live|mesh|metrics|node|remote|tls)/[a-z_0-9]+|filter/expression|health/(docker|grpc|http2)_[a-z]+|http/site|http/v1/(acl|agent|bodies|config|connect|coordinate|event|federation|intentions|mesh|operator|peering|query|session|txn|ui)[a-z_]*|model/(acl|api_gateway|ca_rules|central_config|check_spec|command|config|discovery_chain|event|gateway|intention|local_agent|peering|prepared_query|session|shape|spiffe|txn|validation)[a-z_]*|rpc/(acl_methods|cluster_methods|mesh_methods|snapshots)|server/(acl_[a-z]+|decisions|logins|upkeep)|state/(acl|cluster|config|gateways|image|intentions|mesh_reads|peerings|prepared_queries|topology|virtual_addresses)[a-z_]*)[.]cc$")
+set(lean_sources "")
+set(lean_beginnings
+    "(agent|api|auth|client|hcl|http2|http/live|mesh|metrics|node|remote|tls)/"
+    "filter/expression"
+    "gossip/(consul_pool|keyring|member_snapshot|retry_join|serf_queries|user_events)"
+    "health/(docker|grpc|http2)_"
+    "http/(site|v1/(acl|agent|bodies|config|connect|coordinate|event|federation|intentions|mesh|operator|peering|query|session|txn|ui))"
+    "model/(acl|api_gateway|ca_rules|central_config|check_spec|command|config|discovery_chain|event|gateway|intention)"
+    "model/(local_agent|overview|peering|prepared_query|session|shape|spiffe|txn|validation)"
+    "raft/(configuration|hard_state|host_parts|snapshot)"
+    "rpc/([a-z_]*method|grpc|port|sharing|snapshots)"
+    "server/(acl_|autopilot|chunks|decisions|logins|membership|server_archives|upkeep)"
+    "state/(acl|authority|cluster|config|gateways|image|intentions|mesh_reads|peerings|prepared_queries|topology|virtual_addresses)")
+foreach(beginning IN LISTS lean_beginnings)
+  set(matching ${library_sources})
+  list(FILTER matching INCLUDE REGEX "/lib/${beginning}[a-z_0-9]*[.]cc$")
+  list(APPEND lean_sources ${matching})
+endforeach()
+list(SORT lean_sources)
 # Each write goes through the codec of commands, and a start through the state's image.
 list(FILTER lean_sources EXCLUDE REGEX "/lib/(model/command_codec|state/image)[.]cc$")
 list(REMOVE_ITEM library_sources ${lean_sources})

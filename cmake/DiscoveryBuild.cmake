@@ -10,14 +10,18 @@ target_compile_options(
   discovery_flags INTERFACE -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wnon-virtual-dtor
                             $<$<BOOL:${DISCOVERY_WERROR}>:-Werror>)
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 13)
-  # Wrong about strings that are built up when it optimises (GCC bugs 105651, 105329, 105762).
-  target_compile_options(discovery_flags INTERFACE -Wno-restrict -Wno-stringop-overflow -Wno-array-bounds)
+  # Wrong about strings that are built up when it optimises (GCC bugs 105651, 105329, 105762), and about moved variants (105562).
+  target_compile_options(discovery_flags INTERFACE -Wno-restrict -Wno-stringop-overflow -Wno-array-bounds -Wno-maybe-uninitialized)
 endif()
 
-# Sources that are compiled together see each other's names: warnings are for the builds that compile them one by one.
-if(DISCOVERY_BATCH GREATER 1)
+# Sources that are compiled together see each other's names, and look like headers to the compiler.
+if(DISCOVERY_BATCH GREATER 1 AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
+  target_compile_options(discovery_flags INTERFACE -Wno-shadow -Wno-subobject-linkage)
+elseif(DISCOVERY_BATCH GREATER 1)
   target_compile_options(discovery_flags INTERFACE -w)
 endif()
+# A program keeps of a batch what it uses. A square root that leaves errno alone is one instruction, and needs no libm.
+target_compile_options(discovery_flags INTERFACE -ffunction-sections -fdata-sections -fno-math-errno)
 
 if(DISCOVERY_SANITIZE)
   set(sanitize "-fsanitize=${DISCOVERY_SANITIZE}" -fno-sanitize-recover=all -fno-omit-frame-pointer)
@@ -83,35 +87,39 @@ function(discovery_own_code target)
   target_link_libraries(${target} PRIVATE discovery_flags)
 endfunction()
 
-# What stands for `sources` of a target: themselves, or files that include DISCOVERY_BATCH of them each. Those name them from the
-# include root, unlike CMake's unity builds, so that ccache knows them again in another checkout. A source with options of its own
-# stays alone.
+# What stands for `sources` of a target: themselves, or files that include up to DISCOVERY_BATCH of one folder each. Most of the
+# time for a source goes into its headers, so that this takes less than half of it. Batches name their sources from the include root,
+# unlike CMake's unity builds, so that ccache knows them again in another checkout. A source with options of its own stays alone, and
+# so does the simulator, which a host links only if it uses it.
 function(discovery_batches result target) # SOURCES...
   set(all "")
-  set(batched "")
+  set(folders "")
   foreach(source ${ARGN})
     get_source_file_property(options "${source}" COMPILE_OPTIONS)
     get_source_file_property(alone "${source}" SKIP_PRECOMPILE_HEADERS)
-    if(DISCOVERY_BATCH GREATER 1 AND source MATCHES "[.]cc$" AND NOT options AND NOT alone)
-      list(APPEND batched "${source}")
+    file(RELATIVE_PATH path "${PROJECT_SOURCE_DIR}" "${source}")
+    if(DISCOVERY_BATCH GREATER 1 AND path MATCHES "[.]cc$" AND NOT path MATCHES "^lib/.*/sim" AND NOT options AND NOT alone)
+      get_filename_component(folder "${path}" DIRECTORY)
+      string(MAKE_C_IDENTIFIER "${folder}" folder)
+      list(APPEND folders ${folder})
+      list(APPEND in_${folder} "#include \"${path}\"\n")
     else()
       list(APPEND all "${source}")
     endif()
   endforeach()
-  set(number 0)
-  while(batched)
-    list(SUBLIST batched 0 ${DISCOVERY_BATCH} batch)
-    list(REMOVE_ITEM batched ${batch})
-    set(text "")
-    foreach(source ${batch})
-      file(RELATIVE_PATH path "${PROJECT_SOURCE_DIR}" "${source}")
-      string(APPEND text "#include \"${path}\"\n")
+  list(REMOVE_DUPLICATES folders)
+  foreach(folder ${folders})
+    list(LENGTH in_${folder} count)
+    math(EXPR last "${count} - 1")
+    math(EXPR size "${last} / (${last} / ${DISCOVERY_BATCH} + 1) + 1") # all about alike
+    foreach(first RANGE 0 ${last} ${size})
+      list(SUBLIST in_${folder} ${first} ${size} batch)
+      list(JOIN batch "" text)
+      set(file "${PROJECT_BINARY_DIR}/batches/${target}_${folder}_${first}.cc")
+      file(CONFIGURE OUTPUT "${file}" CONTENT "${text}" @ONLY)
+      list(APPEND all "${file}")
     endforeach()
-    set(file "${PROJECT_BINARY_DIR}/batches/${target}_${number}.cc")
-    file(CONFIGURE OUTPUT "${file}" CONTENT "${text}" @ONLY)
-    list(APPEND all "${file}")
-    math(EXPR number "${number} + 1")
-  endwhile()
+  endforeach()
   set(${result} "${all}" PARENT_SCOPE)
 endfunction()
 

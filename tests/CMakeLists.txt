@@ -61,10 +61,6 @@ add_executable(raft_member e2e/raft_member.cc)
 discovery_own_code(raft_member)
 target_link_libraries(raft_member PRIVATE discovery_internal)
 
-add_executable(rpc_member e2e/rpc_member.cc)
-discovery_own_code(rpc_member)
-target_link_libraries(rpc_member PRIVATE discovery_internal)
-
 # --- unit tests ------------------------------------------------------------------------------------------------------
 
 find_package(Catch2 2.13 REQUIRED)

@@ -40,6 +40,7 @@ std::string joined(const std::vector<std::string>& words) {
 
 void print_banner(const agent::Config& config, const node::AgentFacts& facts, std::ostream& out) {
   const auto yes_no = [](bool value) { return value ? "true" : "false"; };
+  const agent::TlsStanza tls = config.tls.complete(config.tls.internal_rpc);
   out << "==> Starting discoveryd...\n"
       << "           Version: '" << version() << "'\n"
       << "           Node ID: '" << facts.node_id << "'\n"
@@ -53,8 +54,8 @@ void print_banner(const agent::Config& config, const node::AgentFacts& facts, st
       << "      Cluster Addr: " << facts.advertised << " (LAN: " << port_text(config.ports.serf_lan)
       << ", WAN: " << port_text(config.ports.serf_wan) << ")\n"
       << "           Encrypt: Gossip: " << yes_no(facts.encrypted)
-      << ", TLS-Outgoing: false, TLS-Incoming: false, Auto-Encrypt-TLS: "
-         "false\n"
+      << ", TLS-Outgoing: " << yes_no(*tls.verify_outgoing)
+      << ", TLS-Incoming: " << yes_no(*tls.verify_incoming) << ", Auto-Encrypt-TLS: false\n"
       << "\n==> Log data will now stream in as it occurs:\n\n"
       << std::flush;
 }

@@ -14,7 +14,7 @@
 #include "lib/env/dial_failure.h"
 #include "lib/health/dial.h"
 #include "lib/http1/client_connection.h"
-#include "lib/tls/client.h"
+#include "lib/tls/connection.h"
 
 namespace discovery::cli {
 namespace {
@@ -67,9 +67,8 @@ class Exchange : public std::enable_shared_from_this<Exchange> {
   using Outcome = Result<http1::ClientResponse>;
 
   /// All that is given outlives this.
-  Exchange(env::Env& env, const ApiClientConfig& config,
-           const std::shared_ptr<const tls::ClientContext>& context, const http1::EncodedRequest& request,
-           const ApiClient::Sink& sink)
+  Exchange(env::Env& env, const ApiClientConfig& config, const std::shared_ptr<const tls::Context>& context,
+           const http1::EncodedRequest& request, const ApiClient::Sink& sink)
       : env_(env), config_(config), context_(context), request_(request), sink_(sink), dialer_(env) {}
 
   void begin() {
@@ -113,7 +112,7 @@ class Exchange : public std::enable_shared_from_this<Exchange> {
 
   env::Env& env_;
   const ApiClientConfig& config_;
-  const std::shared_ptr<const tls::ClientContext>& context_;
+  const std::shared_ptr<const tls::Context>& context_;
   const http1::EncodedRequest& request_;
   const ApiClient::Sink& sink_;
   health::Dialer dialer_;
@@ -145,8 +144,7 @@ http1::ClientRequest to_message(const ApiClientConfig& config, const ApiRequest&
 
 class ApiClient::Impl {
  public:
-  Impl(ApiClientConfig config, std::unique_ptr<env::AsioEnv> env,
-       std::shared_ptr<const tls::ClientContext> context)
+  Impl(ApiClientConfig config, std::unique_ptr<env::AsioEnv> env, std::shared_ptr<const tls::Context> context)
       : config_(std::move(config)), context_(std::move(context)), env_(std::move(env)) {}
 
   Result<ApiResponse> send(const ApiRequest& request, const Sink& sink) {
@@ -195,7 +193,7 @@ class ApiClient::Impl {
   }
 
   const ApiClientConfig config_;
-  const std::shared_ptr<const tls::ClientContext> context_;  // null without TLS
+  const std::shared_ptr<const tls::Context> context_;  // null without TLS
   std::unique_ptr<env::AsioEnv> env_;
   std::shared_ptr<Exchange> exchange_;  // of the loop's thread, which is the one that sends
   std::atomic<bool> cancelled_ = false;
@@ -215,14 +213,13 @@ Result<ApiClient> ApiClient::create(ApiClientConfig config) {
         std::pair(config.client_cert, "client certificate"), std::pair(config.client_key, "client key")}) {
     if (const Status status = check_readable(path, what); !status.ok()) return status;
   }
-  std::shared_ptr<const tls::ClientContext> context;
+  std::shared_ptr<const tls::Context> context;
   if (config.tls && config.unix_socket.empty()) {
-    Result<std::shared_ptr<const tls::ClientContext>> made =
-        tls::ClientContext::create({.verify = config.tls_verify,
-                                    .ca_file = config.ca_file,
-                                    .ca_path = config.ca_path,
-                                    .cert_file = config.client_cert,
-                                    .key_file = config.client_key});
+    Result<std::shared_ptr<const tls::Context>> made = tls::Context::create({.verify = config.tls_verify,
+                                                                             .ca_file = config.ca_file,
+                                                                             .ca_path = config.ca_path,
+                                                                             .cert_file = config.client_cert,
+                                                                             .key_file = config.client_key});
     if (!made.ok()) return made.status();
     context = *std::move(made);
   }

@@ -136,4 +136,18 @@ std::unique_ptr<Command> make_version();
 // watch.cc
 std::unique_ptr<Command> make_watch();
 
+/// 32 random bytes in base64 (keyring.cc).
+std::string new_gossip_key();
+
+// tls.cc
+std::unique_ptr<Command> make_tls_ca_create();
+std::unique_ptr<Command> make_tls_cert_create();
+std::unique_ptr<Command> make_secure();
+
+// migrate.cc
+std::unique_ptr<Command> make_migrate_check();
+
+// connect_expose.cc
+std::unique_ptr<Command> make_connect_expose();
+
 }  // namespace discovery::cli

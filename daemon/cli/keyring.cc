@@ -26,11 +26,7 @@ class Keygen final : public Command {
 
   int run(Context& context, const std::vector<std::string>& args) override {
     if (!args.empty()) return fail_too_many(context, "0", args.size());
-    constexpr std::size_t kKeyBytes = 32;
-    env::SystemRandom random;
-    std::string key(kKeyBytes, '\0');
-    for (char& byte : key) byte = static_cast<char>(random.next() & 0xFFU);
-    context.out << base::encode_base64(key) << '\n';
+    context.out << new_gossip_key() << '\n';
     return kExitSuccess;
   }
 };
@@ -136,5 +132,13 @@ class Keyring final : public Command {
 
 std::unique_ptr<Command> make_keygen() { return std::make_unique<Keygen>(); }
 std::unique_ptr<Command> make_keyring() { return std::make_unique<Keyring>(); }
+
+std::string new_gossip_key() {
+  constexpr std::size_t kKeyBytes = 32;
+  env::SystemRandom random;
+  std::string key(kKeyBytes, '\0');
+  for (char& byte : key) byte = static_cast<char>(random.next() & 0xFFU);
+  return base::encode_base64(key);
+}
 
 }  // namespace discovery::cli

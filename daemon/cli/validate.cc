@@ -51,7 +51,6 @@ class Validate final : public Command {
     }
     if (quiet_) return kExitSuccess;
     for (const std::string& warning : loaded->warnings) context.out << warning << '\n';
-    for (const std::string& warning : watches->warnings) context.out << warning << '\n';
     context.out << "Configuration is valid!\n";
     return kExitSuccess;
   }

@@ -26,9 +26,7 @@ struct Draft : agent::Config {
   bool auto_encrypt_tls = false;
   bool auto_encrypt_allow_tls = false;
   bool wan_federation_through_gateways = false;
-  int autopilot_max_trailing_logs = 250;
   std::string ca_provider{};
-  Duration advertise_reconnect_timeout{};
   std::vector<std::string> primary_gateways{};
 };
 

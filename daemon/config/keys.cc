@@ -17,6 +17,7 @@ using C = agent::Config;
 using D = Draft;
 using agent::AclConfig;
 using agent::AclTokensConfig;
+using agent::AutopilotConfig;
 using agent::DnsConfig;
 using agent::HttpConfig;
 using agent::LimitsConfig;
@@ -25,6 +26,8 @@ using agent::PortsConfig;
 using agent::RequestLimitsConfig;
 using agent::SoaConfig;
 using agent::TelemetryConfig;
+using agent::TlsConfig;
+using agent::TlsStanza;
 using agent::UiConfig;
 using agent::UnixSocketsConfig;
 
@@ -107,7 +110,8 @@ constexpr std::string_view kNoCirconus =
     "metrics are not sent to Circonus; statsd, statsite, DogStatsD and Prometheus are served";
 
 constexpr std::string_view kAsksNobody = "this agent never asks anybody for new versions";
-constexpr std::string_view kNothingKept = "a server sees each change of tokens, policies and roles at once";
+constexpr std::string_view kNothingKept =
+    "a server sees each change at once, a client agent after acl.token_ttl";
 constexpr std::string_view kNeverOld = "DNS answers are kept for as long as they are true";
 
 constexpr AgentKey kKeys[] = {
@@ -147,11 +151,11 @@ constexpr AgentKey kKeys[] = {
     at<&D::client_text>("client_addr"),
     at<&D::dns_text>("addresses.dns"),
     at<&D::http_text>("addresses.http"),
-    at<&D::https_text>("addresses.https", kLater),
+    at<&D::https_text>("addresses.https"),
     at<&D::grpc_text>("addresses.grpc", kLater),
     at<&C::ports, &PortsConfig::dns>("ports.dns"),
     at<&C::ports, &PortsConfig::http>("ports.http"),
-    at<&C::ports, &PortsConfig::https>("ports.https", kLater),
+    at<&C::ports, &PortsConfig::https>("ports.https"),
     at<&C::ports, &PortsConfig::grpc>("ports.grpc", kLater),
     at<&C::ports, &PortsConfig::grpc_tls>("ports.grpc_tls", kLater),
     at<&C::ports, &PortsConfig::server>("ports.server"),
@@ -201,6 +205,7 @@ constexpr AgentKey kKeys[] = {
         "limits.request_limits.read_rate"),
     at<&C::limits, &LimitsConfig::request_limits, &RequestLimitsConfig::write_rate>(
         "limits.request_limits.write_rate"),
+    at<&C::limits, &LimitsConfig::rpc_max_conns_per_client>("limits.rpc_max_conns_per_client"),
     at<&C::limits, &LimitsConfig::kv_max_value_size>("limits.kv_max_value_size"),
     at<&C::limits, &LimitsConfig::txn_max_req_len>("limits.txn_max_req_len"),
     at<&C::limits, &LimitsConfig::txn_max_operations>("limits.txn_max_operations"),
@@ -262,7 +267,7 @@ constexpr AgentKey kKeys[] = {
     // Access control.
     at<&C::acl, &AclConfig::enabled>("acl.enabled"),
     at<&C::acl, &AclConfig::default_policy>("acl.default_policy"),
-    at<&C::acl, &AclConfig::down_policy>("acl.down_policy", kLater),
+    at<&C::acl, &AclConfig::down_policy>("acl.down_policy"),
     at<&C::acl, &AclConfig::enable_token_persistence>("acl.enable_token_persistence"),
     at<&C::acl, &AclConfig::tokens, &AclTokensConfig::initial_management>("acl.tokens.initial_management"),
     at<&C::acl, &AclConfig::tokens, &AclTokensConfig::agent_recovery>("acl.tokens.agent_recovery", kReload),
@@ -274,7 +279,7 @@ constexpr AgentKey kKeys[] = {
     at<&C::acl, &AclConfig::tokens, &AclTokensConfig::dns>("acl.tokens.dns", kReload),
     renamed("acl.tokens.master", Type::kString, "acl.tokens.initial_management"),
     renamed("acl.tokens.agent_master", Type::kString, "acl.tokens.agent_recovery"),
-    later("acl.token_ttl", Type::kDuration, kNothingKept),
+    at<&C::acl, &AclConfig::token_ttl>("acl.token_ttl"),
     later("acl.policy_ttl", Type::kDuration, kNothingKept),
     later("acl.role_ttl", Type::kDuration, kNothingKept),
     later("acl.disabled_ttl", Type::kDuration, kNothingKept),
@@ -349,7 +354,7 @@ constexpr AgentKey kKeys[] = {
     at<&C::encrypt_verify_outgoing>("encrypt_verify_outgoing"),
     at<&C::lan, &PoolConfig::reconnect_timeout>("reconnect_timeout"),
     at<&C::wan, &PoolConfig::reconnect_timeout>("reconnect_timeout_wan"),
-    at<&D::advertise_reconnect_timeout>("advertise_reconnect_timeout", kLater),
+    at<&C::advertise_reconnect_timeout>("advertise_reconnect_timeout"),
     at<&C::lan, &PoolConfig::bind_addr>("serf_lan"),
     at<&C::wan, &PoolConfig::bind_addr>("serf_wan"),
     at<&C::lan, &PoolConfig::allowed_cidrs>("serf_lan_allowed_cidrs"),
@@ -381,11 +386,11 @@ constexpr AgentKey kKeys[] = {
     later("auto_encrypt.ip_san", Type::kStrings),
 
     // The replicated log.
-    later("autopilot.cleanup_dead_servers", Type::kBool),
-    later("autopilot.last_contact_threshold", Type::kDuration),
-    at<&D::autopilot_max_trailing_logs>("autopilot.max_trailing_logs", kLater),
-    later("autopilot.min_quorum", Type::kUint32),
-    later("autopilot.server_stabilization_time", Type::kDuration),
+    at<&C::autopilot, &AutopilotConfig::cleanup_dead_servers>("autopilot.cleanup_dead_servers"),
+    at<&C::autopilot, &AutopilotConfig::last_contact_threshold>("autopilot.last_contact_threshold"),
+    at<&C::autopilot, &AutopilotConfig::max_trailing_logs>("autopilot.max_trailing_logs"),
+    at<&C::autopilot, &AutopilotConfig::min_quorum>("autopilot.min_quorum"),
+    at<&C::autopilot, &AutopilotConfig::server_stabilization_time>("autopilot.server_stabilization_time"),
     enterprise("autopilot.disable_upgrade_migration", Type::kBool),
     enterprise("autopilot.redundancy_zone_tag", Type::kString),
     enterprise("autopilot.upgrade_version_tag", Type::kString),
@@ -409,51 +414,58 @@ constexpr AgentKey kKeys[] = {
     later("rpc.enable_streaming", Type::kBool),
 
     // TLS, in both of its spellings.
-    later("ca_file", Type::kString),
-    later("ca_path", Type::kString),
-    later("cert_file", Type::kString),
-    later("key_file", Type::kString),
-    later("verify_incoming", Type::kBool),
-    later("verify_incoming_rpc", Type::kBool),
-    later("verify_incoming_https", Type::kBool),
-    later("verify_outgoing", Type::kBool),
-    later("verify_server_hostname", Type::kBool),
-    later("tls_min_version", Type::kString),
-    later("tls_cipher_suites", Type::kString),
+    deprecated("ca_file", Type::kString, "tls.defaults.ca_file"),
+    deprecated("ca_path", Type::kString, "tls.defaults.ca_path"),
+    deprecated("cert_file", Type::kString, "tls.defaults.cert_file"),
+    deprecated("key_file", Type::kString, "tls.defaults.key_file"),
+    deprecated("verify_incoming", Type::kBool, "tls.defaults.verify_incoming"),
+    deprecated("verify_incoming_rpc", Type::kBool, "tls.internal_rpc.verify_incoming"),
+    deprecated("verify_incoming_https", Type::kBool, "tls.https.verify_incoming"),
+    deprecated("verify_outgoing", Type::kBool, "tls.defaults.verify_outgoing"),
+    deprecated("verify_server_hostname", Type::kBool, "tls.internal_rpc.verify_server_hostname"),
+    deprecated("tls_min_version", Type::kString, "tls.defaults.tls_min_version"),
+    deprecated("tls_cipher_suites", Type::kString, "tls.defaults.tls_cipher_suites"),
     later("tls_prefer_server_cipher_suites", Type::kBool),
     later("server_name", Type::kString),
     later("enable_agent_tls_for_checks", Type::kBool),
-    later("tls.defaults.ca_file", Type::kString),
-    later("tls.defaults.ca_path", Type::kString),
-    later("tls.defaults.cert_file", Type::kString),
-    later("tls.defaults.key_file", Type::kString),
-    later("tls.defaults.verify_incoming", Type::kBool),
-    later("tls.defaults.verify_outgoing", Type::kBool),
-    later("tls.defaults.verify_server_hostname", Type::kBool),
-    later("tls.defaults.tls_min_version", Type::kString),
-    later("tls.defaults.tls_cipher_suites", Type::kString),
+    at<&C::tls, &TlsConfig::defaults, &TlsStanza::ca_file>("tls.defaults.ca_file", kReload),
+    at<&C::tls, &TlsConfig::defaults, &TlsStanza::ca_path>("tls.defaults.ca_path", kReload),
+    at<&C::tls, &TlsConfig::defaults, &TlsStanza::cert_file>("tls.defaults.cert_file", kReload),
+    at<&C::tls, &TlsConfig::defaults, &TlsStanza::key_file>("tls.defaults.key_file", kReload),
+    at<&C::tls, &TlsConfig::defaults, &TlsStanza::verify_incoming>("tls.defaults.verify_incoming", kReload),
+    at<&C::tls, &TlsConfig::defaults, &TlsStanza::verify_outgoing>("tls.defaults.verify_outgoing", kReload),
+    at<&C::tls, &TlsConfig::defaults, &TlsStanza::verify_server_hostname>(
+        "tls.defaults.verify_server_hostname", kReload),
+    at<&C::tls, &TlsConfig::defaults, &TlsStanza::tls_min_version>("tls.defaults.tls_min_version", kReload),
+    at<&C::tls, &TlsConfig::defaults, &TlsStanza::tls_cipher_suites>("tls.defaults.tls_cipher_suites",
+                                                                     kReload),
     refused("tls.defaults.use_auto_cert", Type::kBool, "use_auto_cert is only valid in the tls.grpc stanza"),
-    later("tls.internal_rpc.ca_file", Type::kString),
-    later("tls.internal_rpc.ca_path", Type::kString),
-    later("tls.internal_rpc.cert_file", Type::kString),
-    later("tls.internal_rpc.key_file", Type::kString),
-    later("tls.internal_rpc.verify_incoming", Type::kBool),
-    later("tls.internal_rpc.verify_outgoing", Type::kBool),
-    later("tls.internal_rpc.verify_server_hostname", Type::kBool),
-    later("tls.internal_rpc.tls_min_version", Type::kString),
-    later("tls.internal_rpc.tls_cipher_suites", Type::kString),
+    at<&C::tls, &TlsConfig::internal_rpc, &TlsStanza::ca_file>("tls.internal_rpc.ca_file", kReload),
+    at<&C::tls, &TlsConfig::internal_rpc, &TlsStanza::ca_path>("tls.internal_rpc.ca_path", kReload),
+    at<&C::tls, &TlsConfig::internal_rpc, &TlsStanza::cert_file>("tls.internal_rpc.cert_file", kReload),
+    at<&C::tls, &TlsConfig::internal_rpc, &TlsStanza::key_file>("tls.internal_rpc.key_file", kReload),
+    at<&C::tls, &TlsConfig::internal_rpc, &TlsStanza::verify_incoming>("tls.internal_rpc.verify_incoming",
+                                                                       kReload),
+    at<&C::tls, &TlsConfig::internal_rpc, &TlsStanza::verify_outgoing>("tls.internal_rpc.verify_outgoing",
+                                                                       kReload),
+    at<&C::tls, &TlsConfig::internal_rpc, &TlsStanza::verify_server_hostname>(
+        "tls.internal_rpc.verify_server_hostname", kReload),
+    at<&C::tls, &TlsConfig::internal_rpc, &TlsStanza::tls_min_version>("tls.internal_rpc.tls_min_version",
+                                                                       kReload),
+    at<&C::tls, &TlsConfig::internal_rpc, &TlsStanza::tls_cipher_suites>("tls.internal_rpc.tls_cipher_suites",
+                                                                         kReload),
     refused("tls.internal_rpc.use_auto_cert", Type::kBool,
             "use_auto_cert is only valid in the tls.grpc stanza"),
-    later("tls.https.ca_file", Type::kString),
-    later("tls.https.ca_path", Type::kString),
-    later("tls.https.cert_file", Type::kString),
-    later("tls.https.key_file", Type::kString),
-    later("tls.https.verify_incoming", Type::kBool),
+    at<&C::tls, &TlsConfig::https, &TlsStanza::ca_file>("tls.https.ca_file", kReload),
+    at<&C::tls, &TlsConfig::https, &TlsStanza::ca_path>("tls.https.ca_path", kReload),
+    at<&C::tls, &TlsConfig::https, &TlsStanza::cert_file>("tls.https.cert_file", kReload),
+    at<&C::tls, &TlsConfig::https, &TlsStanza::key_file>("tls.https.key_file", kReload),
+    at<&C::tls, &TlsConfig::https, &TlsStanza::verify_incoming>("tls.https.verify_incoming", kReload),
     later("tls.https.verify_outgoing", Type::kBool),
     refused("tls.https.verify_server_hostname", Type::kBool,
             "verify_server_hostname is only valid in the tls.defaults and tls.internal_rpc stanzas"),
-    later("tls.https.tls_min_version", Type::kString),
-    later("tls.https.tls_cipher_suites", Type::kString),
+    at<&C::tls, &TlsConfig::https, &TlsStanza::tls_min_version>("tls.https.tls_min_version", kReload),
+    at<&C::tls, &TlsConfig::https, &TlsStanza::tls_cipher_suites>("tls.https.tls_cipher_suites", kReload),
     refused("tls.https.use_auto_cert", Type::kBool, "use_auto_cert is only valid in the tls.grpc stanza"),
     later("tls.grpc.ca_file", Type::kString),
     later("tls.grpc.ca_path", Type::kString),
@@ -506,7 +518,6 @@ constexpr AgentKey kKeys[] = {
     later("limits.rpc_handshake_timeout", Type::kDuration),
     later("limits.rpc_client_timeout", Type::kDuration),
     later("limits.rpc_max_burst", Type::kInt),
-    later("limits.rpc_max_conns_per_client", Type::kInt),
     later("limits.rpc_rate", Type::kFloat),
     later("cache.entry_fetch_max_burst", Type::kInt),
     later("cache.entry_fetch_rate", Type::kFloat),

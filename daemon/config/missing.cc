@@ -21,41 +21,37 @@ struct Missing {
 constexpr std::string_view kNoProviders =
     "clouds are not asked for their machines yet: nobody would be found, and nobody joined";
 constexpr std::string_view kNameThem = "name the members' addresses, or a DNS name that stands for them";
-constexpr std::string_view kNoClientCertificates =
-    "TLS is not served yet: clients without a certificate would be let in";
-constexpr std::string_view kKeepLocal =
-    "leave it out, and let the HTTP API listen on loopback or behind a proxy that speaks TLS";
+constexpr std::string_view kNoCertificates =
+    "servers do not hand certificates to agents yet: these would be without TLS";
+constexpr std::string_view kUseFiles =
+    "give each agent tls.defaults.cert_file and key_file; `discoveryd tls cert create -client` makes them";
 
 bool asks_a_provider(const agent::PoolConfig& pool) {
   return std::any_of(pool.retry_join.begin(), pool.retry_join.end(),
                      [](const std::string& member) { return member.find("provider=") != std::string::npos; });
 }
 
-bool wants_https(const agent::Config& config, const Merge& merge) {
-  if (config.ports.https == agent::kPortOff) return false;
-  const bool has_certificate = merge.asks_in_vain("cert_file") ||
-                               merge.asks_in_vain("tls.defaults.cert_file") ||
-                               merge.asks_in_vain("tls.https.cert_file");
-  return has_certificate || config.ports.http == agent::kPortOff;
+bool replicates_acls(const agent::Config& config, const Merge& /*merge*/) {
+  return config.server && config.acl.enabled && !config.primary_datacenter.empty() &&
+         config.primary_datacenter != config.datacenter;
 }
 
 /// An entry goes when the feature comes.
 constexpr Missing kMissing[] = {
-    {"server", "there are no client agents yet: this one would keep a state of its own, which no server sees",
-     "run a server (-server -bootstrap, or -dev), or let programs ask the server itself",
-     [](const agent::Config& config, const Merge&) { return !config.server; }},
     {"retry_join", kNoProviders, kNameThem,
      [](const agent::Config& config, const Merge&) { return asks_a_provider(config.lan); }},
     {"retry_join_wan", kNoProviders, kNameThem,
      [](const agent::Config& config, const Merge&) { return asks_a_provider(config.wan); }},
-    {"ports.https", "TLS is not served yet: nothing would listen there", kKeepLocal, wants_https},
-    {"verify_incoming", kNoClientCertificates, kKeepLocal},
-    {"verify_incoming_rpc", kNoClientCertificates, kKeepLocal},
-    {"verify_incoming_https", kNoClientCertificates, kKeepLocal},
-    {"tls.defaults.verify_incoming", kNoClientCertificates, kKeepLocal},
-    {"tls.internal_rpc.verify_incoming", kNoClientCertificates, kKeepLocal},
-    {"tls.https.verify_incoming", kNoClientCertificates, kKeepLocal},
-    {"tls.grpc.verify_incoming", kNoClientCertificates, kKeepLocal},
+    {"primary_datacenter",
+     "tokens and policies are not replicated between datacenters yet: anybody could make the first token "
+     "here",
+     "leave it out, and give this datacenter tokens of its own", replicates_acls},
+    {"auto_encrypt.tls", kNoCertificates, kUseFiles},
+    {"auto_encrypt.allow_tls", kNoCertificates, kUseFiles},
+    {"auto_config.enabled", kNoCertificates, kUseFiles},
+    {"auto_config.authorization.enabled", kNoCertificates, kUseFiles},
+    {"tls.grpc.verify_incoming",
+     "nothing is served at the ports for gRPC yet: proxies would find nobody there", "leave it out"},
 };
 
 }  // namespace

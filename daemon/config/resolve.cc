@@ -367,9 +367,9 @@ Result<agent::Config> resolve(Draft draft, const Host& host, std::vector<std::st
 }
 
 Status check_keys_not_in_force(const Draft& draft) {
-  if (draft.autopilot_max_trailing_logs < 0) {
+  if (draft.autopilot.max_trailing_logs < 0) {
     return invalid_argument("autopilot.max_trailing_logs cannot be " +
-                            std::to_string(draft.autopilot_max_trailing_logs) +
+                            std::to_string(draft.autopilot.max_trailing_logs) +
                             ". Must be greater than or equal to zero");
   }
   if (Status status = check_federation(draft); !status.ok()) return status;

@@ -33,6 +33,9 @@ namespace discovery::inline v0 {
 enum class Mode : std::uint8_t {
   kEmbedded,  ///< in this process: no other program, no port unless asked for
   kRemote,    ///< in a discoveryd or a Consul cluster, reached over HTTP at a sidecar or a server
+  /// With the servers of a discoveryd or a Consul cluster, of which this program is a client agent: a node
+  /// that runs its own checks, and whose services leave discovery when it dies. It needs no sidecar.
+  kClient,
 };
 
 /// How TLS is spoken with a remote agent whose URL is https://.
@@ -50,13 +53,13 @@ struct TlsOptions {
 struct AgentOptions {
   Mode mode = Mode::kEmbedded;
   std::string node{};              ///< the node's name; empty: the host's
-  std::string datacenter = "dc1";  ///< of an embedded agent; lower-case letters, digits, '-', '_'
+  std::string datacenter = "dc1";  ///< not of a remote agent; lower-case letters, digits, '-', '_'
   /// Embedded: where all its data are kept, safe from any crash; empty: in memory only. Remote: where the
   /// last known views of watched services are kept, so that they can be found again in an outage; empty:
-  /// nowhere.
+  /// nowhere. Client: where it remembers its pool and the keys of gossip; empty: nowhere.
   std::string data_dir{};
 
-  /// \name Embedded only
+  /// \name Embedded and client
   /// @{
   std::string http_listen{};  ///< "127.0.0.1:8500", or port 0 for a free one: serves Consul's HTTP API
   std::string dns_listen{};   ///< "127.0.0.1:8600", the same: serves DNS, UDP and TCP
@@ -69,8 +72,16 @@ struct AgentOptions {
   /// @{
   /// "http://host:port", "https://host:port" or "unix:///path"; several are tried in turn.
   std::vector<std::string> remote_urls = {"http://127.0.0.1:8500"};
-  std::string token{};  ///< for calls that bring none of their own
+  std::string token{};  ///< for calls that bring none of their own; of a client agent too
   TlsOptions tls{};
+  /// @}
+
+  /// \name Client only
+  /// @{
+  /// Members of the cluster, as "host" or "host:port"; one will do. They are tried until one answers.
+  std::vector<std::string> join{};
+  std::uint16_t gossip_port = 8301;  ///< UDP and TCP, opened at `advertise`
+  std::string gossip_key{};          ///< in base64, as the cluster's `encrypt`; empty: it has none
   /// @}
 };
 
@@ -85,8 +96,8 @@ struct AgentOptions {
 /// in the child calls end with kCancelled, and all may be destroyed.
 class DISCOVERY_EXPORT Agent {
  public:
-  /// Starts an agent. A remote one is there at once, whether its remote can be reached or not. Blocks: some
-  /// milliseconds. kInvalidArgument, kUnavailable (an address is in use), kPermissionDenied,
+  /// Starts an agent. A remote one and a client are there at once, whether others can be reached or not.
+  /// Blocks: some milliseconds. kInvalidArgument, kUnavailable (an address is in use), kPermissionDenied,
   /// kResourceExhausted; the message says which and what to do. After a failure nothing is left behind.
   static Result<std::unique_ptr<Agent>> start(const AgentOptions& options = {}, Environment environment = {});
 

@@ -18,6 +18,7 @@
 #include <discovery/env.h>
 #include <discovery/export.h>
 #include <discovery/metric.h>
+#include <discovery/raft_parts.h>
 #include <discovery/status.h>
 #include <discovery/types.h>
 #include <discovery/watch.h>
@@ -85,9 +86,19 @@ struct RaftOptions {
   std::vector<RaftMember> first_members{};
   /// A leader that is not heard for so long, and up to as long again, is replaced. Alike on all servers; well
   /// above what the network and a busy processor may take.
-  Duration election_timeout = std::chrono::seconds(1);
+  Duration election_timeout = std::chrono::milliseconds(500);
   /// So many bytes of commands make a snapshot, or half of what the last one had if that is more.
   std::uint64_t snapshot_bytes = std::uint64_t{16} << 20;
+  /// Bytes a second at which the state goes to a server that lacks it; 0: as fast as it can.
+  std::uint64_t snapshot_rate = std::uint64_t{64} << 20;
+
+  /// \name The host's own parts
+  /// Each may be left out. Term and vote stay in `data_dir`.
+  /// @{
+  std::shared_ptr<LogStore> log_store{};            ///< null: files in `data_dir`
+  std::shared_ptr<SnapshotStore> snapshot_store{};  ///< null: likewise
+  std::shared_ptr<RaftTransport> transport{};       ///< null: TCP, at `listen`
+  /// @}
 };
 
 /// How a cluster stands, as one of its servers sees it.
@@ -101,7 +112,7 @@ struct RaftView {
 /// One server of a cluster, within this process. Several may live side by side.
 ///
 /// Others are spoken to in the clear, and whoever reaches the port is taken for one of them: it belongs into
-/// a network of the servers' own.
+/// a network of the servers' own, or behind a RaftTransport of the host's.
 ///
 /// Threads: safe. Results come on Environment::executor or, without one, on the node's own thread. Owns: that
 /// thread; one for the disk and one for snapshots, once there is something to write; none but those on a

@@ -448,6 +448,32 @@ Status check_config_entries(const Config& config) {
   return {};
 }
 
+/// Nothing that is to be verified goes unverified for want of a file.
+Status check_tls(const Config& config) {
+  constexpr std::string_view kVersions[] = {"",        "TLS_AUTO", "TLSv1_0", "TLSv1_1", "TLSv1_2",
+                                            "TLSv1_3", "tls10",    "tls11",   "tls12",   "tls13"};
+  for (const TlsStanza* given : {&config.tls.https, &config.tls.internal_rpc}) {
+    const TlsStanza tls = config.tls.complete(*given);
+    const bool is_https = given == &config.tls.https;
+    const auto wrong = [&](const std::string& what) {
+      return invalid_argument((is_https ? "tls.https: " : "tls.internal_rpc: ") + what);
+    };
+    const bool trusts = !tls.ca_file.empty() || !tls.ca_path.empty();
+    if (tls.cert_file.empty() != tls.key_file.empty())
+      return wrong("cert_file and key_file belong together: give both");
+    if (*tls.verify_incoming && (!trusts || tls.cert_file.empty()))
+      return wrong(
+          "verify_incoming needs ca_file or ca_path, cert_file and key_file: `discoveryd secure` makes them");
+    if (!is_https && *tls.verify_outgoing && !trusts)
+      return wrong("verify_outgoing needs ca_file or ca_path");
+    if (std::find(std::begin(kVersions), std::end(kVersions), tls.tls_min_version) == std::end(kVersions))
+      return wrong("tls_min_version \"" + tls.tls_min_version + "\" is unknown: say TLSv1_2 or TLSv1_3");
+    if (is_https && config.ports.https != kPortOff && config.ports.http == kPortOff && tls.cert_file.empty())
+      return wrong("ports.https needs cert_file and key_file: without them the API would be served nowhere");
+  }
+  return {};
+}
+
 }  // namespace
 
 int ip_version(const std::string& text) {
@@ -463,6 +489,7 @@ bool is_valid_datacenter(std::string_view name) {
 }
 
 Result<std::vector<std::string>> validate(const Config& config) {
+  if (Status status = check_tls(config); !status.ok()) return status;
   Warnings warnings;
   if (Status status = check_identity(config, warnings); !status.ok()) return status;
   if (Status status = check_ports(config.ports); !status.ok()) return status;
@@ -482,6 +509,17 @@ Result<std::vector<std::string>> validate(const Config& config) {
         "https://www.hashicorp.com/blog/protecting-consul-from-rce-risk-in-specific-configurations/");
   }
   return warnings;
+}
+
+TlsStanza TlsConfig::complete(TlsStanza stanza) const {
+  for (const auto text : {&TlsStanza::ca_file, &TlsStanza::ca_path, &TlsStanza::cert_file,
+                          &TlsStanza::key_file, &TlsStanza::tls_min_version, &TlsStanza::tls_cipher_suites})
+    if ((stanza.*text).empty()) stanza.*text = defaults.*text;
+  for (const auto flag :
+       {&TlsStanza::verify_incoming, &TlsStanza::verify_outgoing, &TlsStanza::verify_server_hostname})
+    if (!(stanza.*flag).has_value()) stanza.*flag = (defaults.*flag).value_or(false);
+  if (*stanza.verify_server_hostname) stanza.verify_outgoing = true;
+  return stanza;
 }
 
 }  // namespace discovery::agent

@@ -9,6 +9,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -64,6 +65,7 @@ struct LimitsConfig {
   std::uint64_t kv_max_value_size = 512 << 10;  ///< bytes
   std::uint64_t txn_max_req_len = 512 << 10;    ///< bytes of a transaction's body
   std::uint64_t txn_max_operations = 128;       ///< of one transaction
+  int rpc_max_conns_per_client = 100;  ///< to the servers' port from one IP address; 0 or less: no limit
 };
 
 struct HttpConfig {
@@ -133,9 +135,33 @@ struct AclConfig {
   bool enabled = false;
   std::string default_policy = "allow";  ///< or "deny"
   std::string down_policy = "extend-cache";
+  Duration token_ttl = std::chrono::seconds(30);  ///< how long a client agent believes what a token may do
   bool enable_token_persistence = false;
   bool enable_key_list_policy = false;  ///< whether listing keys takes more than reading them
   AclTokensConfig tokens{};
+};
+
+/// A stanza of `tls`. What it leaves out is as in the stanza of defaults.
+struct TlsStanza {
+  std::string ca_file, ca_path, cert_file, key_file;
+  std::optional<bool> verify_incoming, verify_outgoing, verify_server_hostname;
+  std::string tls_min_version;    ///< "TLSv1_3"; nothing before 1.2 is ever spoken
+  std::string tls_cipher_suites;  ///< IANA's names, with commas between
+};
+struct TlsConfig {
+  TlsStanza defaults{}, https{}, internal_rpc{};
+
+  /// One of the last two, with the defaults filled in.
+  TlsStanza complete(TlsStanza stanza) const;
+};
+
+/// How the servers of a new cluster are looked after; see model::AutopilotConfig.
+struct AutopilotConfig {
+  bool cleanup_dead_servers = true;
+  Duration last_contact_threshold = std::chrono::milliseconds(200);
+  int max_trailing_logs = 250;
+  std::uint32_t min_quorum = 0;
+  Duration server_stabilization_time = std::chrono::seconds(10);
 };
 
 /// How an agent takes part in a pool: that of its datacenter (LAN), or that of the servers of all (WAN).
@@ -181,6 +207,7 @@ struct Config {
   std::string data_dir;      ///< must be set except in dev_mode
   int raft_multiplier = 5;   ///< scales the timing of elections, 1 to 10
   int raft_protocol = 3;
+  AutopilotConfig autopilot{};
   std::string raft_log_store = "wal";  ///< "wal" or "boltdb": files of its own; "leveldb": a LevelDB
   std::string snapshot_dir;            ///< ours: where the state is saved every hour; empty: nowhere
 
@@ -203,6 +230,8 @@ struct Config {
   bool encrypt_verify_incoming = true;  ///< whether an encrypted pool takes nothing that is not
   bool encrypt_verify_outgoing = true;  ///< whether it sends nothing that is not
   bool rejoin_after_leave = false;
+  Duration
+      advertise_reconnect_timeout{};  ///< how long others remember a failed client agent; 0: as they like
 
   std::vector<std::string> recursors;  ///< "address" or "address:port"
 
@@ -227,6 +256,7 @@ struct Config {
   UiConfig ui{};
   DnsConfig dns_config{};
   AclConfig acl{};
+  TlsConfig tls{};
   bool connect_enabled = true;              ///< whether there is a mesh: its certificate authority
   std::string ca_cluster_id;                ///< a UUID that its trust domain begins with; empty: by chance
   std::vector<std::string> config_entries;  ///< that a new cluster begins with, each a JSON object

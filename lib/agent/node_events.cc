@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "lib/agent/event_message.h"
+#include "lib/base/and_then.h"
 #include "lib/env/on_loop.h"
 #include "lib/env/random.h"
 #include "lib/filter/pattern.h"
@@ -111,13 +112,14 @@ Async<UserEvent> NodeEvents::fire(UserEvent event, Call call) {
   return env::on_loop<UserEvent>(
       parts_.env, life_, stopping(),
       [this, event = std::move(event), call = std::move(call)](Async<UserEvent>::Callback done) mutable {
-        done(fire_here(std::move(event), call));
+        fire_here(std::move(event), call).then(std::move(done));
       });
 }
 
-Result<UserEvent> NodeEvents::fire_here(UserEvent event, const Call& call) {
+Async<UserEvent> NodeEvents::fire_here(UserEvent event, const Call& call) {
   if (Status status = model::validate(event); !status.ok()) return status;
-  if (!call.datacenter.empty() && call.datacenter != parts_.datacenter) {
+  const bool elsewhere = !call.datacenter.empty() && call.datacenter != parts_.datacenter;
+  if (elsewhere && !parts_.forward) {
     return Status(Code::kUnavailable, "No path to datacenter");
   }
   if (parts_.admit) {
@@ -126,6 +128,9 @@ Result<UserEvent> NodeEvents::fire_here(UserEvent event, const Call& call) {
   event.id = env::random_uuid(parts_.env.random());
   event.version = 1;
   event.ltime = 0;
+  if (elsewhere)
+    return base::and_then<UserEvent>(parts_.forward(event.name, encode_user_event(event), call),
+                                     [event](Unit) { return event; });
   Status sent = send(std::string(kUserEventPrefix) + event.name, encode_user_event(event));
   if (!sent.ok()) {
     return Status(sent.code(), "error broadcasting event: " + std::string(sent.message()));

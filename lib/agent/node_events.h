@@ -53,6 +53,8 @@ class NodeEvents final : public model::EventBus {
     std::function<Status(std::string name, std::string payload)> send{};
     /// Whether one more may be fired; null: always.
     std::function<Status()> admit{};
+    /// Fires an event in the datacenter of `call`; null: there is no way to others.
+    std::function<Async<Unit>(std::string name, std::string payload, Call call)> forward{};
   };
   /// How many calls of list() may wait at once.
   static constexpr std::size_t kMaxWaiting = 16384;
@@ -89,7 +91,7 @@ class NodeEvents final : public model::EventBus {
     model::UserEventPtr event;
   };
 
-  Result<model::UserEvent> fire_here(model::UserEvent event, const Call& call);
+  Async<model::UserEvent> fire_here(model::UserEvent event, const Call& call);
   /// Gives a message to the pool, or to this node alone.
   Status send(std::string name, std::string payload);
   void take_in(model::UserEvent event);

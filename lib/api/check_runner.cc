@@ -7,7 +7,7 @@
 #include "lib/api/service_form.h"
 #include "lib/health/passive_checks.h"
 #include "lib/health/url.h"
-#include "lib/tls/client.h"
+#include "lib/tls/connection.h"
 
 namespace discovery::api {
 
@@ -117,10 +117,10 @@ void CheckRunner::add(std::uint64_t id, const CheckSpec& check) {
 /// Only those whose checks speak TLS pay for reading the system's certificates.
 void CheckRunner::make_tls() {
   if (std::exchange(has_tls_, true)) return;
-  std::shared_ptr<const tls::ClientContext> verified;
-  std::shared_ptr<const tls::ClientContext> unverified;
-  if (auto made = tls::ClientContext::create({}); made.ok()) verified = *std::move(made);
-  if (auto made = tls::ClientContext::create({.verify = false}); made.ok()) unverified = *std::move(made);
+  std::shared_ptr<const tls::Context> verified;
+  std::shared_ptr<const tls::Context> unverified;
+  if (auto made = tls::Context::create({}); made.ok()) verified = *std::move(made);
+  if (auto made = tls::Context::create({.verify = false}); made.ok()) unverified = *std::move(made);
   checker_.set_tls(std::move(verified), std::move(unverified));
 }
 

@@ -142,6 +142,28 @@ Async<Unit> OpenSession::close() {
       });
 }
 
+namespace {
+
+/// A client agent that has just joined is not in the catalog yet: that is waited for, `tries` times.
+void create_session(const std::shared_ptr<AgentCore>& core, const model::SessionCommand& command,
+                    model::Read wait, int tries, Async<model::Outcome>::Callback done) {
+  core->parts()
+      .backend->apply(command, wait.call)
+      .then([=, done = std::move(done)](Result<model::Outcome> outcome) mutable {
+        const bool is_early = outcome.status().message().find("Missing ") != std::string::npos;
+        if (!is_early || tries == 0 || !core->attached()) return done(std::move(outcome));
+        core->parts()
+            .backend->query(model::ListNodeChecks{command.session.node.str()}, wait)
+            .then([=, done = std::move(done)](const Result<model::Answer>& checks) mutable {
+              if (!checks.ok() || !core->attached()) return done(std::move(outcome));
+              wait.min_index = checks->meta.index;
+              create_session(core, command, std::move(wait), tries - 1, std::move(done));
+            });
+      });
+}
+
+}  // namespace
+
 Async<std::shared_ptr<OpenSession>> OpenSession::open(const std::shared_ptr<AgentCore>& core,
                                                       SessionSpec spec, const Call& call) {
   using Opened = std::shared_ptr<OpenSession>;
@@ -156,9 +178,14 @@ Async<std::shared_ptr<OpenSession>> OpenSession::open(const std::shared_ptr<Agen
         command.session.behavior = spec.delete_keys ? model::kDeleteKeys : model::kReleaseKeys;
         if (ttl > Duration::zero()) command.session.ttl = base::format_go_duration(ttl);
         const Duration begun = parts.env->clock().monotonic();
-        parts.backend->apply(std::move(command), call)
-            .then([core, ttl, begun, token = call.token,
-                   done = std::move(done)](const Result<model::Outcome>& outcome) mutable {
+        constexpr int kTries = 8;
+        model::Read wait;
+        wait.call = call;
+        wait.wait = std::chrono::seconds(1);
+        create_session(
+            core, command, std::move(wait), parts.ends_with_process ? 0 : kTries,
+            [core, ttl, begun, token = call.token,
+             done = std::move(done)](const Result<model::Outcome>& outcome) mutable {
               if (!outcome.ok()) return done(outcome.status());
               if (!core->attached()) return;  // nobody would keep it
               auto state = std::make_shared<SessionState>(core, outcome->id.str());

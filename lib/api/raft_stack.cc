@@ -2,9 +2,11 @@
 
 #include <algorithm>
 #include <charconv>
-#include <exception>
 #include <optional>
 #include <utility>
+
+#include "lib/raft/host_parts.h"
+#include "lib/raft/tcp_transport.h"
 
 namespace discovery::api {
 namespace {
@@ -33,7 +35,7 @@ Status validate(const RaftOptions& options) {
   const auto wrong = [](const std::string& what) { return invalid_argument("RaftOptions::" + what); };
   if (options.id.empty()) return wrong("id: a server needs one, unlike all others'");
   if (options.data_dir.empty()) return wrong("data_dir: what was accepted must be kept somewhere");
-  if (!options.address.empty() && !port_of(options.address))
+  if (!options.address.empty() && !options.transport && !port_of(options.address))
     return wrong("address: \"" + options.address + "\" is no address with a port, such as \"10.0.0.1:7000\"");
   if (!options.listen.empty() && !env::Endpoint::parse(options.listen, 0))
     return wrong("listen: \"" + options.listen + "\" is no IP address with a port");
@@ -52,18 +54,25 @@ Status validate(const RaftOptions& options) {
   return readable.ok() ? Status() : wrong("first_members: " + readable.status().message());
 }
 
-/// Calls the host's code, which may throw.
+/// Calls the host's machine, whose failures are all for good.
 template <class Call>
 Status guarded(const char* what, Call&& call) {
-  try {
-    Status status = call();
-    if (status.ok()) return status;
-    return {Code::kDataLoss, std::string(what) + ": " + status.message()};
-  } catch (const std::exception& thrown) {
-    return {Code::kDataLoss, std::string(what) + " has thrown: " + thrown.what()};
-  } catch (...) {
-    return {Code::kDataLoss, std::string(what) + " has thrown something"};
-  }
+  return raft::call_host(what, [&] {
+    const Status status = call();
+    return status.ok() ? status : Status(Code::kDataLoss, std::string(what) + ": " + status.message());
+  });
+}
+
+Result<std::unique_ptr<raft::Transport>> open_transport(env::Env& env, const RaftOptions& options) {
+  if (options.transport)
+    return raft::adapt(options.transport, env, options.address, options.election_timeout);
+  auto tcp = std::make_unique<raft::TcpTransport>(
+      env, raft::TcpTransport::Options{options.address, options.election_timeout});
+  const std::string& wanted = options.listen.empty() ? options.address : options.listen;
+  const auto at = env::Endpoint::parse(wanted, 0);
+  if (Status status = tcp->listen(at ? *at : env::Endpoint{"0.0.0.0", *port_of(wanted)}); !status.ok())
+    return status;
+  return std::unique_ptr<raft::Transport>(std::move(tcp));
 }
 
 /// For a call that returns nothing but its success.
@@ -114,6 +123,12 @@ Status RaftStack::start() {
   options.core.election_timeout = options_.election_timeout;
   options.directory = options_.data_dir;
   options.snapshot_bytes = options_.snapshot_bytes;
+  options.snapshot_rate = options_.snapshot_rate;
+  if (options_.snapshot_store) options.snapshots = raft::adapt(options_.snapshot_store);
+  if (options_.log_store)
+    options.open_store = [this](const std::string&) {
+      return raft::OpenedLog{raft::adapt(options_.log_store), {}};
+    };
   options.on_fatal = [this](Status why) {
     env_.post([broken = broken_, why = std::move(why)] {
       if (broken) broken(why);
@@ -123,15 +138,9 @@ Status RaftStack::start() {
   if (options_.address.empty()) {
     options.bootstrap = {{raft::Server::kVoter, options_.id, std::string(kNoAddress)}};
   } else {
-    raft::TcpTransport::Options transport;
-    transport.address = options_.address;
-    transport.heartbeat_timeout = options_.election_timeout;
-    transport_ = std::make_unique<raft::TcpTransport>(env_, std::move(transport));
-    const std::string& wanted = options_.listen.empty() ? options_.address : options_.listen;
-    const auto at = env::Endpoint::parse(wanted, 0);
-    if (Status status = transport_->listen(at ? *at : env::Endpoint{"0.0.0.0", *port_of(wanted)});
-        !status.ok())
-      return status;
+    auto opened = open_transport(env_, options_);
+    if (!opened.ok()) return opened.status();
+    transport_ = *std::move(opened);
   }
   *place_ = this;
   metrics_.on_collect([this] { collect(); });
@@ -197,7 +206,7 @@ void RaftStack::read_barrier(Duration timeout, Completion<Unit> done) {
 
 void RaftStack::set_member(RaftMember member, Completion<Unit> done) {
   using Kind = raft::Change::Kind;
-  if (!port_of(member.address))
+  if (!options_.transport && !port_of(member.address))
     return done(invalid_argument("\"" + member.address + "\" is no address with a port"));
   const raft::Server* known = node_->core().configuration().find(member.id);
   const bool demoted = !member.votes && known != nullptr && known->votes();

@@ -16,7 +16,6 @@
 #include "lib/node/stack.h"
 #include "lib/raft/node.h"
 #include "lib/raft/router.h"
-#include "lib/raft/tcp_transport.h"
 
 namespace discovery::api {
 
@@ -84,7 +83,7 @@ class RaftStack final : public node::Stack, private raft::Consumer {
   bool leads_ = false;
   std::vector<Watcher> watchers_;
   std::vector<StateMachine::Command> batch_;  ///< kept for its capacity
-  std::unique_ptr<raft::TcpTransport> transport_;
+  std::unique_ptr<raft::Transport> transport_;
   std::unique_ptr<raft::Router> router_;
   std::unique_ptr<raft::Node> node_;  ///< goes before the router, whom it tells what becomes of commands
   UniqueFunction<void()> ended_;      ///< while it shuts down

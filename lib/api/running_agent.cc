@@ -10,8 +10,8 @@
 
 #include "lib/agent/config.h"
 #include "lib/env/log_tap.h"
+#include "lib/node/agent_stack.h"
 #include "lib/node/remote_stack.h"
-#include "lib/node/server_stack.h"
 
 namespace discovery::api {
 namespace {
@@ -45,9 +45,23 @@ Result<agent::Config> to_config(const AgentOptions& options) {
   config.server = true;
   config.bootstrap = true;
   config.bind_addr = options.advertise;
+  config.encrypt = options.gossip_key;
   config.enable_script_checks = options.enable_script_checks;
   config.node_meta = {options.node_meta.begin(), options.node_meta.end()};
   if (const auto warnings = agent::validate(config); !warnings.ok()) return warnings.status();
+  if (options.mode == Mode::kClient) {
+    if (options.join.empty())
+      return invalid_argument(
+          "AgentOptions::join: a client agent needs the address of a member of its cluster");
+    if (options.gossip_port == 0)
+      return invalid_argument("AgentOptions::gossip_port: others must know where to reach this agent");
+    config.dev_mode = config.server = config.bootstrap = false;  // and it needs no data_dir
+    config.gossip = true;
+    config.ports.serf_lan = options.gossip_port;
+    config.lan.retry_join = options.join;
+    config.lan.retry_interval = std::chrono::seconds(2);
+    config.acl.tokens.default_token = options.token;
+  }
   // After that: port 0, a free one, can be asked for here only.
   Status http = read_listener("http_listen", options.http_listen, config.ports.http, config.addresses.http);
   if (!http.ok()) return http;
@@ -88,7 +102,8 @@ Result<node::MakeStack> stack_maker(const AgentOptions& options, std::shared_ptr
     host.log = log;
     host.broken = std::move(broken);
     host.dns_over_udp = real;
-    auto stack = node::ServerStack::create(env, std::move(*config), std::move(host));
+    host.leaves_when_stopped = !config->server;
+    auto stack = node::AgentStack::create(env, std::move(*config), std::move(host));
     if (!stack.ok()) return stack.status();
     return std::unique_ptr<node::Stack>(*std::move(stack));
   });

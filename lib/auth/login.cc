@@ -14,7 +14,7 @@
 #include "lib/hcl/hcl.h"
 #include "lib/health/url.h"
 #include "lib/health/web_request.h"
-#include "lib/tls/client.h"
+#include "lib/tls/connection.h"
 #include "lib/tls/signature.h"
 
 namespace discovery::auth {
@@ -90,7 +90,7 @@ class Questions {
   using Answered = UniqueFunction<void(Result<hcl::Value>)>;
 
   Questions(env::Env& env, health::Dialer& dialer, const std::string& ca) : world_{env, dialer} {
-    if (auto context = tls::ClientContext::create({.ca_text = ca}); context.ok()) world_.tls = *context;
+    if (auto context = tls::Context::create({.ca_text = ca}); context.ok()) world_.tls = *context;
   }
 
   /// Calls `answered` with a JSON answer, unless the status is none of success.

@@ -57,4 +57,8 @@ struct Opaque {
   friend bool operator==(const Opaque&, const Opaque&) = default;
 };
 
+/// An archive that tells an empty list from none: the log does.
+template <class Archive>
+concept TellsNone = Archive::kTellsNone;
+
 }  // namespace discovery::codec

@@ -394,6 +394,7 @@ std::optional<FactResult> Responder::Impl::ask_catalog(const Lookup& lookup, con
   const Options& options = lookup.zone->options();
   model::Read read;
   read.consistency = options.allow_stale && !lookup.fresh ? Consistency::kStale : Consistency::kDefault;
+  read.accept_last_known = read.consistency == Consistency::kStale;
   read.call.token = options.token;
   if (asked.datacenter != options.datacenter) read.call.datacenter = asked.datacenter;
   read.near = asked.near;

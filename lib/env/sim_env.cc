@@ -89,8 +89,8 @@ class SimTimer final : public Timer {
 
   void start(Duration delay, UniqueFunction<void()> fire) override {
     cancel();
-    if (machine_.drift_ != 0)
-      delay = Duration(static_cast<std::int64_t>(static_cast<double>(delay.count()) / (1 + machine_.drift_)));
+    // Rounded up: who is woken a nanosecond early would wait for that one for ever.
+    if (machine_.drift_ != 0) delay = std::chrono::ceil<Duration>(delay / (1 + machine_.drift_));
     event_ = machine_.world_.schedule(machine_, std::max(delay, Duration::zero()), std::move(fire));
   }
   void cancel() override { machine_.world_.events_.cancel(std::exchange(event_, {})); }

@@ -26,8 +26,8 @@ void Checker::add(CallSpec spec, std::size_t max_output) {
   insert(spec.id, std::move(probe), spec.interval, spec.counts, true);
 }
 
-void Checker::set_tls(std::shared_ptr<const tls::ClientContext> verified,
-                      std::shared_ptr<const tls::ClientContext> unverified) {
+void Checker::set_tls(std::shared_ptr<const tls::Context> verified,
+                      std::shared_ptr<const tls::Context> unverified) {
   world_.tls = std::move(verified);
   world_.tls_unverified = std::move(unverified);
 }

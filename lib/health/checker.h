@@ -42,10 +42,10 @@ class Checker {
  public:
   static constexpr Duration kMinInterval = std::chrono::seconds(1);
   struct Options {
-    std::shared_ptr<const tls::ClientContext> tls{};             ///< null: no TLS
-    std::shared_ptr<const tls::ClientContext> tls_unverified{};  ///< for tls_skip_verify
-    Duration min_interval = kMinInterval;                        ///< shorter ones are made so long
-    std::string docker_host{};                                   ///< parse_docker_host()
+    std::shared_ptr<const tls::Context> tls{};             ///< null: no TLS
+    std::shared_ptr<const tls::Context> tls_unverified{};  ///< for tls_skip_verify
+    Duration min_interval = kMinInterval;                  ///< shorter ones are made so long
+    std::string docker_host{};                             ///< parse_docker_host()
   };
   using Reported = UniqueFunction<void(const Report&)>;
 
@@ -71,8 +71,7 @@ class Checker {
   void remove(std::string_view id);
   std::size_t size() const noexcept { return checks_.size(); }
   /// Takes what HTTPS needs from now on, as in Options.
-  void set_tls(std::shared_ptr<const tls::ClientContext> verified,
-               std::shared_ptr<const tls::ClientContext> unverified);
+  void set_tls(std::shared_ptr<const tls::Context> verified, std::shared_ptr<const tls::Context> unverified);
 
   /// What is known of a check that runs: when its next run begins, or nothing while one is under way.
   struct State {

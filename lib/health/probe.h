@@ -17,7 +17,7 @@
 #include "lib/health/dial.h"
 #include "lib/http1/read_buffer.h"
 #include "lib/model/check_spec.h"
-#include "lib/tls/client.h"
+#include "lib/tls/connection.h"
 
 namespace discovery::health {
 
@@ -50,11 +50,11 @@ class Probe {
 struct ProbeWorld {
   env::Env& env;
   Dialer& dialer;
-  std::shared_ptr<const tls::ClientContext> tls;             ///< for servers that must prove who they are
-  std::shared_ptr<const tls::ClientContext> tls_unverified;  ///< for those that need not
-  std::string docker_host{};                                 ///< parse_docker_host()
-  http1::BufferPool buffers{};                               ///< for answers
-  std::unique_ptr<env::Workers> callers{};                   ///< for functions; made when there is one
+  std::shared_ptr<const tls::Context> tls;             ///< for servers that must prove who they are
+  std::shared_ptr<const tls::Context> tls_unverified;  ///< for those that need not
+  std::string docker_host{};                           ///< parse_docker_host()
+  http1::BufferPool buffers{};                         ///< for answers
+  std::unique_ptr<env::Workers> callers{};             ///< for functions; made when there is one
 };
 
 /// The probe that a definition describes; null for kinds that are not run: those that are reported on, or

@@ -15,7 +15,7 @@
 #include "lib/health/dial.h"
 #include "lib/health/url.h"
 #include "lib/http1/client.h"
-#include "lib/tls/client.h"
+#include "lib/tls/connection.h"
 
 namespace discovery::health {
 
@@ -33,8 +33,8 @@ struct WebTarget {
 struct WebWorld {
   env::Env& env;
   Dialer& dialer;
-  std::shared_ptr<const tls::ClientContext> tls{};
-  std::shared_ptr<const tls::ClientContext> tls_unverified{};
+  std::shared_ptr<const tls::Context> tls{};
+  std::shared_ptr<const tls::Context> tls_unverified{};
 };
 
 /// One request under way. Destroying it cancels it: its callback then never runs.

@@ -10,6 +10,7 @@
 #include "lib/base/go_time.h"
 #include "lib/base/strings.h"
 #include "lib/http/rendering.h"
+#include "lib/model/prepared_query.h"
 
 namespace discovery::http {
 namespace {
@@ -29,6 +30,51 @@ Status parse_cache_control(std::string_view header, ReadParams& params) {
   }
   return {};
 }
+
+/// Gives records of other datacenters their addresses in the network between datacenters.
+struct Translation {
+  const std::string& here;
+  bool changed = false;
+
+  bool is_far(const model::NodePtr& node) const {
+    return node && !node->datacenter.empty() && node->datacenter != here;
+  }
+  void operator()(model::NodePtr& node) {
+    const model::Text* const wan = is_far(node) ? node->tagged_addresses.find("wan") : nullptr;
+    if (wan == nullptr || wan->empty()) return;
+    auto copy = std::make_shared<model::Node>(*node);
+    copy->address = *wan;
+    node = std::move(copy);
+    changed = true;
+  }
+  void operator()(model::ServicePtr& service) {
+    const auto wan = service->tagged_addresses.find("wan");
+    if (wan == service->tagged_addresses.end()) return;
+    auto copy = std::make_shared<model::ServiceInstance>(*service);
+    if (!wan->second.address.empty()) copy->address = wan->second.address;
+    if (wan->second.port != 0) copy->port = wan->second.port;
+    service = std::move(copy);
+    changed = true;
+  }
+  void operator()(model::QueryExecutionPtr& found) {
+    auto copy = std::make_shared<model::QueryExecution>(*found);
+    (*this)(copy->nodes);
+    found = std::move(copy);
+  }
+  template <class Row>
+  void operator()(std::vector<Row>& rows) {
+    for (Row& row : rows) (*this)(row);
+  }
+  template <class Row>
+  void operator()(Row& row) {
+    if constexpr (requires { is_far(row.node); }) {
+      if (!is_far(row.node)) return;
+      (*this)(row.node);
+      if constexpr (requires { row.service; }) (*this)(row.service);
+      if constexpr (requires { row.services; }) (*this)(row.services);
+    }
+  }
+};
 
 /// A read that is under way, and how its answer is to be shown.
 struct Showing {
@@ -88,7 +134,7 @@ void Showing::answer(Reply reply, const model::Answer& answer) && {
 /// Without a body there is a refusal, or nothing to be shown.
 void Showing::send(Reply reply, const Meta& meta, const Rendered* body) const {
   http1::Response response = reply.response();
-  add_caching(response.headers, cache_hit);
+  add_caching(response.headers, cache_hit, meta);
   if (filtered) response.headers.add(kFilteredHeader, "true");
   if (view.shows_meta && (view.meta_when_missing || body != nullptr || !refusal.empty())) {
     Meta shown = meta;
@@ -117,9 +163,12 @@ void ask_and_show(Reply reply, model::Query query, model::Read read, Showing sho
         if (showing.again && answer->meta.last_contact > showing.again->max_stale) {
           const auto again = std::move(showing.again);
           again->read.consistency = showing.consistency = Consistency::kDefault;
+          again->read.accept_last_known = false;
           return ask_and_show(std::move(held), std::move(again->query), std::move(again->read),
                               std::move(showing));
         }
+        if (showing.context.options.translate_addresses)
+          answer = translate_addresses(showing.context, *std::move(answer));
         std::move(showing).answer(std::move(held), *answer);
       });
 }
@@ -191,6 +240,8 @@ Status parse_read(const Request& request, ReadParams& params) {
   if (Status status = parse_wait(request, params.read); !status.ok()) return status;
   params.read.call = request.call();
   if (request.params.empty()) return {};
+  params.read.accept_last_known =
+      !params.must_revalidate && (params.cached || params.read.consistency == Consistency::kStale);
   params.read.filter = request.params.get("filter");
   const std::string_view near = request.params.get("near");
   params.read.near = near == "_agent" ? request.context.options.node_name : near;
@@ -262,10 +313,12 @@ std::optional<bool> note_caching(Context& context, const model::Query& query, co
   return seen && !(params.must_revalidate && caching == Caching::kSimple);
 }
 
-void add_caching(http1::HeaderBlock& headers, std::optional<bool> hit) {
+void add_caching(http1::HeaderBlock& headers, std::optional<bool> hit, const Meta& meta) {
   if (!hit) return;
-  headers.add("X-Cache", *hit ? "HIT" : "MISS");
-  if (*hit) headers.add("Age", 0);
+  const auto age =
+      std::chrono::duration_cast<std::chrono::seconds>(meta.live ? Duration() : meta.last_contact);
+  headers.add("X-Cache", *hit || !meta.live ? "HIT" : "MISS");
+  if (*hit || !meta.live) headers.add("Age", static_cast<std::uint64_t>(age.count()));
 }
 
 void add_contact(http1::HeaderBlock& headers, const Meta& meta) {
@@ -279,6 +332,18 @@ void add_meta(http1::HeaderBlock& headers, const Meta& meta, std::string_view ba
   headers.add("X-Consul-Index", std::max<Index>(meta.index, 1));
   add_contact(headers, meta);
   headers.add("X-Consul-Query-Backend", backend);
+}
+
+model::Answer translate_addresses(const Context& context, model::Answer answer) {
+  // What has come from elsewhere is superseded; what is kept here is not worth a look.
+  if (!context.options.translate_addresses || !answer.shared->superseded()) return answer;
+  model::Value value = answer.value();
+  Translation translation{context.options.datacenter};
+  std::visit(translation, value);
+  if (translation.changed)
+    answer.shared =
+        std::make_shared<const model::SharedAnswer>(std::move(value), nullptr, answer.shared->filtered());
+  return answer;
 }
 
 }  // namespace discovery::http

@@ -71,7 +71,7 @@ std::string_view to_string(Consistency consistency);
 std::optional<bool> note_caching(Context& context, const model::Query& query, const ReadParams& params,
                                  Caching caching);
 /// Adds X-Cache and what belongs to it, if anything is to be said.
-void add_caching(http1::HeaderBlock& headers, std::optional<bool> hit);
+void add_caching(http1::HeaderBlock& headers, std::optional<bool> hit, const Meta& meta);
 
 inline constexpr std::string_view kBlockingQuery = "blocking-query";
 /// Tells who names a token that something is hidden from him.
@@ -82,5 +82,9 @@ void add_contact(http1::HeaderBlock& headers, const Meta& meta);
 
 /// Adds X-Consul-Index and what belongs to it.
 void add_meta(http1::HeaderBlock& headers, const Meta& meta, std::string_view backend = kBlockingQuery);
+
+/// The answer with the addresses at which nodes and instances of other datacenters are reached from here, if
+/// the agent is to show those (translate_wan_addrs).
+model::Answer translate_addresses(const Context& context, model::Answer answer);
 
 }  // namespace discovery::http

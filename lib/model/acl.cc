@@ -200,4 +200,21 @@ std::string rules_of(const NodeIdentity& identity) {
   return rule("node", identity.node, "write") + rule("service_prefix", "", "read");
 }
 
+Result<acl::Rules> rules_of(const std::vector<AclPolicyPtr>& policies) {
+  acl::Rules rules;
+  for (const AclPolicyPtr& policy : policies) {
+    Result<acl::Rules> own = acl::parse_rules(policy->rules);
+    if (!own.ok())
+      return Status(Code::kPermissionDenied,
+                    "the policy " + policy->name + " cannot be read: " + own.status().message());
+    rules.insert(rules.end(), std::make_move_iterator(own->begin()), std::make_move_iterator(own->end()));
+  }
+  return rules;
+}
+
+acl::Rules recovery_rules(const std::string& node) {
+  return {{acl::Resource::kAgent, false, node, acl::Access::kWrite},
+          {acl::Resource::kNode, true, "", acl::Access::kRead}};
+}
+
 }  // namespace discovery::model

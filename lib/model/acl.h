@@ -16,6 +16,7 @@
 #include <discovery/status.h>
 #include <discovery/types.h>
 
+#include "lib/acl/rules.h"
 #include "lib/codec/describe.h"
 #include "lib/model/forward.h"
 #include "lib/model/records.h"
@@ -185,6 +186,10 @@ bool is_identity_name(std::string_view name);
 /// The rules that an identity stands for.
 std::string rules_of(const ServiceIdentity& identity);
 std::string rules_of(const NodeIdentity& identity);
+/// Those of several policies. kPermissionDenied: nobody gets a right because what forbids it cannot be read.
+Result<acl::Rules> rules_of(const std::vector<AclPolicyPtr>& policies);
+/// Those of an agent's recovery token.
+acl::Rules recovery_rules(const std::string& node);
 
 template <class Archive, codec::Described<AclLink> R>
 void describe(Archive& archive, R& link) {

@@ -75,8 +75,8 @@ class AgentControl {
   /// Changes or lists the keys of gossip, in the pool of all datacenters first. What went wrong is in the
   /// reports.
   virtual Async<std::vector<KeyringReport>> change_keys(KeyOrder order, Call call) = 0;
-  /// The servers that agree with each other, as this one sees them.
-  virtual ClusterState cluster() = 0;
+  /// The servers that agree with each other, as one of them sees it. kUnavailable.
+  virtual Async<ClusterState> cluster(Call call) = 0;
   /// Takes a server out of the cluster, by its id or its address. kNotFound with Consul's text; kUnavailable.
   virtual Async<Unit> remove_server(std::string id, std::string address, Call call) = 0;
   /// Lets another server lead, that with the id if it is not empty. kNotFound with Consul's text;
@@ -84,8 +84,8 @@ class AgentControl {
   virtual Async<Unit> transfer_leadership(std::string id, Call call) = 0;
   /// Where the agent is in the network of its datacenter.
   virtual Coordinate coordinate() = 0;
-  /// All datacenters that are known, by name.
-  virtual std::vector<DatacenterPlaces> datacenters() = 0;
+  /// All datacenters that are known, by name. kUnavailable.
+  virtual Async<std::vector<DatacenterPlaces>> datacenters() = 0;
   /// Archives the whole state, while others go on to change it. kUnavailable ("No path to datacenter", "No
   /// cluster leader").
   virtual Async<SavedState> save_state(Call call) = 0;

@@ -141,13 +141,14 @@ void describe(Archive& archive, R& form) {
 /// @{
 inline bool is_whole(const KeyForm& form) { return !form.key.empty(); }
 inline bool is_whole(const NodePtr& node) { return node && !node->name.empty(); }
-inline bool is_whole(const ServicePtr& service) { return service && !service->name.empty(); }
+/// The catalog takes a service without a name.
+inline bool is_whole(const ServicePtr& service) { return service != nullptr; }
 inline bool is_whole(const CheckPtr& check) { return check && !check->check_id.empty(); }
 inline bool is_whole(const ServiceNodeForm& form) {
   return !form.node.name.empty() && !form.service.name.empty();
 }
 inline bool is_whole(const HealthForm& form) {
-  return is_whole(form.node) && is_whole(form.service) &&
+  return is_whole(form.node) && form.service && !form.service->name.empty() &&
          std::all_of(form.checks.begin(), form.checks.end(),
                      [](const CheckPtr& check) { return is_whole(check); });
 }

@@ -54,8 +54,8 @@ class Backend {
   /// kCancelled.
   ///
   /// Whoever gave an answer marks it as superseded (SharedAnswer): who holds the state, before anybody can be
-  /// shown a later one; others once they hear of it, which takes a watch of the same question. Who keeps such
-  /// an answer lets it age.
+  /// shown a later one; others once they hear of it, which takes a watch of the same question. What a server
+  /// has answered over RPC is superseded from the start, since nobody will hear of it.
   virtual Async<Answer> query(Query query, Read read) = 0;
 
   /// Puts off the end of a session by its TTL, counted anew, and returns it; of one without a TTL it does

@@ -303,4 +303,23 @@ ServicePtr merge_central_config(const ServiceInstance& service, const FindEntry&
   return merged;
 }
 
+ConnectProxy central_config(const ServiceInstance& service, const FindEntry& find) {
+  Central central(service, find);
+  ConnectProxy said;
+  said.config = to_opaque(central.config);
+  said.mode = std::move(central.mode);
+  said.transparent_proxy = central.transparent_proxy;
+  said.mesh_gateway = std::move(central.mesh_gateway);
+  said.expose = std::move(central.expose);
+  said.access_logs = std::move(central.access_logs);
+  said.envoy_extensions = std::move(central.extensions);
+  for (const auto& [name, config] : central.upstreams) {
+    Upstream& upstream = said.upstreams.emplace_back();
+    upstream.destination_peer = name.first;
+    upstream.destination_name = name.second;
+    upstream.config = to_opaque(config);
+  }
+  return said;
+}
+
 }  // namespace discovery::model

@@ -16,4 +16,8 @@ bool takes_central_config(const ServiceInstance& service);
 /// Pure.
 ServicePtr merge_central_config(const ServiceInstance& service, const FindEntry& find);
 
+/// What the entries say of an instance, for an agent that merges it itself: of upstreams their names and
+/// their configuration. REQUIRES: takes_central_config(). Pure.
+ConnectProxy central_config(const ServiceInstance& service, const FindEntry& find);
+
 }  // namespace discovery::model

@@ -121,4 +121,16 @@ Status validate(SessionCommand& command, Duration ttl_min) {
   return check_session_names(session);
 }
 
+std::string datacenter_of(const Command& command) {
+  return std::visit(
+      [](const auto& kind) -> std::string {
+        if constexpr (requires { kind.datacenter; }) {
+          return kind.datacenter;
+        } else {
+          return {};
+        }
+      },
+      command);
+}
+
 }  // namespace discovery::model

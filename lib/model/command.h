@@ -153,6 +153,9 @@ Status validate(const DeregisterCommand& command);
 /// `ttl_min` is the shortest TTL that may be asked for.
 Status validate(SessionCommand& command, Duration ttl_min);
 
+/// The datacenter that a command says itself that it is for; empty: it says none. Pure.
+std::string datacenter_of(const Command& command);
+
 /// The log's form of a command: Consul's message type, a byte, and its request in MessagePack.
 std::string encode(const Command& command);
 /// kDataLoss if the bytes are no known command; kNotFound if that may be ignored. `ignored`, if given, gets

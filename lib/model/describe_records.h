@@ -172,7 +172,10 @@ void describe_service(Archive& archive, R& service, bool null_lists) {
   archive.field("Service", service.name);
   archive.field("Tags", service.tags, {.null_if_empty = null_lists});
   archive.field("Address", service.address);
-  archive.field("TaggedAddresses", service.tagged_addresses, {.omit_empty = true});
+  // Consul's agents give each service such a map, and register it again and again where it comes back
+  // without.
+  const bool has_map = codec::TellsNone<Archive> && service.id != kConsulService;
+  archive.field("TaggedAddresses", service.tagged_addresses, {.omit_empty = !has_map});
   archive.field("Meta", service.meta, {.null_if_empty = true});
   archive.field("Port", service.port, {.omit_empty = true});
   archive.field("SocketPath", service.socket_path, {.omit_empty = true, .hidden_from_filter = true});
@@ -192,7 +195,8 @@ void describe_service(Archive& archive, R& service, bool null_lists) {
 
 template <class Archive, codec::Described<ServiceInstance> R>
 void describe(Archive& archive, R& service) {
-  describe_service(archive, service, false);
+  // Consul's servers take an empty list in the place of none for a change, and would count it.
+  describe_service(archive, service, codec::TellsNone<Archive>);
 }
 
 template <class Archive, codec::Described<CheckDefinition> R>
@@ -247,7 +251,7 @@ void describe_health_check(Archive& archive, R& check, bool null_lists) {
 
 template <class Archive, codec::Described<HealthCheck> R>
 void describe(Archive& archive, R& check) {
-  describe_health_check(archive, check, false);
+  describe_health_check(archive, check, codec::TellsNone<Archive>);
 }
 
 /// The flat form of an instance and its node.

@@ -20,7 +20,7 @@ Code code_of_failure(std::string_view text, bool writes) {
     return writes ? Code::kUnknownOutcome : Code::kUnavailable;
   }
   if (says(text, {"No cluster leader", "No path to datacenter", "No known Consul servers",
-                  "rpc error getting client"})) {
+                  "Remote DC has no server currently reachable", "rpc error getting client"})) {
     return Code::kUnavailable;
   }
   if (says(text, {"ACL not found"})) return Code::kUnauthenticated;

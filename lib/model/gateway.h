@@ -7,6 +7,7 @@
 #include "lib/codec/describe.h"
 #include "lib/model/forward.h"
 #include "lib/model/records.h"
+#include "lib/model/shape.h"
 
 namespace discovery::model {
 
@@ -28,20 +29,16 @@ struct GatewayService {
   RaftIndexes index;
 };
 
-/// A name as Consul wraps it.
-struct NamedService {
-  const std::string& name;
-};
-template <class Archive>
-void describe(Archive& archive, const NamedService& service) {
-  archive.field("Name", service.name);
-}
-
-template <class Archive>
-void describe(Archive& archive, const GatewayService& row) {
+template <class Archive, codec::Described<GatewayService> R>
+void describe(Archive& archive, R& row) {
   constexpr codec::FieldOptions kOmitted{.omit_empty = true};
-  archive.field("Gateway", NamedService{row.gateway});
-  archive.field("Service", NamedService{row.service});
+  ServiceKey gateway{row.gateway}, service{row.service};
+  archive.field("Gateway", gateway);
+  archive.field("Service", service);
+  if constexpr (!std::is_const_v<R>) {
+    row.gateway = std::move(gateway.name);
+    row.service = std::move(service.name);
+  }
   archive.field("GatewayKind", row.gateway_kind);
   archive.field("Port", row.port, kOmitted);
   archive.field("Protocol", row.protocol, kOmitted);

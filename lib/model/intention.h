@@ -82,9 +82,9 @@ template <class Archive, codec::Described<Intention> R>
 void describe(Archive& archive, R& intention) {
   constexpr codec::FieldOptions kOmitted{.omit_empty = true};
   std::string name_space = "default";
-  if constexpr (requires { Archive::kTellsNone; }) {  // as Go's bytes
-    if (!intention.created_at.empty()) archive.time("CreatedAt", intention.created_at);
-    if (!intention.updated_at.empty()) archive.time("UpdatedAt", intention.updated_at);
+  if constexpr (codec::TellsNone<Archive> || !std::is_const_v<R>) {  // as Go's bytes
+    if (!std::is_const_v<R> || !intention.created_at.empty()) archive.time("CreatedAt", intention.created_at);
+    if (!std::is_const_v<R> || !intention.updated_at.empty()) archive.time("UpdatedAt", intention.updated_at);
   } else {
     archive.field("CreatedAt", intention.created_at, {.omit_empty = true, .hidden_from_filter = true});
     archive.field("UpdatedAt", intention.updated_at, {.omit_empty = true, .hidden_from_filter = true});

@@ -108,6 +108,8 @@ struct QueryExecution {
   /// The nodes are in the order of their distance: how many of them are equally far, the nearest first. Those
   /// come by turns; see in_turn().
   std::vector<std::size_t> ties{};
+  /// For who fails over to other datacenters; null where that is somebody else. Never shown.
+  PreparedQueryPtr executed{};
 };
 
 /// The order in which one client is to try what was found: among equals another one for each `draw`, a random

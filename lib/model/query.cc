@@ -6,6 +6,8 @@
 #include <vector>
 
 #include "lib/base/strings.h"
+#include "lib/codec/msgpack.h"
+#include "lib/model/prepared_query.h"
 
 namespace discovery::model {
 namespace {
@@ -145,6 +147,7 @@ class Speller {
     number(query.connect ? 1 : 0);
     text(query.agent);
     text(query.client);
+    text(query.given ? codec::to_msgpack(*query.given) : std::string());
   }
   void operator()(const ExplainPreparedQuery& query) {
     text(query.id_or_name);

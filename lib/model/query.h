@@ -220,10 +220,11 @@ struct ListPreparedQueries {};
 /// QueryExecutions with one; kNotFound.
 struct ExecutePreparedQuery {
   std::string id_or_name;
-  std::size_t limit = 0;  ///< of instances; 0: none
-  bool connect = false;   ///< those that speak for the service in the mesh
-  std::string agent{};    ///< the node that "_agent" stands for
-  std::string client{};   ///< the address that "_ip" stands for
+  std::size_t limit = 0;     ///< of instances; 0: none
+  bool connect = false;      ///< those that speak for the service in the mesh
+  std::string agent{};       ///< the node that "_agent" stands for
+  std::string client{};      ///< the address that "_ip" stands for
+  PreparedQueryPtr given{};  ///< instead of one that is kept here: that of a datacenter which fails over
 };
 /// The query that would be executed, with its template filled in. Answer: PreparedQueries with one;
 /// kNotFound.

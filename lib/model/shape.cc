@@ -464,16 +464,6 @@ std::map<ServiceKey, codec::Opaque> by_service(const hcl::Value& value) {
   return services;
 }
 
-std::uint64_t hash_of(const Part& part) {
-  // FNV-1a, http://www.isthe.com/chongo/tech/comp/fnv/
-  std::uint64_t hash = 14695981039346656037U;
-  for (const char c : codec::to_msgpack(part)) {
-    hash ^= static_cast<unsigned char>(c);
-    hash *= 1099511628211U;
-  }
-  return hash;
-}
-
 Result<hcl::Value> read_content(codec::Value source, const Shape& shape, std::vector<std::string>& unknown) {
   ContentReader reader(unknown);
   hcl::Value content = reader.read_record(source, shape, {});

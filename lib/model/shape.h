@@ -55,11 +55,15 @@ struct ShapeField {
   bool omit_empty = true;        ///< JSON leaves it out when it says nothing
   bool keeps_zero = false;       ///< 0 and false say something
   std::string_view alias{};      ///< another name that is read
+  bool narrow = false;           ///< of 32 bits, for hash_of()
+  bool hashed = true;            ///< counts for hash_of()
 };
 
 /// The fields of a kind of record, in the order in which they are shown.
 struct Shape {
   std::span<const ShapeField> fields;
+  std::string_view name{};    ///< of the type in Consul, for hash_of()
+  bool in_namespace = false;  ///< likewise: it has an `EnterpriseMeta` there
 
   /// The field of that name, as it is spelled here; null if there is none.
   const ShapeField* find(std::string_view name) const noexcept;
@@ -134,7 +138,8 @@ class Editor {
   hcl::Value* content_;
 };
 
-/// What a record says as a number, equal for equal ones, wherever it is computed.
+/// What a record says as a number. It is Consul's, whose servers compute it anew from a snapshot, and must
+/// show the same as ours.
 std::uint64_t hash_of(const Part& part);
 
 /// Reads a record as Consul reads configuration entries: names without regard to case and underscores, and
@@ -162,19 +167,13 @@ constexpr bool is_collection(ShapeField::Type type) {
          type == Type::kLabels || type == Type::kRecords || type == Type::kRecordMap;
 }
 
-/// Whether an archive tells an empty list from none: the log does.
-template <class Archive>
-constexpr bool kTellsNone = requires {
-  Archive::kTellsNone;
-};
-
 /// As describe.h says, but from the shape.
 template <class Archive>
 void describe(Archive& archive, const Part& part) {
   using Type = ShapeField::Type;
   for (const ShapeField& field : part.shape()->fields) {
     const hcl::Value* const value = part.find(field.name);
-    const bool says = field.keeps_zero || (kTellsNone<Archive> && is_collection(field.type));
+    const bool says = field.keeps_zero || (codec::TellsNone<Archive> && is_collection(field.type));
     const codec::FieldOptions options{.omit_empty = field.omit_empty && !(says && value)};
     if (value == nullptr && !options.omit_empty && is_collection(field.type)) {
       archive.field(field.name, codec::Opaque());
@@ -218,7 +217,7 @@ void describe(Archive& archive, const Part& part) {
         archive.field(field.name, part.labels(field.name), options);
         break;
       case Type::kByService:
-        if constexpr (kTellsNone<Archive>) {
+        if constexpr (codec::TellsNone<Archive>) {
           if (value != nullptr) {
             archive.field(field.name, by_service(*value), options);
             break;
@@ -260,6 +259,9 @@ constexpr ShapeField lower(std::string_view name) { return {name, Type::kLower};
 constexpr ShapeField upper(std::string_view name) { return {name, Type::kUpper}; }
 constexpr ShapeField flag(std::string_view name) { return {name, Type::kBool}; }
 constexpr ShapeField integer(std::string_view name) { return {name, Type::kInteger}; }
+constexpr ShapeField integer32(std::string_view name) {
+  return {.name = name, .type = Type::kInteger, .narrow = true};
+}
 constexpr ShapeField real(std::string_view name) { return {name, Type::kReal}; }
 constexpr ShapeField duration(std::string_view name) { return {name, Type::kDuration}; }
 constexpr ShapeField nanoseconds(std::string_view name) { return {name, Type::kNanoseconds}; }
@@ -269,7 +271,9 @@ constexpr ShapeField upper_texts(std::string_view name) { return {name, Type::kU
 constexpr ShapeField integers(std::string_view name) { return {name, Type::kIntegers}; }
 constexpr ShapeField labels(std::string_view name) { return {name, Type::kLabels}; }
 constexpr ShapeField any(std::string_view name) { return {name, Type::kAny}; }
-constexpr ShapeField by_service(std::string_view name) { return {name, Type::kByService}; }
+constexpr ShapeField by_service(std::string_view name, const Shape& shape) {
+  return {name, Type::kByService, &shape};
+}
 constexpr ShapeField record(std::string_view name, const Shape& shape) {
   return {name, Type::kRecord, &shape};
 }

@@ -7,6 +7,7 @@
 #include <string>
 #include <string_view>
 
+#include "lib/codec/describe.h"
 #include "lib/model/query.h"
 
 namespace discovery::model {
@@ -26,7 +27,7 @@ inline constexpr std::string_view kRoutingSource = "routing-config";
 struct Neighbour {
   /// Why it is one: kRoutingSource, "proxy-registration", "specific-intention", "wildcard-intention" or
   /// "default-allow".
-  std::string_view source{};
+  std::string source{};
   IntentionDecision intention{};
 };
 
@@ -43,8 +44,8 @@ struct Topology {
   Neighbours downstreams{};
 };
 
-template <class Archive>
-void describe(Archive& archive, const IntentionDecision& decision) {
+template <class Archive, codec::Described<IntentionDecision> R>
+void describe(Archive& archive, R& decision) {
   archive.field("Allowed", decision.allowed);
   archive.field("HasPermissions", decision.has_permissions);
   archive.field("ExternalSource", decision.external_source);

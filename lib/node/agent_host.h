@@ -38,6 +38,8 @@ struct AgentHost {
   std::function<std::unique_ptr<server::ReplicatedLog>(env::Env&)> make_log{};
   /// The web interface, for those who switch it on. Left out: there is none.
   http::SiteBundle site{};
+  /// Whether it leaves its pools whenever it is stopped in good order, and not only when it is asked to.
+  bool leaves_when_stopped = false;
   /// DNS over UDP has threads and sockets of its own, which a simulated world does not.
   bool dns_over_udp = true;
 };

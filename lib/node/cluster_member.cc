@@ -4,10 +4,14 @@
 #include <chrono>
 #include <utility>
 
+#include "lib/agent/event_message.h"
+#include "lib/base/and_then.h"
 #include "lib/base/go_time.h"
 #include "lib/base/strings.h"
+#include "lib/codec/json_reader.h"
 #include "lib/codec/msgpack.h"
 #include "lib/gossip/consul_pool.h"
+#include "lib/node/settings.h"
 
 namespace discovery::node {
 namespace {
@@ -20,9 +24,8 @@ constexpr Duration kFirstPause = std::chrono::seconds(1);
 constexpr Duration kRemovalPatience = std::chrono::seconds(5);
 constexpr Duration kRemovalInterval = std::chrono::milliseconds(50);
 constexpr Duration kCallTimeout = std::chrono::seconds(10);
-/// Heartbeats are at least this frequent: whoever has not heard from its leader for twice as long is taken
-/// for ill (model::AutopilotConfig::last_contact_threshold).
-constexpr Duration kHeartbeat = std::chrono::milliseconds(100);
+/// So long a server that stops still answers what it has begun.
+constexpr Duration kDrainTime = std::chrono::milliseconds(200);
 
 /// What a server answers to Status.RaftStats.
 struct StandingReply {
@@ -59,15 +62,51 @@ Result<model::LogStanding> read_standing(std::string_view bytes) {
   return standing;
 }
 
-std::string server_address(const agent::Config& config, const agent::AgentIdentity& identity) {
-  return env::Endpoint{identity.address, static_cast<std::uint16_t>(config.ports.server)}.to_string();
+raft::TcpTransport::Options transport_options(const agent::Config& config, AgentTls& tls) {
+  const Duration patience = std::chrono::seconds(config.raft_multiplier);
+  return {.address = server_address(config),
+          .heartbeat_timeout = patience,
+          .dial = tls.dial(config.datacenter, patience)};
 }
 
-raft::TcpTransport::Options transport_options(const agent::Config& config, const std::string& address) {
-  raft::TcpTransport::Options options;
-  options.address = address;
-  options.heartbeat_timeout = std::chrono::seconds(config.raft_multiplier);
-  return options;
+/// A row of peers.json
+/// (https://developer.hashicorp.com/consul/tutorials/datacenter-operations/recovery-outage).
+struct RecoveredPeer {
+  std::string id, address;
+  bool non_voter = false;
+};
+template <class Archive, codec::Described<RecoveredPeer> R>
+void describe(Archive& archive, R& peer) {
+  archive.field("id", peer.id);
+  archive.field("address", peer.address);
+  archive.field("non_voter", peer.non_voter);
+}
+
+std::string peers_file(const agent::Config& config) { return config.data_dir + "/raft/peers.json"; }
+
+/// None where there is no such file.
+Result<std::vector<raft::Server>> read_peers(env::Files& files, const std::string& path,
+                                             const std::string& self) {
+  constexpr std::size_t kMostBytes = std::size_t{1} << 20;
+  const auto wrong = [&](const std::string& why) {
+    return invalid_argument("recovery failed to parse " + path + ": " + why +
+                            R"(. It lists the servers that are left: [{"id": ")" + self +
+                            R"(", "address": "IP:8300"}, ...])");
+  };
+  raft::Configuration members;
+  const Result<std::string> text = files.read(path, kMostBytes);
+  if (text.status().code() == Code::kNotFound) return members.servers;
+  if (!text.ok()) return text.status();
+  std::vector<RecoveredPeer> peers;
+  if (Status status = codec::from_json(*text, peers); !status.ok()) return wrong(status.message());
+  for (const RecoveredPeer& peer : peers) {
+    if (env::Endpoint::parse(peer.address, 0).value_or(env::Endpoint()).port == 0)
+      return wrong(base::go_quote(peer.address) + " is no IP address with a port");
+    members.servers.push_back(
+        {peer.non_voter ? raft::Server::kNonVoter : raft::Server::kVoter, peer.id, peer.address});
+  }
+  if (members.find(self) == nullptr) return wrong("this server is not in it");
+  return members.servers;
 }
 
 }  // namespace
@@ -79,10 +118,9 @@ FirstServers first_servers(const std::vector<server::KnownServer>& known, unsign
     if (each.status == gossip::Member::Status::kLeft) continue;
     if (each.agent.expect != 0 && each.agent.expect != expect)
       return {{},
-              false,
               each.agent.name + " expects " + std::to_string(each.agent.expect) + " servers, and this one " +
                   std::to_string(expect) + ": all must expect the same"};
-    if (each.agent.bootstrap) return {{}, false, each.agent.name + " is in bootstrap mode, and begins alone"};
+    if (each.agent.bootstrap) return {{}, each.agent.name + " is in bootstrap mode, and begins alone"};
     voters += each.agent.voter ? 1 : 0;
     first.servers.push_back(
         {each.agent.voter ? raft::Server::kVoter : raft::Server::kNonVoter, each.agent.id, each.address});
@@ -96,30 +134,22 @@ FirstServers first_servers(const std::vector<server::KnownServer>& known, unsign
 
 ClusterMember::ClusterMember(Parts parts)
     : parts_(std::move(parts)),
-      port_(parts_.env, {}),
-      transport_(parts_.env,
-                 transport_options(parts_.config, server_address(parts_.config, parts_.identity))),
-      dial_([&env = parts_.env](const std::string& address, rpc::ServerConnection::Opened done) {
-        const auto to = env::Endpoint::parse(address, 0);
-        if (!to) return done(invalid_argument("no address of a server: " + address));
-        env.connect(*to, kCallTimeout, std::move(done));
-      }),
+      port_(parts_.env, {.max_per_address = static_cast<std::size_t>(
+                             std::max(parts_.config.limits.rpc_max_conns_per_client, 0))}),
+      transport_(parts_.env, transport_options(parts_.config, parts_.tls)),
       expect_(static_cast<unsigned>(std::max(parts_.config.bootstrap_expect, 0))),
       timer_(parts_.env.make_timer()),
-      leaving_(parts_.env.make_timer()) {}
+      leaving_(parts_.env.make_timer()),
+      draining_(parts_.env.make_timer()) {}
 
 ClusterMember::~ClusterMember() = default;
 
 std::unique_ptr<server::RaftLog> ClusterMember::make_log() {
   const agent::Config& config = parts_.config;
-  raft::NodeOptions options;
-  options.core.id = parts_.identity.self.node_id;
-  options.core.election_timeout = std::chrono::seconds(config.raft_multiplier);
-  options.core.heartbeat = kHeartbeat;
-  options.directory = config.data_dir + "/raft";
+  raft::NodeOptions options = raft_options(config, parts_.identity.self.node_id);
   options.on_fatal = parts_.broken;
-  if (config.raft_log_store == "leveldb") options.open_store = raft::open_leveldb_log;
-  options.bootstrap = {{raft::Server::kVoter, options.core.id, server_address(config, parts_.identity)}};
+  recovery_ = read_peers(parts_.env.files(), peers_file(config), options.core.id);
+  if (recovery_.ok()) options.recover = *recovery_;
   // Data from a time before there were clusters name nobody: they are this server's own.
   options.bootstraps_new = config.bootstrap || expect_ == 1;
   if (expect_ == 1) expect_ = 0;
@@ -129,7 +159,7 @@ std::unique_ptr<server::RaftLog> ClusterMember::make_log() {
 }
 
 void ClusterMember::introduce(server::ServerOptions& options) {
-  options.rpc_address = server_address(parts_.config, parts_.identity);
+  options.rpc_address = server_address(parts_.config);
   options.raft_log = log_;
   options.neighbours = this;
   options.dial = [this](const std::string& address) { return make_client(address); };
@@ -137,16 +167,36 @@ void ClusterMember::introduce(server::ServerOptions& options) {
 
 ClusterMember::Answering::Answering(env::Env& env, server::Server& server, ClusterMember& member)
     : guarded(member, server),
-      calls(env, server, guarded,
+      calls(env, *member.datacenters_, guarded,
             {.datacenter = member.parts_.config.datacenter,
              .default_allow = member.parts_.config.acl.default_policy != "deny"}),
       snapshots(env, guarded, {}),
-      subscriptions(env, server) {}
+      subscriptions(env, *member.datacenters_, guarded) {}
 
-Status ClusterMember::listen(server::Server& server) {
-  using rpc::Protocol;
+model::Backend& ClusterMember::attach(server::Server& server) {
   server_ = &server;
-  answering_ = std::make_unique<Answering>(parts_.env, server, *this);
+  client::Datacenters::Options options;
+  options.own = parts_.config.datacenter;
+  options.nearest = [this] {
+    return pools_ != nullptr ? pools_->nearest_datacenters() : std::vector{parts_.config.datacenter};
+  };
+  options.dial = [this](const std::string& datacenter) { return parts_.tls.dial(datacenter); };
+  datacenters_ = std::make_unique<client::Datacenters>(parts_.env, server, std::move(options));
+  return *datacenters_;
+}
+
+Status ClusterMember::start() {
+  if (!recovery_.ok()) return recovery_.status();
+  if (Status status = server_->start(); !status.ok() || recovery_->empty()) return status;
+  parts_.env.log().write(Level::kWarn, "agent.server",
+                         "the cluster is those of peers.json now; the file is deleted");
+  return parts_.env.files().remove(peers_file(parts_.config));
+}
+
+Status ClusterMember::listen() {
+  using rpc::Protocol;
+  answering_ = std::make_unique<Answering>(parts_.env, *server_, *this);
+  port_.set_guard(parts_.tls);
   port_.serve(Protocol::kRaft, [this](auto stream) { transport_.accept(std::move(stream)); });
   const auto serve = [this](Protocol protocol, void (*take)(Answering&, std::unique_ptr<env::Stream>)) {
     port_.serve(protocol, [this, take](std::unique_ptr<env::Stream> stream) {
@@ -169,6 +219,7 @@ void ClusterMember::end() {
   server_ = nullptr;
   log_ = nullptr;
   clients_.clear();
+  datacenters_->end();
 }
 
 void ClusterMember::set_pools(Pools* pools) {
@@ -176,7 +227,8 @@ void ClusterMember::set_pools(Pools* pools) {
   if (pools_ != nullptr) begin_cluster();
 }
 
-void ClusterMember::on_member(const gossip::Member& member) {
+void ClusterMember::on_member(gossip::PoolKind pool, const gossip::Member& member) {
+  if (pool == gossip::PoolKind::kWan) return datacenters_->on_member(member);
   if (server_ != nullptr) server_->on_member(member.name);
   begin_cluster();
 }
@@ -240,6 +292,17 @@ void ClusterMember::hand_over(UniqueFunction<void()> done) {
   });
 }
 
+void ClusterMember::drain(Duration grace, UniqueFunction<void()> done) {
+  if (!answering_ || core().configuration().voters() < 2) return done();
+  answering_->calls.drain();
+  drained_ = std::move(done);
+  const auto end = [this] {
+    if (drained_) std::exchange(drained_, nullptr)();
+  };
+  draining_->start(grace, end);
+  hand_over([this, end] { draining_->start(kDrainTime, end); });
+}
+
 void ClusterMember::await_removal(UniqueFunction<void()> done) {
   const Duration until = parts_.env.clock().monotonic() + kRemovalPatience;
   const auto shared = std::make_shared<UniqueFunction<void()>>(std::move(done));
@@ -267,23 +330,23 @@ Status cannot_lead(const std::string& id, const std::string& self) {
 }
 
 Async<Unit> ClusterMember::remove_server(std::string id, std::string address, Call call) {
+  const Result<rpc::Client*> other = addressee(call, true);
+  if (!other.ok()) return other.status();
+  if (*other != nullptr) return at(**other).remove_server(std::move(id), std::move(address), std::move(call));
   const auto& servers = core().configuration().servers;
   const auto found = std::find_if(servers.begin(), servers.end(), [&](const raft::Server& each) {
     return id.empty() ? each.address == address : each.id == id;
   });
   if (found == servers.end()) return not_in_cluster(id, address);
-  if (core().role() != raft::Role::kLeader) {
-    return ask_leader("Operator.RaftRemovePeerByID",
-                      {{"Datacenter", parts_.config.datacenter}, {"ID", found->id}, {"Token", call.token}});
-  }
   return changing([this, id = found->id](UniqueFunction<void(Status)> done) {
     log_->node().change({raft::Change::Kind::kRemove, id, {}}, std::move(done));
   });
 }
 
 Async<Unit> ClusterMember::transfer_leadership(std::string id, Call call) {
-  if (core().role() != raft::Role::kLeader)
-    return ask_leader("Operator.TransferLeader", {{"ID", id}, {"Token", call.token}});
+  const Result<rpc::Client*> other = addressee(call, true);
+  if (!other.ok()) return other.status();
+  if (*other != nullptr) return at(**other).transfer_leadership(std::move(id), std::move(call));
   if (id.empty() && core().configuration().voters() < 2)
     return Status(Code::kFailedPrecondition, "cannot find peer");
   if (id == core().options().id || (!id.empty() && core().configuration().find(id) == nullptr))
@@ -293,23 +356,13 @@ Async<Unit> ClusterMember::transfer_leadership(std::string id, Call call) {
   });
 }
 
-/// Calls a method that answers nothing.
-Async<Unit> ClusterMember::ask_leader(std::string method,
-                                      const std::map<std::string, std::string>& arguments) {
+Result<rpc::Client*> ClusterMember::addressee(const Call& call, bool takes_leader) {
+  if (server_ == nullptr) return server::no_leader();
+  if (!datacenters_->is_here(call.datacenter)) return datacenters_->route(call.datacenter);
+  if (!takes_leader || server_->leader() != nullptr) return static_cast<rpc::Client*>(nullptr);
   const std::string leader = log_->leader_address();
-  if (leader.empty()) return server::no_leader();
-  std::string bytes;
-  codec::MsgpackWriter writer(bytes);
-  writer.map(arguments.size());
-  for (const auto& [name, value] : arguments) writer.field(name, value);
-  return Async<Unit>::pending([this, leader, method = std::move(method),
-                               bytes = std::move(bytes)](Async<Unit>::Callback done) mutable {
-    client(leader)
-        .call(std::move(method), std::move(bytes), {.timeout = kCallTimeout})
-        .then([done = std::move(done)](const Result<std::string>& reply) mutable {
-          reply.ok() ? done(Unit{}) : done(reply.status());
-        });
-  });
+  if (leader.empty() || core().role() == raft::Role::kLeader) return server::no_leader();
+  return &client_of(leader);
 }
 
 // --- what is known of others, and asked -------------------------------------------------------------------
@@ -326,13 +379,14 @@ void ClusterMember::force_leave(const std::string& name) {
 std::unique_ptr<rpc::Client> ClusterMember::make_client(const std::string& address) const {
   rpc::Client::Options options;
   options.datacenter = parts_.config.datacenter;
+  options.dial = parts_.tls.dial(options.datacenter);
   options.hold = {};  // whoever asks knows when to ask again, and whom
   auto client = std::make_unique<rpc::Client>(parts_.env, std::move(options));
   client->set_servers({address});
   return client;
 }
 
-rpc::Client& ClusterMember::client(const std::string& address) {
+rpc::Client& ClusterMember::client_of(const std::string& address) {
   std::unique_ptr<rpc::Client>& client = clients_[address];
   if (!client) client = make_client(address);
   return *client;
@@ -341,7 +395,7 @@ rpc::Client& ClusterMember::client(const std::string& address) {
 void ClusterMember::ask_standing(const std::string& address,
                                  UniqueFunction<void(Result<model::LogStanding>)> done) {
   constexpr char kNoArguments = '\x80';  // an empty map
-  client(address)
+  client_of(address)
       .call("Status.RaftStats", std::string(1, kNoArguments), {.timeout = kCallTimeout})
       .then([done = std::move(done)](const Result<std::string>& reply) mutable {
         reply.ok() ? done(read_standing(*reply)) : done(reply.status());
@@ -352,7 +406,7 @@ void ClusterMember::ask_peers(const std::string& address,
                               UniqueFunction<void(Result<std::vector<std::string>>)> done) {
   model::Read read;
   read.call.timeout = kCallTimeout;
-  client(address)
+  client_of(address)
       .query(model::ListPeers{}, std::move(read))
       .then([done = std::move(done)](const Result<model::Answer>& answer) mutable {
         if (!answer.ok()) return done(answer.status());
@@ -367,62 +421,68 @@ model::LogStanding ClusterMember::standing() {
 
 // --- what others ask of this server -----------------------------------------------------------------------
 
-Async<model::ClusterState> ClusterMember::cluster(Call /*call*/) {
-  if (server_ == nullptr || server_->cluster() == nullptr) return server::no_leader();
+Async<model::ClusterState> ClusterMember::cluster(Call call) {
+  const Result<rpc::Client*> other = addressee(call, false);
+  if (!other.ok()) return other.status();
+  if (*other != nullptr) return at(**other).cluster(std::move(call));
   return *server_->cluster();
 }
 
-Async<Unit> ClusterMember::fire_event(std::string name, std::string message, Call /*call*/) {
+Async<Unit> ClusterMember::fire_event(std::string name, std::string message, Call call) {
+  const Result<rpc::Client*> other = addressee(call, false);
+  if (!other.ok()) return other.status();
+  if (*other != nullptr) return at(**other).fire_event(std::move(name), std::move(message), std::move(call));
   if (pools_ == nullptr) return no_pools();
-  const Status fired = pools_->fire(std::move(name), std::move(message));
+  const Status fired = pools_->fire(std::string(agent::kUserEventPrefix) + name, std::move(message));
   return fired.ok() ? Async<Unit>(Unit{}) : Async<Unit>(fired);
 }
 
-Async<std::vector<model::KeyringReport>> ClusterMember::change_keys(model::KeyOrder order, Call /*call*/) {
+/// In this server's pools, and then in those of the other datacenters, one after another.
+Async<std::vector<model::KeyringReport>> ClusterMember::change_keys(model::KeyOrder order, Call call) {
+  using Reports = std::vector<model::KeyringReport>;
   if (pools_ == nullptr) return no_pools();
-  return pools_->change_keys(std::move(order));
+  Async<Reports> all = pools_->change_keys(order);
+  if (std::exchange(order.local_only, true)) return all;
+  for (const std::string& name : pools_->nearest_datacenters()) {
+    if (datacenters_->is_here(name)) continue;
+    call.datacenter = name;
+    all = base::and_then<Reports>(std::move(all), [this, order, call](Reports reports) -> Async<Reports> {
+      const Result<rpc::Client*> other = addressee(call, false);
+      if (!other.ok()) return other.status();
+      return base::and_then<Reports>(at(**other).change_keys(order, call),
+                                     [reports = std::move(reports)](Reports more) {
+                                       more.insert(more.begin(), reports.begin(), reports.end());
+                                       return more;
+                                     });
+    });
+  }
+  return all;
 }
 
-std::vector<model::DatacenterPlaces> ClusterMember::datacenters() {
+Async<std::vector<model::DatacenterPlaces>> ClusterMember::datacenters() {
   return pools_ == nullptr ? std::vector<model::DatacenterPlaces>() : pools_->datacenters();
 }
 
 /// The whole state, as the leader has it.
 Async<model::SavedState> ClusterMember::save_state(Call call) {
-  if (server_ == nullptr) return server::no_leader();
-  if (server_->leader() != nullptr) return server_->save_state(call);
-  const std::string leader = log_->leader_address();
-  if (leader.empty()) return server::no_leader();
-  return Async<model::SavedState>::pending([this, leader, call](Async<model::SavedState>::Callback done) {
-    rpc::fetch_snapshot(parts_.env, dial_, leader, call)
-        .then([done = std::move(done), index = log_->last_index()](Result<std::string> archive) mutable {
-          if (!archive.ok()) return done(archive.status());
-          done(model::SavedState{*std::move(archive), index});
-        });
-  });
+  const Result<rpc::Client*> other = addressee(call, true);
+  if (!other.ok()) return other.status();
+  if (*other != nullptr) return at(**other).save_state(std::move(call));
+  return server_->save_state(call);
 }
 
 Async<state::LeftOut> ClusterMember::replace_state(std::string archive, Call call) {
-  if (server_ == nullptr) return server::no_leader();
-  if (server_->leader() != nullptr) return server_->restore_state(std::move(archive), call);
-  const std::string leader = log_->leader_address();
-  if (leader.empty()) return server::no_leader();
-  return Async<state::LeftOut>::pending(
-      [this, leader, archive = std::move(archive), call](Async<state::LeftOut>::Callback done) mutable {
-        rpc::send_snapshot(parts_.env, dial_, leader, std::move(archive), call)
-            .then([done = std::move(done)](const Result<Unit>& sent) mutable {
-              sent.ok() ? done(state::LeftOut()) : done(sent.status());
-            });
-      });
+  const Result<rpc::Client*> other = addressee(call, true);
+  if (!other.ok()) return other.status();
+  if (*other != nullptr)
+    return base::and_then<state::LeftOut>(at(**other).restore_state(std::move(archive), std::move(call)),
+                                          [](Unit) { return state::LeftOut(); });
+  return server_->restore_state(std::move(archive), call);
 }
 
 Async<Unit> ClusterMember::restore_state(std::string archive, Call call) {
-  return Async<Unit>::pending([this, archive = std::move(archive), call](Async<Unit>::Callback done) mutable {
-    replace_state(std::move(archive), call)
-        .then([done = std::move(done)](const Result<state::LeftOut>& replaced) mutable {
-          replaced.ok() ? done(Unit{}) : done(replaced.status());
-        });
-  });
+  return base::and_then<Unit>(replace_state(std::move(archive), std::move(call)),
+                              [](const state::LeftOut&) { return Unit(); });
 }
 
 }  // namespace discovery::node

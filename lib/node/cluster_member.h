@@ -12,17 +12,20 @@
 
 #include "lib/agent/config.h"
 #include "lib/agent/identity.h"
+#include "lib/client/datacenters.h"
 #include "lib/env/env.h"
 #include "lib/gossip/serf.h"
+#include "lib/node/agent_tls.h"
 #include "lib/node/guarded_calls.h"
 #include "lib/node/pools.h"
 #include "lib/raft/tcp_transport.h"
 #include "lib/rpc/client.h"
+#include "lib/rpc/grpc.h"
 #include "lib/rpc/port.h"
 #include "lib/rpc/server_calls.h"
+#include "lib/rpc/server_methods.h"
 #include "lib/rpc/service.h"
 #include "lib/rpc/snapshots.h"
-#include "lib/rpc/subscriptions.h"
 #include "lib/server/neighbours.h"
 #include "lib/server/raft_log.h"
 #include "lib/server/server.h"
@@ -32,8 +35,7 @@ namespace discovery::node {
 /// What there is to be done about a cluster that has not begun.
 struct FirstServers {
   std::vector<raft::Server> servers{};  ///< it can begin with these; none: not yet
-  bool never = false;                   ///< and will not here, for the reason `why`
-  std::string why{};
+  std::string why{};                    ///< what an operator has to mend first; empty: nothing
 };
 /// Whether enough of the `expect` servers are known that shall begin a cluster together.
 FirstServers first_servers(const std::vector<server::KnownServer>& known, unsigned expect);
@@ -48,12 +50,13 @@ Status cannot_lead(const std::string& id, const std::string& self);
 /// what it knows of them by gossip, and how a cluster begins and is left.
 ///
 /// Threads: the loop's. Blocks: where raft::Node::start() does.
-class ClusterMember final : public server::Neighbours, private rpc::ServerCalls {
+class ClusterMember final : public server::Neighbours, public rpc::ServerCalls {
  public:
   struct Parts {
     env::Env& env;
     const agent::Config& config;  ///< the running one
     const agent::AgentIdentity& identity;
+    AgentTls& tls;
     std::function<void(Status)> broken{};     ///< the disk has failed, or the log cannot be read
     std::function<void()> announce_leader{};  ///< tells all agents that this server leads
   };
@@ -66,7 +69,7 @@ class ClusterMember final : public server::Neighbours, private rpc::ServerCalls 
   /// Whether an agent with this configuration has a part in a cluster: one in development has its data in
   /// memory, and is alone.
   static bool wanted(const agent::Config& config) {
-    return config.gossip && !config.dev_mode && !config.data_dir.empty();
+    return config.server && config.gossip && !config.dev_mode && !config.data_dir.empty();
   }
 
   /// The server's log, which must go before this. Once.
@@ -74,19 +77,26 @@ class ClusterMember final : public server::Neighbours, private rpc::ServerCalls 
   /// What the server is to know of the others.
   void introduce(server::ServerOptions& options);
 
-  /// Answers others from now on. `server` outlives this, or end() is called before it goes. Errors: as
-  /// env::Env::listen().
-  Status listen(server::Server& server);
+  /// The state of all datacenters, of which this one's is `server`. Once. `server` outlives this, or end() is
+  /// called before it goes.
+  model::Backend& attach(server::Server& server);
+  /// Starts the server; with the members of raft/peers.json, if an operator has written that. Errors: as
+  /// raft::Node::start(), and kInvalidArgument.
+  Status start();
+  /// Answers others from now on. Errors: as env::Env::listen().
+  Status listen();
   /// Knows the others from now on. `pools` is null before it goes.
   void set_pools(Pools* pools);
-  /// Something has happened to a member of the datacenter's pool.
-  void on_member(const gossip::Member& member);
+  /// Something has happened to a member of a pool.
+  void on_member(gossip::PoolKind pool, const gossip::Member& member);
   /// The first step of leaving: lets another server lead, if this one does; `done` comes in any case.
   void hand_over(UniqueFunction<void()> done);
   /// Whether it is about to go, so that it has nothing more to tell the catalog.
   bool leaves() const noexcept { return leaves_; }
   /// Calls `done` when the others have taken this server out of the cluster, or after a while.
   void await_removal(UniqueFunction<void()> done);
+  /// Before it stops: sends callers to other servers, and lets one of those lead. Within `grace`.
+  void drain(Duration grace, UniqueFunction<void()> done);
   /// Answers nobody any more.
   void end();
 
@@ -119,17 +129,19 @@ class ClusterMember final : public server::Neighbours, private rpc::ServerCalls 
     GuardedCalls guarded;  // nobody outside reaches the member but through it
     rpc::Service calls;
     rpc::Snapshots snapshots;
-    rpc::Subscriptions subscriptions;
+    rpc::GrpcService subscriptions;
   };
 
   model::LogStanding standing() override;
   Async<model::ClusterState> cluster(Call call) override;
   Async<Unit> fire_event(std::string name, std::string message, Call call) override;
   Async<std::vector<model::KeyringReport>> change_keys(model::KeyOrder order, Call call) override;
-  std::vector<model::DatacenterPlaces> datacenters() override;
+  Async<std::vector<model::DatacenterPlaces>> datacenters() override;
   Async<Unit> restore_state(std::string archive, Call call) override;
-  Async<Unit> ask_leader(std::string method, const std::map<std::string, std::string>& arguments);
-  rpc::Client& client(const std::string& address);
+  /// Whom a call is for: a server of another datacenter, the leader, or (null) this one. kUnavailable.
+  Result<rpc::Client*> addressee(const Call& call, bool takes_leader);
+  rpc::RemoteCalls at(rpc::Client& client) const { return {parts_.env, client}; }
+  rpc::Client& client_of(const std::string& address);
   std::unique_ptr<rpc::Client> make_client(const std::string& address) const;
   void begin_cluster();
   void ask_first(const std::vector<raft::Server>& servers, std::size_t next, int attempt);
@@ -140,13 +152,15 @@ class ClusterMember final : public server::Neighbours, private rpc::ServerCalls 
   server::RaftLog* log_ = nullptr;
   server::Server* server_ = nullptr;
   Pools* pools_ = nullptr;
+  std::unique_ptr<client::Datacenters> datacenters_;
+  Result<std::vector<raft::Server>> recovery_ = std::vector<raft::Server>();  ///< what peers.json says
   std::unique_ptr<Answering> answering_;
-  const rpc::ServerConnection::Dial dial_;
   std::map<std::string, std::unique_ptr<rpc::Client>> clients_;  ///< of other servers, by address
   unsigned expect_;      ///< servers that begin a cluster together; 0: it is not for this one to begin one
   bool asking_ = false;  ///< whether others know of a cluster
   bool leaves_ = false;
-  const std::unique_ptr<env::Timer> timer_, leaving_;
+  const std::unique_ptr<env::Timer> timer_, leaving_, draining_;
+  UniqueFunction<void()> drained_;
 };
 
 }  // namespace discovery::node

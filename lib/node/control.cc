@@ -5,6 +5,7 @@
 
 #include <discovery/version.h>
 
+#include "lib/base/and_then.h"
 #include "lib/base/go_number.h"
 #include "lib/base/go_time.h"
 #include "lib/base/process.h"
@@ -114,7 +115,7 @@ Group runtime_group() {
 }  // namespace
 
 model::AgentStats collect_stats(const agent::AgentIdentity& identity, model::LocalAgent& agent,
-                                const server::Server& server, const ClusterMember* cluster,
+                                const server::Server* server, const ClusterMember* cluster,
                                 const Pools* pools) {
   model::AgentStats stats;
   stats["agent"] = agent_group(agent);
@@ -122,13 +123,15 @@ model::AgentStats collect_stats(const agent::AgentIdentity& identity, model::Loc
                     {"prerelease", ""},
                     {"revision", ""},
                     {"version", identity.self.version}};
-  stats["consul"] = {{"acl", "disabled"},
-                     {"bootstrap", cluster == nullptr || cluster->bootstraps() ? "true" : "false"},
-                     {"known_datacenters", "1"},
-                     {"leader", server.leader() != nullptr ? "true" : "false"},
-                     {"leader_addr", server.log().leader_address()},
-                     {"server", identity.self.server ? "true" : "false"}};
-  stats["raft"] = raft_group(identity, server.log(), cluster);
+  stats["consul"] = {{"acl", "disabled"}, {"server", server != nullptr ? "true" : "false"}};
+  if (server != nullptr) {
+    stats["consul"].insert(
+        {{"bootstrap", cluster == nullptr || cluster->bootstraps() ? "true" : "false"},
+         {"known_datacenters", std::to_string(pools == nullptr ? 1 : pools->nearest_datacenters().size())},
+         {"leader", server->leader() != nullptr ? "true" : "false"},
+         {"leader_addr", server->log().leader_address()}});
+    stats["raft"] = raft_group(identity, server->log(), cluster);
+  }
   stats["runtime"] = runtime_group();
   if (pools != nullptr) {
     pools->add_stats(stats);
@@ -141,7 +144,7 @@ model::AgentStats collect_stats(const agent::AgentIdentity& identity, model::Loc
 
 namespace {
 
-Status no_pools() {
+Status without_gossip() {
   return {Code::kFailedPrecondition, "this agent was started without gossip: it is in no pool"};
 }
 
@@ -199,25 +202,27 @@ Async<Unit> Control::leave(Call) {
 }
 
 Async<Unit> Control::join(std::string address, bool wan, Call) {
-  if (parts_.pools == nullptr) return no_pools();
+  if (parts_.pools == nullptr) return without_gossip();
   return parts_.pools->join(std::move(address), wan);
 }
 
 Async<Unit> Control::force_leave(std::string node, bool prune, bool wan, Call) {
-  if (parts_.pools == nullptr) return no_pools();
+  if (parts_.pools == nullptr) return without_gossip();
   Status status = parts_.pools->force_leave(node, prune, wan);
   return status.ok() ? Async<Unit>(Unit{}) : Async<Unit>(std::move(status));
 }
 
-Async<std::vector<model::KeyringReport>> Control::change_keys(model::KeyOrder order, Call) {
-  if (parts_.pools == nullptr) return no_pools();
+Async<std::vector<model::KeyringReport>> Control::change_keys(model::KeyOrder order, Call call) {
+  if (parts_.servers != nullptr) return parts_.servers->change_keys(std::move(order), std::move(call));
+  if (parts_.pools == nullptr) return without_gossip();
   return parts_.pools->change_keys(std::move(order));
 }
 
 /// A server that is alone is its own cluster.
-model::ClusterState Control::cluster() {
-  if (const model::ClusterState* const cluster = parts_.server.cluster()) return *cluster;
-  const server::ReplicatedLog& log = parts_.server.log();
+Async<model::ClusterState> Control::cluster(Call call) {
+  if (parts_.servers != nullptr) return parts_.servers->cluster(std::move(call));
+  if (!call.datacenter.empty() && call.datacenter != parts_.config.datacenter) return server::no_path();
+  const server::ReplicatedLog& log = parts_.server->log();
   const model::AgentSelf& self = parts_.identity.self;
   model::ClusterServer server{.id = self.node_id, .name = self.node_name, .address = log.leader_address()};
   server.version = self.version;
@@ -226,22 +231,21 @@ model::ClusterState Control::cluster() {
   server.leads = server.votes = server.healthy = true;
   server.log = {Duration{}, log.term(), log.last_index()};
   server.meta = self.node_meta;
-  if (const auto since = parts_.server.chronicle()->changed_at(self.node_name, model::kSerfHealth))
+  if (const auto since = parts_.server->chronicle()->changed_at(self.node_name, model::kSerfHealth))
     server.stable_since = *since;
-  return {{std::move(server)}, {self.node_id}};
+  return model::ClusterState{{std::move(server)}, {self.node_id}};
 }
 
 Async<Unit> Control::remove_server(std::string id, std::string address, Call call) {
-  if (parts_.cluster != nullptr)
-    return parts_.cluster->remove_server(std::move(id), std::move(address), std::move(call));
-  const model::ClusterServer self = cluster().servers.front();
-  if (id == self.id || address == self.address)
+  if (parts_.servers != nullptr)
+    return parts_.servers->remove_server(std::move(id), std::move(address), std::move(call));
+  if (id == parts_.identity.self.node_id || address == parts_.server->log().leader_address())
     return Status(Code::kFailedPrecondition, "the only server cannot be removed: stop it instead");
   return not_in_cluster(id, address);
 }
 
 Async<Unit> Control::transfer_leadership(std::string id, Call call) {
-  if (parts_.cluster != nullptr) return parts_.cluster->transfer_leadership(std::move(id), std::move(call));
+  if (parts_.servers != nullptr) return parts_.servers->transfer_leadership(std::move(id), std::move(call));
   if (id.empty()) return Status(Code::kFailedPrecondition, "cannot find peer");
   return cannot_lead(id, parts_.identity.self.node_id);
 }
@@ -250,19 +254,24 @@ model::Coordinate Control::coordinate() {
   return parts_.pools != nullptr ? parts_.pools->coordinate() : parts_.identity.self.coordinate;
 }
 
-std::vector<model::DatacenterPlaces> Control::datacenters() {
+Async<std::vector<model::DatacenterPlaces>> Control::datacenters() {
+  if (parts_.servers != nullptr) return parts_.servers->datacenters();
   if (parts_.pools != nullptr) return parts_.pools->datacenters();
-  return {{parts_.config.datacenter, {{parts_.config.node_name, "", coordinate()}}}};
+  return std::vector<model::DatacenterPlaces>{
+      {parts_.config.datacenter, {{parts_.config.node_name, "", coordinate()}}}};
 }
 
 Async<model::SavedState> Control::save_state(Call call) {
-  return parts_.cluster != nullptr ? parts_.cluster->save_state(std::move(call))
-                                   : parts_.server.save_state(call);
+  return parts_.servers != nullptr ? parts_.servers->save_state(std::move(call))
+                                   : parts_.server->save_state(call);
 }
 
 Async<std::map<std::string, std::size_t>> Control::restore_state(std::string archive, Call call) {
+  if (parts_.server == nullptr)
+    return base::and_then<state::LeftOut>(parts_.servers->restore_state(std::move(archive), std::move(call)),
+                                          [](Unit) { return state::LeftOut(); });
   return parts_.cluster != nullptr ? parts_.cluster->replace_state(std::move(archive), std::move(call))
-                                   : parts_.server.restore_state(std::move(archive), call);
+                                   : parts_.server->restore_state(std::move(archive), call);
 }
 
 std::string Control::runtime_config() { return runtime_config_json(parts_.config, parts_.identity); }

@@ -25,10 +25,10 @@ class Server;
 namespace discovery::node {
 
 /// What an agent says of its inner state, in Consul's words
-/// (https://developer.hashicorp.com/consul/commands/info). The agent must answer at once; `pools` may be
+/// (https://developer.hashicorp.com/consul/commands/info). The agent must answer at once; the pointers may be
 /// null. Threads: the loop.
 model::AgentStats collect_stats(const agent::AgentIdentity& identity, model::LocalAgent& agent,
-                                const server::Server& server, const ClusterMember* cluster,
+                                const server::Server* server, const ClusterMember* cluster,
                                 const Pools* pools);
 
 /// The AgentControl of one running agent.
@@ -46,9 +46,10 @@ class Control final : public model::AgentControl {
     /// Likewise, of tokens alone.
     std::function<Status(agent::AclTokensConfig fresh)> apply_tokens;
     std::function<model::AgentStats()> stats;
-    server::Server& server;
-    Pools* pools;            ///< null: the agent is in none
-    ClusterMember* cluster;  ///< null: its server is alone
+    server::Server* server;      ///< null: it is a client agent
+    rpc::ClusterCalls* servers;  ///< null: its server is alone
+    Pools* pools;                ///< null: the agent is in none
+    ClusterMember* cluster;      ///< null: either of these
   };
 
   explicit Control(Parts parts) : parts_(std::move(parts)) {}
@@ -61,11 +62,11 @@ class Control final : public model::AgentControl {
   Async<Unit> join(std::string address, bool wan, Call call) override;
   Async<Unit> force_leave(std::string node, bool prune, bool wan, Call call) override;
   Async<std::vector<model::KeyringReport>> change_keys(model::KeyOrder order, Call call) override;
-  model::ClusterState cluster() override;
+  Async<model::ClusterState> cluster(Call call) override;
   Async<Unit> remove_server(std::string id, std::string address, Call call) override;
   Async<Unit> transfer_leadership(std::string id, Call call) override;
   model::Coordinate coordinate() override;
-  std::vector<model::DatacenterPlaces> datacenters() override;
+  Async<std::vector<model::DatacenterPlaces>> datacenters() override;
   Async<model::SavedState> save_state(Call call) override;
   Async<std::map<std::string, std::size_t>> restore_state(std::string archive, Call call) override;
   model::AgentStats stats() override { return parts_.stats(); }

@@ -17,14 +17,14 @@ Result<std::unique_ptr<EmbeddedAgent>> EmbeddedAgent::start(agent::Config config
   host.log = std::make_shared<env::LogTap>(std::move(environment.log));
   environment.log = host.log;
   MakeStack make = [&](env::Env& env) -> Result<std::unique_ptr<Stack>> {
-    auto stack = ServerStack::create(env, std::move(config), std::move(host));
+    auto stack = AgentStack::create(env, std::move(config), std::move(host));
     if (!stack.ok()) return stack.status();
     return std::unique_ptr<Stack>(*std::move(stack));
   };
   auto impl = std::make_unique<Impl>();
   StackThread::Hooks hooks;
   hooks.begin = [&facts = impl->facts](env::Env&, Stack& stack) {
-    facts = static_cast<ServerStack&>(stack).facts();
+    facts = static_cast<AgentStack&>(stack).facts();
   };
   auto thread = StackThread::start(environment, std::move(make), std::move(hooks));
   if (!thread.ok()) return thread.status();
@@ -37,14 +37,14 @@ EmbeddedAgent::~EmbeddedAgent() = default;
 
 void EmbeddedAgent::reload(AgentHost::Done done) {
   impl_->thread->post([done = std::move(done)](Stack& stack) {
-    static_cast<ServerStack&>(stack).control().reload({}).then(
+    static_cast<AgentStack&>(stack).control().reload({}).then(
         [done](const Result<Unit>& result) { done(result.status()); });
   });
 }
 
 void EmbeddedAgent::leave() {
   impl_->thread->post([](Stack& stack) {
-    static_cast<ServerStack&>(stack).control().leave({}).then([](const Result<Unit>&) {});
+    static_cast<AgentStack&>(stack).control().leave({}).then([](const Result<Unit>&) {});
   });
 }
 

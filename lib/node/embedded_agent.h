@@ -7,7 +7,7 @@
 
 #include "lib/agent/config.h"
 #include "lib/node/agent_host.h"
-#include "lib/node/server_stack.h"
+#include "lib/node/agent_stack.h"
 
 namespace discovery::node {
 

@@ -56,7 +56,7 @@ void count(metrics::Registry& registry, server::Server& server, const char* name
 
 }  // namespace
 
-Gauges::Gauges(env::Env& env, metrics::Registry& registry, server::Server& server,
+Gauges::Gauges(env::Env& env, metrics::Registry& registry, server::Server* server,
                const http1::ServerCounters& connections)
     : registry_(registry), server_(server), connections_(connections), timer_(env.make_timer()) {
   registry_.on_collect([this] { collect(); });
@@ -82,28 +82,12 @@ void Gauges::collect() {
   set("runtime.num_goroutines", static_cast<double>(process.threads));
   set("runtime.open_files", static_cast<double>(process.open_files));
   set("runtime.max_files", static_cast<double>(process.max_files));
-  count<model::Nodes>(registry_, server_, "state.nodes", model::ListNodes{});
-  count<model::ServiceTags>(registry_, server_, "state.services", model::ListServices{});
-  set("session_ttl.active",
-      static_cast<double>(server_.leader() != nullptr ? server_.leader()->sessions_with_ttl() : 0));
-  const model::ClusterState* const cluster = server_.cluster();  // null: this server is alone
-  set("members.servers", cluster == nullptr ? 1.0 : static_cast<double>(cluster->servers.size()));
-  set("members.clients", 0);
-  set("autopilot.healthy", cluster == nullptr || cluster->healthy() ? 1 : 0);
-  set("autopilot.failure_tolerance",
-      cluster == nullptr ? 0.0 : static_cast<double>(cluster->failure_tolerance()));
-  set("raft.applied_index", static_cast<double>(server_.log().last_index()));
-  set("raft.last_index", static_cast<double>(server_.log().last_index()));
+  if (server_ != nullptr) collect_server();
   set("rpc.queries_blocking", static_cast<double>(connections_.waiting));
   set("api.http.connections", static_cast<double>(connections_.open));
   set("api.http.incoming_bytes", static_cast<double>(connections_.incoming_bytes));
   set("api.http.outgoing_bytes", static_cast<double>(connections_.outgoing_bytes));
-  const query::Statistics queries = server_.query_statistics();
-  set("rpc.queries_waiting", static_cast<double>(queries.waiting));
-  set("rpc.answer_bytes", static_cast<double>(queries.answer_bytes));
   // What was done to clients because of a limit, since the start.
-  set("rpc.queries_refused", static_cast<double>(queries.refused));
-  set("rpc.queries_ended", static_cast<double>(queries.ended));
   set("api.http.refused", static_cast<double>(connections_.refused_total + connections_.refused_per_address));
   set("api.http.pushed_out", static_cast<double>(connections_.pushed_out));
   set("api.http.timed_out", static_cast<double>(connections_.timed_out));
@@ -113,8 +97,28 @@ void Gauges::collect() {
   set("api.http.cut_outgoing", static_cast<double>(connections_.cut_outgoing));
   set("api.http.refused_answers", static_cast<double>(connections_.refused_answers));
   set("api.http.out_of_memory",
-      static_cast<double>(connections_.out_of_memory + server_.refused_for_memory()));
+      static_cast<double>(connections_.out_of_memory +
+                          (server_ != nullptr ? server_->refused_for_memory() : 0)));
   set("version", 1);
+}
+
+void Gauges::collect_server() {
+  count<model::Nodes>(registry_, *server_, "state.nodes", model::ListNodes{});
+  count<model::ServiceTags>(registry_, *server_, "state.services", model::ListServices{});
+  set("session_ttl.active",
+      static_cast<double>(server_->leader() != nullptr ? server_->leader()->sessions_with_ttl() : 0));
+  const model::ClusterState* const cluster = server_->cluster();  // null: this server is alone
+  set("members.servers", cluster == nullptr ? 1.0 : static_cast<double>(cluster->servers.size()));
+  set("autopilot.healthy", cluster == nullptr || cluster->healthy() ? 1 : 0);
+  set("autopilot.failure_tolerance",
+      cluster == nullptr ? 0.0 : static_cast<double>(cluster->failure_tolerance()));
+  set("raft.applied_index", static_cast<double>(server_->log().last_index()));
+  set("raft.last_index", static_cast<double>(server_->log().last_index()));
+  const query::Statistics queries = server_->query_statistics();
+  set("rpc.queries_waiting", static_cast<double>(queries.waiting));
+  set("rpc.answer_bytes", static_cast<double>(queries.answer_bytes));
+  set("rpc.queries_refused", static_cast<double>(queries.refused));
+  set("rpc.queries_ended", static_cast<double>(queries.ended));
 }
 
 }  // namespace discovery::node

@@ -19,13 +19,14 @@ void show_dns(metrics::Registry& registry, const dns::TcpServer::Counters& tcp);
 void show_dns(metrics::Registry& registry, const dns::Forwarder::Counters& recursors);
 /// @}
 
-/// Keeps the gauges of a server's agent up to date
+/// Keeps the gauges of an agent up to date
 /// (https://developer.hashicorp.com/consul/docs/agent/telemetry): how large the state is, how the process
 /// does. Threads: the loop's, and so is whoever shows the registry's values. Blocks: for the moments that
 /// reading small files of /proc takes. All that it is given outlives it.
 class Gauges {
  public:
-  Gauges(env::Env& env, metrics::Registry& registry, server::Server& server,
+  /// `server` is null for a client agent.
+  Gauges(env::Env& env, metrics::Registry& registry, server::Server* server,
          const http1::ServerCounters& connections);
 
   /// Begins; sets them every ten seconds, and whenever values are shown.
@@ -33,11 +34,12 @@ class Gauges {
 
  private:
   void collect();
+  void collect_server();
   void set(const char* name, double value);
   void arm();
 
   metrics::Registry& registry_;
-  server::Server& server_;
+  server::Server* server_;
   const http1::ServerCounters& connections_;
   std::unique_ptr<env::Timer> timer_;
 };

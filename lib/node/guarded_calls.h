@@ -20,7 +20,7 @@ class GuardedCalls final : public rpc::ServerCalls {
   /// \name Open to all: servers ask it of each other before they know any token
   /// @{
   model::LogStanding standing() override { return calls_.standing(); }
-  std::vector<model::DatacenterPlaces> datacenters() override { return calls_.datacenters(); }
+  Async<std::vector<model::DatacenterPlaces>> datacenters() override { return calls_.datacenters(); }
   /// @}
   Async<model::ClusterState> cluster(Call call) override;
   Async<Unit> remove_server(std::string id, std::string address, Call call) override;

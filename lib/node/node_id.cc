@@ -58,6 +58,10 @@ std::optional<std::string> node_id_of_host(std::string_view product_uuid, std::s
 
 Result<std::string> find_node_id(env::Env& env, const agent::Config& config) {
   if (!config.node_id.empty()) return config.node_id;
+  // The catalog keeps a node's name for its ID: who remembers nothing must come to the same one again.
+  if (config.gossip && !config.server && config.data_dir.empty())
+    return with_dashes(
+        base::sha512_hex(config.node_name + "." + config.datacenter).substr(0, kMachineIdLength));
   if (config.dev_mode || config.data_dir.empty()) return new_node_id(env, config);
   const std::string path = config.data_dir + "/node-id";
   const Result<std::string> kept = env.files().read(path, kMaxIdFile);

@@ -28,6 +28,7 @@ class OwnBackend final : public model::Backend {
     return backend_.query(std::move(query), std::move(read));
   }
   Async<model::SessionPtr> renew_session(std::string id, Call call) override {
+    if (call.token.empty()) call.token = own();
     return backend_.renew_session(std::move(id), std::move(call));
   }
   std::unique_ptr<model::WatchHandle> watch(model::Query query, model::Read read,

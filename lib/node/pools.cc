@@ -22,7 +22,7 @@ const char* title(PoolKind kind) { return kind == PoolKind::kWan ? "WAN" : "LAN"
 
 /// How the texts end that keep Consul's agents apart: trying again does not help.
 constexpr std::string_view kOneServer =
-    "run one server in a datacenter, and let all programs ask it over HTTP and DNS";
+    "an agent in development (-dev) is alone; start the servers of a cluster with -server and -data-dir";
 
 /// Who may be in a pool besides those that Consul refuses.
 class Door {
@@ -64,13 +64,9 @@ class Door {
       return found != nullptr && *found == value;
     };
     if (!alone_) return {};
-    if (is("role", "node"))
-      return refuse(node,
-                    " is a client agent, and servers do not answer those yet: " + std::string(kOneServer));
+    if (is("role", "node")) return refuse(node, " is a client agent: " + std::string(kOneServer));
     if (is("role", "consul") && is("dc", datacenter_))
-      return refuse(node, " is a server of '" + datacenter_ +
-                              "' as well, and servers do not replicate with each other yet: " +
-                              std::string(kOneServer));
+      return refuse(node, " is a server of '" + datacenter_ + "' as well: " + std::string(kOneServer));
     return {};
   }
   static Status refuse(const gossip::Node& node, const std::string& why) {
@@ -115,7 +111,10 @@ Status no_wan() { return {Code::kFailedPrecondition, "WAN Federation is disabled
 
 }  // namespace
 
-Pools::Pools(Parts parts) : parts_(std::move(parts)), place_timer_(parts_.env.make_timer()) {}
+Pools::Pools(Parts parts)
+    : parts_(std::move(parts)),
+      place_timer_(parts_.env.make_timer()),
+      flood_timer_(parts_.env.make_timer()) {}
 
 // --- the beginning ------------------------------------------------------------------------------------
 
@@ -125,11 +124,11 @@ Status Pools::start() {
     if (Status made = parts_.env.files().make_directory(config.data_dir + "/serf"); !made.ok()) return made;
   }
   if (Status status = open(lan_); !status.ok()) return status;
-  if (config.ports.serf_wan != agent::kPortOff) {
+  if (config.server && config.ports.serf_wan != agent::kPortOff) {
     if (Status status = open(wan_); !status.ok()) return status;
   }
   join_at_start(lan_);
-  join_at_start(wan_);
+  if (config.server) join_at_start(wan_);
   if (!config.disable_coordinates) tell_place_later();
   return {};
 }
@@ -202,15 +201,47 @@ void Pools::take(Part& part, const gossip::SerfEvent& event) {
     using Kind = gossip::MemberEvent::Kind;
     if (change->kind == Kind::kLeave) count("serf.member.left");
     if (change->kind == Kind::kFailed) count("serf.member.failed");
-    if (part.kind == PoolKind::kLan && parts_.member) parts_.member(change->member);
+    if (parts_.member) parts_.member(part.kind, change->member);
     if (change->kind != Kind::kJoin) return;
     count("serf.member.join");
     const auto server = gossip::read_server(change->member.name, change->member.tags());
-    if (part.kind != PoolKind::kWan || !server || server->datacenter == parts_.config.datacenter) return;
+    if (server && parts_.member && part.kind == PoolKind::kLan) flood_in(Duration::zero());
+    if (parts_.member || !server || server->datacenter == parts_.config.datacenter) return;
     parts_.env.log().write(Level::kWarn, "agent",
                            change->member.name + " is known, but requests for " + server->datacenter +
-                               " are not forwarded yet: they are to be sent to an agent there");
+                               " are not forwarded: " + std::string(kOneServer));
   }
+}
+
+/// Each server brings the others of its datacenter into the pool of all servers.
+void Pools::flood_in(Duration pause) {
+  flood_timer_->start(pause, [this] {
+    if (wan_.pool == nullptr || wan_.left || !leaving_.empty()) return;
+    flood_in(std::chrono::minutes(1));
+    const std::vector<std::string> missing = gossip::missing_from_wan(lan_.pool->serf(), wan_.pool->serf());
+    if (!missing.empty()) wan_.pool->join(missing, true, [](const Result<std::size_t>&) {});
+  });
+}
+
+std::vector<std::string> Pools::nearest_datacenters() const {
+  std::vector<std::string> names = {parts_.config.datacenter};
+  if (wan_.pool == nullptr) return names;
+  const Serf& serf = wan_.pool->serf();
+  std::map<std::string, std::vector<Duration>> trips;
+  for (const auto& [name, member] : serf.members()) {
+    const auto server = gossip::read_server(name, member.tags());
+    if (!server || server->datacenter == names.front() || member.status == Member::Status::kLeft) continue;
+    const model::Coordinate* const place = serf.place_of(name);
+    trips[server->datacenter].push_back(place == nullptr ? Duration::max()
+                                                         : model::estimate_rtt(serf.coordinate(), *place));
+  }
+  std::multimap<Duration, std::string> by_median;
+  for (auto& [name, all] : trips) {
+    std::sort(all.begin(), all.end());
+    by_median.emplace(all[all.size() / 2], name);
+  }
+  for (auto& [median, name] : by_median) names.push_back(std::move(name));
+  return names;
 }
 
 std::vector<model::Member> Pools::members(bool wan) const {
@@ -221,10 +252,11 @@ std::vector<model::Member> Pools::members(bool wan) const {
   return members;
 }
 
-std::size_t Pools::members_alive() const {
+std::size_t Pools::members_alive(std::string_view role) const {
   const auto& members = lan_.pool->serf().members();
-  return static_cast<std::size_t>(std::count_if(members.begin(), members.end(), [](const auto& member) {
-    return member.second.status == Member::Status::kAlive;
+  return static_cast<std::size_t>(std::count_if(members.begin(), members.end(), [&](const auto& member) {
+    return member.second.status == Member::Status::kAlive &&
+           (role.empty() || member.second.tags().contains_all({{"role", role}}));
   }));
 }
 

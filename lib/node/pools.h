@@ -46,8 +46,8 @@ class Pools {
     std::function<void(const gossip::UserEventMessage&)> hear;
     /// It was told to join somebody, and cannot, however often it tries. Null: it goes on alone.
     std::function<void(Status)> join_failed{};
-    /// Something has happened to a member of the datacenter's pool. Null: this agent's server is alone.
-    std::function<void(const gossip::Member&)> member{};
+    /// Something has happened to a member of a pool. Null: this agent's server is alone.
+    std::function<void(PoolKind, const gossip::Member&)> member{};
   };
 
   explicit Pools(Parts parts);
@@ -69,14 +69,16 @@ class Pools {
   void leave(UniqueFunction<void()> done);
   /// @}
 
+  /// All datacenters: this one, then the others by the median of the round trips to their servers.
+  std::vector<std::string> nearest_datacenters() const;
   /// By name; none of a pool that it is not in.
   std::vector<model::Member> members(bool wan) const;
   /// Those of the datacenter, as gossip has them. Valid until the next event.
   const std::map<base::Text, gossip::Member, std::less<>>& lan_members() const {
     return lan_.pool->serf().members();
   }
-  /// How many members of its datacenter's pool are alive.
-  std::size_t members_alive() const;
+  /// How many members of its datacenter's pool are alive; of one role, if that is not empty.
+  std::size_t members_alive(std::string_view role = {}) const;
   /// Fires a user event in the datacenter's pool. kInvalidArgument with Serf's text.
   Status fire(std::string name, std::string payload);
   bool encrypted() const { return !lan_.pool->keyring().empty(); }
@@ -110,6 +112,7 @@ class Pools {
   void take_report(Part& part, const gossip::KeyReport& report);
   void finish_leaving();
   void begin_change(const model::KeyOrder& order, const std::shared_ptr<KeyChange>& change);
+  void flood_in(Duration pause);
   void tell_place_later();
   void tell_place();
 
@@ -118,7 +121,7 @@ class Pools {
   std::vector<UniqueFunction<void()>> leaving_;
   /// By the pool and its query; with the number of its report.
   std::map<std::pair<PoolKind, std::uint64_t>, std::pair<std::shared_ptr<KeyChange>, std::size_t>> changes_;
-  std::unique_ptr<env::Timer> place_timer_;
+  std::unique_ptr<env::Timer> place_timer_, flood_timer_;
   std::optional<model::Coordinate> told_place_;
   const std::shared_ptr<bool> life_ = std::make_shared<bool>();  ///< for what comes back later
 };

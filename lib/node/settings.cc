@@ -10,10 +10,11 @@
 
 #include "lib/base/encoding.h"
 #include "lib/health/url.h"
+#include "lib/model/autopilot.h"
 #include "lib/model/ca_rules.h"
 #include "lib/model/config_entry.h"
 #include "lib/model/consul_version.h"
-#include "lib/tls/client.h"
+#include "lib/tls/connection.h"
 
 namespace discovery::node {
 namespace {
@@ -57,7 +58,10 @@ gossip::PoolAgent pool_agent(const Config& config, const std::string& node_id) {
   const auto port = [](int number) { return static_cast<std::uint16_t>(std::max(number, 0)); };
   gossip::PoolAgent agent{.name = config.node_name, .datacenter = config.datacenter, .id = node_id};
   agent.build = std::string(kConsulVersion) + ":";
-  agent.server = true;
+  agent.server = config.server;
+  agent.tls = !config.tls.complete(config.tls.internal_rpc).cert_file.empty();
+  if (config.advertise_reconnect_timeout > Duration::zero())
+    agent.reconnect_timeout = config.advertise_reconnect_timeout;
   agent.port = port(config.ports.server);
   agent.wan_join_port = port(config.ports.serf_wan);
   agent.grpc_port = port(config.ports.grpc);
@@ -89,7 +93,7 @@ agent::AgentIdentity make_identity(const Config& config, const std::string& node
   self.node_name = config.node_name;
   self.node_id = node_id;
   self.version = kConsulVersion;
-  self.server = true;
+  self.server = config.server;
   self.node_meta = node_meta(config);
   self.grpc = {.plaintext = config.ports.grpc, .tls = config.ports.grpc_tls};
 
@@ -103,7 +107,7 @@ agent::AgentIdentity make_identity(const Config& config, const std::string& node
     return member;
   };
   self.member = member_of(gossip::PoolKind::kLan, config.ports.serf_lan);
-  if (config.ports.serf_wan != agent::kPortOff)
+  if (config.server && config.ports.serf_wan != agent::kPortOff)
     identity.wan_member = member_of(gossip::PoolKind::kWan, config.ports.serf_wan);
   return identity;
 }
@@ -138,7 +142,9 @@ gossip::PoolOptions pool_options(const Config& config, const std::string& node_i
   options.rejoin_after_leave = config.rejoin_after_leave;
   options.look_before_joining = true;
   if (wan) options.stream_timeout = std::chrono::seconds(30);
-  options.log_unit = wan ? "agent.server.serf.wan" : "agent.server.serf.lan";
+  options.log_unit = wan             ? "agent.server.serf.wan"
+                     : config.server ? "agent.server.serf.lan"
+                                     : "agent.client.serf.lan";
   return options;
 }
 
@@ -160,9 +166,8 @@ agent::NodeAgent::Options agent_options(const Config& config) {
   options.sidecar_ports = {config.ports.sidecar_min_port, config.ports.sidecar_max_port};
   options.checker.docker_host = config.docker_host;
   // Without the system's certificates checks of HTTPS fail and say so; nothing else needs them.
-  if (auto tls = tls::ClientContext::create({}); tls.ok()) options.checker.tls = *tls;
-  if (auto tls = tls::ClientContext::create({.verify = false}); tls.ok())
-    options.checker.tls_unverified = *tls;
+  if (auto tls = tls::Context::create({}); tls.ok()) options.checker.tls = *tls;
+  if (auto tls = tls::Context::create({.verify = false}); tls.ok()) options.checker.tls_unverified = *tls;
   return options;
 }
 
@@ -199,6 +204,13 @@ server::ServerOptions server_options(const Config& config, const agent::AgentIde
       options.config_entries.push_back(*std::move(entry));
   }
   options.session_ttl_min = config.session_ttl_min;
+  auto autopilot = std::make_shared<model::AutopilotConfig>();
+  autopilot->cleanup_dead_servers = config.autopilot.cleanup_dead_servers;
+  autopilot->last_contact_threshold = config.autopilot.last_contact_threshold;
+  autopilot->max_trailing_logs = static_cast<std::uint64_t>(config.autopilot.max_trailing_logs);
+  autopilot->min_quorum = config.autopilot.min_quorum;
+  autopilot->server_stabilization_time = config.autopilot.server_stabilization_time;
+  options.autopilot = std::move(autopilot);
   options.acl = {.enabled = config.acl.enabled,
                  .default_allow = config.acl.default_policy != "deny",
                  .key_list_policy = config.acl.enable_key_list_policy,
@@ -206,6 +218,35 @@ server::ServerOptions server_options(const Config& config, const agent::AgentIde
                  .agent_recovery = config.acl.tokens.agent_recovery,
                  .reset_file = config.data_dir.empty() ? "" : config.data_dir + "/acl-bootstrap-reset"};
   return options;
+}
+
+std::string server_address(const Config& config) {
+  return env::Endpoint{advertised_address(config), static_cast<std::uint16_t>(config.ports.server)}
+      .to_string();
+}
+
+raft::NodeOptions raft_options(const Config& config, const std::string& node_id) {
+  raft::NodeOptions options;
+  options.core.id = node_id;
+  // As long as Consul's leaders lead without a majority. Its followers wait twice as long, and so do ours for
+  // them.
+  options.core.election_timeout = std::chrono::milliseconds(500) * config.raft_multiplier;
+  // Whoever has not heard from its leader for twice as long is taken for ill by autopilot.
+  options.core.heartbeat = std::chrono::milliseconds(100);
+  options.directory = config.data_dir + "/raft";
+  if (config.raft_log_store == "leveldb") options.open_store = raft::open_leveldb_log;
+  options.bootstrap = {{raft::Server::kVoter, node_id, server_address(config)}};
+  return options;
+}
+
+client::Tokens::Options token_options(const Config& config) {
+  return {.enabled = config.acl.enabled,
+          .default_allow = config.acl.default_policy != "deny",
+          .down_policy = config.acl.down_policy,
+          .ttl = config.acl.token_ttl,
+          .agent_recovery = config.acl.tokens.agent_recovery,
+          .datacenter = config.datacenter,
+          .node = config.node_name};
 }
 
 http::Options http_options(const Config& config) {

@@ -10,6 +10,7 @@
 #include "lib/agent/config.h"
 #include "lib/agent/identity.h"
 #include "lib/agent/local_agent.h"
+#include "lib/client/tokens.h"
 #include "lib/dns/options.h"
 #include "lib/gossip/consul_pool.h"
 #include "lib/gossip/pool.h"
@@ -17,6 +18,7 @@
 #include "lib/http1/server.h"
 #include "lib/metrics/pusher.h"
 #include "lib/metrics/registry.h"
+#include "lib/raft/node.h"
 #include "lib/server/request_limits.h"
 #include "lib/server/server.h"
 
@@ -40,5 +42,11 @@ http1::ServerOptions connection_options(const agent::Config& config);
 dns::Options dns_options(const agent::Config& config);
 metrics::Registry::Options metrics_options(const agent::Config& config);
 metrics::Pusher::Options push_options(const agent::Config& config);
+
+/// Where others reach a server's port.
+std::string server_address(const agent::Config& config);
+/// Of a server that begins alone.
+raft::NodeOptions raft_options(const agent::Config& config, const std::string& node_id);
+client::Tokens::Options token_options(const agent::Config& config);
 
 }  // namespace discovery::node

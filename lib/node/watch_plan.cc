@@ -169,10 +169,8 @@ class PlanReader {
     } else if (plan.type == "services" || plan.type == "nodes") {
       plan.target = "/v1/catalog/" + plan.type;
     } else if (plan.type == "connect_roots") {
-      plan.is_later = true;
       plan.target = "/v1/agent/connect/ca/roots";
     } else if (plan.type == "connect_leaf") {
-      plan.is_later = true;
       return set(required("service", "service"), "/v1/agent/connect/ca/leaf/", "");
     } else if (plan.type.empty()) {
       return invalid_argument("Watch type must be specified");
@@ -217,11 +215,7 @@ Result<WatchPlans> read_watches(const agent::Config& config) {
       return invalid_argument("Failed to parse watch (" + watch.where +
                               "): " + std::string(status.message()));
     }
-    if (plan.is_later) {
-      out.warnings.push_back("the watch of type " + plan.type + " (" + watch.where + ") has no effect yet");
-    } else {
-      out.plans.push_back(std::move(plan));
-    }
+    out.push_back(std::move(plan));
   }
   return out;
 }

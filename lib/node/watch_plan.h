@@ -30,15 +30,11 @@ struct WatchPlan {
   bool by_event = false;  ///< waits for events called `event` (empty: for any); `target` shows the latest
   std::string event;
   bool one_entry = false;  ///< the list's only entry is shown instead of the list
-  bool is_later = false;   ///< the agent does not answer it yet
   std::string token;
   WatchHandler handler;
 };
 
-struct WatchPlans {
-  std::vector<WatchPlan> plans;
-  std::vector<std::string> warnings;  ///< of watches that have no effect yet, for the log
-};
+using WatchPlans = std::vector<WatchPlan>;
 
 /// Reads the watches of a configuration. Pure. Errors: kInvalidArgument with Consul's text for the first that
 /// is wrong: "Failed to parse watch (a.hcl:3): Must specify a single key to watch". Values are not shown: a

@@ -256,8 +256,7 @@ class Watches::Watch {
 };
 
 Watches::Watches(env::Env& env, http1::Handler& api, model::EventBus& events,
-                 std::shared_ptr<const tls::ClientContext> tls,
-                 std::shared_ptr<const tls::ClientContext> tls_unverified)
+                 std::shared_ptr<const tls::Context> tls, std::shared_ptr<const tls::Context> tls_unverified)
     : env_(env),
       api_(api),
       events_(events),

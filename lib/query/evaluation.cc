@@ -279,13 +279,13 @@ state::Touched interests(const Question& question) {
 
 namespace {
 
-const model::Node& row_of(const model::NodePtr& node) { return *node; }
-const model::ServiceInstance& row_of(const model::ServicePtr& service) { return *service; }
-const model::HealthCheck& row_of(const model::CheckPtr& check) { return *check; }
-const model::ServiceNode& row_of(const model::ServiceNode& row) { return row; }
-const model::CheckServiceNode& row_of(const model::CheckServiceNode& row) { return row; }
-const model::NodeDetail& row_of(const model::NodeDetail& row) { return row; }
-const model::Intention& row_of(const model::IntentionPtr& intention) { return *intention; }
+const model::Node& filtered_record(const model::NodePtr& node) { return *node; }
+const model::ServiceInstance& filtered_record(const model::ServicePtr& service) { return *service; }
+const model::HealthCheck& filtered_record(const model::CheckPtr& check) { return *check; }
+const model::ServiceNode& filtered_record(const model::ServiceNode& row) { return row; }
+const model::CheckServiceNode& filtered_record(const model::CheckServiceNode& row) { return row; }
+const model::NodeDetail& filtered_record(const model::NodeDetail& row) { return row; }
+const model::Intention& filtered_record(const model::IntentionPtr& intention) { return *intention; }
 
 /// What a filter sees of service-defaults, the only configuration entries that are filtered.
 struct ServiceDefaults {
@@ -311,7 +311,7 @@ void describe(Archive& archive, R& entry) {
   archive.field("BalanceInboundConnections", entry.balance);
   archive.field("Meta", entry.meta);
 }
-ServiceDefaults row_of(const model::ConfigEntryPtr& entry) {
+ServiceDefaults filtered_record(const model::ConfigEntryPtr& entry) {
   ServiceDefaults row;
   (void)codec::from_json(codec::to_json(entry->root()), row, {.ignore_unknown_fields = true});
   return row;
@@ -319,13 +319,13 @@ ServiceDefaults row_of(const model::ConfigEntryPtr& entry) {
 
 template <class Row>
 Status filter_list(std::vector<Row>& rows, std::string_view expression, const std::atomic<bool>& stop) {
-  using Record = std::remove_cvref_t<decltype(row_of(rows.front()))>;
+  using Record = std::remove_cvref_t<decltype(filtered_record(rows.front()))>;
   Result<filter::Filter> filter = filter::Filter::compile(expression, filter::schema_of<Record>());
   if (!filter.ok()) return filter.status();
   Status failure;
   std::erase_if(rows, [&](const Row& row) {
     if (stop.load(std::memory_order_relaxed)) return true;
-    Result<bool> match = filter->matches(row_of(row));
+    Result<bool> match = filter->matches(filtered_record(row));
     if (!match.ok()) failure = match.status();
     return match.ok() && !*match;
   });
@@ -362,7 +362,7 @@ Status filter_rows(model::Value& value, std::string_view expression, const std::
       [&](auto& rows) -> Status {
         if constexpr (std::is_same_v<std::decay_t<decltype(rows)>, model::NodeServices>) {
           return filter_list(rows.services, expression, stop);
-        } else if constexpr (requires { row_of(rows.front()); }) {
+        } else if constexpr (requires { filtered_record(rows.front()); }) {
           return filter_list(rows, expression, stop);
         } else {
           return {};

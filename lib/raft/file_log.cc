@@ -149,11 +149,6 @@ class FileLog final : public LogStore {
 
   Index first_index() const noexcept override { return parts_.empty() ? 0 : parts_.front().first; }
   Index last_index() const noexcept override { return last_; }
-  std::uint64_t bytes() const noexcept override {
-    std::uint64_t sum = 0;
-    for (const Part& part : parts_) sum += part.size;
-    return sum;
-  }
 
   Status append(std::span<const Entry> entries) override {
     if (!broken_.ok() || entries.empty()) return broken_;

@@ -88,15 +88,6 @@ class LevelDbLog final : public LogStore {
 
   Index first_index() const noexcept override { return first_; }
   Index last_index() const noexcept override { return last_; }
-  std::uint64_t bytes() const noexcept override {
-    if (db_ == nullptr) return 0;
-    const std::string from = key_of(0);
-    const std::string to = key_of(~Index{0});
-    const leveldb::Range everything(from, to);
-    std::uint64_t size = 0;
-    db_->GetApproximateSizes(&everything, 1, &size);
-    return size;
-  }
 
   Status append(std::span<const Entry> entries) override {
     if (entries.empty()) return broken_;

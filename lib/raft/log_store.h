@@ -36,7 +36,7 @@ struct Entry {
 ///
 /// kResourceExhausted (no space): nothing was done, and the call may be made again. After any other failure
 /// of a write nobody knows what the disk has: all further writes fail with the same status.
-/// Threads: one at a time. Blocking: all calls but the first three.
+/// Threads: one at a time. Blocking: all calls but the first two.
 class LogStore {
  public:
   virtual ~LogStore() = default;
@@ -44,8 +44,6 @@ class LogStore {
   /// 0 if there are no entries, as last_index().
   virtual Index first_index() const noexcept = 0;
   virtual Index last_index() const noexcept = 0;
-  /// How much the entries take.
-  virtual std::uint64_t bytes() const noexcept = 0;
 
   /// Adds entries behind the last one; the first ones of an empty log may have any index.
   virtual Status append(std::span<const Entry> entries) = 0;

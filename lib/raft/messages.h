@@ -65,11 +65,17 @@ struct VoteReply {
 
 /// A state in the place of entries that the leader has no more. Who delivers it adds the state.
 struct SnapshotRequest {
+  /// Where a part belongs in a state of `total` bytes.
+  struct Piece {
+    std::uint64_t offset = 0, total = 0;
+  };
   SnapshotMark mark{};
   std::shared_ptr<const std::string> state{};
+  std::optional<Piece> piece{};  ///< `state` is only that; the core sees none, see snapshot_transfer.h
 };
 struct SnapshotReply {
   AppendReply::Outcome outcome = AppendReply::Outcome::kAccepted;
+  std::optional<std::uint64_t> received{};  ///< to a piece that is not the last: how many bytes are there
 };
 
 /// The leader wants the receiver to stand for election at once.
@@ -125,6 +131,15 @@ inline std::optional<Message> lost_answer(const Message& request) {
     return std::nullopt;
   }
   return answer;
+}
+
+/// Whether a message is the answer to a request.
+inline bool is_answer(const Message& message) {
+  return std::holds_alternative<AppendReply>(message.body) ||
+         std::holds_alternative<VoteReply>(message.body) ||
+         std::holds_alternative<SnapshotReply>(message.body) ||
+         std::holds_alternative<ReadReply>(message.body) ||
+         std::holds_alternative<CommandReply>(message.body);
 }
 
 }  // namespace discovery::raft

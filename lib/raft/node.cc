@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "lib/raft/snapshot_transfer.h"
+
 namespace discovery::raft {
 namespace {
 
@@ -52,7 +54,11 @@ Node::Node(env::Env& env, NodeOptions options, Consumer& consumer, Transport* tr
       options_(std::move(options)),
       consumer_(consumer),
       transport_(transport),
-      snapshots_(env.files(), path(kSnapshots)),
+      snapshots_(options_.snapshots ? options_.snapshots
+                                    : std::make_shared<SnapshotFiles>(env.files(), path(kSnapshots))),
+      transfer_(transport != nullptr
+                    ? std::make_unique<SnapshotTransfer>(env, *transport, options_.snapshot_rate)
+                    : nullptr),
       timer_(env.make_timer()),
       late_(env.make_timer()),
       again_(env.make_timer()),
@@ -100,6 +106,7 @@ Status Node::start() {
                                      ". To go on without what came later, move the files there away and "
                                      "start again"};
   }
+  if (Status status = impose_members(*log); !status.ok()) return status;
   keep_reserve();
   applied_ = mark->last.index;
   core_ = std::make_unique<Core>(options_.core, *std::move(hard), *std::move(mark), *std::move(log),
@@ -117,9 +124,9 @@ Status Node::start() {
 }
 
 Result<SnapshotMark> Node::recover_state() {
-  if (Status status = snapshots_.open(); !status.ok()) return status;
+  if (Status status = snapshots_->open(); !status.ok()) return status;
   std::vector<std::string> damaged;
-  Result<std::optional<Snapshot>> snapshot = snapshots_.load(damaged);
+  Result<std::optional<Snapshot>> snapshot = snapshots_->load(damaged);
   if (!snapshot.ok()) return snapshot.status();
   for (const std::string& what : damaged) note(Level::kError, what);
   if (!*snapshot && damaged.empty()) return SnapshotMark();
@@ -157,6 +164,23 @@ Status Node::bootstrap(SnapshotMark& mark, std::uint64_t term) {
   return store_->append(std::span(&entry, 1));
 }
 
+/// Each survivor writes the entry behind his own last one. Its term is far beyond all that there were, and
+/// follows from that entry's: so the most complete log still wins the election, and where two have the
+/// entry at the same place and term they have the same before it.
+Status Node::impose_members(Log& log) {
+  constexpr std::uint64_t kLeap = 1'000'000;
+  const Configuration members{options_.recover};
+  if (members.servers.empty()) return {};
+  if (log.last().index == 0)
+    return {Code::kFailedPrecondition,
+            "refused to recover a cluster from " + options_.directory + ", where there are no data"};
+  Entry entry{log.last().index + 1, log.last().term + kLeap, EntryType::kConfiguration, encode(members)};
+  if (const auto readable = decode_configuration(entry.data); !readable.ok()) return readable.status();
+  if (Status status = store_->append(std::span(&entry, 1)); !status.ok()) return status;
+  log.append(std::move(entry));
+  return {};
+}
+
 // --- one turn -------------------------------------------------------------------------------------------
 
 /// What comes within one turn of the loop goes out together.
@@ -177,6 +201,7 @@ void Node::settle() {
                        "its state was replaced by one that the others have not got. Stop it, move the "
                        "directory " +
                            options_.directory + " away, and start it again: it will get theirs"});
+  if (transfer_ && core_->role() != Role::kLeader) transfer_->stop();
   for (Message& message : output.messages) send(std::move(message));
   if (output.write) write_ = std::move(output.write);
   std::move(output.loads.begin(), output.loads.end(), std::back_inserter(loads_));
@@ -209,7 +234,9 @@ void Node::receive(Message message) {
       std::holds_alternative<CommandReply>(message.body))
     return consumer_.receive(std::move(message));
   if (!broken_.ok()) return;
-  core_->receive(now(), std::move(message));
+  std::optional<Message> whole = transfer_->receive(std::move(message), core_->term());
+  if (!whole) return;
+  core_->receive(now(), *std::move(whole));
   settle_soon();
 }
 
@@ -219,6 +246,14 @@ void Node::send(Message message) {
   // Whoever has asked is answered, whether he belongs to the cluster or not.
   if (transport_ != nullptr)
     transport_->send(to != nullptr ? *to : Server{0, message.to, {}}, std::move(message));
+}
+
+/// Whether a follower is there: no snapshot is read again and again for one that is not.
+bool Node::answers(std::string_view id) const {
+  const auto& followers = core_->followers();
+  return std::any_of(followers.begin(), followers.end(), [&](const Progress& each) {
+    return each.id() == id && now() - each.answered < options_.core.election_timeout;
+  });
 }
 
 /// The latest snapshot is read for it. If there is none, or the worker is busy, the core asks again.
@@ -232,7 +267,7 @@ void Node::send_snapshot(Message message) {
     core_->receive(now(), *lost_answer(request));
     settle_soon();
   };
-  if (snapshotting_ || installing_ || transport_ == nullptr) return lose(message);
+  if (snapshotting_ || installing_ || transport_ == nullptr || !answers(message.to)) return lose(message);
   auto loaded = std::make_shared<Loaded>(Loaded{std::move(message)});
   const auto done = [this, loaded, lose] {
     snapshotting_ = false;
@@ -244,11 +279,11 @@ void Node::send_snapshot(Message message) {
     request.ticket.previous = request.ticket.last = snapshot.meta.index;
     request.body = SnapshotRequest{mark_of(snapshot.meta),
                                    std::make_shared<const std::string>(std::move(snapshot.state))};
-    transport_->send(*to, std::move(request));
+    transfer_->send(*to, std::move(request));
     settle_soon();
   };
   snapshotting_ =
-      snapshot_worker_->run([this, loaded] { loaded->snapshot = snapshots_.load(loaded->damaged); }, done)
+      snapshot_worker_->run([this, loaded] { loaded->snapshot = snapshots_->load(loaded->damaged); }, done)
           .ok();
   if (!snapshotting_) lose(loaded->message);
 }
@@ -303,7 +338,7 @@ Status Node::write(const Write& write) {
   }
   if (write.snapshot) {
     const auto state = [&](const StateSink& sink) { return sink(*write.snapshot->state); };
-    const auto saved = snapshots_.save(meta_of(write.snapshot->mark), env_.clock().wall(), state, 1);
+    const auto saved = snapshots_->save(meta_of(write.snapshot->mark), env_.clock().wall(), state, 1);
     if (!saved.ok()) return saved.status();
     if (Status status = store_->drop_until(store_->last_index()); !status.ok()) return status;
   }
@@ -382,7 +417,7 @@ Status Node::restore_next() {
   if (Status status = consumer_.restore(last, *snapshot.state); !status.ok())
     return {Code::kDataLoss, status.message()};
   state_bytes_ = snapshot.state->size();
-  bytes_since_snapshot_ = 0;
+  bytes_since_snapshot_ = bytes_between_snapshots_ = 0;
   applied_ = last;
   return {};
 }
@@ -561,7 +596,11 @@ void Node::finish_transfer() {
 // --- snapshots, and the end -----------------------------------------------------------------------------
 
 void Node::snapshot_if_due() {
-  if (bytes_since_snapshot_ >= std::max(options_.snapshot_bytes, state_bytes_ / 2)) take_snapshot();
+  // After many changes at once the older snapshot may need more of the log than the state itself takes.
+  const bool piled_up = bytes_since_snapshot_ > 0 && bytes_between_snapshots_ + bytes_since_snapshot_ >
+                                                         std::max(4 * options_.snapshot_bytes, state_bytes_);
+  if (piled_up || bytes_since_snapshot_ >= std::max(options_.snapshot_bytes, state_bytes_ / 2))
+    take_snapshot();
 }
 
 void Node::take_snapshot() {
@@ -576,12 +615,13 @@ void Node::take_snapshot() {
   auto taken = std::make_shared<Taken>(Taken{consumer_.snapshot()});
   if (!taken->write) return;
   auto work = [this, taken, mark, wall = env_.clock().wall()] {
-    taken->oldest = snapshots_.save(meta_of(mark), wall, [&](const StateSink& sink) {
+    const auto counted = [&](const StateSink& sink) {
       return taken->write([&](std::string_view piece) {
         taken->bytes += piece.size();
         return !ending_ && sink(piece);
       });
-    });
+    };
+    taken->oldest = snapshots_->save(meta_of(mark), wall, counted, SnapshotStore::kKept);
     taken->write = nullptr;
     keep_reserve();
   };
@@ -589,6 +629,7 @@ void Node::take_snapshot() {
     snapshotting_ = false;
     if (taken->oldest.ok()) {
       bytes_since_snapshot_ -= std::min(covered, bytes_since_snapshot_);
+      bytes_between_snapshots_ = covered;
       state_bytes_ = taken->bytes;
       core_->snapshot_saved(mark);
       drop_until_ = *taken->oldest;  // from the older one as well all can be brought back

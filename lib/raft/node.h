@@ -43,6 +43,8 @@ class Transport {
   virtual void send(const Server& to, Message message) = 0;
 };
 
+class SnapshotTransfer;
+
 /// Somebody who waits for an entry that he has proposed.
 class Proposal {
  public:
@@ -92,9 +94,15 @@ struct NodeOptions {
   /// False: `bootstrap` counts only for data that are there and name nobody, as a server that was always
   /// alone has written them.
   bool bootstraps_new = true;
+  /// Who belongs to the cluster from now on, whatever the data say: an operator's way out where a majority
+  /// is lost for good. Alike on all of them, and none may run meanwhile. Empty: as the data say.
+  std::vector<Server> recover{};
   Index last_index = 0;  ///< a new log's first command follows this one; only for a server that is alone
   /// Opens the store of entries in a directory. Empty: files of our own.
   std::function<Result<OpenedLog>(const std::string& directory)> open_store{};
+  std::shared_ptr<SnapshotStore> snapshots{};  ///< null: files in `directory`
+  /// Bytes a second at which a state goes to a server of our own kind; 0: as fast as it can.
+  std::uint64_t snapshot_rate = std::uint64_t{64} << 20;
   /// So many bytes of entries make a snapshot, or half as many as the last one's state had if that is more.
   std::uint64_t snapshot_bytes = std::uint64_t{16} << 20;
   Duration timeout = std::chrono::seconds(30);  ///< for whoever names none
@@ -196,8 +204,8 @@ class Node {
   Time now() const { return env_.clock().monotonic(); }
 
   Result<SnapshotMark> recover_state();
-  Result<Log> recover_entries(SnapshotMark& mark);
   Status bootstrap(SnapshotMark& mark, std::uint64_t term);
+  Status impose_members(Log& log);
 
   void settle_soon();
   void settle();
@@ -205,6 +213,7 @@ class Node {
   void receive(Message message);
   void send(Message message);
   void send_snapshot(Message message);
+  bool answers(std::string_view id) const;
 
   void begin_job();
   void run(Job& job);
@@ -239,7 +248,8 @@ class Node {
   const NodeOptions options_;
   Consumer& consumer_;
   Transport* const transport_;
-  SnapshotStore snapshots_;
+  const std::shared_ptr<SnapshotStore> snapshots_;
+  const std::unique_ptr<SnapshotTransfer> transfer_;  ///< null without a transport
   std::unique_ptr<LogStore> store_;
   std::unique_ptr<Core> core_;
   Status broken_;
@@ -267,10 +277,11 @@ class Node {
   Index ready_at_ = 0;          ///< what was accepted before it
 
   std::uint64_t bytes_since_snapshot_ = 0;
-  std::uint64_t state_bytes_ = 0;     ///< of the last snapshot
-  bool snapshotting_ = false;         ///< snapshots are being written or read
-  Time no_snapshot_before_{};         ///< after one that failed
-  std::atomic<bool> ending_ = false;  ///< a snapshot that is being written is of no use any more
+  std::uint64_t bytes_between_snapshots_ = 0;  ///< of entries that are kept for the older one
+  std::uint64_t state_bytes_ = 0;              ///< of the last snapshot
+  bool snapshotting_ = false;                  ///< snapshots are being written or read
+  Time no_snapshot_before_{};                  ///< after one that failed
+  std::atomic<bool> ending_ = false;           ///< a snapshot that is being written is of no use any more
 
   Time armed_ = kNever;
   const std::shared_ptr<bool> life_ = std::make_shared<bool>();  ///< for what comes later

@@ -374,12 +374,12 @@ Result<Snapshot> read_archive(std::string_view archive, bool check_sums) {
   return tar.finish(check_sums);
 }
 
-Status SnapshotStore::open() {
+Status SnapshotFiles::open() {
   if (Status status = files_.make_directory(directory_); !status.ok()) return status;
   return files_.remove_leftovers(directory_);
 }
 
-Result<std::optional<Snapshot>> SnapshotStore::load(std::vector<std::string>& damaged) {
+Result<std::optional<Snapshot>> SnapshotFiles::load(std::vector<std::string>& damaged) {
   const auto names = files_.list(directory_);
   if (!names.ok()) return names.status();
   for (auto name = names->rbegin(); name != names->rend(); ++name) {
@@ -394,7 +394,7 @@ Result<std::optional<Snapshot>> SnapshotStore::load(std::vector<std::string>& da
   return std::optional<Snapshot>();
 }
 
-Result<Index> SnapshotStore::save(SnapshotMeta meta, std::chrono::system_clock::time_point now,
+Result<Index> SnapshotFiles::save(SnapshotMeta meta, std::chrono::system_clock::time_point now,
                                   const WriteState& write_state, std::size_t kept) {
   const std::string name = archive_name(meta);
   const std::string path = directory_ + "/" + name;

@@ -50,24 +50,33 @@ Result<std::string> make_archive(SnapshotMeta meta, std::chrono::system_clock::t
 /// the digests in it are looked at, as who brings it may mean; damage shows without them.
 Result<Snapshot> read_archive(std::string_view archive, bool check_sums = true);
 
-/// The snapshots of one server, in a directory that nobody else uses. Threads: one at a time. Blocking: all
-/// calls.
+/// The snapshots of one server. Threads: one at a time. Blocking: all calls.
 class SnapshotStore {
  public:
   /// So many stay.
   static constexpr std::size_t kKept = 2;
 
-  /// `files` outlives it.
-  SnapshotStore(env::Files& files, std::string directory) : files_(files), directory_(std::move(directory)) {}
-
-  /// Makes the directory, and removes what a crash has left.
-  Status open();
+  virtual ~SnapshotStore() = default;
+  /// Makes the place for them, and removes what a crash has left.
+  virtual Status open() = 0;
   /// The latest one that is whole; nothing if there is none. `damaged` gets what is wrong with later ones.
-  Result<std::optional<Snapshot>> load(std::vector<std::string>& damaged);
+  virtual Result<std::optional<Snapshot>> load(std::vector<std::string>& damaged) = 0;
   /// Adds one. It counts from the moment when it is whole and safe on the disk; then all but `kept` go.
   /// Returns the index of the oldest that stays. kCancelled: the state was not given whole.
+  virtual Result<Index> save(SnapshotMeta meta, std::chrono::system_clock::time_point now,
+                             const WriteState& write_state, std::size_t kept) = 0;
+};
+
+/// Snapshots as archives in a directory that nobody else uses.
+class SnapshotFiles final : public SnapshotStore {
+ public:
+  /// `files` outlives it.
+  SnapshotFiles(env::Files& files, std::string directory) : files_(files), directory_(std::move(directory)) {}
+
+  Status open() override;
+  Result<std::optional<Snapshot>> load(std::vector<std::string>& damaged) override;
   Result<Index> save(SnapshotMeta meta, std::chrono::system_clock::time_point now,
-                     const WriteState& write_state, std::size_t kept = kKept);
+                     const WriteState& write_state, std::size_t kept) override;
 
  private:
   env::Files& files_;

@@ -7,6 +7,7 @@
 #include <optional>
 #include <variant>
 
+#include "lib/raft/snapshot_transfer.h"
 #include "lib/raft/wire.h"
 
 namespace discovery::raft {
@@ -26,14 +27,6 @@ constexpr std::size_t kMostOutput = std::size_t{1} << 20;
 constexpr char kRaft = 1;
 
 enum Lane : int { kUrgent, kEntries, kCommands };
-
-bool is_answer(const Message& message) {
-  return std::holds_alternative<AppendReply>(message.body) ||
-         std::holds_alternative<VoteReply>(message.body) ||
-         std::holds_alternative<SnapshotReply>(message.body) ||
-         std::holds_alternative<ReadReply>(message.body) ||
-         std::holds_alternative<CommandReply>(message.body);
-}
 
 /// The answer to a request that nobody has heard: a command may be given to somebody else then.
 Message unsent(Message answer) {
@@ -124,7 +117,11 @@ class TcpTransport::Link {
     const auto* snapshot = std::get_if<SnapshotRequest>(&message.body);
     const std::shared_ptr<const std::string> state = snapshot != nullptr ? snapshot->state : nullptr;
     const std::uint64_t size = state ? state->size() : 0;
-    const Duration timeout = timeout_ * static_cast<std::int64_t>(1 + size / kStatePerTimeout);
+    // The last piece is answered when all of the state is on the disk.
+    const bool completes =
+        snapshot != nullptr && snapshot->piece && snapshot->piece->offset + size == snapshot->piece->total;
+    const std::uint64_t work = completes ? snapshot->piece->total : size;
+    const Duration timeout = timeout_ * static_cast<std::int64_t>(1 + work / kStatePerTimeout);
     asked_.push_back({std::move(answer), message.term, now + timeout});
     if (asked_.size() == 1) watch();
     if (!output_) {
@@ -315,7 +312,9 @@ class TcpTransport::Session {
         answers_.emplace_back();
         answer(first_ + answers_.size() - 1, encode_error(request.status().message()));
       } else if (std::holds_alternative<SnapshotRequest>(request->message.body)) {
-        if (request->state_bytes > kMostStateBytes || owner_.receives_state_ != 0) return false;
+        if (request->state_bytes > SnapshotTransfer::kMostStateBytes) return false;
+        // One at a time. Who began the other may be gone without a word.
+        if (owner_.receives_state_ != 0) owner_.drop(owner_.receives_state_);
         owner_.receives_state_ = number_;
         snapshot_ = *std::move(request);
       } else {

@@ -48,8 +48,6 @@ class TcpTransport final : public Transport {
   static constexpr std::size_t kMostSessions = 256;
   /// Requests on one connection that wait for their answers; no more are read before.
   static constexpr std::size_t kMostUnanswered = 256;
-  /// The largest state that is taken as a snapshot. There is one at a time.
-  static constexpr std::uint64_t kMostStateBytes = std::uint64_t{8} << 30;
 
  private:
   class Output;

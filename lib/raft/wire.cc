@@ -94,12 +94,13 @@ struct RequestWriter {
     map.number("ProtocolVersion", kProtocol).number("Term", message.term);
   }
   void operator()(const SnapshotRequest& request) const {
-    begin(Rpc::kInstallSnapshot);
+    begin(request.piece ? Rpc::kSnapshotPiece : Rpc::kInstallSnapshot);
     std::vector<std::string> voters;
     for (const Server& server : request.mark.configuration.servers)
       if (server.votes()) voters.push_back(server.address);
-    MapWriter(out, 12)
-        .bytes("Addr", address)
+    MapWriter map(out, request.piece ? 14 : 12);
+    if (request.piece) map.number("Offset", request.piece->offset).number("Total", request.piece->total);
+    map.bytes("Addr", address)
         .bytes("Configuration", encode(request.mark.configuration))
         .number("ConfigurationIndex", request.mark.configuration_index)
         .bytes("ID", message.from)
@@ -159,8 +160,9 @@ struct AnswerWriter {
     map.number("ProtocolVersion", kProtocol).number("Term", message.term);
   }
   void operator()(const SnapshotReply& reply) const {
-    MapWriter(out, 5)
-        .bytes("Addr", {})
+    MapWriter map(out, reply.received ? 6 : 5);
+    if (reply.received) map.number("Received", *reply.received);
+    map.bytes("Addr", {})
         .bytes("ID", {})
         .number("ProtocolVersion", 0)
         .truth("Success", reply.outcome == AppendReply::Outcome::kAccepted)
@@ -186,7 +188,7 @@ struct RequestFields {
   std::string id, address, leader, candidate, configuration;
   std::int64_t protocol = 0, size = 0;
   std::uint64_t term = 0, previous = 0, previous_term = 0, commit = 0, last = 0, last_term = 0;
-  std::uint64_t configuration_index = 0, read = 0;
+  std::uint64_t configuration_index = 0, read = 0, offset = 0, total = 0;
   bool transfer = false;
   base::Text command;
   std::vector<Entry> entries;
@@ -205,12 +207,14 @@ void describe(Archive& archive, RequestFields& request) {
   archive.field("Leader", request.leader);
   archive.field("LeaderCommitIndex", request.commit);
   archive.field("LeadershipTransfer", request.transfer);
+  archive.field("Offset", request.offset);
   archive.field("PrevLogEntry", request.previous);
   archive.field("PrevLogTerm", request.previous_term);
   archive.field("ProtocolVersion", request.protocol);
   archive.field("Read", request.read);
   archive.field("Size", request.size);
   archive.field("Term", request.term);
+  archive.field("Total", request.total);
 }
 
 /// And any answer.
@@ -218,6 +222,7 @@ struct AnswerFields {
   std::uint64_t term = 0, last = 0, index = 0;
   bool success = false, mismatch = false, granted = false;
   std::uint64_t outcome = 0;
+  std::optional<std::uint64_t> received;
   std::string text;
 };
 template <class Archive>
@@ -227,6 +232,7 @@ void describe(Archive& archive, AnswerFields& answer) {
   archive.field("LastLog", answer.last);
   archive.field("NoRetryBackoff", answer.mismatch);
   archive.field("Outcome", answer.outcome);
+  archive.field("Received", answer.received);
   archive.field("Success", answer.success);
   archive.field("Term", answer.term);
   archive.field("Text", answer.text);
@@ -248,12 +254,15 @@ Result<ReceivedRequest> to_request(Rpc kind, RequestFields& fields) {
     case Rpc::kRequestPreVote:
       message.body = VoteRequest{last, kind == Rpc::kRequestPreVote, fields.transfer};
       return received;
+    case Rpc::kSnapshotPiece:
     case Rpc::kInstallSnapshot: {
       Result<Configuration> members = decode_configuration(fields.configuration);
       if (!members.ok()) return members.status();
       if (fields.size < 0) return invalid_argument("a snapshot has a size");
       received.state_bytes = static_cast<std::uint64_t>(fields.size);
-      message.body = SnapshotRequest{{last, *std::move(members), fields.configuration_index}, {}};
+      SnapshotRequest request{{last, *std::move(members), fields.configuration_index}};
+      if (kind == Rpc::kSnapshotPiece) request.piece = {fields.offset, fields.total};
+      message.body = std::move(request);
       return received;
     }
     case Rpc::kTimeoutNow:
@@ -277,6 +286,7 @@ void fill_in(AppendReply& reply, const AnswerFields& fields) {
   reply.last = fields.last;
 }
 void fill_in(SnapshotReply& reply, const AnswerFields& fields) {
+  reply.received = fields.received;
   reply.outcome = fields.success ? AppendReply::Outcome::kAccepted : AppendReply::Outcome::kRefused;
 }
 void fill_in(VoteReply& reply, const AnswerFields& fields) { reply.granted = fields.granted; }

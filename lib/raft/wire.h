@@ -27,7 +27,9 @@ enum class Rpc : std::uint8_t {
   kTimeoutNow = 3,
   kRequestPreVote = 4,
   kReadIndex = 64,  ///< ours, as those behind it
-  kCommand = 65
+  kCommand = 65,
+  kSnapshotPiece = 66  ///< as kInstallSnapshot, with a part of the state
+
 };
 
 /// The longest message that is taken; what follows a kInstallSnapshot does not count.

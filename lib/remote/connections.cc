@@ -217,7 +217,7 @@ class Connections::Sending final : public Ticket {
 };
 
 Connections::Connections(env::Env& env, const Options& options, std::vector<ServerUrl> urls,
-                         std::shared_ptr<const tls::ClientContext> tls)
+                         std::shared_ptr<const tls::Context> tls)
     : env_(env),
       options_(options),
       urls_(std::move(urls)),

@@ -14,7 +14,7 @@
 #include "lib/http1/client_connection.h"
 #include "lib/remote/options.h"
 #include "lib/remote/server_url.h"
-#include "lib/tls/client.h"
+#include "lib/tls/connection.h"
 
 namespace discovery::remote {
 
@@ -54,7 +54,7 @@ class Connections {
 
   /// `urls` has at least one; `tls` may be null if none is https. All of it outlives this.
   Connections(env::Env& env, const Options& options, std::vector<ServerUrl> urls,
-              std::shared_ptr<const tls::ClientContext> tls);
+              std::shared_ptr<const tls::Context> tls);
   ~Connections();
   Connections(const Connections&) = delete;
   Connections& operator=(const Connections&) = delete;
@@ -101,7 +101,7 @@ class Connections {
   env::Env& env_;
   const Options& options_;
   const std::vector<ServerUrl> urls_;
-  const std::shared_ptr<const tls::ClientContext> tls_;
+  const std::shared_ptr<const tls::Context> tls_;
   health::Dialer dialer_;
   http1::BufferPool buffers_;
   std::size_t current_ = 0;  // the URL that was reached last

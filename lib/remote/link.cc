@@ -33,7 +33,7 @@ struct Link::Calling {
 };
 
 Link::Link(env::Env& env, const Options& options, std::vector<ServerUrl> urls,
-           std::shared_ptr<const tls::ClientContext> tls)
+           std::shared_ptr<const tls::Context> tls)
     : env_(env),
       options_(options),
       connections_(env, options, std::move(urls), std::move(tls)),

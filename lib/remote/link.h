@@ -37,7 +37,7 @@ class Link {
   using Ticket = Connections::Ticket;
 
   Link(env::Env& env, const Options& options, std::vector<ServerUrl> urls,
-       std::shared_ptr<const tls::ClientContext> tls);
+       std::shared_ptr<const tls::Context> tls);
   /// Ends all calls with kCancelled.
   ~Link();
   Link(const Link&) = delete;

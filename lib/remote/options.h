@@ -7,7 +7,7 @@
 
 #include <discovery/types.h>
 
-#include "lib/tls/client.h"
+#include "lib/tls/connection.h"
 
 namespace discovery::remote {
 
@@ -53,7 +53,7 @@ struct Options {
   std::vector<std::string> urls{"http://127.0.0.1:8500"};
   std::string token{};       ///< where Call::token is empty
   std::string datacenter{};  ///< where Call::datacenter is empty; empty: the agent's own
-  tls::ClientContext::Options tls{};
+  tls::Context::Options tls{};
   std::string tls_server_name{};  ///< whose certificate an https server must show; empty: that of its host
   /// Where the latest answers are kept for the time after a restart; empty: nowhere. One process at a time
   /// may use a directory.

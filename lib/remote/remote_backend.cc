@@ -113,8 +113,7 @@ Result<model::Outcome> read_outcome(const model::Command& command, const http1::
 
 class RemoteBackend::Impl : public std::enable_shared_from_this<Impl> {
  public:
-  Impl(env::Env& env, Options options, std::vector<ServerUrl> urls,
-       std::shared_ptr<const tls::ClientContext> tls)
+  Impl(env::Env& env, Options options, std::vector<ServerUrl> urls, std::shared_ptr<const tls::Context> tls)
       : env_(env), options_(std::move(options)), decoding_(std::make_unique<Decoding>(env)) {
     for (const ServerUrl& url : urls) source_ += url.text + '\n';
     if (!options_.cache_dir.empty()) {
@@ -410,9 +409,9 @@ Result<std::unique_ptr<RemoteBackend>> RemoteBackend::create(env::Env& env, Opti
     if (!url.ok()) return url.status();
     urls.push_back(*std::move(url));
   }
-  std::shared_ptr<const tls::ClientContext> tls;
+  std::shared_ptr<const tls::Context> tls;
   if (std::any_of(urls.begin(), urls.end(), [](const ServerUrl& url) { return url.tls; })) {
-    auto created = tls::ClientContext::create(options.tls);
+    auto created = tls::Context::create(options.tls);
     if (!created.ok()) return created.status();
     tls = *std::move(created);
   }

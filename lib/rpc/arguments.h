@@ -14,6 +14,7 @@
 
 #include "lib/codec/describe.h"
 #include "lib/codec/traits.h"
+#include "lib/model/prepared_query.h"
 #include "lib/model/query.h"
 
 namespace discovery::rpc {
@@ -22,12 +23,14 @@ namespace discovery::rpc {
 struct Source {
   std::string node;
   std::string address;
+  std::string datacenter{};  ///< distances from a node of another one are not known
   bool operator==(const Source&) const = default;
 };
 template <class Archive, codec::Described<Source> R>
 void describe(Archive& archive, R& source) {
   archive.field("Node", source.node);
   archive.field("Ip", source.address);
+  archive.field("Datacenter", source.datacenter);
 }
 
 /// What all reads have.
@@ -180,7 +183,14 @@ void describe_question(Archive& archive, R& query) {
   if (!query.destination.empty()) exact = {query.source, query.destination, query.source_peer};
   archive.field("IntentionID", query.id, {.omit_empty = true});
   archive.field("Exact", exact, {.omit_empty = true});
+  std::optional<Match> gateway;
+  if (!query.gateway.empty()) {
+    gateway.emplace().type = "destination";
+    gateway->entries.push_back({query.gateway});
+  }
+  archive.field("Match", gateway, {.omit_empty = true});
   if constexpr (!std::is_const_v<R>) {
+    if (gateway && !gateway->entries.empty()) query.gateway = std::move(gateway->entries.front().name);
     if (!exact) return;
     query.source = std::move(exact->source);
     query.destination = std::move(exact->destination);
@@ -251,6 +261,16 @@ void describe_question(Archive& archive, R& query) {
   archive.field("QueryID", query.id);
 }
 
+template <class Archive, codec::Described<model::ListPeerings> R>
+void describe_question(Archive& archive, R& query) {
+  archive.field("Name", query.name);
+}
+
+template <class Archive, codec::Described<model::ListExportedServices> R>
+void describe_question(Archive& archive, R& query) {
+  archive.field("PeerName", query.peer);
+}
+
 /// Where the question comes from is in ReadOptions.
 template <class Archive, class R>
 requires codec::Described<R, model::ExecutePreparedQuery> || codec::Described<R, model::ExplainPreparedQuery>
@@ -261,6 +281,7 @@ void describe_question(Archive& archive, R& query) {
   if constexpr (requires { query.limit; }) {
     archive.field("Connect", query.connect, {.omit_empty = true});
     archive.field("Limit", query.limit, {.omit_empty = true});
+    archive.field("Query", query.given, {.omit_empty = true});
   }
   if constexpr (!std::is_const_v<R>) query.agent = std::move(agent.node);
 }

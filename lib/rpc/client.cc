@@ -12,7 +12,7 @@
 #include "lib/env/on_loop.h"
 #include "lib/model/failure_text.h"
 #include "lib/rpc/methods.h"
-#include "lib/rpc/watched_question.h"
+#include "lib/rpc/sharing.h"
 
 namespace discovery::rpc {
 namespace {
@@ -23,6 +23,8 @@ constexpr Duration kGrace = std::chrono::seconds(7);
 /// Before the first repetition; twice as long before each further one, up to the second.
 constexpr Duration kFirstPause = std::chrono::milliseconds(50);
 constexpr Duration kLongestPause = std::chrono::seconds(2);
+/// So long a server that is gone from the list may still answer a change.
+constexpr Duration kLastWord = std::chrono::seconds(2);
 
 bool says(const std::string& text, std::string_view phrase) { return text.find(phrase) != std::string::npos; }
 
@@ -30,11 +32,13 @@ bool says(const std::string& text, std::string_view phrase) { return text.find(p
 bool was_not_begun(const Ending& ending) {
   if (!ending.answered || ending.reply.ok()) return false;
   const std::string& text = ending.reply.status().message();
-  return says(text, "No cluster leader") || says(text, "please resubmit call for rechunking") ||
+  return ending.reply.status().code() == Code::kNotLeader || says(text, "No cluster leader") ||
+         says(text, "please resubmit call for rechunking") ||
          says(text, "rate limit exceeded, try again later or against a different server");
 }
 
 Status gone() { return {Code::kCancelled, "the instance is stopping"}; }
+Ending unanswered() { return {Status(Code::kUnavailable, "EOF"), true}; }
 
 /// The arguments of Session.Renew: older servers want the id in one place, newer ones in the other.
 std::string renewal(const std::string& id, const Call& call) {
@@ -60,6 +64,8 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
     std::string arguments{};
     bool writes = false;
     Duration waits{};  ///< for how long the server may wait before it answers
+    /// The arguments for a wait of so much less; null: it does not wait.
+    std::function<std::string(Duration passed)> shorten{};
   };
 
   Impl(env::Env& env, Options options) : env_(env), options_(std::move(options)) {
@@ -75,26 +81,35 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
   /// Ends everything; who waits is told so.
   void end() {
     over_ = true;
-    questions_.clear();
-    while (!calls_.empty()) finish(calls_.begin()->first, {gone()});
+    watches_.reset();
+    while (!calls_.empty()) {
+      const auto& [number, calling] = *calls_.begin();
+      finish(number, calling.request.writes && calling.ticket ? unanswered() : Ending{gone()});
+    }
     connections_.clear();
   }
 
   env::Env& env() const noexcept { return env_; }
+  SharedWatches& watches() noexcept { return *watches_; }
+  const Options& options() const noexcept { return options_; }
   std::string server() const { return servers_.empty() ? std::string() : servers_.front(); }
 
   void set_servers(std::vector<std::string> addresses) {
     servers_ = std::move(addresses);
-    std::erase_if(connections_, [&](const auto& known) {
-      const bool is_server = std::find(servers_.begin(), servers_.end(), known.first) != servers_.end();
-      return !is_server && known.second->calls() == 0;
-    });
-    if (servers_.empty()) return;
-    // Who waits for somebody to ask, or to ask again, need not wait any more.
-    std::vector<std::uint64_t> waiting;
-    for (const auto& [number, calling] : calls_)
-      if (!calling.ticket) waiting.push_back(number);
-    for (const std::uint64_t number : waiting) begin(number);
+    const auto is_server = [&](const std::string& address) {
+      return std::find(servers_.begin(), servers_.end(), address) != servers_.end();
+    };
+    for (auto& [number, calling] : calls_) {
+      const bool astray = calling.ticket && !is_server(calling.server);
+      if (astray && calling.request.writes) {
+        calling.timer->start(kLastWord, [this, number = number] { finish(number, unanswered()); });
+      } else if (astray || !calling.ticket) {  // who waits for somebody to ask need not wait any more
+        calling.ticket.reset();
+        begin(number);
+      }
+    }
+    std::erase_if(connections_,
+                  [&](const auto& known) { return !is_server(known.first) && known.second->calls() == 0; });
   }
 
   void call(Request request, const Call& how, Done done) {
@@ -108,7 +123,8 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
                           : options_.timeout;
     const Duration now = env_.clock().monotonic();
     calling.until = now + calling.timeout;
-    calling.hold_until = now + options_.hold + (calling.request.writes ? Duration() : calling.request.waits);
+    calling.asked = now;
+    calling.hold_until = now + options_.hold;
     calling.done = std::move(done);
     calling.timer = env_.make_timer();
     if (how.stop.stop_possible()) {
@@ -126,6 +142,7 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
   void apply(const model::Command& command, Call call_as, Async<model::Outcome>::Callback done) {
     const ChangeMethod* method = method_of(command);
     if (method == nullptr) return done(invalid_argument("there is no RPC method for this change"));
+    if (call_as.datacenter.empty()) call_as.datacenter = model::datacenter_of(command);
     complete(call_as);
     Request request{.method = std::string(method->name), .writes = true};
     method->write_arguments(request.arguments, command, call_as);
@@ -134,7 +151,7 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
            if (!ending.reply.ok()) return done(failure_of(ending, true));
            Result<model::Outcome> outcome = method->read_reply(*ending.reply, losing);
            if (!outcome.ok()) return done(Status(Code::kUnknownOutcome, outcome.status().message()));
-           outcome->index = ending.index;
+           if (ending.index != 0) outcome->index = ending.index;  // only ours say it
            done(std::move(outcome));
          });
   }
@@ -147,16 +164,33 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
     Request request{.method = std::string(method->name),
                     .waits = read.min_index > 0 ? read.wait : Duration::zero()};
     method->write_arguments(request.arguments, query, read);
+    if (read.min_index > 0) {
+      request.shorten = [method, query, rest = read, wait = read.wait](Duration passed) mutable {
+        std::string arguments;
+        rest.wait = std::max(wait - passed, Duration(1));
+        method->write_arguments(arguments, query, rest);
+        return arguments;
+      };
+    }
     call(std::move(request), read.call,
          [this, method, query = std::move(query), call_as = read.call,
           done = std::move(done)](Ending ending) mutable {
-           if (!ending.reply.ok()) return done(failure_of(ending, false));
+           if (!ending.reply.ok()) return done(nothing_or_failure(*method, query, ending));
            Result<model::Answer> answer = method->read_reply(*ending.reply, query);
            if (!answer.ok()) return done(std::move(answer));
            answer->meta.epoch = 1;
+           answer->shared->supersede();  // nobody will say when it is
            if (!std::holds_alternative<model::GetAuthority>(query)) return done(std::move(answer));
            add_configuration(*std::move(answer), call_as, std::move(done));
          });
+  }
+
+  /// The same, by one call for all who wait alike.
+  void share(model::Query asked, model::Read read, Async<model::Answer>::Callback done) {
+    if (read.min_index == 0 || read.call.timeout > Duration::zero())
+      return query(std::move(asked), std::move(read), std::move(done));
+    if (read.wait <= Duration::zero()) read.wait = kDefaultWait;
+    waits_.wait(asked, read, std::move(done));
   }
 
   /// Who may not see the configuration sees the rest.
@@ -185,23 +219,19 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
          });
   }
 
-  void add(const std::string& key, const model::Query& query, const model::Read& read,
-           const WatcherPtr& watcher) {
-    if (over_) return;
-    auto& question = questions_[key];
-    if (!question) {
-      question = std::make_unique<WatchedQuestion>(
-          env_,
-          [this](model::Query asked, model::Read how, Async<model::Answer>::Callback done) {
-            this->query(std::move(asked), std::move(how), std::move(done));
-          },
-          query, read);
-    }
-    question->add(watcher);
-  }
-  void remove(const std::string& key, const WatcherPtr& watcher) {
-    const auto found = questions_.find(key);
-    if (found != questions_.end() && found->second->remove(watcher)) questions_.erase(found);
+  /// Some methods fail where a Backend finds nothing.
+  static Result<model::Answer> nothing_or_failure(const QueryMethod& method, const model::Query& query,
+                                                  const Ending& ending) {
+    if (method.missing.empty() || !ending.reply.status().message().ends_with(method.missing))
+      return failure_of(ending, false);
+    model::Value nothing = model::PreparedQueries();
+    if (std::holds_alternative<model::ExecutePreparedQuery>(query)) nothing = model::QueryExecutions();
+    if (std::holds_alternative<model::ListIntentions>(query)) nothing = model::Intentions();
+    if (std::holds_alternative<model::GetAclRecord>(query)) nothing = model::AclRecords();
+    model::Answer answer{{.index = 1, .epoch = 1, .known_leader = true},
+                         std::make_shared<const model::SharedAnswer>(std::move(nothing))};
+    answer.shared->supersede();
+    return answer;
   }
 
   static Status failure_of(const Ending& ending, bool writes) {
@@ -219,6 +249,8 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
   struct Calling {
     Request request{};
     Duration timeout{}, until{}, hold_until{};
+    Duration asked{};  ///< when it went to `server`
+    std::string server{};
     Duration pause = kFirstPause;
     Done done{};
     std::unique_ptr<env::Timer> timer{};
@@ -233,13 +265,16 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
   void begin(std::uint64_t number) {
     Calling& calling = calls_.at(number);
     const Duration now = env_.clock().monotonic();
+    if (!calling.server.empty() && calling.request.shorten)
+      calling.request.arguments = calling.request.shorten(calling.timeout - (calling.until - now));
     if (servers_.empty()) {  // set_servers() begins anew
       calling.timer->start(std::max(std::min(calling.hold_until, calling.until) - now, Duration::zero()),
                            [this, number] { finish(number, {Status(Code::kUnavailable, options_.nobody)}); });
       return;
     }
     calling.timer->cancel();
-    const std::string server = servers_.front();
+    const std::string server = calling.server = servers_.front();
+    calling.asked = now;
     auto& connection = connections_[server];
     if (!connection) {
       connection = std::make_unique<ServerConnection>(env_, options_.dial, server, options_.connection);
@@ -259,6 +294,11 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
     if (!servers_.empty() && servers_.front() == server)
       std::rotate(servers_.begin(), servers_.begin() + 1, servers_.end());
     const Duration now = env_.clock().monotonic();
+    // The time for which a blocking query was with a server is no time without one.
+    if (calling.request.shorten && !ending.answered && ending.sent && now - calling.asked > kLongestPause) {
+      calling.hold_until = now + options_.hold;
+      calling.pause = kFirstPause;
+    }
     const Duration pause = calling.pause / 2 + env_.random().below(calling.pause / 2);
     calling.pause = std::min(2 * calling.pause, kLongestPause);
     if (now + pause >= std::min(calling.hold_until, calling.until)) return finish(number, std::move(ending));
@@ -280,37 +320,8 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
   std::map<std::string, std::unique_ptr<ServerConnection>> connections_;
   std::uint64_t last_number_ = 0;
   std::map<std::uint64_t, Calling> calls_;
-  std::map<std::string, std::unique_ptr<WatchedQuestion>> questions_;
-};
-
-/// A sink at a question.
-class Client::Watch final : public model::WatchHandle {
- public:
-  Watch(const std::shared_ptr<Impl>& impl, model::Query query, model::Read read, model::Sink& sink)
-      : env_(impl->env()), impl_(impl), watcher_(std::make_shared<Watcher>(sink)) {
-    key_ = read.call.datacenter + '\0' + read.call.token + '\0' +
-           std::to_string(static_cast<int>(read.consistency)) + canonical(query, read);
-    env_.post(
-        [weak = impl_, key = key_, query = std::move(query), read = std::move(read), watcher = watcher_] {
-          if (const auto self = weak.lock()) self->add(key, query, read, watcher);
-        });
-  }
-  ~Watch() override {
-    {
-      // Waits for a running call, unless that is what ends the watch.
-      const std::lock_guard lock(watcher_->mutex);
-      watcher_->sink = nullptr;
-    }
-    env_.post([weak = std::move(impl_), key = std::move(key_), watcher = std::move(watcher_)] {
-      if (const auto self = weak.lock()) self->remove(key, watcher);
-    });
-  }
-
- private:
-  env::Env& env_;
-  std::weak_ptr<Impl> impl_;
-  std::string key_;
-  WatcherPtr watcher_;
+  SharedWaits waits_{env_, std::bind_front(&Impl::query, this)};
+  std::optional<SharedWatches> watches_{std::in_place, env_, std::bind_front(&Impl::query, this)};
 };
 
 Client::Client(env::Env& env, Options options) : impl_(std::make_shared<Impl>(env, std::move(options))) {}
@@ -320,6 +331,8 @@ Client::~Client() { impl_->end(); }
 void Client::set_servers(std::vector<std::string> addresses) { impl_->set_servers(std::move(addresses)); }
 
 std::string Client::server() const { return impl_->server(); }
+
+const Client::Options& Client::options() const { return impl_->options(); }
 
 template <class T, class Work>
 Async<T> Client::on_loop(Work work) {
@@ -338,7 +351,7 @@ Async<model::Outcome> Client::apply(model::Command command, Call call) {
 Async<model::Answer> Client::query(model::Query query, model::Read read) {
   return on_loop<model::Answer>(
       [query = std::move(query), read = std::move(read)](Impl& impl, auto done) mutable {
-        impl.query(std::move(query), std::move(read), std::move(done));
+        impl.share(std::move(query), std::move(read), std::move(done));
       });
 }
 
@@ -350,7 +363,7 @@ Async<model::SessionPtr> Client::renew_session(std::string id, Call call) {
 }
 
 std::unique_ptr<model::WatchHandle> Client::watch(model::Query query, model::Read read, model::Sink& sink) {
-  return std::make_unique<Watch>(impl_, std::move(query), std::move(read), sink);
+  return impl_->watches().watch(std::move(query), std::move(read), sink);
 }
 
 Async<std::string> Client::call(std::string method, std::string arguments, Call call) {

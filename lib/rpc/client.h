@@ -19,13 +19,14 @@ namespace discovery::rpc {
 ///
 /// A call waits for a while for a server to be known, and for a leader, before it fails with what Consul says
 /// then. A read is repeated elsewhere when a connection breaks; a change that may have been made gives
-/// kUnknownOutcome. Failures of servers come with kRelayedFailure before their text. Watches of the same
-/// question share one blocking query.
+/// kUnknownOutcome. Failures of servers come with kRelayedFailure before their text. Watches and waits of the
+/// same question share one blocking query.
 ///
 /// What no method is there for gives kInvalidArgument. Outcome::index is 0 where Consul's servers answer.
 ///
 /// Threads: apply(), query(), renew_session() and watch() any, as model::Backend says; the rest the loop's.
-/// It must end on the loop, before its env; calls under way end with kCancelled. Blocks: never.
+/// It must end on the loop, before its env; calls under way end with kCancelled, changes with
+/// kUnknownOutcome. Blocks: never.
 class Client final : public model::Backend {
  public:
   struct Options {
@@ -46,10 +47,13 @@ class Client final : public model::Backend {
   Client(const Client&) = delete;
   Client& operator=(const Client&) = delete;
 
-  /// Whom to ask, as "address:port", the first first. Calls that are with others go on there.
+  /// Whom to ask, as "address:port", the first first. Reads that are with others are asked anew; changes
+  /// have a moment to be answered there.
   void set_servers(std::vector<std::string> addresses);
   /// Who is asked now; empty: nobody is known.
   std::string server() const;
+  /// Its options, with a way to dial.
+  const Options& options() const;
 
   Async<model::Outcome> apply(model::Command command, Call call) override;
   Async<model::Answer> query(model::Query query, model::Read read) override;
@@ -61,7 +65,6 @@ class Client final : public model::Backend {
 
  private:
   class Impl;
-  class Watch;
   template <class T, class Work>
   Async<T> on_loop(Work work);
   std::shared_ptr<Impl> impl_;

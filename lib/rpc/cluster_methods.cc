@@ -1,8 +1,10 @@
 #include "lib/model/autopilot.h"
+#include "lib/model/central_config.h"
 #include "lib/model/discovery_chain.h"
 #include "lib/model/federation.h"
 #include "lib/model/gateway.h"
 #include "lib/model/overview.h"
+#include "lib/model/peering.h"
 #include "lib/model/topology.h"
 #include "lib/rpc/method_forms.h"
 
@@ -15,8 +17,12 @@ struct Chain {
   static void write(std::string& out, const model::Answer& answer, const Showing&) {
     MsgpackWriter writer = writer_of(out);
     writer.map(1 + kMetaMembers);
-    writer.field("Chain", *std::get<model::DiscoveryChains>(answer.value()).front());
+    const auto& chains = std::get<model::DiscoveryChains>(answer.value());
+    writer.field("Chain", chains.empty() ? nullptr : chains.front());
     write_meta(writer, answer.meta);
+  }
+  static Result<model::Answer> read(std::string_view bytes, const model::Query& query) {
+    return read_chain(bytes, query);
   }
 };
 
@@ -30,7 +36,24 @@ struct GatewayRows {
     for (const model::GatewayServicePtr& row : rows) writer.value(*row);
     write_meta(writer, answer.meta);
   }
+  static Result<model::Answer> read(std::string_view bytes, const model::Query&) {
+    Meta meta;
+    model::GatewayServices rows;
+    if (Status status = read_reply(bytes, "Services", rows, meta); !status.ok()) return status;
+    std::erase(rows, nullptr);
+    return make_answer(meta, std::move(rows));
+  }
 };
+
+struct ServedForm {
+  model::GatewayServicePtr row;
+  HealthForm instance;
+};
+template <class Archive>
+void describe(Archive& archive, ServedForm& form) {
+  archive.field("GatewayService", form.row);
+  describe(archive, form.instance);
+}
 
 /// The services behind a gateway: a row for each of their instances, or one for a service that has none.
 struct GatewayDump {
@@ -42,7 +65,7 @@ struct GatewayDump {
     MsgpackWriter writer = writer_of(out);
     writer.map(1 + kMetaMembers);
     writer.raw("Dump");
-    writer.array(rows);
+    rows == 0 ? writer.null() : writer.array(rows);
     for (const model::ServedService& service : services) {
       for (const model::CheckServiceNode& instance : service.instances) {
         writer.map(4);
@@ -55,7 +78,44 @@ struct GatewayDump {
     }
     write_meta(writer, answer.meta);
   }
+  static Result<model::Answer> read(std::string_view bytes, const model::Query&) {
+    Meta meta;
+    std::vector<ServedForm> rows;
+    if (Status status = read_reply(bytes, "Dump", rows, meta); !status.ok()) return status;
+    model::GatewayInstances services;
+    for (ServedForm& each : rows) {
+      if (!each.row) continue;
+      if (services.empty() || services.back().row->service != each.row->service ||
+          services.back().row->port != each.row->port)
+        services.push_back({each.row, {}});
+      if (is_whole(each.instance)) services.back().instances.push_back(to_row(std::move(each.instance)));
+    }
+    return make_answer(meta, std::move(services));
+  }
 };
+
+struct TopologyForm {
+  model::Topology topology;
+};
+template <class Archive>
+void describe(Archive& archive, TopologyForm& form) {
+  const auto side = [&](const char* all, const char* decided, const char* why,
+                        model::Neighbours& neighbours) {
+    std::vector<HealthForm> instances;
+    std::map<std::string, model::IntentionDecision> decisions;
+    std::map<std::string, std::string> sources;
+    archive.field(all, instances);
+    archive.field(decided, decisions);
+    archive.field(why, sources);
+    for (HealthForm& each : instances)
+      if (is_whole(each)) neighbours.instances.push_back(to_row(std::move(each)));
+    for (auto& [name, source] : sources) neighbours.by_name[name] = {std::move(source), decisions[name]};
+  };
+  archive.field("MetricsProtocol", form.topology.protocol);
+  archive.field("TransparentProxy", form.topology.is_transparent);
+  side("Upstreams", "UpstreamDecisions", "UpstreamSources", form.topology.upstreams);
+  side("Downstreams", "DownstreamDecisions", "DownstreamSources", form.topology.downstreams);
+}
 
 /// A service with whom it speaks to, and who speaks to it.
 struct ServiceTopology {
@@ -71,6 +131,13 @@ struct ServiceTopology {
     write_neighbours(writer, "Upstream", topology.upstreams);
     write_neighbours(writer, "Downstream", topology.downstreams);
     write_meta(writer, answer.meta);
+  }
+  static Result<model::Answer> read(std::string_view bytes, const model::Query&) {
+    Meta meta;
+    TopologyForm form;
+    if (Status status = read_reply(bytes, "ServiceTopology", form, meta); !status.ok()) return status;
+    return make_answer(meta,
+                       model::Topologies{std::make_shared<const model::Topology>(std::move(form.topology))});
   }
 
  private:
@@ -122,6 +189,170 @@ Result<Question> read_topology(std::string_view bytes) {
   return question;
 }
 
+/// A service, of this cluster or another.
+struct PeeredName {
+  model::ServiceKey service{};
+  std::string peer{};
+};
+template <class Archive, codec::Described<PeeredName> R>
+void describe(Archive& archive, R& name) {
+  archive.field("Peer", name.peer);
+  archive.field("ServiceName", name.service);
+}
+
+/// What Consul's agents ask before they register a proxy.
+struct CentralConfig {
+  ReadOptions options{};
+  model::ConnectProxy proxy{};
+  std::vector<PeeredName> upstreams{};
+
+  static Result<Question> read(std::string_view bytes);
+  static void write(std::string& out, const model::Answer& answer, const Showing& showing) {
+    const auto& entries = std::get<model::ConfigEntries>(answer.value());
+    const model::ConnectProxy said =
+        model::central_config(*showing.proxy, [&](std::string_view kind, std::string_view name) {
+          const auto found = std::find_if(entries.begin(), entries.end(), [&](const auto& each) {
+            return each->kind->name == kind && each->name == name;
+          });
+          return found == entries.end() ? nullptr : *found;
+        });
+    std::string reply;
+    MsgpackWriter writer = writer_of(reply);
+    writer.map(8 + kMetaMembers);
+    writer.field("AccessLogs", said.access_logs);
+    writer.field("EnvoyExtensions", said.envoy_extensions);
+    writer.field("Expose", said.expose);
+    writer.field("MeshGateway", said.mesh_gateway);
+    writer.field("Mode", said.mode);
+    writer.field("ProxyConfig", said.config);
+    writer.field("TransparentProxy", said.transparent_proxy);
+    writer.raw("UpstreamConfigs");
+    writer.array(said.upstreams.size());
+    for (const model::Upstream& upstream : said.upstreams) {
+      writer.map(2);
+      writer.field("Config", upstream.config);
+      writer.field("Upstream", PeeredName{{upstream.destination_name}, upstream.destination_peer});
+    }
+    write_meta(writer, answer.meta);
+    writer_of(out).raw(reply);
+  }
+};
+template <class Archive>
+void describe(Archive& archive, CentralConfig& asked) {
+  describe(archive, asked.options);
+  archive.field("MeshGateway", asked.proxy.mesh_gateway);
+  archive.field("Mode", asked.proxy.mode);
+  archive.field("Name", asked.proxy.destination_service_name);
+  archive.field("UpstreamServiceNames", asked.upstreams);
+}
+Result<Question> CentralConfig::read(std::string_view bytes) {
+  CentralConfig asked;
+  if (MsgpackReader reader(bytes, kMostElements); !reader.read(asked)) return reader.status();
+  for (PeeredName& name : asked.upstreams) {
+    model::Upstream& upstream = asked.proxy.upstreams.emplace_back();
+    upstream.destination_name = std::move(name.service.name);
+    upstream.destination_peer = std::move(name.peer);
+  }
+  auto proxy = std::make_shared<model::ServiceInstance>();
+  proxy->kind = model::kConnectProxy;
+  proxy->proxy = std::make_shared<const model::ConnectProxy>(std::move(asked.proxy));
+  return Question{model::ListConfigEntries{}, to_read(std::move(asked.options)), {.proxy = std::move(proxy)}};
+}
+
+/// Addresses that somebody gives a service, and who has lost them.
+struct ManualAddresses {
+  model::VirtualAddressCommand command{};
+  Call call{};
+
+  static Result<Change> read_arguments(std::string_view bytes);
+  static void write_arguments(std::string& out, const model::Command& given, const Call& by);
+  static void write(std::string& out, const model::Outcome& outcome, Losing) {
+    std::vector<PeeredName> losers;
+    if (outcome.details)
+      for (const std::string& name : std::get<model::Names>(outcome.details->value()))
+        losers.push_back({{name}});
+    writer_of(out).map(2);
+    writer_of(out).field("Found", outcome.result);
+    writer_of(out).field("UnassignedFrom", losers);
+  }
+  static Result<model::Outcome> read(std::string_view bytes, Losing) {
+    Meta none;
+    model::Outcome outcome;
+    std::vector<PeeredName> losers;
+    if (Status status = read_reply(bytes, "Found", outcome.result, none); !status.ok()) return status;
+    if (Status status = read_reply(bytes, "UnassignedFrom", losers, none); !status.ok()) return status;
+    model::Names names;
+    for (PeeredName& loser : losers) names.push_back(std::move(loser.service.name));
+    if (outcome.result) outcome.details = std::make_shared<const model::SharedAnswer>(std::move(names));
+    return outcome;
+  }
+};
+template <class Archive, codec::Described<ManualAddresses> R>
+void describe(Archive& archive, R& arguments) {
+  archive.field("Datacenter", arguments.call.datacenter);
+  archive.field("ManualVIPs", arguments.command.addresses);
+  archive.field("Service", arguments.command.service);
+  archive.field("Token", arguments.call.token);
+}
+Result<Change> ManualAddresses::read_arguments(std::string_view bytes) {
+  ManualAddresses arguments;
+  if (MsgpackReader reader(bytes, kMostElements); !reader.read(arguments)) return reader.status();
+  return Change{std::move(arguments.command), std::move(arguments.call)};
+}
+void ManualAddresses::write_arguments(std::string& out, const model::Command& given, const Call& by) {
+  codec::append_msgpack(out, ManualAddresses{std::get<model::VirtualAddressCommand>(given), by});
+}
+
+// Other clusters. Consul's agents ask for peerings by gRPC; these two methods are ours.
+
+struct PeeringRows {
+  static void write(std::string& out, const model::Answer& answer, const Showing&) {
+    MsgpackWriter writer = writer_of(out);
+    writer.map(1 + kMetaMembers);
+    writer.field("Peerings", std::get<model::Peerings>(answer.value()));
+    write_meta(writer, answer.meta);
+  }
+  static Result<model::Answer> read(std::string_view bytes, const model::Query&) {
+    Meta meta;
+    model::Peerings rows;
+    if (Status status = read_reply(bytes, "Peerings", rows, meta); !status.ok()) return status;
+    std::erase(rows, nullptr);
+    return make_answer(meta, std::move(rows));
+  }
+};
+
+Result<Change> read_peering_change(std::string_view bytes) {
+  std::map<std::string, std::string> arguments;
+  if (Status status = codec::from_msgpack(bytes, arguments); !status.ok()) return status;
+  Result<model::Command> command = model::decode_command(arguments["Entry"], nullptr, kMostElements);
+  if (!command.ok() || !std::holds_alternative<model::PeeringCommand>(*command))
+    return invalid_argument("this is no change of a peering");
+  return Change{*std::move(command), {.token = arguments["Token"]}};
+}
+void write_peering_change(std::string& out, const model::Command& command, const Call& call) {
+  codec::append_msgpack(
+      out, std::map<std::string, std::string>{{"Entry", model::encode(command)}, {"Token", call.token}});
+}
+
+struct ExportedServices {
+  static void write(std::string& out, const model::Answer& answer, const Showing&) {
+    std::vector<model::ServiceKey> services;
+    for (const std::string& name : std::get<model::Names>(answer.value())) services.push_back({name});
+    MsgpackWriter writer = writer_of(out);
+    writer.map(1 + kMetaMembers);
+    writer.field("Services", services);
+    write_meta(writer, answer.meta);
+  }
+  static Result<model::Answer> read(std::string_view bytes, const model::Query&) {
+    Meta meta;
+    std::vector<model::ServiceKey> services;
+    if (Status status = read_reply(bytes, "Services", services, meta); !status.ok()) return status;
+    model::Names names;
+    for (model::ServiceKey& service : services) names.push_back(std::move(service.name));
+    return make_answer(meta, std::move(names));
+  }
+};
+
 // The cluster.
 
 struct AutopilotSettings {
@@ -164,48 +395,82 @@ struct MeshGateways {
 
 /// How much there is of what, in one datacenter.
 struct Usage {
-  static void write(std::string& out, const model::Answer& answer, const Showing& showing) {
-    constexpr std::string_view kMeshKinds[] = {"api-gateway",     "connect-native", "connect-proxy",
-                                               "ingress-gateway", "mesh-gateway",   "terminating-gateway"};
-    const auto& counts = std::get<model::Counts>(answer.value());
-    const auto count_of = [&](std::string_view of) {
-      const auto at =
-          std::find_if(counts.begin(), counts.end(), [&](const auto& count) { return count.of == of; });
-      return at == counts.end() ? std::uint64_t{0} : std::uint64_t{at->number};
-    };
-    MsgpackWriter writer = writer_of(out);
-    writer.map(1 + kMetaMembers);
-    writer.raw("Usage");
-    writer.map(1);
-    writer.raw(showing.datacenter);
-    writer.map(5);
-    writer.field("Services", count_of("services"));
-    writer.field("ServiceInstances", count_of("instances"));
-    writer.raw("ConnectServiceInstances");
-    writer.map(std::size(kMeshKinds));
-    for (const std::string_view kind : kMeshKinds) writer.field(kind, count_of(kind));
-    writer.field("BillableServiceInstances", count_of("billable"));
-    writer.field("Nodes", count_of("nodes"));
-    write_meta(writer, answer.meta);
-  }
+  static constexpr std::string_view kMeshKinds[] = {"api-gateway",   "connect-native",
+                                                    "connect-proxy", "ingress-gateway",
+                                                    "mesh-gateway",  "terminating-gateway"};
+  /// The last three are ours.
+  static constexpr std::pair<std::string_view, std::string_view> kFields[] = {
+      {"Nodes", "nodes"},
+      {"Services", "services"},
+      {"ServiceInstances", "instances"},
+      {"BillableServiceInstances", "billable"},
+      {"Checks", "checks"},
+      {"KVCount", "keys"},
+      {"Sessions", "sessions"}};
+  std::map<std::string_view, std::uint64_t> counts;
+
+  static void write(std::string& out, const model::Answer& answer, const Showing& showing);
+  static Result<model::Answer> read(std::string_view bytes, const model::Query&);
 };
+template <class Archive, codec::Described<Usage> R>
+void describe(Archive& archive, R& usage) {
+  auto counts = usage.counts;
+  std::map<std::string, std::uint64_t> mesh;
+  for (const std::string_view kind : Usage::kMeshKinds) mesh.emplace(kind, counts[kind]);
+  archive.field("ConnectServiceInstances", mesh);
+  for (const auto& [field, of] : Usage::kFields) archive.field(field, counts[of]);
+  for (const std::string_view kind : Usage::kMeshKinds) counts[kind] = mesh[std::string(kind)];
+  if constexpr (!std::is_const_v<R>) usage.counts = std::move(counts);
+}
+void Usage::write(std::string& out, const model::Answer& answer, const Showing& showing) {
+  Usage usage;
+  for (const model::Count& count : std::get<model::Counts>(answer.value()))
+    usage.counts[count.of] = count.number;
+  MsgpackWriter writer = writer_of(out);
+  writer.map(1 + kMetaMembers);
+  writer.field("Usage", std::map<std::string, Usage>{{showing.datacenter, usage}});
+  write_meta(writer, answer.meta);
+}
+Result<model::Answer> Usage::read(std::string_view bytes, const model::Query&) {
+  Meta meta;
+  std::map<std::string, Usage> all;
+  if (Status status = read_reply(bytes, "Usage", all, meta); !status.ok()) return status;
+  if (all.empty()) return makes_no_sense("nothing is counted");
+  model::Counts found;
+  for (const auto& [of, number] : all.begin()->second.counts) found.push_back({of, number});
+  return make_answer(meta, std::move(found));
+}
 
 constexpr QueryMethod kClusterQueries[] = {
-    question<model::ListGatewayServices, ShownOnly<GatewayRows>>("Catalog.GatewayServices", never),
-    question<model::CompileChain, ShownOnly<Chain>>("DiscoveryChain.Get", never),
+    question<model::ListGatewayServices, GatewayRows>("Catalog.GatewayServices"),
+    question<model::CompileChain, Chain>("DiscoveryChain.Get"),
     question<model::ListFederationStates, ShownOnly<OneFederationState>>("FederationState.Get", never),
     question<model::ListFederationStates, FederationRows>("FederationState.List"),
     question<model::ListFederationStates, ShownOnly<MeshGateways>>("FederationState.ListMeshGateways", never),
     question<model::ListNodeDetails, ShownOnly<CatalogOverview>>("Internal.CatalogOverview", never),
-    question<model::ListGatewayInstances, ShownOnly<GatewayDump>>("Internal.GatewayServiceDump", never),
-    {"Internal.ServiceTopology", kIndexOf<model::GetTopology, model::Query>, never, read_topology,
-     write_question<model::GetTopology>, &ServiceTopology::write, &ShownOnly<ServiceTopology>::read},
+    question<model::ListGatewayInstances, GatewayDump>("Internal.GatewayServiceDump"),
+    {"Internal.ServiceTopology", kIndexOf<model::GetTopology, model::Query>, nullptr, read_topology,
+     write_question<model::GetTopology>, &ServiceTopology::write, &ServiceTopology::read},
     question<model::GetAutopilotConfig, AutopilotSettings>("Operator.AutopilotGetConfiguration"),
-    question<model::CountRecords, ShownOnly<Usage>>("Operator.Usage", never),
+    question<model::CountRecords, Usage>("Operator.Usage"),
+    {"ConfigEntry.ResolveServiceConfig", kIndexOf<model::ListConfigEntries, model::Query>, never,
+     &CentralConfig::read, write_question<model::ListConfigEntries>, &CentralConfig::write,
+     &ShownOnly<CentralConfig>::read},
+    question<model::ListExportedServices, ExportedServices>("Internal.ExportedServicesForPeer"),
+    question<model::ListPeerings, PeeringRows>("Peering.List"),
+};
+
+constexpr ChangeMethod kClusterChanges[] = {
+    {"Internal.AssignManualServiceVIPs", kIndexOf<model::VirtualAddressCommand, model::Command>, "", nullptr,
+     &ManualAddresses::read_arguments, &ManualAddresses::write_arguments, &ManualAddresses::write,
+     &ManualAddresses::read},
+    {"Peering.Apply", kIndexOf<model::PeeringCommand, model::Command>, "", nullptr, read_peering_change,
+     write_peering_change, &Done::write, &Done::read},
 };
 
 }  // namespace
 
 std::span<const QueryMethod> cluster_query_methods() { return kClusterQueries; }
+std::span<const ChangeMethod> cluster_change_methods() { return kClusterChanges; }
 
 }  // namespace discovery::rpc

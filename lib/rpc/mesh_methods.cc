@@ -1,4 +1,5 @@
 #include "lib/base/timestamp.h"
+#include "lib/codec/json_writer.h"
 #include "lib/model/authority.h"
 #include "lib/model/config_entry.h"
 #include "lib/model/intention.h"
@@ -42,13 +43,14 @@ struct Executed {
     const std::vector<const model::CheckServiceNode*> nodes = in_turn(found, showing.draw, showing.limit);
     const bool is_here = found.datacenter.empty() && found.peer.empty();
     MsgpackWriter writer = writer_of(out);
-    writer.map(6 + kMetaMembers);
+    writer.map(7 + kMetaMembers);
+    writer.field("ByClient", found.by_client);  // ours
     writer.field("Service", found.service);
     writer.raw("Nodes");
     writer.array(nodes.size());
     for (const model::CheckServiceNode* node : nodes) writer.value(*node);
     writer.field("DNS", found.dns);
-    writer.field("Datacenter", is_here ? showing.datacenter : std::string_view(found.datacenter));
+    writer.field("Datacenter", is_here ? showing.datacenter : found.datacenter);
     writer.field("PeerName", found.peer);
     writer.field("Failovers", found.failovers);
     write_meta(writer, answer.meta);
@@ -62,8 +64,12 @@ struct Executed {
       form.found.nodes.push_back(to_row(std::move(row)));
     }
     form.found.ties.assign(form.found.nodes.size(), 1);  // who was asked has chosen an order
-    return make_answer(kBareMeta, model::QueryExecutions{
-                                      std::make_shared<const model::QueryExecution>(std::move(form.found))});
+    Meta meta;
+    form.found.by_client = true;  // it may be, where that is not said
+    if (Status status = read_reply(bytes, "ByClient", form.found.by_client, meta); !status.ok())
+      return status;
+    return make_answer(
+        meta, model::QueryExecutions{std::make_shared<const model::QueryExecution>(std::move(form.found))});
   }
 };
 
@@ -284,18 +290,33 @@ struct Deleted {
 
 // Intentions.
 
+/// Consul's servers send every member, also those that say nothing and are not shown.
+void leave_out_zeros(model::Intentions& intentions) {
+  for (model::IntentionPtr& each : intentions) {
+    auto shown = std::make_shared<model::Intention>(*each);
+    if (shown->id.empty()) shown->created_at = shown->updated_at = "";
+    const auto change = to_change(*shown, model::IntentionVerb::kUpsert);
+    const model::Part source(model::source_shape(), change.ok() ? &change->value : nullptr);
+    if (source.has("Permissions")) shown->permissions.json = codec::to_json(source.records("Permissions"));
+    each = std::move(shown);
+  }
+}
+
 /// Besides, a server of another datacenter that copies them is told that there are none of the old form.
 struct IntentionRows {
   static void write(std::string& out, const model::Answer& answer, const Showing&) {
     MsgpackWriter writer = writer_of(out);
     writer.map(2 + kMetaMembers);
     writer.field("DataOrigin", std::string_view("config"));
-    writer.raw("Intentions");
-    write_rows(writer, std::get<model::Intentions>(answer.value()));
+    writer.field("Intentions", std::get<model::Intentions>(answer.value()));
     write_meta(writer, answer.meta);
   }
   static Result<model::Answer> read(std::string_view bytes, const model::Query& query) {
-    return Rows<"Intentions", model::Intentions, model::IntentionPtr>::read(bytes, query);
+    const auto answer = Rows<"Intentions", model::Intentions, model::IntentionPtr>::read(bytes, query);
+    if (!answer.ok()) return answer.status();
+    model::Intentions rows = std::get<model::Intentions>(answer->value());
+    leave_out_zeros(rows);
+    return make_answer(answer->meta, std::move(rows));
   }
 };
 
@@ -322,7 +343,9 @@ struct IntentionMatches {
         if (lists.size() == names.size()) return false;
         auto& [name, rows] = lists.emplace_back();
         name = names[lists.size() - 1];
-        return read_rows<model::IntentionPtr>(reader, rows);
+        if (!read_rows<model::IntentionPtr>(reader, rows)) return false;
+        leave_out_zeros(rows);
+        return true;
       });
     });
     if (!good) return makes_no_sense(reader.status().message());
@@ -363,7 +386,7 @@ Result<Question> read_judgement(std::string_view bytes) {
       {.source = std::move(arguments.ends->source)}};
 }
 
-/// {Op, Intention}, as agents send it; servers among each other send the members of a log entry.
+/// {Op, Intention}
 struct IntentionRequest {
   Call call;
   std::string verb;
@@ -376,20 +399,34 @@ void describe(Archive& archive, R& request) {
   archive.field("Op", request.verb);
   archive.field("Token", request.call.token);
 }
+/// In the order of model::IntentionVerb.
+constexpr std::string_view kIntentionVerbs[] = {"create", "update", "delete", "upsert", "delete-all"};
+
+void write_intention_change(std::string& out, const model::Command& command, const Call& call) {
+  const model::IntentionChange& change = *std::get<model::IntentionCommand>(command).change;
+  const model::Part source(model::source_shape(), change.value.is_null() ? nullptr : &change.value);
+  model::Intention intention;
+  intention.id = change.id;
+  intention.source = change.source;
+  intention.destination = change.destination;
+  intention.description = source.text("Description");
+  intention.source_type = source.text("Type");
+  intention.action = source.text("Action");
+  intention.meta = source.labels("LegacyMeta");
+  if (source.has("Permissions")) intention.permissions.json = hcl::to_json(*source.find("Permissions"));
+  const std::string_view verb = kIntentionVerbs[static_cast<std::size_t>(change.verb)];
+  codec::append_msgpack(out, IntentionRequest{call, std::string(verb), std::move(intention)});
+}
 Result<Change> read_intention_change(std::string_view bytes) {
-  constexpr std::pair<std::string_view, model::IntentionVerb> kVerbs[] = {
-      {"create", model::IntentionVerb::kCreate},
-      {"update", model::IntentionVerb::kUpdate},
-      {"upsert", model::IntentionVerb::kUpsert},
-      {"delete", model::IntentionVerb::kDelete}};
   IntentionRequest request;
   MsgpackReader reader(bytes, kMostElements);
   if (!reader.read(request)) return reader.status();
-  if (!request.intention) return read_entry<kIntention>(bytes);
-  const auto* verb = std::find_if(std::begin(kVerbs), std::end(kVerbs),
-                                  [&](const auto& known) { return known.first == request.verb; });
-  if (verb == std::end(kVerbs)) return invalid_argument("unknown operation on an intention");
-  Result<model::IntentionChange> change = to_change(*request.intention, verb->second);
+  const auto verb = static_cast<model::IntentionVerb>(
+      std::find(std::begin(kIntentionVerbs), std::end(kIntentionVerbs), request.verb) -
+      std::begin(kIntentionVerbs));
+  if (!request.intention || verb >= model::IntentionVerb::kDeleteAll)
+    return invalid_argument("unknown operation on an intention");
+  Result<model::IntentionChange> change = to_change(*request.intention, verb);
   if (!change.ok()) return change.status();
   return Change{model::IntentionCommand{std::make_shared<const model::IntentionChange>(*std::move(change))},
                 std::move(request.call)};
@@ -550,6 +587,13 @@ bool names_intention(const model::Query& query) {
   return !asked.id.empty() || !asked.destination.empty();
 }
 
+bool names_gateway(const model::Query& query) {
+  return !std::get<model::ListIntentions>(query).gateway.empty();
+}
+bool brings_query(const model::Query& query) {
+  return std::get<model::ExecutePreparedQuery>(query).given != nullptr;
+}
+
 constexpr std::string_view kNoQuery = "Query not found";
 
 constexpr QueryMethod kQueries[] = {
@@ -560,12 +604,14 @@ constexpr QueryMethod kQueries[] = {
     question<model::GetAuthority, AuthorityRoots>("ConnectCA.Roots"),
     {"Intention.Check", kIndexOf<model::MatchIntentions, model::Query>, never, read_judgement,
      write_question<model::MatchIntentions>, &Judgement::write, &ShownOnly<Judgement>::read},
-    question<model::ListIntentions, IntentionRows>("Intention.Get", names_intention),
+    question<model::ListIntentions, IntentionRows>("Internal.GatewayIntentions", names_gateway),
+    question<model::ListIntentions, IntentionRows>("Intention.Get", names_intention, "Intention not found"),
     question<model::ListIntentions, IntentionRows>("Intention.List"),
     question<model::MatchIntentions, IntentionMatches>("Intention.Match"),
+    question<model::ExecutePreparedQuery, Executed>("PreparedQuery.ExecuteRemote", brings_query),
     question<model::ExecutePreparedQuery, Executed>("PreparedQuery.Execute", nullptr, kNoQuery),
     question<model::ExplainPreparedQuery, Explained>("PreparedQuery.Explain", nullptr, kNoQuery),
-    question<model::GetPreparedQuery, QueryRows>("PreparedQuery.Get"),
+    question<model::GetPreparedQuery, QueryRows>("PreparedQuery.Get", nullptr, kNoQuery),
     question<model::ListPreparedQueries, QueryRows>("PreparedQuery.List"),
 };
 
@@ -611,7 +657,7 @@ constexpr ChangeMethod kChanges[] = {
      {},
      nullptr,
      read_intention_change,
-     write_entry,
+     write_intention_change,
      &Made::write,
      &Made::read},
     change<model::AutopilotCommand, kAutopilot, Won>("Operator.AutopilotSetConfiguration", kRaftApplyFailed),

@@ -40,7 +40,7 @@ ReadOptions to_options(const model::Read& read) {
           .wait = read.wait,
           .stale = read.consistency == Consistency::kStale,
           .consistent = read.consistency == Consistency::kConsistent,
-          .source = {read.near, {}}};
+          .source = {read.near, {}, read.near.empty() ? std::string() : read.call.datacenter}};
 }
 
 Result<Change> read_entry_as(EntryType type, std::string_view bytes) {
@@ -87,14 +87,14 @@ void write_entry(std::string& out, const model::Command& command, const Call& ca
   out += members;
 }
 
-void write_meta(MsgpackWriter& writer, const Meta& meta) {
+void write_meta(MsgpackWriter& writer, const Meta& meta, bool filtered) {
   writer.field("Backend", 0U);
   writer.field("ConsistencyLevel", std::string_view());
   writer.field("Index", std::max<Index>(meta.index, 1));
   writer.field("KnownLeader", meta.known_leader);
   writer.duration("LastContact", meta.last_contact);
   writer.field("NotModified", false);
-  writer.field("ResultsFilteredByACLs", false);
+  writer.field("ResultsFilteredByACLs", filtered);
 }
 
 bool take_meta(MsgpackReader& reader, std::string_view name, Meta& meta) {

@@ -34,7 +34,6 @@ using model::forms::HealthForm;
 using model::forms::is_whole;
 using model::forms::KeyForm;
 using model::forms::NodeDetailForm;
-using model::forms::NodeForm;
 using model::forms::ServiceNodeForm;
 using model::forms::to_results;
 using model::forms::to_row;
@@ -45,6 +44,9 @@ using model::forms::TxnForm;
 std::span<const QueryMethod> mesh_query_methods();
 std::span<const QueryMethod> cluster_query_methods();
 std::span<const ChangeMethod> mesh_change_methods();
+std::span<const ChangeMethod> cluster_change_methods();
+/// The reply of DiscoveryChain.Get.
+Result<model::Answer> read_chain(std::string_view bytes, const model::Query& query);
 /// Those about who may do what.
 std::span<const QueryMethod> acl_query_methods();
 std::span<const ChangeMethod> acl_change_methods();
@@ -87,7 +89,7 @@ template <class Q>
 void write_question(std::string& out, const model::Query& query, const model::Read& read) {
   ReadOptions options = to_options(read);
   const Q& asked = std::get<Q>(query);
-  if constexpr (requires { asked.client; }) options.source.address = asked.client;
+  if constexpr (requires { asked.client; }) options.source = {read.near, asked.client, read.call.datacenter};
   codec::append_msgpack(out, Arguments<const Q, const ReadOptions>{asked, options});
 }
 /// @}
@@ -102,7 +104,6 @@ enum EntryType : std::uint8_t {
   kPreparedQuery = 7,
   kTxn = 8,
   kAutopilot = 9,
-  kIntention = 12,
   kConfigEntry = 22,
   kFederationState = 30,
 };
@@ -200,6 +201,10 @@ inline void narrow(const model::Query& query, model::Nodes& rows) {
 inline void narrow(const model::Query& query, model::ServiceNodes& rows) {
   if (std::holds_alternative<model::FindServiceByAddress>(query) && rows.size() > 1) rows.resize(1);
 }
+inline void narrow(const model::Query& query, model::FederationStates& rows) {
+  const std::string& wanted = std::get<model::ListFederationStates>(query).datacenter;
+  std::erase_if(rows, [&](const auto& row) { return !wanted.empty() && row->datacenter != wanted; });
+}
 inline void narrow(const model::Query& query, model::Coordinates& rows) {
   const auto* coordinates = std::get_if<model::ListCoordinates>(&query);
   if (coordinates == nullptr || !coordinates->segment) return;
@@ -211,17 +216,27 @@ inline void narrow(const model::Query& query, model::Coordinates& rows) {
 /// \name How an answer came about: members behind those that are the answer
 /// @{
 inline constexpr std::size_t kMetaMembers = 7;
-void write_meta(MsgpackWriter& writer, const Meta& meta);
+void write_meta(MsgpackWriter& writer, const Meta& meta, bool filtered = false);
 /// Reads a member's value if it is one of these, else passes it over.
 bool take_meta(MsgpackReader& reader, std::string_view name, Meta& meta);
 /// @}
 
 template <class Value>
-model::Answer make_answer(const Meta& meta, Value value) {
-  return {meta, std::make_shared<const model::SharedAnswer>(std::move(value))};
+model::Answer make_answer(const Meta& meta, Value value, bool filtered = false) {
+  return {meta, std::make_shared<const model::SharedAnswer>(std::move(value), nullptr, filtered)};
 }
 /// Of what says nothing of itself.
 inline constexpr Meta kBareMeta{.index = 1, .known_leader = true};
+
+/// Reads one member of a reply, and how the answer came about.
+template <class Form>
+Status read_reply(std::string_view bytes, std::string_view member, Form& form, Meta& meta) {
+  MsgpackReader reader(bytes);
+  const bool good = reader.each_member([&](std::string_view name) {
+    return name == member ? reader.read(form) : take_meta(reader, name, meta);
+  });
+  return good ? Status() : makes_no_sense(reader.status().message());
+}
 
 /// A name as a template's argument.
 template <std::size_t N>
@@ -245,19 +260,21 @@ struct Rows {
       return rows;
     });
     MsgpackWriter writer = writer_of(out);
-    write_meta(writer, answer.meta);
+    write_meta(writer, answer.meta, answer.shared->filtered());
   }
 
   static Result<model::Answer> read(std::string_view bytes, const model::Query& query) {
     Meta meta;
     List rows;
+    bool filtered = false;
     MsgpackReader reader(bytes);
     const bool good = reader.each_member([&](std::string_view name) {
+      if (name == "ResultsFilteredByACLs") return reader.read(filtered);
       return name == kName.view() ? read_list(reader, rows) : take_meta(reader, name, meta);
     });
     if (!good) return makes_no_sense(reader.status().message());
     narrow(query, rows);
-    return make_answer(meta, std::move(rows));
+    return make_answer(meta, std::move(rows), filtered);
   }
 
  private:

@@ -104,40 +104,6 @@ struct ServiceNames {
   }
 };
 
-/// How many records there are of each kind, by its name. Names that are not known here are left out.
-struct RecordCounts {
-  static void write(std::string& out, const model::Answer& answer, const Showing&) {
-    const auto& counts = std::get<model::Counts>(answer.value());
-    MsgpackWriter writer = writer_of(out);
-    writer.map(1 + kMetaMembers);
-    writer.raw("Counts");
-    writer.map(counts.size());
-    for (const model::Count& count : counts) writer.field(count.of, std::uint64_t{count.number});
-    write_meta(writer, answer.meta);
-  }
-  static Result<model::Answer> read(std::string_view bytes, const model::Query&) {
-    constexpr std::string_view kKnown[] = {
-        "nodes",           "services",     "instances",          "checks",         "keys",
-        "sessions",        "billable",     "api-gateway",        "connect-native", "connect-proxy",
-        "ingress-gateway", "mesh-gateway", "terminating-gateway"};
-    Meta meta;
-    model::Counts counts;
-    MsgpackReader reader(bytes);
-    const bool good = reader.each_member([&](std::string_view member) {
-      if (member != "Counts") return take_meta(reader, member, meta);
-      return reader.each_member([&](std::string_view name) {
-        std::uint64_t number = 0;
-        const auto* known = std::find(std::begin(kKnown), std::end(kKnown), name);
-        if (!reader.read(number)) return false;
-        if (known != std::end(kKnown)) counts.push_back({*known, static_cast<std::size_t>(number)});
-        return true;
-      });
-    });
-    if (!good) return makes_no_sense(reader.status().message());
-    return make_answer(meta, std::move(counts));
-  }
-};
-
 /// A node with its instances, by their ids or in a list; nil or without its node if there is none.
 struct NodeWithServices {
   const model::NodeServices& found;
@@ -165,22 +131,26 @@ struct ServicesOfNode {
   }
   static Result<model::Answer> read(std::string_view bytes, const model::Query&) {
     Meta meta;
-    NodeForm form;
+    model::NodeServices found;
+    std::map<std::string, model::ServicePtr> by_id;
     MsgpackReader reader(bytes);
     const bool good = reader.each_member([&](std::string_view name) {
-      if (name == "NodeServices") return reader.read(form);
-      return take_meta(reader, name, meta);
+      if (name != "NodeServices") return take_meta(reader, name, meta);
+      return reader.skip_nil() || reader.each_member([&](std::string_view part) {
+        if (part == "Services") return kAsList ? reader.read(found.services) : reader.read(by_id);
+        return part == "Node" ? reader.read(found.node) : reader.skip();
+      });
     });
     if (!good) return makes_no_sense(reader.status().message());
-    model::NodeServices found{std::move(form.node), {}};
     if (found.node && !is_whole(found.node)) return makes_no_sense("the node lacks its name");
-    for (auto& [id, service] : form.services) {
-      if (!is_whole(service)) return makes_no_sense("a service lacks its name");
-      found.services.push_back(std::move(service));
-    }
+    for (auto& [id, service] : by_id) found.services.push_back(std::move(service));
+    if (std::count(found.services.begin(), found.services.end(), nullptr) > 0)
+      return makes_no_sense("a service is missing");
     return make_answer(meta, std::move(found));
   }
 };
+
+bool wants_merged(const model::Query& query) { return std::get<model::GetNodeServices>(query).merged; }
 
 /// What a transaction came to: two members.
 struct TxnRowWriter {
@@ -204,7 +174,7 @@ struct TxnRowWriter {
 
 void write_results(MsgpackWriter& writer, const model::TxnResults& results) {
   writer.raw("Results");
-  if (results.rows.empty() || !results.errors.empty()) {
+  if (!results.errors.empty()) {
     writer.null();
   } else {
     writer.array(results.rows.size());
@@ -241,9 +211,6 @@ struct TxnReply {
     return make_answer(meta, *std::move(results));
   }
 };
-
-/// For methods that others call and we do not, since another one says the same.
-bool never(const model::Query&) { return false; }
 
 bool asks_for_all(const model::Query& query) {
   return std::get<model::ListServiceHealth>(query).role == model::ServiceRole::kAny;
@@ -308,8 +275,8 @@ constexpr QueryMethod kQueryMethods[] = {
     {"Catalog.ListNodes", kIndexOf<model::FindNodeByAddress, model::Query>, nullptr,
      read_question<model::ListNodes>, write_node_search, &NodeRows::write, &NodeRows::read},
     question<model::ListServices, Rows<"Services", model::ServiceTags, void>>("Catalog.ListServices"),
+    question<model::GetNodeServices, ServicesOfNode<true>>("Catalog.NodeServiceList", wants_merged),
     question<model::GetNodeServices, ServicesOfNode<false>>("Catalog.NodeServices"),
-    question<model::GetNodeServices, ServicesOfNode<true>>("Catalog.NodeServiceList", never),
     question<model::ListServices, ShownOnly<ServiceNames>>("Catalog.ServiceList", never),
     {"Catalog.ServiceNodes", kIndexOf<model::ListServiceInstances, model::Query>, nullptr, read_instances,
      write_question<model::ListServiceInstances>, &InstanceRows::write, &InstanceRows::read},
@@ -322,7 +289,6 @@ constexpr QueryMethod kQueryMethods[] = {
     question<model::ListNodeChecks, CheckRows>("Health.NodeChecks"),
     question<model::ListServiceChecks, CheckRows>("Health.ServiceChecks"),
     question<model::ListServiceHealth, HealthRows>("Health.ServiceNodes", asks_for_one),
-    question<model::CountRecords, RecordCounts>("Internal.CountRecords"),  // ours
     question<model::ListNodeDetails, DumpRows>("Internal.NodeDump", names_no_node),
     question<model::ListNodeDetails, DumpRows>("Internal.NodeInfo"),
     {"Internal.ServiceDump", kIndexOf<model::ListServiceHealth, model::Query>, asks_for_all, read_dump,
@@ -399,7 +365,8 @@ std::span<const ChangeMethod> own_change_methods() { return kChangeMethods; }
 /// The parts of the table.
 constexpr std::array kAllQueryMethods{own_query_methods, mesh_query_methods, cluster_query_methods,
                                       acl_query_methods};
-constexpr std::array kAllChangeMethods{own_change_methods, mesh_change_methods, acl_change_methods};
+constexpr std::array kAllChangeMethods{own_change_methods, mesh_change_methods, cluster_change_methods,
+                                       acl_change_methods};
 
 /// What `find` finds in the first part where it finds something; else null.
 template <class Parts, class Find>
@@ -426,6 +393,8 @@ const ChangeMethod* method_of(const model::Command& command) {
 }
 
 Losing losing_of(const model::Command& command) {
+  if (const auto* autopilot = std::get_if<model::AutopilotCommand>(&command))
+    return autopilot->if_index ? Losing::kCan : Losing::kCannot;
   const auto* kv = std::get_if<model::KvOperation>(&command);
   const bool can = kv != nullptr && (kv->verb == model::Verb::kCas || kv->verb == model::Verb::kDeleteCas ||
                                      kv->verb == model::Verb::kLock || kv->verb == model::Verb::kUnlock);

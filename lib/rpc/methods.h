@@ -29,12 +29,13 @@ struct Change {
 struct Showing {
   /// \name What the question says of it
   /// @{
-  std::size_t limit = 0;  ///< of instances that a prepared query shows; 0: none
-  std::string source{};   ///< the service that wants to connect
+  std::size_t limit = 0;      ///< of instances that a prepared query shows; 0: none
+  std::string source{};       ///< the service that wants to connect
+  model::ServicePtr proxy{};  ///< that wants to know what configuration entries say of it
   /// @}
-  std::uint64_t draw = 0;         ///< a random number, for what comes in turns
-  std::string_view datacenter{};  ///< the server's own
-  bool default_allow = true;      ///< what counts where no intention says otherwise
+  std::uint64_t draw = 0;     ///< a random number, for what comes in turns
+  std::string datacenter{};   ///< that was asked
+  bool default_allow = true;  ///< what counts where no intention says otherwise
 };
 
 /// A question with how it is asked, and how its answer is to be shown.

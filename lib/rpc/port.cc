@@ -36,6 +36,7 @@ class Port::Counted final : public env::Stream {
 
 struct Port::Waiting {
   std::array<char, 1> first{};
+  bool secured = false;
   std::unique_ptr<env::Timer> timer;
   std::unique_ptr<env::Stream> stream;
 };
@@ -62,9 +63,14 @@ void Port::accept(std::unique_ptr<env::Stream> stream) {
     ++refused_;
     return;
   }
+  await_first_byte(std::make_unique<Counted>(std::move(stream), counted_, by_address_), false);
+}
+
+void Port::await_first_byte(std::unique_ptr<env::Stream> stream, bool secured) {
   const std::uint64_t number = ++last_number_;
   Waiting& waiting = *waiting_.emplace(number, std::make_unique<Waiting>()).first->second;
-  waiting.stream = std::make_unique<Counted>(std::move(stream), counted_, by_address_);
+  waiting.stream = std::move(stream);
+  waiting.secured = secured;
   waiting.timer = env_.make_timer();
   waiting.timer->start(limits_.first_byte, [this, number] { waiting_.erase(number); });
   waiting.stream->read_some(waiting.first,
@@ -76,7 +82,15 @@ void Port::hand_over(std::uint64_t number, const Result<std::size_t>& size) {
   const std::unique_ptr<Waiting> waiting = std::move(at->second);
   waiting_.erase(at);
   if (!size.ok() || *size == 0) return;
-  const auto taker = takers_.find(static_cast<Protocol>(waiting->first[0]));
+  const auto protocol = static_cast<Protocol>(waiting->first[0]);
+  if (guard_ != nullptr && protocol == Protocol::kTls && !waiting->secured) {
+    return guard_->secure(std::move(waiting->stream),
+                          [this, life = std::weak_ptr(life_)](std::unique_ptr<env::Stream> secured) {
+                            if (!life.expired()) await_first_byte(std::move(secured), true);
+                          });
+  }
+  if (guard_ != nullptr && !guard_->admits(*waiting->stream, protocol, waiting->secured)) return;
+  const auto taker = takers_.find(protocol);
   if (taker != takers_.end()) taker->second(std::move(waiting->stream));
 }
 

@@ -45,6 +45,19 @@ class Port {
 
   /// Hands connections of a kind, behind their first byte, to `take`. Those of other kinds are closed.
   void serve(Protocol protocol, Take take);
+  /// Who comes in, and how. It outlives the port.
+  class Guard {
+   public:
+    /// Begins TLS, and calls `secured` unless that fails.
+    virtual void secure(std::unique_ptr<env::Stream> stream, Take secured) = 0;
+    /// Whether a connection may speak a protocol.
+    virtual bool admits(const env::Stream& stream, Protocol protocol, bool secured) = 0;
+
+   protected:
+    ~Guard() = default;
+  };
+  /// Without one everybody does, in the clear.
+  void set_guard(Guard& guard) noexcept { guard_ = &guard; }
   /// Errors: as env::Env::listen().
   Status listen(const env::Endpoint& at);
   /// Where it listens. REQUIRES: listen() was ok.
@@ -62,10 +75,13 @@ class Port {
   struct Waiting;
   using Counts = std::map<std::string, std::size_t>;
 
+  void await_first_byte(std::unique_ptr<env::Stream> stream, bool secured);
   void hand_over(std::uint64_t number, const Result<std::size_t>& size);
 
   env::Env& env_;
   const Limits limits_;
+  Guard* guard_ = nullptr;
+  const std::shared_ptr<bool> life_ = std::make_shared<bool>();
   std::map<Protocol, Take> takers_;
   std::uint64_t last_number_ = 0;
   std::uint64_t refused_ = 0;

@@ -11,15 +11,14 @@
 
 namespace discovery::rpc {
 
-/// What others ask a server that concerns itself and its cluster, and is neither a question about the state
+/// What others ask a server that concerns its cluster, and is neither a question about the state
 /// nor a change of it. Calls for another datacenter, or for the leader, are passed on by who implements this.
 ///
 /// Threads: the loop's. Blocks: never.
-class ServerCalls {
+class ClusterCalls {
  public:
-  virtual ~ServerCalls() = default;
+  virtual ~ClusterCalls() = default;
 
-  virtual model::LogStanding standing() = 0;
   /// kUnavailable.
   virtual Async<model::ClusterState> cluster(Call call) = 0;
   /// Takes a server out of the cluster, by its id or by its address. kInternal with Consul's text.
@@ -31,10 +30,16 @@ class ServerCalls {
   /// \name As model::AgentControl says
   /// @{
   virtual Async<std::vector<model::KeyringReport>> change_keys(model::KeyOrder order, Call call) = 0;
-  virtual std::vector<model::DatacenterPlaces> datacenters() = 0;
+  virtual Async<std::vector<model::DatacenterPlaces>> datacenters() = 0;
   virtual Async<model::SavedState> save_state(Call call) = 0;
   virtual Async<Unit> restore_state(std::string archive, Call call) = 0;
   /// @}
+};
+
+/// The same, and what it says of itself.
+class ServerCalls : public ClusterCalls {
+ public:
+  virtual model::LogStanding standing() = 0;
 };
 
 }  // namespace discovery::rpc

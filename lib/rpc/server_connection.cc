@@ -32,7 +32,13 @@ class ServerConnection::Call final : public Ticket {
   /// The connection is there. False: it takes no more.
   bool begin(Mux& mux) {
     if (sent()) return true;
-    stream_ = mux.open();
+    connection_ = owner_.connections_;
+    if (owner_.spare_.empty()) {
+      stream_ = mux.open();
+    } else {
+      stream_ = std::move(owner_.spare_.back());
+      owner_.spare_.pop_back();
+    }
     if (!stream_) return false;
     const std::string_view pieces[] = {request_};
     stream_->write(pieces, [](const Status&) {});  // a failure shows in what is read
@@ -42,6 +48,8 @@ class ServerConnection::Call final : public Ticket {
   void fail(const Status& why) { end({why, sent()}); }
 
  private:
+  static constexpr std::size_t kMostSpare = 256;
+
   bool sent() const noexcept { return stream_ != nullptr; }
 
   void read() {
@@ -60,7 +68,13 @@ class ServerConnection::Call final : public Ticket {
     ResponseHead head;
     std::string_view reply = message;
     if (Status status = take(reply, head); !status.ok()) return fail({Code::kUnavailable, status.message()});
-    stream_->shutdown_send();
+    // After a failure the server may have closed it.
+    const bool is_clean = head.error.empty() && reader_.size() == 0 && connection_ == owner_.connections_;
+    if (is_clean && owner_.spare_.size() < kMostSpare) {
+      owner_.spare_.push_back(std::move(stream_));
+    } else {
+      stream_->shutdown_send();
+    }
     Ending ending{std::string(), true, true, head.index};
     if (head.error.empty()) {
       message.erase(0, message.size() - reply.size());
@@ -92,6 +106,7 @@ class ServerConnection::Call final : public Ticket {
   Done done_;
   const std::unique_ptr<env::Timer> timer_;
   std::unique_ptr<env::Stream> stream_;  ///< null: there is no connection yet
+  std::uint64_t connection_ = 0;         ///< that it belongs to
 };
 
 ServerConnection::ServerConnection(env::Env& env, const Dial& dial, std::string address, const Limits& limits)
@@ -130,6 +145,8 @@ void ServerConnection::connected(std::unique_ptr<env::Stream> stream) {
   const Mux::Options options{.side = Yamux::Side::kDialler,
                              .greeting = std::string(1, static_cast<char>(Protocol::kManyCalls)),
                              .max_streams = 0};
+  ++connections_;
+  spare_.clear();
   mux_ = std::make_unique<Mux>(
       env_, std::move(stream), options, [](std::unique_ptr<env::Stream>) {},
       [this](const Status&) { mux_.reset(); });  // calls see it at their streams

@@ -7,6 +7,7 @@
 #include <list>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include <discovery/async.h>
 #include <discovery/status.h>
@@ -26,8 +27,8 @@ struct Ending {
   bool has_code = false;      ///< the failure's code is the server's; else it has sent but a text
 };
 
-/// Calls to one server, each on a stream of its own of one connection, which is opened when there is
-/// something to say and closed when there has long been nothing.
+/// Calls to one server, each on a stream that it has to itself meanwhile, of one connection, which is opened
+/// when there is something to say and closed when there has long been nothing.
 ///
 /// Threads: the loop's. Blocks: never. What it hands out must be gone before it.
 class ServerConnection {
@@ -77,6 +78,8 @@ class ServerConnection {
   std::uint64_t last_number_ = 0;
   std::list<Call*> calls_;
   std::unique_ptr<Mux> mux_;
+  std::uint64_t connections_ = 0;                    ///< so far
+  std::vector<std::unique_ptr<env::Stream>> spare_;  ///< of the latest one, for the next calls
   const std::unique_ptr<env::Timer> idle_;
 };
 

@@ -5,10 +5,13 @@
 #include <utility>
 #include <vector>
 
+#include "lib/base/and_then.h"
 #include "lib/base/go_time.h"
 #include "lib/base/strings.h"
 #include "lib/base/timestamp.h"
+#include "lib/rpc/grpc.h"
 #include "lib/rpc/method_forms.h"
+#include "lib/rpc/snapshots.h"
 
 namespace discovery::rpc {
 namespace {
@@ -47,17 +50,26 @@ Call call_of(const ReadOptions& options) {
 
 // How far this server is.
 
+/// Of this and the forms below, what they refer to is const where they are written.
+template <class Standing>
 struct StatsForm {
-  const model::LogStanding& log;
+  Standing& log;
 };
-template <class Archive>
-void describe(Archive& archive, const StatsForm& form) {
-  archive.duration("LastContact", form.log.last_contact.value_or(Duration()));
+template <class Archive, class Standing>
+void describe(Archive& archive, const StatsForm<Standing>& form) {
+  Duration contact = form.log.last_contact.value_or(Duration());
+  archive.duration("LastContact", contact);
   archive.field("LastIndex", form.log.index);
   archive.field("LastTerm", form.log.term);
+  if constexpr (!std::is_const_v<Standing>) form.log.last_contact = contact;
 }
 
 void ping(ServerCalls& /*server*/, std::string_view /*arguments*/, Replied done) { done(kNoMembers); }
+
+/// Nothing is replicated, and nobody starts who asks for that: all members have their defaults.
+void acl_replication(ServerCalls& /*server*/, std::string_view /*arguments*/, Replied done) {
+  done(kNoMembers);
+}
 
 /// Here the time is a text, and a number wherever else servers are shown.
 void raft_stats(ServerCalls& server, std::string_view /*arguments*/, Replied done) {
@@ -101,7 +113,7 @@ void describe(Archive& archive, const ServerHealth& server) {
   archive.field("Address", facts.address);
   archive.field("Healthy", facts.healthy);
   archive.field("ID", facts.id);
-  describe(archive, StatsForm{facts.log});
+  describe(archive, StatsForm<const model::LogStanding>{facts.log});
   archive.field("Leader", facts.leads);
   archive.field("Name", facts.name);
   archive.field("SerfStatus", static_cast<std::uint64_t>(facts.status));
@@ -110,41 +122,63 @@ void describe(Archive& archive, const ServerHealth& server) {
   archive.field("Voter", facts.votes);
 }
 
-/// {Health, Server, State, Stats}
-struct AutopilotServer {
-  const model::ClusterServer& facts;
-};
+template <class Server>
 struct AutopilotHealth {
-  const model::ClusterServer& facts;
+  Server& facts;
 };
-template <class Archive>
-void describe(Archive& archive, const AutopilotHealth& health) {
+template <class Archive, class Server>
+void describe(Archive& archive, const AutopilotHealth<Server>& health) {
+  std::string since = stable_since(health.facts);
   archive.field("Healthy", health.facts.healthy);
-  archive.time("StableSince", stable_since(health.facts));
+  archive.time("StableSince", since);
+  if constexpr (!std::is_const_v<Server>)
+    health.facts.stable_since += base::parse_timestamp(since).value_or(Duration());
 }
+template <class Server>
 struct AutopilotMember {
-  const model::ClusterServer& facts;
+  Server& facts;
 };
-template <class Archive>
-void describe(Archive& archive, const AutopilotMember& member) {
-  const model::ClusterServer& facts = member.facts;
+template <class Archive, class Server>
+void describe(Archive& archive, const AutopilotMember<Server>& member) {
+  Server& facts = member.facts;
+  std::string status = is_alive(facts) ? "alive" : "failed";
+  std::string type = facts.read_replica ? "read-replica" : "voter";
+  unsigned raft_version = 3;
   archive.field("Address", facts.address);
   archive.field("ID", facts.id);
   archive.field("IsLeader", facts.leads);
   archive.field("Meta", facts.meta);
   archive.field("Name", facts.name);
-  archive.field("NodeStatus", std::string_view(is_alive(facts) ? "alive" : "failed"));
-  archive.field("NodeType", std::string_view(facts.votes ? "voter" : "read-replica"));
-  archive.field("RaftVersion", 3U);
+  archive.field("NodeStatus", status);
+  archive.field("NodeType", type);
+  archive.field("RaftVersion", raft_version);
   archive.field("Version", facts.version);
+  if constexpr (!std::is_const_v<Server>) {
+    facts.status = status == "alive" ? 1 : status == "left" ? 3 : status == "failed" ? 4 : 0;
+    facts.read_replica = type == "read-replica";
+    facts.raft_version = std::to_string(raft_version);
+  }
 }
-template <class Archive>
-void describe(Archive& archive, const AutopilotServer& server) {
-  const model::ClusterServer& facts = server.facts;
-  archive.field("Health", AutopilotHealth{facts});
-  archive.field("Server", AutopilotMember{facts});
-  archive.field("State", std::string_view(facts.leads ? "leader" : facts.votes ? "voter" : "non-voter"));
-  archive.field("Stats", StatsForm{facts.log});
+/// {Health, Server, State, Stats}
+struct AutopilotServer {
+  model::ClusterServer facts;
+};
+template <class Archive, codec::Described<AutopilotServer> R>
+void describe(Archive& archive, R& server) {
+  auto& facts = server.facts;
+  using Server = std::remove_reference_t<decltype(facts)>;
+  AutopilotHealth<Server> health{facts};
+  AutopilotMember<Server> member{facts};
+  StatsForm<std::remove_reference_t<decltype((facts.log))>> stats{facts.log};
+  std::string state = facts.leads ? "leader" : facts.votes ? "voter" : "non-voter";
+  archive.field("Health", health);
+  archive.field("Server", member);
+  archive.field("State", state);
+  archive.field("Stats", stats);
+  if constexpr (!std::is_const_v<R>) {
+    facts.leads = state == "leader";
+    facts.votes = facts.leads || state == "voter";
+  }
 }
 
 template <class Row>
@@ -217,13 +251,6 @@ void remove_server(ServerCalls& server, std::string_view arguments, Replied done
   });
 }
 
-void transfer_leadership(ServerCalls& server, std::string_view arguments, Replied done) {
-  with_arguments<ServerArguments>(arguments, std::move(done), [&](ServerArguments wanted, Replied then) {
-    reply_with(server.transfer_leadership(std::move(wanted.id), call_of(wanted.options)), std::move(then),
-               [](MsgpackWriter& writer, const Unit&) { writer.map(0); });
-  });
-}
-
 // The pools.
 
 struct EventArguments {
@@ -266,11 +293,11 @@ void describe(Archive& archive, R& arguments) {
 }
 
 struct KeyringForm {
-  const model::KeyringReport& report;
+  model::KeyringReport report;
 };
-template <class Archive>
-void describe(Archive& archive, const KeyringForm& form) {
-  const model::KeyringReport& report = form.report;
+template <class Archive, codec::Described<KeyringForm> R>
+void describe(Archive& archive, R& form) {
+  auto& report = form.report;
   archive.field("Datacenter", report.datacenter);
   archive.field("Error", report.error);
   archive.field("Keys", report.keys);
@@ -280,17 +307,16 @@ void describe(Archive& archive, const KeyringForm& form) {
   archive.field("WAN", report.wan);
 }
 
+/// In the order of model::KeyOrder::Verb.
+constexpr std::string_view kKeyVerbs[] = {"list", "install", "use", "remove"};
+
 void change_keys(ServerCalls& server, std::string_view arguments, Replied done) {
-  using Verb = model::KeyOrder::Verb;
-  constexpr std::pair<std::string_view, Verb> kVerbs[] = {
-      {"list", Verb::kList}, {"install", Verb::kInstall}, {"use", Verb::kUse}, {"remove", Verb::kRemove}};
   with_arguments<KeyArguments>(arguments, std::move(done), [&](KeyArguments wanted, Replied then) {
-    const auto* verb = std::find_if(std::begin(kVerbs), std::end(kVerbs),
-                                    [&](const auto& known) { return known.first == wanted.operation; });
-    if (verb == std::end(kVerbs)) return then(invalid_argument("Invalid gossip keyring operation"));
+    const auto* verb = std::find(std::begin(kKeyVerbs), std::end(kKeyVerbs), wanted.operation);
+    if (verb == std::end(kKeyVerbs)) return then(invalid_argument("Invalid gossip keyring operation"));
     // Who passes it on has asked the pool between datacenters already.
-    model::KeyOrder order{verb->second, std::move(wanted.key), wanted.relay_factor,
-                          wanted.local_only || wanted.forwarded};
+    model::KeyOrder order{static_cast<model::KeyOrder::Verb>(verb - kKeyVerbs), std::move(wanted.key),
+                          wanted.relay_factor, wanted.local_only || wanted.forwarded};
     reply_with(server.change_keys(std::move(order), call_of(wanted.options)), std::move(then),
                [](MsgpackWriter& writer, const std::vector<model::KeyringReport>& reports) {
                  writer.map(1 + kMetaMembers);
@@ -302,21 +328,26 @@ void change_keys(ServerCalls& server, std::string_view arguments, Replied done) 
   });
 }
 
+struct PlacesForm {
+  model::DatacenterPlaces places;
+};
+template <class Archive, codec::Described<PlacesForm> R>
+void describe(Archive& archive, R& form) {
+  std::string area = "wan";
+  archive.field("AreaID", area);
+  archive.field("Coordinates", form.places.servers);
+  archive.field("Datacenter", form.places.datacenter);
+}
+
 void datacenters(ServerCalls& server, std::string_view /*arguments*/, Replied done) {
-  const std::vector<model::DatacenterPlaces> places = server.datacenters();
-  std::string reply;
-  MsgpackWriter writer = writer_of(reply);
-  writer.array(places.size());
-  for (const model::DatacenterPlaces& place : places) {
-    writer.map(3);
-    writer.field("AreaID", std::string_view("wan"));
-    writer.field("Coordinates", place.servers);
-    writer.field("Datacenter", place.datacenter);
-  }
-  done(std::move(reply));
+  reply_with(server.datacenters(), std::move(done), [](MsgpackWriter& writer, const auto& places) {
+    writer.array(places.size());
+    for (const model::DatacenterPlaces& place : places) writer.value(PlacesForm{place});
+  });
 }
 
 constexpr ServerMethod kMethods[] = {
+    {"ACL.ReplicationStatus", acl_replication},
     {"Coordinate.ListDatacenters", datacenters},
     {"Internal.EventFire", fire_event},
     {"Internal.KeyringOperation", change_keys},
@@ -325,10 +356,18 @@ constexpr ServerMethod kMethods[] = {
     {"Operator.RaftRemovePeerByAddress", remove_server},
     {"Operator.RaftRemovePeerByID", remove_server},
     {"Operator.ServerHealth", server_health},
-    {"Operator.TransferLeader", transfer_leadership},  // ours: Consul's servers ask for it by gRPC
     {"Status.Ping", ping},
     {"Status.RaftStats", raft_stats},
 };
+
+/// Any server will do: it asks on where it must.
+ReadOptions options_of(const Call& call) {
+  return {.datacenter = call.datacenter, .token = call.token, .stale = true};
+}
+
+Async<Unit> without_reply(Async<std::string> call) {
+  return base::and_then<Unit>(std::move(call), [](const std::string&) { return Unit(); });
+}
 
 }  // namespace
 
@@ -336,6 +375,90 @@ const ServerMethod* find_server_method(std::string_view name) {
   const auto* at = std::find_if(std::begin(kMethods), std::end(kMethods),
                                 [&](const ServerMethod& method) { return method.name == name; });
   return at == std::end(kMethods) ? nullptr : at;
+}
+
+// --- the caller's side ------------------------------------------------------------------------------------
+
+Call RemoteCalls::complete(Call call) const {
+  if (call.datacenter.empty()) call.datacenter = client_.options().datacenter;
+  return call;
+}
+
+Status RemoteCalls::nobody() const { return {Code::kUnavailable, client_.options().nobody}; }
+
+Async<model::ClusterState> RemoteCalls::cluster(Call call) {
+  return base::and_then<model::ClusterState>(
+      client_.call("Operator.AutopilotState", codec::to_msgpack(options_of(complete(call))), call),
+      [](const std::string& reply) -> Result<model::ClusterState> {
+        Meta none;
+        model::ClusterState cluster;
+        std::map<std::string, AutopilotServer> servers;
+        if (Status status = read_reply(reply, "Servers", servers, none); !status.ok()) return status;
+        if (Status status = read_reply(reply, "Voters", cluster.voters, none); !status.ok()) return status;
+        for (auto& [id, server] : servers) cluster.servers.push_back(std::move(server.facts));
+        return cluster;
+      });
+}
+
+Async<Unit> RemoteCalls::remove_server(std::string id, std::string address, Call call) {
+  const char* const method = id.empty() ? "Operator.RaftRemovePeerByAddress" : "Operator.RaftRemovePeerByID";
+  const ServerArguments arguments{options_of(complete(call)), std::move(id), std::move(address)};
+  return without_reply(client_.call(method, codec::to_msgpack(arguments), call));
+}
+
+Async<Unit> RemoteCalls::transfer_leadership(std::string id, Call call) {
+  if (client_.server().empty()) return nobody();
+  return ask_to_transfer(env_, client_.options().dial, client_.server(), id, call);
+}
+
+Async<Unit> RemoteCalls::fire_event(std::string name, std::string message, Call call) {
+  const EventArguments arguments{options_of(complete(call)), std::move(name), std::move(message)};
+  return without_reply(client_.call("Internal.EventFire", codec::to_msgpack(arguments), call));
+}
+
+Async<std::vector<model::KeyringReport>> RemoteCalls::change_keys(model::KeyOrder order, Call call) {
+  using Reports = std::vector<model::KeyringReport>;
+  // What is forwarded stays in the datacenter that it comes to.
+  const KeyArguments arguments{options_of(complete(call)),
+                               std::string(kKeyVerbs[static_cast<std::size_t>(order.verb)]),
+                               std::move(order.key),
+                               order.relay_factor,
+                               false,
+                               order.local_only};
+  return base::and_then<Reports>(
+      client_.call("Internal.KeyringOperation", codec::to_msgpack(arguments), call),
+      [](const std::string& reply) -> Result<Reports> {
+        Meta none;
+        std::vector<KeyringForm> forms;
+        if (Status status = read_reply(reply, "Responses", forms, none); !status.ok()) return status;
+        Reports reports;
+        for (KeyringForm& form : forms) reports.push_back(std::move(form.report));
+        return reports;
+      });
+}
+
+Async<std::vector<model::DatacenterPlaces>> RemoteCalls::datacenters() {
+  using Places = std::vector<model::DatacenterPlaces>;
+  return base::and_then<Places>(client_.call("Coordinate.ListDatacenters", kNoMembers, {}),
+                                [](const std::string& reply) -> Result<Places> {
+                                  std::vector<PlacesForm> forms;
+                                  if (Status status = codec::from_msgpack(reply, forms); !status.ok())
+                                    return makes_no_sense(status.message());
+                                  Places places;
+                                  for (PlacesForm& form : forms) places.push_back(std::move(form.places));
+                                  return places;
+                                });
+}
+
+Async<model::SavedState> RemoteCalls::save_state(Call call) {
+  if (client_.server().empty()) return nobody();
+  return fetch_snapshot(env_, client_.options().dial, client_.server(), complete(std::move(call)));
+}
+
+Async<Unit> RemoteCalls::restore_state(std::string archive, Call call) {
+  if (client_.server().empty()) return nobody();
+  return send_snapshot(env_, client_.options().dial, client_.server(), std::move(archive),
+                       complete(std::move(call)));
 }
 
 }  // namespace discovery::rpc

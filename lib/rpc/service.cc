@@ -100,6 +100,7 @@ class Service::Caller : public std::enable_shared_from_this<Caller> {
   }
 
   void dispatch(std::string_view arguments) {
+    if (service_.draining_) return fail({Code::kUnavailable, "No cluster leader"});
     if (const QueryMethod* method = find_query_method(head_.method)) return ask(*method, arguments);
     if (const ChangeMethod* method = find_change_method(head_.method)) return change(*method, arguments);
     if (head_.method == "Session.Renew") return renew_session(arguments);
@@ -119,7 +120,7 @@ class Service::Caller : public std::enable_shared_from_this<Caller> {
     read.wait = std::min(read.wait, service_.options_.max_wait);
     Showing showing = std::move(question->showing);
     showing.draw = service_.env_.random().next();
-    showing.datacenter = service_.options_.datacenter;
+    showing.datacenter = read.call.datacenter.empty() ? service_.options_.datacenter : read.call.datacenter;
     showing.default_allow = service_.options_.default_allow;
     if (auto* topology = std::get_if<model::GetTopology>(&question->query)) {
       topology->datacenter = showing.datacenter;

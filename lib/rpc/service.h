@@ -40,6 +40,9 @@ class Service {
   void accept(std::unique_ptr<env::Stream> stream);
   void accept_multiplexed(std::unique_ptr<env::Stream> connection);
 
+  /// Refuses all further calls in words that send callers to another server: this one is about to stop.
+  void drain() noexcept { draining_ = true; }
+
   /// How many streams are open.
   std::size_t callers() const noexcept { return callers_.size(); }
 
@@ -54,6 +57,7 @@ class Service {
   Ledger outgoing_;
   const std::unique_ptr<env::Workers> workers_;
   std::uint64_t last_number_ = 0;
+  bool draining_ = false;
   std::map<std::uint64_t, std::shared_ptr<Caller>> callers_;
   std::map<std::uint64_t, std::unique_ptr<Mux>> connections_;
 };

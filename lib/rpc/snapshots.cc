@@ -177,7 +177,7 @@ namespace {
 /// One state on its way, in one direction or the other. It holds itself until it is done.
 class Transfer : public std::enable_shared_from_this<Transfer> {
  public:
-  using Done = UniqueFunction<void(Result<std::string>)>;
+  using Done = UniqueFunction<void(Result<model::SavedState>)>;
 
   Transfer(env::Env& env, const SnapshotHead& head, std::string archive, Duration timeout, Done done)
       : order_(head.order),
@@ -231,10 +231,10 @@ class Transfer : public std::enable_shared_from_this<Transfer> {
     if (!answer.error.empty())
       return end(Status(model::code_of_failure(answer.error, order_ == Order::kRestore), answer.error));
     in_.erase(0, *size);
-    end(std::move(in_));
+    end(model::SavedState{std::move(in_), answer.index});
   }
 
-  void end(Result<std::string> result) {
+  void end(Result<model::SavedState> result) {
     if (!done_) return;
     const auto self = shared_from_this();
     timer_->cancel();
@@ -261,11 +261,12 @@ void transfer(env::Env& env, const ServerConnection::Dial& dial, const std::stri
 
 }  // namespace
 
-Async<std::string> fetch_snapshot(env::Env& env, const ServerConnection::Dial& dial, std::string address,
-                                  const Call& call) {
-  return Async<std::string>::pending([&env, dial, address = std::move(address), call](auto done) mutable {
-    transfer(env, dial, address, Order::kSave, {}, call, std::move(done));
-  });
+Async<model::SavedState> fetch_snapshot(env::Env& env, const ServerConnection::Dial& dial,
+                                        std::string address, const Call& call) {
+  return Async<model::SavedState>::pending(
+      [&env, dial, address = std::move(address), call](auto done) mutable {
+        transfer(env, dial, address, Order::kSave, {}, call, std::move(done));
+      });
 }
 
 Async<Unit> send_snapshot(env::Env& env, const ServerConnection::Dial& dial, std::string address,
@@ -273,7 +274,7 @@ Async<Unit> send_snapshot(env::Env& env, const ServerConnection::Dial& dial, std
   return Async<Unit>::pending(
       [&env, dial, address = std::move(address), archive = std::move(archive), call](auto done) mutable {
         transfer(env, dial, address, Order::kRestore, std::move(archive), call,
-                 [done = std::move(done)](const Result<std::string>& result) mutable {
+                 [done = std::move(done)](const Result<model::SavedState>& result) mutable {
                    done(result.ok() ? Result<Unit>(Unit()) : result.status());
                  });
       });

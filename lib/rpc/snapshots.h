@@ -49,8 +49,8 @@ class Snapshots {
 
 /// Asks the server at an address for its state. Errors: kUnavailable, kDeadlineExceeded, and what the server
 /// says. `env` outlives the operation.
-Async<std::string> fetch_snapshot(env::Env& env, const ServerConnection::Dial& dial, std::string address,
-                                  const Call& call);
+Async<model::SavedState> fetch_snapshot(env::Env& env, const ServerConnection::Dial& dial,
+                                        std::string address, const Call& call);
 /// Gives it another state. kUnknownOutcome: it may have taken it.
 Async<Unit> send_snapshot(env::Env& env, const ServerConnection::Dial& dial, std::string address,
                           std::string archive, const Call& call);

@@ -11,6 +11,7 @@
 #include "lib/model/peering.h"
 #include "lib/model/prepared_query.h"
 #include "lib/query/visibility.h"
+#include "lib/server/acl_upkeep.h"
 #include "lib/state/acl.h"
 #include "lib/state/catalog.h"
 #include "lib/state/prepared_queries.h"
@@ -342,27 +343,27 @@ acl::IdentityPtr AccessControl::make(std::string accessor, const acl::Rules& rul
 Result<AccessControl::Known> AccessControl::look_up(const std::string& secret) {
   if (!options_.agent_recovery.empty() && secret == options_.agent_recovery) {
     // It works while the servers cannot be asked, and never beyond this agent.
-    return Known{make("agent-recovery:" + node_, {{Resource::kAgent, false, node_, Access::kWrite},
-                                                  {Resource::kNode, true, "", Access::kRead}})};
+    return Known{make("agent-recovery:" + node_, model::recovery_rules(node_))};
   }
   const std::string asked = secret.empty() ? std::string(model::kAnonymousSecret) : secret;
   const Snapshot state = state_.snapshot();
   const model::AclTokenPtr token = state::find_token_by_secret(state, asked);
   if (!token) {
     if (secret.empty()) return Known{make(std::string(acl::kAnonymous), {})};  // it is not written yet
-    return not_found();
+    const auto* const servers = state.table<state::SystemMetadataTable>().find(kServerToken);
+    if (servers != nullptr && servers->value().value == secret) {
+      const auto everything = std::make_shared<const model::AclPolicy>(model::global_management());
+      return Known{make(std::string(kServerToken), *model::rules_of(std::vector{everything}))};
+    }
+    if (state::acl_bootstrap_index(state) != 0) return not_found();
+    return Status(Code::kUnauthenticated,
+                  "ACL system must be bootstrapped before making any requests that require authorization: "
+                  "ACL not found");
   }
   if (token->expired(now())) return not_found();
-  acl::Rules rules;
-  for (const model::AclPolicyPtr& policy : state::policies_of(state, *token, datacenter_)) {
-    Result<acl::Rules> own = acl::parse_rules(policy->rules);
-    // Nobody gets a right because something that forbids it cannot be read.
-    if (!own.ok())
-      return Status(Code::kPermissionDenied,
-                    "the policy " + policy->name + " cannot be read: " + std::string(own.status().message()));
-    rules.insert(rules.end(), std::make_move_iterator(own->begin()), std::make_move_iterator(own->end()));
-  }
-  Known known{make(token->accessor, rules)};
+  const Result<acl::Rules> rules = model::rules_of(state::policies_of(state, *token, datacenter_));
+  if (!rules.ok()) return rules.status();
+  Known known{make(token->accessor, *rules)};
   if (const auto end = base::parse_timestamp(token->expires_at)) known.until = *end;
   return known;
 }

@@ -16,8 +16,6 @@ using model::AclToken;
 
 /// So many expired tokens go at a time.
 constexpr std::size_t kMostExpired = 4096;
-/// What servers let each other in with, under the key that Consul's look for.
-constexpr std::string_view kServerToken = "server-management-token";
 
 model::Command set(model::AclRecord record, model::AclVerb verb = model::AclVerb::kSet) {
   auto change = std::make_shared<AclChange>();

@@ -10,6 +10,9 @@
 
 namespace discovery::server {
 
+/// What servers let each other in with, under the key that Consul's look for.
+inline constexpr std::string_view kServerToken = "server-management-token";
+
 /// What a leader has to write about who may do what: policies and tokens that every cluster has, and the end
 /// of tokens that have expired. Nothing where ACLs are off.
 std::vector<model::Command> due_acls(const state::Snapshot& snapshot, const AclOptions& options,

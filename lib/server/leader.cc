@@ -146,7 +146,7 @@ Leader::Leader(env::Env& env, const state::Store& state, Options options, Propos
                    return this->propose(model::AuthorityCommand{
                        std::make_shared<const model::AuthorityChange>(std::move(change))});
                  }),
-      upkeep_(env, state, options_.self.datacenter, options_.acl,
+      upkeep_(env, state, options_.self.datacenter, options_.acl, options_.autopilot,
               [this](model::Command command) { return this->propose(std::move(command)); }) {
   if (options_.cluster) {
     membership_.emplace(env_, state_, *options_.cluster, options_.self.datacenter, options_.self.node,

@@ -120,6 +120,7 @@ class Leader {
     AclOptions acl;                              ///< likewise
     Index began_after = 0;                       ///< the last index before this server took part
     std::optional<Membership::Parts> cluster{};  ///< nothing: it is alone
+    model::AutopilotConfigPtr autopilot{};       ///< see ServerOptions
   };
   /// Puts a command into the log. What must happen is proposed again if it fails.
   using Propose = std::function<Async<model::Outcome>(model::Command)>;

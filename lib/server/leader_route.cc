@@ -7,17 +7,19 @@ namespace {
 
 /// After which somebody is asked again who is said to lead, and has refused.
 constexpr Duration kPause = std::chrono::milliseconds(50);
-/// So many former leaders may still answer what they were asked.
-constexpr std::size_t kFormer = 2;
+/// So long a former leader may still answer what he was asked. His machine may be gone without a word.
+constexpr Duration kFarewell = std::chrono::seconds(1);
 
 }  // namespace
 
 Status no_leader() { return {Code::kUnavailable, "No cluster leader"}; }
+Status no_path() { return {Code::kUnavailable, "No path to datacenter"}; }
 
 LeaderRoute::LeaderRoute(env::Env& env, model::Backend& self, Dial dial)
-    : env_(env), self_(self), dial_(std::move(dial)), timer_(env.make_timer()) {}
+    : env_(env), self_(self), dial_(std::move(dial)), timer_(env.make_timer()), farewell_(env.make_timer()) {}
 
 LeaderRoute::~LeaderRoute() {
+  life_.reset();
   leader_ = nullptr;
   former_.clear();
   remote_.reset();
@@ -28,13 +30,12 @@ void LeaderRoute::lead_to(bool here, const std::string& address) {
   if (!dial_) return;
   if (const std::string other = here ? std::string() : address; other != address_) {
     address_ = other;
-    if (remote_) former_.push_back(std::move(remote_));
-    if (!address_.empty()) remote_ = dial_(address_);
-    // What he was asked by way of it may have led here: he goes when that is over.
-    if (former_.size() > kFormer) {
-      env_.post([old = std::move(former_.front())]() mutable { old.reset(); });
-      former_.pop_front();
+    ++reign_;
+    if (remote_) {
+      if (former_.empty()) farewell_->start(kFarewell, [this] { std::exchange(former_, {}).clear(); });
+      former_.push_back(std::move(remote_));
     }
+    if (!address_.empty()) remote_ = dial_(address_);
   }
   model::Backend* const leader = here ? &self_ : remote_.get();
   if (std::exchange(leader_, leader) != leader && leader != nullptr) go_on(true);

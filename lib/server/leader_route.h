@@ -2,7 +2,7 @@
 
 #include <chrono>
 #include <cstddef>
-#include <deque>
+#include <cstdint>
 #include <functional>
 #include <memory>
 #include <string>
@@ -19,6 +19,8 @@ namespace discovery::server {
 
 /// Nobody leads. Consul's text: clients look for it.
 Status no_leader();
+/// Likewise: a datacenter is not known.
+Status no_path();
 
 /// The way of requests that only a leader can answer, from a server that follows. As long as nobody leads
 /// they wait, for a while. What a leader has refused is asked again, as he has changed nothing; what became
@@ -70,14 +72,19 @@ class LeaderRoute {
   void attempt(std::shared_ptr<Question<T>> question) {
     if (leader_ == nullptr) return wait(std::move(question), false);
     const bool elsewhere = leader_ != &self_;
-    question->ask(*leader_).then(
-        [this, elsewhere, question, life = std::weak_ptr<bool>(life_)](Result<T> result) mutable {
-          const Code code = result.status().code();
-          const bool refused = code == Code::kNotLeader || (elsewhere && code == Code::kUnavailable);
-          if (!refused || life.expired() || env_.clock().monotonic() >= question->due)
-            return question->done(std::move(result));
-          wait(std::move(question), true);
-        });
+    question->ask(*leader_).then([this, elsewhere, question, reign = reign_, asked = env_.clock().monotonic(),
+                                  life = std::weak_ptr<bool>(life_)](Result<T> result) mutable {
+      if (result.ok() || life.expired()) return question->done(std::move(result));
+      const Code code = result.status().code();
+      const bool replaced = reign != reign_;
+      const bool refused = code == Code::kNotLeader || (elsewhere && code == Code::kUnavailable) ||
+                           (elsewhere && replaced && code == Code::kCancelled);
+      const Duration now = env_.clock().monotonic();
+      // The time for which a blocking query was with a leader is no time without one.
+      if (now - asked > kPatience / 2) question->due = now + kPatience;
+      if (!refused || now >= question->due) return question->done(std::move(result));
+      wait(std::move(question), true);
+    });
   }
   template <class T>
   void wait(std::shared_ptr<Question<T>> question, bool refused) {
@@ -93,15 +100,16 @@ class LeaderRoute {
   env::Env& env_;
   model::Backend& self_;
   const Dial dial_;
-  const std::shared_ptr<bool> life_ = std::make_shared<bool>();
+  std::shared_ptr<bool> life_ = std::make_shared<bool>();
   std::string address_;  ///< of the leader, if it is another server
   std::unique_ptr<model::Backend> remote_;
+  std::uint64_t reign_ = 0;  ///< counts who has led
   /// Those before it, who may have something to answer yet.
-  std::deque<std::unique_ptr<model::Backend>> former_;
+  std::vector<std::unique_ptr<model::Backend>> former_;
   model::Backend* leader_ = nullptr;
   std::vector<Held> held_;
   Duration armed_ = Duration::max();
-  const std::unique_ptr<env::Timer> timer_;
+  const std::unique_ptr<env::Timer> timer_, farewell_;
 };
 
 }  // namespace discovery::server

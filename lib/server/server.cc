@@ -15,7 +15,6 @@
 #include "lib/env/random.h"
 #include "lib/model/acl.h"
 #include "lib/model/prepared_query.h"
-#include "lib/raft/snapshot.h"
 #include "lib/server/decisions.h"
 #include "lib/state/acl.h"
 #include "lib/state/authority.h"
@@ -38,8 +37,6 @@ bool has_memory_for(std::size_t entry_size) {
 
 /// How many snapshots are made or read at a time.
 constexpr std::size_t kMaxArchives = 4;
-
-Status no_path() { return {Code::kUnavailable, "No path to datacenter"}; }
 
 /// The server itself in the catalog.
 model::RegisterCommand own_entry(const ServerOptions& options) {
@@ -106,19 +103,6 @@ Status check(Command& command) {
   } else {
     return {};
   }
-}
-
-/// Where a command says itself which datacenter it is for.
-std::string datacenter_of(const model::Command& command) {
-  return std::visit(
-      [](const auto& kind) -> std::string {
-        if constexpr (requires { kind.datacenter; }) {
-          return kind.datacenter;
-        } else {
-          return {};
-        }
-      },
-      command);
 }
 
 bool shows_authority(const model::Query& query) {
@@ -222,7 +206,7 @@ void Server::lead(bool leads) {
   leader_ = std::make_unique<Leader>(
       env_, machine_.store(),
       Leader::Options{options_.config_entries, own_entry(options_), options_.ca_cluster_id,
-                      options_.ca_config, options_.acl, log_->last_index(), cluster},
+                      options_.ca_config, options_.acl, log_->last_index(), cluster, options_.autopilot},
       [this](model::Command command) { return apply_here(std::move(command), {}); });
   leader_->begin();
   note_own_health(options_, *chronicle_, env_.clock().wall());
@@ -252,6 +236,17 @@ Result<model::CommandResult> Server::apply_entry(Index index, std::string_view e
   return result;
 }
 
+bool Server::hands_over() const {
+  return options_.raft_log != nullptr && options_.raft_log->node().core().transferring();
+}
+
+/// Whether another server may lead by now: this one has stood still, or is cut off.
+bool Server::lacks_lease() const {
+  if (options_.raft_log == nullptr) return false;
+  const raft::Node& node = options_.raft_log->node();
+  return !node.core().followers().empty() && !node.reads_at_once();
+}
+
 bool Server::is_local(const std::string& datacenter) const {
   return datacenter.empty() || datacenter == options_.datacenter;
 }
@@ -272,6 +267,11 @@ Async<model::Outcome> Server::apply(model::Command command, Call call) {
 
 /// Asks first whether the caller may.
 Async<model::Outcome> Server::apply_for_caller(model::Command command, const Call& call) {
+  if (hands_over()) {
+    return route_.ask<model::Outcome>([this, command = std::move(command), call](model::Backend& leader) {
+      return hands_over() ? Status(Code::kNotLeader, no_leader().message()) : leader.apply(command, call);
+    });
+  }
   if (!access_.options().enabled) {
     if (std::holds_alternative<model::AclCommand>(command)) return acls_disabled();
     return apply_here(std::move(command), call);
@@ -445,68 +445,6 @@ Result<state::LeftOut> Server::restore(Index last_index, std::string_view image)
   return left_out;
 }
 
-Async<model::SavedState> Server::save_state(const Call& call) {
-  if (!is_local(call.datacenter)) return no_path();
-  return Async<model::SavedState>::pending([this](Async<model::SavedState>::Callback done) {
-    struct Job {
-      std::optional<state::Snapshot> state;
-      Result<std::string> archive = std::string();
-      Async<model::SavedState>::Callback done;
-    };
-    raft::SnapshotMeta meta;
-    meta.index = log_->last_index();
-    meta.term = log_->term();
-    for (std::string& address : log_->peer_addresses())
-      meta.servers.push_back({0, options_.node.id.str(), std::move(address)});
-    auto job = std::make_unique<Job>(Job{machine_.store().snapshot(), std::string(), std::move(done)});
-    auto work = [job = job.get(), meta, now = env_.clock().wall()] {
-      job->archive = raft::make_archive(meta, now, [&](const raft::StateSink& sink) {
-        state::write_image(*job->state, sink);
-        return true;
-      });
-      job->state.reset();
-    };
-    const auto shared = std::make_shared<std::unique_ptr<Job>>(std::move(job));
-    const Status begun = archivist_->run(std::move(work), [shared, index = meta.index] {
-      Job& ended = **shared;
-      if (!ended.archive.ok()) return ended.done(ended.archive.status());
-      ended.done(model::SavedState{*std::move(ended.archive), index});
-    });
-    if (!begun.ok()) (*shared)->done(begun);
-  });
-}
-
-/// A state that cannot be read must not come into the log: it is tried beside the running one first.
-Async<state::LeftOut> Server::restore_state(std::string archive, const Call& call) {
-  if (!is_local(call.datacenter)) return no_path();
-  if (!leader_) return no_leader();
-  return Async<state::LeftOut>::pending([this, archive = std::move(archive)](
-                                            Async<state::LeftOut>::Callback done) mutable {
-    struct Job {
-      std::string archive;
-      Result<std::string> image = std::string();
-      Index index = 0;
-      Async<state::LeftOut>::Callback done;
-    };
-    auto job = std::make_unique<Job>(Job{std::move(archive), std::string(), 0, std::move(done)});
-    auto work = [job = job.get()] {
-      Result<raft::Snapshot> read = raft::read_archive(job->archive);
-      job->archive = {};
-      StateMachine trial([](Index, const state::Touched&, const state::Aftermath&) {});
-      const Status good = read.ok() ? trial.restore(read->meta.index, read->state).status() : read.status();
-      if (good.ok()) job->index = read->meta.index;
-      job->image = good.ok() ? Result<std::string>(std::move(read->state)) : good;
-    };
-    const auto shared = std::make_shared<std::unique_ptr<Job>>(std::move(job));
-    const Status begun = archivist_->run(std::move(work), [this, shared] {
-      Job& ended = **shared;
-      if (!ended.image.ok()) return ended.done(ended.image.status());
-      log_->replace_state(*std::move(ended.image), ended.index).then(std::move(ended.done));
-    });
-    if (!begun.ok()) (*shared)->done(begun);
-  });
-}
-
 void Server::on_commit(Index index, const state::Touched& touched, const state::Aftermath& aftermath) {
   for (const state::Subject& subject : touched) {
     if (subject.topic == state::Topic::kAcl) access_.forget();
@@ -581,7 +519,8 @@ Async<model::Answer> Server::query_for_caller(model::Query query, model::Read re
   if (const auto* prepared = std::get_if<model::ExecutePreparedQuery>(&query)) {
     // What it finds is what its own token may see, if it has one.
     const Result<model::PreparedQueryPtr> found =
-        state::resolve_prepared_query(machine_.store().snapshot(), prepared->id_or_name);
+        prepared->given ? prepared->given
+                        : state::resolve_prepared_query(machine_.store().snapshot(), prepared->id_or_name);
     if (found.ok() && *found && !(*found)->token.empty()) who = access_.identify((*found)->token);
     if (!who.ok()) return who.status();
   }
@@ -625,19 +564,25 @@ Async<model::Answer> Server::query_here(model::Query query, model::Read read) {
   if (auto* prepared = std::get_if<model::ExecutePreparedQuery>(&query); prepared && prepared->agent.empty())
     prepared->agent = options_.node.name.str();
   if (!leader_ && read.consistency != Consistency::kStale) {
-    return route_.ask<model::Answer>([query = std::move(query), read = std::move(read)](
-                                         model::Backend& leader) { return leader.query(query, read); });
+    const Duration until = env_.clock().monotonic() + read.wait;
+    return route_.ask<model::Answer>(
+        [this, until, query = std::move(query), read = std::move(read)](model::Backend& leader) mutable {
+          if (read.wait > Duration::zero())
+            read.wait = std::max(until - env_.clock().monotonic(), Duration(1));
+          return leader.query(query, read);
+        });
   }
   if (is_about_mesh(query) && !options_.connect_enabled) return no_mesh();
+  if (auto* chain = std::get_if<model::CompileChain>(&query); chain && chain->datacenter.empty())
+    chain->datacenter = options_.datacenter;
   if (shows_authority(query)) {
     const model::AuthorityPtr there = state::find_authority(machine_.store().snapshot());
     if (!there || there->active_root() == nullptr)
       return query_with_authority(std::move(query), std::move(read), meta);
   }
   if (Status wrong = state::check_question(query, machine_.store()); !wrong.ok()) return wrong;
-  if (auto* chain = std::get_if<model::CompileChain>(&query); chain && chain->datacenter.empty())
-    chain->datacenter = options_.datacenter;
-  if (read.consistency != Consistency::kConsistent)
+  if (read.consistency == Consistency::kStale ||
+      (read.consistency == Consistency::kDefault && !lacks_lease()))
     return engine_.query(std::move(query), std::move(read), meta);
   Async<Unit> barrier = log_->read_barrier();
   if (!barrier.ready()) return query_behind(std::move(barrier), std::move(query), std::move(read), meta);

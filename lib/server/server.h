@@ -33,6 +33,7 @@ struct ServerOptions {
   model::ConfigEntries config_entries;               ///< that a new cluster begins with
   codec::Opaque ca_config;                           ///< of its authority; empty: as in a fresh cluster
   AclOptions acl;                                    ///< who is let in
+  model::AutopilotConfigPtr autopilot{};             ///< that a new cluster begins with; null: the usual
 
   /// \name Of one of several servers
   /// @{
@@ -117,6 +118,8 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
   Async<model::Answer> query_behind(Async<Unit> barrier, model::Query query, model::Read read,
                                     const Meta& meta);
   Async<model::Answer> query_with_authority(model::Query query, model::Read read, const Meta& meta);
+  bool hands_over() const;
+  bool lacks_lease() const;
   bool is_local(const std::string& datacenter) const;
 
   env::Env& env_;

@@ -66,11 +66,12 @@ void end_peering(const model::Peering& peering, std::vector<model::Command>& out
 }  // namespace
 
 Upkeep::Upkeep(env::Env& env, const state::Store& state, std::string datacenter, AclOptions acl,
-               Propose propose)
+               model::AutopilotConfigPtr autopilot, Propose propose)
     : env_(env),
       state_(state),
       datacenter_(std::move(datacenter)),
       acl_(std::move(acl)),
+      autopilot_(autopilot ? std::move(autopilot) : std::make_shared<const model::AutopilotConfig>()),
       propose_(std::move(propose)),
       timer_(env.make_timer()),
       expiring_(env.make_timer()) {}
@@ -114,8 +115,7 @@ std::vector<model::Command> Upkeep::due(const state::Snapshot& snapshot) const {
   const std::chrono::nanoseconds moment = env_.clock().wall().time_since_epoch();
   std::vector<model::Command> commands = due_acls(snapshot, acl_, moment, env_.random());
   const std::string now = base::format_timestamp(moment);
-  if (!state::find_autopilot(snapshot))
-    commands.emplace_back(model::AutopilotCommand{std::make_shared<const model::AutopilotConfig>()});
+  if (!state::find_autopilot(snapshot)) commands.emplace_back(model::AutopilotCommand{autopilot_});
   for (const auto& [key, value] : kMetadata) {
     if (snapshot.table<state::SystemMetadataTable>().find(key) == nullptr)
       commands.emplace_back(model::SystemMetadataCommand{std::string(key), std::string(value)});

@@ -28,8 +28,9 @@ class Upkeep {
   /// Puts a command into the log.
   using Propose = std::function<Async<model::Outcome>(model::Command)>;
 
-  /// `state` outlives it.
-  Upkeep(env::Env& env, const state::Store& state, std::string datacenter, AclOptions acl, Propose propose);
+  /// `state` outlives it. `autopilot` is written if the state has none; null: the usual.
+  Upkeep(env::Env& env, const state::Store& state, std::string datacenter, AclOptions acl,
+         model::AutopilotConfigPtr autopilot, Propose propose);
 
   static constexpr Duration kRetry = std::chrono::seconds(1);
 
@@ -50,6 +51,7 @@ class Upkeep {
   const state::Store& state_;
   const std::string datacenter_;
   const AclOptions acl_;
+  const model::AutopilotConfigPtr autopilot_;
   const Propose propose_;
   std::set<std::string> gateways_;  ///< services whose instances may be mesh gateways
   std::size_t pending_ = 0;         ///< commands on their way; until they are there nothing is looked at

@@ -229,7 +229,7 @@ Evaluation read(const model::ExplainPreparedQuery& query, const Snapshot& snapsh
 
 std::optional<model::ListServiceHealth> instances_of(const model::ExecutePreparedQuery& query,
                                                      const Snapshot& snapshot) {
-  const PreparedQueryPtr prepared = resolve_or_null(snapshot, query.id_or_name);
+  const PreparedQueryPtr prepared = query.given ? query.given : resolve_or_null(snapshot, query.id_or_name);
   if (!prepared) return std::nullopt;
   return instances_of(prepared->service, query.connect);
 }
@@ -239,7 +239,7 @@ Evaluation execute_prepared_query(const model::ExecutePreparedQuery& query, std:
   constexpr std::uint16_t kRows =
       IndexRule::kQueries | IndexRule::kNodes | IndexRule::kServices | IndexRule::kChecks;
   Evaluation result{model::QueryExecutions{}, {0, kRows}, {}};
-  const PreparedQueryPtr prepared = resolve_or_null(snapshot, query.id_or_name);
+  const PreparedQueryPtr prepared = query.given ? query.given : resolve_or_null(snapshot, query.id_or_name);
   if (!prepared) {
     result.touched.add(Topic::kQueries);
     return result;
@@ -262,7 +262,8 @@ Evaluation execute_prepared_query(const model::ExecutePreparedQuery& query, std:
   found->near = near_node(near.empty() ? wanted.near : near, query, snapshot, result.touched);
   sort_by_distance(*found, snapshot);
   if (query.limit != 0 && found->nodes.size() > query.limit) found->nodes.resize(query.limit);
-  if (found->nodes.empty()) fail_over(wanted.failover, *found);
+  if (found->nodes.empty() && !query.given) fail_over(wanted.failover, *found);
+  if (!query.given) found->executed = prepared;
   if (!found->near.empty()) {
     result.index.rows |= IndexRule::kCoordinates;
     result.touched.add(Topic::kCoordinates);

@@ -512,7 +512,7 @@ struct WhyNot {
     return find_prepared_query(store.snapshot(), asked.id).status();
   }
   Status operator()(const model::ExecutePreparedQuery& asked) const {
-    return resolve_prepared_query(store.snapshot(), asked.id_or_name).status();
+    return asked.given ? Status() : resolve_prepared_query(store.snapshot(), asked.id_or_name).status();
   }
   Status operator()(const model::ExplainPreparedQuery& asked) const {
     return resolve_prepared_query(store.snapshot(), asked.id_or_name).status();

@@ -130,7 +130,7 @@ class TopologyReader {
       const std::string_view source = decision.has_exact       ? "specific-intention"
                                       : decision.default_allow ? "default-allow"
                                                                : "wildcard-intention";
-      neighbours.by_name.try_emplace(name, model::Neighbour{source});
+      neighbours.by_name.try_emplace(name, model::Neighbour{std::string(source)});
     }
   }
 

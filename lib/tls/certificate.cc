@@ -9,6 +9,7 @@
 #include <string_view>
 #include <utility>
 
+#include "lib/tls/der.h"
 #include "lib/tls/x509.h"
 
 namespace discovery::tls {
@@ -19,43 +20,25 @@ using Request = Handle<X509_REQ>;
 
 constexpr long kVersion3 = 2;
 
-/// \name Distinguished encoding (X.690), as far as names and key identifiers need it
+/// \name Names and key identifiers, encoded here
 /// What names come from others is never put into OpenSSL's configuration language, where a comma begins the
 /// next name.
 /// @{
-std::string element(unsigned tag, std::string_view content) {
-  constexpr std::size_t kShort = 0x80;
-  constexpr unsigned kByte = 8;
-  std::string out(1, static_cast<char>(tag));
-  if (content.size() >= kShort) {
-    std::string size;
-    for (std::size_t left = content.size(); left > 0; left >>= kByte)
-      size.insert(size.begin(), static_cast<char>(left & 0xFFU));
-    out += static_cast<char>(kShort | size.size());
-    out += size;
-  } else {
-    out += static_cast<char>(content.size());
-  }
-  return out.append(content);
-}
-
 std::string as_configuration(std::string_view der) {
   return "DER:" + colon_hex({reinterpret_cast<const unsigned char*>(der.data()), der.size()});
 }
-
-constexpr unsigned kSequence = 0x30;
-constexpr unsigned kContext = 0x80;
 
 /// GeneralNames (RFC 5280, section 4.2.1.6)
 std::string encode_names(const RequestedNames& names) {
   std::string list;
   const auto add = [&](int kind, const std::vector<std::string>& values) {
-    for (const std::string& value : values) list += element(kContext | static_cast<unsigned>(kind), value);
+    for (const std::string& value : values)
+      list += der::element(der::kContext | static_cast<unsigned>(kind), value);
   };
   add(GEN_DNS, names.dns);
   add(GEN_IPADD, names.addresses);
   add(GEN_URI, names.uris);
-  return as_configuration(element(kSequence, list));
+  return as_configuration(der::element(der::kSequence, list));
 }
 /// @}
 
@@ -139,7 +122,8 @@ class Maker {
   }
   /// A sequence with the identifier, which OpenSSL would take from a certificate of the issuer.
   void name_issuer(std::string_view key) {
-    extend(NID_authority_key_identifier, as_configuration(element(kSequence, element(kContext, key))));
+    extend(NID_authority_key_identifier,
+           as_configuration(der::element(der::kSequence, der::element(der::kContext, key))));
   }
   void drop(int kind) {
     if (!ok_) return;

@@ -35,6 +35,13 @@ void find_connections(base::LoadedLibrary& library, OpenSsl& api) {
   library.find("SSL_CTX_set_verify", api.SSL_CTX_set_verify);
   library.find("SSL_CTX_use_PrivateKey_file", api.SSL_CTX_use_PrivateKey_file);
   library.find("SSL_CTX_use_certificate_chain_file", api.SSL_CTX_use_certificate_chain_file);
+  library.find("OPENSSL_cipher_name", api.OPENSSL_cipher_name);
+  library.find("SSL_CTX_set_cipher_list", api.SSL_CTX_set_cipher_list);
+  library.find("SSL_CTX_set_options", api.SSL_CTX_set_options);
+  library.find("SSL_CTX_set_session_id_context", api.SSL_CTX_set_session_id_context);
+  library.find("SSL_get0_peer_certificate", api.SSL_get0_peer_certificate);
+  library.find("SSL_set_accept_state", api.SSL_set_accept_state);
+  library.find("X509_check_host", api.X509_check_host);
   library.find("SSL_ctrl", api.SSL_ctrl);
   library.find("SSL_do_handshake", api.SSL_do_handshake);
   library.find("SSL_free", api.SSL_free);
@@ -50,7 +57,7 @@ void find_connections(base::LoadedLibrary& library, OpenSsl& api) {
   library.find("SSL_set_connect_state", api.SSL_set_connect_state);
   library.find("SSL_shutdown", api.SSL_shutdown);
   library.find("SSL_write_ex", api.SSL_write_ex);
-  library.find("TLS_client_method", api.TLS_client_method);
+  library.find("TLS_method", api.TLS_method);
 }
 
 void find_certificates(base::LoadedLibrary& library, OpenSsl& api) {

@@ -4,6 +4,7 @@
 #include <cstddef>
 #include <utility>
 
+#include "lib/tls/der.h"
 #include "lib/tls/x509.h"
 
 namespace discovery::tls {
@@ -17,33 +18,18 @@ namespace {
 
 /// \name ASN.1, as far as keys and signatures need it (X.690)
 /// @{
-constexpr char kInteger = 0x02, kBits = 0x03, kSequence = 0x30;
-
-std::string element(char tag, std::string_view content) {
-  std::string out(1, tag);
-  const std::size_t size = content.size();
-  constexpr std::size_t kShort = 0x80;
-  if (size < kShort) {
-    out += static_cast<char>(size);
-  } else if (size < 0x100) {
-    out.append("\x81").append(1, static_cast<char>(size));
-  } else {
-    out.append("\x82").append(1, static_cast<char>(size >> 8U)).append(1, static_cast<char>(size & 0xFFU));
-  }
-  return out.append(content);
-}
-
 /// A positive number; its highest bit would be a sign.
 std::string integer(std::string_view bytes) {
   while (bytes.size() > 1 && bytes.front() == 0) bytes.remove_prefix(1);
   std::string content(bytes);
   if (content.empty() || (static_cast<unsigned char>(content.front()) & 0x80U) != 0)
     content.insert(0, 1, '\0');
-  return element(kInteger, content);
+  return der::element(der::kInteger, content);
 }
 
 std::string key_info(std::string_view algorithm, std::string_view key) {
-  return element(kSequence, element(kSequence, algorithm) + element(kBits, std::string(1, '\0').append(key)));
+  return der::element(der::kSequence, der::element(der::kSequence, algorithm) +
+                                          der::element(der::kBits, std::string(1, '\0').append(key)));
 }
 /// @}
 
@@ -102,7 +88,7 @@ Result<PublicKeyPtr> read_public_key(const std::string& pem) {
 }
 
 Result<PublicKeyPtr> rsa_public_key(std::string_view modulus, std::string_view exponent) {
-  return from_der(key_info(kRsa, element(kSequence, integer(modulus) + integer(exponent))));
+  return from_der(key_info(kRsa, der::element(der::kSequence, integer(modulus) + integer(exponent))));
 }
 
 Result<PublicKeyPtr> ec_public_key(std::string_view curve, std::string_view x, std::string_view y) {
@@ -133,7 +119,7 @@ bool verify_signature(const PublicKey& key, std::string_view algorithm, std::str
   if (family == "ES") {  // both numbers one behind the other; OpenSSL wants them apart
     if (signature.empty() || signature.size() % 2 != 0) return false;
     const std::size_t half = signature.size() / 2;
-    der = element(kSequence, integer(signature.substr(0, half)) + integer(signature.substr(half)));
+    der = der::element(der::kSequence, integer(signature.substr(0, half)) + integer(signature.substr(half)));
     signature = der;
   }
   const Handle<EVP_MD_CTX> context(api.EVP_MD_CTX_new(), api.EVP_MD_CTX_free);

@@ -7,6 +7,7 @@
 #include <future>
 #include <map>
 #include <mutex>
+#include <random>
 #include <stdexcept>
 #include <string>
 #include <thread>
@@ -322,6 +323,169 @@ TEST_CASE("options of a node that make no sense are refused with their name", "[
   CHECK(refusal(options).find("RaftOptions::first_members") == 0);
   options.first_members = {{"a", "127.0.0.1:7000"}, {"a", "127.0.0.1:7001"}};
   CHECK(refusal(options).find("RaftOptions::first_members") == 0);
+}
+
+class MapLog final : public LogStore {
+ public:
+  Index first_index() const noexcept override { return entries.empty() ? 0 : entries.begin()->first; }
+  Index last_index() const noexcept override { return entries.empty() ? 0 : entries.rbegin()->first; }
+  Status append(Index first, std::span<const std::string> more) override {
+    if (throws) throw std::runtime_error("the database is gone");
+    CHECK((entries.empty() || first == last_index() + 1));
+    for (const std::string& entry : more) entries[first++] = entry;
+    return {};
+  }
+  Result<std::string> read(Index index) override { return entries.at(index); }
+  Status remove(Index from, Index to) override {
+    CHECK((from == first_index() || to == last_index()));
+    entries.erase(entries.find(from), entries.upper_bound(to));
+    return {};
+  }
+  std::map<Index, std::string> entries;
+  bool throws = false;
+};
+
+class MapSnapshots final : public SnapshotStore {
+ public:
+  Result<std::vector<Index>> list() override {
+    std::vector<Index> indexes;
+    for (const auto& [index, snapshot] : snapshots) indexes.push_back(index);
+    return indexes;
+  }
+  Status save(Index index, std::string_view snapshot) override {
+    snapshots[index] = snapshot;
+    return {};
+  }
+  Result<std::string> load(Index index) override { return snapshots.at(index); }
+  Status remove(Index index) override {
+    snapshots.erase(index);
+    return {};
+  }
+  std::map<Index, std::string> snapshots;
+};
+
+/// Servers that have nothing but the host's own parts.
+struct HostedCluster {
+  struct Wire final : RaftTransport {
+    explicit Wire(HostedCluster& whose) : cluster(whose) {}
+    Status start(Receive given) override {
+      receive = std::move(given);
+      return {};
+    }
+    void send(const std::string& address, std::string message) override {
+      const auto& to = cluster.hosts.at(address).wire;
+      if (to->cut || cluster.random() % 100 < cluster.loss) return;
+      to->received += message.size();
+      to->longest = std::max(to->longest, message.size());
+      to->receive(std::move(message));
+    }
+    HostedCluster& cluster;
+    Receive receive;
+    std::size_t received = 0, longest = 0;
+    bool cut = false;
+  };
+  struct Host {
+    std::shared_ptr<MapLog> log = std::make_shared<MapLog>();
+    std::shared_ptr<MapSnapshots> snapshots = std::make_shared<MapSnapshots>();
+    std::shared_ptr<Wire> wire;
+    std::shared_ptr<Journal> journal;
+    std::unique_ptr<RaftNode> node;
+  };
+
+  Status start(const std::string& name, std::vector<RaftMember> first = {}) {
+    Host& host = hosts[name];
+    host.wire = std::make_shared<Wire>(*this);
+    host.journal = std::make_shared<Journal>();
+    auto node = world.start({.id = name,
+                             .address = name,
+                             .data_dir = "/data",
+                             .first_members = std::move(first),
+                             .snapshot_bytes = 100,
+                             .snapshot_rate = kMebibyte,
+                             .log_store = host.log,
+                             .snapshot_store = host.snapshots,
+                             .transport = host.wire},
+                            host.journal, name);
+    if (!node.ok()) return node.status();
+    host.node = *std::move(node);
+    return {};
+  }
+
+  static constexpr std::size_t kMebibyte = std::size_t{1} << 20;
+  testing::Simulation world;
+  std::mt19937 random;
+  unsigned loss = 0;  // percent
+  std::map<std::string, Host> hosts;
+};
+
+TEST_CASE("a host's own stores and transport carry a cluster through losses and crashes", "[raft_node]") {
+  HostedCluster cluster;
+  const std::vector<RaftMember> members = {{"a", "a"}, {"b", "b"}, {"c", "c"}};
+  for (const RaftMember& member : members) REQUIRE(cluster.start(member.id, members).ok());
+  cluster.loss = 5;
+  std::vector<std::string> confirmed;
+  for (std::size_t round = 0; round < 100; ++round) {
+    const std::string& name = members[round % 3].id;
+    const std::string command = "<" + std::to_string(round) + ">";
+    if (cluster.world.wait(cluster.hosts[name].node->propose(command)).ok()) confirmed.push_back(command);
+    if (round % 10 != 0) continue;
+    cluster.world.crash(std::move(cluster.hosts[name].node));
+    REQUIRE(cluster.start(name, members).ok());
+  }
+  CHECK(confirmed.size() > 60);
+  cluster.loss = 0;
+  cluster.world.run_for(10s);
+  const std::string text = cluster.hosts["a"].journal->text();
+  for (const std::string& command : confirmed) {
+    CHECK(text.find(command) != std::string::npos);
+    CHECK(text.find(command) == text.rfind(command));
+  }
+  for (const auto& [name, host] : cluster.hosts) {
+    CHECK(host.journal->text() == text);
+    CHECK(host.log->first_index() > 1);
+    CHECK(host.snapshots->snapshots.size() <= 2);
+  }
+}
+
+TEST_CASE("a host's store that throws or rots is found out", "[raft_node]") {
+  HostedCluster cluster;
+  REQUIRE(cluster.start("a", {{"a", "a"}}).ok());
+  HostedCluster::Host& host = cluster.hosts["a"];
+  REQUIRE(cluster.world.wait(host.node->propose("kept")).ok());
+  host.log->throws = true;
+  CHECK(cluster.world.wait(host.node->propose("x")).status().code() == Code::kUnknownOutcome);
+  host.log->throws = false;
+  CHECK(cluster.world.wait(host.node->propose("x")).status().code() == Code::kUnavailable);
+  cluster.world.crash(std::move(host.node));
+  std::string& last = host.log->entries.rbegin()->second;
+  last.at(last.find("kept")) = 'w';
+  CHECK(cluster.start("a").code() == Code::kDataLoss);
+}
+
+TEST_CASE("a large state travels in pieces, at its rate, and goes on where it broke off", "[raft_node]") {
+  constexpr std::size_t kMebibyte = HostedCluster::kMebibyte;
+  HostedCluster cluster;
+  REQUIRE(cluster.start("a", {{"a", "a"}}).ok());
+  RaftNode& leader = *cluster.hosts["a"].node;
+  for (const std::size_t size : {2 * kMebibyte, 6 * kMebibyte}) {  // a snapshot each
+    REQUIRE(cluster.world.wait(leader.propose(std::string(size, 'x'))).ok());
+    cluster.world.run_for(1s);
+  }
+  REQUIRE(cluster.start("b").ok());
+  HostedCluster::Wire& wire = *cluster.hosts["b"].wire;
+  const Duration began = cluster.world.now();
+  REQUIRE(cluster.world.wait(leader.set_member({"b", "b", false})).ok());
+  wire.longest = 0;
+  REQUIRE(cluster.world.run_until([&] { return wire.received > 5 * kMebibyte; }));
+  CHECK(cluster.world.now() - began >= 4s);
+  wire.cut = true;
+  cluster.world.run_for(30s);
+  wire.cut = false;
+  cluster.world.run_for(10s);
+  const bool same = cluster.hosts["b"].journal->text() == cluster.hosts["a"].journal->text();
+  CHECK(same);
+  CHECK(wire.received < 9 * kMebibyte);
+  CHECK(wire.longest < kMebibyte + 1024);
 }
 
 }  // namespace

@@ -230,35 +230,25 @@ TEST_CASE("an agent is in its pools as it is told") {
 }
 
 TEST_CASE("flags of what is not there yet are taken with a warning") {
-  const Strings args = {"-dev",
-                        "-primary-gateway=a",
-                        "-primary-gateway",
-                        "b",
-                        "-ui",
-                        "-syslog=false",
-                        "-protocol=3",
-                        "-datacenter=dc2",
-                        "-https-port=1",
-                        "-segment=",
-                        "-read-replica",
-                        "-bootstrap-expect=1",
-                        "-hcl",
-                        "primary_datacenter = \"dc1\""};
+  const Strings args = {
+      "-dev",          "-primary-gateway=a", "-primary-gateway",    "b",    "-ui",
+      "-syslog=false", "-protocol=3",        "-datacenter=dc2",
+
+      "-segment=",     "-read-replica",      "-bootstrap-expect=1", "-hcl", "primary_datacenter = \"dc1\""};
   CHECK(warnings_of(args) ==
         Strings{"config key \"primary_gateways\" is accepted but not in force yet",
                 "config key \"protocol\" is accepted but not in force yet",
-                "config key \"ports.https\" is accepted but not in force yet",
+
                 "\"read_replica\" is a Consul Enterprise configuration and will have no effect",
                 "BootstrapExpect is set to 1; this is the same as Bootstrap mode.",
                 "bootstrap = true: do not enable unless necessary"});
 }
 
 TEST_CASE("keys of what is not there yet are taken with one warning each") {
-  const Strings warnings =
-      warnings_of({"-dev", "-hcl", "acl { tokens { replication = \"root\" } }", "-hcl",
-                   "acl { tokens { replication = \"root\" } } segments = [] verify_incoming = false "
-                   "server_rejoin_age_max = \"80h\" autopilot { min_quorum = 3 }"});
-  for (const char* key : {"acl.tokens.replication", "server_rejoin_age_max", "autopilot.min_quorum"}) {
+  const Strings warnings = warnings_of({"-dev", "-hcl", "acl { tokens { replication = \"root\" } }", "-hcl",
+                                        "acl { tokens { replication = \"root\" } } segments = [] "
+                                        "server_rejoin_age_max = \"80h\" protocol = 3"});
+  for (const char* key : {"acl.tokens.replication", "server_rejoin_age_max", "protocol"}) {
     INFO(key);
     CHECK(std::count(warnings.begin(), warnings.end(),
                      "config key \"" + std::string(key) + "\" is accepted but not in force yet") == 1);

@@ -16,9 +16,7 @@ const std::vector<std::string> kServer = {"-server", "-bootstrap", "-data-dir=/x
 
 std::string refusal_of(std::vector<std::string> args) {
   const Result<LoadedConfig> loaded = load(args);
-  INFO(loaded.status().to_string());
-  REQUIRE(loaded.ok());
-  return std::string(loaded->refusal.message());
+  return (loaded.ok() ? loaded->refusal : loaded.status()).message();
 }
 
 std::string refusal_with(const std::string& fragment) {
@@ -29,16 +27,16 @@ std::string refusal_with(const std::string& fragment) {
 
 }  // namespace
 
-TEST_CASE("missing: one server that asks for nothing else starts", "[config]") {
+TEST_CASE("missing: an agent that asks for nothing else starts", "[config]") {
   CHECK(refusal_of(kServer) == "");
   CHECK(refusal_of({"-dev"}) == "");
+  CHECK(refusal_of({"-data-dir=/x"}) == "");
   CHECK(refusal_of({"-dev", "-join=10.0.0.1", "-retry-join-wan=b.example.com"}) == "");
   CHECK(refusal_of({"-server", "-bootstrap-expect=1", "-data-dir=/x"}) == "");
   CHECK(refusal_of({"-server", "-bootstrap-expect=3", "-data-dir=/x"}) == "");
   // What is switched off, or harmless without the feature.
   CHECK(refusal_with("verify_incoming = false retry_join = []") == "");
-  CHECK(refusal_with("verify_outgoing = true encrypt = \"pUqJrVyVRj5jsiYEkM/tFQYfWyJIv4s3XkvDwy7Cu5s=\"") ==
-        "");
+  CHECK(refusal_with("encrypt = \"pUqJrVyVRj5jsiYEkM/tFQYfWyJIv4s3XkvDwy7Cu5s=\"") == "");
   CHECK(refusal_with("ports { https = 8501 }") ==
         "");  // HTTP answers, and nobody holds a certificate for safe
 }
@@ -47,16 +45,8 @@ TEST_CASE("missing: what would only look safe is refused by its key", "[config]"
   const std::pair<const char*, const char*> asked[] = {
       {"retry_join = [\"10.0.0.1\", \"provider=aws tag_key=role\"]", "retry_join: "},
       {"retry_join_wan = [\"provider=gce\"]", "retry_join_wan: "},
-      {"ports { https = 8501 http = -1 }", "ports.https: "},
-      {"ports { https = 8501 } cert_file = \"a.pem\" key_file = \"b.pem\"", "ports.https: "},
-      {"ports { https = 8501 } tls { defaults { cert_file = \"a.pem\" } }", "ports.https: "},
-      {"ports { https = 8501 } tls { https { cert_file = \"a.pem\" } }", "ports.https: "},
-      {"verify_incoming = true", "verify_incoming: "},
-      {"verify_incoming_rpc = true", "verify_incoming_rpc: "},
-      {"verify_incoming_https = true", "verify_incoming_https: "},
-      {"tls { defaults { verify_incoming = true } }", "tls.defaults.verify_incoming: "},
-      {"tls { internal_rpc { verify_incoming = true } }", "tls.internal_rpc.verify_incoming: "},
-      {"tls { https { verify_incoming = true } }", "tls.https.verify_incoming: "},
+      {"auto_encrypt { allow_tls = true }", "auto_encrypt.allow_tls: "},
+      {"acl { enabled = true } primary_datacenter = \"other\"", "primary_datacenter: "},
       {"tls { grpc { verify_incoming = true } }", "tls.grpc.verify_incoming: "},
   };
   for (const auto& [fragment, beginning] : asked) {
@@ -71,31 +61,33 @@ TEST_CASE("missing: what would only look safe is refused by its key", "[config]"
         std::string::npos);
 }
 
-TEST_CASE("missing: an agent that is no server has nobody to ask", "[config]") {
-  CHECK(refusal_of({"-data-dir=/x"}).starts_with("server: there are no client agents yet"));
-  CHECK(refusal_of({"-data-dir=/x", "-server=false"}).find("where: flag -server") != std::string::npos);
+TEST_CASE("missing: TLS that lacks its files is refused", "[config]") {
+  const std::string fragment =
+      GENERATE("ports { https = 8501 http = -1 }", "verify_outgoing = true", "verify_incoming = true",
+               "verify_incoming_rpc = true", "verify_incoming_https = true",
+               "tls { defaults { verify_incoming = true } }",
+               "tls { internal_rpc { verify_incoming = true } }", "tls { https { verify_incoming = true } }",
+               "ports { https = 8501 } tls { https { cert_file = \"a.pem\" } }");
+  INFO(fragment);
+  CHECK_THAT(refusal_with(fragment), Catch::StartsWith("tls.") && Catch::Contains("_file"));
 }
 
 TEST_CASE("missing: the last word on a key counts, and all keys are named at once", "[config]") {
   CHECK(refusal_of({"-dev", "-hcl", "verify_incoming = true", "-hcl", "verify_incoming = false"}) == "");
   CHECK(refusal_of({"-dev", "-retry-join=provider=x", "-hcl", "retry_join = []"}) != "");  // lists grow
-  const std::string text = refusal_with("verify_incoming = true verify_incoming_rpc = true");
-  CHECK(text.find("verify_incoming: ") != std::string::npos);
-  CHECK(text.find("\nverify_incoming_rpc: ") != std::string::npos);
+  const std::string text = refusal_with("retry_join = [\"provider=x\"] auto_encrypt { allow_tls = true }");
+  CHECK_THAT(text, Catch::StartsWith("retry_join: ") && Catch::Contains("\nauto_encrypt.allow_tls: "));
 }
 
 TEST_CASE("missing: validate says what the agent would", "[config]") {
   const TemporaryDirectory directory;
   const std::string file =
-      directory.write("a.hcl", "data_dir = \"/x\"\nserver = true\nverify_incoming = true\n");
+      directory.write("a.hcl", "data_dir = \"/x\"\nserver = true\nretry_join = [\"provider=x\"]\n");
   const auto run = run_cli({"validate", file});
   CHECK(run.code == 1);
-  CHECK(run.err.find("verify_incoming: ") != std::string::npos);
+  CHECK(run.err.find("retry_join: ") != std::string::npos);
   CHECK(run.err.find("where: " + file + ":3") != std::string::npos);
-  // Whether it is a server may be said on the command line.
-  const std::string open = directory.write("b.hcl", "data_dir = \"/x\"\n");
-  CHECK(run_cli({"validate", open}).code == 0);
-  CHECK(run_cli({"validate", directory.write("c.hcl", "data_dir = \"/x\"\nserver = false\n")}).code == 1);
+  CHECK(run_cli({"validate", directory.write("b.hcl", "data_dir = \"/x\"\n")}).code == 0);
 }
 
 }  // namespace discovery::config

@@ -3,9 +3,10 @@
 
     tests/e2e/cluster.py
 
-They find each other by gossip on 127.0.0.2 to 127.0.0.4. Asked are all that a user would ask: writes at a server that
+They find each other by gossip on 127.0.0.2 to 127.0.0.6. Asked are all that a user would ask: writes at a server that
 follows, reads in each mode, who leads; then the leader is killed (kill -9) under load, the next write is accepted, and
-all come back with all that was acknowledged. At last one leaves in good order. Exits with 1, and says what was wrong, if
+all come back with all that was acknowledged. A client agent and another datacenter come, and all servers are restarted
+one by one beneath them. At last one leaves in good order. Exits with 1, and says what was wrong, if
 something was.
 """
 
@@ -21,7 +22,7 @@ import time
 
 from agent import DAEMON, PATIENCE, eventually, free_ports
 
-ADDRESSES = ("127.0.0.2", "127.0.0.3", "127.0.0.4")
+ADDRESSES = ("127.0.0.2", "127.0.0.3", "127.0.0.4", "127.0.0.5", "127.0.0.6")
 FORMS_WITHIN = 20  # seconds
 GAP = 7  # seconds without a leader that a write may take
 
@@ -31,19 +32,20 @@ class Failure(Exception):
 
 
 class Server:
-    """A server of the cluster, by its number."""
+    """An agent, by its number: a server of the cluster, unless it has a `role` of its own."""
 
-    def __init__(self, folder, number, ports):
+    def __init__(self, folder, number, ports, role=None):
         self.number = number
         self.address = ADDRESSES[number]
-        self.http, dns, server, lan, wan = ports
+        self.http, self.dns, server, lan, wan = ports
         self.log = os.path.join(folder, f"s{number}.log")
-        others = [f"-retry-join={address}:{lan}" for address in ADDRESSES if address != self.address]
+        others = [f"-retry-join={address}:{lan}" for address in ADDRESSES[:3] if address != self.address]
+        role = role or ["-server", "-bootstrap-expect=3", *others]
         self.command = [
-            DAEMON, "agent", "-server", "-bootstrap-expect=3", f"-node=s{number}", f"-data-dir={folder}/s{number}",
-            f"-bind={self.address}", f"-client={self.address}", f"-http-port={self.http}", f"-dns-port={dns}",
-            f"-server-port={server}", f"-serf-lan-port={lan}", f"-serf-wan-port={wan}", "-grpc-port=-1",
-            "-hcl=performance { raft_multiplier = 1 }", *others]
+            DAEMON, "agent", "-retry-interval=1s", f"-node=s{number}", f"-data-dir={folder}/s{number}",
+            f"-bind={self.address}", f"-client={self.address}", f"-http-port={self.http}", f"-dns-port={self.dns}",
+            f"-server-port={server}", f"-serf-lan-port={lan}", f"-serf-wan-port={wan}", "-grpc-port=-1", "-grpc-tls-port=8503",
+            "-hcl=performance { raft_multiplier = 1 }", *role]
         self.process = None
         self.start()
 
@@ -110,6 +112,7 @@ class Writer:
         self.servers = servers
         self.acknowledged = []
         self.gap = 0.0
+        self.failed = 0
         self.ends = threading.Event()
         self.thread = threading.Thread(target=self.run)
         self.thread.start()
@@ -124,6 +127,8 @@ class Writer:
                 self.acknowledged.append(number)
                 self.gap = max(self.gap, time.monotonic() - latest)
                 latest = time.monotonic()
+            else:
+                self.failed += 1
 
     def stop(self):
         self.ends.set()
@@ -161,6 +166,75 @@ def check_loss(servers, lead):
         eventually(f"s{server.number} has it all after the loss of all", lambda server=server: wanted <= kept(server), 10)
 
 
+def dig(agent, name):
+    return subprocess.run(["dig", "+short", "+tries=1", f"@{agent.address}", "-p", str(agent.dns), name],
+                          capture_output=True, text=True, check=False).stdout.strip()
+
+
+def command(agent, words, *flags):
+    return subprocess.run([DAEMON, *words.split(), f"-http-addr={agent.address}:{agent.http}", *flags],
+                          capture_output=True, text=True, check=False)
+
+
+def check_client(client, far, lead):
+    eventually("the client agent knows both datacenters", lambda: client.read("/v1/catalog/datacenters") == ["dc1", "dc2"])
+    for address in ("192.0.2.1", "192.0.2.2"):
+        client.ask("PUT", "/v1/agent/service/register", json.dumps({"Name": "web", "Address": address}))
+        eventually("its DNS follows the catalog", lambda address=address: dig(client, "web.service.consul") == address)
+    far.ask("PUT", "/v1/agent/service/register", json.dumps({"Name": "db", "TaggedAddresses": {"wan": {"Address": "192.0.2.9", "Port": 9}}}))
+    eventually("another datacenter's service by DNS", lambda: dig(client, "db.service.dc2.consul") == "192.0.2.9")
+    eventually("and by HTTP", lambda: [row["ServicePort"] for row in client.read("/v1/catalog/service/db?dc=dc2") or []] == [9])
+    client.ask("POST", "/v1/query", json.dumps({"Name": "db", "Service": {"Service": "db", "Failover": {"NearestN": 1}}}))
+    eventually("a query fails over", lambda: dig(client, "db.query.consul") == "192.0.2.9")
+
+    eventually("nothing keeps this cluster from moving", lambda: command(lead, "operator migrate check").returncode == 0)
+    for entry in ({"Kind": "proxy-defaults", "Name": "global", "Config": {"protocol": "http"}},
+                  {"Kind": "service-resolver", "Name": "web", "Subsets": {"new": {"OnlyPassing": True}}, "RequestTimeout": "3s",
+                   "Failover": {"*": {"Datacenters": ["dc2"]}}, "LoadBalancer": {"Policy": "maglev"}},
+                  {"Kind": "service-splitter", "Name": "web", "Splits": [{"Weight": 90.5}, {"Weight": 9.5, "ServiceSubset": "new"}]},
+                  {"Kind": "service-router", "Name": "web", "Routes": [
+                      {"Match": {"HTTP": {"PathPrefix": "/db"}}, "Destination": {"Service": "db", "RequestTimeout": "2s"}}]}):
+        expect(f"{entry} is taken", client.ask("PUT", "/v1/config", json.dumps(entry))[0] == 200)
+    for service in ("web", "db", "web"):
+        exposed = command(client, "connect expose", "-ingress-gateway=door", f"-service={service}", "-port=80", "-protocol=http")
+        expect(f"connect expose: {exposed}", exposed.returncode == 0)
+    expect("both are exposed", len(client.read("/v1/catalog/gateway-services/door")) == len(client.read("/v1/connect/intentions")) == 2)
+    expect("a peering begins", client.ask("POST", "/v1/peering/token", '{"PeerName": "other"}')[0] == 200)
+    for path in ("discovery-chain/web", "catalog/gateway-services/door", "internal/ui/gateway-services-nodes/door", "peerings",
+                 "internal/ui/gateway-intentions/door", "internal/ui/service-topology/door?kind=ingress-gateway", "connect/ca/roots"):
+        ours, theirs = client.read("/v1/" + path), lead.read("/v1/" + path)
+        expect(f"{path} is {ours} at a client agent, and {theirs} at the leader", ours and ours == theirs)
+    expect("a certificate", client.read("/v1/agent/connect/ca/leaf/web"))
+    checked = command(lead, "operator migrate check")
+    expect(f"a peering would be lost: {checked}", checked.returncode == 1 and "exchanged with other" in checked.stdout)
+
+
+def check_rolling_restart(servers, client):
+    writer = Writer([client])
+    missed = []
+
+    def look_up():
+        while not writer.ends.is_set():
+            if not client.read("/v1/health/service/web") or not dig(client, "web.service.consul"):
+                missed.append(time.monotonic())
+    reader = threading.Thread(target=look_up)
+    reader.start()
+    try:
+        for server in servers:
+            server.kill(signal.SIGTERM)
+            server.start()
+            goal = writer.acknowledged[-1] + 50 if writer.acknowledged else 50
+            eventually("it is back", lambda: leader(servers) and len(writer.acknowledged) > goal)
+    finally:
+        writer.stop()
+        reader.join()
+    print(f"rolling restart: {len(writer.acknowledged)} writes, {writer.failed} failed, {writer.gap * 1000:.0f} ms the longest")
+    expect(f"{len(missed)} lookups failed", not missed)
+    expect("writes went on", writer.gap < GAP)
+    client.kill(signal.SIGTERM)
+    eventually("who leaves takes his services along", lambda: servers[0].read("/v1/health/service/web") == [])
+
+
 def check_leaving(servers):
     lead = leader(servers)
     follower, other = (server for server in servers if server is not lead)
@@ -179,20 +253,25 @@ def main():
     with tempfile.TemporaryDirectory(prefix="cluster-") as folder:
         ports = free_ports(5)
         servers = [Server(folder, number, ports) for number in range(3)]
+        others = []
         try:
             lead = eventually("a leader", lambda: leader(servers), FORMS_WITHIN)
             print(f"three servers agree after {time.monotonic() - began:.1f} s")
             check_answers(servers, lead)
             check_loss(servers, lead)
+            others.append(Server(folder, 3, ports, [f"-retry-join={ADDRESSES[0]}:{ports[3]}", "-hcl=translate_wan_addrs = true"]))
+            others.append(Server(folder, 4, ports, ["-server", "-bootstrap", "-datacenter=dc2", f"-retry-join-wan={ADDRESSES[0]}:{ports[4]}"]))
+            check_client(*others, leader(servers))
+            check_rolling_restart(servers, others[0])
             check_leaving(servers)
         except (Failure, TimeoutError) as failure:
             print(f"FAILED: {failure}")
-            for server in servers:
+            for server in servers + others:
                 with open(server.log, encoding="utf-8", errors="replace") as log:
                     print(f"--- s{server.number}\n" + "".join(log.readlines()[-25:]))
             return 1
         finally:
-            for server in servers:
+            for server in servers + others:
                 server.kill()
     print(f"ok, {time.monotonic() - began:.0f} s")
     return 0

@@ -1,5 +1,5 @@
 /* A disk that misbehaves, preloaded into an agent (LD_PRELOAD). What it does stands in the file that DISK_SHIM names, and
- * is read anew at each call: "sync-fails", "sync-lies", "sync-hangs" (for a second and a half), "short-writes". */
+ * is read anew at each call: "sync-fails", "sync-lies", "sync-hangs" (for a second and a half), "short-writes", "full". */
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <errno.h>
@@ -34,6 +34,7 @@ int fdatasync(int fd) { return sync_as_told("fdatasync", fd); }
 ssize_t pwrite(int fd, const void* bytes, size_t size, off_t offset) {
   ssize_t (*real)(int, const void*, size_t, off_t) =
       (ssize_t(*)(int, const void*, size_t, off_t))dlsym(RTLD_NEXT, "pwrite");
+  if (told("full")) return errno = ENOSPC, -1;
   return real(fd, bytes, size > 1 && told("short-writes") ? size / 2 : size, offset);
 }
 ssize_t pwrite64(int fd, const void* bytes, size_t size, off_t offset) { return pwrite(fd, bytes, size, offset); }

@@ -1,10 +1,12 @@
 #!/usr/bin/env python3
-"""Patroni, as Debian has it, keeps two PostgreSQL instances with an agent as its store.
+"""Patroni, as Debian has it, keeps two PostgreSQL instances with a cluster as its store: three servers, and a
+client agent beside each instance.
 
     tests/e2e/patroni.py
 
-They start, one leads and the other follows; the lead is handed over with patronictl; then Patroni and PostgreSQL of
-the leader are killed, and the other takes over once the session has expired. Rows written to each leader must be there
+They start, one leads and the other follows; the lead is handed over with patronictl; then the leader's machine dies (Patroni,
+PostgreSQL, agent) and the leading server with it, and the other takes over once the session has ended.
+Rows written to each leader must be there
 afterwards. Needs the Debian packages patroni, postgresql and (as PostgreSQL runs under no root) their user postgres
 where it is run by root. Exits with 1, and says what went otherwise, if something did. Loopback only.
 """
@@ -22,13 +24,14 @@ import time
 import urllib.error
 import urllib.request
 
-from agent import Agent, eventually, free_ports
+import cluster
+from agent import eventually, free_ports
 
 SCOPE = "e2e"
 # The smallest that Patroni takes: its session's TTL is half of `ttl`, 10 s, and so is gone after 20 s at the latest.
 TIMES = {"ttl": 20, "loop_wait": 1, "retry_timeout": 3}
 START = 60  # seconds
-FAILOVER = 20 + 10
+FAILOVER = 20 + 20
 USER = "postgres" if os.geteuid() == 0 else None
 
 
@@ -47,6 +50,7 @@ class Instance:
     """One Patroni with its PostgreSQL."""
 
     def __init__(self, name, folder, agent):
+        self.agent = agent
         self.name, self.folder = name, os.path.join(folder, name)
         self.data = os.path.join(self.folder, "data")
         self.rest_port, self.sql_port = free_ports(2)
@@ -66,7 +70,7 @@ class Instance:
         passwords["superuser"]["username"] = "postgres"
         return {
             "scope": SCOPE, "name": self.name, "restapi": self._address(self.rest_port),
-            "consul": {"host": f"127.0.0.1:{agent.port}", "register_service": True, "service_check_interval": "1s"},
+            "consul": {"host": f"{agent.address}:{agent.http}", "register_service": True, "service_check_interval": "1s"},
             "bootstrap": {"dcs": {**TIMES, "postgresql": {"use_pg_rewind": True, "parameters": parameters}},
                           "initdb": [{"encoding": "UTF8"}, "no-sync", {"auth": "trust"}],
                           "pg_hba": ["host all all 127.0.0.1/32 trust", "host replication all 127.0.0.1/32 trust",
@@ -163,14 +167,14 @@ def start(agent, instances):
     write(leader, [replica], 1)
     # With the service's id, which has no slash, and the session's keys that have.
     eventually("the leader is in the catalog under its role", lambda: [
-        entry["ServicePort"] for entry in agent.get(f"/v1/catalog/service/{SCOPE}?tag=master")] == [leader.sql_port])
-    entry = agent.get(f"/v1/kv/service/{SCOPE}/leader")[0]
+        entry["ServicePort"] for entry in agent.read(f"/v1/catalog/service/{SCOPE}?tag=master")] == [leader.sql_port])
+    entry = agent.read(f"/v1/kv/service/{SCOPE}/leader")[0]
     print(f"start: {leader.name} leads and {replica.name} follows after {time.monotonic() - begun:.1f} s; "
           f"session {entry['Session']}", flush=True)
     return leader, replica
 
 
-def switch_over(agent, leader, replica):
+def switch_over(leader, replica):
     begun = time.monotonic()
     done = subprocess.run(["patronictl", "-c", leader.config, "switchover", "--master", leader.name, "--candidate",
                            replica.name, "--force", SCOPE], capture_output=True, text=True, timeout=60, check=False)
@@ -185,13 +189,16 @@ def switch_over(agent, leader, replica):
     return replica, leader
 
 
-def fail_over(agent, leader, replica):
+def fail_over(servers, leader, replica):
+    agent = replica.agent
     leader.kill()
+    leader.agent.kill()
+    eventually("a server leads", lambda: cluster.leader(servers)).kill()
     passed = await_leader(replica, FAILOVER)
     write(replica, [], 3)
     if replica.sql("select string_agg(n::text, ',' order by n) from e2e") != "1,2,3":
         raise Failure("a row is missing after the failover")
-    holder = agent.get(f"/v1/session/info/{agent.get(f'/v1/kv/service/{SCOPE}/leader')[0]['Session']}")
+    holder = agent.read(f"/v1/session/info/{agent.read(f'/v1/kv/service/{SCOPE}/leader')[0]['Session']}")
     if len(holder) != 1:
         raise Failure("the lead belongs to no session")
     print(f"failover: {replica.name} leads {passed:.1f} s after {leader.name} was killed", flush=True)
@@ -211,23 +218,26 @@ def main():
     if USER:
         shutil.chown(folder, USER, USER)
     instances = []
-    with open(os.path.join(folder, "agent.log"), "w", encoding="utf-8") as log:
-        check_user()
-        agent = Agent(["-dev"], log)
-        try:
-            instances = [Instance(name, folder, agent) for name in ("one", "two")]
-            leader, replica = start(agent, instances)
-            leader, replica = switch_over(agent, leader, replica)
-            fail_over(agent, leader, replica)
-        except (Failure, TimeoutError, OSError, subprocess.SubprocessError) as failure:
-            failed = True
-            print(f"FAILED: {failure}")
-            for instance in instances:
-                print(f"--- the last words of {instance.name}\n{instance.last_words()}")
-        finally:
-            for instance in instances:
-                instance.stop()
-            agent.end(signal.SIGKILL)
+    check_user()
+    ports = free_ports(5)
+    servers = [cluster.Server(folder, number, ports) for number in range(3)]
+    clients = [cluster.Server(folder, number, ports, [f"-retry-join={servers[0].address}:{ports[3]}"]) for number in (3, 4)]
+    try:
+        eventually("all are in the catalog", lambda: len(clients[0].read("/v1/health/state/passing") or []) == 5)
+        instances = [Instance(name, folder, agent) for name, agent in zip(("one", "two"), clients)]
+        leader, replica = start(clients[0], instances)
+        leader, replica = switch_over(leader, replica)
+        fail_over(servers, leader, replica)
+    except (Failure, TimeoutError, OSError, subprocess.SubprocessError) as failure:
+        failed = True
+        print(f"FAILED: {failure}")
+        for instance in instances:
+            print(f"--- the last words of {instance.name}\n{instance.last_words()}")
+    finally:
+        for instance in instances:
+            instance.stop()
+        for agent in servers + clients:
+            agent.kill()
     shutil.rmtree(folder, ignore_errors=True)
     print(f"patroni: {'FAILED' if failed else 'passed'}")
     return 1 if failed else 0

@@ -2,10 +2,11 @@
 """Clusters of processes in a bad world: killed, stopped, cut off and delayed under load. What their clients saw must be
 linearizable: as if one register had changed in one order, each change and read at a moment between its call and its end.
 
-    tests/e2e/raft.py [--rounds 9] [--servers 3,5] [--seed N] [--peek]
+    tests/e2e/raft.py [--rounds 18] [--kills] [--servers 3,5] [--seed N] [--peek]
 
-A round is one fault: kill -9 of the leader (every second one), of all at once, SIGSTOP, a cut around the leader, in one
-direction only, and a slow network that loses packets. Prints how long nothing was accepted after the loss of a leader.
+A round is one fault: kill -9 of the leader (every second one; with --kills each), of all at once, SIGSTOP, a cut around the leader, in one
+direction only, between it and all but one, a slow network that loses packets, a disk that is full or hangs.
+Prints how long nothing was accepted after the loss of a leader.
 With --peek servers answer reads at once, of whatever they have: that must be found out. Each server has a network
 namespace of its own; packets between them go through this program. Needs root. Exits with 1, and says what was seen, if
 something was wrong.
@@ -19,6 +20,7 @@ import heapq
 import itertools
 import json
 import os
+import pathlib
 import queue
 import random
 import select
@@ -34,7 +36,7 @@ import time
 from agent import PATIENCE, ROOT
 
 PROGRAM = os.path.join(ROOT, "build/release/tests/raft_member")
-ELECTION_MS = 300
+ELECTION_MS = 500  # the default
 CLIENTS = 8
 KEYS = ("a", "b", "c")
 BETWEEN = 100  # changes from one fault to the next
@@ -216,6 +218,8 @@ class Member:
         self.cluster, self.number, self.name = cluster, number, f"s{number}"
         self.numbers = itertools.count(1)
         self.process = None
+        self.disk = pathlib.Path(cluster.folder, self.name + ".disk")  # what stands there it does: disk_shim.c
+        self.environment = {**os.environ, "LD_PRELOAD": f"{cluster.folder}/shim.so", "DISK_SHIM": str(self.disk)}
 
     def start(self):
         members = [f"s{n}={Network.address(n)}:7000" for n in range(self.cluster.size)]
@@ -223,7 +227,7 @@ class Member:
                    str(ELECTION_MS), *members]
         with open(os.path.join(self.cluster.folder, self.name + ".log"), "ab") as log:
             self.process = self.cluster.network.start(self.number, command, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-                                                      stderr=log, text=True)
+                                                      stderr=log, text=True, env=self.environment)
         self.waiting = {}
         threading.Thread(target=self._listen, args=(self.process, self.waiting), daemon=True).start()
 
@@ -262,14 +266,17 @@ class Member:
 
 
 class Cluster:
+    Member = Member
+
     def __init__(self, folder, size, seed, read):
         self.folder, self.size, self.read = folder, size, read
         self.chance = random.Random(seed)
+        subprocess.run(["cc", "-shared", "-fPIC", "-o", f"{folder}/shim.so", f"{ROOT}/tests/e2e/disk_shim.c", "-ldl"], check=True)
         self.network = Network(size, seed)
         self.changed = threading.Condition()  # guards the next four
         self.leader, self.term, self.accepted, self.changes = None, 0, 0.0, 0
         self.problems, self.history, self.failovers, self.over = [], [], [], False
-        self.members = [Member(self, number) for number in range(size)]
+        self.members = [self.Member(self, number) for number in range(size)]
         for member in self.members:
             member.start()
         self.clients = [threading.Thread(target=self._work, args=(str(number), random.Random(self.chance.random())))
@@ -344,6 +351,10 @@ class Cluster:
 
     # Faults: each ends when the cluster has got over it.
 
+    def faults(self):
+        return [self.stop_leader, self.cut_both, self.kill_all, self.cut_outwards, self.delay, self.cut_inwards, self.bridge,
+                self.full_disk, self.hanging_disk]
+
     def kill_leader(self):
         leader, since = self.await_leader(), now()
         leader.kill()
@@ -383,6 +394,26 @@ class Cluster:
     def cut_inwards(self):
         self.cut(True, False)
 
+    def bridge(self):
+        """One server sees both the leader and the others."""
+        at = self.await_leader().number
+        beyond = [n for n in range(self.size) if n != at][1:]
+        self.network.set({link: (1, 0, 0) for n in beyond for link in ((at, n), (n, at))})
+        self.await_change(now() + 3 * ELECTION_MS / 1000, failover=False)
+        self.network.set({})
+
+    def spoil_disk(self, how):
+        leader = self.await_leader()
+        leader.disk.write_text(how)
+        self.await_change(now() + 3 * ELECTION_MS / 1000, failover=False)
+        leader.disk.unlink()
+
+    def full_disk(self):
+        self.spoil_disk("full")
+
+    def hanging_disk(self):
+        self.spoil_disk("sync-hangs")
+
     def delay(self):
         """For three elections: packets take longer than some, and overtake each other."""
         self.network.set({(a, b): (0.05, 0.001, 0.03) for a in range(self.size) for b in range(self.size)})
@@ -410,14 +441,14 @@ class Cluster:
         self.network.close()
 
 
-def play(size, options):
+def play(size, options, kind=Cluster):
     with tempfile.TemporaryDirectory() as folder:
-        cluster = Cluster(folder, size, options.seed + size, "peek" if options.peek else "get")
-        others = [cluster.stop_leader, cluster.cut_both, cluster.kill_all, cluster.cut_outwards, cluster.delay, cluster.cut_inwards]
+        cluster = kind(folder, size, options.seed + size, "peek" if options.peek else "get")
+        others = cluster.faults()
         try:
             cluster.await_change(now(), failover=False)
             for number in range(options.rounds):
-                fault = cluster.kill_leader if number % 2 == 0 else others[number // 2 % len(others)]
+                fault = cluster.kill_leader if options.kills or number % 2 == 0 else others[number // 2 % len(others)]
                 try:
                     fault()
                     cluster.work(BETWEEN)
@@ -434,16 +465,17 @@ def play(size, options):
     if reads < changes / 10:
         raise ValueError(f"only {changes} changes and {reads} reads: that proves nothing")
     times = cluster.failovers
-    print(f"raft: {size} servers, {options.rounds} faults: {changes} changes and {reads} reads are linearizable; without a "
+    print(f"raft: {size} members, {options.rounds} faults: {changes} changes and {reads} reads are linearizable; without a "
           f"leader for {statistics.median(times):.2f} s (median of {len(times)}), {max(times):.2f} s at worst", flush=True)
 
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--rounds", type=int, default=9)
+    parser.add_argument("--rounds", type=int, default=18)
     parser.add_argument("--servers", default="3,5")
     parser.add_argument("--seed", type=int, default=random.randrange(1 << 32))
     parser.add_argument("--peek", action="store_true")
+    parser.add_argument("--kills", action="store_true")
     options = parser.parse_args()
     check_the_check()
     print(f"raft: seed {options.seed}", flush=True)

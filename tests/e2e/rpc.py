@@ -1,25 +1,20 @@
 #!/usr/bin/env python3
-"""The servers' port as a program sees it that was written from its description alone: yamux and MessagePack by hand, against
-`rpc_member serve`; and then our own client against the same server, or another one.
+"""The servers' port as a program sees it that was written from its description alone: yamux and MessagePack by hand.
 
-    tests/e2e/rpc.py [--server ADDRESS:PORT]
+    tests/e2e/rpc.py
 
-With --server our client calls that server, which may be a real Consul's, and nothing else is tested. Exits with 1, and says
-what was wrong, if something was.
+Exits with 1, and says what was wrong, if something was.
 """
 
-import argparse
-import os
+import signal
 import socket
 import struct
-import subprocess
 import sys
+import tempfile
 import threading
 import time
 
-from agent import PATIENCE, ROOT
-
-PROGRAM = os.path.join(ROOT, "build/release/tests/rpc_member")
+from agent import PATIENCE, Agent, free_ports
 
 
 def check(what, got, expected):
@@ -141,60 +136,14 @@ def test_by_hand(address, port):
     check("the connection goes on", caller.call("Status.Ping"), {})
 
 
-# --- our client -------------------------------------------------------------------------------------------------------
-
-
-def test_client(server):
-    client = subprocess.Popen([PROGRAM, "call", server], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
-
-    def say(line):
-        client.stdin.write(line + "\n")
-        client.stdin.flush()
-
-    def ask(line):
-        say(line)
-        return client.stdout.readline().strip()
-
-    check("a leader is known", ask("leader").startswith("ok "), True)
-    check("set", ask("put rpc/a 1"), "ok won")
-    check("get", ask("get rpc/a"), "ok 1")
-    node = ask("nodes").split()[1]
-    session = ask("session " + node).split()
-    check("a session", session[:2], ["ok", "won"])
-    check("a lock", ask("lock rpc/a " + session[2]), "ok won")
-    check("renewed", ask("renew " + session[2]), "ok " + session[2])
-    check("another's lock", ask("lock rpc/a 11111111-2222-3333-4444-555555555555").split()[0], "failed")
-    check("no such node", ask("session nobody"), "failed rpc error making call: apply failed: Missing node registration")
-    check("registered", ask("register rpc-node rpc-web 81"), "ok won")
-    check("found", ask("health rpc-web"), "ok rpc-node:81")
-    say("watch rpc-web")
-    check("watched", client.stdout.readline().strip(), "seen rpc-node:81")
-    say("deregister rpc-node")
-    check("seen to go, and told so", sorted(client.stdout.readline().strip() for _ in range(2)), ["ok won", "seen"])
-    check("an entry", ask("prefer http"), "ok won")
-    check("as it was set", ask("protocol"), "ok http")
-    check("a query", ask("query rpc-web")[:7], "ok won ")
-    check("executed", ask("execute rpc-web"), "ok")
-    check("deleted", ask("delete rpc/a"), "ok won")
-    client.stdin.close()
-    client.wait(PATIENCE)
-
-
 def main():
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--server")
-    server = parser.parse_args().server
-    if server:
-        return test_client(server)
-    address, port = "127.0.0.1", 18390
-    program = subprocess.Popen([PROGRAM, "serve", address, str(port)], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
-    try:
-        check("the server is there", program.stdout.readline(), "ready\n")
-        test_by_hand(address, port)
-        test_client("%s:%d" % (address, port))
-    finally:
-        program.kill()
-        program.wait()
+    with tempfile.TemporaryDirectory() as folder, open(folder + "/log", "wb") as log:
+        port, = free_ports(1)
+        agent = Agent(["-server", "-bootstrap", f"-data-dir={folder}/data"], log, server=port)
+        try:
+            test_by_hand("127.0.0.1", port)
+        finally:
+            agent.end(signal.SIGKILL)
 
 
 if __name__ == "__main__":

@@ -41,7 +41,7 @@ struct Http2Target : OddTarget<World> {
               stream, identity(), [&peer](std::string_view bytes) { return peer.take(bytes); }));
         }),
         answer_(std::move(answer)) {
-    this->probes.tls = *tls::ClientContext::create({.ca_text = identity().pem()});
+    this->probes.tls = *tls::Context::create({.ca_text = identity().pem()});
   }
 
   TestPeer::Answer answer_;
@@ -68,12 +68,12 @@ TEMPLATE_TEST_CASE("TCP checks shake hands where TLS is wanted", "[tcp_check]", 
     spec.tls_server_name.clear();
     CHECK(target.run(spec).output.starts_with("tls: failed to verify certificate"));
     spec.tls_skip_verify = true;
-    target.probes.tls_unverified = *tls::ClientContext::create({.verify = false});
+    target.probes.tls_unverified = *tls::Context::create({.verify = false});
     CHECK(target.run(spec).health == Health::kPassing);
   }
   SECTION("with one that does not") {
     OddTarget<TestType> target(greet);
-    target.probes.tls = *tls::ClientContext::create({.ca_text = identity().pem()});
+    target.probes.tls = *tls::Context::create({.ca_text = identity().pem()});
     spec.tcp = target.address();
     const auto result = target.run(spec);
     CHECK(result.health == Health::kCritical);
@@ -194,7 +194,7 @@ TEMPLATE_TEST_CASE("gRPC checks ask a server for its health", "[grpc_check]", Re
 TEMPLATE_TEST_CASE("gRPC checks say why there is no answer, as Go does", "[grpc_check]", RealWorld,
                    SimWorld) {
   OddTarget<TestType> target(greet);
-  target.probes.tls = *tls::ClientContext::create({.ca_text = identity().pem()});
+  target.probes.tls = *tls::Context::create({.ca_text = identity().pem()});
   model::CheckSpec spec;
   spec.grpc = target.address();
   spec.timeout = 5s;

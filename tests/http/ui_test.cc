@@ -82,7 +82,7 @@ TEST_CASE("whom a service speaks to is shown with what intentions say") {
   topology->protocol = "http";
   topology->upstreams.instances = mesh();
   topology->upstreams.by_name["web"] = {"proxy-registration", {.allowed = true, .default_allow = true}};
-  topology->upstreams.by_name["split"] = {model::kRoutingSource};
+  topology->upstreams.by_name["split"] = {std::string(model::kRoutingSource)};
   const model::Topologies rows{std::move(topology)};
   world.backend.next = testing::answer(rows, 22);
   const auto web = world.ask("/v1/internal/ui/service-topology/web?kind=");

@@ -19,7 +19,7 @@ object=$REUSE_FROM/CMakeFiles/${output#*CMakeFiles/}
 target=${output#*CMakeFiles/}
 target=${target%%.dir/*}
 case $source in
-  */lib/balance/* | */lib/api/version.cc | */lib/base/*) exec "$@" ;; # these show that it compiles
+  *_lib_balance_* | *_lib_base_*) exec "$@" ;; # these show that it compiles
 esac
 if [ ! -f "$REUSE_FLAGS/$target" ] || [ ! -f "$object" ]; then exec "$@"; fi
 

@@ -82,7 +82,7 @@ done
 export REUSE_FROM=$build REUSE_FLAGS=$work/flags
 mkdir "$REUSE_FLAGS"
 for target in discovery_objects discovery_lean discovery_face; do
-  ninja -C "$build" -t commands $target | grep -- "-o CMakeFiles/$target.dir/lib/.*[.]o " | tail -n 1 >"$REUSE_FLAGS/$target"
+  ninja -C "$build" -t commands $target | grep -- "-o CMakeFiles/$target.dir/batches/.*[.]o " | tail -n 1 >"$REUSE_FLAGS/$target"
 done
 launcher=-DCMAKE_CXX_COMPILER_LAUNCHER=$here/reuse_object.sh
 by_cmake "add_subdirectory" add_subdirectory -DDISCOVERY_SOURCE="$root" "$launcher"

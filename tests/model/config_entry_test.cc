@@ -51,6 +51,31 @@ TEST_CASE("Each kind of configuration entry is checked", "[config]") {
   CHECK(refusal(json) == wrong);
 }
 
+TEST_CASE("A configuration entry has the hash that Consul shows for it", "[config]") {
+  const auto hash = [](std::string_view json) { return hash_of(test::config_entry(json)->root()); };
+  CHECK(hash(R"({"Kind":"proxy-defaults","Name":"global","Config":{"protocol":"http","a":[true,1.5]}})") ==
+        6934211018376897876U);
+  CHECK(
+      hash(
+          R"({"Kind":"service-defaults","Name":"c","UpstreamConfig":{"Defaults":{"PassiveHealthCheck":{}}}})") ==
+      341030925360825907U);
+  CHECK(
+      hash(
+          R"({"Kind":"service-resolver","Name":"a","Subsets":{"x":{}},"Meta":{"k":"v"},"ConnectTimeout":"1s"})") ==
+      16366659196932057628U);
+  CHECK(
+      hash(
+          R"({"Kind":"service-splitter","Name":"a","Splits":[{"Weight":90.5},{"Weight":9.5,"Service":"b"}]})") ==
+      12475216849337178682U);
+  CHECK(
+      hash(
+          R"({"Kind":"service-router","Name":"a","Routes":[{"Destination":{"RetryOnStatusCodes":[500]}}]})") ==
+      12788092867783954481U);
+  CHECK(hash(R"({"Kind":"service-intentions","Name":"a","Sources":[{"Name":"b","Action":"allow"}]})") ==
+        15830227009124893403U);
+  CHECK(hash(R"({"Kind":"mesh"})") == 11401189969461522251U);
+}
+
 TEST_CASE("Configuration entries of all kinds survive the log", "[config]") {
   const std::string_view json = GENERATE(
       R"({"Kind": "proxy-defaults", "Name": "global", "Config": {"protocol": "http", "n": 1, "deep": {"a": [1, "x"]}}})",

@@ -3,7 +3,6 @@
 
 #include <algorithm>
 #include <chrono>
-#include <deque>
 #include <memory>
 #include <optional>
 #include <random>
@@ -13,154 +12,12 @@
 
 #include <catch2/catch.hpp>
 
-#include "lib/env/sim_env.h"
-#include "lib/node/server_stack.h"
+#include "tests/node/fleet.h"
 
 namespace discovery::node {
 namespace {
 
 using namespace std::chrono_literals;
-
-/// The servers of a datacenter.
-class Fleet {
- public:
-  explicit Fleet(std::uint64_t seed, int servers = 3) : world(seed) {
-    for (int i = 0; i < servers; ++i) {
-      Host& host = hosts_.emplace_back(world.add_env("s" + std::to_string(i + 1)));
-      host.config.node_name = host.machine.name();
-      host.config.data_dir = "/data";
-      host.config.server = host.config.gossip = true;
-      host.config.bootstrap_expect = servers;
-      host.config.raft_multiplier = 1;
-      host.config.bind_addr = host.machine.address();
-      host.config.client_addr = {host.machine.address()};
-      host.config.lan.retry_join = {"s1", "s2", "s3"};
-      host.config.lan.retry_interval = 2s;
-    }
-    for (std::size_t i = 0; i < hosts_.size(); ++i) start(i);
-  }
-
-  void start(std::size_t number) {
-    Host& host = hosts_[number];
-    AgentHost around{.dns_over_udp = false};
-    around.broken = [&host](const Status& why) { host.failure = why.message(); };
-    auto made = ServerStack::create(host.machine, host.config, std::move(around));
-    REQUIRE(made.ok());
-    host.agent = *std::move(made);
-    const Status started = host.agent->start();
-    INFO(started.message());
-    REQUIRE(started.ok());
-  }
-  /// The power goes.
-  void crash(std::size_t number) {
-    world.crash(hosts_[number].machine);
-    hosts_[number].agent.reset();
-  }
-  void restart(std::size_t number) {
-    world.restart(hosts_[number].machine);
-    start(number);
-  }
-  bool runs(std::size_t number) const { return hosts_[number].agent != nullptr; }
-  void part(std::size_t a, std::size_t b) { world.block(hosts_[a].machine, hosts_[b].machine); }
-  void join(std::size_t a, std::size_t b) { world.unblock(hosts_[a].machine, hosts_[b].machine); }
-
-  ServerStack& agent(std::size_t number) { return *hosts_[number].agent; }
-  model::Backend& backend(std::size_t number) { return *agent(number).parts().backend; }
-  const std::string& failure(std::size_t number) const { return hosts_[number].failure; }
-
-  template <class T>
-  using Waiting = std::shared_ptr<std::optional<Result<T>>>;
-  template <class T>
-  static Waiting<T> begin(Async<T> operation) {
-    auto result = std::make_shared<std::optional<Result<T>>>();
-    operation.then([result](Result<T> value) { result->emplace(std::move(value)); });
-    return result;
-  }
-  template <class T>
-  Result<T> wait_for(Async<T> operation) {
-    const auto result = begin(std::move(operation));
-    REQUIRE(world.run_until([&] { return result->has_value(); }, 2min));
-    return **result;
-  }
-
-  Result<model::Outcome> put(std::size_t at, std::string key, std::string value) {
-    return wait_for(
-        backend(at).apply(model::KvOperation{.key = std::move(key), .value = std::move(value)}, {}));
-  }
-  std::string get(std::size_t at, const std::string& key, Consistency consistency = Consistency::kDefault) {
-    model::Read read;
-    read.consistency = consistency;
-    const auto answer = wait_for(backend(at).query(model::GetKey{key}, read));
-    if (!answer.ok()) return answer.status().message();
-    const auto& entries = std::get<model::KvEntries>(answer->value());
-    return entries.empty() ? "nothing" : std::string(entries[0]->value());
-  }
-  /// The one whom a server takes for the leader; nothing if it knows none that runs.
-  std::optional<std::size_t> leader_of(std::size_t at) {
-    std::string address;
-    backend(at).query(model::GetLeader{}, {}).then([&](const Result<model::Answer>& answer) {
-      if (answer.ok()) address = std::get<model::Names>(answer->value()).at(0);
-    });
-    for (std::size_t i = 0; i < hosts_.size(); ++i)
-      if (runs(i) && address == hosts_[i].machine.address() + ":8300") return i;
-    return std::nullopt;
-  }
-  /// Waits until all who run take the same one for the leader.
-  std::size_t await_leader(Duration limit = 1min) {
-    std::optional<std::size_t> leader;
-    const bool agreed = world.run_until(
-        [&] {
-          leader.reset();
-          for (std::size_t i = 0; i < hosts_.size(); ++i) {
-            if (!runs(i)) continue;
-            const auto known = leader_of(i);
-            if (!known || (leader && *leader != *known)) return false;
-            leader = known;
-          }
-          return leader.has_value();
-        },
-        limit);
-    REQUIRE(agreed);
-    return *leader;
-  }
-  /// What a server has by itself: keys, nodes, services, each with its index.
-  std::string tables(std::size_t at) {
-    model::Read read;
-    read.consistency = Consistency::kStale;
-    std::string text;
-    const std::vector<model::Query> queries = {model::ListKeysWithValues{}, model::ListNodes{},
-                                               model::ListServices{}, model::ListSessions{}};
-    for (const model::Query& query : queries) {
-      const auto answer = wait_for(backend(at).query(query, read));
-      REQUIRE(answer.ok());
-      text += std::to_string(answer->meta.index) + "\n";
-      if (const auto* keys = std::get_if<model::KvEntries>(&answer->value())) {
-        for (const model::KvEntryRef& entry : *keys)
-          text += std::string(entry->key()) + "=" + std::string(entry->value()) + "\n";
-      } else if (const auto* nodes = std::get_if<model::Nodes>(&answer->value())) {
-        for (const model::NodePtr& node : *nodes) text += node->name + " " + node->address + "\n";
-      }
-    }
-    return text;
-  }
-  bool all_alike() {
-    for (std::size_t i = 1; i < hosts_.size(); ++i)
-      if (tables(i) != tables(0)) return false;
-    return true;
-  }
-
-  env::Simulation world;
-
- private:
-  struct Host {
-    explicit Host(env::SimEnv& on) : machine(on) {}
-    env::SimEnv& machine;
-    agent::Config config;
-    std::unique_ptr<ServerStack> agent{};
-    std::string failure{};
-  };
-  std::deque<Host> hosts_;
-};
 
 TEST_CASE("three servers begin a cluster, and outlive the loss of their leader", "[node][cluster]") {
   Fleet fleet(3);
@@ -272,6 +129,40 @@ TEST_CASE("nothing that was acknowledged is lost, whoever falls or loses sight o
     CHECK(fleet.world.run_until([&] { return fleet.all_alike(); }, 1min));
     for (std::size_t i = 0; i < 3; ++i) CHECK(fleet.failure(i).empty());
   }
+}
+
+TEST_CASE("a server that is left alone goes on by peers.json", "[node][cluster]") {
+  Fleet fleet(6);
+  const std::size_t left = (fleet.await_leader() + 1) % 3;
+  REQUIRE(fleet.put(left, "a", "1").ok());
+  fleet.world.run_for(1s);
+  const std::string id = fleet.agent(left).facts().node_id;
+  for (std::size_t i = 0; i < 3; ++i) fleet.crash(i);
+  fleet.restart(left);
+  CHECK(fleet.get(left, "a") == "No cluster leader");
+  env::SimEnv& machine = fleet.machine(left);
+  REQUIRE(machine.files()
+              .replace("/data/raft/peers.json",
+                       R"([{"id": ")" + id + R"(", "address": ")" + machine.address() + R"(:8300"}])")
+              .ok());
+  for (int life = 0; life < 2; ++life) {
+    fleet.crash(left);
+    fleet.restart(left);
+    CHECK(fleet.get(left, "a") == "1");
+    CHECK(fleet.put(left, "b", "2").ok());
+    CHECK(machine.files().read("/data/raft/peers.json", 4096).status().code() == Code::kNotFound);
+  }
+}
+
+TEST_CASE("a leader that has stood still answers nothing from what it had", "[node][cluster]") {
+  Fleet fleet(7);
+  const std::size_t leader = fleet.await_leader();
+  REQUIRE(fleet.put(leader, "a", "old").ok());
+  fleet.world.pause(fleet.machine(leader), 4s);
+  fleet.world.run_for(3s);
+  REQUIRE(fleet.put((leader + 1) % 3, "a", "new").ok());
+  REQUIRE(fleet.world.run_until([&] { return !fleet.machine(leader).paused(); }, 5s));
+  CHECK(fleet.get(leader, "a") == "new");
 }
 
 }  // namespace

@@ -7,7 +7,7 @@
 #include <catch2/catch.hpp>
 
 #include "lib/env/sim_env.h"
-#include "lib/node/server_stack.h"
+#include "lib/node/agent_stack.h"
 
 namespace discovery::node {
 namespace {
@@ -18,11 +18,11 @@ TEST_CASE("an agent joins itself by any of its names, and nobody else", "[api][j
   world.add_env("two");
   agent::Config config;
   config.node_name = "one";
-  config.dev_mode = config.gossip = true;
+  config.server = config.dev_mode = config.gossip = true;
   const std::string bind = GENERATE("0.0.0.0", "127.0.0.1");
   config.bind_addr = bind;
   config.advertise_addr = bind == "0.0.0.0" ? machine.address() : bind;
-  const auto agent = ServerStack::create(machine, config, {.dns_over_udp = false});
+  const auto agent = AgentStack::create(machine, config, {.dns_over_udp = false});
   REQUIRE(agent.ok());
   REQUIRE((*agent)->start().ok());
   const auto join = [&](const std::string& address, bool wan = false) {

@@ -15,8 +15,8 @@
 #include "lib/env/sim_env.h"
 #include "lib/gossip/consul_pool.h"
 #include "lib/gossip/pool.h"
+#include "lib/node/agent_stack.h"
 #include "lib/node/remote_stack.h"
-#include "lib/node/server_stack.h"
 
 namespace discovery::node {
 namespace {
@@ -40,7 +40,7 @@ struct Server {
     AgentHost host{.dns_over_udp = false};
     host.left = [this] { left = true; };
     host.join_failed = [this](const Status& why) { failure = why.message(); };
-    auto made = ServerStack::create(machine, config, std::move(host));
+    auto made = AgentStack::create(machine, config, std::move(host));
     REQUIRE(made.ok());
     agent = *std::move(made);
     const Status started = agent->start();
@@ -84,7 +84,7 @@ struct Server {
   env::Simulation& world;
   env::SimEnv& machine;
   agent::Config config;
-  std::unique_ptr<ServerStack> agent;
+  std::unique_ptr<AgentStack> agent;
   bool left = false;
   std::string failure;
 };
@@ -199,12 +199,12 @@ TEST_CASE("A program that asks an agent has its part in the pool's events", "[ap
       [&] { return !serf.heard.empty() && serf.heard.back().name == "consul:event:answer"; }, 10s));
 }
 
-TEST_CASE("Servers of one datacenter are no cluster, and say so", "[api][pools]") {
+TEST_CASE("Servers in development are no cluster, and say so", "[api][pools]") {
   Machines machines;
   Server one(machines.world, machines.one), two(machines.world, machines.two);
   const std::string reason =
-      "Member 'one' is a server of 'dc1' as well, and servers do not replicate with each other yet: run one "
-      "server in a datacenter, and let all programs ask it over HTTP and DNS";
+      "Member 'one' is a server of 'dc1' as well: an agent in development (-dev) is alone; start the servers "
+      "of a cluster with -server and -data-dir";
   const bool wan = GENERATE(false, true);
   const std::string port = wan ? ":8302" : ":8301";
   const std::string text = two.join("one", wan);
@@ -255,7 +255,7 @@ TEST_CASE("Servers of several datacenters know each other", "[api][pools]") {
   CHECK(two.sees("one.dc1 1", true));
   CHECK(one.members() == std::vector<std::string>{"one 1"});
   machines.world.run_for(1min);
-  const auto datacenters = one.agent->control().datacenters();
+  const auto datacenters = *one.wait_for(one.agent->control().datacenters());
   REQUIRE(datacenters.size() == 2);
   CHECK(datacenters[1].datacenter == "dc2");
   REQUIRE(datacenters[1].servers.size() == 1);
@@ -269,7 +269,7 @@ TEST_CASE("Servers of several datacenters know each other", "[api][pools]") {
   Server alone(machines.world, machines.world.add_env("alone"), config);
   CHECK(alone.join("one", true) == "WAN Federation is disabled");
   CHECK(alone.members(true).empty());
-  CHECK(alone.agent->control().datacenters().empty());
+  CHECK(alone.wait_for(alone.agent->control().datacenters())->empty());
   CHECK(alone.wait_for(alone.agent->control().leave({})).ok());
 }
 
@@ -347,7 +347,7 @@ TEST_CASE("An agent that is alone in its pools sleeps", "[api][pools]") {
     config.bind_addr = machine.address();
     config.gossip = gossip;
     config.lan.probe_interval = config.wan.probe_interval = 100ms;  // as in development mode
-    const auto agent = ServerStack::create(machine, config, {.dns_over_udp = false});
+    const auto agent = AgentStack::create(machine, config, {.dns_over_udp = false});
     REQUIRE((*agent)->start().ok());
     world.run_for(1min);
     int steps = 0;

@@ -26,6 +26,7 @@ TEST_CASE("a configuration is shown with Consul's names", "[api][config]") {
   config.bind_addr = "10.0.0.1";
   config.client_addr = {"10.0.0.1", "::1"};
   config.addresses.http = {"127.0.0.1", "unix:///run/discoveryd.sock"};
+  config.server = true;
   config.data_dir = "/data";
   config.node_meta = {{"rack", "7"}};
   config.recursors = {"10.0.0.53"};

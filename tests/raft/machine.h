@@ -28,7 +28,6 @@ class Disk final : public LogStore {
 
   Index first_index() const noexcept override { return entries_.empty() ? 0 : entries_.front().index; }
   Index last_index() const noexcept override { return entries_.empty() ? 0 : entries_.back().index; }
-  std::uint64_t bytes() const noexcept override { return entries_.size(); }
   Status append(std::span<const Entry> entries) override {
     entries_.insert(entries_.end(), entries.begin(), entries.end());
     return {};

@@ -81,14 +81,15 @@ TEST_CASE("two snapshots stay, and an unfinished one never counts", "[raft][snap
     CAPTURE(seed);
     env::Simulation world(seed);
     env::SimEnv& machine = world.add_env("a");
-    SnapshotStore store(machine.files(), "/data/snapshots");
+    SnapshotFiles store(machine.files(), "/data/snapshots");
     REQUIRE(store.open().ok());
     std::vector<std::string> damaged;
     REQUIRE_FALSE(store.load(damaged)->has_value());
     machine.sim_files().lose_power_after(seed % 60);
     Index saved = 0;
     for (Index index = 10; machine.sim_files().has_power(); index += 10) {
-      if (store.save(at(index), kNow, text("state " + std::to_string(index))).ok()) saved = index;
+      if (store.save(at(index), kNow, text("state " + std::to_string(index)), SnapshotStore::kKept).ok())
+        saved = index;
     }
     world.crash(machine);
     world.restart(machine);
@@ -100,20 +101,20 @@ TEST_CASE("two snapshots stay, and an unfinished one never counts", "[raft][snap
     const Index found = latest->has_value() ? (*latest)->meta.index : 0;
     REQUIRE((found == saved || found == saved + 10));
     if (found > 0) REQUIRE((*latest)->state == "state " + std::to_string(found));
-    CHECK(*store.save(at(500), kNow, text("x")) == (found > 0 ? found : 500));
+    CHECK(*store.save(at(500), kNow, text("x"), SnapshotStore::kKept) == (found > 0 ? found : 500));
   }
 }
 
 TEST_CASE("a state that is not given whole is no snapshot", "[raft][snapshot]") {
   env::Simulation world(1);
   env::SimEnv& machine = world.add_env("a");
-  SnapshotStore store(machine.files(), "/data/snapshots");
+  SnapshotFiles store(machine.files(), "/data/snapshots");
   REQUIRE(store.open().ok());
   const WriteState half = [](const StateSink& sink) {
     sink("half");
     return false;
   };
-  CHECK(store.save(at(10), kNow, half).status().code() == Code::kCancelled);
+  CHECK(store.save(at(10), kNow, half, SnapshotStore::kKept).status().code() == Code::kCancelled);
   CHECK(make_archive(at(10), kNow, half).status().code() == Code::kCancelled);
   CHECK(machine.files().list("/data/snapshots")->empty());
 }

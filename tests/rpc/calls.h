@@ -12,10 +12,10 @@
 #include <catch2/catch.hpp>
 
 #include "lib/rpc/client.h"
+#include "lib/rpc/grpc.h"
 #include "lib/rpc/port.h"
 #include "lib/rpc/service.h"
 #include "lib/rpc/snapshots.h"
-#include "lib/rpc/subscriptions.h"
 #include "tests/server/server_world.h"
 
 namespace discovery::rpc {
@@ -48,7 +48,9 @@ struct Facts final : ServerCalls {
   Async<std::vector<model::KeyringReport>> change_keys(model::KeyOrder order, Call) override {
     return std::vector<model::KeyringReport>{{.datacenter = "dc1", .keys = {{order.key, 1}}, .members = 1}};
   }
-  std::vector<model::DatacenterPlaces> datacenters() override { return {{"dc1", {{"one", "", {}}}}}; }
+  Async<std::vector<model::DatacenterPlaces>> datacenters() override {
+    return std::vector<model::DatacenterPlaces>{{"dc1", {{"one", "", {}}}}};
+  }
   Async<model::SavedState> save_state(Call call) override { return server.save_state(call); }
   Async<Unit> restore_state(std::string archive, Call call) override {
     return Async<Unit>::pending([this, archive = std::move(archive), call](auto done) mutable {
@@ -69,7 +71,7 @@ struct Calls {
   Facts facts{*world.server};
   Service service{world.machine, *world.server, facts, {}};
   Snapshots snapshots{world.machine, facts, {}};
-  Subscriptions subscriptions{world.machine, *world.server};
+  GrpcService subscriptions{world.machine, *world.server, facts};
   Port port{world.machine, {}};
   env::SimEnv& other = world.simulation.add_env("two");
   std::optional<Client> client;

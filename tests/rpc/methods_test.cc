@@ -18,7 +18,9 @@ bool is_known(std::string_view found) {
   // A map that is empty and one that is not there are told apart in some records only.
   constexpr std::string_view kKnown[] = {"TaggedAddresses is null for one", "ServiceMeta is null for one",
                                          "ServiceTags is null for one", ".DataOrigin is another text",
-                                         ".RotatedOutAt is missing",
+                                         ".RotatedOutAt is missing", "].Services is null for one",
+                                         // What we say besides.
+                                         ".ByClient is ours alone", ".Usage.dc1.Checks is ours alone",
                                          // A moment in UTC, by its name or by its distance of 0.
                                          ".CreateTime is another text", ".SourceDatacenter is another text"};
   for (const std::string_view known : kKnown)
@@ -74,7 +76,7 @@ TEST_CASE("Answers of Consul's servers are read, and given by us the same way", 
     INFO(answer.status().to_string());
     REQUIRE(answer.ok());
     std::string again;
-    method->write_reply(again, *answer, {});
+    method->write_reply(again, *answer, {.datacenter = "dc1"});
     const std::string found = difference(reply, again);
     if (!is_known(found)) CHECK(found == "");
   }
@@ -98,6 +100,7 @@ TEST_CASE("Changes of Consul's agents are read, and asked for by us the same way
     CHECK(method_of(change->command) == method);
     std::string again;
     method->write_arguments(again, change->command, change->call);
+    CHECK(again.find("Mutation") == std::string::npos);  // only the log may have that
     const Result<Change> twice = method->read_arguments(again);
     REQUIRE(twice.ok());
     std::string once_more;

@@ -60,6 +60,7 @@ TEST_CASE("What is said of the cluster has the names that Consul's servers use",
         calls.wait(calls.client->call(request.method, std::string(arguments), {}));
     REQUIRE(reply.ok());
     std::set<std::string> known = names_in(theirs);
+    known.insert({".Usage.*.Checks", ".Usage.*.KVCount", ".Usage.*.Sessions"});  // ours
     for (const std::string& ours : names_in(*reply)) {
       INFO(ours);
       CHECK(known.contains(ours));

@@ -7,8 +7,10 @@
 
 #include <catch2/catch.hpp>
 
+#include "lib/codec/msgpack.h"
 #include "lib/model/authority.h"
 #include "lib/model/config_entry.h"
+#include "lib/model/describe_records.h"
 #include "lib/model/intention.h"
 #include "lib/model/prepared_query.h"
 #include "tests/rpc/calls.h"
@@ -67,7 +69,9 @@ TEST_CASE("What pages show of all nodes, and whom the mesh trusts", "[rpc][servi
   const auto counts = std::get<model::Counts>(calls.ask(model::CountRecords{})->value());
   const auto own = std::get<model::Counts>(calls.world.ask(model::CountRecords{})->value());
   REQUIRE(counts.size() == own.size());
-  for (std::size_t i = 0; i < own.size(); ++i) CHECK(counts[i].number == own[i].number);
+  CHECK(std::is_permutation(own.begin(), own.end(), counts.begin(), [](const auto& a, const auto& b) {
+    return a.of == b.of && a.number == b.number;
+  }));
   CHECK(std::get<model::KvEntries>(calls.ask(model::ListLockedKeys{})->value()).empty());
   const auto authority = std::get<model::Authorities>(calls.ask(model::GetAuthority{})->value()).at(0);
   CHECK(authority->active_root() != nullptr);
@@ -108,6 +112,27 @@ TEST_CASE("Keys, sessions and locks over the wire", "[rpc][service]") {
   CHECK(refused.code() == Code::kFailedPrecondition);
 }
 
+TEST_CASE("What is odd in the state comes over the wire as it is", "[rpc][service]") {
+  Calls calls;
+  model::RegisterCommand nameless;
+  nameless.node = "n1";
+  nameless.address = "10.0.0.9";
+  nameless.service.emplace();
+  REQUIRE(calls.apply(nameless).ok());
+  for (const bool merged : {false, true}) CHECK(calls.ask(model::GetNodeServices{"n1", merged}).ok());
+  const std::string bytes = codec::to_msgpack(*nameless.service);
+  CHECK_THAT(bytes, Catch::Contains("Tags\xc0") && Catch::Contains("TaggedAddresses\x80"));
+
+  model::Intention intention;
+  intention.source = intention.destination = "web";
+  intention.action = model::kAllow;
+  const auto change =
+      std::make_shared<model::IntentionChange>(*to_change(intention, model::IntentionVerb::kCreate));
+  REQUIRE(calls.apply(model::IntentionCommand{change}).ok());
+  CHECK(std::get<model::Intentions>(calls.ask(model::ListIntentions{})->value()).at(0)->created_at ==
+        std::get<model::Intentions>(calls.world.ask(model::ListIntentions{})->value()).at(0)->created_at);
+}
+
 TEST_CASE("A blocking query is answered by its change, and ends with its caller", "[rpc][service]") {
   Calls calls;
   REQUIRE(calls.world.put("k").ok());
@@ -121,7 +146,9 @@ TEST_CASE("A blocking query is answered by its change, and ends with its caller"
   model::Read other = read;
   other.call.stop = given_up.get_token();
   std::optional<Result<model::Answer>> cancelled;
-  calls.client->query(model::GetKey{"k"}, other).then([&](auto answer) { cancelled = std::move(answer); });
+  calls.client->query(model::GetKey{"other"}, other).then([&](auto answer) {
+    cancelled = std::move(answer);
+  });
   calls.world.simulation.run_for(5s);
   CHECK_FALSE(result.has_value());
   CHECK(calls.world.server->query_statistics().waiting == 2);
@@ -261,9 +288,7 @@ TEST_CASE("Configuration entries, intentions and queries over the wire", "[rpc][
       std::get<model::QueryExecutions>(calls.ask(model::ExecutePreparedQuery{.id_or_name = "q"})->value());
   CHECK(found.at(0)->nodes.size() == 1);
   CHECK(found.at(0)->datacenter == "dc1");
-  const Status none = calls.ask(model::ExecutePreparedQuery{.id_or_name = "none"}).status();
-  CHECK(none.message() == "rpc error making call: Query not found");
-  CHECK(none.code() == Code::kNotFound);
+  CHECK(model::value_rows(calls.ask(model::ExecutePreparedQuery{.id_or_name = "none"})->value()) == 0);
   query->id = made->id.str();
   query->service.only_passing = true;
   REQUIRE(calls.apply(model::PreparedQueryCommand{false, query}).ok());

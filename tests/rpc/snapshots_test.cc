@@ -14,10 +14,10 @@ TEST_CASE("A state goes to another machine and comes back", "[rpc][snapshots]") 
     calls.other.connect({"10.0.0.1", 8300}, 1s, std::move(done));
   };
   REQUIRE(calls.world.put("kept", std::string(300'000, 'x')).ok());
-  const Result<std::string> saved = calls.wait(fetch_snapshot(calls.other, dial, "", {}));
+  const Result<model::SavedState> saved = calls.wait(fetch_snapshot(calls.other, dial, "", {}));
   REQUIRE(saved.ok());
   REQUIRE(calls.world.put("lost").ok());
-  REQUIRE(calls.wait(send_snapshot(calls.other, dial, "", *saved, {})).ok());
+  REQUIRE(calls.wait(send_snapshot(calls.other, dial, "", saved->archive, {})).ok());
   CHECK(std::get<model::KvEntries>(calls.ask(model::GetKey{"kept"})->value()).size() == 1);
   CHECK(std::get<model::KvEntries>(calls.ask(model::GetKey{"lost"})->value()).empty());
 

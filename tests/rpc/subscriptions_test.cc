@@ -1,5 +1,3 @@
-#include "lib/rpc/subscriptions.h"
-
 #include <string>
 #include <string_view>
 #include <vector>
@@ -8,6 +6,7 @@
 
 #include "lib/codec/protobuf.h"
 #include "lib/http2/client.h"
+#include "lib/rpc/grpc.h"
 #include "tests/rpc/calls.h"
 #include "tests/rpc/captures.h"
 

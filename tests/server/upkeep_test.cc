@@ -49,7 +49,7 @@ TEST_CASE("a state that has it all is not written to", "[server]") {
   env::SimEnv& machine = simulation.add_env("one");
   state::Store store;
   std::size_t proposed = 0;
-  Upkeep first(machine, store, "dc1", {}, [&](model::Command) -> Async<model::Outcome> {
+  Upkeep first(machine, store, "dc1", {}, nullptr, [&](model::Command) -> Async<model::Outcome> {
     ++proposed;
     return model::Outcome{};
   });

@@ -13,19 +13,19 @@
 
 #include "lib/env/sim_env.h"
 #include "lib/http1/client.h"
-#include "lib/node/server_stack.h"
+#include "lib/node/agent_stack.h"
 
 namespace discovery::node::testing {
 
 /// An agent that serves on its machine.
-inline std::unique_ptr<ServerStack> make_agent(env::SimEnv& machine, agent::Config config,
-                                               AgentHost host = {}) {
+inline std::unique_ptr<AgentStack> make_agent(env::SimEnv& machine, agent::Config config,
+                                              AgentHost host = {}) {
   config.dev_mode = true;
   config.node_id = "8d85027d-1b8b-63af-a8a8-08c1179ed0a3";
   config.bind_addr = machine.address();
   config.client_addr = {machine.address()};
   host.dns_over_udp = false;
-  auto agent = ServerStack::create(machine, std::move(config), std::move(host));
+  auto agent = AgentStack::create(machine, std::move(config), std::move(host));
   REQUIRE(agent.ok());
   return *std::move(agent);
 }
@@ -34,7 +34,7 @@ struct World {
   env::Simulation simulation;
   env::SimEnv& machine;
   env::SimEnv& client;
-  std::unique_ptr<ServerStack> agent;
+  std::unique_ptr<AgentStack> agent;
 
   explicit World(std::uint64_t seed = 1) : World(seed, agent::Config(), AgentHost()) {}
   World(std::uint64_t seed, agent::Config config, AgentHost host)

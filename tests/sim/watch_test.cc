@@ -256,8 +256,9 @@ TEST_CASE("a watch that is wrong is refused with its place", "[watch]") {
   CHECK(error_of("type = \"nodes\" handler_type = \"http\" http_handler_config { path = \"http://h/\" "
                  "timeout = \"1\" }")
             .starts_with(parse + "Failed to parse handler_config timeout: "));
-  CHECK(read_watches(watching("type = \"event\" name = \"x\"" + run))->plans.at(0).event == "x");
-  CHECK(read_watches(watching("type = \"connect_roots\"" + run))->warnings.size() == 1);
+  CHECK(read_watches(watching("type = \"event\" name = \"x\"" + run))->at(0).event == "x");
+  CHECK(read_watches(watching("type = \"connect_roots\"" + run))->at(0).target ==
+        "/v1/agent/connect/ca/roots?");
 }
 
 }  // namespace

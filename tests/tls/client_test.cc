@@ -1,5 +1,3 @@
-#include "lib/tls/client.h"
-
 #include <sys/stat.h>
 
 #include <atomic>
@@ -15,6 +13,7 @@
 
 #include <catch2/catch.hpp>
 
+#include "lib/tls/connection.h"
 #include "tests/env/world.h"
 #include "tests/tls/test_server.h"
 
@@ -32,9 +31,7 @@ const TestIdentity& identity() {
   return identity;
 }
 
-std::shared_ptr<const ClientContext> trusting(const std::string& pem) {
-  return *ClientContext::create({.ca_text = pem});
-}
+std::shared_ptr<const Context> trusting(const std::string& pem) { return *Context::create({.ca_text = pem}); }
 
 /// A client's handshake on one end of a connection.
 template <class World>
@@ -43,7 +40,7 @@ struct Attempt {
   Outcome outcome;
   std::unique_ptr<Handshake> handshake;
 
-  void begin(std::shared_ptr<const ClientContext> context, const std::string& name, Duration timeout = 5s) {
+  void begin(std::shared_ptr<const Context> context, const std::string& name, Duration timeout = 5s) {
     handshake = connect(link.world.client(), std::move(link.client), std::move(context), {name}, timeout,
                         [this](Result<std::unique_ptr<env::Stream>> result) { outcome = std::move(result); });
   }
@@ -82,8 +79,7 @@ TEMPLATE_TEST_CASE("a server that nobody vouches for is refused, unless nobody a
   const bool verify = GENERATE(true, false);
   Attempt<TestType> attempt;
   TestServer server(attempt.link.server(), stranger);
-  attempt.begin(verify ? trusting(identity().pem()) : *ClientContext::create({.verify = false}),
-                "db.example");
+  attempt.begin(verify ? trusting(identity().pem()) : *Context::create({.verify = false}), "db.example");
   REQUIRE(attempt.await());
   REQUIRE(attempt.outcome->ok() == !verify);
   if (verify) {
@@ -136,14 +132,14 @@ TEMPLATE_TEST_CASE("a handshake that is given up calls nobody", "[tls]", RealWor
 TEMPLATE_TEST_CASE("a first handshake that is given up calls nobody", "[tls]", RealWorld, SimWorld) {
   Attempt<TestType> attempt;
   TestServer server(attempt.link.server(), identity());
-  attempt.begin(*ClientContext::create({.verify = false}), "db.example");
+  attempt.begin(*Context::create({.verify = false}), "db.example");
   attempt.handshake.reset();
   attempt.link.world.settle();
   CHECK_FALSE(attempt.outcome.has_value());
 }
 
 TEMPLATE_TEST_CASE("several first handshakes may begin at a time", "[tls]", RealWorld, SimWorld) {
-  const auto context = *ClientContext::create({.verify = false});
+  const auto context = *Context::create({.verify = false});
   Attempt<TestType> one;
   Attempt<TestType> other;
   TestServer first(one.link.server(), identity());
@@ -195,7 +191,7 @@ TEST_CASE("the loop goes on while the first handshake's certificates are read", 
   Attempt<RealWorld> attempt;
   TestServer server(attempt.link.server(), identity());
   SECTION("which it awaits") {
-    attempt.begin(*ClientContext::create({}), "db.example", 1min);
+    attempt.begin(*Context::create({}), "db.example", 1min);
     REQUIRE(attempt.link.world.run_until([&] { return trust.is_read(); }));
     CHECK_FALSE(attempt.outcome.has_value());
     trust.hand_out();
@@ -203,7 +199,7 @@ TEST_CASE("the loop goes on while the first handshake's certificates are read", 
     CHECK(attempt.outcome->ok());
   }
   SECTION("which takes too long") {
-    attempt.begin(*ClientContext::create({}), "db.example", 50ms);
+    attempt.begin(*Context::create({}), "db.example", 50ms);
     REQUIRE(attempt.await());
     CHECK(attempt.outcome->status().code() == Code::kDeadlineExceeded);
     trust.hand_out();
@@ -220,7 +216,7 @@ struct ClientFiles {
   }
   std::string cert_file() const { return world.directory() + "/cert.pem"; }
   std::string key_file() const { return world.directory() + "/key.pem"; }
-  ClientContext::Options options() const {
+  Context::Options options() const {
     return {.ca_text = identity().pem(), .cert_file = cert_file(), .key_file = key_file()};
   }
 
@@ -236,14 +232,14 @@ TEST_CASE("a server that demands it is shown the client's certificate", "[tls]")
   const TestIdentity* const shown = which == 0 ? &client : which == 1 ? &stranger : nullptr;
   Attempt<SimWorld> attempt;
   TestServer server(attempt.link.server(), strict);
-  ClientContext::Options options{.ca_text = strict.pem()};
+  Context::Options options{.ca_text = strict.pem()};
   std::optional<ClientFiles> files;
   if (shown != nullptr) {
     files.emplace(*shown, shown->key_pem());
     options.cert_file = files->cert_file();
     options.key_file = files->key_file();
   }
-  attempt.begin(*ClientContext::create(options), "db.example");
+  attempt.begin(*Context::create(options), "db.example");
   REQUIRE(attempt.await());
   REQUIRE(attempt.outcome->ok());  // in TLS 1.3 the server looks at the client's later
   env::Stream& stream = ***attempt.outcome;
@@ -263,13 +259,13 @@ TEST_CASE("a server that demands it is shown the client's certificate", "[tls]")
 TEST_CASE("a client's certificate that cannot be used is refused", "[tls]") {
   const TestIdentity client("client");
   const TestIdentity other("client");
-  const auto refused = [](const ClientContext::Options& options) {
-    const Status status = ClientContext::create(options).status();
+  const auto refused = [](const Context::Options& options) {
+    const Status status = Context::create(options).status();
     CHECK(status.code() == Code::kInvalidArgument);
     return std::string(status.message());
   };
   const ClientFiles right(client, client.key_pem());
-  CHECK(ClientContext::create(right.options()).ok());
+  CHECK(Context::create(right.options()).ok());
   CHECK(refused({.cert_file = right.cert_file()}) == "both client cert and client key must be provided");
   CHECK(refused({.key_file = right.key_file()}) == "both client cert and client key must be provided");
   CHECK(refused({.cert_file = right.key_file(), .key_file = right.key_file()})
@@ -283,9 +279,8 @@ TEST_CASE("a client's certificate that cannot be used is refused", "[tls]") {
 }
 
 TEST_CASE("certificates that cannot be read are refused", "[tls]") {
-  CHECK(ClientContext::create({.ca_file = "/nonexistent"}).status().code() == Code::kInvalidArgument);
-  CHECK(ClientContext::create({.ca_text = "-----BEGIN NOTHING-----"}).status().code() ==
-        Code::kInvalidArgument);
+  CHECK(Context::create({.ca_file = "/nonexistent"}).status().code() == Code::kInvalidArgument);
+  CHECK(Context::create({.ca_text = "-----BEGIN NOTHING-----"}).status().code() == Code::kInvalidArgument);
 }
 
 }  // namespace

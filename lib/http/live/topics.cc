@@ -10,6 +10,7 @@
 
 #include "lib/codec/json_writer.h"
 #include "lib/http/v1/bodies.h"
+#include "lib/model/acl.h"
 #include "lib/model/describe_records.h"
 
 namespace discovery::http::live {
@@ -340,6 +341,25 @@ void fill_sessions(Table& table, const Source& source) {
   }
 }
 
+/// Tokens, policies or roles; never a secret.
+template <class Record>
+void fill_acls(Table& table, const Source& source) {
+  const auto* records = std::get_if<model::AclRecords>(&source.value);
+  if (records == nullptr) return;
+  for (const model::AclRecord& each : *records) {
+    Record record = *std::get<std::shared_ptr<const Record>>(each);
+    if constexpr (requires { record.secret; }) record.secret.clear();
+    std::string row = codec::to_json(model::row_of(record));
+    // Not by its index: what it refers to may be renamed or go.
+    if (std::string* json = table.row(model::id_of(each), std::hash<std::string>()(row)))
+      *json = std::move(row);
+  }
+}
+template <class Record>
+void ask_acls(std::string_view /*argument*/, model::Query& query, model::Read& /*read*/) {
+  query = model::ListAclRecords{model::kAclKind<Record>};
+}
+
 void fill_counts(Table& table, const Source& source) {
   const auto* counts = std::get_if<model::Counts>(&source.value);
   if (counts == nullptr) return;
@@ -409,6 +429,9 @@ constexpr Topic kTopics[] = {
      kOfLists},
     {"sessions", [](std::string_view, Query& query, Read&) { query = model::ListSessions{}; }, fill_sessions,
      kOfLists},
+    {"tokens", ask_acls<model::AclToken>, fill_acls<model::AclToken>, kOfLists},
+    {"policies", ask_acls<model::AclPolicy>, fill_acls<model::AclPolicy>, kOfLists},
+    {"roles", ask_acls<model::AclRole>, fill_acls<model::AclRole>, kOfLists},
     {"counts", [](std::string_view, Query& query, Read&) { query = model::CountRecords{}; }, fill_counts,
      kOfCounts},
     {"events", nullptr, nullptr, {}},

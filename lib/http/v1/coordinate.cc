@@ -31,14 +31,14 @@ void describe(Archive& archive, R& update) {
   archive.field("Token", update.token);
 }
 
-bool is_empty(const model::Value& value) {
+bool has_no_coordinates(const model::Value& value) {
   const auto* found = std::get_if<model::Coordinates>(&value);
   return found == nullptr || found->empty();
 }
 
 constexpr View kAllNodes{.render = render_as<model::Coordinates>, .shows_consistency = false};
 constexpr View kOneNode{.render = render_as<model::Coordinates>,
-                        .is_missing = is_empty,
+                        .is_missing = has_no_coordinates,
                         .meta_when_missing = false,
                         .shows_consistency = false,
                         .shares_bytes = false};
@@ -60,17 +60,7 @@ void list(Request& request, Reply reply, std::string node, const View& view) {
   show(request, std::move(reply), std::move(query), std::move(params), view);
 }
 
-}  // namespace
-
-void coordinate_datacenters(Request& request, Reply reply) {
-  if (refuse_if_off(request, reply)) return;
-  std::vector<model::DatacenterPlaces> datacenters;
-  if (model::AgentControl* control = request.context.around.control; control != nullptr) {
-    datacenters = control->datacenters();
-  } else {
-    const model::AgentSelf self = request.context.agent.self();
-    datacenters.push_back({self.datacenter, {{self.node_name, "", self.coordinate}}});
-  }
+void show_places(Reply reply, const std::vector<model::DatacenterPlaces>& datacenters) {
   std::string json;
   codec::JsonWriter writer(json, reply.style());
   writer.begin_array();
@@ -84,6 +74,20 @@ void coordinate_datacenters(Request& request, Reply reply) {
   }
   writer.end_array();
   std::move(reply).json(std::move(json));
+}
+
+}  // namespace
+
+void coordinate_datacenters(Request& request, Reply reply) {
+  if (refuse_if_off(request, reply)) return;
+  model::AgentControl* const control = request.context.around.control;
+  if (control == nullptr) {
+    const model::AgentSelf self = request.context.agent.self();
+    return show_places(std::move(reply), {{self.datacenter, {{self.node_name, "", self.coordinate}}}});
+  }
+  control->datacenters().then([reply = std::move(reply)](const auto& places) mutable {
+    places.ok() ? show_places(std::move(reply), *places) : std::move(reply).fail(places.status());
+  });
 }
 
 void coordinate_nodes(Request& request, Reply reply) { list(request, std::move(reply), "", kAllNodes); }

@@ -73,7 +73,7 @@ struct Loser {
 };
 template <class Archive>
 void describe(Archive& archive, const Loser& loser) {
-  archive.field("ServiceName", model::NamedService{loser.name});
+  archive.field("ServiceName", model::ServiceKey{loser.name});
   archive.field("Peer", std::string_view());
 }
 

@@ -22,13 +22,10 @@ void with_cluster(const Request& request, Reply reply, Then then) {
   if (control == nullptr)
     return std::move(reply).text(
         501, std::string(request.path) + " is not available: nothing controls this agent");
-  model::Read read;
-  read.call = request.call();
-  request.context.backend.query(model::ListPeers{}, std::move(read))
-      .then([control, reply = std::move(reply),
-             then = std::move(then)](const Result<model::Answer>& answer) mutable {
-        if (!answer.ok()) return std::move(reply).fail(answer.status());
-        then(std::move(reply), control->cluster());
+  control->cluster(request.call())
+      .then([reply = std::move(reply),
+             then = std::move(then)](const Result<model::ClusterState>& cluster) mutable {
+        cluster.ok() ? then(std::move(reply), *cluster) : std::move(reply).fail(cluster.status());
       });
 }
 

@@ -104,7 +104,7 @@ std::string Resolving::render(const model::Answer& answer, codec::JsonStyle styl
 void Resolving::send(Reply reply, const Meta& meta, std::string json) const {
   if (json.empty()) return fail_with_meta(std::move(reply), {Code::kNotFound, std::string(kNotFound)});
   http1::Response response = reply.response();
-  add_caching(response.headers, cache_hit);
+  add_caching(response.headers, cache_hit, meta);
   if (filtered) response.headers.add(kFilteredHeader, "true");
   add_meta(response.headers, meta);
   response.headers.add("X-Consul-Effective-Consistency", to_string(consistency));
@@ -117,6 +117,7 @@ void Resolving::send(Reply reply, const Meta& meta, std::string json) const {
 void show(Reply reply, model::Answer answer, Resolving resolving) {
   Context& context = resolving.context;
   const codec::JsonStyle style = reply.style();
+  answer = translate_addresses(context, std::move(answer));
   answer.meta.index = 1;  // nobody waits for these
   resolving.filtered = !resolving.read.call.token.empty() && answer.shared->filtered();
   if (!context.env.on_loop() || json_size(answer.value(), kLongJson) <= kLongJson)
@@ -155,6 +156,7 @@ void ask_and_show(Reply reply, model::Query query, Resolving resolving) {
         const Duration bears = std::exchange(resolving.max_stale, Duration::zero());
         if (bears == Duration::zero() || answer->meta.last_contact <= bears)
           return show(std::move(held), *std::move(answer), std::move(resolving));
+        resolving.read.accept_last_known = false;
         resolving.read.consistency = resolving.consistency = Consistency::kDefault;
         ask_and_show(std::move(held), std::move(query), std::move(resolving));
       });

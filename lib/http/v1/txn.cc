@@ -84,7 +84,13 @@ void read(Request& request, Reply reply, model::TxnOperations operations) {
 }
 
 void write(Request& request, Reply reply, model::TxnOperations operations) {
-  request.context.backend.apply(model::TxnCommand{std::move(operations)}, request.call())
+  Call call = request.call();
+  for (model::TxnOperation& operation : operations) {  // Consul's servers leave this to who asks
+    auto* const node = std::get_if<model::NodeOperation>(&operation);
+    if (node != nullptr && node->node.datacenter.empty())
+      node->node.datacenter = call.datacenter.empty() ? request.context.options.datacenter : call.datacenter;
+  }
+  request.context.backend.apply(model::TxnCommand{std::move(operations)}, std::move(call))
       .then([&context = request.context, reply = std::move(reply)](Result<model::Outcome> outcome) mutable {
         if (!outcome.ok()) return std::move(reply).fail(outcome.status());
         if (!outcome->details) return std::move(reply).text(500, "the transaction's results are missing");

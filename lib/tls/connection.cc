@@ -1,10 +1,11 @@
-#include "lib/tls/client.h"
+#include "lib/tls/connection.h"
 
 #include <algorithm>
 #include <array>
 #include <atomic>
 #include <cstddef>
 #include <mutex>
+#include <optional>
 #include <string_view>
 #include <utility>
 #include <vector>
@@ -35,30 +36,53 @@ bool add_certificates(const OpenSsl& api, SSL_CTX& context, const std::string& t
 /// Nobody is asked for a passphrase: a program's terminal is its own.
 int no_passphrase(char*, int, int, void*) { return 0; }
 
-/// Reads who the client is.
-Status load_identity(const OpenSsl& api, SSL_CTX& context, const ClientContext::Options& options) {
+/// Reads who this end is.
+Status load_identity(const OpenSsl& api, SSL_CTX& context, const Context::Options& options) {
   if (options.cert_file.empty() && options.key_file.empty()) return {};
   if (options.cert_file.empty() || options.key_file.empty()) {
     return invalid_argument("both client cert and client key must be provided");
   }
+  const std::string whose = options.serves ? "server" : "client";
   if (api.SSL_CTX_use_certificate_chain_file(&context, options.cert_file.c_str()) != 1) {
-    return invalid_argument("cannot read the client certificate " + options.cert_file + ": " +
+    return invalid_argument("cannot read the " + whose + " certificate " + options.cert_file + ": " +
                             api.last_error());
   }
   api.SSL_CTX_set_default_passwd_cb(&context, no_passphrase);
   if (api.SSL_CTX_use_PrivateKey_file(&context, options.key_file.c_str(), SSL_FILETYPE_PEM) != 1) {
-    return invalid_argument("cannot use the client key " + options.key_file + ": " + api.last_error());
+    return invalid_argument("cannot use the " + whose + " key " + options.key_file + ": " + api.last_error());
   }
   return {};
 }
 
+Status choose_ciphers(const OpenSsl& api, SSL_CTX& context, const Context::Options& options) {
+  std::string list = options.serves && options.cipher_suites.empty() ? "ECDHE+AESGCM:ECDHE+CHACHA20" : "";
+  for (const std::string& suite : options.cipher_suites) {
+    const std::string_view name = api.OPENSSL_cipher_name(suite.c_str());
+    if (name == "(NONE)") return invalid_argument("unsupported cipher \"" + suite + "\"");
+    list.append(name).append(":");
+  }
+  if (list.empty() || api.SSL_CTX_set_cipher_list(&context, list.c_str()) == 1) return {};
+  return invalid_argument("these cipher suites cannot be used: " + api.last_error());
+}
+
 /// Reads the certificates that options name.
-Result<SslContext> load(const OpenSsl& api, const ClientContext::Options& options) {
-  SslContext context(api.SSL_CTX_new(api.TLS_client_method()), api.SSL_CTX_free);
+Result<SslContext> load(const OpenSsl& api, const Context::Options& options) {
+  SslContext context(api.SSL_CTX_new(api.TLS_method()), api.SSL_CTX_free);
   if (!context) return Status(Code::kResourceExhausted, "cannot set up TLS: " + api.last_error());
-  api.SSL_CTX_ctrl(context.get(), SSL_CTRL_SET_MIN_PROTO_VERSION, TLS1_2_VERSION, nullptr);
+  api.SSL_CTX_ctrl(context.get(), SSL_CTRL_SET_MIN_PROTO_VERSION,
+                   options.only_1_3 ? TLS1_3_VERSION : TLS1_2_VERSION, nullptr);
   api.SSL_CTX_ctrl(context.get(), SSL_CTRL_MODE, SSL_MODE_RELEASE_BUFFERS, nullptr);
-  api.SSL_CTX_set_verify(context.get(), options.verify ? SSL_VERIFY_PEER : SSL_VERIFY_NONE, nullptr);
+  api.SSL_CTX_set_verify(context.get(),
+                         options.verify ? SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT : SSL_VERIFY_NONE,
+                         nullptr);
+  if (Status status = choose_ciphers(api, *context, options); !status.ok()) return status;
+  if (options.serves) {
+    // Sessions are tickets that clients keep.
+    constexpr unsigned char kSessions[] = "discovery";
+    api.SSL_CTX_set_session_id_context(context.get(), kSessions, sizeof kSessions);
+    api.SSL_CTX_ctrl(context.get(), SSL_CTRL_SET_SESS_CACHE_MODE, SSL_SESS_CACHE_OFF, nullptr);
+    api.SSL_CTX_set_options(context.get(), SSL_OP_NO_RENEGOTIATION);
+  }
   const char* file = options.ca_file.empty() ? nullptr : options.ca_file.c_str();
   const char* path = options.ca_path.empty() ? nullptr : options.ca_path.c_str();
   if (file != nullptr || path != nullptr) {
@@ -80,9 +104,9 @@ Result<SslContext> load(const OpenSsl& api, const ClientContext::Options& option
 
 /// Loading OpenSSL and reading what the system trusts takes some 20 ms and several megabytes, so it is put
 /// off until the first handshake, and done off the loop then.
-class Context final : public ClientContext {
+class LoadedContext final : public Context {
  public:
-  explicit Context(Options options) : options_(std::move(options)) {}
+  explicit LoadedContext(Options options) : options_(std::move(options)) {}
 
   Status prepare() const {
     std::call_once(loaded_, [this] {
@@ -120,20 +144,31 @@ class Context final : public ClientContext {
 /// TLS above a stream: OpenSSL reads and writes memory, which is carried to and from the stream below.
 class TlsStream final : public env::Stream, public std::enable_shared_from_this<TlsStream> {
  public:
-  TlsStream(env::Env& env, std::unique_ptr<env::Stream> below, const Context& context)
+  TlsStream(env::Env& env, std::unique_ptr<env::Stream> below, const LoadedContext& context)
       : env_(env), below_(std::move(below)), shared_api_(context.api()), ssl_(context.make()) {
     in_ = api_.BIO_new(api_.BIO_s_mem());
     out_ = api_.BIO_new(api_.BIO_s_mem());
     api_.SSL_set_bio(ssl_.get(), in_, out_);
-    api_.SSL_set_connect_state(ssl_.get());
+  }
+
+  /// Makes it the server's end.
+  void serve() {
+    api_.SSL_set_accept_state(ssl_.get());
+    workers_ = env_.make_workers(1);
+  }
+  bool peer_is(const std::string& name) const {
+    X509* const peer = api_.SSL_get0_peer_certificate(ssl_.get());
+    return peer != nullptr && api_.SSL_get_verify_result(ssl_.get()) == X509_V_OK &&
+           api_.X509_check_host(peer, name.data(), name.size(), 0, nullptr) == 1;
   }
 
   /// Says whom the certificate must be for, and what will be spoken.
   void expect(const Server& server, bool verify) {
+    api_.SSL_set_connect_state(ssl_.get());
     const std::string& name = server.name;
     X509_VERIFY_PARAM* wanted = api_.SSL_get0_param(ssl_.get());
     const bool is_address = api_.X509_VERIFY_PARAM_set1_ip_asc(wanted, name.c_str()) == 1;
-    if (!is_address) {
+    if (!is_address && !name.empty()) {
       std::string copy = name;  // OpenSSL has no const here
       api_.SSL_ctrl(ssl_.get(), SSL_CTRL_SET_TLSEXT_HOSTNAME, TLSEXT_NAMETYPE_host_name, copy.data());
       if (verify) api_.SSL_set1_host(ssl_.get(), name.c_str());
@@ -149,7 +184,7 @@ class TlsStream final : public env::Stream, public std::enable_shared_from_this<
   /// Calls `done` from the loop, once.
   void handshake(UniqueFunction<void(Status)> done) {
     handshake_done_ = std::move(done);
-    shake();
+    workers_ ? fill() : shake();  // a client speaks first
   }
 
   void read_some(std::span<char> buffer, ReadDone done) override {
@@ -192,25 +227,29 @@ class TlsStream final : public env::Stream, public std::enable_shared_from_this<
   /// Whether more has come from below than was handed over.
   bool has_unread() const { return api_.SSL_pending(ssl_.get()) > 0 || api_.BIO_ctrl_pending(in_) > 0; }
 
-  void shake() {
+  /// One step of the handshake; nothing: more has to come. Threads: any, while nothing else touches `ssl_`.
+  std::optional<Status> step() {
     api_.ERR_clear_error();
     const int result = api_.SSL_do_handshake(ssl_.get());
-    const int error = result == 1 ? SSL_ERROR_NONE : api_.SSL_get_error(ssl_.get(), result);
-    if (result == 1) {
-      flush();
-      return finish_handshake({});
-    }
-    if (error != SSL_ERROR_WANT_READ) {
-      const long verified = api_.SSL_get_verify_result(ssl_.get());
-      std::string why = verified == X509_V_OK ? "tls: " + api_.last_error()
-                                              : std::string("tls: failed to verify certificate: x509: ") +
-                                                    api_.X509_verify_cert_error_string(verified);
-      api_.ERR_clear_error();
-      flush();  // the alert
-      return finish_handshake({Code::kUnavailable, std::move(why)});
-    }
-    flush();
-    fill();
+    if (result == 1) return Status();
+    if (api_.SSL_get_error(ssl_.get(), result) == SSL_ERROR_WANT_READ) return std::nullopt;
+    const long verified = api_.SSL_get_verify_result(ssl_.get());
+    std::string why = verified == X509_V_OK ? "tls: " + api_.last_error()
+                                            : std::string("tls: failed to verify certificate: x509: ") +
+                                                  api_.X509_verify_cert_error_string(verified);
+    api_.ERR_clear_error();
+    return Status(Code::kUnavailable, std::move(why));
+  }
+
+  void shake() {
+    const auto work = [this] { stepped_ = step(); };
+    const auto go_on = [this] {
+      flush();  // an alert as well
+      stepped_ ? finish_handshake(*stepped_) : fill();
+    };
+    if (workers_ && !flushing_ && workers_->run(work, go_on).ok()) return;
+    work();
+    go_on();
   }
 
   void finish_handshake(Status status) {
@@ -321,6 +360,8 @@ class TlsStream final : public env::Stream, public std::enable_shared_from_this<
   bool flushing_ = false;
   bool ended_ = false;
   bool shutting_down_ = false;
+  std::optional<Status> stepped_;
+  std::unique_ptr<env::Workers> workers_;  // of a server; their work uses what is above
 };
 
 /// What the caller owns; the TlsStream itself is shared so that its posted callbacks can tell whether it
@@ -337,6 +378,7 @@ class OwnedStream final : public env::Stream {
   void shutdown_send() override { stream_->shutdown_send(); }
   void close() override { stream_->close(); }
   const env::Endpoint& remote() const override { return stream_->remote(); }
+  bool peer_is(const std::string& name) const { return stream_->peer_is(name); }
 
  private:
   std::shared_ptr<TlsStream> stream_;
@@ -346,8 +388,8 @@ class Shaking final : public Handshake {
  public:
   using Done = UniqueFunction<void(Result<std::unique_ptr<env::Stream>>)>;
 
-  Shaking(env::Env& env, std::unique_ptr<env::Stream> below, std::shared_ptr<const Context> context,
-          Server server, Duration timeout, Done done)
+  Shaking(env::Env& env, std::unique_ptr<env::Stream> below, std::shared_ptr<const LoadedContext> context,
+          std::optional<Server> server, Duration timeout, Done done)
       : env_(env),
         below_(std::move(below)),
         context_(std::move(context)),
@@ -372,10 +414,10 @@ class Shaking final : public Handshake {
       return;
     }
     stream_ = std::make_shared<TlsStream>(env_, std::move(below_), *context_);
-    stream_->expect(server_, context_->verify());
+    server_ ? stream_->expect(*server_, context_->verify()) : stream_->serve();
     stream_->handshake([this](Status status) {
       if (!status.ok()) return end(std::move(status));
-      end(std::unique_ptr<env::Stream>(std::make_unique<OwnedStream>(stream_)));
+      end(std::unique_ptr<env::Stream>(std::make_unique<OwnedStream>(std::move(stream_))));
     });
   }
 
@@ -388,8 +430,8 @@ class Shaking final : public Handshake {
 
   env::Env& env_;
   std::unique_ptr<env::Stream> below_;  // until stream_ has it
-  const std::shared_ptr<const Context> context_;
-  const Server server_;
+  const std::shared_ptr<const LoadedContext> context_;
+  const std::optional<Server> server_;  // nothing: this end is it
   std::shared_ptr<TlsStream> stream_;
   std::unique_ptr<env::Timer> timer_;
   std::unique_ptr<env::Workers> workers_;
@@ -398,23 +440,36 @@ class Shaking final : public Handshake {
 
 }  // namespace
 
-Result<std::shared_ptr<const ClientContext>> ClientContext::create(const Options& options) {
-  auto context = std::make_shared<Context>(options);
+Result<std::shared_ptr<const Context>> Context::create(const Options& options) {
+  auto context = std::make_shared<LoadedContext>(options);
   const bool names_any = !options.ca_file.empty() || !options.ca_path.empty() || !options.ca_text.empty() ||
                          !options.cert_file.empty() || !options.key_file.empty();
   if (names_any) {
     if (Status status = context->prepare(); !status.ok()) return status;
   }
-  return std::shared_ptr<const ClientContext>(std::move(context));
+  return std::shared_ptr<const Context>(std::move(context));
 }
 
 std::unique_ptr<Handshake> connect(env::Env& env, std::unique_ptr<env::Stream> stream,
-                                   const std::shared_ptr<const ClientContext>& context, Server server,
+                                   const std::shared_ptr<const Context>& context, Server server,
                                    Duration timeout,
                                    UniqueFunction<void(Result<std::unique_ptr<env::Stream>>)> done) {
-  auto trusted = std::static_pointer_cast<const Context>(context);  // the one class there is
+  auto trusted = std::static_pointer_cast<const LoadedContext>(context);  // the one class there is
   return std::make_unique<Shaking>(env, std::move(stream), std::move(trusted), std::move(server), timeout,
                                    std::move(done));
+}
+
+std::unique_ptr<Handshake> accept(env::Env& env, std::unique_ptr<env::Stream> stream,
+                                  const std::shared_ptr<const Context>& context, Duration timeout,
+                                  UniqueFunction<void(Result<std::unique_ptr<env::Stream>>)> done) {
+  return std::make_unique<Shaking>(env, std::move(stream),
+                                   std::static_pointer_cast<const LoadedContext>(context), std::nullopt,
+                                   timeout, std::move(done));
+}
+
+bool peer_is(const env::Stream& stream, const std::string& name) {
+  const auto* const secured = dynamic_cast<const OwnedStream*>(&stream);
+  return secured != nullptr && secured->peer_is(name);
 }
 
 }  // namespace discovery::tls

@@ -1,4 +1,4 @@
-#include "lib/rpc/subscriptions.h"
+#include "lib/rpc/grpc.h"
 
 #include <optional>
 #include <string>
@@ -6,8 +6,12 @@
 #include <utility>
 #include <vector>
 
+#include "lib/base/encoding.h"
 #include "lib/codec/protobuf.h"
+#include "lib/http2/client.h"
+#include "lib/model/failure_text.h"
 #include "lib/model/wire_records.h"
+#include "lib/rpc/port.h"
 
 namespace discovery::rpc {
 namespace {
@@ -19,8 +23,10 @@ constexpr std::size_t kMostUnsent = std::size_t{1} << 20;
 
 /// Codes of gRPC (https://grpc.io/docs/guides/status-codes/).
 enum class Grpc : std::uint8_t {
+  kUnknown = 2,
   kInvalidArgument = 3,
   kPermissionDenied = 7,
+  kFailedPrecondition = 9,
   kAborted = 10,
   kUnimplemented = 12,
   kUnavailable = 14
@@ -111,12 +117,54 @@ void refuse(Reply reply, Grpc code, std::string message) {
                 {"grpc-message", std::move(message)}});
 }
 
+constexpr std::string_view kTransferPath =
+    "/hashicorp.consul.internal.operator.OperatorService/TransferLeader";
+constexpr std::string_view kTokenField = "x-consul-token";
+
+/// One call on a connection of its own. Its timer holds it until it is done.
+struct GrpcCall : std::enable_shared_from_this<GrpcCall> {
+  static constexpr Duration kTimeout = std::chrono::seconds(30);
+  static constexpr char kGreeting = static_cast<char>(Protocol::kGrpc);
+
+  void greet(env::Env& env, Result<std::unique_ptr<env::Stream>> opened) {
+    if (!opened.ok()) return end(opened.status());
+    stream = *std::move(opened);
+    const std::string_view pieces[] = {{&kGreeting, 1}};
+    stream->write(pieces, [this, &env](const Status& written) { written.ok() ? ask(env) : end(written); });
+  }
+  void ask(env::Env& env) {
+    auto opened = http2::ClientConnection::open(env, std::move(stream), {});
+    if (!opened.ok()) return end(opened.status());
+    connection = *std::move(opened);
+    connection->ask(std::move(request), [this](const Result<http2::Response>& response) {
+      if (!response.ok()) return end(response.status());
+      const std::string* const code = response->field("grpc-status");
+      if (code != nullptr && *code == "0") return end(Unit());
+      const std::string* const said = response->field("grpc-message");
+      const std::string why =
+          said == nullptr ? "the server's answer makes no sense" : base::percent_decode(*said);
+      end(Status(model::code_of_failure(why, true), why));
+    });
+  }
+  void end(Result<Unit> result) {
+    const auto self = shared_from_this();
+    timer->cancel();
+    if (done) std::exchange(done, nullptr)(std::move(result));
+  }
+
+  http2::Request request;
+  Async<Unit>::Callback done;
+  std::unique_ptr<env::Timer> timer;
+  std::unique_ptr<env::Stream> stream;
+  std::unique_ptr<http2::ClientConnection> connection;
+};
+
 }  // namespace
 
 /// One subscription. Records of the state are shared and never change, so that what is new is another record.
-class Subscriptions::Subscriber final : private model::Sink {
+class GrpcService::Subscriber final : private model::Sink {
  public:
-  Subscriber(Subscriptions& owner, std::uint64_t number, const SubscribeRequest& request, Reply reply)
+  Subscriber(GrpcService& owner, std::uint64_t number, const SubscribeRequest& request, Reply reply)
       : owner_(owner), number_(number), resumes_(request.index > 0), reply_(std::move(reply)) {
     reply_.begin({{":status", "200"}, {"content-type", "application/grpc"}});
     reply_.watch([this] { show(); }, [this] { owner_.drop(number_); });
@@ -189,7 +237,7 @@ class Subscriptions::Subscriber final : private model::Sink {
     return events;
   }
 
-  Subscriptions& owner_;
+  GrpcService& owner_;
   const std::uint64_t number_;
   const bool resumes_;
   const std::shared_ptr<bool> life_ = std::make_shared<bool>();
@@ -199,11 +247,12 @@ class Subscriptions::Subscriber final : private model::Sink {
   std::unique_ptr<model::WatchHandle> watch_;
 };
 
-Subscriptions::Subscriptions(env::Env& env, model::Backend& backend) : env_(env), backend_(backend) {}
+GrpcService::GrpcService(env::Env& env, model::Backend& backend, ClusterCalls& cluster)
+    : env_(env), backend_(backend), cluster_(cluster) {}
 
-Subscriptions::~Subscriptions() = default;
+GrpcService::~GrpcService() = default;
 
-void Subscriptions::accept(std::unique_ptr<env::Stream> stream) {
+void GrpcService::accept(std::unique_ptr<env::Stream> stream) {
   const std::uint64_t number = ++last_number_;
   auto opened = http2::ServerConnection::open(
       env_, std::move(stream), {},
@@ -216,7 +265,12 @@ void Subscriptions::accept(std::unique_ptr<env::Stream> stream) {
   connections_.emplace(number, *std::move(opened));
 }
 
-void Subscriptions::serve(const http2::Incoming& request, Reply reply) {
+void GrpcService::serve(const http2::Incoming& request, Reply reply) {
+  if (request.path == kTransferPath) return transfer(request, std::move(reply));
+  // By this code Consul's agents know that their proxies need not wait for peers.
+  if (request.path.starts_with("/hashicorp.consul.internal.peering.PeeringService/"))
+    return refuse(std::move(reply), Grpc::kFailedPrecondition,
+                  "peering must be enabled to use this endpoint");
   if (request.path != "/subscribe.StateChangeSubscription/Subscribe") {
     const std::string_view path = request.path;
     const std::size_t slash = std::min(path.rfind('/'), path.size());
@@ -236,6 +290,51 @@ void Subscriptions::serve(const http2::Incoming& request, Reply reply) {
   subscribers_.emplace(number, std::make_unique<Subscriber>(*this, number, wanted, std::move(reply)));
 }
 
-void Subscriptions::drop(std::uint64_t number) { subscribers_.erase(number); }
+void GrpcService::drop(std::uint64_t number) { subscribers_.erase(number); }
+
+void GrpcService::transfer(const http2::Incoming& request, Reply reply) {
+  std::string id;
+  const auto message = message_of(request.body);
+  codec::ProtobufReader reader(message.value_or(std::string_view()));
+  reader.field(1, id);
+  if (!message || !reader.ok())
+    return refuse(std::move(reply), Grpc::kInvalidArgument, "the request cannot be read");
+  Call call;
+  for (const http2::Field& field : request.fields)
+    if (field.name == kTokenField) call.token = field.value;
+  cluster_.transfer_leadership(std::move(id), std::move(call))
+      .then([reply = std::move(reply)](const Result<Unit>& done) mutable {
+        if (!done.ok()) return refuse(std::move(reply), Grpc::kUnknown, done.status().message());
+        std::string success;
+        codec::ProtobufWriter(success).field(1, true);
+        reply.begin({{":status", "200"}, {"content-type", "application/grpc"}});
+        reply.send(frame(success));
+        reply.end({{"grpc-status", "0"}});
+      });
+}
+
+Async<Unit> ask_to_transfer(env::Env& env, const ServerConnection::Dial& dial, std::string address,
+                            const std::string& id, const Call& call) {
+  std::string message;
+  codec::ProtobufWriter(message).field(1, id);
+  auto asking = std::make_shared<GrpcCall>();
+  asking->request = {.method = "POST",
+                     .authority = std::move(address),
+                     .path = std::string(kTransferPath),
+                     .fields = {{"content-type", "application/grpc"},
+                                {"te", "trailers"},
+                                {std::string(kTokenField), call.token}},
+                     .body = frame(message)};
+  return Async<Unit>::pending([&env, dial, asking](Async<Unit>::Callback done) {
+    asking->done = std::move(done);
+    asking->timer = env.make_timer();
+    asking->timer->start(GrpcCall::kTimeout,
+                         [asking] { asking->end(Status(Code::kDeadlineExceeded, "i/o timeout")); });
+    dial(asking->request.authority,
+         [&env, weak = std::weak_ptr(asking)](Result<std::unique_ptr<env::Stream>> stream) {
+           if (const auto self = weak.lock()) self->greet(env, std::move(stream));
+         });
+  });
+}
 
 }  // namespace discovery::rpc

@@ -7,21 +7,23 @@
 #include "lib/env/env.h"
 #include "lib/http2/server.h"
 #include "lib/model/backend.h"
+#include "lib/rpc/server_calls.h"
+#include "lib/rpc/server_connection.h"
 
 namespace discovery::rpc {
 
 /// What Consul's agents ask over gRPC on the servers' port: subscriptions to the health of services, from
 /// which they answer their own blocking queries (subscribe.StateChangeSubscription/Subscribe). A subscriber
-/// gets all instances, and then each one that changes, whole.
+/// gets all instances, and then each one that changes, whole. And that another server shall lead.
 ///
 /// Threads: the loop's. Blocks: never, but for loading nghttp2, once in a process.
-class Subscriptions {
+class GrpcService {
  public:
   /// All of it outlives this.
-  Subscriptions(env::Env& env, model::Backend& backend);
-  ~Subscriptions();
-  Subscriptions(const Subscriptions&) = delete;
-  Subscriptions& operator=(const Subscriptions&) = delete;
+  GrpcService(env::Env& env, model::Backend& backend, ClusterCalls& cluster);
+  ~GrpcService();
+  GrpcService(const GrpcService&) = delete;
+  GrpcService& operator=(const GrpcService&) = delete;
 
   /// Takes a connection behind its first byte.
   void accept(std::unique_ptr<env::Stream> stream);
@@ -32,13 +34,20 @@ class Subscriptions {
   class Subscriber;
 
   void serve(const http2::Incoming& request, http2::ServerConnection::Reply reply);
+  void transfer(const http2::Incoming& request, http2::ServerConnection::Reply reply);
   void drop(std::uint64_t number);
 
   env::Env& env_;
   model::Backend& backend_;
+  ClusterCalls& cluster_;
   std::uint64_t last_number_ = 0;
   std::map<std::uint64_t, std::unique_ptr<Subscriber>> subscribers_;
   std::map<std::uint64_t, std::unique_ptr<http2::ServerConnection>> connections_;
 };
+
+/// Asks the server at an address that another one shall lead, that with the id if it is not empty.
+/// kUnavailable, kDeadlineExceeded, and what the server says. `env` outlives the operation.
+Async<Unit> ask_to_transfer(env::Env& env, const ServerConnection::Dial& dial, std::string address,
+                            const std::string& id, const Call& call);
 
 }  // namespace discovery::rpc

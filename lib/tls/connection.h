@@ -1,12 +1,13 @@
 #pragma once
 
 /// \file
-/// TLS 1.2 and 1.3 as a client, above any stream (RFC 8446). OpenSSL works on memory; bytes move on the
-/// stream below.
+/// TLS 1.2 and 1.3 as a client and as a server, above any stream (RFC 8446). OpenSSL works on memory; bytes
+/// move on the stream below.
 
 #include <memory>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include <discovery/async.h>
 #include <discovery/status.h>
@@ -16,28 +17,31 @@
 
 namespace discovery::tls {
 
-/// Whom a client trusts, and who it is. Threads: safe; shared by any number of handshakes.
-class ClientContext {
+/// Whom one end trusts, and who it is. Threads: safe; shared by any number of handshakes.
+class Context {
  public:
   struct Options {
-    bool verify = true;     ///< whether the server must prove who it is
+    bool verify = true;     ///< whether the other end must prove who it is
     std::string ca_file{};  ///< PEM; with both empty, the certificates that the system trusts
     std::string ca_path{};  ///< a directory of them
     std::string ca_text{};  ///< PEM, in addition
-    /// \name Who the client is, for servers that demand it: both or none
+    /// \name Who this end is, which a server must say: both or none
     /// @{
-    std::string cert_file{};  ///< PEM: the certificate, and those between it and what the server trusts
+    std::string cert_file{};  ///< PEM: the certificate, and those between it and what the other trusts
     std::string key_file{};   ///< PEM, without a passphrase
     /// @}
+    bool only_1_3 = false;                     ///< whether TLS 1.2 is refused as well as all before it
+    std::vector<std::string> cipher_suites{};  ///< of TLS 1.2, by IANA's names; none: OpenSSL's choice
+    bool serves = false;  ///< it is for accept(), whose choice is forward secrecy with AEAD
   };
-  virtual ~ClientContext() = default;
+  virtual ~Context() = default;
   /// kInvalidArgument if the certificates that are named cannot be read, or the key does not belong to the
   /// client's; kUnavailable if OpenSSL is not installed. Blocks: reads their files. With none named, all of
   /// that is put off until the first handshakes, which await a worker that does it.
-  static Result<std::shared_ptr<const ClientContext>> create(const Options& options);
+  static Result<std::shared_ptr<const Context>> create(const Options& options);
 
  protected:
-  ClientContext() = default;
+  Context() = default;
 };
 
 /// A handshake under way. Destroying it cancels it: its callback then never runs. Blocks: while a worker
@@ -50,6 +54,7 @@ class Handshake {
 /// Whom a client wants to speak with.
 struct Server {
   /// A host name or an IP address: what the certificate must be for. A host name is sent as well (RFC 6066).
+  /// Empty: whomever a trusted authority has certified.
   std::string name;
   /// What will be spoken, such as "h2" (ALPN, RFC 7301). A server that does not choose is fine. Empty: not
   /// said.
@@ -59,7 +64,16 @@ struct Server {
 /// Begins TLS on a connected stream and calls `done` from the loop with the protected one. Errors:
 /// kUnavailable (it broke, or the server is not who it should be), kDeadlineExceeded. Threads: the loop's.
 [[nodiscard]] std::unique_ptr<Handshake> connect(
-    env::Env& env, std::unique_ptr<env::Stream> stream, const std::shared_ptr<const ClientContext>& context,
+    env::Env& env, std::unique_ptr<env::Stream> stream, const std::shared_ptr<const Context>& context,
     Server server, Duration timeout, UniqueFunction<void(Result<std::unique_ptr<env::Stream>>)> done);
+
+/// The same for the server's end. What takes long is done by a worker, and sessions can be resumed as long as
+/// the context lives.
+[[nodiscard]] std::unique_ptr<Handshake> accept(
+    env::Env& env, std::unique_ptr<env::Stream> stream, const std::shared_ptr<const Context>& context,
+    Duration timeout, UniqueFunction<void(Result<std::unique_ptr<env::Stream>>)> done);
+
+/// Whether a stream is one that these have made, and the other end has proved that it has a host name.
+bool peer_is(const env::Stream& stream, const std::string& name);
 
 }  // namespace discovery::tls

@@ -1,4 +1,4 @@
-#include "lib/node/server_stack.h"
+#include "lib/node/agent_stack.h"
 
 #include <algorithm>
 #include <charconv>
@@ -14,6 +14,7 @@
 #include "lib/agent/local_agent.h"
 #include "lib/agent/node_events.h"
 #include "lib/base/process.h"
+#include "lib/client/client_backend.h"
 #include "lib/dns/forwarder.h"
 #include "lib/dns/tcp_server.h"
 #include "lib/dns/udp_server.h"
@@ -35,7 +36,6 @@
 #include "lib/node/settings.h"
 #include "lib/node/watch_plan.h"
 #include "lib/node/watches.h"
-#include "lib/server/durable_log.h"
 #include "lib/server/memory_log.h"
 #include "lib/server/request_limits.h"
 #include "lib/server/server.h"
@@ -86,6 +86,9 @@ Result<std::shared_ptr<void>> lock_data_dir(env::Env& env, const Config& config)
 /// Within it all agents compare what they have with what a new leader has.
 constexpr Duration kComparePause = std::chrono::seconds(3);
 
+/// So many rounds of gossip an agent that stops has to say that it leaves.
+constexpr int kPartingRounds = 3;
+
 /// So many entries has a fresh server of Consul put into its log before it registers itself; indexes are
 /// shown to people, in texts too.
 constexpr Index kConsulsOwnEntries = 12;
@@ -96,47 +99,58 @@ std::unique_ptr<server::ReplicatedLog> make_log(env::Env& env, const Config& con
                                                 ClusterMember* cluster) {
   if (host.make_log) return host.make_log(env);
   if (cluster != nullptr) return cluster->make_log();
-  const std::string address =
-      Endpoint{identity.address, static_cast<std::uint16_t>(config.ports.server)}.to_string();
   if (config.dev_mode || config.data_dir.empty())
-    return std::make_unique<server::MemoryLog>(address, kConsulsOwnEntries);
-  server::DurableLog::Options options;
-  options.directory = config.data_dir + "/raft";
-  options.address = address;
-  options.server_id = identity.self.node_id;
+    return std::make_unique<server::MemoryLog>(server_address(config), kConsulsOwnEntries);
+  raft::NodeOptions options = raft_options(config, identity.self.node_id);
   options.last_index = kConsulsOwnEntries;
-  options.broken = host.broken;
-  if (config.raft_log_store == "leveldb") options.open_store = raft::open_leveldb_log;
-  return std::make_unique<server::DurableLog>(env, std::move(options));
+  options.on_fatal = host.broken;
+  return std::make_unique<server::RaftLog>(env, std::move(options), nullptr);
 }
 
-class ServerAgent final : public ServerStack {
+/// What a client agent has in the place of a server.
+struct ClientParts {
+  ClientParts(env::Env& env, const Config& config, AgentTls& tls)
+      : backend(env, config.node_name, {.datacenter = config.datacenter, .dial = tls.dial(config.datacenter)},
+                token_options(config)),
+        calls(env, backend.servers().rpc()) {}
+  client::ClientBackend backend;
+  rpc::RemoteCalls calls;
+};
+
+class WholeAgent final : public AgentStack {
  public:
-  ServerAgent(env::Env& env, Config config, const std::string& node_id, AgentHost host,
-              std::shared_ptr<void> data_dir_lock)
+  WholeAgent(env::Env& env, Config config, const std::string& node_id, AgentHost host,
+             std::shared_ptr<void> data_dir_lock)
       : env_(env),
         host_(std::move(host)),
         data_dir_lock_(std::move(data_dir_lock)),
         config_(std::move(config)),
         identity_(make_identity(config_, node_id)),
         metrics_(env.clock(), metrics_options(config_)),
-        cluster_(ClusterMember::wanted(config_) && !host_.make_log
-                     ? std::make_unique<ClusterMember>(ClusterMember::Parts{
-                           env, config_, identity_, host_.broken, [this] { events_->announce_leader(); }})
-                     : nullptr),
-        server_(make_server()),
+        tls_(env),
+        cluster_(
+            ClusterMember::wanted(config_) && !host_.make_log
+                ? std::make_unique<ClusterMember>(ClusterMember::Parts{
+                      env, config_, identity_, tls_, host_.broken, [this] { events_->announce_leader(); }})
+                : nullptr),
+        server_(config_.server ? make_server() : nullptr),
+        client_(config_.server ? nullptr : std::make_unique<ClientParts>(env, config_, tls_)),
+        state_(client_    ? client_->backend
+               : cluster_ ? cluster_->attach(*server_)
+                          : *server_),
         limits_(request_limits(config_) ? std::make_unique<Limits>(*this, *request_limits(config_))
                                         : nullptr),
         agent_options_(agent_options(config_)),
-        own_(*server_, config_.acl.tokens),
+        own_(state_, config_.acl.tokens),
         agent_(std::make_unique<agent::NodeAgent>(env, own_, identity_, agent_options_)),
-        guarded_(*agent_, *server_, config_.node_name),
+        guarded_(*agent_, state_, config_.node_name),
         events_(std::make_unique<agent::NodeEvents>(agent::NodeEvents::Parts{
             env, config_.node_name, config_.datacenter,
             [this](const auto& fits) { return agent_->any_service(fits); }, send_event(),
-            [this] { return limits_ ? limits_->limiter.admit_write() : Status(); }})),
-        guarded_events_(*events_, *server_),
+            [this] { return limits_ ? limits_->limiter.admit_write() : Status(); }, forward_event()})),
+        guarded_events_(*events_, state_),
         comparing_(env.make_timer()),
+        parting_(env.make_timer()),
         pools_(config_.gossip
                    ? std::make_unique<Pools>(Pools::Parts{env, config_, identity_, own_, metrics_,
                                                           [this](const auto& message) { hear(message); },
@@ -147,25 +161,25 @@ class ServerAgent final : public ServerStack {
         control_({env, identity_, config_, host_,
                   [this](Config fresh) { return take_over(std::move(fresh)); },
                   [this](agent::AclTokensConfig fresh) { return take_over_tokens(std::move(fresh)); },
-                  [this] { return stats(); }, *server_, pools_.get(), cluster_.get()}),
+                  [this] { return stats(); }, server_.get(), servers(), pools_.get(), cluster_.get()}),
         api_(
             backend(), config_.acl.enabled ? static_cast<model::LocalAgent&>(guarded_) : *agent_, env,
             http_options(config_),
             {&control_, config_.acl.enabled ? static_cast<model::EventBus*>(&guarded_events_) : events_.get(),
-             &metrics_, host_.log, server_->chronicle(), host_.site, leaves_.get()}),
+             &metrics_, host_.log, server_ ? server_->chronicle() : nullptr, host_.site, leaves_.get()}),
         http_(env, connection_options(config_), api_),
-        gauges_(env, metrics_, *server_, http_.counters()),
+        gauges_(env, metrics_, server_.get(), http_.counters()),
         backups_(env, control_, config_.snapshot_dir, config_.datacenter),
         watches_(env, api_, *events_, agent_options_.checker.tls, agent_options_.checker.tls_unverified),
         forwarder_(env) {
-    metrics_.on_collect([this] { show_dns_counters(); });
+    metrics_.on_collect([this] { show_counters(); });
     if (pools_) agent_->set_pools([this](bool wan) { return pools_->members(wan); });
     if (const auto push = push_options(config_); push.wanted()) pusher_.emplace(env, metrics_, push);
   }
 
   /// The agent and the server answer those who still wait when they go, and these answers go out through the
   /// API.
-  ~ServerAgent() override {
+  ~WholeAgent() override {
     udp_.clear();
     api_.end_feeds();
     watches_.replace({});
@@ -176,9 +190,10 @@ class ServerAgent final : public ServerStack {
     leaves_.reset();
     agent_.reset();
     server_.reset();
+    client_.reset();
   }
-  ServerAgent(const ServerAgent&) = delete;
-  ServerAgent& operator=(const ServerAgent&) = delete;
+  WholeAgent(const WholeAgent&) = delete;
+  WholeAgent& operator=(const WholeAgent&) = delete;
 
   Status start() override {
     facts_.node_id = identity_.self.node_id;
@@ -188,7 +203,11 @@ class ServerAgent final : public ServerStack {
     zone_ = *std::move(zone);
     Result<Definitions> definitions = read_definitions(config_);
     if (!definitions.ok()) return definitions.status();
-    if (Status status = server_->start(); !status.ok()) return status;
+    Result<AgentTls::Setup> tls = AgentTls::load(config_);
+    if (!tls.ok()) return tls.status();
+    tls_.use(*std::move(tls));
+    if (Status status = cluster_ ? cluster_->start() : server_ ? server_->start() : Status(); !status.ok())
+      return status;
     Result<WatchPlans> watches = read_watches(config_);
     if (!watches.ok()) return watches.status();
     if (Status status = agent_->load(); !status.ok()) return status;
@@ -198,14 +217,14 @@ class ServerAgent final : public ServerStack {
     if (Status status = backups_.start(); !status.ok()) return status;
     if (pusher_) pusher_->start();
     gauges_.start();
-    watch(*std::move(watches));
+    watches_.replace(*std::move(watches));
     if (Status status = listen_http(); !status.ok()) return status;
     if (Status status = listen_dns(); !status.ok()) return status;
-    if (Status status = cluster_ ? cluster_->listen(*server_) : Status(); !status.ok()) return status;
+    if (Status status = cluster_ ? cluster_->listen() : Status(); !status.ok()) return status;
     if (Status status = pools_ ? pools_->start() : Status(); !status.ok()) return status;
     if (cluster_) cluster_->set_pools(pools_.get());
     facts_.encrypted = pools_ && pools_->encrypted();
-    if (server_->leader() != nullptr) events_->announce_leader();
+    if (server_ && server_->leader() != nullptr) events_->announce_leader();
     return {};
   }
 
@@ -214,16 +233,25 @@ class ServerAgent final : public ServerStack {
     dns_tcp_.clear();
     api_.end_feeds();
     watches_.replace({});
-    http_.shutdown(grace, std::move(done));
+    // Callers and the cluster have the same time, side by side.
+    const auto both = std::make_shared<std::pair<int, UniqueFunction<void()>>>(2, std::move(done));
+    const auto one_done = [both] {
+      if (--both->first == 0) both->second();
+    };
+    http_.shutdown(grace, one_done);
+    if (cluster_) return cluster_->drain(grace, one_done);
+    if (!host_.leaves_when_stopped || pools_->members_alive() < 2) return one_done();
+    pools_->leave([] {});
+    parting_->start(std::min(grace, kPartingRounds * config_.lan.gossip_interval), one_done);
   }
 
   Parts parts() override {
     return {.env = &env_,
-            .backend = &backend(),
+            .backend = client_ ? &own_ : &backend(),
             .local = agent_.get(),
             .events = events_.get(),
             .metrics = &metrics_,
-            .ends_with_process = config_.dev_mode || config_.data_dir.empty(),
+            .ends_with_process = server_ && (config_.dev_mode || config_.data_dir.empty()),
             .max_value_size = config_.limits.kv_max_value_size,
             .max_operations = config_.limits.txn_max_operations};
   }
@@ -241,9 +269,24 @@ class ServerAgent final : public ServerStack {
     return std::make_unique<server::Server>(env_, std::move(options), std::move(log));
   }
   /// Who hears of members; null if the server is alone.
-  std::function<void(const gossip::Member&)> on_member() {
-    if (!cluster_) return nullptr;
-    return [this](const gossip::Member& member) { cluster_->on_member(member); };
+  std::function<void(gossip::PoolKind, const gossip::Member&)> on_member() {
+    if (cluster_) return std::bind_front(&ClusterMember::on_member, cluster_.get());
+    if (!client_) return nullptr;
+    return [this](gossip::PoolKind, const gossip::Member& member) {
+      client::ServerList& list = client_->backend.servers();
+      const bool had_none = list.alive() == 0;
+      list.on_member(member);
+      if (had_none && list.alive() > 0) agent_->sync_after_start();
+    };
+  }
+  /// Whom operators ask about the cluster; null if the server is alone.
+  rpc::ClusterCalls* servers() {
+    return client_ ? static_cast<rpc::ClusterCalls*>(&client_->calls) : cluster_.get();
+  }
+  /// How events get to other datacenters; likewise.
+  std::function<Async<Unit>(std::string, std::string, Call)> forward_event() {
+    if (servers() == nullptr) return nullptr;
+    return std::bind_front(&rpc::ClusterCalls::fire_event, servers());
   }
   /// What the last leader may not have heard, the next one is told.
   void hear(const gossip::UserEventMessage& message) {
@@ -262,20 +305,20 @@ class ServerAgent final : public ServerStack {
   }
 
   struct Limits {
-    Limits(ServerAgent& agent, const server::RequestLimits& limits)
+    Limits(WholeAgent& agent, const server::RequestLimits& limits)
         : limiter(agent.env_.clock(), limits,
                   [&metrics = agent.metrics_](std::string_view limit) {
                     metrics.add(metrics.series(metrics::Kind::kCounter, "rpc.rate_limit.exceeded",
                                                {{"limit_type", std::string(limit)}}));
                   }),
-          backend(*agent.server_, limiter) {}
+          backend(agent.state_, limiter) {}
     server::RequestLimiter limiter;
     server::LimitedBackend backend;
   };
 
   /// The state as callers see it. The agent's own duties are not limited.
   model::Backend& backend() noexcept {
-    return limits_ ? static_cast<model::Backend&>(limits_->backend) : *server_;
+    return limits_ ? static_cast<model::Backend&>(limits_->backend) : state_;
   }
 
   /// Takes over what may change. What can fail comes first, so that all of it happens or nothing.
@@ -286,15 +329,18 @@ class ServerAgent final : public ServerStack {
     if (!definitions.ok()) return definitions.status();
     Result<WatchPlans> watches = read_watches(fresh);
     if (!watches.ok()) return watches.status();
+    Result<AgentTls::Setup> tls = AgentTls::load(fresh);
+    if (!tls.ok()) return tls.status();
 
     config_ = std::move(fresh);
+    tls_.use(*std::move(tls));
     use_tokens(*std::move(zone));
     http_.set_options(connection_options(config_));
     agent_->reconfigure(reloadable_agent_options(config_));
     metrics_.set_filter(config_.telemetry.prefix_filter, config_.telemetry.filter_default);
     // Without a data directory nothing is known of what callers registered: a reload forgets it.
     registrar_.apply(*std::move(definitions), config_.dev_mode);
-    watch(*std::move(watches));
+    watches_.replace(*std::move(watches));
     return {};
   }
 
@@ -333,19 +379,16 @@ class ServerAgent final : public ServerStack {
     zone_ = std::move(zone);
     for (const auto& server : dns_tcp_) server->set_zone(zone_);
     for (const auto& server : udp_) server->set_zone(zone_);
-    server_->set_recovery_token(config_.acl.tokens.agent_recovery);
+    const std::string& recovery = config_.acl.tokens.agent_recovery;
+    server_ ? server_->set_recovery_token(recovery) : client_->backend.tokens().set_recovery_token(recovery);
     if (config_.acl.enabled) agent_->sync_after_start();
   }
 
   model::AgentStats stats() {
-    model::AgentStats stats = collect_stats(identity_, *agent_, *server_, cluster_.get(), pools_.get());
+    model::AgentStats stats = collect_stats(identity_, *agent_, server_.get(), cluster_.get(), pools_.get());
+    if (client_) stats["consul"]["known_servers"] = std::to_string(client_->backend.servers().alive());
     if (config_.acl.enabled) stats["consul"]["acl"] = "enabled";
     return stats;
-  }
-
-  void watch(WatchPlans watches) {
-    for (const std::string& warning : watches.warnings) env_.log().write(Level::kWarn, "agent", warning);
-    watches_.replace(std::move(watches.plans));
   }
 
   Status listen_http() {
@@ -359,6 +402,16 @@ class ServerAgent final : public ServerStack {
         return {listener.status().code(), "HTTP: " + std::string(listener.status().message())};
       facts_.http.push_back((*listener)->local());
       http_.serve(*std::move(listener));
+    }
+    for (const Endpoint& at : endpoints(config_.addresses.https, config_.client_addr, config_.ports.https)) {
+      if (!tls_.serves_https()) {
+        env_.log().write(Level::kWarn, "agent",
+                         "HTTPS is not served at " + at.to_string() + ": tls.https.cert_file is not set");
+        continue;
+      }
+      auto listener = env_.listen(at, options);
+      if (!listener.ok()) return {listener.status().code(), "HTTPS: " + listener.status().message()};
+      http_.serve(tls_.https(*std::move(listener)));
     }
     return {};
   }
@@ -399,7 +452,7 @@ class ServerAgent final : public ServerStack {
     return {};
   }
 
-  void show_dns_counters() {
+  void show_counters() {
     dns::TcpServer::Counters tcp;
     for (const auto& server : dns_tcp_) tcp += server->counters();
     show_dns(metrics_, tcp);
@@ -409,6 +462,8 @@ class ServerAgent final : public ServerStack {
     show_dns(metrics_, forwarder_.counters());
     metrics_.set(metrics_.series(metrics::Kind::kGauge, "serf.member.alive"),
                  pools_ ? static_cast<double>(pools_->members_alive()) : 1);
+    metrics_.set(metrics_.series(metrics::Kind::kGauge, "members.clients"),
+                 pools_ ? static_cast<double>(pools_->members_alive("node")) : 0);
   }
 
   env::Env& env_;
@@ -418,8 +473,11 @@ class ServerAgent final : public ServerStack {
   const agent::AgentIdentity identity_;
   metrics::Registry metrics_;
   std::optional<metrics::Pusher> pusher_;
-  std::unique_ptr<ClusterMember> cluster_;  // null: the server is alone
-  std::unique_ptr<server::Server> server_;
+  AgentTls tls_;
+  std::unique_ptr<ClusterMember> cluster_;  // null: the server is alone, or there is none
+  std::unique_ptr<server::Server> server_;  // either this
+  std::unique_ptr<ClientParts> client_;     // or that
+  model::Backend& state_;
   std::unique_ptr<Limits> limits_;  // null: callers are not limited
   const agent::NodeAgent::Options agent_options_;
   OwnBackend own_;
@@ -427,7 +485,7 @@ class ServerAgent final : public ServerStack {
   agent::GuardedAgent guarded_;
   std::unique_ptr<agent::NodeEvents> events_;
   agent::GuardedEvents guarded_events_;
-  const std::unique_ptr<env::Timer> comparing_;
+  const std::unique_ptr<env::Timer> comparing_, parting_;
   std::unique_ptr<Pools> pools_;  // null: it is in none
   std::unique_ptr<mesh::Leaves> leaves_;
   Registrar registrar_;
@@ -446,14 +504,15 @@ class ServerAgent final : public ServerStack {
 
 }  // namespace
 
-Result<std::unique_ptr<ServerStack>> ServerStack::create(env::Env& env, Config config, AgentHost host) {
+Result<std::unique_ptr<AgentStack>> AgentStack::create(env::Env& env, Config config, AgentHost host) {
+  config.server = config.server || !config.gossip;  // who is in no pool would find none
   Result<std::shared_ptr<void>> lock = lock_data_dir(env, config);
   if (!lock.ok()) return lock.status();
   if (Status status = load_tokens(env, config); !status.ok()) return status;
   const Result<std::string> node_id = find_node_id(env, config);
   if (!node_id.ok()) return node_id.status();
-  return std::unique_ptr<ServerStack>(
-      std::make_unique<ServerAgent>(env, std::move(config), *node_id, std::move(host), *std::move(lock)));
+  return std::unique_ptr<AgentStack>(
+      std::make_unique<WholeAgent>(env, std::move(config), *node_id, std::move(host), *std::move(lock)));
 }
 
 }  // namespace discovery::node

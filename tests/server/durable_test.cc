@@ -1,7 +1,5 @@
 // A server that keeps its data, on a simulated disk that does what disks do.
 
-#include "lib/server/durable_log.h"
-
 #include <algorithm>
 #include <map>
 #include <memory>
@@ -15,6 +13,7 @@
 
 #include "lib/env/sim_env.h"
 #include "lib/model/config_entry.h"
+#include "lib/server/raft_log.h"
 #include "lib/server/server.h"
 
 namespace discovery::server {
@@ -31,18 +30,18 @@ class DurableWorld {
       : simulation(seed), machine(simulation.add_env("one")), snapshot_bytes_(snapshot_bytes) {}
 
   Status start() {
-    DurableLog::Options log;
+    raft::NodeOptions log;
     log.directory = "/data/raft";
-    log.address = "10.0.0.1:8300";
-    log.server_id = "one";
+    log.core.id = "one";
+    log.bootstrap = {{raft::Server::kVoter, "one", "10.0.0.1:8300"}};
     log.last_index = 12;
     log.snapshot_bytes = snapshot_bytes_;
-    log.broken = [this](const Status& why) { broken = why; };
+    log.on_fatal = [this](const Status& why) { broken = why; };
     ServerOptions options;
     options.node.name = "one";
     options.node.address = "10.0.0.1";
     broken = {};
-    auto made = std::make_unique<DurableLog>(machine, std::move(log));
+    auto made = std::make_unique<RaftLog>(machine, std::move(log), nullptr);
     server = std::make_unique<Server>(machine, std::move(options), std::move(made));
     Status status = server->start();
     if (!status.ok()) server.reset();
@@ -137,7 +136,7 @@ TEST_CASE("a server that was stopped goes on where it was", "[server][durable]")
   const Index last = world.server->log().last_index();
   const std::uint64_t term = world.server->log().term();
   world.restart();
-  CHECK(world.server->log().last_index() == last);
+  CHECK(world.server->log().last_index() == last + 1);  // a term begins with an entry
   CHECK(world.server->log().term() == term + 1);
   CHECK(difference(world.image(), before) == "");
   CHECK(world.get("a") == "1");
@@ -239,9 +238,10 @@ TEST_CASE("snapshots take the place of the log, and one that rots is made good b
   world.simulation.run_for(1s);  // it registers itself once more
   image = world.image();
   world.server.reset();
+  std::size_t further = 0;  // the same bit twice would heal it
   const auto rot = [&](const std::string& name) {
     const std::string path = "/data/raft/snapshots/" + name;
-    world.machine.sim_files().rot(path, world.machine.files().read(path, 1U << 30)->size() / 2);
+    world.machine.sim_files().rot(path, world.machine.files().read(path, 1U << 30)->size() / 2 + further++);
   };
   rot(snapshots.back());
   REQUIRE(world.start().ok());
@@ -286,11 +286,11 @@ TEST_CASE("a disk that hangs keeps nobody waiting for ever", "[server][durable]"
   REQUIRE(outcome->has_value());
   CHECK((*outcome)->status().code() == Code::kUnknownOutcome);
   REQUIRE(behind->has_value());
-  CHECK((*behind)->status().code() == Code::kUnavailable);  // it was never sent to the disk
+  CHECK((*behind)->status().code() == Code::kUnknownOutcome);
   CHECK(world.get("a") == "1");
   world.machine.sim_files().set_faults({});
   world.simulation.run_for(1h);
-  CHECK(world.get("a") == "2");
+  CHECK(world.get("a") == "3");
   CHECK(world.put("a", "4").ok());
 }
 

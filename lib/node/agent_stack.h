@@ -21,13 +21,13 @@ struct AgentFacts {
   bool encrypted = false;           ///< whether its pool is
 };
 
-/// An agent that holds the state itself, with its own services, HTTP and DNS. Threads: the loop's.
-class ServerStack : public Stack {
+/// A server, which holds the state itself, or a client agent, which asks servers: with its own services, HTTP
+/// and DNS. Threads: the loop's.
+class AgentStack : public Stack {
  public:
   /// Keeps other agents out of the data directory, and finds out which node this is. kInvalidArgument,
   /// kUnavailable, kPermissionDenied: the message says what to do.
-  static Result<std::unique_ptr<ServerStack>> create(env::Env& env, agent::Config config,
-                                                     AgentHost host = {});
+  static Result<std::unique_ptr<AgentStack>> create(env::Env& env, agent::Config config, AgentHost host = {});
 
   virtual model::AgentControl& control() = 0;
   /// What it is after start().

@@ -1,0 +1,142 @@
+#include <string>
+#include <vector>
+
+#include <rapidjson/pointer.h>
+
+#include "daemon/cli/commands.h"
+#include "daemon/cli/http_options.h"
+#include "daemon/cli/reply.h"
+
+namespace discovery::cli {
+namespace {
+
+using Obstacles = std::vector<std::string>;
+
+/// What is at a JSON pointer, as JSON; empty: nothing.
+std::string json_at(const rapidjson::Value& root, const char* pointer) {
+  const rapidjson::Value* const value = rapidjson::Pointer(pointer).Get(root);
+  return value == nullptr ? std::string() : to_text(*value);
+}
+
+void look_at_agent(const rapidjson::Value& self, Obstacles& found) {
+  constexpr std::pair<const char*, const char*> kSwitches[] = {
+      {"/DebugConfig/AutoEncryptAllowTLS",
+       "auto_encrypt: agents would get no certificates; give them files first"},
+      {"/DebugConfig/AutoConfig/Authorizer/Enabled",
+       "auto_config: agents would get no configuration; give them files first"},
+      {"/DebugConfig/ConnectMeshGatewayWANFederationEnabled",
+       "datacenters speak through mesh gateways, and would lose each other"}};
+  if (json_at(self, "/Config/Server") != "true")
+    found.emplace_back("this is a client agent, which does not know it: ask a server (-http-addr)");
+  if (json_at(self, "/DebugConfig").empty()) found.emplace_back("it is not shown to this token");
+  for (const auto& [pointer, what] : kSwitches)
+    if (json_at(self, pointer) == "true") found.emplace_back(what);
+  if (json_at(self, "/Config/PrimaryDatacenter") != json_at(self, "/Config/Datacenter"))
+    found.emplace_back(
+        "this is a secondary datacenter: tokens, configuration entries and certificates would not come from "
+        "the primary any more");
+}
+
+void look_at_server(const rapidjson::Value& member, Obstacles& found) {
+  KeyValues tags = pairs_of(member, "Tags");
+  if (tags["role"] != "consul" || number_of(member, "Status") != 1) return;
+  const std::string version = tags["build"].substr(0, tags["build"].find(':'));
+  if (!version.starts_with("1.16.") || version.find("+ent") != std::string::npos)
+    found.push_back(
+        text_of(member, "Name") + " runs " + version +
+        ": only the community edition of 1.16 is known to share its log; move by a snapshot instead");
+}
+
+void look_at_health(const rapidjson::Value& state, Obstacles& found) {
+  if (json_at(state, "/Healthy") != "true")
+    found.emplace_back("not all are well: see `operator autopilot state`, and mend that first");
+}
+
+void look_at_peering(const rapidjson::Value& peering, Obstacles& found) {
+  found.push_back("no services would be exchanged with " + text_of(peering, "Name"));
+}
+
+void look_at_authority(const rapidjson::Value& config, Obstacles& found) {
+  const std::string provider = text_of(config, "Provider");
+  if (provider != "consul")
+    found.push_back("its provider is " + provider + ": no certificates would be signed");
+}
+
+void look_at_service(const rapidjson::Value& service, Obstacles& found) {
+  if (!text_of(service, "Kind").empty())
+    found.push_back(text_of(service, "Name") + " is a " + text_of(service, "Kind") +
+                    ": its Envoy would get no configuration");
+}
+
+void look_at_login(const rapidjson::Value& method, Obstacles& found) {
+  const std::string type = text_of(method, "Type");
+  if (type != "jwt" && type != "kubernetes")
+    found.push_back("nobody could log in by " + text_of(method, "Name") + " (" + type + ")");
+}
+
+struct Concern {
+  const char* title;
+  const char* path;
+  void (*look)(const rapidjson::Value& answer, Obstacles& found);  ///< of a list: at each row
+  const char* unused = nullptr;  ///< what a refusal says where the feature is off
+};
+constexpr Concern kConcerns[] = {
+    {"configuration", "/v1/agent/self", look_at_agent},
+    {"versions", "/v1/agent/members", look_at_server},
+    {"servers", "/v1/operator/autopilot/state", look_at_health},
+    {"peerings", "/v1/peerings", look_at_peering, "must be enabled"},
+    {"certificate authority", "/v1/connect/ca/configuration", look_at_authority, "must be enabled"},
+    {"proxies", "/v1/internal/ui/services", look_at_service},
+    {"logins", "/v1/acl/auth-methods", look_at_login, "ACL support disabled"},
+};
+
+Obstacles obstacles(ApiClient& client, const Concern& concern) {
+  const Result<std::string> body = client.call({.path = concern.path});
+  if (concern.unused != nullptr && body.status().message().find(concern.unused) != std::string::npos)
+    return {};
+  const Result<rapidjson::Document> answer = body.ok() ? parse_reply(*body) : body.status();
+  if (!answer.ok()) return {"not known: " + answer.status().message()};
+  Obstacles found;
+  if (answer->IsObject()) concern.look(*answer, found);
+  if (answer->IsArray())
+    for (const rapidjson::Value& row : answer->GetArray()) concern.look(row, found);
+  return found;
+}
+
+class MigrateCheck final : public Command {
+ public:
+  std::string_view usage() const override {
+    return "Usage: discoveryd operator migrate check [options]\n"
+           "\n"
+           "  Asks a server of a running Consul cluster what is in use, and says what would be lost\n"
+           "  if discoveryd took its servers' place. Run it in every datacenter, with a management\n"
+           "  token. It changes nothing, and ends with 1 if anything stands in the way.\n";
+  }
+  void declare(FlagSet& flags) override { http_.declare(flags); }
+
+  int run(Context& context, const std::vector<std::string>& args) override {
+    if (!args.empty()) return fail_too_many(context, "0", args.size());
+    Result<ApiClient> client = http_.connect(context.env);
+    if (!client.ok()) return fail(context, client.status().message());
+    if (const auto there = client->send({.path = "/v1/status/leader"}); !there.ok())
+      return fail(context, there.status().message());
+    bool clear = true;
+    for (const Concern& concern : kConcerns) {
+      const Obstacles found = obstacles(*client, concern);
+      clear = clear && found.empty();
+      if (found.empty()) context.out << "ok    " << concern.title << '\n';
+      for (const std::string& what : found) context.out << "STOP  " << concern.title << ": " << what << '\n';
+    }
+    if (clear) context.out << "\nNothing stands in the way. Save a snapshot, then add the first server.\n";
+    return clear ? kExitSuccess : kExitFailure;
+  }
+
+ private:
+  HttpOptions http_;
+};
+
+}  // namespace
+
+std::unique_ptr<Command> make_migrate_check() { return std::make_unique<MigrateCheck>(); }
+
+}  // namespace discovery::cli

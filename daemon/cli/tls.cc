@@ -1,0 +1,250 @@
+// Certificates for agents, and all that a closed cluster needs.
+
+#include <arpa/inet.h>
+
+#include <array>
+#include <chrono>
+#include <filesystem>
+#include <string>
+#include <vector>
+
+#include "daemon/cli/commands.h"
+#include "daemon/cli/data_source.h"
+#include "lib/agent/config.h"
+#include "lib/base/strings.h"
+#include "lib/env/posix_files.h"
+#include "lib/env/random.h"
+#include "lib/tls/certificate.h"
+
+namespace discovery::cli {
+namespace {
+
+constexpr int kAuthorityDays = 1825, kCertificateDays = 365;
+
+/// A certificate with its key.
+using KeyPair = tls::Issuer;
+
+tls::Terms terms_for(int days) {
+  const auto now = std::chrono::floor<std::chrono::seconds>(std::chrono::system_clock::now());
+  // Other machines' clocks may be behind.
+  return {env::SystemRandom().next() / 2 + 1, now - std::chrono::minutes(5), now + std::chrono::days(days)};
+}
+
+Result<KeyPair> make_authority(const std::string& name, const std::string& trust_domain, int days) {
+  const Result<std::string> key = tls::make_private_key("ec", 256);
+  if (!key.ok()) return key.status();
+  const tls::Terms terms = terms_for(days);
+  const Result<std::string> certificate = tls::make_root_certificate(
+      {name.empty() ? "Consul Agent CA " + std::to_string(terms.serial_number) : name,
+       "spiffe://" + trust_domain, terms.serial_number, terms.not_before, terms.not_after},
+      *key);
+  if (!certificate.ok()) return certificate.status();
+  return KeyPair{*certificate, *key};
+}
+
+/// For host names and IP addresses, and for loopback.
+Result<KeyPair> certify(const KeyPair& authority, std::vector<std::string> hosts, int days) {
+  const auto issuer = tls::load_issuer(authority);
+  if (!issuer.ok()) return issuer.status();
+  const auto request = tls::make_signing_request("dns:" + hosts.front());
+  if (!request.ok()) return request.status();
+  hosts.insert(hosts.end(), {"localhost", "127.0.0.1"});
+  const auto certificate =
+      tls::sign_leaf(request->request, **issuer, terms_for(days), [&](tls::RequestedNames& names) {
+        names = {};
+        for (const std::string& host : hosts) {
+          std::array<char, sizeof(in6_addr)> bytes{};
+          const bool v4 = ::inet_pton(AF_INET, host.c_str(), bytes.data()) == 1;
+          if (v4 || ::inet_pton(AF_INET6, host.c_str(), bytes.data()) == 1) {
+            names.addresses.emplace_back(bytes.data(), v4 ? sizeof(in_addr) : bytes.size());
+          } else {
+            names.dns.push_back(host);
+          }
+        }
+        return Status();
+      });
+  if (!certificate.ok()) return certificate.status();
+  return KeyPair{*certificate, request->private_key};
+}
+
+bool is_taken(const std::string& path) {
+  std::error_code ignored;
+  return std::filesystem::exists(path, ignored);
+}
+
+/// For its owner only, and never over another one.
+Status save_new(Context& context, const std::string& path, const std::string& content) {
+  if (is_taken(path)) return {Code::kFailedPrecondition, path + " already exists."};
+  Status status = env::PosixFiles().replace(path, content);
+  if (status.ok()) context.out << "==> Saved " << path << '\n';
+  return status;
+}
+
+Status save_pair(Context& context, const std::string& stem, const Result<KeyPair>& pair) {
+  if (!pair.ok()) return pair.status();
+  const Status status = save_new(context, stem + ".pem", pair->certificate);
+  return status.ok() ? save_new(context, stem + "-key.pem", pair->private_key) : status;
+}
+
+int exit_by(Context& context, const Status& status) {
+  return status.ok() ? kExitSuccess : fail(context, status.message());
+}
+
+class TlsCaCreate final : public Command {
+ public:
+  std::string_view usage() const override {
+    return "Usage: discoveryd tls ca create [options]\n"
+           "\n"
+           "  Makes a certificate authority for agents, in this directory. Whoever has its key can\n"
+           "  become a server: keep that away from the cluster.\n";
+  }
+  void declare(FlagSet& flags) override {
+    flags.add({"common-name", "name", "What the authority is called."}, name_);
+    flags.add({"days", "number", "For how long it is valid; five years by default."}, days_);
+    flags.add({"domain", "name", "The cluster's DNS domain; consul by default."}, domain_);
+  }
+  int run(Context& context, const std::vector<std::string>& args) override {
+    if (!args.empty()) return fail_too_many(context, "0", args.size());
+    return exit_by(context, save_pair(context, domain_ + "-agent-ca", make_authority(name_, domain_, days_)));
+  }
+
+ private:
+  std::string name_, domain_ = "consul";
+  int days_ = kAuthorityDays;
+};
+
+class TlsCertCreate final : public Command {
+ public:
+  std::string_view usage() const override {
+    return "Usage: discoveryd tls cert create -server|-client|-cli [options]\n"
+           "\n"
+           "  Makes a certificate and its key, in this directory. A server's is good for all data of\n"
+           "  the cluster: give it to servers only.\n";
+  }
+  void declare(FlagSet& flags) override {
+    flags.add({"additional-dnsname", "name", "One more name; may be repeated."}, hosts_);
+    flags.add({"additional-ipaddress", "address", "One more address; may be repeated."}, hosts_);
+    flags.add({"ca", "path", "The authority's certificate; DOMAIN-agent-ca.pem by default."}, ca_);
+    flags.add({"cli", "", "For commands and other programs."}, cli_);
+    flags.add({"client", "", "For a client agent."}, client_);
+    flags.add({"days", "number", "For how long it is valid; a year by default."}, days_);
+    flags.add({"dc", "name", "The datacenter; dc1 by default."}, datacenter_);
+    flags.add({"domain", "name", "The cluster's DNS domain; consul by default."}, domain_);
+    flags.add({"key", "path", "The authority's key; DOMAIN-agent-ca-key.pem by default."}, key_);
+    flags.add({"server", "", "For a server."}, server_);
+  }
+  int run(Context& context, const std::vector<std::string>& args) override {
+    if (!args.empty()) return fail_too_many(context, "0", args.size());
+    if (int{server_} + int{client_} + int{cli_} != 1)
+      return fail(context, "Please provide either -server, -client, or -cli");
+    const Result<std::string> ca = read_file(ca_.empty() ? domain_ + "-agent-ca.pem" : ca_);
+    if (!ca.ok()) return fail(context, "Error reading CA: ", ca.status());
+    const Result<std::string> key = read_file(key_.empty() ? domain_ + "-agent-ca-key.pem" : key_);
+    if (!key.ok()) return fail(context, "Error reading CA key: ", key.status());
+    const std::string role = server_ ? "server" : client_ ? "client" : "cli";
+    hosts_.insert(hosts_.begin(), role + "." + datacenter_ + "." + domain_);
+    const std::string stem = datacenter_ + "-" + role + "-" + domain_ + "-";
+    int number = 0;
+    while (is_taken(stem + std::to_string(number) + ".pem")) ++number;
+    return exit_by(context,
+                   save_pair(context, stem + std::to_string(number), certify({*ca, *key}, hosts_, days_)));
+  }
+
+ private:
+  std::string ca_, key_, datacenter_ = "dc1", domain_ = "consul";
+  std::vector<std::string> hosts_;
+  int days_ = kCertificateDays;
+  bool server_ = false, client_ = false, cli_ = false;
+};
+
+class Secure final : public Command {
+ public:
+  std::string_view usage() const override {
+    return "Usage: discoveryd secure [options] DIR SERVER...\n"
+           "\n"
+           "  Makes all that a closed cluster needs: a certificate authority, certificates, a key for\n"
+           "  gossip, the first token, and configurations that deny whatever is not allowed. Each\n"
+           "  server, named by its IP address, gets a directory in DIR, and client agents share one.\n"
+           "\n"
+           "      $ discoveryd secure /etc/discoveryd/cluster 10.0.0.1 10.0.0.2 10.0.0.3\n";
+  }
+  void declare(FlagSet& flags) override {
+    flags.add({"dc", "name", "The datacenter; dc1 by default."}, datacenter_);
+  }
+
+  int run(Context& context, const std::vector<std::string>& args) override {
+    if (args.size() < 2)
+      return fail_with_help(context, *this, "Name a directory, and the address of each server");
+    if (!agent::is_valid_datacenter(datacenter_))
+      return fail(context, "-dc takes lower-case letters, digits, '-' and '_'");
+    servers_.assign(args.begin() + 1, args.end());
+    for (const std::string& server : servers_)
+      if (agent::ip_version(server) == 0) return fail(context, base::go_quote(server) + " is no IP address");
+    std::error_code ignored;
+    const std::string root = std::filesystem::absolute(args.front(), ignored).lexically_normal();
+    if (Status status = write_all(context, root); !status.ok()) return fail(context, status.message());
+    context.out << "\nCopy each directory to the same place on its machine, and keep ca-key.pem away from "
+                   "all of them. Then:\n\n"
+                << "  discoveryd agent -config-dir=" << root << "/server-1 -data-dir=/var/lib/discoveryd\n"
+                << "  export CONSUL_HTTP_TOKEN_FILE=" << root << "/management.token\n"
+                << "  discoveryd members\n\n"
+                << "A client agent gets a token of its own by `acl token create -node-identity=NAME:"
+                << datacenter_ << "`\nand `acl set-agent-token agent`.\n";
+    return kExitSuccess;
+  }
+
+ private:
+  Status write_all(Context& context, const std::string& root) const {
+    env::SystemRandom random;
+    const std::string token = env::random_uuid(random);
+    const Result<KeyPair> authority = make_authority({}, "consul", kAuthorityDays);
+    Status status = env::PosixFiles().make_directory(root);
+    if (status.ok()) status = save_pair(context, root + "/ca", authority);
+    if (status.ok()) status = save_new(context, root + "/management.token", token + "\n");
+    if (status.ok())
+      status =
+          write_agent(context, root + "/client", *authority, {"client." + datacenter_ + ".consul"}, "", "");
+    for (std::size_t i = 0; status.ok() && i < servers_.size(); ++i) {
+      status = write_agent(
+          context, root + "/server-" + std::to_string(i + 1), *authority,
+          {"server." + datacenter_ + ".consul", servers_[i]},
+          "server = true\nbootstrap_expect = " + std::to_string(servers_.size()) + "\nbind_addr = \"" +
+              servers_[i] + "\"\nperformance { raft_multiplier = 1 }\n",
+          "  tokens {\n    initial_management = \"" + token + "\"\n    agent = \"" + token + "\"\n  }\n");
+    }
+    return status;
+  }
+
+  Status write_agent(Context& context, const std::string& folder, const KeyPair& authority,
+                     std::vector<std::string> hosts, std::string config, const std::string& tokens) const {
+    config += "datacenter = \"" + datacenter_ + "\"\nretry_join = [";
+    for (const std::string& server : servers_)
+      config += (config.ends_with('[') ? "" : ", ") + base::go_quote(server);
+    config += "]\nencrypt = \"" + gossip_key_ + "\"\nports { https = 8501 }\n";
+    config += "acl {\n  enabled = true\n  default_policy = \"deny\"\n  enable_token_persistence = true\n" +
+              tokens + "}\n";
+    config += "tls {\n  defaults {\n    ca_file = " + base::go_quote(folder + "/ca.pem");
+    config += "\n    cert_file = " + base::go_quote(folder + "/agent.pem");
+    config += "\n    key_file = " + base::go_quote(folder + "/agent-key.pem") + "\n  }\n";
+    config +=
+        "  internal_rpc {\n    verify_incoming = true\n    verify_outgoing = true\n    "
+        "verify_server_hostname = true\n  }\n}\n";
+    Status status = env::PosixFiles().make_directory(folder);
+    if (status.ok()) status = save_new(context, folder + "/ca.pem", authority.certificate);
+    if (status.ok())
+      status = save_pair(context, folder + "/agent", certify(authority, std::move(hosts), kCertificateDays));
+    return status.ok() ? save_new(context, folder + "/agent.hcl", config) : status;
+  }
+
+  std::string datacenter_ = "dc1";
+  std::vector<std::string> servers_;
+  const std::string gossip_key_ = new_gossip_key();
+};
+
+}  // namespace
+
+std::unique_ptr<Command> make_tls_ca_create() { return std::make_unique<TlsCaCreate>(); }
+std::unique_ptr<Command> make_tls_cert_create() { return std::make_unique<TlsCertCreate>(); }
+std::unique_ptr<Command> make_secure() { return std::make_unique<Secure>(); }
+
+}  // namespace discovery::cli

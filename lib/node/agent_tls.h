@@ -1,0 +1,75 @@
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <string>
+
+#include "lib/agent/config.h"
+#include "lib/env/env.h"
+#include "lib/rpc/port.h"
+#include "lib/rpc/server_connection.h"
+#include "lib/tls/connection.h"
+
+namespace discovery::node {
+
+/// An agent's TLS: for HTTPS, and at both ends of the servers' port
+/// (https://developer.hashicorp.com/consul/docs/agent/config/config-files#tls). Who is refused is logged.
+///
+/// Threads: the loop's. Blocks: load() only. It outlives what it hands out.
+class AgentTls final : public rpc::Port::Guard {
+ public:
+  /// What a configuration comes to. A context that is null means no TLS there.
+  struct Setup {
+    std::shared_ptr<const tls::Context> https, incoming, outgoing;
+    bool verify_incoming = false, verify_server_hostname = false;
+    std::string datacenter, domain;
+  };
+  static constexpr Duration kHandshakeTimeout = std::chrono::seconds(5);
+  /// Handshakes of strangers at a time; for a further one the oldest goes.
+  static constexpr std::size_t kMostHandshakes = 1024;
+
+  /// Reads certificates and keys. Errors: as tls::Context::create().
+  static Result<Setup> load(const agent::Config& config);
+
+  explicit AgentTls(env::Env& env) : env_(env) {}
+  /// Counts for connections that are opened from now on; those that are there go on.
+  void use(Setup setup) { setup_ = std::move(setup); }
+
+  bool serves_https() const noexcept { return setup_.https != nullptr; }
+  /// A listener whose connections come once their handshake is over.
+  std::unique_ptr<env::Listener> https(std::unique_ptr<env::Listener> plain);
+  /// How servers of a datacenter are reached.
+  rpc::ServerConnection::Dial dial(std::string datacenter, Duration timeout = std::chrono::seconds(3));
+
+  void secure(std::unique_ptr<env::Stream> stream, rpc::Port::Take secured) override;
+  bool admits(const env::Stream& stream, rpc::Protocol protocol, bool secured) override;
+
+ private:
+  class HttpsListener;
+  struct Dialling {
+    std::unique_ptr<env::Stream> stream{};  ///< until the handshake has it
+    rpc::ServerConnection::Opened done{};
+    std::unique_ptr<tls::Handshake> handshake{};
+  };
+
+  void accept(std::unique_ptr<env::Stream> stream, const std::shared_ptr<const tls::Context>& context,
+              rpc::Port::Take secured);
+  void greet(Dialling dialling, const std::string& datacenter);
+  std::string server_name(const std::string& datacenter) const {
+    return "server." + datacenter + "." + setup_.domain;
+  }
+  void complain(const env::Endpoint& peer, const std::string& why);
+
+  env::Env& env_;
+  Setup setup_;
+  std::uint64_t last_number_ = 0;
+  std::map<std::uint64_t, std::unique_ptr<tls::Handshake>> accepting_;
+  std::map<std::uint64_t, Dialling> dialling_;
+  Duration complained_until_{};  ///< each complaint counts for a second
+  const std::shared_ptr<bool> life_ = std::make_shared<bool>();
+};
+
+}  // namespace discovery::node

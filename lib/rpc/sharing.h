@@ -1,0 +1,81 @@
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <set>
+#include <stop_token>
+#include <string>
+
+#include <discovery/async.h>
+#include <discovery/types.h>
+
+#include "lib/env/env.h"
+#include "lib/model/backend.h"
+
+namespace discovery::rpc {
+
+/// Asks somebody else once.
+using Ask = std::function<void(model::Query query, model::Read read, Async<model::Answer>::Callback done)>;
+
+/// Equal for questions that a server would answer alike. Pure.
+std::string sharing_key(const model::Query& query, const model::Read& read);
+
+/// Watches of a state that is elsewhere. Those of the same question share one blocking query, which is asked
+/// again with each answer's index; prepared queries, which do not block, are asked once a second.
+///
+/// Threads: watch() any, as model::Backend says; the rest the loop's. Blocks: never.
+class SharedWatches {
+ public:
+  SharedWatches(env::Env& env, Ask ask);
+  std::unique_ptr<model::WatchHandle> watch(model::Query query, model::Read read, model::Sink& sink);
+
+ private:
+  struct Questions;
+  class Handle;
+  const std::shared_ptr<Questions> questions_;
+};
+
+/// Blocking queries of a state that is elsewhere. Who waits beyond the same index for the same answer shares
+/// one call, and waits no longer and no shorter for that.
+///
+/// Threads: the loop's. Blocks: never. All calls of `ask` have ended before it goes.
+class SharedWaits {
+ public:
+  SharedWaits(env::Env& env, Ask ask) : env_(env), ask_(std::move(ask)) {}
+  /// REQUIRES: `read` has an index and a wait.
+  void wait(const model::Query& query, const model::Read& read, Async<model::Answer>::Callback done);
+
+ private:
+  struct Flight {
+    std::string key;
+    model::Query query;
+    model::Read read;
+    Duration due{};
+    std::stop_source stop{};
+    std::set<std::uint64_t> waiters{};
+  };
+  struct Waiter {
+    Duration due{};
+    Async<model::Answer>::Callback done{};
+    std::shared_ptr<Flight> flight{};
+    std::optional<std::stop_callback<std::function<void()>>> stop{};
+  };
+
+  void board(std::uint64_t number, const std::string& key, const model::Query& query,
+             const model::Read& read);
+  void land(Flight& flight, const Result<model::Answer>& answer);
+  void give_up(std::uint64_t number);
+  void close(const Flight& flight);
+
+  env::Env& env_;
+  const Ask ask_;
+  std::uint64_t last_number_ = 0;
+  std::map<std::uint64_t, Waiter> waiters_;
+  std::map<std::string, std::shared_ptr<Flight>> open_;  ///< that others may join
+  const std::shared_ptr<bool> life_ = std::make_shared<bool>();
+};
+
+}  // namespace discovery::rpc

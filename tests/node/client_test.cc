@@ -1,0 +1,180 @@
+// Client agents, and datacenters that ask each other.
+
+#include <catch2/catch.hpp>
+
+#include "lib/model/prepared_query.h"
+#include "tests/node/fleet.h"
+
+namespace discovery::node {
+namespace {
+
+model::Read beyond(Index index, Duration wait) {
+  model::Read read;
+  read.min_index = index;
+  read.wait = wait;
+  return read;
+}
+
+model::Read in_datacenter(std::string name) {
+  model::Read read;
+  read.call.datacenter = std::move(name);
+  return read;
+}
+
+TEST_CASE("services of client agents are found everywhere, while their machines live", "[node][client]") {
+  Fleet fleet(1);
+  const std::size_t one = fleet.add("c1"), two = fleet.add("c2");
+  REQUIRE(fleet.wait_for(fleet.offer(one, "web")).ok());  // before there is a cluster
+  CHECK(fleet.eventually([&] { return fleet.find(two, "web") == "c1 "; }, 15s));
+  fleet.crash(one);
+  CHECK(fleet.eventually([&] { return fleet.find(two, "web").empty(); }, 15s));
+  fleet.restart(one);
+  CHECK(fleet.eventually([&] { return fleet.find(two, "web") == "c1 "; }, 15s));
+}
+
+TEST_CASE("a wait outlives whichever server it was with", "[node][client]") {
+  const std::size_t lost = GENERATE(0U, 1U, 2U);
+  Fleet fleet(2);
+  const std::size_t client = fleet.add("c1");
+  (void)fleet.await_leader();
+  const auto written = fleet.put(client, "a", "1");
+  REQUIRE(written.ok());
+  const auto waiting =
+      Fleet::begin(fleet.backend(client).query(model::GetKey{"a"}, beyond(written->index, 5min)));
+  fleet.world.run_for(30s);
+  fleet.crash(lost);
+  fleet.world.run_for(12s);
+  CHECK_FALSE(waiting->has_value());
+  REQUIRE(fleet.put(client, "a", "2").ok());
+  REQUIRE(fleet.world.run_until([&] { return waiting->has_value(); }, 1s));
+  CHECK((*waiting)->ok());
+}
+
+TEST_CASE("in an outage a client agent has its last answers, and says how old they are", "[node][client]") {
+  Fleet fleet(3);
+  const std::size_t client = fleet.add("c1");
+  (void)fleet.await_leader();
+  REQUIRE(fleet.put(client, "a", "1").ok());
+  model::Read modest;
+  modest.accept_last_known = true;
+  const auto ask = [&] { return fleet.wait_for(fleet.backend(client).query(model::GetKey{"a"}, modest)); };
+  CHECK(ask()->meta.live);
+  CHECK(ask()->shared->superseded());  // or DNS would keep it for ever
+  fleet.isolate(client);
+  for (const Duration pause : {0s, 60s}) {
+    fleet.world.run_for(pause);
+    const Duration began = fleet.world.now();
+    const auto known = ask();
+    REQUIRE(known.ok());
+    CHECK(fleet.world.now() - began < 1s);
+    CHECK_FALSE(known->meta.live);
+    CHECK(known->meta.last_contact > pause);
+    CHECK(std::get<model::KvEntries>(known->value()).size() == 1);
+  }
+  CHECK(fleet.get(client, "a") == "No known Consul servers");
+  fleet.isolate(client, false);
+  CHECK(fleet.eventually([&] { return ask()->meta.live; }));
+}
+
+TEST_CASE("operators see and change the cluster through a client agent", "[node][client]") {
+  Fleet fleet(4);
+  const std::size_t client = fleet.add("c1");
+  const std::size_t next = (fleet.await_leader() + 1) % 3;
+  REQUIRE(fleet.put(client, "a", "saved").ok());
+  fleet.world.run_for(5s);
+  model::AgentControl& control = fleet.agent(client).control();
+  const auto cluster = fleet.wait_for(control.cluster({}));
+  REQUIRE(cluster.ok());
+  CHECK(cluster->failure_tolerance() == 1);
+  CHECK(cluster->leader()->log.index > 0);
+  const auto saved = fleet.wait_for(control.save_state({}));
+  REQUIRE(saved.ok());
+  CHECK(
+      fleet.wait_for(control.transfer_leadership(fleet.agent(next).facts().node_id, {})).status().message() ==
+      "");
+  REQUIRE(fleet.put(client, "a", "later").ok());
+  CHECK(fleet.await_leader() == next);
+  REQUIRE(fleet.wait_for(control.restore_state(saved->archive, {})).ok());
+  CHECK(fleet.get(client, "a") == "saved");
+}
+
+TEST_CASE("a client agent learns from the servers what a token may do", "[node][client]") {
+  const std::string root = "7c6b1c8e-5ad5-4b1f-9f0f-3c2c6e1d0a11";
+  const std::string down_policy = GENERATE("extend-cache", "async-cache", "deny");
+  Fleet fleet(5, 3, [&](agent::Config& config) {
+    config.acl = {.enabled = true, .default_policy = "deny", .down_policy = down_policy};
+    config.acl.tokens.initial_management = root;
+  });
+  const std::size_t client = fleet.add("c1");
+  fleet.world.run_for(20s);
+  const auto may = [&](const std::string& token) {
+    model::Read read;
+    read.call.token = token;
+    const auto who = fleet.wait_for(fleet.backend(client).query(model::GetIdentity{}, read));
+    return who.ok() ? std::get<model::Identities>(who->value())
+                          .at(0)
+                          ->require(acl::Resource::kAgent, acl::Access::kWrite, "c1")
+                          .code()
+                    : who.status().code();
+  };
+  CHECK(may(root) == Code::kOk);
+  CHECK(may("") == Code::kPermissionDenied);
+  CHECK(may("stranger") == Code::kUnauthenticated);
+  CHECK(fleet.put(client, "a", "1").status().code() == Code::kPermissionDenied);
+  fleet.isolate(client);
+  fleet.world.run_for(2min);
+  CHECK(may(root) == (down_policy == "deny" ? Code::kPermissionDenied : Code::kOk));
+  CHECK(may("stranger") == Code::kPermissionDenied);
+}
+
+TEST_CASE("datacenters answer for each other, the nearest first, and one that is cut off harms nobody",
+          "[node][client]") {
+  Fleet fleet(6);
+  const std::size_t client = fleet.add("c1"), far = fleet.add_datacenter("far"),
+                    near = fleet.add_datacenter("near");
+  for (std::size_t i = 0; i < fleet.size(); ++i)
+    if (i != far)
+      fleet.world.set_link(fleet.machine(i), fleet.machine(far), {.min_delay = 100ms, .max_delay = 101ms});
+  for (const std::size_t at : {far, near}) REQUIRE(fleet.wait_for(fleet.offer(at, "web")).ok());
+  fleet.world.run_for(5min);
+  const auto names = fleet.wait_for(fleet.backend(client).query(model::ListDatacenters{}, {}));
+  CHECK(std::get<model::Names>(names->value()) == model::Names{"dc1", "near", "far"});
+  CHECK(fleet.find(client, "web").empty());
+  CHECK(fleet.find(client, "web", in_datacenter("far")) == "far ");
+  CHECK(fleet.find(0, "web", in_datacenter("none")) == "No path to datacenter");
+  REQUIRE(fleet
+              .wait_for(fleet.backend(client).apply(model::KvOperation{.key = "a", .value = "1"},
+                                                    in_datacenter("far").call))
+              .ok());
+  CHECK(fleet.get(far, "a") == "1");
+  CHECK(fleet.get(client, "a") == "nothing");
+
+  model::UserEvent event;
+  event.name = "deploy";
+  REQUIRE(fleet.wait_for(fleet.agent(client).parts().events->fire(event, in_datacenter("far").call)).ok());
+  CHECK(fleet.wait_for(fleet.agent(far).parts().events->list({}, {}))->events.size() == 1);
+
+  auto query = std::make_shared<model::PreparedQuery>();
+  query->name = query->service.service = "web";
+  query->service.failover.nearest_n = 2;
+  REQUIRE(fleet.wait_for(fleet.backend(client).apply(model::PreparedQueryCommand{false, query}, {})).ok());
+  const auto execute = [&] {
+    const auto answer = fleet.wait_for(fleet.backend(client).query(model::ExecutePreparedQuery{"web"}, {}));
+    REQUIRE(answer.ok());
+    const auto& found = *std::get<model::QueryExecutions>(answer->value()).at(0);
+    return found.nodes.at(0).node->name + " in " + found.datacenter + " after " +
+           std::to_string(found.failovers);
+  };
+  CHECK(execute() == "near in near after 1");
+  fleet.isolate(near);
+  CHECK(execute() == "far in far after 2");
+  const Duration began = fleet.world.now();
+  REQUIRE(fleet.wait_for(fleet.offer(client, "web")).ok());
+  CHECK(execute() == "c1 in dc1 after 0");
+  CHECK(fleet.world.now() - began < 100ms);
+  fleet.world.run_for(5min);
+  CHECK(fleet.find(0, "web", in_datacenter("near")) == "Remote DC has no server currently reachable");
+}
+
+}  // namespace
+}  // namespace discovery::node
