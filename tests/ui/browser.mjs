@@ -156,6 +156,16 @@ const tests = {
     await close(page);
   },
 
+  async "the cluster shows its servers, and how far their logs are"(agent) {
+    const page = await open(agent.port, "cluster");
+    await sees(page, "leader");
+    await sees(page, "alive");
+    const before = await page.locator("td.numbers").last().textContent();
+    await agent.put("/v1/kv/moves-the-log", "x");
+    await page.waitForFunction((before) => document.querySelectorAll("td.numbers")[1].textContent !== before, before);
+    await close(page);
+  },
+
   async "what others have written is text, whatever it says"(agent) {
     const evil = '<img src=x onerror="document.title=\'taken\'"><script>document.title="taken"</script>';
     await agent.put("/v1/catalog/register", { Node: "evil", Address: "10.0.0.6", NodeMeta: { x: "<b>bold</b>" }, Service: { Service: "evil", Tags: [evil] }, Checks: [{ CheckID: "evil", Name: evil, Status: "critical", Output: evil, ServiceID: "evil" }] });
@@ -172,7 +182,7 @@ const tests = {
 
   async "an accessibility checker finds nothing, in either theme, wide or narrow"(agent) {
     await agent.put("/v1/kv/a/b", "x");
-    const paths = ["overview", "services", "services/consul", "nodes", `nodes/${JSON.parse(await agent.ask("GET", "/v1/agent/self")).Config.NodeName}`, "kv", "kv/a/b/edit", "kv/a/create", "sessions", "events", "services/nothing"];
+    const paths = ["overview", "services", "services/consul", "nodes", `nodes/${JSON.parse(await agent.ask("GET", "/v1/agent/self")).Config.NodeName}`, "kv", "kv/a/b/edit", "kv/a/create", "sessions", "events", "cluster", "services/nothing"];
     for (const [colorScheme, width] of [["light", 1280], ["dark", 320]]) {
       const page = await open(agent.port, "overview", { colorScheme, viewport: { width, height: 700 }, bypassCSP: true });
       await page.evaluate(axe);
@@ -184,6 +194,49 @@ const tests = {
         assert(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth), `${path} is wider than the window`);
       }
       await close(page);
+    }
+  },
+
+  async "somebody logs in, makes a policy and a token, and is that token"() {
+    const root = "7c6b1c8e-5ad5-4b1f-9f0f-3c2c6e1d0a11";
+    const closed = await Agent.start(`-hcl=acl { enabled = true default_policy = "deny" tokens { initial_management = "${root}" } }`);
+    try {
+      const page = await open(closed.port, "acls");
+      const press = (name) => page.getByRole("button", { name, exact: true }).click();
+      const enter = async (fields, button) => {
+        for (const [label, text] of Object.entries(fields)) await page.getByLabel(label).fill(text);
+        await press(button);
+      };
+      await enter({ "The secret": "wrong" }, "Log in");
+      await sees(page, "ACL not found");
+      await enter({ "The secret": root }, "Log in");
+      await sees(page, "acl:write");
+      await press("New policy");
+      await page.getByLabel("Name", { exact: true }).fill("web");
+      await enter({ Rules: 'service "web" { policy = "write" }' }, "Save");
+      await press("New role");
+      await page.getByLabel("Name", { exact: true }).fill("passing");
+      await press("Save");
+      for (const name of ["Edit passing", "Delete", "Delete for good", "New token"]) await press(name);
+      await enter({ Description: "deploy", Policies: "web" }, "Save");
+      const secret = await page.locator("dialog pre").textContent();
+      await press("Close");
+      await press("Edit deploy");
+      await enter({ Description: "deployer" }, "Save");
+      await page.getByRole("button", { name: "Edit deployer" }).waitFor();
+      assert.equal(await page.getByRole("button", { name: "Edit passing" }).count(), 0);
+      await page.evaluate(axe);
+      assert.deepEqual((await page.evaluate(() => window.axe.run())).violations.map(({ id }) => id), []);
+      await press("Log out");
+      await enter({ "The secret": secret }, "Log in");
+      await page.getByLabel("What may I do").fill("web");
+      await sees(page, "service:write");
+      assert.equal(await page.getByRole("button", { name: "New token" }).count(), 0);
+      assert(page.url().endsWith("/acls"));
+      await close(page);
+      complaints.splice(0, Infinity, ...complaints.filter((line) => !line.includes("403")));
+    } finally {
+      await closed.kill();
     }
   },
 
@@ -316,7 +369,7 @@ async function takeScreenshots(folder) {
   for (const count of [300, 3]) {
     const agent = await Agent.start();
     await fill(agent, count);
-    const pages = { overview: "overview", services: "services", service: "services/payments-api", nodes: "nodes", node: "nodes/node-01.eu", check: "checks/node-01.eu/payments-api-1-http", keys: "kv/config/checkout/timeouts.json/edit", folder: "kv/config/", sessions: "sessions", events: "events" };
+    const pages = { overview: "overview", services: "services", service: "services/payments-api", nodes: "nodes", node: "nodes/node-01.eu", check: "checks/node-01.eu/payments-api-1-http", keys: "kv/config/checkout/timeouts.json/edit", folder: "kv/config/", sessions: "sessions", events: "events", cluster: "cluster", access: "acls" };
     for (const [theme, width, height] of [["light", 1440, 900], ["dark", 1440, 900], ["light", 390, 844], ["dark", 390, 844]]) {
       for (const [name, path] of Object.entries(pages)) {
         const page = await open(agent.port, path, { colorScheme: theme, viewport: { width, height } });

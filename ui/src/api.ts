@@ -4,9 +4,25 @@ export function apiPath(path: string) {
   return "/v1/" + path;
 }
 
+const SECRET = "secret"; // in the storage of this tab: no cookie, and nothing in the address
+
 /** What goes with every request. */
-export function headers(): Record<string, string> {
-  return {};
+export function headers(secret = sessionStorage.getItem(SECRET)): Record<string, string> {
+  return secret ? { "X-Consul-Token": secret } : {};
+}
+
+export function loggedIn() {
+  return sessionStorage.getItem(SECRET) !== null;
+}
+/** The page begins anew, so that nothing stays of what somebody else was shown. */
+export async function logIn(secret: string) {
+  await call("GET", "acl/token/self", undefined, secret);
+  sessionStorage.setItem(SECRET, secret);
+  location.reload();
+}
+export function logOut() {
+  sessionStorage.removeItem(SECRET);
+  location.reload();
 }
 
 export class Refusal extends Error {
@@ -18,10 +34,10 @@ export class Refusal extends Error {
   }
 }
 
-async function call(method: string, path: string, body?: BodyInit): Promise<Response> {
+async function call(method: string, path: string, body?: BodyInit, secret?: string): Promise<Response> {
   let answer: Response;
   try {
-    answer = await fetch(apiPath(path), { method, headers: headers(), cache: "no-store", body });
+    answer = await fetch(apiPath(path), { method, headers: headers(secret), cache: "no-store", body });
   } catch {
     throw new Refusal(0, "The agent cannot be reached. Nothing is known of whether this was done.");
   }
@@ -34,6 +50,9 @@ export async function get<T>(path: string): Promise<T> {
 }
 export async function put<T>(path: string, body?: BodyInit): Promise<T> {
   return (await (await call("PUT", path, body)).json()) as T;
+}
+export async function post<T>(path: string, body: BodyInit): Promise<T> {
+  return (await (await call("POST", path, body)).json()) as T;
 }
 export async function remove<T>(path: string): Promise<T> {
   return (await (await call("DELETE", path)).json()) as T;

@@ -27,10 +27,12 @@ export function Mark({ of, quiet }: { of: Condition; quiet?: boolean }) {
 const LINES: Record<string, string> = {
   overview: "M2 9h3l2-6 3 10 2-4h2",
   services: "M8 1.5 14 5v6l-6 3.5L2 11V5zM2 5l6 3.5L14 5M8 8.5v6",
+  cluster: "M6 1.5h4v4H6zM1.5 10.5h4v4h-4zM10.5 10.5h4v4h-4zM7 5.5l-3 5M9 5.5l3 5M5.5 12.5h5",
   nodes: "M2 2.5h12v4.5H2zM2 9.5h12V14H2zM4.5 4.75h.01M4.5 11.75h.01",
   keys: "M6 2.5C3.5 2.5 5 7 2.5 8 5 9 3.5 13.5 6 13.5M10 2.5c2.5 0 1 4.5 3.5 5.5-2.5 1-1 5.5-3.5 5.5",
   sessions: "M3 7h10v7H3zM5 7V5a3 3 0 0 1 6 0v2",
   events: "M9 1.5 3.5 9H8l-1 5.5L12.5 7H8z",
+  access: "M8 1.5 13.5 3.5v4c0 3.5-2.5 6-5.5 7-3-1-5.5-3.5-5.5-7v-4zM5.5 8l2 2 3-4",
   search: "M7 2a5 5 0 1 0 0 10A5 5 0 0 0 7 2zM10.7 10.7 14 14",
   copy: "M5.5 5.5h8v8h-8zM10.5 3v-.5h-8v8H3",
   done: "M3 8.5 6.5 12 13 4.5",

@@ -1,6 +1,8 @@
 // All pages. A new one is a line here and a file in pages/.
 
+import { Access } from "./pages/access";
 import { CheckPage } from "./pages/check";
+import { Cluster } from "./pages/cluster";
 import { Events } from "./pages/events";
 import { Keys } from "./pages/keys";
 import { NodePage } from "./pages/node";
@@ -31,5 +33,7 @@ export const PAGES: Page[] = [
   { path: "kv", title: "Keys", icon: "keys", letter: "k", all: Keys, one: Keys, count: "keys" },
   { path: "sessions", title: "Sessions", icon: "sessions", letter: "l", all: Sessions, count: "sessions" },
   { path: "events", title: "Events", icon: "events", letter: "e", all: Events },
+  { path: "cluster", title: "Cluster", icon: "cluster", letter: "c", all: Cluster },
+  { path: "acls", title: "Access", icon: "access", letter: "a", all: Access },
   { path: "checks", title: "Check", all: Overview, one: CheckPage },
 ];

@@ -191,7 +191,7 @@ export class Overview extends View<{}, { self: Self | null; leader: string | nul
           {found.length > 0 ? this.wrong(found) : this.services(services.rows, onlyItself)}
           <div class="beside">
             {found.length > 0 && this.services(services.rows, false)}
-            <h2 class="section">This server</h2>
+            <h2 class="section">This agent</h2>
             <dl class="facts">
               <dt>Name</dt>
               <dd>{self ? <a href={to("nodes", self.Config.NodeName)}>{self.Config.NodeName}</a> : "\u2007"}</dd>
