@@ -1,0 +1,190 @@
+#!/usr/bin/env python3
+"""Three servers and hundreds of client agents, each a process of its own on this machine.
+
+    bench/fleet.py [--agents 300] [--kills 1] [--key BASE64] [--settle 60] [--servers PROGRAM]
+
+Starts them as fast as it can, each joining the first; then says how soon all saw all, what each costs when idle, how soon a new
+service is found by all, what ten watches of each cost the servers, and how soon after some were killed, one after another,
+everybody knew. Exits with 1 if anybody was missed, or called dead who was not. Loopback only.
+"""
+
+import argparse
+import datetime
+import http.client
+import json
+import os
+import resource
+import selectors
+import subprocess
+import sys
+import tempfile
+import time
+
+PROGRAM = "build/release/discoveryd"
+PATIENCE = 60  # seconds
+SERVERS = 3
+WATCHES = 10
+
+
+def address_of(number):
+    return f"127.77.{number // 250}.{number % 250 + 1}"
+
+
+class Agent:
+    def __init__(self, number, options, folder):
+        self.name, self.address, self.joined, self.dead, self.rest = f"m{number}", address_of(number), {}, {}, b""
+        path = os.path.join(folder, self.name)
+        role = ([options.servers, "agent", "-server", f"-bootstrap-expect={SERVERS}", "-hcl=limits { rpc_max_conns_per_client = 0 }"]
+                if number < SERVERS else [PROGRAM, "agent"])
+        with open(f"{path}.log", "wb") as log:
+            self.process = subprocess.Popen(
+                [*role, f"-node={self.name}", f"-data-dir={path}", f"-bind={self.address}", f"-client={self.address}",
+                 f"-retry-join={address_of(0)}", "-retry-interval=1s", "-hcl=disable_update_check = true",
+                 *([f"-encrypt={options.key}"] if options.key else [])], stdout=log, stderr=log)
+        self.log = open(f"{path}.log", "rb")  # pylint: disable=consider-using-with  # for as long as the agent lives
+
+    def send(self, method, path, body=None):
+        connection = http.client.HTTPConnection(self.address, 8500, timeout=PATIENCE)
+        connection.request(method, path, body and json.dumps(body))
+        return connection
+
+    def ask(self, method, path, body=None):
+        """(index, text)"""
+        answer = self.send(method, path, body).getresponse()
+        return answer.headers["X-Consul-Index"], answer.read().decode()
+
+    def register(self, service, port):
+        self.ask("PUT", "/v1/agent/service/register", {"Name": service, "Port": port})
+
+    def watch(self, service):
+        path = f"/v1/health/service/{service}"
+        return self.send("GET", f"{path}?index={self.ask('GET', path)[0]}")
+
+    def listen(self):
+        """Takes in what its log has got since."""
+        *lines, self.rest = (self.rest + self.log.read()).split(b"\n")
+        for line in lines:
+            for what, heard in ((b"serf.lan: serf: EventMemberJoin: ", self.joined), (b"serf.lan: serf: EventMemberFailed: ", self.dead)):
+                if what in line:
+                    heard.setdefault(line.split(what)[1].split()[0].decode(), line[:24].decode())
+        return self
+
+    def resident_kb(self):
+        with open(f"/proc/{self.process.pid}/statm", encoding="ascii") as statm:
+            return int(statm.read().split()[1]) * os.sysconf("SC_PAGE_SIZE") // 1024
+
+    def processor_seconds(self):
+        with open(f"/proc/{self.process.pid}/stat", encoding="ascii") as stat:
+            return sum(map(int, stat.read().split()[13:15])) / os.sysconf("SC_CLK_TCK")
+
+
+def seconds_of(stamp):
+    return datetime.datetime.fromisoformat(stamp.replace("Z", "+00:00")).timestamp()
+
+
+def wait(agents, condition):
+    """Until it holds for all of them; returns for how many it does not after PATIENCE."""
+    end = time.monotonic() + PATIENCE
+    while True:
+        agents = [agent for agent in agents if not condition(agent.listen())]
+        if not agents or time.monotonic() > end:
+            return len(agents)
+        time.sleep(0.5)
+
+
+def measure_watches(servers, clients, changes=30):
+    """Each client watches ten services, which change in turn. False if somebody did not hear of a change."""
+    for number in range(WATCHES):
+        clients[0].register(f"s{number}", 1)
+    time.sleep(1)
+    used = -sum(server.processor_seconds() for server in servers)
+    watches = [[client.watch(f"s{number}") for client in clients] for number in range(WATCHES)]
+    delays = []
+    for change in range(changes):
+        service, port = f"s{change % WATCHES}", 1000 + change
+        time.sleep(0.5)
+        with selectors.DefaultSelector() as waiting:
+            for watch in watches[change % WATCHES]:
+                waiting.register(watch.sock, selectors.EVENT_READ)
+            begin = time.monotonic()
+            clients[change % WATCHES].register(service, port)
+            while waiting.get_map() and (ready := waiting.select(PATIENCE)):
+                delays += [time.monotonic() - begin] * len(ready)
+                for key, _ in ready:
+                    waiting.unregister(key.fileobj)
+        for watch in watches[change % WATCHES]:
+            answer = watch.getresponse()
+            if port not in [entry["Service"]["Port"] for entry in json.load(answer)]:
+                print(f"{watch.host} was woken without the change")
+                return False
+            watch.request("GET", f"/v1/health/service/{service}?index={answer.headers['X-Consul-Index']}")
+    used += sum(server.processor_seconds() for server in servers)
+    delays.sort()
+    print(f"a new service is found after {delays[len(delays) // 2] * 1000:.0f} ms, p99 {delays[len(delays) * 99 // 100] * 1000:.0f} ms")
+    print(f"{WATCHES} watches each, {changes} changes: the servers take {used:.2f} s of processor and "
+          f"{sum(server.resident_kb() for server in servers) / 1024:.0f} MB together; a client {clients[-1].resident_kb() / 1024:.1f} MB")
+    return True
+
+
+def measure_deaths(agents, kills):
+    """Kills the last ones in turn. False if anybody missed one, or called somebody dead who was not."""
+    spans, dead = [], set()
+    for _ in range(kills):
+        killed = agents.pop()
+        dead.add(killed.name)
+        begin = time.time()
+        killed.process.kill()
+        unheard = wait(agents, lambda agent, name=killed.name: name in agent.dead)
+        if unheard:
+            print(f"{unheard} have not heard that {killed.name} is dead")
+            return False
+        if "critical" not in agents[0].ask("GET", f"/v1/health/node/{killed.name}")[1]:
+            print(f"the catalog has not heard that {killed.name} is dead")
+            return False
+        spans.append(max(seconds_of(agent.dead[killed.name]) for agent in agents) - begin)
+    spans.sort()
+    wrong = {name for agent in agents for name in agent.listen().dead} - dead
+    if spans:
+        print(f"{kills} killed: all know after {spans[kills // 2]:.1f} s, {spans[-1]:.1f} at most")
+    print(f"called dead who lived: {', '.join(sorted(wrong)) or 'nobody'}")
+    return not wrong
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--agents", type=int, default=300)
+    parser.add_argument("--kills", type=int, default=1)
+    parser.add_argument("--key", help="to encrypt with")
+    parser.add_argument("--settle", type=int, default=60, help="seconds until what was new is old")
+    parser.add_argument("--servers", default=PROGRAM, help="another program for the servers, to compare with")
+    options = parser.parse_args()
+    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+    count, agents, started = SERVERS + options.agents, [], []
+    with tempfile.TemporaryDirectory() as folder:
+        try:
+            for number in range(count):
+                agents.append(Agent(number, options, folder))
+                started.append(agents[-1])
+            last = time.time()
+            missed = wait(agents, lambda agent: len(agent.joined) == count)
+            seconds = max(seconds_of(stamp) for agent in agents for stamp in agent.joined.values()) - last
+            print(f"{count} agents: all see all {seconds:.1f} s after the last start; {missed} miss somebody", flush=True)
+
+            time.sleep(options.settle)
+            before = sum(agent.processor_seconds() for agent in agents)
+            time.sleep(10)
+            used = sum(agent.processor_seconds() for agent in agents) - before
+            resident = sorted(agent.resident_kb() for agent in agents)
+            print(f"idle: {used * 10 / count:.3f} % of a core and {resident[count // 2] / 1024:.1f} MB each "
+                  f"({resident[-1] / 1024:.1f} at most)", flush=True)
+            heard = measure_watches(agents[:SERVERS], agents[SERVERS:])
+            return 0 if measure_deaths(agents, options.kills) and heard and not missed else 1
+        finally:
+            for agent in started:
+                agent.process.kill()
+                agent.process.wait()
+                agent.log.close()
+
+
+if __name__ == "__main__":
+    sys.exit(main())
