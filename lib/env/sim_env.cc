@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "lib/env/sim_pipe.h"
 #include "lib/env/tail_buffer.h"
 
 namespace discovery::env {
@@ -238,25 +237,6 @@ void Simulation::block_one_way(const SimEnv& from, const SimEnv& to) {
 void Simulation::unblock(const SimEnv& a, const SimEnv& b) {
   blocked_.erase({a.number_, b.number_});
   blocked_.erase({b.number_, a.number_});
-}
-
-void Simulation::reset_streams(const SimEnv& a, const SimEnv& b) {
-  const auto pipes = pipes_;  // a callback may open more
-  for (const auto& weak : pipes) {
-    if (const auto pipe = weak.lock(); pipe && pipe->connects(a, b)) pipe->reset();
-  }
-}
-
-void Simulation::crash(SimEnv& machine) {
-  machine.running_ = false;
-  machine.paused_ = false;
-  ++machine.life_;
-  machine.listeners_.clear();
-  machine.datagram_sockets_.clear();
-  machine.files_.crash();
-  for (const auto& weak : pipes_) {
-    if (const auto pipe = weak.lock()) pipe->crash(machine);
-  }
 }
 
 void Simulation::restart(SimEnv& machine) {

@@ -254,4 +254,23 @@ Result<std::unique_ptr<DatagramSocket>> SimEnv::bind(const Endpoint& at, const L
       std::make_unique<SimDatagrams>(*this, std::move(*local), options.peer));
 }
 
+void Simulation::reset_streams(const SimEnv& a, const SimEnv& b) {
+  const auto pipes = pipes_;  // a callback may open more
+  for (const auto& weak : pipes) {
+    if (const auto pipe = weak.lock(); pipe && pipe->connects(a, b)) pipe->reset();
+  }
+}
+
+void Simulation::crash(SimEnv& machine) {
+  machine.running_ = false;
+  machine.paused_ = false;
+  ++machine.life_;
+  machine.listeners_.clear();
+  machine.datagram_sockets_.clear();
+  machine.files_.crash();
+  for (const auto& weak : pipes_) {
+    if (const auto pipe = weak.lock()) pipe->crash(machine);
+  }
+}
+
 }  // namespace discovery::env

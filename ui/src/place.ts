@@ -35,6 +35,13 @@ export function to(page: string, ...rest: string[]) {
   return home + [here().datacenter, page, ...rest].map(encodeURIComponent).join("/");
 }
 
+export function keyAddress(key: string) {
+  return to("kv", ...key.split("/"), "edit");
+}
+export function folderAddress(folder: string) {
+  return folder ? to("kv", ...folder.split("/")) : to("kv");
+}
+
 const listeners = new Set<() => void>();
 export function onMove(listener: () => void) {
   listeners.add(listener);

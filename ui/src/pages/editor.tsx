@@ -1,14 +1,13 @@
 import { h, Component } from "preact";
 import { Mark } from "../icons";
 import { Copy, Dialog, Empty, Problem, Waiting, attempt, say } from "../parts";
-import { go, to } from "../place";
+import { folderAddress, go, keyAddress, to } from "../place";
 import { erase, move, restore, write } from "../store";
 import type { Entry } from "../store";
 import { compare, fromHex, kindOf, problemOf, toBase64, toBytes, toHex, toText } from "../value";
 import type { Kind } from "../value";
 import { View } from "../view";
 import { size } from "../words";
-import { folderAddress, keyAddress } from "./keys";
 
 const KINDS: [Kind, string][] = [["text", "Text"], ["json", "JSON"], ["yaml", "YAML"], ["binary", "Binary"]];
 

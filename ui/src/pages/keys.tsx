@@ -3,7 +3,7 @@ import type { Child } from "preact";
 import { Icon } from "../icons";
 import { List } from "../list";
 import { Command, Copy, Dialog, Empty, Problem, attempt, say } from "../parts";
-import { go, here, to } from "../place";
+import { folderAddress, go, here, keyAddress, to } from "../place";
 import { download, eraseAll, importAll, list, move, readExport, restore, toExport } from "../store";
 import type { Entry, Exported } from "../store";
 import { View } from "../view";
@@ -16,13 +16,6 @@ interface Leaf {
   key: string;
   level: number;
   open?: boolean;
-}
-
-export function keyAddress(key: string) {
-  return to("kv", ...key.split("/"), "edit");
-}
-export function folderAddress(folder: string) {
-  return folder ? to("kv", ...folder.split("/")) : to("kv");
 }
 
 /** What an address says: the key that is edited, or the folder that is looked at or gets a new key. */

@@ -2,10 +2,9 @@ import { h } from "preact";
 import { put } from "../api";
 import { Icon } from "../icons";
 import { Command, Copy, Dialog, Empty, Problem, Waiting, When, attempt, say } from "../parts";
-import { to } from "../place";
+import { keyAddress, to } from "../place";
 import { View } from "../view";
 import { plural } from "../words";
-import { keyAddress } from "./keys";
 
 interface Session {
   Session: { ID: string; Name: string; Node: string; TTL: string; Behavior: string; LockDelay: number; NodeChecks: string[] | null };
