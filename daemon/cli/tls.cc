@@ -209,7 +209,7 @@ class Secure final : public Command {
           context, root + "/server-" + std::to_string(i + 1), *authority,
           {"server." + datacenter_ + ".consul", servers_[i]},
           "server = true\nbootstrap_expect = " + std::to_string(servers_.size()) + "\nbind_addr = \"" +
-              servers_[i] + "\"\nperformance { raft_multiplier = 1 }\n",
+              servers_[i] + "\"\n",
           "  tokens {\n    initial_management = \"" + token + "\"\n    agent = \"" + token + "\"\n  }\n");
     }
     return status;

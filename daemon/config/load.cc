@@ -28,7 +28,6 @@ constexpr std::string_view kDevDefaults = R"(
   log_level = "DEBUG"
   server = true
   connect { enabled = true }
-  performance { raft_multiplier = 1 }
   ports { grpc = 8502 }
   telemetry { prometheus_retention_time = "60s" disable_hostname = true }
   gossip_lan { gossip_interval = "100ms" probe_interval = "100ms" probe_timeout = "100ms" suspicion_mult = 3 }

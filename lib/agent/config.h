@@ -205,7 +205,7 @@ struct Config {
   bool bootstrap = false;    ///< elects itself
   int bootstrap_expect = 0;  ///< waits for that many servers before the first election; 0: does not
   std::string data_dir;      ///< must be set except in dev_mode
-  int raft_multiplier = 5;   ///< scales the timing of elections, 1 to 10
+  int raft_multiplier = 1;   ///< scales the timing of elections, 1 to 10
   int raft_protocol = 3;
   AutopilotConfig autopilot{};
   std::string raft_log_store = "wal";  ///< "wal" or "boltdb": files of its own; "leveldb": a LevelDB

@@ -45,7 +45,7 @@ TEST_CASE("what an agent is without being told") {
   CHECK(config.ports.dns == 8600);
   CHECK(config.ports.https == agent::kPortOff);
   CHECK(config.ports.grpc == agent::kPortOff);
-  CHECK(config.raft_multiplier == 5);
+  CHECK(config.raft_multiplier == 1);
   CHECK(config.log_level == "INFO");
   CHECK(config.default_query_time == 300s);
   CHECK(config.max_query_time == 600s);

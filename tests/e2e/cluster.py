@@ -45,7 +45,7 @@ class Server:
             DAEMON, "agent", "-retry-interval=1s", f"-node=s{number}", f"-data-dir={folder}/s{number}",
             f"-bind={self.address}", f"-client={self.address}", f"-http-port={self.http}", f"-dns-port={self.dns}",
             f"-server-port={server}", f"-serf-lan-port={lan}", f"-serf-wan-port={wan}", "-grpc-port=-1", "-grpc-tls-port=8503",
-            "-hcl=performance { raft_multiplier = 1 }", *role]
+            *role]
         self.process = None
         self.start()
 

@@ -41,7 +41,6 @@ class Fleet {
     host.config.node_name = name;
     host.config.data_dir = "/data";
     host.config.gossip = true;
-    host.config.raft_multiplier = 1;
     host.config.bind_addr = host.machine.address();
     host.config.client_addr = {host.machine.address()};
     host.config.lan.retry_join = {"s1", "s2", "s3"};
