@@ -18,7 +18,8 @@ bool is_known(std::string_view found) {
   // A map that is empty and one that is not there are told apart in some records only.
   constexpr std::string_view kKnown[] = {"TaggedAddresses is null for one", "ServiceMeta is null for one",
                                          "ServiceTags is null for one", ".DataOrigin is another text",
-                                         ".RotatedOutAt is missing", "].Services is null for one",
+                                         ".RotatedOutAt is missing", ".CreatedAt is missing",
+                                         "].Services is null for one",
                                          // What we say besides.
                                          ".ByClient is ours alone", ".Usage.dc1.Checks is ours alone",
                                          // A moment in UTC, by its name or by its distance of 0.
