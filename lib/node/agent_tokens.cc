@@ -13,22 +13,22 @@ namespace {
 
 using agent::AclTokensConfig;
 
-struct Name {
+struct TokenName {
   std::string_view name;
   std::string AclTokensConfig::*token;
   bool kept = false;  ///< under this name
 };
-constexpr std::array kNames{
-    Name{"default", &AclTokensConfig::default_token, true},
-    Name{"acl_token", &AclTokensConfig::default_token},
-    Name{"agent", &AclTokensConfig::agent, true},
-    Name{"acl_agent_token", &AclTokensConfig::agent},
-    Name{"agent_recovery", &AclTokensConfig::agent_recovery, true},
-    Name{"agent_master", &AclTokensConfig::agent_recovery},
-    Name{"acl_agent_master_token", &AclTokensConfig::agent_recovery},
-    Name{"replication", &AclTokensConfig::replication, true},
-    Name{"acl_replication_token", &AclTokensConfig::replication},
-    Name{"config_file_service_registration", &AclTokensConfig::config_file_service_registration, true},
+constexpr std::array kTokenNames{
+    TokenName{"default", &AclTokensConfig::default_token, true},
+    TokenName{"acl_token", &AclTokensConfig::default_token},
+    TokenName{"agent", &AclTokensConfig::agent, true},
+    TokenName{"acl_agent_token", &AclTokensConfig::agent},
+    TokenName{"agent_recovery", &AclTokensConfig::agent_recovery, true},
+    TokenName{"agent_master", &AclTokensConfig::agent_recovery},
+    TokenName{"acl_agent_master_token", &AclTokensConfig::agent_recovery},
+    TokenName{"replication", &AclTokensConfig::replication, true},
+    TokenName{"acl_replication_token", &AclTokensConfig::replication},
+    TokenName{"config_file_service_registration", &AclTokensConfig::config_file_service_registration, true},
 };
 
 bool keeps(const agent::Config& config) {
@@ -39,7 +39,7 @@ std::string file_of(const agent::Config& config) { return config.data_dir + "/ac
 }  // namespace
 
 std::string* find_token(AclTokensConfig& tokens, std::string_view name) {
-  for (const Name& known : kNames) {
+  for (const TokenName& known : kTokenNames) {
     if (known.name == name) return &(tokens.*known.token);
   }
   return nullptr;
@@ -65,7 +65,7 @@ Status load_tokens(env::Env& env, agent::Config& config) {
 Status save_tokens(env::Env& env, const agent::Config& config) {
   if (!keeps(config)) return {};
   std::map<std::string, std::string> kept;
-  for (const Name& known : kNames) {
+  for (const TokenName& known : kTokenNames) {
     const std::string& token = config.acl.tokens.*known.token;
     if (known.kept && !token.empty()) kept.emplace(known.name, token);
   }

@@ -698,7 +698,8 @@ void Node::change(const Change& change, UniqueFunction<void(Status)> done) {
 void Node::replace(std::string state, Index from, UniqueFunction<void(Status)> done) {
   if (!broken_.ok()) return done(broken_);
   if (replacement_) return done({Code::kFailedPrecondition, "another state is taking its place already"});
-  replacement_.emplace(std::make_shared<const std::string>(std::move(state)), from, std::move(done));
+  replacement_.emplace(
+      Replacement{std::make_shared<const std::string>(std::move(state)), from, std::move(done)});
   settle_soon();
 }
 

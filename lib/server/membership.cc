@@ -206,7 +206,7 @@ void Membership::look() {
     if (--pending_ == 0) look_soon({});
   };
   for (auto& [name, command] : commands) {
-    propose_(std::move(command)).then([this, end_one, name](const Result<model::Outcome>& outcome) {
+    propose_(std::move(command)).then([this, end_one, name = name](const Result<model::Outcome>& outcome) {
       if (!outcome.ok()) {
         env_.log().write(Level::kWarn, "leader",
                          "the catalog does not say yet how " + name + " is: " + outcome.status().to_string());

@@ -202,7 +202,7 @@ void Server::lead(bool leads) {
   leader_.reset();
   if (!leads || !unreadable_.ok()) return changed();
   std::optional<Membership::Parts> cluster;
-  if (autopilot_) cluster.emplace(*options_.raft_log, *options_.neighbours, *autopilot_);
+  if (autopilot_) cluster.emplace(Membership::Parts{*options_.raft_log, *options_.neighbours, *autopilot_});
   leader_ = std::make_unique<Leader>(
       env_, machine_.store(),
       Leader::Options{options_.config_entries, own_entry(options_), options_.ca_cluster_id,

@@ -26,7 +26,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-std::unique_ptr<Agent> start(const AgentOptions& options = {}) {
+std::unique_ptr<Agent> started(const AgentOptions& options = {}) {
   auto agent = Agent::start(options);
   INFO(agent.status().to_string());
   REQUIRE(agent.ok());
@@ -40,11 +40,11 @@ struct Pair {
 
   explicit Pair(Mode mode) {
     if (mode == Mode::kEmbedded) {
-      agent = start();
+      agent = started();
       return;
     }
-    server = start({.node = "server", .http_listen = "127.0.0.1:0"});
-    agent = start({.mode = Mode::kRemote, .remote_urls = {"http://" + server->http_address()}});
+    server = started({.node = "server", .http_listen = "127.0.0.1:0"});
+    agent = started({.mode = Mode::kRemote, .remote_urls = {"http://" + server->http_address()}});
   }
 };
 

@@ -28,40 +28,40 @@ raft::Entry piece(const std::string& data, const Info& info, std::uint64_t term 
   return {10 + info.number, term, raft::EntryType::kCommand, data, codec::to_protobuf(info)};
 }
 
-std::string show(const Result<std::optional<base::Text>>& result) {
+std::string said(const Result<std::optional<base::Text>>& result) {
   if (!result.ok()) return "error";
   return *result ? (*result)->str() : "more";
 }
 
 TEST_CASE("a command in pieces is whole when the last one is there", "[server][chunks]") {
   Chunks chunks;
-  CHECK(show(chunks.add({1, 2, raft::EntryType::kCommand, "plain", {}})) == "plain");
-  CHECK(show(chunks.add(piece("a", {.number = 0}))) == "more");
+  CHECK(said(chunks.add({1, 2, raft::EntryType::kCommand, "plain", {}})) == "plain");
+  CHECK(said(chunks.add(piece("a", {.number = 0}))) == "more");
   CHECK(chunks.pending());
-  CHECK(show(chunks.add(piece("c", {.number = 2}))) == "more");
-  CHECK(show(chunks.add({1, 2, raft::EntryType::kCommand, "between", {}})) == "between");
-  CHECK(show(chunks.add(piece("x", {.command = 8, .count = 1}))) == "x");
-  CHECK(show(chunks.add(piece("b", {.number = 1}))) == "abc");
+  CHECK(said(chunks.add(piece("c", {.number = 2}))) == "more");
+  CHECK(said(chunks.add({1, 2, raft::EntryType::kCommand, "between", {}})) == "between");
+  CHECK(said(chunks.add(piece("x", {.command = 8, .count = 1}))) == "x");
+  CHECK(said(chunks.add(piece("b", {.number = 1}))) == "abc");
   CHECK_FALSE(chunks.pending());
 }
 
 TEST_CASE("what a former leader began nobody ends", "[server][chunks]") {
   Chunks chunks;
-  CHECK(show(chunks.add(piece("a", {.count = 2}))) == "more");
-  CHECK(show(chunks.add({1, 3, raft::EntryType::kCommand, "plain", {}})) == "plain");
+  CHECK(said(chunks.add(piece("a", {.count = 2}))) == "more");
+  CHECK(said(chunks.add({1, 3, raft::EntryType::kCommand, "plain", {}})) == "plain");
   CHECK_FALSE(chunks.pending());
-  CHECK(show(chunks.add(piece("b", {.number = 1, .count = 2}, 3))) == "more");
+  CHECK(said(chunks.add(piece("b", {.number = 1, .count = 2}, 3))) == "more");
 }
 
 TEST_CASE("pieces that do not fit are refused", "[server][chunks]") {
   Chunks chunks;
-  CHECK(show(chunks.add(piece("a", {.number = 3, .count = 3}))) == "error");
-  CHECK(show(chunks.add(piece("a", {.count = 100'000}))) == "error");
-  CHECK(show(chunks.add(piece("a", {.next = "x"}))) == "error");
-  CHECK(show(chunks.add({1, 2, raft::EntryType::kCommand, "a", "\xff\xff"})) == "error");
-  CHECK(show(chunks.add(piece("a", {}))) == "more");
-  CHECK(show(chunks.add(piece("a", {}))) == "error");
-  CHECK(show(chunks.add(piece("a", {.number = 1, .count = 2}))) == "error");
+  CHECK(said(chunks.add(piece("a", {.number = 3, .count = 3}))) == "error");
+  CHECK(said(chunks.add(piece("a", {.count = 100'000}))) == "error");
+  CHECK(said(chunks.add(piece("a", {.next = "x"}))) == "error");
+  CHECK(said(chunks.add({1, 2, raft::EntryType::kCommand, "a", "\xff\xff"})) == "error");
+  CHECK(said(chunks.add(piece("a", {}))) == "more");
+  CHECK(said(chunks.add(piece("a", {}))) == "error");
+  CHECK(said(chunks.add(piece("a", {.number = 1, .count = 2}))) == "error");
 }
 
 }  // namespace

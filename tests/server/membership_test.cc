@@ -29,7 +29,7 @@ KnownServer known(const std::string& name, Member::Status status = Member::Statu
 
 raft::Server voter(const std::string& name) { return {raft::Server::kVoter, name + "-id", name + ":8300"}; }
 
-std::string show(const std::optional<raft::Change>& change) {
+std::string said(const std::optional<raft::Change>& change) {
   if (!change) return "nothing";
   static const std::map<Kind, std::string> kNames = {{Kind::kAddNonVoter, "add "},
                                                      {Kind::kAddVoter, "promote "},
@@ -41,7 +41,7 @@ std::string show(const std::optional<raft::Change>& change) {
 TEST_CASE("servers come into the cluster without a vote, and go when they have left", "[server][members]") {
   const raft::Configuration cluster{{voter("a"), voter("b"), voter("c")}};
   const auto step = [&](std::vector<KnownServer> servers) {
-    return show(next_change(cluster, servers, "a-id"));
+    return said(next_change(cluster, servers, "a-id"));
   };
   CHECK(step({known("a"), known("b"), known("c")}) == "nothing");
   CHECK(step({known("a"), known("b"), known("c"), known("d")}) == "add d-id at d:8300");

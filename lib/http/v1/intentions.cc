@@ -73,12 +73,12 @@ namespace {
 constexpr const char* kNoSuchIntention = "Intention not found";
 constexpr std::string_view kNoNamespaces = "Namespaces is a Consul Enterprise feature";
 
-bool has_none(const model::Value& value) {
+bool has_no_intention(const model::Value& value) {
   const auto* intentions = std::get_if<model::Intentions>(&value);
   return intentions == nullptr || intentions->empty();
 }
 
-void render_one(std::string& out, const model::Value& value, codec::JsonStyle style) {
+void render_intention(std::string& out, const model::Value& value, codec::JsonStyle style) {
   codec::append_json(out, std::get<model::Intentions>(value).front(), style);
 }
 
@@ -93,8 +93,8 @@ void render_matches(std::string& out, const model::Value& value, codec::JsonStyl
 }
 
 constexpr View kAll{.render = render_as<model::Intentions>, .shows_consistency = false};
-constexpr View kOne{.render = render_one,
-                    .is_missing = has_none,
+constexpr View kOne{.render = render_intention,
+                    .is_missing = has_no_intention,
                     .shows_meta = false,
                     .meta_with_errors = false,
                     .shares_bytes = false};

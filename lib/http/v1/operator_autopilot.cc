@@ -26,16 +26,14 @@ void describe(Archive& archive, R& body) {
   describe(archive, body.config);
 }
 
-void render_configuration(std::string& out, const model::Value& value, codec::JsonStyle style) {
+void render_autopilot(std::string& out, const model::Value& value, codec::JsonStyle style) {
   const auto* configs = std::get_if<model::AutopilotConfigs>(&value);
   if (configs == nullptr || configs->empty()) return void(out += "null");
   codec::append_json(out, configs->front(), style);
 }
 
-constexpr View kAutopilotConfiguration{.render = render_configuration,
-                                       .shows_meta = false,
-                                       .shows_consistency = false,
-                                       .meta_with_errors = false};
+constexpr View kAutopilotConfiguration{
+    .render = render_autopilot, .shows_meta = false, .shows_consistency = false, .meta_with_errors = false};
 
 void set_configuration(Request& request, Reply reply) {
   if (refuse_large_body(request, reply, request.context.options.max_body_size)) return;

@@ -24,14 +24,14 @@ namespace {
 constexpr std::string_view kApplyFailed = "raft apply failed: ";
 constexpr std::string_view kNotFound = "Query not found";
 
-bool is_empty(const model::Value& value) {
+bool has_no_query(const model::Value& value) {
   const auto* queries = std::get_if<model::PreparedQueries>(&value);
   return queries != nullptr && queries->empty();
 }
 
 constexpr View kQueries{.render = render_as<model::PreparedQueries>};
 constexpr View kQuery{
-    .render = render_as<model::PreparedQueries>, .is_missing = is_empty, .missing_fails = true};
+    .render = render_as<model::PreparedQueries>, .is_missing = has_no_query, .missing_fails = true};
 
 /// An instance as it is shown here: lists of nothing are null.
 struct HealthRow {
