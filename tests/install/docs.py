@@ -75,10 +75,13 @@ def check_commands(discoveryd):
             at = next((i for i, word in enumerate(words) if os.path.basename(word) == "discoveryd"), None)
             if at is None or at + 1 == len(words):
                 continue
-            name = words[at + 1]
-            if name not in helps:
-                shown = subprocess.run([discoveryd, name, "--help"], capture_output=True, text=True)
-                helps[name] = shown.stdout + shown.stderr if shown.returncode == 0 else ""
+            for end in range(at + 2, len(words) + 1):
+                name = " ".join(words[at + 1:end])
+                if name not in helps:
+                    shown = subprocess.run([discoveryd, *name.split(), "--help"], capture_output=True, text=True)
+                    helps[name] = shown.stdout + shown.stderr if shown.returncode == 0 else ""
+                if "<subcommand>" not in helps[name]:
+                    break
             seen += 1
             flags = {word.lstrip("-").split("=")[0] for word in words[at + 2:] if word.startswith("-")} - {"help"}
             unknown = sorted(flag for flag in flags if f"-{flag}" not in helps[name])
