@@ -288,11 +288,15 @@ class WholeAgent final : public AgentStack {
     if (servers() == nullptr) return nullptr;
     return std::bind_front(&rpc::ClusterCalls::fire_event, servers());
   }
+  bool leaves() const {
+    const auto self = pools_->lan_members().find(std::string_view(config_.node_name));
+    return (cluster_ && cluster_->leaves()) || self->second.status != gossip::Member::Status::kAlive;
+  }
   /// What the last leader may not have heard, the next one is told.
   void hear(const gossip::UserEventMessage& message) {
     if (message.name == agent::kNewLeaderEvent)
       comparing_->start(env_.random().below(kComparePause), [this] {
-        if (!cluster_ || !cluster_->leaves()) agent_->sync_after_start();
+        if (!leaves()) agent_->sync_after_start();
       });
     events_->hear(message);
   }

@@ -32,6 +32,17 @@ TEST_CASE("services of client agents are found everywhere, while their machines 
   CHECK(fleet.eventually([&] { return fleet.find(two, "web") == "c1 "; }, 15s));
 }
 
+TEST_CASE("who has left tells a new leader nothing of its services", "[node][client]") {
+  Fleet fleet(GENERATE(1U, 2U, 3U));
+  const std::size_t client = fleet.add("c1");
+  REQUIRE(fleet.wait_for(fleet.offer(client, "web")).ok());
+  REQUIRE(fleet.eventually([&] { return fleet.find(0, "web") == "c1 "; }));
+  REQUIRE(fleet.wait_for(fleet.agent(fleet.await_leader()).control().transfer_leadership({}, {})).ok());
+  REQUIRE(fleet.wait_for(fleet.agent(client).control().leave({})).ok());
+  fleet.world.run_for(4s);
+  CHECK(fleet.find(0, "web") == "");
+}
+
 TEST_CASE("a wait outlives whichever server it was with", "[node][client]") {
   const std::size_t lost = GENERATE(0U, 1U, 2U);
   Fleet fleet(2);
