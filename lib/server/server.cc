@@ -278,7 +278,8 @@ Async<model::Outcome> Server::apply_for_caller(model::Command command, const Cal
   }
   auto* const acls = std::get_if<model::AclCommand>(&command);
   if (acls != nullptr && !leader_) return apply_here(std::move(command), call);  // who leads asks who may
-  const Result<acl::IdentityPtr> who = access_.identify(call.token);
+  const bool is_first = acls != nullptr && acls->change->verb == model::AclVerb::kBootstrap;
+  const Result<acl::IdentityPtr> who = is_first ? access_.identify({}) : access_.identify(call.token);
   if (acls != nullptr) {  // without a good token a login is fine
     if (Status status = take_up(*acls, call); !status.ok()) return status;
     if (acls->change->verb == model::AclVerb::kLogin) return logins_.begin(*acls->change);
