@@ -332,7 +332,7 @@ const tests = {
     assert((await page.locator(".row").count()) < 60);
     const change = await best(3, () => timeToSee(page, "PUT", "/v1/catalog/register", JSON.stringify({ Node: "many", Address: "10.9.0.1", Service: { ID: "new", Service: `service-0999${Math.random()}`, Tags: ["v6"] } }), ".chips b", "2"));
     console.log(`  listed after ${listed.toFixed(0)} ms, a change seen after ${change.toFixed(0)} ms`);
-    assert(listed < 1000); // the goal is 300, on a machine that does nothing else
+    assert(listed < 300);
     await close(page);
   },
 
