@@ -61,23 +61,21 @@ set(lean_sources "")
 set(lean_beginnings
     "(agent|api|auth|client|hcl|http2|http/live|mesh|metrics|node|remote|tls)/"
     "filter/expression"
-    "gossip/(consul_pool|keyring|member_snapshot|retry_join|serf_queries|user_events)"
-    "health/(docker|grpc|http2)_"
-    "http/(site|v1/(acl|agent|bodies|config|connect|coordinate|event|federation|intentions|mesh|operator|peering|query|session|txn|ui))"
-    "model/(acl|api_gateway|ca_rules|central_config|check_spec|command|config|discovery_chain|event|gateway|intention)"
-    "model/(local_agent|overview|peering|prepared_query|session|shape|spiffe|txn|validation)"
-    "raft/(configuration|hard_state|host_parts|snapshot)"
-    "rpc/([a-z_]*method|grpc|port|sharing|snapshots)"
-    "server/(acl_|autopilot|chunks|decisions|logins|membership|server_archives|upkeep)"
-    "state/(acl|authority|cluster|config|gateways|image|intentions|mesh_reads|peerings|prepared_queries|topology|virtual_addresses)")
+    "gossip/(consul_pool|keyring|member_snapshot|pool|serf|user_events)"
+    "health/(active|grpc|http2)_"
+    "http/(site|v1/(acl|agent|bodies|connect|debug|intentions|mesh|operator|peering|query|ui))"
+    "model/(acl|api_gateway|authority|config|discovery_chain|event|gateway|intention)"
+    "model/(local_agent|peering|prepared_query|session|shape|topology)"
+    "raft/(host_parts|snapshot)"
+    "rpc/([a-z_]*method|enrolment|grpc|port|sharing|snapshots)"
+    "server/(autopilot|decisions|logins|replication|server_archives|upkeep)"
+    "state/(acl|cluster|config|gateways|mesh_reads|prepared_queries)")
 foreach(beginning IN LISTS lean_beginnings)
   set(matching ${library_sources})
   list(FILTER matching INCLUDE REGEX "/lib/${beginning}[a-z_0-9]*[.]cc$")
   list(APPEND lean_sources ${matching})
 endforeach()
 list(SORT lean_sources)
-# Each write goes through the codec of commands, and a start through the state's image.
-list(FILTER lean_sources EXCLUDE REGEX "/lib/(model/command_codec|state/image)[.]cc$")
 list(REMOVE_ITEM library_sources ${lean_sources})
 
 discovery_library_objects(discovery_objects ${library_sources} ${public_headers})

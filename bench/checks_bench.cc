@@ -30,7 +30,7 @@
 
 #include "lib/agent/local_agent.h"
 #include "lib/env/asio_env.h"
-#include "lib/server/memory_log.h"
+#include "lib/server/replicated_log.h"
 #include "lib/server/server.h"
 
 namespace {

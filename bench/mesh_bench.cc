@@ -14,11 +14,11 @@
 #include <vector>
 
 #include "lib/env/asio_env.h"
-#include "lib/mesh/certificates.h"
+#include "lib/mesh/authority.h"
+#include "lib/model/authority.h"
 #include "lib/model/config_entry.h"
 #include "lib/model/discovery_chain.h"
-#include "lib/model/spiffe.h"
-#include "lib/server/memory_log.h"
+#include "lib/server/replicated_log.h"
 #include "lib/server/server.h"
 #include "lib/tls/certificate.h"
 

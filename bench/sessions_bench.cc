@@ -16,7 +16,7 @@
 #include <vector>
 
 #include "lib/env/asio_env.h"
-#include "lib/server/memory_log.h"
+#include "lib/server/replicated_log.h"
 #include "lib/server/server.h"
 
 namespace {

@@ -27,9 +27,9 @@ RESTRICTED = {"http": {"public", "base", "env", "http1", "codec", "metrics", "ac
               "remote": {"public", "base", "env", "tls", "http1", "codec", "model", "health", "remote"}}
 # Pure code: whole rooms, and single files of others (beginnings of paths).
 PURE_ROOMS = {"acl", "balance", "codec", "hcl", "filter", "model", "state"}
-PURE_FILES = ("lib/http1/parser", "lib/dns/message", "lib/dns/answer", "lib/health/grpc_health",
-              *("lib/rpc/" + name for name in ("arguments", "message", "method", "yamux")),
-              *("lib/raft/" + name for name in ("configuration", "core", "log.", "messages", "progress", "wire")),
+PURE_FILES = ("lib/http1/parser", "lib/dns/message", "lib/dns/answer", "lib/dns/encoded_answer", "lib/health/grpc_health",
+              *("lib/rpc/" + name for name in ("arguments", "method", "yamux")),
+              *("lib/raft/" + name for name in ("core", "log.", "wire")),
               *("lib/gossip/" + name for name in ("broadcasts", "coordinate", "keyring", "member_snapshot", "records", "serf", "swim",
                                                   "user_events", "wire")))
 PURE_ROOMS_BELOW = {"env", "tls", "http1", "http2"}  # rooms that touch the world, which pure rooms therefore do not see

@@ -21,7 +21,7 @@
 #include "daemon/config/load.h"
 #include "daemon/ui/bundle.h"
 #include "lib/env/log_tap.h"
-#include "lib/node/embedded_agent.h"
+#include "lib/node/agent_stack.h"
 
 namespace discovery {
 namespace {

@@ -8,7 +8,7 @@
 #include "daemon/cli/http_options.h"
 #include "daemon/cli/reply.h"
 #include "lib/acl/authorizer.h"
-#include "lib/acl/explain.h"
+#include "lib/acl/rules.h"
 #include "lib/base/strings.h"
 
 namespace discovery::cli {

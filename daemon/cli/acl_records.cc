@@ -8,8 +8,8 @@
 
 #include "daemon/cli/format.h"
 #include "daemon/cli/reply.h"
-#include "lib/acl/identity.h"
-#include "lib/base/go_time.h"
+#include "lib/acl/authorizer.h"
+#include "lib/base/go_format.h"
 #include "lib/model/acl.h"
 
 namespace discovery::cli {

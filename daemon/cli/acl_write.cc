@@ -8,7 +8,7 @@
 #include "daemon/cli/acl_command.h"
 #include "daemon/cli/acl_draft.h"
 #include "daemon/cli/data_source.h"
-#include "lib/base/go_time.h"
+#include "lib/base/go_format.h"
 #include "lib/base/strings.h"
 
 namespace discovery::cli {

@@ -11,9 +11,9 @@
 #include "lib/base/encoding.h"
 #include "lib/base/strings.h"
 #include "lib/env/asio_env.h"
-#include "lib/env/dial_failure.h"
+#include "lib/env/env.h"
 #include "lib/health/dial.h"
-#include "lib/http1/client_connection.h"
+#include "lib/http1/client.h"
 #include "lib/tls/connection.h"
 
 namespace discovery::cli {

@@ -8,7 +8,7 @@
 #include "daemon/cli/http_options.h"
 #include "daemon/cli/reply.h"
 #include "lib/base/strings.h"
-#include "lib/codec/json_reader.h"
+#include "lib/codec/record_reader.h"
 #include "lib/hcl/hcl.h"
 #include "lib/model/config_entry.h"
 

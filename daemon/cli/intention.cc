@@ -10,8 +10,8 @@
 #include "daemon/cli/http_options.h"
 #include "daemon/cli/reply.h"
 #include "lib/base/strings.h"
-#include "lib/codec/json_reader.h"
 #include "lib/codec/json_writer.h"
+#include "lib/codec/record_reader.h"
 
 namespace discovery::cli {
 namespace {

@@ -9,7 +9,7 @@
 #include "daemon/cli/reply.h"
 #include "lib/base/encoding.h"
 #include "lib/codec/json_writer.h"
-#include "lib/env/random.h"
+#include "lib/env/env.h"
 
 namespace discovery::cli {
 namespace {

@@ -7,7 +7,7 @@
 #include "daemon/cli/reply.h"
 #include "lib/base/strings.h"
 #include "lib/codec/json_writer.h"
-#include "lib/env/posix_files.h"
+#include "lib/env/posix.h"
 
 namespace discovery::cli {
 namespace {

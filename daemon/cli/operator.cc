@@ -9,8 +9,7 @@
 #include "daemon/cli/format.h"
 #include "daemon/cli/http_options.h"
 #include "daemon/cli/reply.h"
-#include "lib/base/go_number.h"
-#include "lib/base/go_time.h"
+#include "lib/base/go_format.h"
 #include "lib/base/strings.h"
 #include "lib/codec/json_writer.h"
 

@@ -10,7 +10,7 @@
 
 #include <discovery/status.h>
 
-#include "lib/hcl/value.h"
+#include "lib/hcl/hcl.h"
 
 namespace discovery::cli {
 

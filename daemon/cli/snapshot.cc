@@ -15,7 +15,7 @@
 #include "daemon/cli/reply.h"
 #include "lib/codec/json_writer.h"
 #include "lib/codec/msgpack.h"
-#include "lib/env/posix_files.h"
+#include "lib/env/posix.h"
 
 namespace discovery::cli {
 namespace {

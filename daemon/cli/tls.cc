@@ -12,8 +12,8 @@
 #include "daemon/cli/data_source.h"
 #include "lib/agent/config.h"
 #include "lib/base/strings.h"
-#include "lib/env/posix_files.h"
-#include "lib/env/random.h"
+#include "lib/env/env.h"
+#include "lib/env/posix.h"
 #include "lib/tls/certificate.h"
 
 namespace discovery::cli {

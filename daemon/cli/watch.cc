@@ -15,7 +15,7 @@
 #include "daemon/cli/reply.h"
 #include "lib/codec/json_writer.h"
 #include "lib/model/event.h"
-#include "lib/node/watch_plan.h"
+#include "lib/node/watches.h"
 
 namespace discovery::cli {
 namespace {

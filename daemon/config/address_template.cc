@@ -14,7 +14,7 @@
 #include <variant>
 
 #include "lib/base/strings.h"
-#include "lib/filter/pattern.h"
+#include "lib/filter/filter.h"
 
 namespace discovery::config {
 namespace {

@@ -11,8 +11,8 @@
 
 #include "daemon/config/schema.h"
 #include "lib/agent/config.h"
-#include "lib/base/go_time.h"
-#include "lib/hcl/value.h"
+#include "lib/base/go_format.h"
+#include "lib/hcl/hcl.h"
 
 namespace discovery::config {
 

@@ -7,7 +7,7 @@
 
 #include "daemon/config/assign.h"
 #include "daemon/config/definitions.h"
-#include "lib/base/uuid.h"
+#include "lib/base/encoding.h"
 #include "lib/hcl/hcl.h"
 
 namespace discovery::config {

@@ -10,7 +10,7 @@
 #include "daemon/config/schema.h"
 #include "lib/base/encoding.h"
 #include "lib/base/strings.h"
-#include "lib/model/validation.h"
+#include "lib/model/records.h"
 
 namespace discovery::config {
 namespace {

@@ -6,7 +6,7 @@
 #include <limits>
 #include <utility>
 
-#include "lib/base/go_time.h"
+#include "lib/base/go_format.h"
 #include "lib/base/strings.h"
 
 namespace discovery::config {

@@ -13,7 +13,7 @@
 #include <unordered_set>
 #include <vector>
 
-#include "lib/hcl/value.h"
+#include "lib/hcl/hcl.h"
 
 namespace discovery::config {
 

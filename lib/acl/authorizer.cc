@@ -4,6 +4,8 @@
 #include <map>
 #include <utility>
 
+#include "lib/base/strings.h"
+
 namespace discovery::acl {
 namespace {
 
@@ -122,6 +124,21 @@ bool Authorizer::allows_all(Resource resource, Access wanted) const {
 
 bool Authorizer::sees_imported(Resource resource) const {
   return allows_any(Resource::kService, Access::kWrite) || allows_all(resource, Access::kRead);
+}
+
+// --- identity ----------------------------------------------------------------------------------------------
+
+Status permission_denied() { return {Code::kPermissionDenied, "Permission denied"}; }
+
+Status Identity::denied(Resource resource, Access wanted, std::string_view name) const {
+  const bool anonymous = accessor == kAnonymous;
+  std::string text = "Permission denied: ";
+  text += anonymous ? "anonymous token" : "token with AccessorID '" + accessor + "'";
+  text.append(" lacks permission '").append(to_string(resource)).append(":").append(to_string(wanted));
+  text += "'";
+  if (!name.empty()) text += " on " + base::go_quote(name);
+  if (anonymous) text += ". The anonymous token is used implicitly when a request does not specify a token.";
+  return {Code::kPermissionDenied, text};
 }
 
 }  // namespace discovery::acl

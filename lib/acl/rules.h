@@ -7,6 +7,7 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -64,5 +65,20 @@ using Rules = std::vector<Rule>;
 
 /// Reads the rules of a policy, in HCL or JSON. kInvalidArgument with Consul's text.
 Result<Rules> parse_rules(std::string_view text);
+
+// --- explain -----------------------------------------------------------------------------------------------
+// Why somebody may or may not do something, in the words of policies. Pure.
+
+/// The rule that counts for a name among those of several policies; null if none speaks of it.
+const Rule* deciding_rule(std::span<const Rule> rules, Resource resource, std::string_view name);
+
+/// What a rule that decides about a resource says of it.
+Access access_by(const Rule& rule, Resource resource);
+
+/// The least that allows something.
+Rule smallest_rule(Resource resource, Access wanted, std::string_view name);
+
+/// A rule as it stands in a policy, on one line.
+std::string to_string(const Rule& rule);
 
 }  // namespace discovery::acl

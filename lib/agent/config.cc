@@ -9,11 +9,10 @@
 
 #include "lib/base/encoding.h"
 #include "lib/base/strings.h"
-#include "lib/base/uuid.h"
 #include "lib/env/env.h"
-#include "lib/health/url.h"
+#include "lib/health/web_request.h"
 #include "lib/model/config_entry.h"
-#include "lib/model/validation.h"
+#include "lib/model/records.h"
 
 namespace discovery::agent {
 namespace {

@@ -17,7 +17,8 @@
 #include <discovery/status.h>
 #include <discovery/types.h>
 
-#include "lib/hcl/value.h"
+#include "lib/hcl/hcl.h"
+#include "lib/model/local_agent.h"
 
 namespace discovery::agent {
 
@@ -296,5 +297,16 @@ bool is_valid_datacenter(std::string_view name);
 /// about what is allowed but hardly meant. Pure: files and the network are not looked at. Errors:
 /// kInvalidArgument with Consul's text for the first thing that is wrong.
 Result<std::vector<std::string>> validate(const Config& config);
+
+// --- identity ----------------------------------------------------------------------------------------------
+
+/// Who an agent is: found out once, before it starts. Threads: a value.
+struct AgentIdentity {
+  model::AgentSelf self{};  ///< names, ids, metadata, and the node as its gossip pool knows it
+  std::optional<model::Member> wan_member{};  ///< as the pool between datacenters knows it, if it is in that
+  std::string address{};             ///< where the node's services are reached unless they say otherwise
+  model::Labels tagged_addresses{};  ///< the node's
+  model::LocalityPtr locality{};     ///< the node's; null: not known
+};
 
 }  // namespace discovery::agent

@@ -7,7 +7,7 @@
 
 #include <discovery/async.h>
 
-#include "lib/acl/identity.h"
+#include "lib/acl/authorizer.h"
 #include "lib/model/backend.h"
 #include "lib/model/event.h"
 #include "lib/model/local_agent.h"

@@ -5,9 +5,9 @@
 #include <string_view>
 #include <type_traits>
 
+#include "lib/env/env.h"
 #include "lib/env/log_tap.h"
-#include "lib/env/on_loop.h"
-#include "lib/model/describe_agent.h"
+#include "lib/model/local_agent.h"
 
 namespace discovery::agent {
 

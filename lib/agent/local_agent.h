@@ -14,20 +14,50 @@
 #include <utility>
 #include <vector>
 
+#include <discovery/async.h>
 #include <discovery/types.h>
 
 #include "lib/agent/anti_entropy.h"
+#include "lib/agent/config.h"
 #include "lib/agent/definition_store.h"
-#include "lib/agent/identity.h"
 #include "lib/agent/local_state.h"
-#include "lib/agent/remote_aliases.h"
 #include "lib/env/env.h"
 #include "lib/filter/filter.h"
 #include "lib/health/checker.h"
+#include "lib/health/probe.h"
 #include "lib/model/backend.h"
 #include "lib/model/local_agent.h"
 
 namespace discovery::agent {
+
+/// Aliases of what another node has, or of a service there: each watches that node in the catalog.
+///
+/// Threads: one, the loop, where the backend's results must come as well. Blocks: never. Nothing is called
+/// after destruction.
+class RemoteAliases {
+ public:
+  using Reported = UniqueFunction<void(const std::string& check_id, health::ProbeResult)>;
+
+  /// `backend` must outlive it.
+  RemoteAliases(model::Backend& backend, Reported reported);
+  ~RemoteAliases();
+  RemoteAliases(const RemoteAliases&) = delete;
+  RemoteAliases& operator=(const RemoteAliases&) = delete;
+
+  /// Follows the target of an alias with a node, instead of the one that had its id.
+  void add(const model::CheckSpec& spec);
+  /// Fine if there is none.
+  void remove(std::string_view check_id);
+
+ private:
+  class Follower;
+
+  model::Backend& backend_;
+  Reported reported_;
+  std::map<std::string, std::unique_ptr<Follower>, std::less<>> followers_;
+};
+
+// --- local agent -------------------------------------------------------------------------------------------
 
 /// The LocalAgent of this node: it keeps the services and checks that were registered here, lets checks
 /// expire, and makes the catalog follow.

@@ -1,9 +1,5 @@
 #pragma once
 
-/// \file
-/// The agent's own services and checks, and which of them the catalog has yet to hear of. Everything here is
-/// a plain data structure that is told the time; NodeAgent and AntiEntropy drive it.
-
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -18,18 +14,28 @@
 #include <discovery/status.h>
 #include <discovery/types.h>
 
-#include "lib/agent/identity.h"
+#include "lib/agent/config.h"
 #include "lib/agent/sidecar.h"
 #include "lib/base/text.h"
-#include "lib/health/deadlines.h"
+#include "lib/health/checker.h"
 #include "lib/health/history.h"
 #include "lib/health/passive_checks.h"
 #include "lib/health/probe.h"
 #include "lib/model/command.h"
 #include "lib/model/local_agent.h"
 #include "lib/model/query.h"
+#include "lib/model/records.h"
 
 namespace discovery::agent {
+
+/// The digest by which one waits for a change of an agent's service. It is the one that Consul's agents give,
+/// since clients compare it: mitchellh/hashstructure over the fields of its Go client
+/// (https://pkg.go.dev/github.com/mitchellh/hashstructure). Pure and thread-safe.
+std::string content_hash(const model::ServiceInstance& service);
+
+// --- local state -------------------------------------------------------------------------------------------
+// The agent's own services and checks, and which of them the catalog has yet to hear of. Everything here is
+// a plain data structure that is told the time; NodeAgent and AntiEntropy drive it.
 
 /// kNotFound in Consul's words.
 Status unknown_service(std::string_view id);

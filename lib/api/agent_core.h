@@ -18,7 +18,7 @@
 
 #include "lib/api/check_runner.h"
 #include "lib/base/process.h"
-#include "lib/env/on_loop.h"
+#include "lib/env/env.h"
 #include "lib/node/stack.h"
 
 namespace discovery::api {

@@ -8,7 +8,6 @@
 
 #include <discovery/health_checker.h>
 
-#include "lib/api/change_delivery.h"
 #include "lib/api/check_runner.h"
 #include "lib/base/process.h"
 #include "lib/env/asio_env.h"

@@ -5,7 +5,6 @@
 #include "lib/api/agent_core.h"
 #include "lib/api/instances.h"
 #include "lib/api/registered_service.h"
-#include "lib/api/service_form.h"
 #include "lib/api/watch_source.h"
 #include "lib/model/prepared_query.h"
 

@@ -10,8 +10,8 @@
 #include <discovery/resolver.h>
 
 #include "lib/balance/retry_budget.h"
-#include "lib/env/random.h"
-#include "lib/env/system_clock.h"
+#include "lib/env/env.h"
+#include "lib/env/posix.h"
 
 namespace discovery::inline v0 {
 namespace {

@@ -11,7 +11,6 @@
 #include "lib/api/agent_core.h"
 #include "lib/env/asio_env.h"
 #include "lib/node/stack.h"
-#include "lib/node/stack_thread.h"
 
 namespace discovery::api {
 

@@ -6,13 +6,11 @@
 #include <utility>
 #include <vector>
 
-#include "lib/auth/method_config.h"
 #include "lib/auth/methods.h"
 #include "lib/base/encoding.h"
 #include "lib/base/strings.h"
 #include "lib/codec/json_writer.h"
 #include "lib/hcl/hcl.h"
-#include "lib/health/url.h"
 #include "lib/health/web_request.h"
 #include "lib/tls/connection.h"
 #include "lib/tls/signature.h"

@@ -2,18 +2,272 @@
 
 #include <algorithm>
 #include <charconv>
+#include <cmath>
+#include <cstdint>
 #include <set>
 #include <span>
 #include <utility>
 
-#include "lib/auth/method_config.h"
+#include "lib/base/encoding.h"
 #include "lib/base/strings.h"
 #include "lib/filter/filter.h"
+#include "lib/hcl/hcl.h"
 #include "lib/hcl/interpolation.h"
 #include "lib/tls/certificate.h"
 #include "lib/tls/signature.h"
 
 namespace discovery::auth {
+namespace {
+
+/// The form of base64 that is safe in URLs, without padding (RFC 4648, section 5).
+Result<std::string> decode_base64url(std::string_view text) {
+  std::string standard(text);
+  for (char& letter : standard) {
+    if (letter == '+' || letter == '/' || letter == '=') letter = '!';
+    if (letter == '-') letter = '+';
+    if (letter == '_') letter = '/';
+  }
+  if (standard.size() % 4 == 1)
+    return invalid_argument("illegal base64 data at input byte " + std::to_string(standard.size() - 1));
+  standard.append((4 - standard.size() % 4) % 4, '=');
+  return base::decode_base64(standard);
+}
+
+/// A moment, in seconds; 0 if it is not said.
+std::int64_t seconds_in(const hcl::Value& claims, std::string_view name) {
+  const hcl::Value* value = claims.find(name);
+  if (value == nullptr) return 0;
+  if (const std::int64_t* whole = value->as_int()) return *whole;
+  constexpr double kFarAway = 1e15;
+  const double* real = value->as_double();
+  return real != nullptr && std::abs(*real) < kFarAway ? static_cast<std::int64_t>(*real) : 0;
+}
+
+std::int64_t leeway(Duration wanted, std::int64_t otherwise) {
+  if (wanted < Duration::zero()) return 0;
+  const auto seconds = std::chrono::duration_cast<std::chrono::seconds>(wanted).count();
+  return seconds == 0 ? otherwise : seconds;
+}
+
+/// One text, or several.
+std::vector<std::string> texts_in(const hcl::Value& claims, std::string_view name) {
+  const hcl::Value* value = claims.find(name);
+  if (value == nullptr) return {};
+  if (const std::string* text = value->as_string()) return {*text};
+  std::vector<std::string> texts;
+  if (const hcl::Value::List* list = value->as_list()) {
+    for (const hcl::Value& element : *list) {
+      if (const std::string* text = element.as_string()) texts.push_back(*text);
+    }
+  }
+  return texts;
+}
+
+Status wrong_claims(std::string_view why) {
+  return invalid_argument("error validating claims: " + std::string(why));
+}
+
+Status check_audiences(const std::vector<std::string>& bound, const std::vector<std::string>& named) {
+  if (bound.empty()) {
+    return named.empty() ? Status() : wrong_claims("audience claim found in JWT but no audiences are bound");
+  }
+  const bool met = std::any_of(named.begin(), named.end(), [&](const std::string& name) {
+    return std::find(bound.begin(), bound.end(), name) != bound.end();
+  });
+  return met ? Status() : wrong_claims("aud claim does not match any bound audience");
+}
+
+}  // namespace
+
+Result<Jwt> parse_jwt(std::string_view text) {
+  if (text.size() > kMaxToken) return invalid_argument("the token is too long");
+  const std::vector<std::string_view> parts = base::split(text, '.');
+  if (parts.size() != 3) return invalid_argument("square/go-jose: compact JWS format must have three parts");
+  std::vector<std::string> decoded;
+  for (const std::string_view part : parts) {
+    Result<std::string> bytes = decode_base64url(part);
+    if (!bytes.ok()) return bytes.status();
+    decoded.push_back(*std::move(bytes));
+  }
+  const Result<hcl::Value> header = hcl::parse_json(decoded[0]);
+  Result<hcl::Value> claims = hcl::parse_json(decoded[1]);
+  if (!header.ok()) return header.status();
+  if (!claims.ok()) return claims.status();
+  if (claims->as_object() == nullptr) return invalid_argument("the token has no claims");
+  const auto text_of = [&](std::string_view name) {
+    const hcl::Value* value = header->find(name);
+    const std::string* found = value == nullptr ? nullptr : value->as_string();
+    return found == nullptr ? std::string() : *found;
+  };
+  return Jwt{text_of("alg"), text_of("kid"), std::string(parts[0]).append(".").append(parts[1]),
+             std::move(decoded[2]), *std::move(claims)};
+}
+
+Status check_claims(const hcl::Value& claims, const ClaimRules& rules, std::chrono::seconds now) {
+  constexpr std::int64_t kDefaultLeeway = 150;
+  constexpr std::int64_t kDefaultSkew = 60;
+  const std::string invalid = "square/go-jose/jwt: validation failed, ";
+  const std::int64_t issued = seconds_in(claims, "iat");
+  std::int64_t expires = seconds_in(claims, "exp");
+  std::int64_t begins = seconds_in(claims, "nbf");
+  if (issued == 0 && expires == 0 && begins == 0)
+    return invalid_argument("no issue time, notbefore, or expiration time encoded in token");
+  if (expires == 0) expires = std::max(issued, begins) + leeway(rules.expiration_leeway, kDefaultLeeway);
+  if (begins == 0) begins = issued != 0 ? issued : expires - leeway(rules.not_before_leeway, kDefaultLeeway);
+  const std::vector<std::string> issuers = texts_in(claims, "iss");
+  if (!rules.issuer.empty() && (issuers.size() != 1 || issuers.front() != rules.issuer))
+    return wrong_claims(invalid + "invalid issuer claim (iss)");
+  const std::int64_t skew = leeway(rules.clock_skew_leeway, kDefaultSkew);
+  if (now.count() + skew < begins) return wrong_claims(invalid + "token not valid yet (nbf)");
+  if (now.count() - skew > expires) return wrong_claims(invalid + "token is expired (exp)");
+  if (now.count() + skew < issued)
+    return wrong_claims("square/go-jose/jwt: validation field, token issued in the future (iat)");
+  return check_audiences(rules.audiences, texts_in(claims, "aud"));
+}
+
+const hcl::Value* find_claim(const hcl::Value& claims, std::string_view name) {
+  if (!name.starts_with('/')) return claims.find(name);
+  const hcl::Value* value = &claims;
+  for (const std::string_view part : base::split(name.substr(1), '/')) {
+    if (value != nullptr) value = value->find(part);
+  }
+  return value;
+}
+
+bool to_text(const hcl::Value& value, std::string& text) {
+  if (const std::string* found = value.as_string()) {
+    text = *found;
+  } else if (const bool* truth = value.as_bool()) {
+    text = *truth ? "true" : "false";
+  } else if (const std::int64_t* whole = value.as_int()) {
+    text = std::to_string(*whole);
+  } else if (const double* real = value.as_double(); real != nullptr && std::abs(*real) < 1e18) {
+    text = std::to_string(static_cast<std::int64_t>(*real));
+  } else {
+    return false;
+  }
+  return true;
+}
+
+// --- method config -----------------------------------------------------------------------------------------
+
+namespace {
+
+/// Reads the members of a configuration as Consul does: numbers for texts, and texts for numbers, are fine.
+class ConfigReader {
+ public:
+  explicit ConfigReader(const codec::Opaque& config) {
+    Result<hcl::Value> parsed = hcl::parse_json(config.json.empty() ? "{}" : config.json);
+    if (parsed.ok()) config_ = *std::move(parsed);
+  }
+
+  void read(std::string_view name, std::string& out) {
+    if (const hcl::Value* value = take(name); value != nullptr && !to_text(*value, out))
+      errors_.push_back(quoted(name) + " expected type 'string'");
+  }
+  void read(std::string_view name, std::vector<std::string>& out) {
+    const hcl::Value* value = take(name);
+    if (value == nullptr) return;
+    if (const hcl::Value::List* list = value->as_list()) {
+      for (const hcl::Value& element : *list) to_text(element, out.emplace_back());
+    } else {
+      to_text(*value, out.emplace_back());
+    }
+  }
+  void read(std::string_view name, std::map<std::string, std::string>& out) {
+    const hcl::Value* value = take(name);
+    if (value == nullptr) return;
+    const hcl::Value::Object* members = value->as_object();
+    if (members == nullptr) {
+      errors_.push_back(quoted(name) + " expected a map");
+      return;
+    }
+    for (const auto& [key, mapped] : *members) to_text(mapped, out[key]);
+  }
+  void read(std::string_view name, Duration& out) {
+    const hcl::Value* value = take(name);
+    std::string text;
+    if (value == nullptr || !to_text(*value, text)) return;
+    std::int64_t number = 0;
+    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
+    if (error != std::errc() || end != text.data() + text.size()) {
+      errors_.push_back("cannot parse '" + std::string(name) + "' as int: strconv.ParseInt: parsing " +
+                        base::go_quote(text) + ": invalid syntax");
+    }
+    out = Duration(number);
+  }
+
+  /// What was wrong with it, in Consul's words.
+  Status finish() {
+    std::string unknown;
+    if (const hcl::Value::Object* members = config_.as_object()) {
+      std::set<std::string> names;
+      for (const auto& [name, value] : *members) {
+        if (known_.count(base::to_lower(name)) == 0) names.insert(name);
+      }
+      for (const std::string& name : names) unknown += (unknown.empty() ? "" : ", ") + name;
+    }
+    if (!unknown.empty()) errors_.push_back("'' has invalid keys: " + unknown);
+    if (errors_.empty()) return {};
+    std::sort(errors_.begin(), errors_.end());
+    std::string text = "error decoding config: " + std::to_string(errors_.size()) + " error(s) decoding:\n";
+    for (const std::string& error : errors_) text += "\n* " + error;
+    return invalid_argument(std::move(text));
+  }
+
+ private:
+  static std::string quoted(std::string_view name) { return "'" + std::string(name) + "'"; }
+
+  /// Names are compared without regard to case.
+  const hcl::Value* take(std::string_view name) {
+    known_.insert(base::to_lower(name));
+    const hcl::Value::Object* members = config_.as_object();
+    if (members == nullptr) return nullptr;
+    for (const auto& [key, value] : *members) {
+      if (base::equal_ignoring_case(key, name) && !value.is_null()) return &value;
+    }
+    return nullptr;
+  }
+
+  hcl::Value config_{hcl::Value::Object()};
+  std::set<std::string> known_;
+  std::vector<std::string> errors_;
+};
+
+}  // namespace
+
+Result<JwtConfig> read_jwt_config(const model::AuthMethod& method) {
+  JwtConfig config;
+  ConfigReader reader(method.config);
+  reader.read("JWTSupportedAlgs", config.algorithms);
+  reader.read("BoundAudiences", config.rules.audiences);
+  reader.read("ClaimMappings", config.claim_mappings);
+  reader.read("ListClaimMappings", config.list_claim_mappings);
+  reader.read("OIDCDiscoveryURL", config.discovery_url);
+  reader.read("OIDCDiscoveryCACert", config.discovery_ca);
+  reader.read("JWKSURL", config.jwks_url);
+  reader.read("JWKSCACert", config.jwks_ca);
+  reader.read("JWTValidationPubKeys", config.keys);
+  reader.read("BoundIssuer", config.rules.issuer);
+  reader.read("ExpirationLeeway", config.rules.expiration_leeway);
+  reader.read("NotBeforeLeeway", config.rules.not_before_leeway);
+  reader.read("ClockSkewLeeway", config.rules.clock_skew_leeway);
+  if (Status status = reader.finish(); !status.ok()) return status;
+  return config;
+}
+
+Result<KubernetesConfig> read_kubernetes_config(const model::AuthMethod& method) {
+  KubernetesConfig config;
+  ConfigReader reader(method.config);
+  reader.read("Host", config.host);
+  reader.read("CACert", config.ca);
+  reader.read("ServiceAccountJWT", config.token);
+  if (Status status = reader.finish(); !status.ok()) return status;
+  return config;
+}
+
+// --- methods -----------------------------------------------------------------------------------------------
+
 namespace {
 
 constexpr std::size_t kLongestRoleName = 256;

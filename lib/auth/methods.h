@@ -1,10 +1,7 @@
 #pragma once
 
-/// \file
-/// Ways to get a token for a proof that somebody else gave: JSON web tokens, with keys that are known or are
-/// fetched, and service accounts of Kubernetes
-/// (https://developer.hashicorp.com/consul/docs/security/acl/auth-methods).
-
+#include <chrono>
+#include <cstdint>
 #include <functional>
 #include <map>
 #include <memory>
@@ -14,14 +11,93 @@
 
 #include <discovery/async.h>
 #include <discovery/status.h>
+#include <discovery/types.h>
 
-#include "lib/auth/jwt.h"
 #include "lib/codec/describe.h"
 #include "lib/env/env.h"
+#include "lib/hcl/hcl.h"
 #include "lib/health/dial.h"
 #include "lib/model/acl.h"
 
 namespace discovery::auth {
+
+// --- jwt ---------------------------------------------------------------------------------------------------
+// JSON web tokens (RFC 7519): what they say, and whether they may say it. Pure.
+
+/// The longest token that is looked at.
+inline constexpr std::size_t kMaxToken = 64U << 10;
+
+/// A token that was taken apart; nobody has looked at its signature yet.
+struct Jwt {
+  std::string algorithm{};
+  std::string key_id{};
+  std::string text{};  ///< what is signed
+  std::string signature{};
+  hcl::Value claims{};
+};
+
+/// kInvalidArgument in the words of Consul's parser.
+Result<Jwt> parse_jwt(std::string_view text);
+
+/// What is asked of a token's claims
+/// (https://developer.hashicorp.com/consul/docs/security/acl/auth-methods/jwt).
+struct ClaimRules {
+  std::string issuer{};  ///< empty: any
+  std::vector<std::string> audiences{};
+  /// \name Where a token does not say when it begins or ends, and for clocks that differ
+  /// 0: the default; below: none.
+  /// @{
+  Duration expiration_leeway{};
+  Duration not_before_leeway{};
+  Duration clock_skew_leeway{};
+  /// @}
+};
+
+/// kInvalidArgument with Consul's text: it is not for us, or not now.
+Status check_claims(const hcl::Value& claims, const ClaimRules& rules, std::chrono::seconds now);
+
+/// A claim, by its name or a JSON pointer such as "/nested/group"; null if there is none.
+const hcl::Value* find_claim(const hcl::Value& claims, std::string_view name);
+
+/// A text, number or truth as text; false for anything else.
+bool to_text(const hcl::Value& value, std::string& text);
+
+// --- method config -----------------------------------------------------------------------------------------
+// The configurations of auth methods, by their types. Pure.
+
+inline constexpr std::string_view kJwt = "jwt";
+inline constexpr std::string_view kKubernetes = "kubernetes";
+
+/// \name What binding rules bind
+/// @{
+inline constexpr std::string_view kBindsService = "service";
+inline constexpr std::string_view kBindsNode = "node";
+inline constexpr std::string_view kBindsRole = "role";
+/// @}
+
+/// Whose tokens count, and what is taken from them.
+struct JwtConfig {
+  std::vector<std::string> keys{};  ///< PEM
+  std::string jwks_url{}, jwks_ca{};
+  std::string discovery_url{}, discovery_ca{};
+  std::vector<std::string> algorithms{};
+  std::map<std::string, std::string> claim_mappings{}, list_claim_mappings{};
+  ClaimRules rules{};
+};
+/// kInvalidArgument with Consul's text.
+Result<JwtConfig> read_jwt_config(const model::AuthMethod& method);
+
+/// Who is asked about service accounts.
+struct KubernetesConfig {
+  std::string host{}, ca{};
+  std::string token{};  ///< what it is asked with
+};
+Result<KubernetesConfig> read_kubernetes_config(const model::AuthMethod& method);
+
+// --- methods -----------------------------------------------------------------------------------------------
+// Ways to get a token for a proof that somebody else gave: JSON web tokens, with keys that are known or are
+// fetched, and service accounts of Kubernetes
+// (https://developer.hashicorp.com/consul/docs/security/acl/auth-methods).
 
 /// What a proof says of somebody. Binding rules select by it, and name things after it.
 struct Proven {

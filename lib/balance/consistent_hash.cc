@@ -5,7 +5,6 @@
 #include <utility>
 #include <vector>
 
-#include "lib/balance/mix.h"
 #include "lib/balance/policy.h"
 
 namespace discovery::balance {

@@ -5,7 +5,6 @@
 #include <exception>
 #include <vector>
 
-#include "lib/balance/mix.h"
 #include "lib/balance/policy.h"
 
 namespace discovery::balance {

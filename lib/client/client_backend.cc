@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "lib/env/on_loop.h"
+#include "lib/env/env.h"
 #include "lib/rpc/sharing.h"
 
 namespace discovery::client {

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "lib/base/and_then.h"
-#include "lib/env/on_loop.h"
+#include "lib/env/env.h"
 #include "lib/gossip/consul_pool.h"
 #include "lib/model/prepared_query.h"
 #include "lib/server/leader_route.h"

@@ -6,7 +6,7 @@
 #include <map>
 #include <string>
 
-#include "lib/acl/identity.h"
+#include "lib/acl/authorizer.h"
 #include "lib/env/env.h"
 #include "lib/model/backend.h"
 

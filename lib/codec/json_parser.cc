@@ -19,7 +19,7 @@
 #include <rapidjson/stream.h>
 
 #include "lib/base/strings.h"
-#include "lib/codec/json_reader.h"
+#include "lib/codec/record_reader.h"
 
 namespace discovery::codec {
 

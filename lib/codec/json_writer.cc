@@ -7,8 +7,7 @@
 #include <cstring>
 
 #include "lib/base/encoding.h"
-#include "lib/base/go_number.h"
-#include "lib/base/go_time.h"
+#include "lib/base/go_format.h"
 #include "lib/base/strings.h"
 
 namespace discovery::codec {

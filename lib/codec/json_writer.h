@@ -15,7 +15,6 @@
 #include <discovery/types.h>
 
 #include "lib/codec/describe.h"
-#include "lib/codec/traits.h"
 
 namespace discovery::codec {
 

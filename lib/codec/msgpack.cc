@@ -7,7 +7,6 @@
 
 #include <msgpack.hpp>
 
-#include "lib/codec/json_reader.h"
 #include "lib/codec/record_reader.h"
 
 namespace discovery::codec {

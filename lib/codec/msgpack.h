@@ -20,9 +20,8 @@
 #include <discovery/status.h>
 #include <discovery/types.h>
 
-#include "lib/base/go_time.h"
+#include "lib/base/go_format.h"
 #include "lib/codec/describe.h"
-#include "lib/codec/traits.h"
 #include "lib/codec/tree.h"
 
 namespace discovery::codec {

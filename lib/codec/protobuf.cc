@@ -3,7 +3,7 @@
 #include <bit>
 #include <optional>
 
-#include "lib/codec/json_reader.h"
+#include "lib/codec/record_reader.h"
 #include "lib/codec/tree.h"
 
 namespace discovery::codec {

@@ -20,7 +20,7 @@
 #include <utility>
 #include <vector>
 
-#include "lib/codec/traits.h"
+#include "lib/codec/describe.h"
 
 namespace discovery::codec {
 

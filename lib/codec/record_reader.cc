@@ -4,7 +4,7 @@
 #include <cstdint>
 
 #include "lib/base/encoding.h"
-#include "lib/base/go_time.h"
+#include "lib/base/go_format.h"
 #include "lib/base/strings.h"
 #include "lib/codec/json_writer.h"
 

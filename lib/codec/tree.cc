@@ -6,7 +6,7 @@
 #include <system_error>
 #include <utility>
 
-#include "lib/base/go_number.h"
+#include "lib/base/go_format.h"
 
 namespace discovery::codec {
 namespace {

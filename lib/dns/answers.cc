@@ -8,7 +8,7 @@
 #include <absl/container/flat_hash_map.h>
 #include <absl/container/flat_hash_set.h>
 
-#include "lib/base/go_time.h"
+#include "lib/base/go_format.h"
 #include "lib/base/strings.h"
 #include "lib/dns/instance.h"
 #include "lib/dns/lookup.h"

@@ -14,9 +14,9 @@
 
 #include <discovery/status.h>
 
+#include "lib/dns/lookup.h"
 #include "lib/dns/message.h"
-#include "lib/dns/options.h"
-#include "lib/model/answer.h"
+#include "lib/model/backend.h"
 #include "lib/model/query.h"
 
 namespace discovery::dns {

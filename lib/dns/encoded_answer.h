@@ -4,16 +4,49 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <span>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "lib/dns/answers.h"
-#include "lib/dns/draw.h"
+#include "lib/dns/lookup.h"
 #include "lib/dns/message.h"
-#include "lib/dns/options.h"
+#include "lib/model/backend.h"
 
 namespace discovery::dns {
+
+/// Random numbers for the order of records: fast, evenly spread, not secret (splitmix64,
+/// https://prng.di.unimi.it). Threads: one at a time.
+class Draw {
+ public:
+  explicit Draw(std::uint64_t seed) noexcept : state_(seed) {}
+
+  std::uint64_t next() noexcept {
+    std::uint64_t z = (state_ += 0x9E3779B97F4A7C15U);
+    z = (z ^ (z >> 30)) * 0xBF58476D1CE4E5B9U;
+    z = (z ^ (z >> 27)) * 0x94D049BB133111EBU;
+    return z ^ (z >> 31);
+  }
+
+  /// Each number below `bound` with the same probability; `bound` is not 0.
+  std::uint32_t below(std::uint32_t bound) noexcept {
+    // D. Lemire, "Fast random integer generation in an interval": a multiplication instead of a division, and
+    // a second try for the few draws that would favour some numbers.
+    std::uint64_t product = (next() >> 32) * bound;
+    if (static_cast<std::uint32_t>(product) < bound) {
+      const std::uint32_t uneven = (0U - bound) % bound;
+      while (static_cast<std::uint32_t>(product) < uneven) product = (next() >> 32) * bound;
+    }
+    return static_cast<std::uint32_t>(product >> 32);
+  }
+
+ private:
+  std::uint64_t state_;
+};
+
+// --- encoded answer ----------------------------------------------------------------------------------------
 
 /// What limits a packet.
 struct PacketRule {
@@ -146,6 +179,72 @@ class EncodedAnswer {
   std::vector<std::uint32_t> answer_at_;  ///< of the chosen, while a packet is written
   std::vector<std::uint32_t> seen_;       ///< by target: the last walk that met it
   std::uint32_t walk_ = 0;
+};
+
+// --- answer cache ------------------------------------------------------------------------------------------
+
+/// Encoded answers by question, each as long as nothing that it was made from has changed. Bounded in entries
+/// and bytes; when it is full, those go that were not asked for since it was last swept (the clock
+/// algorithm), so that a flood of new names does not push out the busy ones. It begins small, and grows with
+/// what it holds. find() does not allocate.
+/// Threads: one at a time.
+class AnswerCache {
+ public:
+  struct Limits {
+    std::size_t entries = 8192;          ///< rounded up to a power of two
+    std::size_t bytes = 64U << 20;       ///< of all entries
+    std::size_t entry_bytes = 4U << 20;  ///< of one; larger ones are not kept
+  };
+
+  /// An answer and the results that it was made from.
+  struct Entry {
+    std::string key;
+    EncodedAnswer answer;
+    std::vector<std::shared_ptr<const model::SharedAnswer>> sources;
+
+    bool is_superseded() const noexcept {
+      for (const auto& source : sources) {
+        if (source->superseded()) return true;
+      }
+      return false;
+    }
+  };
+
+  explicit AnswerCache(const Limits& limits);
+
+  /// The answer, or null. Valid until the next insert() or clear().
+  EncodedAnswer* find(std::string_view key);
+  void insert(std::unique_ptr<Entry> entry);
+  void clear();
+
+  std::size_t bytes() const noexcept { return bytes_; }
+  std::size_t size() const noexcept { return size_; }
+
+ private:
+  static constexpr std::size_t kWays = 8;
+  static constexpr std::size_t kFirstSets = 8;
+
+  struct Slot {
+    std::uint64_t hash = 0;
+    std::unique_ptr<Entry> entry;
+    std::size_t bytes = 0;
+    bool used = false;  ///< found since the hand last passed
+  };
+
+  Slot* set_of(std::uint64_t hash) { return &slots_[(hash & set_mask_) * kWays]; }
+  void drop(Slot& slot);
+  void grow();
+  Slot* free_in(Slot* set);
+  Slot& room_for(std::uint64_t hash);
+  void sweep(std::size_t limit);
+
+  Limits limits_;
+  const std::size_t max_sets_;
+  std::vector<Slot> slots_;
+  std::size_t set_mask_ = 0;
+  std::size_t hand_ = 0;
+  std::size_t bytes_ = 0;
+  std::size_t size_ = 0;
 };
 
 }  // namespace discovery::dns

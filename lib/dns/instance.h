@@ -8,10 +8,9 @@
 #include <variant>
 #include <vector>
 
-#include "lib/dns/domain_name.h"
 #include "lib/dns/ip_address.h"
+#include "lib/dns/lookup.h"
 #include "lib/dns/message.h"
-#include "lib/dns/options.h"
 #include "lib/model/records.h"
 
 namespace discovery::dns {

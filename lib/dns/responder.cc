@@ -13,8 +13,8 @@
 
 #include <absl/container/flat_hash_map.h>
 
-#include "lib/dns/answer_cache.h"
 #include "lib/dns/answers.h"
+#include "lib/dns/encoded_answer.h"
 
 namespace discovery::dns {
 namespace {

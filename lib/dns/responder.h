@@ -9,8 +9,8 @@
 #include <discovery/env.h>
 
 #include "lib/dns/encoded_answer.h"
-#include "lib/dns/options.h"
-#include "lib/dns/recursor.h"
+#include "lib/dns/forwarder.h"
+#include "lib/dns/lookup.h"
 #include "lib/model/backend.h"
 
 namespace discovery::dns {

@@ -16,8 +16,8 @@
 #include <asio/post.hpp>
 
 #include "lib/env/asio_loop.h"
+#include "lib/env/env.h"
 #include "lib/env/posix.h"
-#include "lib/env/tail_buffer.h"
 
 namespace discovery::env {
 namespace {

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "lib/env/tail_buffer.h"
+#include "lib/env/env.h"
 
 namespace discovery::env {
 

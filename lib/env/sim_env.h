@@ -24,7 +24,6 @@
 #include <discovery/types.h>
 
 #include "lib/env/env.h"
-#include "lib/env/random.h"
 #include "lib/env/sim_files.h"
 
 namespace discovery::env {

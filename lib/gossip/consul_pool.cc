@@ -4,7 +4,7 @@
 #include <charconv>
 #include <utility>
 
-#include "lib/base/go_time.h"
+#include "lib/base/go_format.h"
 #include "lib/base/strings.h"
 
 namespace discovery::gossip {

@@ -12,7 +12,7 @@
 #include <string_view>
 #include <vector>
 
-#include "lib/base/labels.h"
+#include "lib/base/text.h"
 #include "lib/gossip/serf.h"
 
 namespace discovery::gossip {

@@ -9,7 +9,7 @@
 
 #include <discovery/types.h>
 
-#include "lib/balance/mix.h"
+#include "lib/balance/policy.h"
 #include "lib/base/text.h"
 #include "lib/model/records.h"
 

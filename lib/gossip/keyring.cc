@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "lib/base/encoding.h"
-#include "lib/codec/json_reader.h"
+#include "lib/codec/record_reader.h"
 
 namespace discovery::gossip {
 

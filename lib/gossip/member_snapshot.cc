@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "lib/base/go_number.h"
+#include "lib/base/go_format.h"
 
 namespace discovery::gossip {
 namespace {

@@ -3,9 +3,11 @@
 #include <algorithm>
 #include <array>
 #include <numeric>
+#include <utility>
 
+#include "lib/base/go_format.h"
 #include "lib/base/strings.h"
-#include "lib/env/dial_failure.h"
+#include "lib/env/env.h"
 
 namespace discovery::gossip {
 namespace {
@@ -564,6 +566,46 @@ void Pool::write_snapshot() {
   };
   const auto written = [this, changes = snapshot_changes_] { snapshot_written_ = changes; };
   if (!workers_->run(std::move(write), written).ok()) snapshot_changed();  // the last one is not done yet
+}
+
+// --- retry join --------------------------------------------------------------------------------------------
+
+RetryJoin::RetryJoin(env::Env& env, RetryJoinOptions options, Attempt attempt,
+                     UniqueFunction<void(Result<std::size_t>)> done)
+    : env_(env),
+      options_(std::move(options)),
+      attempt_(std::move(attempt)),
+      done_(std::move(done)),
+      timer_(env.make_timer()) {
+  if (options_.addresses.empty()) return;
+  log(Level::kInfo, "Joining cluster...");
+  this->attempt();
+}
+
+void RetryJoin::log(Level level, const std::string& message) {
+  env_.log().write(level, "agent", message + " cluster=" + options_.pool);
+}
+
+void RetryJoin::attempt() {
+  ++attempts_;
+  attempt_(options_.addresses, [this, life = std::weak_ptr(life_)](const Result<std::size_t>& joined) {
+    if (!life.expired()) finish(joined);
+  });
+}
+
+void RetryJoin::finish(const Result<std::size_t>& joined) {
+  if (joined.ok()) {
+    log(Level::kInfo,
+        "Join cluster completed. Synced with initial agents num_agents=" + std::to_string(*joined));
+    return done_(joined);
+  }
+  if (options_.max_attempts > 0 && attempts_ >= options_.max_attempts) {
+    log(Level::kError, "max join retry exhausted, exiting error=" + joined.status().message());
+    return done_(joined);
+  }
+  log(Level::kWarn, "Join cluster failed, will retry retry_interval=" +
+                        base::format_go_duration(options_.interval) + " error=" + joined.status().message());
+  timer_->start(options_.interval, [this] { attempt(); });
 }
 
 }  // namespace discovery::gossip

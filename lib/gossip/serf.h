@@ -19,7 +19,7 @@
 #include <discovery/status.h>
 #include <discovery/types.h>
 
-#include "lib/base/labels.h"
+#include "lib/base/text.h"
 #include "lib/gossip/coordinate.h"
 #include "lib/gossip/keyring.h"
 #include "lib/gossip/swim.h"

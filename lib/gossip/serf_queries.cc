@@ -2,7 +2,7 @@
 #include <utility>
 
 #include "lib/base/encoding.h"
-#include "lib/filter/pattern.h"
+#include "lib/filter/filter.h"
 #include "lib/gossip/serf.h"
 
 namespace discovery::gossip {

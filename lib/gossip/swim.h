@@ -30,7 +30,7 @@
 #include <discovery/status.h>
 #include <discovery/types.h>
 
-#include "lib/balance/mix.h"
+#include "lib/balance/policy.h"
 #include "lib/base/text.h"
 #include "lib/gossip/address.h"
 #include "lib/gossip/broadcasts.h"

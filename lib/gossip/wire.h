@@ -15,8 +15,8 @@
 #include <utility>
 #include <vector>
 
+#include "lib/codec/describe.h"
 #include "lib/codec/msgpack.h"
-#include "lib/codec/traits.h"
 #include "lib/gossip/records.h"
 
 namespace discovery::gossip {

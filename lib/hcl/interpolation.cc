@@ -9,7 +9,7 @@
 #include <variant>
 #include <vector>
 
-#include "lib/base/go_number.h"
+#include "lib/base/go_format.h"
 #include "lib/base/strings.h"
 #include "lib/hcl/lexer.h"
 

@@ -17,7 +17,6 @@
 #include "lib/codec/json_writer.h"
 #include "lib/hcl/hcl.h"
 #include "lib/hcl/lexer.h"
-#include "lib/hcl/object_builder.h"
 
 namespace discovery::hcl {
 namespace {

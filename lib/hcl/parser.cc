@@ -8,7 +8,6 @@
 #include "lib/base/strings.h"
 #include "lib/hcl/hcl.h"
 #include "lib/hcl/lexer.h"
-#include "lib/hcl/object_builder.h"
 
 namespace discovery::hcl {
 namespace {

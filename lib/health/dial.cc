@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "lib/env/dial_failure.h"
+#include "lib/env/env.h"
 
 namespace discovery::health {
 namespace {

@@ -5,9 +5,9 @@
 #include <utility>
 
 #include "lib/base/strings.h"
-#include "lib/health/bounded_probe.h"
 #include "lib/health/grpc_health.h"
-#include "lib/health/url.h"
+#include "lib/health/probe.h"
+#include "lib/health/web_request.h"
 #include "lib/http2/client.h"
 
 namespace discovery::health {

@@ -11,9 +11,8 @@
 #include "lib/base/encoding.h"
 #include "lib/base/strings.h"
 #include "lib/base/text.h"
-#include "lib/health/bounded_probe.h"
 #include "lib/health/probe.h"
-#include "lib/health/url.h"
+#include "lib/health/web_request.h"
 #include "lib/http1/client.h"
 
 namespace discovery::health {

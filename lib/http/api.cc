@@ -1,17 +1,30 @@
 #include "lib/http/api.h"
 
 #include <algorithm>
+#include <functional>
 #include <memory>
 #include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
 
-#include "lib/http/gzip.h"
+#include "lib/http/context.h"
 #include "lib/http/path.h"
+#include "lib/http/rendering.h"
 #include "lib/http/request_log.h"
 
 namespace discovery::http {
+
+bool CacheNotes::note(std::string_view spelling) {
+  const std::uint64_t hash = std::hash<std::string_view>{}(spelling) | 1;  // 0 is an empty slot
+  std::uint64_t& slot = hashes_[(hash >> 1) % kSlots];
+  const bool known = slot == hash;
+  slot = hash;
+  return known;
+}
+
+// --- api ---------------------------------------------------------------------------------------------------
+
 namespace {
 
 constexpr std::size_t kMethods = static_cast<std::size_t>(Method::kOther) + 1;

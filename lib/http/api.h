@@ -5,13 +5,12 @@
 #include <string_view>
 #include <vector>
 
-#include "lib/http/browser_guard.h"
 #include "lib/http/context.h"
-#include "lib/http/network.h"
+#include "lib/http/guards.h"
 #include "lib/http/options.h"
 #include "lib/http/router.h"
 #include "lib/http/site.h"
-#include "lib/http1/handler.h"
+#include "lib/http1/message.h"
 
 namespace discovery::http {
 

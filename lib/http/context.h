@@ -9,7 +9,6 @@
 
 #include "lib/env/env.h"
 #include "lib/env/log_tap.h"
-#include "lib/http/bound_sessions.h"
 #include "lib/http/feeds.h"
 #include "lib/http/live/streams.h"
 #include "lib/http/options.h"
@@ -18,10 +17,10 @@
 #include "lib/http1/message.h"
 #include "lib/metrics/registry.h"
 #include "lib/model/agent_control.h"
+#include "lib/model/authority.h"
 #include "lib/model/backend.h"
-#include "lib/model/chronicle.h"
+#include "lib/model/cluster.h"
 #include "lib/model/event.h"
-#include "lib/model/leaf.h"
 #include "lib/model/local_agent.h"
 
 namespace discovery::http {

@@ -6,8 +6,7 @@
 #include <optional>
 #include <utility>
 
-#include "lib/base/go_number.h"
-#include "lib/base/go_time.h"
+#include "lib/base/go_format.h"
 #include "lib/base/strings.h"
 #include "lib/http/rendering.h"
 #include "lib/model/prepared_query.h"

@@ -12,9 +12,8 @@
 #include <discovery/status.h>
 #include <discovery/types.h>
 
-#include "lib/http/reply.h"
-#include "lib/http/request.h"
-#include "lib/http/view.h"
+#include "lib/http/exchange.h"
+#include "lib/http/rendering.h"
 #include "lib/model/query.h"
 
 namespace discovery::http {

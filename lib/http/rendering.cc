@@ -1,15 +1,239 @@
 #include "lib/http/rendering.h"
 
+#include <zlib.h>
+
 #include <algorithm>
+#include <limits>
+#include <memory>
 #include <new>
+#include <string_view>
 #include <type_traits>
 #include <utility>
 #include <variant>
+#include <vector>
 
-#include "lib/http/gzip.h"
-#include "lib/http/json_size.h"
+#include "lib/base/go_format.h"
+#include "lib/base/strings.h"
+#include "lib/model/authority.h"
+#include "lib/model/prepared_query.h"
+#include "lib/model/topology.h"
 
 namespace discovery::http {
+namespace {
+
+constexpr int kGzipFormat = 16 + MAX_WBITS;
+constexpr int kDefaultMemoryLevel = 8;
+
+/// The weight among the parameters of a coding; 1 where none is given, 0 where it cannot be read.
+double weight(std::string_view parameters) {
+  for (std::size_t start = 0; start < parameters.size();) {
+    const std::size_t end = std::min(parameters.find(';', start), parameters.size());
+    const std::string_view parameter = base::trim(parameters.substr(start, end - start));
+    start = end + 1;
+    if (parameter.size() < 2 || (parameter[0] != 'q' && parameter[0] != 'Q') || parameter[1] != '=') continue;
+    const auto value = base::parse_go_float(parameter.substr(2));
+    return value.ok() ? *value : 0;
+  }
+  return 1;
+}
+
+}  // namespace
+
+bool accepts_gzip(std::string_view accept_encoding) {
+  for (std::size_t start = 0; start < accept_encoding.size();) {
+    const std::size_t end = std::min(accept_encoding.find(',', start), accept_encoding.size());
+    const std::string_view coding = accept_encoding.substr(start, end - start);
+    start = end + 1;
+    const std::size_t name_end = std::min(coding.find(';'), coding.size());
+    if (!base::equal_ignoring_case(base::trim(coding.substr(0, name_end)), "gzip")) continue;
+    return name_end == coding.size() || weight(coding.substr(name_end + 1)) > 0;
+  }
+  return false;
+}
+
+std::string gzip(std::string_view bytes) {
+  if (bytes.size() > std::numeric_limits<uInt>::max()) return {};
+  z_stream stream{};
+  if (deflateInit2(&stream, Z_BEST_SPEED, Z_DEFLATED, kGzipFormat, kDefaultMemoryLevel, Z_DEFAULT_STRATEGY) !=
+      Z_OK) {
+    return {};
+  }
+  const std::unique_ptr<z_stream, int (*)(z_stream*)> ended_at_last(&stream, deflateEnd);
+  std::string out(deflateBound(&stream, bytes.size()), '\0');
+  stream.next_in = reinterpret_cast<Bytef*>(const_cast<char*>(bytes.data()));  // zlib only reads it
+  stream.avail_in = static_cast<uInt>(bytes.size());
+  stream.next_out = reinterpret_cast<Bytef*>(out.data());
+  stream.avail_out = static_cast<uInt>(out.size());
+  const bool done =
+      out.size() <= std::numeric_limits<uInt>::max() && deflate(&stream, Z_FINISH) == Z_STREAM_END;
+  out.resize(done ? stream.total_out : 0);
+  return out;
+}
+
+std::string gunzip(std::string_view compressed) {
+  if (compressed.size() > std::numeric_limits<uInt>::max()) return {};
+  z_stream stream{};
+  if (inflateInit2(&stream, kGzipFormat) != Z_OK) return {};
+  const std::unique_ptr<z_stream, int (*)(z_stream*)> ended_at_last(&stream, inflateEnd);
+  stream.next_in = reinterpret_cast<Bytef*>(const_cast<char*>(compressed.data()));  // zlib only reads it
+  stream.avail_in = static_cast<uInt>(compressed.size());
+  std::string out;
+  constexpr std::size_t kPiece = 64U << 10;
+  int result = Z_OK;
+  while (result == Z_OK) {
+    const std::size_t size = out.size();
+    out.resize(size + kPiece);
+    stream.next_out = reinterpret_cast<Bytef*>(out.data() + size);
+    stream.avail_out = kPiece;
+    result = inflate(&stream, Z_NO_FLUSH);
+    out.resize(size + kPiece - stream.avail_out);
+  }
+  return result == Z_STREAM_END ? out : std::string();
+}
+
+// --- JSON size ---------------------------------------------------------------------------------------------
+
+namespace {
+
+/// The usual lengths of records: names of fields, punctuation, short values.
+constexpr std::size_t kKey = 160;
+constexpr std::size_t kSmallRecord = 250;
+constexpr std::size_t kService = 450;
+constexpr std::size_t kText = 8;  // in a list or a map, without what it says
+
+template <class T>
+concept List = !std::is_convertible_v<const T&, std::string_view> && requires(const T& list) {
+  list.begin();
+};
+
+/// Adds up, until it is enough. Large may be what has no bound of its own: texts and lists.
+class Counter {
+ public:
+  explicit Counter(std::size_t enough) : enough_(enough) {}
+
+  std::size_t size() const noexcept { return size_; }
+
+  void add(std::string_view text) { size_ += kText + text.size(); }
+  void add(const model::KvEntryRef& entry) { add_key(*entry, true); }
+  void add(const model::NodePtr& node) {
+    size_ += kSmallRecord;
+    add(node->tagged_addresses);
+    add(node->meta);
+  }
+  void add(const model::ServicePtr& service) {
+    size_ += kService;
+    add(service->tags);
+    add(service->meta);
+    add(service->tagged_addresses);
+    if (!service->proxy) return;
+    add(service->proxy->config.json);
+    for_each(service->proxy->expose.paths,
+             [&](const auto& path) { size_ += kSmallRecord + path.path.size(); });
+    for_each(service->proxy->upstreams,
+             [&](const auto& upstream) { size_ += kSmallRecord + upstream.config.json.size(); });
+  }
+  void add(const model::CheckPtr& check) {
+    size_ += kSmallRecord + check->notes.size() + check->output.size();
+    add(check->service_tags);
+    if (!check->definition) return;
+    add(check->definition->body);
+    add(check->definition->header);
+    add(check->definition->script_args);
+  }
+  void add(const model::SessionPtr& session) {
+    size_ += kSmallRecord;
+    add(session->checks);
+    if (session->node_checks) add(*session->node_checks);
+    if (session->service_checks) size_ += kSmallRecord * session->service_checks->size();
+  }
+  void add(const model::AuthorityPtr& authority) {
+    for_each(authority->roots, [&](const auto& root) { size_ += kSmallRecord + root.root_cert.size(); });
+  }
+  void add(const model::QueryExecutionPtr& found) { add(found->nodes); }
+  void add(const model::AclRecord&) { size_ += kSmallRecord; }
+  void add(const model::ServedService& service) { add(service.instances); }
+  void add(const model::TopologyPtr& topology) {
+    add(topology->upstreams.instances);
+    add(topology->downstreams.instances);
+  }
+  /// Records that are small, and few.
+  template <class Record>
+  void add(const std::shared_ptr<const Record>&) {
+    size_ += kSmallRecord;
+  }
+  void add(const model::CoordinatePtr& coordinate) {
+    size_ += kSmallRecord + 3 * kText * coordinate->coordinate.vec.size();
+  }
+  void add(const model::ServiceNode& row) {
+    add(row.node);
+    add(row.service);
+  }
+  void add(const model::CheckServiceNode& row) {
+    add(row.node);
+    add(row.service);
+    add(row.checks);
+  }
+  void add(const model::NodeServices& of_node) { add(of_node.services); }
+  void add(const model::NodeDetail& row) {
+    add(row.node);
+    add(row.services);
+    add(row.checks);
+  }
+  void add(const model::Count&) { size_ += kText; }
+  void add(const model::AgentService& own) { add(own.service); }
+  void add(const model::ServiceAddress& address) { add(address.address); }
+  void add(const model::TxnKey& key) { add_key(*key.entry, key.shows_value); }
+  void add(const model::TxnRow& row) {
+    std::visit([&](const auto& shown) { add(shown); }, row);
+  }
+  void add(const model::TxnResults& results) { add(results.rows); }
+  template <class Key, class Value>
+  void add(const std::pair<Key, Value>& entry) {
+    add(entry.first);
+    add(entry.second);
+  }
+  template <List Items>
+  void add(const Items& items) {
+    for_each(items, [&](const auto& item) { add(item); });
+  }
+
+ private:
+  template <class Items, class Add>
+  void for_each(const Items& items, Add&& add_one) {
+    for (const auto& item : items) {
+      if (size_ > enough_) return;
+      add_one(item);
+    }
+  }
+  void add_key(const model::KvEntry& entry, bool shows_value) {
+    size_ += kKey + entry.key().size() + (shows_value ? entry.value().size() / 3 * 4 : 0);
+  }
+
+  std::size_t size_ = 0;
+  const std::size_t enough_;
+};
+
+template <class What>
+std::size_t count(const What& what, std::size_t enough) {
+  Counter counter(enough);
+  counter.add(what);
+  return counter.size();
+}
+
+}  // namespace
+
+std::size_t json_size(const model::Value& value, std::size_t enough) {
+  return std::visit([enough](const auto& rows) { return count(rows, enough); }, value);
+}
+std::size_t json_size(std::span<const model::AgentService> services, std::size_t enough) {
+  return count(services, enough);
+}
+std::size_t json_size(std::span<const model::CheckPtr> checks, std::size_t enough) {
+  return count(checks, enough);
+}
+
+// --- rendering ---------------------------------------------------------------------------------------------
+
 namespace {
 
 using Form = model::SharedAnswer::Form;

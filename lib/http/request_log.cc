@@ -7,9 +7,8 @@
 #include <string_view>
 #include <utility>
 
-#include "lib/base/go_time.h"
+#include "lib/base/go_format.h"
 #include "lib/env/log_tap.h"
-#include "lib/http/params.h"
 #include "lib/http/path.h"
 
 namespace discovery::http {

@@ -1,7 +1,7 @@
 #pragma once
 
 #include "lib/env/env.h"
-#include "lib/http1/handler.h"
+#include "lib/http1/message.h"
 
 namespace discovery::http {
 

@@ -7,8 +7,7 @@
 #include <unordered_map>
 
 #include "lib/acl/rules.h"
-#include "lib/http/reply.h"
-#include "lib/http/request.h"
+#include "lib/http/exchange.h"
 
 namespace discovery::http {
 

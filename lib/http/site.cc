@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "lib/http/gzip.h"
 #include "lib/http/path.h"
+#include "lib/http/rendering.h"
 
 namespace discovery::http {
 namespace {

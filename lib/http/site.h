@@ -6,7 +6,6 @@
 
 #include "lib/env/env.h"
 #include "lib/http/options.h"
-#include "lib/http1/handler.h"
 #include "lib/http1/message.h"
 
 namespace discovery::http {

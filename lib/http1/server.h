@@ -13,7 +13,7 @@
 #include <discovery/types.h>
 
 #include "lib/env/env.h"
-#include "lib/http1/handler.h"
+#include "lib/http1/message.h"
 
 namespace discovery::http1 {
 

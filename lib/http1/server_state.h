@@ -13,9 +13,8 @@
 
 #include "lib/base/intrusive_list.h"
 #include "lib/env/env.h"
-#include "lib/http1/handler.h"
+#include "lib/http1/message.h"
 #include "lib/http1/parser.h"
-#include "lib/http1/read_buffer.h"
 #include "lib/http1/server.h"
 
 namespace discovery::http1 {

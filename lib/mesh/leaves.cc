@@ -5,9 +5,8 @@
 #include <utility>
 #include <variant>
 
-#include "lib/mesh/certificates.h"
+#include "lib/mesh/authority.h"
 #include "lib/model/authority.h"
-#include "lib/model/spiffe.h"
 #include "lib/tls/certificate.h"
 
 namespace discovery::mesh {

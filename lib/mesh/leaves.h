@@ -14,8 +14,8 @@
 #include <discovery/types.h>
 
 #include "lib/env/env.h"
+#include "lib/model/authority.h"
 #include "lib/model/backend.h"
-#include "lib/model/leaf.h"
 
 namespace discovery::mesh {
 

@@ -13,12 +13,12 @@
 #include <utility>
 #include <vector>
 
+#include "lib/model/cluster.h"
 #include "lib/model/describe_records.h"
-#include "lib/model/federation.h"
 #include "lib/model/intention.h"
-#include "lib/model/kv_entry.h"
 #include "lib/model/prepared_query.h"
 #include "lib/model/query.h"
+#include "lib/model/records.h"
 #include "lib/model/txn.h"
 
 namespace discovery::model::forms {

@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "lib/base/strings.h"
-#include "lib/model/config_rules.h"
+#include "lib/model/config_checks.h"
 #include "lib/model/discovery_chain.h"
 
 namespace discovery::model {

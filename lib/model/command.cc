@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <utility>
 
-#include "lib/base/go_time.h"
-#include "lib/model/check_spec.h"
-#include "lib/model/validation.h"
+#include "lib/base/go_format.h"
+#include "lib/model/local_agent.h"
+#include "lib/model/records.h"
 
 namespace discovery::model {
 namespace {

@@ -10,12 +10,10 @@
 #include "lib/codec/msgpack.h"
 #include "lib/model/acl.h"
 #include "lib/model/authority.h"
-#include "lib/model/autopilot.h"
+#include "lib/model/cluster.h"
 #include "lib/model/command.h"
 #include "lib/model/config_entry.h"
-#include "lib/model/federation.h"
 #include "lib/model/intention.h"
-#include "lib/model/log_entry.h"
 #include "lib/model/peering.h"
 #include "lib/model/prepared_query.h"
 

@@ -9,7 +9,7 @@
 #include <utility>
 
 #include "lib/base/strings.h"
-#include "lib/model/config_rules.h"
+#include "lib/model/config_checks.h"
 
 namespace discovery::model {
 namespace {

@@ -4,8 +4,8 @@
 #include <initializer_list>
 #include <utility>
 
-#include "lib/base/uuid.h"
-#include "lib/filter/pattern.h"
+#include "lib/base/encoding.h"
+#include "lib/filter/filter.h"
 
 namespace discovery::model {
 

@@ -17,11 +17,11 @@ struct AuthMethod;       ///< likewise
 struct BindingRule;      ///< likewise
 struct Authority;        ///< lib/model/authority.h
 struct AuthorityChange;  ///< likewise
-struct AutopilotConfig;  ///< lib/model/autopilot.h
+struct AutopilotConfig;  ///< lib/model/cluster.h
 struct ConfigEntry;      ///< lib/model/config_entry.h
 struct DiscoveryChain;   ///< lib/model/discovery_chain.h
-struct FederationState;  ///< lib/model/federation.h
-struct GatewayService;   ///< lib/model/gateway.h
+struct FederationState;  ///< lib/model/cluster.h
+struct GatewayService;   ///< lib/model/topology.h
 struct Intention;        ///< lib/model/intention.h
 struct IntentionChange;  ///< likewise
 struct Peering;          ///< lib/model/peering.h

@@ -7,7 +7,6 @@
 
 #include "lib/base/encoding.h"
 #include "lib/model/config_checks.h"
-#include "lib/model/config_rules.h"
 #include "lib/model/intention.h"
 
 namespace discovery::model::checks {

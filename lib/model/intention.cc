@@ -7,10 +7,9 @@
 #include <utility>
 
 #include "lib/base/digest.h"
-#include "lib/codec/json_reader.h"
 #include "lib/codec/json_writer.h"
+#include "lib/codec/record_reader.h"
 #include "lib/model/config_checks.h"
-#include "lib/model/config_rules.h"
 
 namespace discovery::model {
 

@@ -5,7 +5,7 @@
 #include <chrono>
 #include <utility>
 
-#include "lib/base/timestamp.h"
+#include "lib/base/go_format.h"
 #include "lib/codec/protobuf.h"
 
 namespace discovery::model {

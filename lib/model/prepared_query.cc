@@ -5,12 +5,12 @@
 #include <span>
 #include <utility>
 
-#include "lib/balance/mix.h"
-#include "lib/base/go_time.h"
+#include "lib/balance/policy.h"
+#include "lib/base/go_format.h"
 #include "lib/base/strings.h"
-#include "lib/filter/pattern.h"
+#include "lib/filter/filter.h"
 #include "lib/hcl/interpolation.h"
-#include "lib/model/validation.h"
+#include "lib/model/records.h"
 
 namespace discovery::model {
 namespace {

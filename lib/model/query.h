@@ -15,9 +15,8 @@
 
 #include <discovery/types.h>
 
-#include "lib/acl/identity.h"
+#include "lib/acl/authorizer.h"
 #include "lib/model/forward.h"
-#include "lib/model/kv_entry.h"
 #include "lib/model/records.h"
 #include "lib/model/session.h"
 #include "lib/model/txn.h"

@@ -2,9 +2,9 @@
 
 #include <algorithm>
 
-#include "lib/base/go_time.h"
-#include "lib/codec/json_reader.h"
+#include "lib/base/go_format.h"
 #include "lib/codec/json_writer.h"
+#include "lib/codec/record_reader.h"
 
 namespace discovery::model {
 

@@ -8,7 +8,7 @@
 #include <string_view>
 #include <utility>
 
-#include "lib/model/validation.h"
+#include "lib/model/records.h"
 
 namespace discovery::model {
 namespace {

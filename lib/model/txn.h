@@ -18,7 +18,6 @@
 
 #include "lib/codec/describe.h"
 #include "lib/model/describe_records.h"
-#include "lib/model/kv_entry.h"
 #include "lib/model/records.h"
 #include "lib/model/session.h"
 

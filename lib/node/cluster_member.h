@@ -11,26 +11,51 @@
 #include <discovery/status.h>
 
 #include "lib/agent/config.h"
-#include "lib/agent/identity.h"
 #include "lib/client/datacenters.h"
 #include "lib/env/env.h"
 #include "lib/gossip/serf.h"
 #include "lib/node/agent_tls.h"
-#include "lib/node/guarded_calls.h"
 #include "lib/node/pools.h"
 #include "lib/raft/tcp_transport.h"
 #include "lib/rpc/client.h"
 #include "lib/rpc/grpc.h"
 #include "lib/rpc/port.h"
-#include "lib/rpc/server_calls.h"
 #include "lib/rpc/server_methods.h"
 #include "lib/rpc/service.h"
 #include "lib/rpc/snapshots.h"
-#include "lib/server/neighbours.h"
+#include "lib/server/autopilot.h"
 #include "lib/server/raft_log.h"
 #include "lib/server/server.h"
 
 namespace discovery::node {
+
+/// What others ask of a server over its port, for those only who have the right to it
+/// (https://developer.hashicorp.com/consul/docs/security/acl/acl-rules). Threads and errors: as
+/// rpc::ServerCalls, and kPermissionDenied.
+class GuardedCalls final : public rpc::ServerCalls {
+ public:
+  /// Both outlive it.
+  GuardedCalls(rpc::ServerCalls& calls, server::Server& server) : calls_(calls), server_(server) {}
+
+  /// \name Open to all: servers ask it of each other before they know any token
+  /// @{
+  model::LogStanding standing() override { return calls_.standing(); }
+  Async<std::vector<model::DatacenterPlaces>> datacenters() override { return calls_.datacenters(); }
+  /// @}
+  Async<model::ClusterState> cluster(Call call) override;
+  Async<Unit> remove_server(std::string id, std::string address, Call call) override;
+  Async<Unit> transfer_leadership(std::string id, Call call) override;
+  Async<Unit> fire_event(std::string name, std::string message, Call call) override;
+  Async<std::vector<model::KeyringReport>> change_keys(model::KeyOrder order, Call call) override;
+  Async<model::SavedState> save_state(Call call) override;
+  Async<Unit> restore_state(std::string archive, Call call) override;
+
+ private:
+  rpc::ServerCalls& calls_;
+  server::Server& server_;
+};
+
+// --- cluster member ----------------------------------------------------------------------------------------
 
 /// What there is to be done about a cluster that has not begun.
 struct FirstServers {

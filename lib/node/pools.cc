@@ -7,7 +7,7 @@
 
 #include "lib/base/encoding.h"
 #include "lib/base/strings.h"
-#include "lib/http/network.h"
+#include "lib/http/guards.h"
 #include "lib/node/settings.h"
 
 namespace discovery::node {

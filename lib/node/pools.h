@@ -14,11 +14,9 @@
 #include <discovery/status.h>
 
 #include "lib/agent/config.h"
-#include "lib/agent/identity.h"
 #include "lib/env/env.h"
 #include "lib/gossip/consul_pool.h"
 #include "lib/gossip/pool.h"
-#include "lib/gossip/retry_join.h"
 #include "lib/metrics/registry.h"
 #include "lib/model/agent_control.h"
 #include "lib/model/backend.h"

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "lib/remote/link.h"
+#include "lib/remote/connections.h"
 
 namespace discovery::node {
 

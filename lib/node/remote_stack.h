@@ -4,10 +4,9 @@
 
 #include "lib/metrics/registry.h"
 #include "lib/node/stack.h"
-#include "lib/remote/options.h"
+#include "lib/remote/connections.h"
 #include "lib/remote/remote_agent.h"
 #include "lib/remote/remote_backend.h"
-#include "lib/remote/remote_events.h"
 
 namespace discovery::node {
 

@@ -1,5 +1,3 @@
-#include "lib/node/runtime_config.h"
-
 #include <cstdint>
 #include <map>
 #include <span>
@@ -7,11 +5,12 @@
 #include <utility>
 #include <vector>
 
-#include "lib/base/go_time.h"
+#include "lib/base/go_format.h"
 #include "lib/base/strings.h"
 #include "lib/codec/json_writer.h"
 #include "lib/env/env.h"
-#include "lib/health/url.h"
+#include "lib/health/web_request.h"
+#include "lib/node/settings.h"
 
 namespace discovery::node {
 namespace {

@@ -9,11 +9,11 @@
 #include <utility>
 
 #include "lib/base/encoding.h"
-#include "lib/health/url.h"
-#include "lib/model/autopilot.h"
-#include "lib/model/ca_rules.h"
+#include "lib/health/web_request.h"
+#include "lib/model/authority.h"
+#include "lib/model/cluster.h"
 #include "lib/model/config_entry.h"
-#include "lib/model/consul_version.h"
+#include "lib/model/local_agent.h"
 #include "lib/tls/connection.h"
 
 namespace discovery::node {

@@ -8,10 +8,9 @@
 #include <string>
 
 #include "lib/agent/config.h"
-#include "lib/agent/identity.h"
 #include "lib/agent/local_agent.h"
 #include "lib/client/tokens.h"
-#include "lib/dns/options.h"
+#include "lib/dns/lookup.h"
 #include "lib/gossip/consul_pool.h"
 #include "lib/gossip/pool.h"
 #include "lib/http/options.h"
@@ -48,5 +47,12 @@ std::string server_address(const agent::Config& config);
 /// Of a server that begins alone.
 raft::NodeOptions raft_options(const agent::Config& config, const std::string& node_id);
 client::Tokens::Options token_options(const agent::Config& config);
+
+// --- runtime config ----------------------------------------------------------------------------------------
+
+/// The configuration that an agent runs with, as the JSON object `DebugConfig` of GET /v1/agent/self, with
+/// the names that Consul has for it: those of its keys that exist here. Tokens and keys are shown as
+/// "hidden", credentials of URLs and the values of check headers are left out. Pure.
+std::string runtime_config_json(const agent::Config& config, const agent::AgentIdentity& identity);
 
 }  // namespace discovery::node

@@ -7,9 +7,9 @@
 #include <string>
 #include <utility>
 
-#include "lib/base/go_time.h"
+#include "lib/base/go_format.h"
+#include "lib/query/evaluation.h"
 #include "lib/query/shared_question.h"
-#include "lib/query/visibility.h"
 #include "lib/state/kv.h"
 #include "lib/state/txn.h"
 

@@ -27,7 +27,7 @@
 
 #include "lib/base/intrusive_list.h"
 #include "lib/env/env.h"
-#include "lib/model/answer.h"
+#include "lib/model/backend.h"
 #include "lib/model/query.h"
 #include "lib/query/evaluation.h"
 #include "lib/state/reads.h"

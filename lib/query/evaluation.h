@@ -11,6 +11,7 @@
 #include <discovery/status.h>
 #include <discovery/types.h>
 
+#include "lib/acl/authorizer.h"
 #include "lib/model/query.h"
 #include "lib/state/reads.h"
 #include "lib/state/store.h"
@@ -56,5 +57,12 @@ Status filter_rows(model::Value& value, std::string_view expression, const std::
 /// Sorts rows by the estimated round trip from a node; nodes without a coordinate come last, ties keep their
 /// order. Without a coordinate of the node itself everything keeps its order.
 void sort_by_distance(model::Value& value, std::string_view near, const state::Snapshot& snapshot);
+
+// --- visibility --------------------------------------------------------------------------------------------
+// What somebody may see of an answer. Pure; any thread.
+
+/// Leaves out of an answer what its reader may not see, and hides secrets from who may not change them;
+/// returns whether anything was left out. `query` is what was asked.
+bool hide(const model::Query& query, model::Value& value, const acl::Identity& reader);
 
 }  // namespace discovery::query

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "lib/codec/msgpack.h"
-#include "lib/raft/checksum.h"
+#include "lib/raft/log_store.h"
 #include "lib/raft/snapshot_transfer.h"
 #include "lib/raft/wire.h"
 

@@ -7,8 +7,7 @@
 #include <leveldb/db.h>
 #include <leveldb/write_batch.h>
 
-#include "lib/env/posix_files.h"
-#include "lib/raft/checksum.h"
+#include "lib/env/posix.h"
 #include "lib/raft/log_store.h"
 
 namespace discovery::raft {

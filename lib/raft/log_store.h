@@ -1,14 +1,13 @@
 #pragma once
 
-/// \file
-/// Where the entries of the replicated log are kept, and what a server must remember of its votes. The log is
-/// behind an interface: what it needs of a store is little, and a host may have one already.
+#include <zlib.h>
 
 #include <cstdint>
 #include <functional>
 #include <memory>
 #include <span>
 #include <string>
+#include <string_view>
 
 #include <discovery/status.h>
 #include <discovery/types.h>
@@ -17,6 +16,17 @@
 #include "lib/env/env.h"
 
 namespace discovery::raft {
+
+/// CRC-32 (as of gzip), which guards what is kept; of bytes that follow others, whose sum is `before`. Pure.
+inline std::uint32_t checksum(std::string_view bytes, std::uint32_t before = 0) {
+  if (bytes.empty()) return before;
+  return static_cast<std::uint32_t>(
+      ::crc32_z(before, reinterpret_cast<const Bytef*>(bytes.data()), bytes.size()));
+}
+
+// --- log store ---------------------------------------------------------------------------------------------
+// Where the entries of the replicated log are kept, and what a server must remember of its votes. The log is
+// behind an interface: what it needs of a store is little, and a host may have one already.
 
 /// What an entry is for. The numbers are those of hashicorp/raft, which has two more for what it wrote once.
 enum class EntryType : std::uint8_t { kCommand = 0, kNoop = 1, kBarrier = 4, kConfiguration = 5 };

@@ -23,7 +23,6 @@
 #include <discovery/status.h>
 
 #include "lib/env/env.h"
-#include "lib/env/on_loop.h"
 #include "lib/raft/core.h"
 #include "lib/raft/log_store.h"
 #include "lib/raft/snapshot.h"

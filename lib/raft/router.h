@@ -13,8 +13,8 @@
 
 #include "lib/base/text.h"
 #include "lib/env/env.h"
-#include "lib/raft/messages.h"
 #include "lib/raft/node.h"
+#include "lib/raft/wire.h"
 
 namespace discovery::raft {
 

@@ -14,11 +14,11 @@
 #include <utility>
 
 #include "lib/base/digest.h"
-#include "lib/base/go_number.h"
+#include "lib/base/go_format.h"
 #include "lib/base/strings.h"
-#include "lib/codec/json_reader.h"
 #include "lib/codec/json_writer.h"
 #include "lib/codec/msgpack.h"
+#include "lib/codec/record_reader.h"
 
 namespace discovery::raft {
 namespace {

@@ -16,7 +16,7 @@
 #include <discovery/types.h>
 
 #include "lib/env/env.h"
-#include "lib/raft/configuration.h"
+#include "lib/raft/log.h"
 
 namespace discovery::raft {
 

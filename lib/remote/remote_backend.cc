@@ -6,14 +6,11 @@
 #include <vector>
 
 #include "lib/base/digest.h"
-#include "lib/codec/json_reader.h"
-#include "lib/env/on_loop.h"
-#include "lib/remote/answer_files.h"
+#include "lib/codec/record_reader.h"
+#include "lib/env/env.h"
 #include "lib/remote/answers.h"
-#include "lib/remote/decoding.h"
-#include "lib/remote/link.h"
+#include "lib/remote/connections.h"
 #include "lib/remote/question.h"
-#include "lib/remote/server_url.h"
 #include "lib/remote/spelling.h"
 
 namespace discovery::remote {

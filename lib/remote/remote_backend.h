@@ -8,7 +8,7 @@
 
 #include "lib/env/env.h"
 #include "lib/model/backend.h"
-#include "lib/remote/options.h"
+#include "lib/remote/connections.h"
 
 namespace discovery::remote {
 

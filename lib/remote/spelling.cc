@@ -6,10 +6,9 @@
 #include <vector>
 
 #include "lib/base/encoding.h"
-#include "lib/base/go_time.h"
+#include "lib/base/go_format.h"
 #include "lib/base/strings.h"
 #include "lib/codec/json_writer.h"
-#include "lib/remote/lean_writer.h"
 
 namespace discovery::remote {
 namespace {

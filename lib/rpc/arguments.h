@@ -13,7 +13,6 @@
 #include <discovery/types.h>
 
 #include "lib/codec/describe.h"
-#include "lib/codec/traits.h"
 #include "lib/model/prepared_query.h"
 #include "lib/model/query.h"
 

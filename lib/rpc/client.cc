@@ -9,8 +9,8 @@
 #include <utility>
 
 #include "lib/codec/msgpack.h"
-#include "lib/env/on_loop.h"
-#include "lib/model/failure_text.h"
+#include "lib/env/env.h"
+#include "lib/model/backend.h"
 #include "lib/rpc/methods.h"
 #include "lib/rpc/sharing.h"
 

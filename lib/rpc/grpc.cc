@@ -9,8 +9,8 @@
 #include "lib/base/encoding.h"
 #include "lib/codec/protobuf.h"
 #include "lib/http2/client.h"
-#include "lib/model/failure_text.h"
-#include "lib/model/wire_records.h"
+#include "lib/model/backend.h"
+#include "lib/model/describe_records.h"
 #include "lib/rpc/port.h"
 
 namespace discovery::rpc {

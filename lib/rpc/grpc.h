@@ -7,8 +7,8 @@
 #include "lib/env/env.h"
 #include "lib/http2/server.h"
 #include "lib/model/backend.h"
-#include "lib/rpc/server_calls.h"
 #include "lib/rpc/server_connection.h"
+#include "lib/rpc/server_methods.h"
 
 namespace discovery::rpc {
 

@@ -1,11 +1,9 @@
-#include "lib/base/timestamp.h"
+#include "lib/base/go_format.h"
 #include "lib/codec/json_writer.h"
 #include "lib/model/authority.h"
 #include "lib/model/config_entry.h"
 #include "lib/model/intention.h"
-#include "lib/model/leaf.h"
 #include "lib/model/prepared_query.h"
-#include "lib/model/spiffe.h"
 #include "lib/rpc/method_forms.h"
 #include "lib/tls/certificate.h"
 

@@ -6,7 +6,10 @@
 #include <functional>
 #include <list>
 #include <memory>
+#include <optional>
+#include <span>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include <discovery/async.h>
@@ -14,9 +17,65 @@
 #include <discovery/types.h>
 
 #include "lib/env/env.h"
+#include "lib/raft/wire.h"
 #include "lib/rpc/mux.h"
 
 namespace discovery::rpc {
+
+// --- message -----------------------------------------------------------------------------------------------
+// The frame of a call: Go's net/rpc with MessagePack, as Consul has it. A request is its head and its
+// arguments, a response its head and its reply: two values each, with nothing between them.
+
+/// Who calls what.
+struct RequestHead {
+  std::string method{};
+  std::uint64_t number = 0;
+  bool wants_details = false;  ///< ours: the caller knows what ResponseHead::code and index are
+};
+
+struct ResponseHead {
+  std::string error{};  ///< empty: it worked
+  std::string method{};
+  std::uint64_t number = 0;
+  /// \name Ours, and only for those who want them
+  /// @{
+  Code code = Code::kOk;  ///< of the error
+  Index index = 0;        ///< of the log entry that made a change
+  /// @}
+};
+
+/// Appends a head; what the value behind it is follows from the method.
+void append(std::string& out, const RequestHead& head);
+void append(std::string& out, const ResponseHead& head);
+
+/// Takes a head away from the beginning of `message`. kInvalidArgument.
+Status take(std::string_view& message, RequestHead& head);
+Status take(std::string_view& message, ResponseHead& head);
+
+/// Finds whole messages in what a stream brings.
+class MessageReader {
+ public:
+  explicit MessageReader(std::size_t max_bytes) : max_bytes_(max_bytes) {}
+
+  /// Room for what comes next; valid until filled(), which says how much of it has.
+  std::span<char> room();
+  void filled(std::size_t bytes);
+  /// The next message; none while it is not whole. kInvalidArgument: this is no message, or too long.
+  Result<std::optional<std::string>> next();
+  /// What is there and was not taken.
+  std::size_t size() const noexcept { return size_; }
+
+ private:
+  static constexpr std::uint64_t kValues = 2;
+
+  const std::size_t max_bytes_;
+  std::string bytes_;
+  std::size_t size_ = 0;
+  std::size_t missing_ = 0;
+  raft::ValueScanner scanner_{kValues};
+};
+
+// --- server connection -------------------------------------------------------------------------------------
 
 /// How a call ended.
 struct Ending {

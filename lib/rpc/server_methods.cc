@@ -6,9 +6,8 @@
 #include <vector>
 
 #include "lib/base/and_then.h"
-#include "lib/base/go_time.h"
+#include "lib/base/go_format.h"
 #include "lib/base/strings.h"
-#include "lib/base/timestamp.h"
 #include "lib/rpc/grpc.h"
 #include "lib/rpc/method_forms.h"
 #include "lib/rpc/snapshots.h"

@@ -8,8 +8,8 @@
 #include <utility>
 
 #include "lib/codec/msgpack.h"
-#include "lib/rpc/message.h"
 #include "lib/rpc/methods.h"
+#include "lib/rpc/server_connection.h"
 #include "lib/rpc/server_methods.h"
 
 namespace discovery::rpc {

@@ -10,7 +10,7 @@
 #include "lib/env/env.h"
 #include "lib/model/backend.h"
 #include "lib/rpc/mux.h"
-#include "lib/rpc/server_calls.h"
+#include "lib/rpc/server_methods.h"
 
 namespace discovery::rpc {
 

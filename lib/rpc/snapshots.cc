@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "lib/codec/msgpack.h"
-#include "lib/model/failure_text.h"
+#include "lib/model/backend.h"
 #include "lib/raft/wire.h"
 #include "lib/rpc/port.h"
 

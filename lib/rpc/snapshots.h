@@ -11,8 +11,8 @@
 #include <discovery/types.h>
 
 #include "lib/env/env.h"
-#include "lib/rpc/server_calls.h"
 #include "lib/rpc/server_connection.h"
+#include "lib/rpc/server_methods.h"
 
 namespace discovery::rpc {
 

@@ -4,19 +4,19 @@
 #include <utility>
 #include <variant>
 
-#include "lib/base/timestamp.h"
+#include "lib/base/go_format.h"
 #include "lib/model/authority.h"
 #include "lib/model/config_entry.h"
 #include "lib/model/intention.h"
 #include "lib/model/peering.h"
 #include "lib/model/prepared_query.h"
-#include "lib/query/visibility.h"
-#include "lib/server/acl_upkeep.h"
+#include "lib/query/evaluation.h"
+#include "lib/server/upkeep.h"
 #include "lib/state/acl.h"
 #include "lib/state/catalog.h"
+#include "lib/state/kv.h"
 #include "lib/state/prepared_queries.h"
 #include "lib/state/reads.h"
-#include "lib/state/sessions.h"
 
 namespace discovery::server {
 namespace {

@@ -12,7 +12,7 @@
 
 #include <discovery/status.h>
 
-#include "lib/acl/identity.h"
+#include "lib/acl/authorizer.h"
 #include "lib/env/env.h"
 #include "lib/model/acl.h"
 #include "lib/model/command.h"

@@ -9,8 +9,8 @@
 
 #include <discovery/status.h>
 
-#include "lib/env/random.h"
-#include "lib/model/answer.h"
+#include "lib/env/env.h"
+#include "lib/model/backend.h"
 #include "lib/model/command.h"
 #include "lib/state/store.h"
 

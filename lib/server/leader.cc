@@ -6,7 +6,7 @@
 
 #include "lib/model/config_entry.h"
 #include "lib/state/config_entries.h"
-#include "lib/state/sessions.h"
+#include "lib/state/kv.h"
 
 namespace discovery::server {
 

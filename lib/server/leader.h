@@ -24,10 +24,10 @@
 #include "lib/model/command.h"
 #include "lib/model/session.h"
 #include "lib/server/access_control.h"
-#include "lib/server/membership.h"
+#include "lib/server/autopilot.h"
 #include "lib/server/upkeep.h"
 #include "lib/state/store.h"
-#include "lib/state/touched.h"
+#include "lib/state/watch_registry.h"
 
 namespace discovery::server {
 

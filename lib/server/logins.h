@@ -11,7 +11,7 @@
 #include "lib/auth/methods.h"
 #include "lib/env/env.h"
 #include "lib/health/dial.h"
-#include "lib/model/answer.h"
+#include "lib/model/backend.h"
 #include "lib/model/command.h"
 #include "lib/state/store.h"
 

@@ -9,17 +9,17 @@
 #include <utility>
 #include <variant>
 
-#include "lib/base/go_number.h"
+#include "lib/base/go_format.h"
 #include "lib/base/strings.h"
 #include "lib/codec/tree.h"
-#include "lib/env/random.h"
+#include "lib/env/env.h"
 #include "lib/model/acl.h"
 #include "lib/model/prepared_query.h"
 #include "lib/server/decisions.h"
 #include "lib/state/acl.h"
-#include "lib/state/authority.h"
+#include "lib/state/cluster.h"
+#include "lib/state/kv.h"
 #include "lib/state/prepared_queries.h"
-#include "lib/state/sessions.h"
 
 namespace discovery::server {
 namespace {

@@ -10,7 +10,6 @@
 #include "lib/model/backend.h"
 #include "lib/query/engine.h"
 #include "lib/server/access_control.h"
-#include "lib/server/chronicle.h"
 #include "lib/server/leader.h"
 #include "lib/server/leader_route.h"
 #include "lib/server/logins.h"

@@ -12,13 +12,23 @@
 #include <discovery/async.h>
 
 #include "lib/env/env.h"
-#include "lib/model/answer.h"
+#include "lib/model/backend.h"
 #include "lib/model/command.h"
 #include "lib/server/access_control.h"
 #include "lib/state/store.h"
-#include "lib/state/touched.h"
+#include "lib/state/watch_registry.h"
 
 namespace discovery::server {
+
+/// What servers let each other in with, under the key that Consul's look for.
+inline constexpr std::string_view kServerToken = "server-management-token";
+
+/// What a leader has to write about who may do what: policies and tokens that every cluster has, and the end
+/// of tokens that have expired. Nothing where ACLs are off.
+std::vector<model::Command> due_acls(const state::Snapshot& snapshot, const AclOptions& options,
+                                     std::chrono::nanoseconds now, env::Random& random);
+
+// --- upkeep ------------------------------------------------------------------------------------------------
 
 /// A leader's duties about what the log says of the cluster itself: it begins with what Consul's servers look
 /// for there, other datacenters hear of the mesh gateways here, API gateways get their routes, and peerings

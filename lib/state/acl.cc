@@ -11,9 +11,9 @@
 
 #include <absl/strings/escaping.h>
 
+#include "lib/base/encoding.h"
+#include "lib/base/go_format.h"
 #include "lib/base/strings.h"
-#include "lib/base/timestamp.h"
-#include "lib/base/uuid.h"
 
 namespace discovery::state {
 namespace {

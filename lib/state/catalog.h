@@ -1,11 +1,6 @@
 #pragma once
 
-/// \file
-/// How commands change the catalog, with Consul's rules for indexes: which rows move is what makes
-/// X-Consul-Index the same (https://developer.hashicorp.com/consul/api-docs/features/blocking). The single
-/// changes that commands are made of each make or remove one record, move the rows of the index table and
-/// note what they touched. All of it is deterministic. Threads: the writer's.
-
+#include <cstddef>
 #include <functional>
 #include <memory>
 #include <string_view>
@@ -13,10 +8,32 @@
 #include <discovery/status.h>
 
 #include "lib/model/command.h"
+#include "lib/model/query.h"
 #include "lib/model/records.h"
 #include "lib/state/store.h"
 
 namespace discovery::state {
+
+// --- usage -------------------------------------------------------------------------------------------------
+// How many instances speak for the mesh, by kind: counted as they come and go. The counts are rows of the
+// index table, where Consul has counters as well; images leave them out, since the records tell them.
+
+/// What the names of these rows begin with.
+inline constexpr std::string_view kUsageRows = "usage.";
+inline constexpr std::string_view kMeshGatewaysRow = "usage.mesh-gateway";
+
+/// An instance has come (`by` 1) or gone (-1).
+void count_usage(Transaction& transaction, const model::ServiceInstance& instance, int by);
+
+/// The counts by kind, also of those that are none, "connect-native", and "billable": of plain services.
+/// `instances` is the number of all.
+model::Counts usage_counts(const Snapshot& snapshot, std::size_t instances);
+
+// --- catalog -----------------------------------------------------------------------------------------------
+// How commands change the catalog, with Consul's rules for indexes: which rows move is what makes
+// X-Consul-Index the same (https://developer.hashicorp.com/consul/api-docs/features/blocking). The single
+// changes that commands are made of each make or remove one record, move the rows of the index table and
+// note what they touched. All of it is deterministic. Threads: the writer's.
 
 /// Makes or changes a node, its service and its checks. On a failure the transaction must not be committed.
 /// kFailedPrecondition with Consul's text: a check of an unknown service or of another node, a node name that

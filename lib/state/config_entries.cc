@@ -1,15 +1,292 @@
 #include "lib/state/config_entries.h"
 
+#include <algorithm>
+#include <map>
 #include <memory>
+#include <set>
+#include <string>
 #include <utility>
 #include <vector>
 
+#include "lib/base/strings.h"
+#include "lib/model/config_checks.h"
+#include "lib/model/config_entry.h"
+#include "lib/model/discovery_chain.h"
 #include "lib/state/catalog.h"
-#include "lib/state/config_graph.h"
 #include "lib/state/gateways.h"
-#include "lib/state/virtual_addresses.h"
 
 namespace discovery::state {
+namespace {
+
+using model::ConfigEntry;
+using model::ConfigEntryPtr;
+using model::Part;
+using model::checks::kAnyName;
+
+/// Chains are tried out for what they say, not for where they lead.
+constexpr std::string_view kAnyDatacenter = "dc1";
+
+bool is_routing(std::string_view kind) {
+  return kind == model::kServiceRouter || kind == model::kServiceSplitter || kind == model::kServiceResolver;
+}
+
+bool has_permissions(const ConfigEntry& intentions) {
+  const std::vector<Part> sources = intentions.root().records("Sources");
+  return std::any_of(sources.begin(), sources.end(),
+                     [](const Part& source) { return !source.records("Permissions").empty(); });
+}
+
+std::set<std::string> jwt_providers(const ConfigEntry& intentions) {
+  std::set<std::string> names;
+  const auto add = [&](const Part& requirement) {
+    for (const Part& provider : requirement.records("Providers")) names.emplace(provider.text("Name"));
+  };
+  add(intentions.root().record("JWT"));
+  for (const Part& source : intentions.root().records("Sources")) {
+    for (const Part& permission : source.records("Permissions")) add(permission.record("JWT"));
+  }
+  return names;
+}
+
+class Graph {
+ public:
+  Graph(const Transaction& tx, const model::ConfigKind& kind, std::string_view name,
+        const ConfigEntryPtr& wanted)
+      : tx_(tx),
+        kind_(kind),
+        name_(lower(name)),
+        wanted_(wanted),
+        find_([this](std::string_view of_kind, std::string_view of_name) {
+          if (of_kind == kind_.name && lower(of_name) == name_) return wanted_;
+          return find_config_entry(tx_, of_kind, of_name);
+        }) {}
+
+  /// Looks at all that the entry has to do with.
+  Status check() {
+    collect();
+    for (const ConfigEntryPtr& ingress : ingresses_) {
+      for (std::string& service : model::linked_services(*ingress)) {
+        if (service != kAnyName) services_.insert(std::move(service));
+      }
+    }
+    for (const ConfigEntryPtr& intentions : intentions_) {
+      if (has_permissions(*intentions)) services_.insert(intentions->name);
+    }
+    for (const std::string& service : services_) {
+      const auto chain = compile(service, find_);
+      if (!chain.ok()) return chain.status();
+      found_.emplace(service, Found{chain->protocol, chain->nodes.at(chain->start).type});
+      if (!is_exported(service)) continue;
+      if (Status status = check_exported(service, *chain); !status.ok()) return status;
+    }
+    if (Status status = check_ingresses(); !status.ok()) return status;
+    return check_intentions();
+  }
+
+ private:
+  struct Found {
+    std::string protocol;
+    std::string first_node;
+  };
+
+  static Result<model::DiscoveryChain> compile(const std::string& service, const model::FindEntry& find) {
+    return model::compile_chain({service, std::string(kAnyDatacenter), "any.consul"}, find);
+  }
+
+  /// Whether another cluster is shown a service.
+  bool is_exported(std::string_view service) const {
+    const ConfigEntryPtr exports = find_(model::kExportedServices, "default");
+    if (!exports) return false;
+    const std::vector<Part> services = exports->root().records("Services");
+    return std::any_of(services.begin(), services.end(), [&](const Part& one) {
+      const std::vector<Part> consumers = one.records("Consumers");
+      const bool to_peer = std::any_of(consumers.begin(), consumers.end(),
+                                       [](const Part& consumer) { return consumer.has("Peer"); });
+      return to_peer && (one.text("Name") == service || one.text("Name") == kAnyName);
+    });
+  }
+
+  /// Other clusters reach what is here only, and know whom they speak to by what they were told.
+  Status check_exported(const std::string& service, const model::DiscoveryChain& chain) const {
+    const std::string exported = "peer exported service " + base::go_quote(service);
+    for (const auto& [name, node] : chain.nodes) {
+      if (node.type != "resolver") continue;
+      const ConfigEntryPtr resolver = find_(model::kServiceResolver, chain.targets.at(node.target).service);
+      if (!resolver) continue;
+      for (const auto& [subset, failover] : resolver->root().record_map("Failover")) {
+        const std::vector<Part> targets = failover.records("Targets");
+        if (failover.has("Datacenters") ||
+            std::any_of(targets.begin(), targets.end(),
+                        [](const Part& target) { return target.has("Datacenter"); }))
+          return refused(exported + " contains cross-datacenter failover");
+      }
+    }
+    const ConfigEntryPtr own = find_(model::kServiceResolver, service);
+    const Part redirect = own ? own->root().record("Redirect") : Part();
+    if (redirect && redirect.has("Datacenter"))
+      return refused(exported + " contains cross-datacenter resolver redirect");
+    if (redirect && redirect.has("Peer")) return refused(exported + " contains cross-peer resolver redirect");
+    if (model::is_http_like(chain.protocol) || kind_.name == model::kExportedServices) return {};
+    const auto before = compile(service, [this](std::string_view kind, std::string_view name) {
+      return find_config_entry(tx_, kind, name);
+    });
+    if (!before.ok()) return before.status();
+    for (const auto& one : chain.targets) {
+      const bool known = std::any_of(before->targets.begin(), before->targets.end(), [&](const auto& old) {
+        return old.second.service == one.second.service && old.second.datacenter == one.second.datacenter;
+      });
+      if (!known) {
+        return refused(exported + " uses protocol=" + base::go_quote(chain.protocol) +
+                       " and cannot introduce new discovery chain targets like " + base::go_quote(one.first));
+      }
+    }
+    return {};
+  }
+
+  /// The entries of a kind as they will be.
+  model::ConfigEntries entries_of(std::string_view kind) const {
+    model::ConfigEntries entries = config_entries_of(tx_, kind);
+    if (kind != kind_.name) return entries;
+    std::erase_if(entries, [&](const ConfigEntryPtr& entry) { return lower(entry->name) == name_; });
+    if (wanted_) entries.push_back(wanted_);
+    return entries;
+  }
+
+  void collect() {
+    if (kind_.name == model::kExportedServices) {
+      if (!wanted_) return;
+      for (const Part& service : wanted_->root().records("Services")) {
+        if (service.text("Name") != kAnyName) services_.emplace(service.text("Name"));
+      }
+    } else if (kind_.name == model::kServiceIntentions) {
+      if (wanted_) intentions_.push_back(wanted_);
+    } else if (kind_.name == model::kIngressGateway) {
+      if (wanted_) ingresses_.push_back(wanted_);
+    } else if (kind_.name == model::kProxyDefaults) {
+      for (const std::string_view kind :
+           {model::kServiceRouter, model::kServiceSplitter, model::kServiceResolver}) {
+        for (const ConfigEntryPtr& entry : entries_of(kind)) services_.insert(entry->name);
+      }
+      ingresses_ = entries_of(model::kIngressGateway);
+      intentions_ = entries_of(model::kServiceIntentions);
+    } else if (kind_.name == model::kServiceDefaults || is_routing(kind_.name)) {
+      const std::string own(wanted_ ? wanted_->name : name_);
+      services_.insert(own);
+      intentions_ = entries_of(model::kServiceIntentions);
+      for (const std::string_view kind : {model::kServiceRouter, model::kServiceSplitter,
+                                          model::kServiceResolver, model::kIngressGateway}) {
+        for (const ConfigEntryPtr& entry : entries_of(kind)) {
+          const std::vector<std::string> linked = model::linked_services(*entry);
+          if (std::find(linked.begin(), linked.end(), own) == linked.end()) continue;
+          if (kind == model::kIngressGateway) {
+            ingresses_.push_back(entry);
+          } else {
+            services_.insert(entry->name);
+          }
+        }
+      }
+    }
+  }
+
+  Status check_ingresses() const {
+    const bool strictly = kind_.name == model::kIngressGateway;
+    for (const ConfigEntryPtr& ingress : ingresses_) {
+      for (const Part& listener : ingress->root().records("Listeners")) {
+        const std::string_view expected = listener.text("Protocol");
+        for (const Part& service : listener.records("Services")) {
+          const auto found = found_.find(std::string(service.text("Name")));
+          if (found == found_.end() || found->second.protocol == expected) continue;
+          // Behind a port for any protocol there may be one that more is known of.
+          if (!strictly && expected == "tcp" && found->second.first_node == "resolver") continue;
+          return refused("service " + base::go_quote(found->first) + " has protocol " +
+                         base::go_quote(found->second.protocol) +
+                         ", which does not match defined listener protocol " + base::go_quote(expected));
+        }
+      }
+    }
+    return {};
+  }
+
+  Status check_intentions() const {
+    for (const ConfigEntryPtr& intentions : intentions_) {
+      if (intentions->name == kAnyName || !has_permissions(*intentions)) continue;
+      const std::string& protocol = found_.at(intentions->name).protocol;
+      if (model::is_http_like(protocol)) continue;
+      return refused("service " + base::go_quote(intentions->name) + " has protocol " +
+                     base::go_quote(protocol) + ", which is incompatible with L7 intentions permissions");
+    }
+    return {};
+  }
+
+  const Transaction& tx_;
+  const model::ConfigKind& kind_;
+  const std::string name_;
+  const ConfigEntryPtr& wanted_;
+  const model::FindEntry find_;
+  std::set<std::string> services_;  ///< whose chains are looked at
+  model::ConfigEntries ingresses_;
+  model::ConfigEntries intentions_;
+  std::map<std::string, Found> found_;
+};
+
+Status check_permissive_tls(const Transaction& tx, const ConfigEntry& wanted, const ConfigEntryPtr& before) {
+  const auto is_permissive = [](const ConfigEntry& entry) {
+    return entry.root().text("MutualTLSMode") == "permissive";
+  };
+  if (!is_permissive(wanted) || (before && is_permissive(*before))) return {};
+  const ConfigEntryPtr mesh = find_config_entry(tx, model::kMesh, "mesh");
+  if (mesh && mesh->root().flag("AllowEnablingPermissiveMutualTLS")) return {};
+  return refused(
+      "cannot set MutualTLSMode=permissive because AllowEnablingPermissiveMutualTLS=false in the mesh config "
+      "entry");
+}
+
+Status check_other_gateway(const Transaction& tx, const model::ConfigKind& kind, std::string_view name) {
+  const std::string_view other =
+      kind.name == model::kIngressGateway ? model::kTerminatingGateway : model::kIngressGateway;
+  if (!find_config_entry(tx, other, name)) return {};
+  return refused("cannot create a " + base::go_quote(kind.name) + " config entry with name " +
+                 base::go_quote(name) + ", a " + base::go_quote(other) +
+                 " config entry with that name already exists");
+}
+
+Status check_jwt_providers(const Transaction& tx, const ConfigEntry& intentions) {
+  std::vector<std::string> missing;
+  for (const std::string& name : jwt_providers(intentions)) {
+    if (!find_config_entry(tx, model::kJwtProvider, name))
+      missing.push_back("Referenced JWT Provider does not exist. Provider Name: " + name);
+  }
+  return missing.empty() ? Status() : refused(base::join_errors(missing));
+}
+
+Status check_unused(const Transaction& tx, const std::string& provider) {
+  for (const ConfigEntryPtr& intentions : config_entries_of(tx, model::kServiceIntentions)) {
+    if (!jwt_providers(*intentions).contains(provider)) continue;
+    return refused("cannot delete jwt provider config entry referenced by an intention. Provider name: " +
+                   provider + ", intention name: " + intentions->name);
+  }
+  return {};
+}
+
+}  // namespace
+
+Status check_config_graph(const Transaction& tx, const model::ConfigKind& kind, std::string_view name,
+                          const ConfigEntryPtr& wanted, const ConfigEntryPtr& before) {
+  Status status;
+  if (wanted && (kind.name == model::kProxyDefaults || kind.name == model::kServiceDefaults)) {
+    status = check_permissive_tls(tx, *wanted, before);
+  } else if (kind.name == model::kIngressGateway || kind.name == model::kTerminatingGateway) {
+    status = check_other_gateway(tx, kind, name);
+  } else if (wanted && kind.name == model::kServiceIntentions) {
+    status = check_jwt_providers(tx, *wanted);
+  } else if (!wanted && kind.name == model::kJwtProvider) {
+    status = check_unused(tx, before->name);
+  }
+  return status.ok() ? Graph(tx, kind, name, wanted).check() : status;
+}
+
+// --- config entries ----------------------------------------------------------------------------------------
+
 namespace {
 
 using model::ConfigEntry;
@@ -117,6 +394,116 @@ Result<bool> write_config_entry(Transaction& tx, const model::ConfigEntryCommand
 void put_back(Transaction& tx, ConfigEntryPtr entry) {
   const std::string key = table_key({entry->kind->name, entry->name});
   tx.put<ConfigEntryTable>(key, std::move(entry));
+}
+
+// --- intentions --------------------------------------------------------------------------------------------
+
+namespace {
+
+using model::ConfigEntry;
+using model::ConfigEntryPtr;
+using model::IntentionVerb;
+using model::Part;
+
+constexpr std::string_view kSources = "Sources";
+
+/// The entry that has a source of this ID.
+template <class State>
+ConfigEntryPtr find_by_id(const State& state, std::string_view id) {
+  for (const ConfigEntryPtr& entry : config_entries_of(state, model::kServiceIntentions)) {
+    for (const Part& source : entry->root().records(kSources)) {
+      if (source.text("LegacyID") == id) return entry;
+    }
+  }
+  return nullptr;
+}
+
+/// IDs are of an older API, which knows nothing of what came later.
+Status refuse_newer(const ConfigEntry& entry) {
+  const std::vector<Part> sources = entry.root().records(kSources);
+  if (std::all_of(sources.begin(), sources.end(), [](const Part& source) { return source.has("LegacyID"); }))
+    return {};
+  return refused("cannot use legacy intention API to edit intentions with a destination of " +
+                 base::go_quote(entry.name) + " after editing them via a service-intentions config entry");
+}
+
+template <class IsIt>
+model::IntentionPtr find_in(const ConfigEntryPtr& entry, IsIt&& is_it) {
+  if (!entry) return nullptr;
+  const model::Intentions all = intentions_of(*entry);
+  const auto found = std::find_if(all.begin(), all.end(), is_it);
+  return found == all.end() ? nullptr : *found;
+}
+
+/// Puts the new value in the place of the source that `is_it` finds, or behind all; null takes that source
+/// out.
+template <class IsIt>
+void replace_source(ConfigEntry& entry, const hcl::Value& value, IsIt&& is_it) {
+  hcl::Value::List sources;
+  if (const hcl::Value* const found = entry.root().find(kSources)) sources = *found->as_list();
+  const auto at = std::find_if(sources.begin(), sources.end(), [&](const hcl::Value& source) {
+    return is_it(Part(model::source_shape(), &source));
+  });
+  if (value.is_null()) {
+    if (at != sources.end()) sources.erase(at);
+  } else if (at != sources.end()) {
+    const std::string made = std::string(Part(model::source_shape(), &*at).text("LegacyCreateTime"));
+    *at = value;
+    if (!made.empty()) model::Editor(model::source_shape(), *at).set("LegacyCreateTime", made);
+  } else {
+    sources.push_back(value);
+  }
+  entry.edit().set(kSources, hcl::Value(hcl::Value::Data(std::move(sources))));
+}
+
+Status write(Transaction& tx, std::shared_ptr<ConfigEntry> entry) {
+  const bool deletes = entry->root().records(kSources).empty();
+  if (!deletes) {
+    if (Status status = entry->kind->check(*entry); !status.ok())
+      return refused(std::string(status.message()));
+  }
+  const auto verb = deletes ? model::ConfigVerb::kDelete : model::ConfigVerb::kSet;
+  return write_config_entry(tx, {verb, std::move(entry)}).status();
+}
+
+std::shared_ptr<ConfigEntry> new_entry(const std::string& destination) {
+  return std::make_shared<ConfigEntry>(
+      model::make_config_entry(*model::find_config_kind(model::kServiceIntentions), destination));
+}
+
+}  // namespace
+
+model::IntentionPtr find_intention(const Snapshot& snapshot, std::string_view id) {
+  return find_in(find_by_id(snapshot, id), [&](const auto& one) { return one->id == id; });
+}
+
+model::IntentionPtr find_intention(const Snapshot& snapshot, std::string_view source,
+                                   std::string_view destination) {
+  return find_in(find_config_entry(snapshot, model::kServiceIntentions, destination),
+                 [&](const auto& one) { return one->source == source && one->source_peer.empty(); });
+}
+
+Status change_intention(Transaction& tx, const model::IntentionChange& change) {
+  if (change.verb == IntentionVerb::kDeleteAll) return {};
+  const bool by_id = change.verb == IntentionVerb::kUpdate || !change.id.empty();
+  const ConfigEntryPtr before = by_id ? find_by_id(tx, change.id)
+                                      : find_config_entry(tx, model::kServiceIntentions, change.destination);
+  const bool deletes = change.verb == IntentionVerb::kDelete;
+  if (!before && by_id) {
+    return refused("Cannot " + std::string(deletes ? "delete" : "modify") + " non-existent intention: '" +
+                   change.id + "'");
+  }
+  if (!before && deletes) return {};
+  auto entry = before ? std::make_shared<ConfigEntry>(*before) : new_entry(change.destination);
+  if (before && (by_id || change.verb == IntentionVerb::kCreate)) {
+    if (Status status = refuse_newer(*before); !status.ok()) return status;
+  }
+  replace_source(*entry, deletes ? hcl::Value() : change.value, [&](const Part& source) {
+    if (by_id) return source.text("LegacyID") == change.id;
+    return change.verb != IntentionVerb::kCreate && source.text("Name") == change.source &&
+           !source.has("Peer");
+  });
+  return write(tx, std::move(entry));
 }
 
 }  // namespace discovery::state

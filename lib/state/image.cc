@@ -10,26 +10,21 @@
 #include <variant>
 #include <vector>
 
-#include "lib/base/read_ahead.h"
+#include "lib/base/slab.h"
 #include "lib/codec/msgpack.h"
 #include "lib/model/acl.h"
 #include "lib/model/authority.h"
-#include "lib/model/autopilot.h"
+#include "lib/model/cluster.h"
 #include "lib/model/command.h"
-#include "lib/model/federation.h"
 #include "lib/model/peering.h"
 #include "lib/model/prepared_query.h"
 #include "lib/state/acl.h"
-#include "lib/state/authority.h"
 #include "lib/state/catalog.h"
 #include "lib/state/cluster.h"
 #include "lib/state/config_entries.h"
+#include "lib/state/gateways.h"
 #include "lib/state/kv.h"
-#include "lib/state/peerings.h"
 #include "lib/state/prepared_queries.h"
-#include "lib/state/sessions.h"
-#include "lib/state/usage.h"
-#include "lib/state/virtual_addresses.h"
 
 namespace discovery::state {
 namespace {

@@ -6,10 +6,10 @@
 #include <utility>
 #include <vector>
 
+#include "lib/base/encoding.h"
 #include "lib/base/strings.h"
-#include "lib/base/uuid.h"
 #include "lib/model/prepared_query.h"
-#include "lib/state/sessions.h"
+#include "lib/state/kv.h"
 
 namespace discovery::state {
 namespace {

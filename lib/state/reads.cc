@@ -5,20 +5,16 @@
 #include <utility>
 #include <vector>
 
-#include "lib/model/autopilot.h"
+#include "lib/model/cluster.h"
 #include "lib/model/config_entry.h"
 #include "lib/state/acl.h"
-#include "lib/state/authority.h"
+#include "lib/state/catalog.h"
 #include "lib/state/cluster.h"
 #include "lib/state/config_entries.h"
 #include "lib/state/gateways.h"
 #include "lib/state/kv.h"
-#include "lib/state/mesh_reads.h"
-#include "lib/state/peerings.h"
 #include "lib/state/prepared_queries.h"
-#include "lib/state/sessions.h"
 #include "lib/state/txn.h"
-#include "lib/state/usage.h"
 
 namespace discovery::state {
 namespace {

@@ -7,13 +7,14 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include <discovery/status.h>
 #include <discovery/types.h>
 
 #include "lib/model/query.h"
 #include "lib/state/store.h"
-#include "lib/state/touched.h"
+#include "lib/state/watch_registry.h"
 
 namespace discovery::state {
 
@@ -78,5 +79,23 @@ model::ServiceTags tags_by_service(const model::ServiceNodes& instances);
 
 /// A node's coordinate (of the default segment), or null.
 model::CoordinatePtr find_coordinate(const Snapshot& snapshot, std::string_view node);
+
+// --- mesh reads --------------------------------------------------------------------------------------------
+// The reading side of what configuration entries say of the mesh; see evaluate().
+
+Evaluation read(const model::GetConfigEntry& query, const Snapshot& snapshot);
+Evaluation read(const model::ListConfigEntries& query, const Snapshot& snapshot);
+/// Entries that contradict each other, which a log from elsewhere may hold, give no chain.
+Evaluation read(const model::CompileChain& query, const Snapshot& snapshot);
+Evaluation read(const model::ListIntentions& query, const Snapshot& snapshot);
+Evaluation read(const model::MatchIntentions& query, const Snapshot& snapshot);
+Evaluation read(const model::ListGatewayServices& query, const Snapshot& snapshot);
+Evaluation read(const model::ListGatewayInstances& query, const Snapshot& snapshot);
+Evaluation read(const model::GetTopology& query, const Snapshot& snapshot);
+Evaluation read(const model::GetVirtualAddress& query, const Snapshot& snapshot);
+Evaluation read(const model::ListExportedServices& query, const Snapshot& snapshot);
+
+/// Puts what configuration entries say of proxies and gateways into an answer with instances.
+void merge_central_config(Evaluation& evaluation, const Snapshot& snapshot);
 
 }  // namespace discovery::state

@@ -5,8 +5,6 @@
 
 #include "lib/state/catalog.h"
 #include "lib/state/kv.h"
-#include "lib/state/sessions.h"
-#include "lib/state/txn_reader.h"
 
 namespace discovery::state {
 namespace {

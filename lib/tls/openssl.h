@@ -4,8 +4,12 @@
 /// OpenSSL as it is used here. Its libraries are compiled against, but not linked: they are loaded when TLS
 /// is first needed, since loading them alone costs 3 MB and 3 ms, and most agents speak no TLS.
 
+#include <cstdint>
 #include <memory>
+#include <span>
 #include <string>
+#include <string_view>
+#include <vector>
 
 #include <openssl/bio.h>
 #include <openssl/err.h>
@@ -148,5 +152,25 @@ struct OpenSsl {
 /// Loads the libraries, which then stay until the process ends. kUnavailable if they are not installed.
 /// Blocks: reads them, the first time. Threads: safe.
 Result<std::shared_ptr<const OpenSsl>> load_openssl();
+
+// --- X.509 -------------------------------------------------------------------------------------------------
+// What is made of OpenSSL's objects here and in other files of this room.
+
+/// Frees by the function of the loaded library.
+template <class T>
+using Handle = std::unique_ptr<T, void (*)(T*)>;
+
+using KeyHandle = Handle<EVP_PKEY>;
+using CertificateHandle = Handle<X509>;
+
+/// Bytes as "a0:0a:...".
+std::string colon_hex(std::span<const unsigned char> bytes);
+
+/// The first key, or certificate, of a PEM text; null: there is none. A key is not asked for a password.
+KeyHandle read_key(const OpenSsl& api, const std::string& pem);
+CertificateHandle read_certificate(const OpenSsl& api, const std::string& pem);
+
+/// Which hosts a certificate is for, by name: its common name first, which may be empty.
+std::vector<std::string> hosts_of(const OpenSsl& api, X509* certificate);
 
 }  // namespace discovery::tls

@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "lib/tls/der.h"
-#include "lib/tls/x509.h"
+#include "lib/tls/openssl.h"
 
 namespace discovery::tls {
 

@@ -8,7 +8,7 @@
 
 #include <catch2/catch.hpp>
 
-#include "lib/acl/explain.h"
+#include "lib/acl/rules.h"
 
 namespace discovery::acl {
 namespace {

@@ -9,7 +9,6 @@
 #include <string>
 #include <utility>
 
-#include "lib/model/check_spec.h"
 #include "lib/model/local_agent.h"
 #include "lib/model/records.h"
 

@@ -1,10 +1,9 @@
-#include "lib/agent/content_hash.h"
-
 #include <memory>
 #include <string>
 
 #include <catch2/catch.hpp>
 
+#include "lib/agent/local_state.h"
 #include "lib/model/records.h"
 
 namespace discovery::agent {

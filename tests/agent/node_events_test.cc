@@ -9,7 +9,6 @@
 #include <utility>
 #include <vector>
 
-#include "lib/agent/event_message.h"
 #include "lib/env/asio_env.h"
 #include "tests/agent/fixture.h"
 

@@ -5,7 +5,7 @@
 
 #include <catch2/catch.hpp>
 
-#include "lib/agent/stored_definition.h"
+#include "lib/agent/definition_store.h"
 #include "tests/agent/fixture.h"
 
 namespace discovery::agent {

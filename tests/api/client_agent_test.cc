@@ -8,7 +8,7 @@
 
 #include <discovery/agent.h>
 
-#include "lib/node/embedded_agent.h"
+#include "lib/node/agent_stack.h"
 
 namespace discovery {
 namespace {

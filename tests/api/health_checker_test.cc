@@ -10,7 +10,7 @@
 #include <discovery/health_checker.h>
 
 #include "lib/api/check_runner.h"
-#include "lib/api/service_form.h"
+#include "lib/api/registered_service.h"
 #include "lib/env/asio_env.h"
 #include "lib/env/sim_env.h"
 

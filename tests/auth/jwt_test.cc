@@ -1,7 +1,5 @@
 // What is read from JSON web tokens, when they count, and what binding rules make of them.
 
-#include "lib/auth/jwt.h"
-
 #include <chrono>
 #include <string>
 #include <string_view>

@@ -1,8 +1,7 @@
-#include "lib/balance/roster.h"
-
 #include <random>
 #include <set>
 
+#include "lib/balance/policy.h"
 #include "tests/balance/fleet.h"
 
 using namespace discovery;

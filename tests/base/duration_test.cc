@@ -6,7 +6,7 @@
 
 #include <catch2/catch.hpp>
 
-#include "lib/base/go_time.h"
+#include "lib/base/go_format.h"
 
 namespace discovery::base {
 namespace {

@@ -1,5 +1,3 @@
-#include "lib/base/go_number.h"
-
 #include <cmath>
 #include <cstdint>
 #include <cstring>
@@ -8,6 +6,8 @@
 #include <string>
 
 #include <catch2/catch.hpp>
+
+#include "lib/base/go_format.h"
 
 namespace discovery::base {
 namespace {

@@ -1,6 +1,6 @@
-#include "lib/base/timestamp.h"
-
 #include <catch2/catch.hpp>
+
+#include "lib/base/go_format.h"
 
 namespace discovery::base {
 namespace {

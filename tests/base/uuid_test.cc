@@ -1,6 +1,6 @@
-#include "lib/base/uuid.h"
-
 #include <catch2/catch.hpp>
+
+#include "lib/base/encoding.h"
 
 namespace discovery::base {
 namespace {

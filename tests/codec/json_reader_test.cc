@@ -1,5 +1,3 @@
-#include "lib/codec/json_reader.h"
-
 #include <chrono>
 #include <cstdint>
 #include <map>
@@ -12,6 +10,7 @@
 #include <catch2/catch.hpp>
 
 #include "lib/codec/json_writer.h"
+#include "lib/codec/record_reader.h"
 
 namespace discovery::codec {
 namespace {

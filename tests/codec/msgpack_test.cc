@@ -13,7 +13,7 @@
 
 #include <catch2/catch.hpp>
 
-#include "lib/codec/json_reader.h"
+#include "lib/codec/record_reader.h"
 
 namespace discovery::codec {
 namespace {

@@ -7,7 +7,7 @@
 #include <catch2/catch.hpp>
 #include <rapidjson/document.h>
 
-#include "lib/model/consul_version.h"
+#include "lib/model/local_agent.h"
 #include "tests/dns/dns_test.h"
 
 namespace discovery::dns {

@@ -4,7 +4,7 @@
 
 #include <catch2/catch.hpp>
 
-#include "lib/dns/recursor.h"
+#include "lib/dns/forwarder.h"
 #include "tests/dns/dns_test.h"
 
 namespace discovery::dns {

@@ -7,7 +7,7 @@
 
 #include <catch2/catch.hpp>
 
-#include "lib/dns/answer_cache.h"
+#include "lib/dns/encoded_answer.h"
 #include "tests/dns/dns_test.h"
 #include "tests/support/count_allocations.h"
 

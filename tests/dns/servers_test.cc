@@ -11,10 +11,9 @@
 
 #include <catch2/catch.hpp>
 
-#include "lib/dns/datagram_server.h"
 #include "lib/dns/tcp_server.h"
 #include "lib/dns/udp_server.h"
-#include "lib/env/posix_socket.h"
+#include "lib/env/posix.h"
 #include "lib/env/sim_env.h"
 #include "tests/dns/dns_test.h"
 

@@ -1,11 +1,11 @@
-#include "lib/env/posix_socket.h"
-
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <poll.h>
 #include <sys/socket.h>
 
 #include <catch2/catch.hpp>
+
+#include "lib/env/posix.h"
 
 namespace discovery::env {
 namespace {

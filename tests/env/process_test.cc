@@ -8,7 +8,7 @@
 
 #include <catch2/catch.hpp>
 
-#include "lib/env/tail_buffer.h"
+#include "lib/env/env.h"
 #include "tests/env/world.h"
 
 namespace discovery::env {

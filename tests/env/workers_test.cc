@@ -8,7 +8,7 @@
 
 #include <catch2/catch.hpp>
 
-#include "lib/env/worker_pool.h"
+#include "lib/env/asio_env.h"
 #include "tests/env/world.h"
 
 namespace discovery::env {

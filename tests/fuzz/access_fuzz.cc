@@ -9,7 +9,7 @@
 #include <string_view>
 
 #include "lib/acl/authorizer.h"
-#include "lib/auth/jwt.h"
+#include "lib/auth/methods.h"
 #include "tests/fuzz/readers.h"
 
 namespace {

@@ -24,7 +24,7 @@
 #include "lib/env/sim_env.h"
 #include "lib/http/api.h"
 #include "lib/node/settings.h"
-#include "lib/server/memory_log.h"
+#include "lib/server/replicated_log.h"
 #include "lib/server/server.h"
 #include "tests/http/fakes.h"
 

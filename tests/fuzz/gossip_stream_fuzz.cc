@@ -7,7 +7,7 @@
 #include <string>
 #include <string_view>
 
-#include "lib/env/random.h"
+#include "lib/env/env.h"
 #include "lib/gossip/envelope.h"
 #include "lib/gossip/serf.h"
 

@@ -7,9 +7,9 @@
 #include <string>
 #include <string_view>
 
-#include "lib/codec/json_reader.h"
 #include "lib/codec/json_writer.h"
 #include "lib/codec/msgpack.h"
+#include "lib/codec/record_reader.h"
 #include "lib/model/describe_records.h"
 
 namespace {

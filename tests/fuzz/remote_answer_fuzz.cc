@@ -9,13 +9,13 @@
 #include <string_view>
 #include <variant>
 
-#include "lib/codec/json_reader.h"
 #include "lib/codec/json_writer.h"
-#include "lib/model/answer.h"
+#include "lib/codec/record_reader.h"
+#include "lib/model/backend.h"
 #include "lib/model/describe_records.h"
-#include "lib/remote/agent_forms.h"
-#include "lib/remote/answer_files.h"
 #include "lib/remote/answers.h"
+#include "lib/remote/question.h"
+#include "lib/remote/registrations.h"
 
 namespace {
 

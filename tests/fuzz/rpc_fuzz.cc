@@ -7,8 +7,8 @@
 #include <string_view>
 #include <vector>
 
-#include "lib/rpc/message.h"
 #include "lib/rpc/methods.h"
+#include "lib/rpc/server_connection.h"
 #include "lib/rpc/yamux.h"
 
 namespace {

@@ -8,13 +8,13 @@
 #include <string_view>
 #include <variant>
 
-#include "lib/codec/json_reader.h"
 #include "lib/codec/json_writer.h"
+#include "lib/codec/record_reader.h"
 #include "lib/http/v1/bodies.h"
 #include "lib/model/command.h"
 #include "lib/state/catalog.h"
+#include "lib/state/kv.h"
 #include "lib/state/reads.h"
-#include "lib/state/sessions.h"
 
 namespace {
 

@@ -12,15 +12,12 @@
 #include <string_view>
 
 #include "lib/base/encoding.h"
-#include "lib/base/go_number.h"
-#include "lib/base/go_time.h"
-#include "lib/base/uuid.h"
-#include "lib/http/gzip.h"
-#include "lib/http/network.h"
-#include "lib/http/params.h"
+#include "lib/base/go_format.h"
+#include "lib/http/guards.h"
 #include "lib/http/path.h"
+#include "lib/http/rendering.h"
 #include "lib/model/session.h"
-#include "lib/remote/server_url.h"
+#include "lib/remote/connections.h"
 #include "tests/fuzz/readers.h"
 
 namespace {

@@ -9,7 +9,7 @@
 #include <utility>
 #include <variant>
 
-#include "lib/codec/json_reader.h"
+#include "lib/codec/record_reader.h"
 #include "lib/http/v1/bodies.h"
 #include "lib/model/command.h"
 #include "lib/state/kv.h"

@@ -5,7 +5,7 @@
 #include <string>
 #include <string_view>
 
-#include "lib/health/url.h"
+#include "lib/health/web_request.h"
 
 namespace {
 

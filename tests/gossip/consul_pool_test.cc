@@ -2,7 +2,7 @@
 
 #include <catch2/catch.hpp>
 
-#include "lib/env/random.h"
+#include "lib/env/env.h"
 #include "lib/gossip/envelope.h"
 #include "tests/gossip/captures.h"
 

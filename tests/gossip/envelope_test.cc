@@ -2,7 +2,7 @@
 
 #include <catch2/catch.hpp>
 
-#include "lib/env/random.h"
+#include "lib/env/env.h"
 #include "tests/gossip/captures.h"
 
 namespace discovery::gossip {

@@ -6,7 +6,6 @@
 
 #include "lib/env/asio_env.h"
 #include "lib/env/sim_env.h"
-#include "lib/gossip/retry_join.h"
 
 namespace discovery::gossip {
 namespace {

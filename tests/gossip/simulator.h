@@ -14,7 +14,7 @@
 #include <utility>
 #include <vector>
 
-#include "lib/balance/mix.h"
+#include "lib/balance/policy.h"
 #include "lib/gossip/serf.h"
 
 namespace discovery::gossip {

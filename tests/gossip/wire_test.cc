@@ -2,8 +2,8 @@
 
 #include <catch2/catch.hpp>
 
-#include "lib/balance/mix.h"
-#include "lib/env/random.h"
+#include "lib/balance/policy.h"
+#include "lib/env/env.h"
 #include "lib/gossip/envelope.h"
 #include "tests/gossip/captures.h"
 

@@ -1,5 +1,3 @@
-#include "lib/health/call_check.h"
-
 #include <atomic>
 #include <latch>
 #include <stdexcept>
@@ -8,6 +6,7 @@
 
 #include "lib/env/asio_env.h"
 #include "lib/health/checker.h"
+#include "lib/health/passive_checks.h"
 #include "tests/health/probe_world.h"
 
 namespace discovery::health {

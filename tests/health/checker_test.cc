@@ -8,7 +8,7 @@
 
 #include "lib/health/history.h"
 #include "lib/health/passive_checks.h"
-#include "lib/health/url.h"
+#include "lib/health/web_request.h"
 #include "tests/health/probe_world.h"
 
 namespace discovery::health {

@@ -1,5 +1,3 @@
-#include "lib/health/docker_check.h"
-
 #include <chrono>
 #include <map>
 #include <string>
@@ -8,6 +6,7 @@
 
 #include <catch2/catch.hpp>
 
+#include "lib/health/active_checks.h"
 #include "tests/env/world.h"
 #include "tests/health/probe_world.h"
 

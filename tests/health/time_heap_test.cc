@@ -6,7 +6,7 @@
 
 #include <catch2/catch.hpp>
 
-#include "lib/health/deadlines.h"
+#include "lib/health/checker.h"
 
 namespace discovery::health {
 namespace {

@@ -1,10 +1,9 @@
-#include "lib/http/browser_guard.h"
-
 #include <string>
 #include <vector>
 
 #include <catch2/catch.hpp>
 
+#include "lib/http/guards.h"
 #include "tests/http/fakes.h"
 
 namespace discovery::http {

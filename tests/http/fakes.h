@@ -13,7 +13,7 @@
 #include <utility>
 #include <vector>
 
-#include "lib/env/random.h"
+#include "lib/env/env.h"
 #include "lib/http/api.h"
 
 namespace discovery::http::testing {

@@ -1,10 +1,10 @@
-#include "lib/http/gzip.h"
-
 #include <zlib.h>
 
 #include <string>
 
 #include <catch2/catch.hpp>
+
+#include "lib/http/rendering.h"
 
 using namespace discovery::http;
 

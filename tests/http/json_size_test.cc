@@ -1,5 +1,3 @@
-#include "lib/http/json_size.h"
-
 #include <memory>
 #include <string>
 #include <utility>
@@ -8,7 +6,7 @@
 #include <catch2/catch.hpp>
 
 #include "lib/codec/json_writer.h"
-#include "lib/http/view.h"
+#include "lib/http/rendering.h"
 #include "lib/model/describe_records.h"
 
 namespace discovery::http {

@@ -2,7 +2,7 @@
 
 #include <catch2/catch.hpp>
 
-#include "lib/http/live/table.h"
+#include "lib/http/live/topics.h"
 
 namespace discovery::http::live {
 namespace {

@@ -1,6 +1,6 @@
-#include "lib/http/network.h"
-
 #include <catch2/catch.hpp>
+
+#include "lib/http/guards.h"
 
 namespace discovery::http {
 namespace {

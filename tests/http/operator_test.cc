@@ -3,8 +3,7 @@
 
 #include <catch2/catch.hpp>
 
-#include "lib/model/autopilot.h"
-#include "lib/model/federation.h"
+#include "lib/model/cluster.h"
 #include "lib/model/peering.h"
 #include "tests/http/fakes.h"
 

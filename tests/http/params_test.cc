@@ -1,8 +1,8 @@
-#include "lib/http/params.h"
-
 #include <string>
 
 #include <catch2/catch.hpp>
+
+#include "lib/http/path.h"
 
 using discovery::http::Params;
 

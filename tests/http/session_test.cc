@@ -4,7 +4,7 @@
 
 #include <catch2/catch.hpp>
 
-#include "lib/http/bound_sessions.h"
+#include "lib/http/feeds.h"
 #include "tests/http/fakes.h"
 
 namespace discovery::http {

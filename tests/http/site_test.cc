@@ -2,7 +2,7 @@
 
 #include <catch2/catch.hpp>
 
-#include "lib/http/gzip.h"
+#include "lib/http/rendering.h"
 #include "tests/http/fakes.h"
 
 namespace discovery::http {

@@ -6,7 +6,6 @@
 
 #include <catch2/catch.hpp>
 
-#include "lib/model/gateway.h"
 #include "lib/model/topology.h"
 #include "tests/http/fakes.h"
 

@@ -1,5 +1,3 @@
-#include "lib/http1/client_connection.h"
-
 #include <array>
 #include <memory>
 #include <optional>
@@ -10,6 +8,7 @@
 
 #include <catch2/catch.hpp>
 
+#include "lib/http1/client.h"
 #include "tests/http1/server_world.h"
 
 namespace discovery::http1 {

@@ -19,7 +19,7 @@
 #include "lib/codec/json_writer.h"
 #include "lib/env/sim_env.h"
 #include "lib/model/authority.h"
-#include "lib/server/memory_log.h"
+#include "lib/server/replicated_log.h"
 #include "lib/server/server.h"
 #include "lib/tls/certificate.h"
 

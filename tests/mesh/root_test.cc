@@ -7,7 +7,7 @@
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
 
-#include "lib/mesh/certificates.h"
+#include "lib/mesh/authority.h"
 
 namespace discovery::mesh {
 namespace {

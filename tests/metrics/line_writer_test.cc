@@ -1,11 +1,11 @@
 // The forms of lines, as go-metrics writes them for Consul.
 
-#include "lib/metrics/line_writer.h"
-
 #include <limits>
 #include <string>
 
 #include <catch2/catch.hpp>
+
+#include "lib/metrics/pusher.h"
 
 namespace discovery::metrics {
 namespace {

@@ -1,10 +1,9 @@
-#include "lib/model/central_config.h"
-
 #include <memory>
 #include <string>
 
 #include <catch2/catch.hpp>
 
+#include "lib/model/config_entry.h"
 #include "tests/support/config_entries.h"
 
 namespace discovery::model {

@@ -5,10 +5,9 @@
 
 #include "lib/codec/json_writer.h"
 #include "lib/model/authority.h"
-#include "lib/model/autopilot.h"
+#include "lib/model/cluster.h"
 #include "lib/model/command.h"
 #include "lib/model/config_entry.h"
-#include "lib/model/federation.h"
 
 namespace discovery::model {
 namespace {

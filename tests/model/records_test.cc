@@ -7,9 +7,9 @@
 
 #include <catch2/catch.hpp>
 
-#include "lib/codec/json_reader.h"
 #include "lib/codec/json_writer.h"
 #include "lib/codec/msgpack.h"
+#include "lib/codec/record_reader.h"
 #include "lib/model/describe_records.h"
 
 namespace discovery::model {

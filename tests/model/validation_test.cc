@@ -1,8 +1,8 @@
-#include "lib/model/validation.h"
-
 #include <string>
 
 #include <catch2/catch.hpp>
+
+#include "lib/model/records.h"
 
 namespace discovery::model {
 namespace {

@@ -1,5 +1,3 @@
-#include "lib/node/embedded_agent.h"
-
 #include <httplib.h>
 
 #include <filesystem>
@@ -10,6 +8,8 @@
 #include <vector>
 
 #include <catch2/catch.hpp>
+
+#include "lib/node/agent_stack.h"
 
 namespace discovery::node {
 namespace {

@@ -1,13 +1,12 @@
 // Where a node's id comes from: the configuration, the data directory, the machine, or chance.
 
-#include "lib/node/node_id.h"
-
 #include <string>
 
 #include <catch2/catch.hpp>
 
-#include "lib/base/uuid.h"
+#include "lib/base/encoding.h"
 #include "lib/env/sim_env.h"
+#include "lib/node/identity.h"
 
 namespace discovery::node {
 namespace {

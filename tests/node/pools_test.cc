@@ -11,7 +11,7 @@
 
 #include <catch2/catch.hpp>
 
-#include "lib/agent/event_message.h"
+#include "lib/agent/node_events.h"
 #include "lib/env/sim_env.h"
 #include "lib/gossip/consul_pool.h"
 #include "lib/gossip/pool.h"

@@ -1,7 +1,5 @@
 // What an agent tells of its configuration.
 
-#include "lib/node/runtime_config.h"
-
 #include <string>
 
 #include <catch2/catch.hpp>

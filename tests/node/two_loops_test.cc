@@ -14,7 +14,7 @@
 #include "lib/env/asio_env.h"
 #include "lib/http/api.h"
 #include "lib/http1/server.h"
-#include "lib/server/memory_log.h"
+#include "lib/server/replicated_log.h"
 #include "lib/server/server.h"
 #include "tests/http/fakes.h"
 

@@ -10,7 +10,7 @@
 
 #include <catch2/catch.hpp>
 
-#include "lib/env/posix_files.h"
+#include "lib/env/posix.h"
 #include "lib/env/sim_env.h"
 
 namespace discovery::raft {

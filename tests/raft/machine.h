@@ -14,7 +14,7 @@
 #include <utility>
 #include <vector>
 
-#include "lib/balance/mix.h"
+#include "lib/balance/policy.h"
 #include "lib/raft/core.h"
 
 namespace discovery::raft {

@@ -19,7 +19,7 @@
 
 #include <absl/container/flat_hash_map.h>
 
-#include "lib/balance/mix.h"
+#include "lib/balance/policy.h"
 #include "lib/raft/core.h"
 #include "tests/raft/machine.h"
 

@@ -7,7 +7,7 @@
 
 #include <catch2/catch.hpp>
 
-#include "lib/balance/mix.h"
+#include "lib/balance/policy.h"
 
 namespace discovery::raft {
 namespace {

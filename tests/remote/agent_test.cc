@@ -2,8 +2,8 @@
 
 #include <catch2/catch.hpp>
 
-#include "lib/codec/json_reader.h"
-#include "lib/remote/agent_forms.h"
+#include "lib/codec/record_reader.h"
+#include "lib/remote/registrations.h"
 #include "lib/remote/remote_agent.h"
 #include "tests/remote/world.h"
 

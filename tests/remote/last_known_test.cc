@@ -2,7 +2,7 @@
 
 #include <catch2/catch.hpp>
 
-#include "lib/remote/answer_files.h"
+#include "lib/remote/question.h"
 #include "tests/remote/world.h"
 
 namespace discovery::remote {

@@ -10,12 +10,12 @@
 
 #include <catch2/catch.hpp>
 
-#include "lib/codec/json_reader.h"
 #include "lib/codec/json_writer.h"
+#include "lib/codec/record_reader.h"
 #include "lib/http/v1/bodies.h"
 #include "lib/model/describe_records.h"
-#include "lib/remote/agent_forms.h"
 #include "lib/remote/answers.h"
+#include "lib/remote/registrations.h"
 
 namespace discovery::remote {
 namespace {

@@ -10,7 +10,7 @@
 #include <catch2/catch.hpp>
 
 #include "lib/env/asio_env.h"
-#include "lib/node/embedded_agent.h"
+#include "lib/node/agent_stack.h"
 #include "lib/remote/remote_agent.h"
 #include "tests/remote/world.h"
 #include "tests/tls/test_server.h"

@@ -6,7 +6,7 @@
 
 #include <catch2/catch.hpp>
 
-#include "lib/rpc/message.h"
+#include "lib/rpc/server_connection.h"
 #include "tests/rpc/captures.h"
 #include "tests/rpc/difference.h"
 

@@ -7,7 +7,7 @@
 #include <catch2/catch.hpp>
 
 #include "lib/codec/msgpack.h"
-#include "lib/rpc/message.h"
+#include "lib/rpc/server_connection.h"
 #include "tests/rpc/calls.h"
 #include "tests/rpc/captures.h"
 

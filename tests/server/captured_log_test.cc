@@ -12,10 +12,10 @@
 #include "lib/codec/json_writer.h"
 #include "lib/model/acl.h"
 #include "lib/model/authority.h"
-#include "lib/model/autopilot.h"
+#include "lib/model/cluster.h"
 #include "lib/server/state_machine.h"
 #include "lib/state/acl.h"
-#include "lib/state/authority.h"
+#include "lib/state/cluster.h"
 #include "lib/state/image.h"
 #include "lib/state/reads.h"
 

@@ -1,8 +1,8 @@
-#include "lib/server/chronicle.h"
-
 #include <string>
 
 #include <catch2/catch.hpp>
+
+#include "lib/server/state_machine.h"
 
 namespace discovery::server {
 namespace {

@@ -1,12 +1,11 @@
 // Commands that come in pieces, as Consul's leaders cut them.
 
-#include "lib/server/chunks.h"
-
 #include <string>
 
 #include <catch2/catch.hpp>
 
 #include "lib/codec/protobuf.h"
+#include "lib/server/raft_log.h"
 
 namespace discovery::server {
 namespace {

@@ -1,7 +1,5 @@
 // Who belongs to a cluster, and what the catalog says of the members of a pool.
 
-#include "lib/server/membership.h"
-
 #include <map>
 #include <optional>
 #include <string>
@@ -11,6 +9,7 @@
 #include <catch2/catch.hpp>
 
 #include "lib/gossip/consul_pool.h"
+#include "lib/server/autopilot.h"
 #include "lib/server/state_machine.h"
 
 namespace discovery::server {

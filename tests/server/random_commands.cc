@@ -5,22 +5,20 @@
 #include <utility>
 #include <variant>
 
-#include "lib/acl/identity.h"
+#include "lib/acl/authorizer.h"
 #include "lib/codec/json_writer.h"
 #include "lib/model/acl.h"
 #include "lib/model/authority.h"
-#include "lib/model/autopilot.h"
+#include "lib/model/cluster.h"
 #include "lib/model/config_entry.h"
 #include "lib/model/describe_records.h"
 #include "lib/model/discovery_chain.h"
-#include "lib/model/federation.h"
-#include "lib/model/gateway.h"
 #include "lib/model/intention.h"
 #include "lib/model/peering.h"
 #include "lib/model/prepared_query.h"
 #include "lib/model/topology.h"
-#include "lib/state/authority.h"
-#include "lib/state/tables.h"
+#include "lib/state/cluster.h"
+#include "lib/state/store.h"
 
 namespace discovery::server {
 namespace {

@@ -14,7 +14,7 @@
 #include <catch2/catch.hpp>
 
 #include "lib/env/sim_env.h"
-#include "lib/server/memory_log.h"
+#include "lib/server/replicated_log.h"
 #include "lib/server/server.h"
 
 namespace discovery::server {

@@ -6,7 +6,7 @@
 
 #include <catch2/catch.hpp>
 
-#include "lib/base/uuid.h"
+#include "lib/base/encoding.h"
 #include "tests/server/server_world.h"
 
 namespace discovery::server {

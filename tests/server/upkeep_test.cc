@@ -6,8 +6,7 @@
 
 #include <catch2/catch.hpp>
 
-#include "lib/model/autopilot.h"
-#include "lib/model/federation.h"
+#include "lib/model/cluster.h"
 #include "lib/model/peering.h"
 #include "lib/state/image.h"
 #include "tests/server/server_world.h"

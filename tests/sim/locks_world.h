@@ -20,9 +20,9 @@
 
 #include "lib/env/sim_env.h"
 #include "lib/http/api.h"
-#include "lib/http1/client_connection.h"
+#include "lib/http1/client.h"
 #include "lib/http1/server.h"
-#include "lib/server/memory_log.h"
+#include "lib/server/replicated_log.h"
 #include "lib/server/server.h"
 #include "tests/http/fakes.h"
 #include "tests/support/slow_log.h"

@@ -6,7 +6,7 @@
 #include <set>
 #include <string>
 
-#include "lib/codec/json_reader.h"
+#include "lib/codec/record_reader.h"
 #include "tests/sim/contender.h"
 
 namespace discovery::testing {

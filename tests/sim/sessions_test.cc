@@ -4,8 +4,8 @@
 #include <optional>
 #include <string>
 
-#include "lib/http/bound_sessions.h"
-#include "lib/http1/client_connection.h"
+#include "lib/http/feeds.h"
+#include "lib/http1/client.h"
 #include "tests/sim/agent_world.h"
 
 namespace discovery::node {

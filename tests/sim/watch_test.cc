@@ -7,7 +7,7 @@
 
 #include "lib/hcl/hcl.h"
 #include "lib/http1/server.h"
-#include "lib/node/watch_plan.h"
+#include "lib/node/watches.h"
 #include "tests/sim/agent_world.h"
 #include "tests/tls/test_server.h"
 

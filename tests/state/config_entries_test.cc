@@ -12,9 +12,8 @@
 #include "lib/model/topology.h"
 #include "lib/state/catalog.h"
 #include "lib/state/cluster.h"
-#include "lib/state/intentions.h"
-#include "lib/state/mesh_reads.h"
-#include "lib/state/virtual_addresses.h"
+#include "lib/state/gateways.h"
+#include "lib/state/reads.h"
 #include "tests/support/config_entries.h"
 
 namespace discovery::state {

@@ -1,9 +1,9 @@
-#include "lib/state/peerings.h"
-
 #include <string>
 #include <utility>
 
 #include <catch2/catch.hpp>
+
+#include "lib/state/cluster.h"
 
 namespace discovery::state {
 namespace {

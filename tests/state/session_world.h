@@ -14,7 +14,6 @@
 #include "lib/state/catalog.h"
 #include "lib/state/kv.h"
 #include "lib/state/reads.h"
-#include "lib/state/sessions.h"
 
 namespace discovery::state {
 

@@ -1,10 +1,9 @@
-#include "lib/state/sessions.h"
-
 #include <string>
 #include <vector>
 
 #include <catch2/catch.hpp>
 
+#include "lib/state/kv.h"
 #include "tests/state/session_world.h"
 
 namespace discovery::state {

@@ -7,7 +7,7 @@
 
 #include <catch2/catch.hpp>
 
-#include "lib/model/kv_entry.h"
+#include "lib/model/records.h"
 #include "lib/state/kv.h"
 
 namespace discovery::state {

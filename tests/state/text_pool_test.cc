@@ -3,7 +3,7 @@
 
 #include <catch2/catch.hpp>
 
-#include "lib/state/tables.h"
+#include "lib/state/store.h"
 
 namespace discovery::state {
 namespace {

@@ -5,7 +5,7 @@
 #include <chrono>
 #include <utility>
 
-#include "lib/env/random.h"
+#include "lib/env/env.h"
 #include "lib/http/context.h"
 
 namespace discovery::http::live {

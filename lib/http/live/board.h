@@ -12,7 +12,6 @@
 
 #include <discovery/types.h>
 
-#include "lib/http/live/table.h"
 #include "lib/http/live/topics.h"
 #include "lib/model/backend.h"
 #include "lib/model/event.h"

@@ -5,9 +5,9 @@
 #include <utility>
 
 #include "lib/codec/json_writer.h"
-#include "lib/env/random.h"
+#include "lib/env/env.h"
 #include "lib/http/context.h"
-#include "lib/http/reply.h"
+#include "lib/http/exchange.h"
 
 namespace discovery::http::live {
 namespace {

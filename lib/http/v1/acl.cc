@@ -9,12 +9,12 @@
 #include <vector>
 
 #include "lib/base/strings.h"
-#include "lib/codec/json_reader.h"
 #include "lib/codec/json_writer.h"
+#include "lib/codec/record_reader.h"
+#include "lib/http/exchange.h"
 #include "lib/http/read.h"
 #include "lib/http/v1/endpoints.h"
-#include "lib/http/v1/operator_answers.h"
-#include "lib/http/write.h"
+#include "lib/http/v1/reads.h"
 
 namespace discovery::http::v1 {
 namespace {

@@ -3,7 +3,7 @@
 #include <memory>
 #include <utility>
 
-#include "lib/model/consul_version.h"
+#include "lib/model/local_agent.h"
 
 namespace discovery::http::v1 {
 namespace {

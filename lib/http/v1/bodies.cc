@@ -7,9 +7,9 @@
 #include <string_view>
 #include <utility>
 
-#include "lib/base/go_time.h"
+#include "lib/base/go_format.h"
 #include "lib/base/strings.h"
-#include "lib/codec/json_reader.h"
+#include "lib/codec/record_reader.h"
 #include "lib/model/txn.h"
 
 namespace discovery::http::v1 {

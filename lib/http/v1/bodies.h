@@ -16,11 +16,10 @@
 
 #include "lib/codec/describe.h"
 #include "lib/codec/json_writer.h"
-#include "lib/model/describe_agent.h"
 #include "lib/model/describe_records.h"
-#include "lib/model/kv_entry.h"
 #include "lib/model/local_agent.h"
 #include "lib/model/query.h"
+#include "lib/model/records.h"
 #include "lib/model/session.h"
 #include "lib/model/txn.h"
 

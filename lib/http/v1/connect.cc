@@ -5,17 +5,15 @@
 #include <string>
 #include <utility>
 
-#include "lib/base/go_number.h"
-#include "lib/codec/json_reader.h"
+#include "lib/base/go_format.h"
 #include "lib/codec/json_writer.h"
+#include "lib/codec/record_reader.h"
+#include "lib/http/exchange.h"
 #include "lib/http/read.h"
 #include "lib/http/v1/endpoints.h"
 #include "lib/http/v1/reads.h"
-#include "lib/http/write.h"
 #include "lib/model/authority.h"
 #include "lib/model/intention.h"
-#include "lib/model/leaf.h"
-#include "lib/model/spiffe.h"
 
 namespace discovery::http::v1 {
 namespace {

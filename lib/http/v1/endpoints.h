@@ -5,8 +5,7 @@
 /// which. Each does what Consul's documentation says of its path
 /// (https://developer.hashicorp.com/consul/api-docs).
 
-#include "lib/http/reply.h"
-#include "lib/http/request.h"
+#include "lib/http/exchange.h"
 
 namespace discovery::http::v1 {
 

@@ -4,13 +4,13 @@
 #include <utility>
 #include <vector>
 
+#include "lib/base/encoding.h"
 #include "lib/base/strings.h"
-#include "lib/base/uuid.h"
-#include "lib/codec/json_reader.h"
+#include "lib/codec/record_reader.h"
+#include "lib/http/exchange.h"
 #include "lib/http/read.h"
 #include "lib/http/v1/endpoints.h"
 #include "lib/http/v1/reads.h"
-#include "lib/http/write.h"
 #include "lib/model/intention.h"
 
 namespace discovery::http::v1 {

@@ -11,15 +11,14 @@
 #include <vector>
 
 #include "lib/base/encoding.h"
-#include "lib/base/go_number.h"
+#include "lib/base/go_format.h"
 #include "lib/base/strings.h"
-#include "lib/base/timestamp.h"
-#include "lib/env/random.h"
+#include "lib/env/env.h"
+#include "lib/http/exchange.h"
 #include "lib/http/v1/endpoints.h"
-#include "lib/http/v1/operator_answers.h"
-#include "lib/http/write.h"
+#include "lib/http/v1/reads.h"
 #include "lib/model/authority.h"
-#include "lib/model/validation.h"
+#include "lib/model/records.h"
 
 namespace discovery::http::v1 {
 namespace {

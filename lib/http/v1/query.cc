@@ -5,17 +5,17 @@
 #include <utility>
 #include <vector>
 
-#include "lib/base/go_number.h"
+#include "lib/base/go_format.h"
 #include "lib/base/strings.h"
-#include "lib/codec/json_reader.h"
 #include "lib/codec/json_writer.h"
-#include "lib/http/json_size.h"
-#include "lib/http/network.h"
+#include "lib/codec/record_reader.h"
+#include "lib/http/exchange.h"
+#include "lib/http/guards.h"
 #include "lib/http/read.h"
+#include "lib/http/rendering.h"
 #include "lib/http/v1/bodies.h"
 #include "lib/http/v1/endpoints.h"
-#include "lib/http/v1/operator_answers.h"
-#include "lib/http/write.h"
+#include "lib/http/v1/reads.h"
 #include "lib/model/prepared_query.h"
 
 namespace discovery::http::v1 {

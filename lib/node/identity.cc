@@ -1,0 +1,149 @@
+#include "lib/node/identity.h"
+
+#include <algorithm>
+#include <array>
+#include <cstddef>
+#include <map>
+#include <utility>
+
+#include "lib/base/digest.h"
+#include "lib/base/encoding.h"
+#include "lib/base/strings.h"
+#include "lib/codec/json_writer.h"
+#include "lib/codec/record_reader.h"
+#include "lib/env/env.h"
+
+namespace discovery::node {
+namespace {
+
+constexpr std::size_t kMaxIdFile = 8192;  // those of /sys say that they have a page
+constexpr std::size_t kMachineIdLength = 32;
+
+std::string_view first_line(std::string_view text) {
+  return base::trim(text.substr(0, std::min(text.find('\n'), text.size())));
+}
+
+/// 32 hexadecimal digits with the dashes of a UUID.
+std::string with_dashes(std::string_view digits) {
+  std::string uuid(digits);
+  for (const std::size_t at : {8U, 13U, 18U, 23U}) uuid.insert(at, 1, '-');
+  return uuid;
+}
+
+/// What cannot be read says nothing.
+std::string content(env::Files& files, const char* path) {
+  Result<std::string> text = files.read(path, kMaxIdFile);
+  return text.ok() ? *std::move(text) : std::string();
+}
+
+std::string new_node_id(env::Env& env, const agent::Config& config) {
+  if (!config.disable_host_node_id) {
+    const std::string product = content(env.files(), "/sys/class/dmi/id/product_uuid");
+    const std::string machine = content(env.files(), "/etc/machine-id");
+    if (auto id = node_id_of_host(product, machine)) return *std::move(id);
+    env.log().write(Level::kWarn, "agent",
+                    "this machine has no ID of its own that can be read (product_uuid is for root only, "
+                    "/etc/machine-id for all): the node gets a random one");
+  }
+  return env::random_uuid(env.random());
+}
+
+}  // namespace
+
+std::optional<std::string> node_id_of_host(std::string_view product_uuid, std::string_view machine_id) {
+  std::string host(first_line(product_uuid));
+  if (host.empty() && first_line(machine_id).size() == kMachineIdLength) {
+    host = with_dashes(first_line(machine_id));
+  }
+  host = base::to_lower(host);
+  if (!base::is_uuid(host)) return std::nullopt;
+  return with_dashes(std::string_view(base::sha512_hex(host)).substr(0, kMachineIdLength));
+}
+
+Result<std::string> find_node_id(env::Env& env, const agent::Config& config) {
+  if (!config.node_id.empty()) return config.node_id;
+  // The catalog keeps a node's name for its ID: who remembers nothing must come to the same one again.
+  if (config.gossip && !config.server && config.data_dir.empty())
+    return with_dashes(
+        base::sha512_hex(config.node_name + "." + config.datacenter).substr(0, kMachineIdLength));
+  if (config.dev_mode || config.data_dir.empty()) return new_node_id(env, config);
+  const std::string path = config.data_dir + "/node-id";
+  const Result<std::string> kept = env.files().read(path, kMaxIdFile);
+  if (kept.ok()) {
+    std::string id(base::trim(*kept));
+    if (base::is_uuid(id)) return id;
+    return invalid_argument("the file " + path +
+                            " does not hold a node ID (a UUID); remove it to get a new one");
+  }
+  if (kept.status().code() != Code::kNotFound) return kept.status();
+  std::string id = new_node_id(env, config);
+  if (Status written = env.files().replace(path, id); !written.ok()) return written;
+  return id;
+}
+
+// --- agent tokens ------------------------------------------------------------------------------------------
+
+namespace {
+
+using agent::AclTokensConfig;
+
+struct TokenName {
+  std::string_view name;
+  std::string AclTokensConfig::*token;
+  bool kept = false;  ///< under this name
+};
+constexpr std::array kTokenNames{
+    TokenName{"default", &AclTokensConfig::default_token, true},
+    TokenName{"acl_token", &AclTokensConfig::default_token},
+    TokenName{"agent", &AclTokensConfig::agent, true},
+    TokenName{"acl_agent_token", &AclTokensConfig::agent},
+    TokenName{"agent_recovery", &AclTokensConfig::agent_recovery, true},
+    TokenName{"agent_master", &AclTokensConfig::agent_recovery},
+    TokenName{"acl_agent_master_token", &AclTokensConfig::agent_recovery},
+    TokenName{"replication", &AclTokensConfig::replication, true},
+    TokenName{"acl_replication_token", &AclTokensConfig::replication},
+    TokenName{"config_file_service_registration", &AclTokensConfig::config_file_service_registration, true},
+};
+
+bool keeps(const agent::Config& config) {
+  return config.acl.enabled && config.acl.enable_token_persistence && !config.data_dir.empty();
+}
+std::string file_of(const agent::Config& config) { return config.data_dir + "/acl-tokens.json"; }
+
+}  // namespace
+
+std::string* find_token(AclTokensConfig& tokens, std::string_view name) {
+  for (const TokenName& known : kTokenNames) {
+    if (known.name == name) return &(tokens.*known.token);
+  }
+  return nullptr;
+}
+
+Status load_tokens(env::Env& env, agent::Config& config) {
+  constexpr std::size_t kMostBytes = 64U << 10;
+  if (!keeps(config)) return {};
+  const std::string path = file_of(config);
+  const Result<std::string> text = env.files().read(path, kMostBytes);
+  if (!text.ok()) return text.status().code() == Code::kNotFound ? Status() : text.status();
+  std::map<std::string, std::string> kept;
+  if (const Status status = codec::from_json(*text, kept); !status.ok()) {
+    return {Code::kDataLoss, path + " cannot be read (" + std::string(status.message()) +
+                                 "): remove it, and set the agent's tokens anew"};
+  }
+  for (auto& [name, token] : kept) {
+    if (std::string* place = find_token(config.acl.tokens, name)) *place = std::move(token);
+  }
+  return {};
+}
+
+Status save_tokens(env::Env& env, const agent::Config& config) {
+  if (!keeps(config)) return {};
+  std::map<std::string, std::string> kept;
+  for (const TokenName& known : kTokenNames) {
+    const std::string& token = config.acl.tokens.*known.token;
+    if (known.kept && !token.empty()) kept.emplace(known.name, token);
+  }
+  return env.files().replace(file_of(config), codec::to_json(kept));
+}
+
+}  // namespace discovery::node

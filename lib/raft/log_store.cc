@@ -1,0 +1,419 @@
+#include "lib/raft/log_store.h"
+
+#include <algorithm>
+#include <array>
+#include <bit>
+#include <charconv>
+#include <cstddef>
+#include <cstdio>
+#include <cstring>
+#include <limits>
+#include <optional>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+namespace discovery::raft {
+namespace {
+
+constexpr std::size_t kMaxSize = 4096;
+constexpr std::string_view kFormatName = "format ";
+constexpr std::string_view kTermName = "term ";
+constexpr std::string_view kVoteName = "vote ";
+constexpr std::string_view kSumName = "checksum ";
+
+std::string sum_of(std::string_view text) {
+  std::array<char, 9> digits{};
+  std::snprintf(digits.data(), digits.size(), "%08x", checksum(text));
+  return digits.data();
+}
+
+/// Takes the line that begins with `name` from the front of a text.
+std::optional<std::string_view> take_line(std::string_view& text, std::string_view name) {
+  const std::size_t end = text.find('\n');
+  if (end == std::string_view::npos || !text.starts_with(name)) return std::nullopt;
+  const std::string_view value = text.substr(name.size(), end - name.size());
+  text.remove_prefix(end + 1);
+  return value;
+}
+
+std::optional<std::uint64_t> to_number(std::optional<std::string_view> text) {
+  std::uint64_t number = 0;
+  if (!text) return std::nullopt;
+  const auto [end, error] = std::from_chars(text->data(), text->data() + text->size(), number);
+  if (error != std::errc() || end != text->data() + text->size()) return std::nullopt;
+  return number;
+}
+
+}  // namespace
+
+Result<HardState> load_hard_state(env::Files& files, const std::string& path) {
+  const Result<std::string> text = files.read(path, kMaxSize);
+  if (!text.ok() && text.status().code() == Code::kNotFound) return HardState();
+  if (!text.ok()) return text.status();
+  std::string_view rest = *text;
+  const auto format = to_number(take_line(rest, kFormatName));
+  if (format && *format > kDataFormat) {
+    return Status(
+        Code::kFailedPrecondition,
+        "a newer version has written the data here: " + path + " says format " + std::to_string(*format) +
+            ", and this version knows " + std::to_string(kDataFormat) +
+            ". Start that version again, or give this one another data_dir and a snapshot to restore");
+  }
+  const auto term = to_number(take_line(rest, kTermName));
+  const auto vote = take_line(rest, kVoteName);
+  const std::string_view summed(text->data(), text->size() - rest.size());
+  const auto sum = take_line(rest, kSumName);
+  if (!format || !term || !vote || !sum || !rest.empty() || *sum != sum_of(summed)) {
+    return Status(Code::kDataLoss,
+                  path + " is damaged. It holds the term and the vote of this server: a server that " +
+                      "is alone may go on without it, so remove it then; one of several must " +
+                      "be given an empty data_dir and join anew");
+  }
+  return HardState{*term, std::string(*vote)};
+}
+
+Status save_hard_state(env::Files& files, const std::string& path, const HardState& state) {
+  std::string text(kFormatName);
+  text += std::to_string(kDataFormat) + '\n';
+  text.append(kTermName).append(std::to_string(state.term) + '\n');
+  text.append(kVoteName).append(state.voted_for + '\n');
+  const std::string sum = sum_of(text);
+  text.append(kSumName).append(sum + '\n');
+  return files.replace(path, text);
+}
+
+// --- file log ----------------------------------------------------------------------------------------------
+
+namespace {
+
+/// A file that has grown to this is followed by another. Whole files are dropped.
+constexpr std::uint64_t kFileSize = std::uint64_t{8} << 20;
+/// Files grow by such portions of zeros, which are then written over: a sync is cheaper so, and a write that
+/// begins does not run out of space.
+constexpr std::uint64_t kPortion = std::uint64_t{1} << 20;
+constexpr std::string_view kLogSuffix = ".log";
+constexpr std::size_t kNameDigits = 20;
+
+/// What stands before the data of an entry; numbers begin with their lowest byte.
+struct Header {
+  std::uint32_t header_sum = 0;  ///< of all below
+  std::uint32_t data_sum = 0;
+  std::uint32_t size = 0;  ///< of the data
+  /// How many entries were written before it in the same go. What was written in an earlier one was safe.
+  std::uint32_t place = 0;
+  std::uint64_t index = 0;
+  std::uint64_t term = 0;
+  std::uint8_t type = 0;
+  std::array<std::uint8_t, 3> unused{};
+  std::uint32_t extensions = 0;  ///< how many bytes of the data they are; they come first
+};
+constexpr std::size_t kRecordHeader = sizeof(Header);
+static_assert(kRecordHeader == 40 && std::endian::native == std::endian::little);
+
+std::string_view bytes_of(const Header& header) {
+  return {reinterpret_cast<const char*>(&header), sizeof header};
+}
+
+void append_record(std::string& out, const Entry& entry, std::size_t place) {
+  Header header;
+  header.data_sum = checksum(entry.data, checksum(entry.extensions));
+  header.size = static_cast<std::uint32_t>(entry.extensions.size() + entry.data.size());
+  header.place = static_cast<std::uint32_t>(place);
+  header.index = entry.index;
+  header.term = entry.term;
+  header.type = static_cast<std::uint8_t>(entry.type);
+  header.extensions = static_cast<std::uint32_t>(entry.extensions.size());
+  header.header_sum = checksum(bytes_of(header).substr(sizeof header.header_sum));
+  out += bytes_of(header);
+  out += entry.extensions;
+  out += entry.data;
+}
+
+/// REQUIRES: the record is whole.
+Entry read_record(const Header& header, std::string_view bytes) {
+  const std::string_view data = bytes.substr(kRecordHeader, header.size);
+  const std::size_t extensions = std::min<std::size_t>(header.extensions, data.size());
+  return {header.index, header.term, static_cast<EntryType>(header.type), data.substr(extensions),
+          data.substr(0, extensions)};
+}
+
+/// The header at the beginning of `bytes`, if it is whole.
+std::optional<Header> read_header(std::string_view bytes) {
+  if (bytes.size() < kRecordHeader) return std::nullopt;
+  Header header;
+  std::memcpy(&header, bytes.data(), kRecordHeader);
+  if (header.header_sum !=
+      checksum(bytes.substr(sizeof header.header_sum, kRecordHeader - sizeof header.header_sum)))
+    return std::nullopt;
+  return header;
+}
+
+bool is_whole(const Header& header, std::string_view bytes) {
+  return bytes.size() - kRecordHeader >= header.size &&
+         checksum(bytes.substr(kRecordHeader, header.size)) == header.data_sum;
+}
+
+/// Whether bytes may be what is left of a write that was under way when the power went: something of it never
+/// came to the disk, which shows as an early end of the file, or as a sector of zeros. `at` is where `file`
+/// goes wrong.
+bool may_be_torn(std::string_view file, std::size_t at) {
+  constexpr std::size_t kSector = 512;
+  const std::optional<Header> header = read_header(file.substr(at));
+  const std::size_t end = header ? at + kRecordHeader + header->size : at + kRecordHeader;
+  if (end > file.size()) return true;
+  for (std::size_t from = at; from < end; from = (from / kSector + 1) * kSector) {
+    const std::string_view sector = file.substr(from, std::min((from / kSector + 1) * kSector, end) - from);
+    if (sector.find_first_not_of('\0') == std::string_view::npos) return true;
+  }
+  return false;
+}
+
+/// Whether something was written behind `at` in a later go than the entry `index`, which belongs there: then
+/// all that is at `at` was safe once.
+bool is_followed(std::string_view file, std::size_t at, Index index) {
+  for (++at; at + kRecordHeader <= file.size(); ++at) {
+    std::uint64_t candidate = 0;
+    std::memcpy(&candidate, file.data() + at + offsetof(Header, index), sizeof candidate);
+    if (candidate <= index || candidate > index + file.size()) continue;
+    const auto header = read_header(file.substr(at));
+    if (header && header->index - header->place > index) return true;
+  }
+  return false;
+}
+
+std::string log_name(Index first) {
+  std::string digits = std::to_string(first);
+  return std::string(kNameDigits - digits.size(), '0') + digits + std::string(kLogSuffix);
+}
+
+std::optional<Index> first_of(std::string_view name) {
+  Index first = 0;
+  if (name.size() != kNameDigits + kLogSuffix.size() || !name.ends_with(kLogSuffix)) return std::nullopt;
+  const auto [end, error] = std::from_chars(name.data(), name.data() + kNameDigits, first);
+  if (error != std::errc() || end != name.data() + kNameDigits) return std::nullopt;
+  return first;
+}
+
+class FileLog final : public LogStore {
+ public:
+  FileLog(env::Files& files, std::string directory) : files_(files), directory_(std::move(directory)) {}
+
+  /// Finds out what there is, and takes back what a crash has cut off.
+  Status open(std::string& notice) {
+    const auto names = files_.list(directory_);
+    if (!names.ok()) return names.status();
+    for (const std::string& name : *names) {
+      if (const auto first = first_of(name)) parts_.push_back({*first, 0});
+      if (name == "CURRENT") {
+        return {Code::kFailedPrecondition,
+                "the log in " + directory_ + " is a LevelDB: set raft_logstore.backend to \"leveldb\""};
+      }
+    }
+    for (Part& part : parts_) {
+      const auto file = files_.open(path(part), env::Files::Access::kRead);
+      if (!file.ok()) return file.status();
+      part.size = (*file)->size();
+    }
+    return parts_.empty() ? Status() : recover_end(notice);
+  }
+
+  Index first_index() const noexcept override { return parts_.empty() ? 0 : parts_.front().first; }
+  Index last_index() const noexcept override { return last_; }
+
+  Status append(std::span<const Entry> entries) override {
+    if (!broken_.ok() || entries.empty()) return broken_;
+    if (Status status = open_end(entries.front().index); !status.ok()) return note(std::move(status));
+    buffer_.clear();
+    for (std::size_t place = 0; place < entries.size(); ++place)
+      append_record(buffer_, entries[place], place);
+    if (Status status = write_buffer(); !status.ok()) return note(std::move(status));
+    // What the disk has after this nobody can find out, space or not.
+    if (Status status = end_->sync(); !status.ok()) return broken_ = std::move(status);
+    parts_.back().size += buffer_.size();
+    last_ = entries.back().index;
+    if (buffer_.capacity() > kPortion) buffer_ = std::string();
+    return {};
+  }
+
+  Status read(Index from, Index to, const std::function<bool(Entry)>& take) override {
+    for (std::size_t at = 0; at < parts_.size() && from <= to; ++at) {
+      const Index last = last_of(at);
+      if (last < from) continue;
+      if (parts_[at].first > from) return missing(from);
+      Index expected = parts_[at].first;
+      const auto file = files_.read(path(parts_[at]), kNoLimit);
+      if (!file.ok()) return file.status();
+      for (std::string_view rest = *file; expected <= std::min(last, to); ++expected) {
+        const auto header = read_header(rest);
+        if (!header || header->index != expected || (expected >= from && !is_whole(*header, rest)))
+          return damaged(parts_[at], file->size() - rest.size(), expected);
+        if (expected >= from) {
+          if (!take(read_record(*header, rest))) return {};
+        }
+        rest.remove_prefix(std::min<std::size_t>(kRecordHeader + header->size, rest.size()));
+      }
+      from = expected;
+    }
+    return from <= to ? missing(from) : Status();
+  }
+
+  /// The oldest file goes first, so that a crash leaves no gap.
+  Status drop_until(Index index) override {
+    if (!broken_.ok()) return broken_;
+    while (!parts_.empty() && last_of(0) <= index) {
+      if (parts_.size() == 1) end_.reset();
+      if (Status status = files_.remove(path(parts_.front())); !status.ok()) return status;
+      parts_.erase(parts_.begin());
+    }
+    if (parts_.empty()) last_ = 0;
+    return {};
+  }
+
+  Status cut_behind(Index index) override {
+    if (!broken_.ok() || index >= last_) return broken_;
+    end_.reset();
+    while (!parts_.empty() && parts_.back().first > index) {
+      if (Status status = files_.remove(path(parts_.back())); !status.ok())
+        return broken_ = std::move(status);
+      parts_.pop_back();
+    }
+    last_ = parts_.empty() ? 0 : index;
+    if (parts_.empty()) return {};
+    const auto file = files_.read(path(parts_.back()), kNoLimit);
+    if (!file.ok()) return broken_ = file.status();
+    std::size_t size = 0;
+    for (Index next = parts_.back().first; next <= index; ++next) {
+      const auto header = read_header(std::string_view(*file).substr(size));
+      if (!header || header->index != next) return damaged(parts_.back(), size, next);
+      size += kRecordHeader + header->size;
+    }
+    return cut_end(size);
+  }
+
+ private:
+  static constexpr std::size_t kNoLimit = std::numeric_limits<std::size_t>::max();
+  /// One of the files.
+  struct Part {
+    Index first = 0;
+    std::uint64_t size = 0;
+  };
+
+  std::string path(const Part& part) const { return directory_ + "/" + log_name(part.first); }
+  Index last_of(std::size_t part) const {
+    return part + 1 < parts_.size() ? parts_[part + 1].first - 1 : last_;
+  }
+
+  Status note(Status status) {
+    if (status.code() != Code::kResourceExhausted) broken_ = status;
+    return status;
+  }
+
+  Status missing(Index index) const {
+    return {Code::kDataLoss, "entry " + std::to_string(index) + " is not in the log in " + directory_};
+  }
+  Status damaged(const Part& part, std::size_t at, Index index) const {
+    return {Code::kDataLoss,
+            "the log is damaged: entry " + std::to_string(index) + ", at byte " + std::to_string(at) +
+                " of " + path(part) + ", is not what was written there. Nothing was changed. To go " +
+                "on with the last snapshot, and without what was written since, move the files in " +
+                directory_ + " away and start again"};
+  }
+
+  /// Reads the last file, whose end may be that of a write that was cut off.
+  Status recover_end(std::string& notice) {
+    const Part part = parts_.back();
+    const auto file = files_.read(path(part), kNoLimit);
+    if (!file.ok()) return file.status();
+    last_ = part.first - 1;
+    std::string_view rest = *file;
+    while (!rest.empty()) {
+      const auto header = read_header(rest);
+      if (!header || header->index != last_ + 1 || !is_whole(*header, rest)) break;
+      rest.remove_prefix(kRecordHeader + header->size);
+      ++last_;
+    }
+    const std::size_t size = file->size() - rest.size();
+    const bool whole = rest.find_first_not_of('\0') == std::string_view::npos;
+    if (!whole) {
+      if (!may_be_torn(*file, size) || is_followed(*file, size, last_ + 1))
+        return damaged(part, size, last_ + 1);
+      notice = "the last write to " + path(part) + " was cut off by a crash; its " +
+               std::to_string(rest.size()) + " bytes are taken back";
+    }
+    if (size == 0) {  // made, and never written to
+      if (Status status = files_.remove(path(part)); !status.ok()) return status;
+      parts_.pop_back();
+      if (parts_.empty()) last_ = 0;
+      return {};
+    }
+    if (!whole) return cut_end(size);
+    parts_.back().size = size;
+    return {};
+  }
+
+  Status cut_end(std::size_t size) {
+    auto file = files_.open(path(parts_.back()), env::Files::Access::kWrite);
+    if (!file.ok()) return file.status();
+    if (Status status = (*file)->truncate(size); !status.ok()) return status;
+    if (Status status = (*file)->sync(); !status.ok()) return status;
+    parts_.back().size = size;
+    return {};
+  }
+
+  /// Sees to it that there is a file to write to, which may be a new one.
+  Status open_end(Index next) {
+    const bool full = !parts_.empty() && parts_.back().size >= kFileSize;
+    const bool unused = !parts_.empty() && parts_.back().size == 0 && parts_.back().first != next;
+    if (parts_.empty() || full || unused) {
+      if (end_ && full) (void)end_->truncate(parts_.back().size);  // gives back what was taken ahead
+      end_.reset();
+      if (unused) {
+        if (Status status = files_.remove(path(parts_.back())); !status.ok()) return status;
+        parts_.pop_back();
+      }
+      auto file = files_.open(path({next, 0}), env::Files::Access::kWrite);
+      if (!file.ok()) return file.status();
+      end_ = *std::move(file);
+      parts_.push_back({next, 0});
+    } else if (!end_) {
+      auto file = files_.open(path(parts_.back()), env::Files::Access::kWrite);
+      if (!file.ok()) return file.status();
+      end_ = *std::move(file);
+    }
+    return {};
+  }
+
+  Status write_buffer() {
+    const std::uint64_t before = parts_.back().size;
+    const std::uint64_t wanted = before + buffer_.size();
+    if (wanted > end_->size()) {
+      Status status = end_->preallocate((wanted / kPortion + 1) * kPortion);
+      if (!status.ok()) status = end_->preallocate(wanted);
+      if (!status.ok()) return status;
+    }
+    Status written = end_->overwrite(before, buffer_);
+    if (written.ok()) return {};
+    if (Status cut = end_->truncate(before); !cut.ok()) return broken_ = std::move(cut);
+    return written;
+  }
+
+  env::Files& files_;
+  const std::string directory_;
+  std::vector<Part> parts_;
+  Index last_ = 0;
+  std::unique_ptr<env::File> end_;  ///< the last of them, once something was written
+  std::string buffer_;
+  Status broken_;
+};
+
+}  // namespace
+
+Result<OpenedLog> open_file_log(env::Files& files, const std::string& directory) {
+  auto log = std::make_unique<FileLog>(files, directory);
+  std::string notice;
+  if (Status status = log->open(notice); !status.ok()) return status;
+  return OpenedLog{std::move(log), std::move(notice)};
+}
+
+}  // namespace discovery::raft
