@@ -59,14 +59,16 @@ endfunction()
 # What no request waits for is optimised for size: it is half of the code, and a third smaller so.
 set(lean_sources "")
 set(lean_beginnings
-    "(agent|api|auth|client|hcl|http2|http/live|mesh|metrics|node|remote|tls)/"
+    "(api|auth|client|hcl|http2|http/live|mesh|node|remote|tls)/"
+    "agent/(config|definition_store|guarded_agent|local_checks|node_events|sidecar)"
     "filter/expression"
-    "gossip/(consul_pool|keyring|member_snapshot|pool|serf|user_events)"
+    "gossip/"
     "health/(active|grpc|http2)_"
-    "http/(site|v1/(acl|agent|bodies|connect|debug|intentions|mesh|operator|peering|query|ui))"
+    "metrics/pusher"
+    "http/(site|v1/(acl|agent|connect|debug|intentions|mesh|operator|peering|query|ui))"
     "model/(acl|api_gateway|authority|config|discovery_chain|event|gateway|intention)"
     "model/(local_agent|peering|prepared_query|session|shape|topology)"
-    "raft/(host_parts|snapshot)"
+    "raft/(host_parts|router|snapshot)"
     "rpc/([a-z_]*method|enrolment|grpc|port|sharing|snapshots)"
     "server/(autopilot|decisions|logins|replication|server_archives|upkeep)"
     "state/(acl|cluster|config|gateways|mesh_reads|prepared_queries)")
@@ -80,13 +82,13 @@ list(REMOVE_ITEM library_sources ${lean_sources})
 
 discovery_library_objects(discovery_objects ${library_sources} ${public_headers})
 discovery_library_objects(discovery_lean ${lean_sources})
-target_compile_options(discovery_lean PRIVATE $<$<CONFIG:Release>:-Os>)
+target_compile_options(discovery_lean PRIVATE ${discovery_for_size})
 foreach(hidden discovery_objects discovery_lean)
   target_compile_definitions(${hidden} PRIVATE DISCOVERY_STATIC) # to export nothing
   discovery_precompile(${hidden} library)
 endforeach()
 discovery_library_objects(discovery_face ${face_sources})
-target_compile_options(discovery_face PRIVATE $<$<CONFIG:Release>:-Os>)
+target_compile_options(discovery_face PRIVATE ${discovery_for_size})
 set(library_objects $<TARGET_OBJECTS:discovery_objects> $<TARGET_OBJECTS:discovery_lean> $<TARGET_OBJECTS:discovery_face>)
 
 if(DISCOVERY_SHARED)

@@ -23,6 +23,12 @@ endif()
 # A program keeps of a batch what it uses. A square root that leaves errno alone is one instruction, and needs no libm.
 target_compile_options(discovery_flags INTERFACE -ffunction-sections -fdata-sections -fno-math-errno)
 
+# Small code, but without the string instructions of x86, which take dozens of cycles to begin.
+set(discovery_for_size $<$<CONFIG:Release>:-Os>)
+if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
+  list(APPEND discovery_for_size $<$<CONFIG:Release>:-mstringop-strategy=libcall>)
+endif()
+
 if(DISCOVERY_SANITIZE)
   set(sanitize "-fsanitize=${DISCOVERY_SANITIZE}" -fno-sanitize-recover=all -fno-omit-frame-pointer)
   if(CMAKE_CXX_COMPILER_ID MATCHES "Clang")

@@ -5,7 +5,8 @@ list(REMOVE_ITEM daemon_sources "${PROJECT_SOURCE_DIR}/daemon/main.cc")
 
 include(DiscoveryUi)
 
-add_executable(discoveryd "${PROJECT_SOURCE_DIR}/daemon/main.cc")
+# Of the copies of an inline function the linker keeps the first: that must be one which was optimised for speed.
+add_executable(discoveryd "${PROJECT_SOURCE_DIR}/daemon/main.cc" $<TARGET_OBJECTS:discovery_objects>)
 discovery_own_code(discoveryd)
 set_target_properties(discoveryd PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}")
 
@@ -22,10 +23,18 @@ endif()
 target_link_options(discoveryd PRIVATE $<$<CONFIG:Release>:-Wl,--gc-sections>)
 
 # Relative relocations in their short form (glibc 2.36) are a twentieth of the program, and its start is shorter without them.
-# GNU ld writes it; an option behind the libraries outweighs the fast linker that they bring.
+# GNU ld writes it, and lld from 15 on, which also folds functions that came out the same: another twentieth. An option behind the
+# libraries outweighs the fast linker that they bring.
 if(CMAKE_BUILD_TYPE STREQUAL "Release" AND NOT CMAKE_CROSSCOMPILING)
   include(CheckCXXSourceRuns)
-  set(CMAKE_REQUIRED_LINK_OPTIONS -fuse-ld=bfd -Wl,-z,pack-relative-relocs)
+  set(small_link -fuse-ld=bfd -Wl,-z,pack-relative-relocs)
+  find_program(DISCOVERY_LLD ld.lld-16)
+  if(DISCOVERY_LLD AND NOT DISCOVERY_LTO)
+    file(REAL_PATH "${DISCOVERY_LLD}" lld)
+    cmake_path(GET lld PARENT_PATH lld_folder)
+    set(small_link "-B${lld_folder}" -fuse-ld=lld -Wl,-z,pack-relative-relocs,--icf=all,-O2)
+  endif()
+  set(CMAKE_REQUIRED_LINK_OPTIONS ${small_link})
   check_cxx_source_runs("int main() { return 0; }" DISCOVERY_HAVE_RELR)
   unset(CMAKE_REQUIRED_LINK_OPTIONS)
 endif()
@@ -50,5 +59,5 @@ if(DISCOVERY_STATIC_RUNTIME AND CMAKE_BUILD_TYPE STREQUAL "Release" AND NOT DISC
 endif()
 target_link_libraries(discoveryd PRIVATE discovery_daemon)
 if(DISCOVERY_HAVE_RELR)
-  target_link_libraries(discoveryd PRIVATE -fuse-ld=bfd -Wl,-z,pack-relative-relocs)
+  target_link_libraries(discoveryd PRIVATE ${small_link})
 endif()
