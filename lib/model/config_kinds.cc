@@ -1,4 +1,5 @@
-// The table of configuration entries: the fields of each kind, as Consul 1.16 has them.
+// The table of configuration entries: the fields of each kind, as Consul 1.16 has them, and what its
+// successors have added.
 
 #include <algorithm>
 #include <array>
@@ -10,6 +11,12 @@ namespace discovery::model {
 namespace {
 
 using namespace shapes;  // NOLINT(google-build-using-namespace): the words that the tables are written with
+
+constexpr ShapeField newer(ShapeField field) {
+  field.newer = true;
+  field.hashed = false;
+  return field;
+}
 
 // --- what several kinds have
 
@@ -45,15 +52,24 @@ constexpr ShapeField kHeaderModifiersFields[] = {labels("Add"), labels("Set"), t
 constexpr Shape kHeaderModifiers{kHeaderModifiersFields, "HTTPHeaderModifiers"};
 
 constexpr ShapeField kPassiveHealthCheckFields[] = {
-    nanoseconds("Interval"), integer32("MaxFailures"), zeroable(integer32("EnforcingConsecutive5xx")),
-    zeroable(integer32("MaxEjectionPercent")), zeroable(nanoseconds("BaseEjectionTime"))};
+    nanoseconds("Interval"),
+    integer32("MaxFailures"),
+    zeroable(integer32("EnforcingConsecutive5xx")),
+    zeroable(integer32("MaxEjectionPercent")),
+    zeroable(nanoseconds("BaseEjectionTime")),
+    newer(zeroable(integer32("EnforcingConsecutiveGatewayFailure"))),
+    newer(zeroable(integer32("Consecutive5xx"))),
+    newer(zeroable(integer32("ConsecutiveGatewayFailure")))};
 constexpr Shape kPassiveHealthCheck{kPassiveHealthCheckFields, "PassiveHealthCheck"};
 
 constexpr ShapeField kHeaderMatchFields[] = {shown(text("Name")), flag("Present"), text("Exact"),
                                              text("Prefix"),      text("Suffix"),  text("Regex"),
                                              flag("Invert")};
 constexpr Shape kHeaderMatch{kHeaderMatchFields, "ServiceRouteHTTPMatchHeader"};
-constexpr Shape kHeaderPermission{kHeaderMatchFields, "IntentionHTTPHeaderPermission"};
+constexpr ShapeField kHeaderPermissionFields[] = {
+    shown(text("Name")),     flag("Present"), text("Exact"),  text("Prefix"),           text("Suffix"),
+    newer(text("Contains")), text("Regex"),   flag("Invert"), newer(flag("IgnoreCase"))};
+constexpr Shape kHeaderPermission{kHeaderPermissionFields, "IntentionHTTPHeaderPermission"};
 
 constexpr ShapeField kReferenceFields[] = {shown(text("Kind")), shown(text("Name")),
                                            shown(text("SectionName"))};
@@ -107,7 +123,8 @@ constexpr ShapeField kServiceDefaultsFields[] = {shown(text("Kind")),
                                                  integer("LocalRequestTimeoutMs"),
                                                  text("BalanceInboundConnections"),
                                                  records("EnvoyExtensions", kEnvoyExtension),
-                                                 labels("Meta")};
+                                                 labels("Meta"),
+                                                 newer(integer32("MaxRequestHeadersKB"))};
 constexpr Shape kServiceDefaultsShape{kServiceDefaultsFields, "ServiceConfigEntry", kInNamespace};
 
 constexpr ShapeField kProxyDefaultsFields[] = {shown(text("Kind")),
@@ -135,7 +152,8 @@ constexpr ShapeField kRouteHttpFields[] = {text("PathExact"),
                                            text("PathRegex"),
                                            records("Header", kHeaderMatch),
                                            records("QueryParam", kRouteParam),
-                                           upper_texts("Methods")};
+                                           upper_texts("Methods"),
+                                           newer(flag("CaseInsensitive"))};
 constexpr Shape kRouteHttp{kRouteHttpFields, "ServiceRouteHTTPMatch"};
 constexpr ShapeField kRouteMatchFields[] = {optional("HTTP", kRouteHttp)};
 constexpr Shape kRouteMatch{kRouteMatchFields, "ServiceRouteMatch"};
@@ -272,7 +290,8 @@ constexpr ShapeField kRemoteKeysFields[] = {text("URI"),
                                             nanoseconds("CacheDuration"),
                                             flag("FetchAsynchronously"),
                                             optional("RetryPolicy", kRetry),
-                                            optional("JWKSCluster", kKeysCluster)};
+                                            optional("JWKSCluster", kKeysCluster),
+                                            newer(flag("UseSNI"))};
 constexpr Shape kRemoteKeys{kRemoteKeysFields, "RemoteJWKS"};
 constexpr ShapeField kKeySetFields[] = {optional("Local", kLocalKeys), optional("Remote", kRemoteKeys)};
 constexpr Shape kKeySet{kKeySetFields, "JSONWebKeySet"};
@@ -327,8 +346,9 @@ constexpr ShapeField kIngressFields[] = {shown(text("Kind")),
                                          labels("Meta")};
 constexpr Shape kIngress{kIngressFields, "IngressGatewayConfigEntry", kInNamespace};
 
-constexpr ShapeField kLinkedServiceFields[] = {text("Name"), text("CAFile"), text("CertFile"),
-                                               text("KeyFile"), text("SNI")};
+constexpr ShapeField kLinkedServiceFields[] = {text("Name"),     text("CAFile"),
+                                               text("CertFile"), text("KeyFile"),
+                                               text("SNI"),      newer(flag("DisableAutoHostRewrite"))};
 constexpr Shape kLinkedService{kLinkedServiceFields, "LinkedService", kInNamespace};
 constexpr ShapeField kTerminatingFields[] = {shown(text("Kind")), shown(text("Name")),
                                              shown(records("Services", kLinkedService)), labels("Meta")};
@@ -338,13 +358,19 @@ constexpr ShapeField kListenerTlsFields[] = {shown(records("Certificates", kRefe
                                              shown(text("MaxVersion")), shown(text("MinVersion")),
                                              shown(texts("CipherSuites"))};
 constexpr Shape kListenerTls{kListenerTlsFields, "APIGatewayTLSConfiguration"};
-constexpr ShapeField kApiListenerFields[] = {shown(text("Name")), shown(text("Hostname")),
-                                             shown(integer("Port")), shown(lower("Protocol")),
-                                             record("TLS", kListenerTls)};
+constexpr ShapeField kListenerPolicyFields[] = {optional("JWT", kJwtRequirement)};
+constexpr Shape kListenerPolicy{kListenerPolicyFields};
+constexpr ShapeField kApiListenerFields[] = {shown(text("Name")),
+                                             shown(text("Hostname")),
+                                             shown(integer("Port")),
+                                             shown(lower("Protocol")),
+                                             record("TLS", kListenerTls),
+                                             newer(optional("Override", kListenerPolicy)),
+                                             newer(optional("Default", kListenerPolicy))};
 constexpr Shape kApiListener{kApiListenerFields, "APIGatewayListener"};
-constexpr ShapeField kApiGatewayFields[] = {shown(text("Kind")), shown(text("Name")),
-                                            shown(records("Listeners", kApiListener)),
-                                            record("Status", kStatus), labels("Meta")};
+constexpr ShapeField kApiGatewayFields[] = {
+    shown(text("Kind")),       shown(text("Name")), shown(records("Listeners", kApiListener)),
+    record("Status", kStatus), labels("Meta"),      newer(optional("TLS", kGatewayTls))};
 constexpr Shape kApiGatewayShape{kApiGatewayFields, "APIGatewayConfigEntry", kInNamespace};
 
 constexpr ShapeField kBoundListenerFields[] = {shown(text("Name")), shown(records("Routes", kReference)),
@@ -373,14 +399,28 @@ constexpr ShapeField kHeaderFilterFields[] = {shown(labels("Add")), shown(texts(
 constexpr Shape kHeaderFilter{kHeaderFilterFields, "HTTPHeaderFilter"};
 constexpr ShapeField kRewriteFields[] = {shown(text("Path"))};
 constexpr Shape kRewrite{kRewriteFields, "URLRewrite"};
+constexpr ShapeField kRetryFilterFields[] = {integer32("NumRetries"), texts("RetryOn"),
+                                             integers("RetryOnStatusCodes"), flag("RetryOnConnectFailure")};
+constexpr Shape kRetryFilter{kRetryFilterFields};
+constexpr ShapeField kTimeoutFilterFields[] = {nanoseconds("RequestTimeout"), nanoseconds("IdleTimeout")};
+constexpr Shape kTimeoutFilter{kTimeoutFilterFields};
+constexpr ShapeField kResponseFiltersFields[] = {records("Headers", kHeaderFilter)};
+constexpr Shape kResponseFilters{kResponseFiltersFields};
 constexpr ShapeField kFiltersFields[] = {shown(records("Headers", kHeaderFilter)),
-                                         shown(optional("URLRewrite", kRewrite))};
+                                         shown(optional("URLRewrite", kRewrite)),
+                                         newer(optional("RetryFilter", kRetryFilter)),
+                                         newer(optional("TimeoutFilter", kTimeoutFilter)),
+                                         newer(optional("JWT", kJwtRequirement)),
+                                         newer(any("ExtProc")),
+                                         newer(any("ExtAuthz"))};
 constexpr Shape kFilters{kFiltersFields, "HTTPFilters"};
 constexpr ShapeField kHttpServiceFields[] = {shown(text("Name")), shown(integer("Weight")),
-                                             record("Filters", kFilters)};
+                                             record("Filters", kFilters),
+                                             newer(optional("ResponseFilters", kResponseFilters))};
 constexpr Shape kHttpService{kHttpServiceFields, "HTTPService", kInNamespace};
 constexpr ShapeField kHttpRuleFields[] = {record("Filters", kFilters), shown(records("Matches", kHttpMatch)),
-                                          shown(records("Services", kHttpService))};
+                                          shown(records("Services", kHttpService)),
+                                          newer(optional("ResponseFilters", kResponseFilters))};
 constexpr Shape kHttpRule{kHttpRuleFields, "HTTPRouteRule"};
 constexpr ShapeField kHttpRouteFields[] = {shown(text("Kind")),
                                            shown(text("Name")),
@@ -410,7 +450,14 @@ constexpr Shape kMeshDirection{kMeshDirectionFields, "MeshDirectionalTLSConfig"}
 constexpr ShapeField kMeshTlsFields[] = {optional("Incoming", kMeshDirection),
                                          optional("Outgoing", kMeshDirection)};
 constexpr Shape kMeshTls{kMeshTlsFields, "MeshTLSConfig"};
-constexpr ShapeField kMeshHttpFields[] = {shown(flag("SanitizeXForwardedClientCert"))};
+constexpr ShapeField kNormalizationFields[] = {flag("InsecureDisablePathNormalization"), flag("MergeSlashes"),
+                                               text("PathWithEscapedSlashesAction"),
+                                               text("HeadersWithUnderscoresAction")};
+constexpr Shape kNormalization{kNormalizationFields};
+constexpr ShapeField kMeshIncomingFields[] = {optional("RequestNormalization", kNormalization)};
+constexpr Shape kMeshIncoming{kMeshIncomingFields};
+constexpr ShapeField kMeshHttpFields[] = {shown(flag("SanitizeXForwardedClientCert")),
+                                          newer(optional("Incoming", kMeshIncoming))};
 constexpr Shape kMeshHttp{kMeshHttpFields, "MeshHTTPConfig"};
 constexpr ShapeField kMeshPeeringFields[] = {shown(flag("PeerThroughMeshGateways"))};
 constexpr Shape kMeshPeering{kMeshPeeringFields, "PeeringMeshConfig"};
@@ -420,7 +467,8 @@ constexpr ShapeField kMeshFields[] = {kImpliedKind,
                                       optional("TLS", kMeshTls),
                                       optional("HTTP", kMeshHttp),
                                       optional("Peering", kMeshPeering),
-                                      labels("Meta")};
+                                      labels("Meta"),
+                                      newer(flag("ValidateClusters"))};
 constexpr Shape kMeshShape{kMeshFields, "MeshConfigEntry", kInNamespace};
 
 constexpr ShapeField kConsumerFields[] = {

@@ -589,4 +589,32 @@ std::uint64_t hash_of(const Part& part) {
   return hash;
 }
 
+namespace {
+
+/// Clients send records with nothing in them.
+bool says_anything(const hcl::Value& value) {
+  if (const hcl::Value::Object* const members = value.as_object())
+    return std::any_of(members->begin(), members->end(),
+                       [](const auto& one) { return says_anything(one.value); });
+  return !value.is_null() && (value.as_bool() == nullptr || *value.as_bool());
+}
+
+}  // namespace
+
+bool says_newer(const Part& part) {
+  const std::span<const ShapeField> fields = part.shape()->fields;
+  return std::any_of(fields.begin(), fields.end(), [&](const ShapeField& field) {
+    const hcl::Value* const value = part.find(field.name);
+    if (value == nullptr) return false;
+    if (field.newer) return says_anything(*value);
+    if (field.type == ShapeField::Type::kRecords) {
+      const std::vector<Part> records = part.records(field.name);
+      return std::any_of(records.begin(), records.end(), says_newer);
+    }
+    const bool is_record =
+        field.type == ShapeField::Type::kRecord || field.type == ShapeField::Type::kOptional;
+    return is_record && says_newer(part.record(field.name));
+  });
+}
+
 }  // namespace discovery::model

@@ -57,6 +57,7 @@ struct ShapeField {
   std::string_view alias{};      ///< another name that is read
   bool narrow = false;           ///< of 32 bits, for hash_of()
   bool hashed = true;            ///< counts for hash_of()
+  bool newer = false;            ///< Consul 1.16 does not have it
 };
 
 /// The fields of a kind of record, in the order in which they are shown.
@@ -137,6 +138,9 @@ class Editor {
   const Shape* shape_;
   hcl::Value* content_;
 };
+
+/// Whether a record says something in a field that Consul 1.16 does not have.
+bool says_newer(const Part& part);
 
 /// What a record says as a number. It is Consul's, whose servers compute it anew from a snapshot, and must
 /// show the same as ours.
