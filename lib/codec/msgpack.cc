@@ -15,7 +15,9 @@ namespace {
 /// What msgpack-cxx writes to.
 struct Output {
   std::string& out;
-  void write(const char* bytes, std::size_t size) { out.append(bytes, size); }
+  void write(const char* bytes, std::size_t size) {
+    size == 1 ? out.push_back(*bytes) : void(out.append(bytes, size));
+  }
 };
 
 using Packer = msgpack::packer<Output>;
@@ -50,6 +52,17 @@ void write_value(MsgpackWriter& writer, Value value) {
 void MsgpackWriter::map(std::size_t size) {
   Output output{out_};
   Packer(output).pack_map(clamp_length(size));
+}
+
+void MsgpackWriter::end_record(std::size_t head) {
+  constexpr std::size_t kFixMap = 0x80, kMostFixed = 15;
+  if (members_ <= kMostFixed) {
+    out_[head] = static_cast<char>(kFixMap | members_);
+    return;
+  }
+  std::string size;
+  MsgpackWriter(size).map(members_);
+  out_.replace(head, 1, size);
 }
 
 void MsgpackWriter::array(std::size_t size) {

@@ -41,13 +41,28 @@ bool left_out(const T& value, const FieldOptions& options) {
   return options.omit_empty && is_empty(value);
 }
 
+/// Whether a field is written as what Go has where it is missing: 0, false, "" or nil.
+template <class T>
+bool is_zero(const T& value, const FieldOptions& options) {
+  if constexpr (std::integral<T> || kIsOptional<T> || kIsShared<T>) {
+    return !value;
+  } else if constexpr (std::convertible_to<const T&, std::string_view>) {
+    return std::string_view(value).empty();
+  } else {
+    return options.null_if_empty && has_no_elements(value);
+  }
+}
+
 }  // namespace detail
 
 /// Appends one value to a string. Threads: not shared. Blocks: never. There are no errors.
 class MsgpackWriter {
  public:
+  /// Fields that are zero may be left out of records that begin as zero where they are read.
+  enum class Zeros : bool { kWritten, kLeftOut };
+
   /// Appends to `out`, which must outlive the writer.
-  explicit MsgpackWriter(std::string& out) : out_(out) {}
+  explicit MsgpackWriter(std::string& out, Zeros zeros = Zeros::kWritten) : out_(out), zeros_(zeros) {}
 
   /// Here a list without elements is something else than none.
   static constexpr bool kTellsNone = true;
@@ -78,22 +93,31 @@ class MsgpackWriter {
   void field(std::string_view name, const T& value, const FieldOptions& options = {});
   void bytes(std::string_view name, std::string_view bytes, const FieldOptions& options = {}) {
     if (detail::left_out(bytes, options)) return;
-    raw(name);
+    member(name);
     options.null_if_empty&& bytes.empty() ? null() : raw(bytes);
   }
   void duration(std::string_view name, Duration duration, const FieldOptions& options = {}) {
     if (detail::left_out(duration, options)) return;
-    raw(name);
+    member(name);
     integer(std::int64_t{duration.count()});
   }
   void time(std::string_view name, std::string_view rfc3339) {
-    raw(name);
+    member(name);
     raw(base::to_go_time(rfc3339));
   }
   /// @}
 
  private:
+  void member(std::string_view name) {
+    ++members_;
+    raw(name);
+  }
+  /// A record's size is known behind its members; until then one byte stands for it, at `head`.
+  void end_record(std::size_t head);
+
   std::string& out_;
+  Zeros zeros_;
+  std::size_t members_ = 0;  ///< of the record that is being written
 };
 
 /// Fills records straight from MessagePack, and needs no memory but for what it fills and for records whose
@@ -257,32 +281,6 @@ std::string to_msgpack(const T& value) {
   return out;
 }
 
-namespace detail {
-
-/// The archive that counts a record's fields: a map says its size before its members.
-class FieldCounter {
- public:
-  static constexpr bool kTellsNone = MsgpackWriter::kTellsNone;
-  template <class T>
-  void field(std::string_view, const T& value, const FieldOptions& options = {}) {
-    if (!left_out(value, options)) ++count_;
-  }
-  void bytes(std::string_view, std::string_view bytes, const FieldOptions& options = {}) {
-    if (!left_out(bytes, options)) ++count_;
-  }
-  void duration(std::string_view, Duration duration, const FieldOptions& options = {}) {
-    if (!left_out(duration, options)) ++count_;
-  }
-  void time(std::string_view, std::string_view) { ++count_; }
-
-  std::size_t count() const { return count_; }
-
- private:
-  std::size_t count_ = 0;
-};
-
-}  // namespace detail
-
 template <class T>
 void MsgpackWriter::value(const T& value) {
   if constexpr (std::same_as<T, bool>) {
@@ -310,17 +308,20 @@ void MsgpackWriter::value(const T& value) {
     if (!value) return null();
     this->value(*value);
   } else {
-    detail::FieldCounter counter;
-    describe(counter, value);
-    map(counter.count());
+    const std::size_t outer = std::exchange(members_, 0);
+    const std::size_t head = out_.size();
+    out_.push_back('\0');
     describe(*this, value);
+    end_record(head);
+    members_ = outer;
   }
 }
 
 template <class T>
 void MsgpackWriter::field(std::string_view name, const T& value, const FieldOptions& options) {
   if (detail::left_out(value, options)) return;
-  raw(name);
+  if (zeros_ == Zeros::kLeftOut && detail::is_zero(value, options)) return;
+  member(name);
   if (options.null_if_empty && detail::has_no_elements(value)) return null();
   this->value(value);
 }

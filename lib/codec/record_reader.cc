@@ -50,6 +50,12 @@ bool is_called(std::string_view member, std::string_view field) {
   return member.size() == field.size() && (member == field || base::equal_ignoring_case(member, field));
 }
 
+std::uint64_t bit_of(std::string_view name) {
+  if (name.empty()) return 0;
+  const std::size_t letter = static_cast<unsigned char>(name.front()) & 0x1FU;  // in either case
+  return std::uint64_t{1} << (letter + 11 * name.size()) % 64;
+}
+
 /// Nanoseconds from a number; a fraction is cut off, as Go's conversion does.
 std::optional<Duration> to_nanoseconds(Value number) {
   if (const auto integer = number.to_signed()) return Duration(*integer);
@@ -104,7 +110,10 @@ void RecordReader::duration(std::string_view name, Duration& out, const FieldOpt
 void RecordReader::enter(Value object, std::string_view record) {
   members_ = {object, std::nullopt, object.size(), 0, members_.thorough, record};
   Value name = object.first();
-  for (std::size_t left = object.size(); left > 0; --left, name = name.next().next()) name.set_marked(false);
+  for (std::size_t left = object.size(); left > 0; --left, name = name.next().next()) {
+    name.set_marked(false);
+    members_.names |= bit_of(name.text());
+  }
 }
 
 std::optional<Value> RecordReader::unread() const {
@@ -120,6 +129,7 @@ std::optional<Value> RecordReader::find(std::string_view name, std::string_view 
   if (!status_.ok() || !members_.object) return std::nullopt;
   std::optional<Value> found;
   if (members_.unmarked == 0 && !members_.thorough) return found;  // all that is there was found
+  if ((members_.names & (bit_of(name) | bit_of(alias))) == 0) return found;
   for (std::size_t left = members_.object->size(); left > 0; --left) {
     if (members_.left == 0) {
       members_.next = members_.object->first();

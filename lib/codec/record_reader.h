@@ -113,6 +113,7 @@ class RecordReader {
     std::size_t left = 0;         ///< how many members there are from `next` to the last one
     bool thorough = false;        ///< look at all members for each field: there may be two of a name
     std::string_view record{};    ///< the name of the record's type
+    std::uint64_t names = 0;      ///< a Bloom filter of theirs: most fields are not among them
   };
   void enter(Value object, std::string_view record);
   /// The first member that no field was called, if there is one. After a first reading such a member is

@@ -22,6 +22,9 @@ namespace {
 
 /// What the names and small fields of a command take at most, beside a key and a value.
 constexpr std::size_t kKvOverhead = 128;
+constexpr std::size_t kUsualRegistration = 768;
+
+using Zeros = codec::MsgpackWriter::Zeros;
 
 /// Consul's types of log entries; snapshots use the same numbers.
 enum MessageType : std::uint8_t {
@@ -316,11 +319,14 @@ class Encoder {
  public:
   explicit Encoder(std::string& out) : out_(out) {}
 
-  void operator()(const RegisterCommand& command) { append(kRegister, command); }
+  void operator()(const RegisterCommand& command) {
+    out_.reserve(kUsualRegistration);
+    append(kRegister, command, Zeros::kLeftOut);
+  }
   void operator()(const DeregisterCommand& command) { append(kDeregister, command); }
   void operator()(const KvOperation& command) {
     out_.reserve(kKvOverhead + command.key.size() + command.value.size());
-    append(kKvs, LoggedKv<const KvOperation>{command, "Op"});
+    append(kKvs, LoggedKv<const KvOperation>{command, "Op"}, Zeros::kLeftOut);
   }
   void operator()(const ReapTombstonesCommand& command) { append(kTombstone, ReapRequest{command.up_to}); }
   void operator()(const UpdateCoordinatesCommand& command) {
@@ -330,7 +336,10 @@ class Encoder {
     TxnToLog request;
     request.operations.reserve(command.operations.size());
     for (const TxnOperation& operation : command.operations) request.operations.push_back({operation});
-    append(kTxn, request);
+    const auto is_key = [](const TxnOperation& one) { return std::holds_alternative<KvOperation>(one); };
+    const bool keys = std::all_of(command.operations.begin(), command.operations.end(), is_key);
+    out_.reserve(2 * kKvOverhead * command.operations.size());
+    append(kTxn, request, keys ? Zeros::kLeftOut : Zeros::kWritten);
   }
   void operator()(const SessionCommand& command) {
     const std::string op(kSessionVerbNames[static_cast<std::size_t>(command.verb)]);
@@ -381,9 +390,9 @@ class Encoder {
 
  private:
   template <class C>
-  void append(MessageType type, const C& command) {
+  void append(MessageType type, const C& command, Zeros zeros = Zeros::kWritten) {
     out_ += static_cast<char>(type);
-    codec::append_msgpack(out_, command);
+    codec::MsgpackWriter(out_, zeros).value(command);
   }
 
   std::string& out_;

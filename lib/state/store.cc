@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "lib/base/strings.h"
+
 namespace discovery::state {
 
 Epochs::~Epochs() {
@@ -110,30 +112,24 @@ void TextPool::share(model::Session& session) {
 
 namespace {
 
-void append_lower(std::string& out, std::string_view text) {
-  for (const char c : text) out.push_back(c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c);
+char* copy_lower(std::string_view text, char* to) {
+  return std::transform(text.begin(), text.end(), to, [](char c) { return base::to_lower(c); });
 }
 
 }  // namespace
 
 std::string lower(std::string_view text) {
-  std::string out;
-  out.reserve(text.size());
-  append_lower(out, text);
+  std::string out(text.size(), '\0');
+  copy_lower(text, out.data());
   return out;
 }
 
 std::string table_key(std::initializer_list<std::string_view> parts) {
-  std::string key;
-  std::size_t size = parts.size();
+  std::size_t size = parts.size() - 1;
   for (const std::string_view part : parts) size += part.size();
-  key.reserve(size);
-  bool first = true;
-  for (const std::string_view part : parts) {
-    if (!first) key.push_back('\0');
-    first = false;
-    append_lower(key, part);
-  }
+  std::string key(size, '\0');
+  char* to = key.data();
+  for (const std::string_view part : parts) to = copy_lower(part, to) + 1;
   return key;
 }
 
