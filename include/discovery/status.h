@@ -46,18 +46,13 @@ class [[nodiscard]] Status {
   /// Success.
   Status() noexcept = default;
   /// A failure with a message; `code` must not be kOk.
-  Status(Code code, std::string message)
-      : failure_(std::make_shared<const Failure>(Failure{code, std::move(message)})) {
-    assert(code != Code::kOk);
-  }
+  [[gnu::cold]] DISCOVERY_EXPORT Status(Code code, std::string message);
+  [[gnu::cold]] DISCOVERY_EXPORT Status(Code code, const char* message);  ///< The same.
 
   bool ok() const noexcept { return failure_ == nullptr; }
   Code code() const noexcept { return failure_ ? failure_->code : Code::kOk; }
   /// Empty on success. Valid as long as a copy of this status lives.
-  const std::string& message() const noexcept {
-    static const std::string none;
-    return failure_ ? failure_->message : none;
-  }
+  DISCOVERY_EXPORT const std::string& message() const noexcept;
   /// "ok", or "code: message", for logs.
   DISCOVERY_EXPORT std::string to_string() const;
 
@@ -74,7 +69,8 @@ class [[nodiscard]] Status {
 };
 
 /// Shorthand for the failure that a caller makes by a wrong request.
-inline Status invalid_argument(std::string message) { return {Code::kInvalidArgument, std::move(message)}; }
+[[gnu::cold]] DISCOVERY_EXPORT Status invalid_argument(std::string message);
+[[gnu::cold]] DISCOVERY_EXPORT Status invalid_argument(const char* message);  ///< The same.
 
 namespace detail {
 

@@ -47,6 +47,20 @@ std::string_view to_string(Code code) noexcept {
   return "internal";
 }
 
+Status::Status(Code code, std::string message)
+    : failure_(std::make_shared<const Failure>(Failure{code, std::move(message)})) {
+  assert(code != Code::kOk);
+}
+Status::Status(Code code, const char* message) : Status(code, std::string(message)) {}
+
+Status invalid_argument(std::string message) { return {Code::kInvalidArgument, std::move(message)}; }
+Status invalid_argument(const char* message) { return {Code::kInvalidArgument, message}; }
+
+const std::string& Status::message() const noexcept {
+  static const std::string none;
+  return failure_ ? failure_->message : none;
+}
+
 std::string Status::to_string() const {
   if (ok()) return "ok";
   std::string text(discovery::to_string(code()));
