@@ -215,12 +215,14 @@ std::uint32_t from_bytes(std::string_view bytes) {
 
 class ImageWriter {
  public:
+  using Zeros = codec::MsgpackWriter::Zeros;
+
   explicit ImageWriter(const ImageSink& sink) : sink_(sink) {}
 
   bool wanted() const noexcept { return wanted_; }
   template <class Value>
-  bool value(const Value& value) {
-    codec::append_msgpack(buffer_, value);
+  bool value(const Value& value, Zeros zeros = Zeros::kWritten) {
+    codec::MsgpackWriter(buffer_, zeros).value(value);
     if (buffer_.size() >= kPiece) flush();
     return wanted_;
   }
@@ -228,6 +230,10 @@ class ImageWriter {
   bool record(RecordType type, const Value& value) {
     buffer_ += static_cast<char>(type);
     return this->value(value);
+  }
+  bool entity(const SavedEntity& row) {
+    buffer_ += static_cast<char>(kEntityRecord);
+    return value(row, Zeros::kLeftOut);
   }
   /// A record that has the form of the log entry which makes it.
   bool command(const model::Command& command) {
@@ -257,16 +263,16 @@ void write_node(const Snapshot& snapshot, const model::Node& node, ImageWriter& 
   row.entity.tagged_addresses = node.tagged_addresses;
   row.entity.node_meta = node.meta;
   row.entity.locality = node.locality;
-  out.record(kEntityRecord, row);
+  out.entity(row);
   const std::string prefix = table_key({node.name, ""});
   snapshot.table<ServiceTable>().scan(prefix, [&](const ServiceTable::Leaf& leaf) {
     row.entity.service = *leaf.value();
-    return out.record(kEntityRecord, row);
+    return out.entity(row);
   });
   row.entity.service.reset();
   snapshot.table<CheckTable>().scan(prefix, [&](const CheckTable::Leaf& leaf) {
     row.entity.check = *leaf.value();
-    return out.record(kEntityRecord, row);
+    return out.entity(row);
   });
 }
 
