@@ -7,6 +7,7 @@
 #include <cstdlib>
 #include <iostream>
 #include <memory>
+#include <sstream>
 #include <utility>
 
 #include <discovery/version.h>
@@ -22,6 +23,7 @@
 #include "daemon/ui/bundle.h"
 #include "lib/env/log_tap.h"
 #include "lib/node/agent_stack.h"
+#include "lib/node/enrolment.h"
 
 namespace discovery {
 namespace {
@@ -38,7 +40,9 @@ std::string joined(const std::vector<std::string>& words) {
   return text;
 }
 
-void print_banner(const agent::Config& config, const node::AgentFacts& facts, std::ostream& out) {
+/// In one piece: the agent logs meanwhile.
+std::string banner(const agent::Config& config, const node::AgentFacts& facts) {
+  std::ostringstream out;
   const auto yes_no = [](bool value) { return value ? "true" : "false"; };
   const agent::TlsStanza tls = config.tls.complete(config.tls.internal_rpc);
   out << "==> Starting discoveryd...\n"
@@ -55,9 +59,10 @@ void print_banner(const agent::Config& config, const node::AgentFacts& facts, st
       << ", WAN: " << port_text(config.ports.serf_wan) << ")\n"
       << "           Encrypt: Gossip: " << yes_no(facts.encrypted)
       << ", TLS-Outgoing: " << yes_no(*tls.verify_outgoing)
-      << ", TLS-Incoming: " << yes_no(*tls.verify_incoming) << ", Auto-Encrypt-TLS: false\n"
-      << "\n==> Log data will now stream in as it occurs:\n\n"
-      << std::flush;
+      << ", TLS-Incoming: " << yes_no(*tls.verify_incoming)
+      << ", Auto-Encrypt-TLS: " << yes_no(config.auto_encrypt.tls || config.auto_encrypt.allow_tls) << "\n"
+      << "\n==> Log data will now stream in as it occurs:\n\n";
+  return std::move(out).str();
 }
 
 int fail(const Status& status) {
@@ -117,7 +122,7 @@ class AgentProcess {
     // Not before: it may lie in a folder that the start has made.
     const Result<PidFile> pid_file = PidFile::create(running_.pid_file);
     if (!pid_file.ok()) return fail(pid_file.status());
-    print_banner(running_, (*agent)->facts(), std::cout);
+    std::cout << banner(running_, (*agent)->facts()) << std::flush;
     warn_at_start(running_, warnings_, *log_);
     log_->write(Level::kInfo, "agent", "started");
     if (running_.auto_reload_config) {
@@ -226,12 +231,24 @@ int run_agent(std::span<const std::string> args) {
     return 0;
   }
   const ConfigWatch files = files_of(args);  // before they are read
-  const Result<config::LoadedConfig> loaded = config::load_agent_config(args);
+  Result<config::LoadedConfig> loaded = config::load_agent_config(args);
   if (!loaded.ok()) return fail(loaded.status());
   if (!loaded->refusal.ok()) return fail(loaded->refusal);
   const Result<Level> level = env::parse_level(loaded->config.log_level);
   if (!level.ok()) return fail(level.status());
-  return AgentProcess({args.begin(), args.end()}, files, *loaded, *level).run();
+  std::vector<std::string> sources(args.begin(), args.end());
+  if (agent::Config& config = loaded->config; config.auto_config.enabled) {
+    // NOLINTNEXTLINE(concurrency-mt-unsafe): nobody sets any
+    if (const char* const token = std::getenv("CONSUL_INTRO_TOKEN")) config.auto_config.intro_token = token;
+    Environment environment;
+    environment.log = std::make_shared<ConsoleLog>(*level, config.log_json);
+    const Result<std::string> file = node::fetch_configuration(config, environment);
+    if (!file.ok()) return fail(file.status());
+    sources.insert(sources.begin(), "-config-file=" + *file);
+    loaded = config::load_agent_config(sources);
+    if (!loaded.ok()) return fail(loaded.status());
+  }
+  return AgentProcess(std::move(sources), files, *loaded, *level).run();
 }
 
 }  // namespace discovery
