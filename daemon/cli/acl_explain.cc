@@ -1,3 +1,4 @@
+#include <map>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -10,6 +11,7 @@
 #include "lib/acl/authorizer.h"
 #include "lib/acl/rules.h"
 #include "lib/base/strings.h"
+#include "lib/codec/record_reader.h"
 
 namespace discovery::cli {
 namespace {
@@ -105,8 +107,58 @@ class AclExplain final : public Command {
   std::string id_;
 };
 
+class AclLearn final : public Command {
+ public:
+  std::string_view usage() const override {
+    return "Usage: discoveryd acl learn [options]\n"
+           "\n"
+           "  Notes for a while which rights tokens make use of, at all servers and at the agent that is "
+           "asked,\n"
+           "  and prints for each the smallest policy that allows it. Give a program a generous token, let "
+           "it\n"
+           "  work, and read what comes out:\n"
+           "\n"
+           "      $ discoveryd acl learn -duration 10m -accessor-id 6a1253d2 > web.hcl\n"
+           "      $ discoveryd acl policy create -name web -rules @web.hcl\n";
+  }
+
+  void declare(FlagSet& flags) override {
+    flags.add({"duration", "duration", "For how long. Default: 1m."}, duration_);
+    flags.add({"accessor-id", "id", "Only tokens whose accessor ID begins so."}, id_);
+    http_.declare(flags);
+  }
+
+  int run(Context& context, const std::vector<std::string>& args) override {
+    if (!args.empty()) return fail_too_many(context, "0", args.size());
+    Result<ApiClient> client = http_.connect(context.env);
+    if (!client.ok()) return fail(context, client.status().message());
+    std::string body;  // as a stream, which may take any time
+    const auto answer =
+        client->stream({.method = "POST", .path = "/v1/acl/learn", .query = {{"duration", duration_}}},
+                       [&body](std::string_view piece) {
+                         body += piece;
+                         return true;
+                       });
+    if (!answer.ok()) return fail(context, "Error learning: ", answer.status());
+    std::map<std::string, std::string> policies;
+    if (Status status =
+            answer->status == kOk ? codec::from_json(body, policies) : unexpected_response(*answer);
+        !status.ok())
+      return fail(context, "Error learning: ", status);
+    std::erase_if(policies, [this](const auto& policy) { return !policy.first.starts_with(id_); });
+    if (policies.empty()) return fail(context, "No such token has made use of a right within " + duration_);
+    for (const auto& [accessor, rules] : policies) context.out << "# Token " << accessor << '\n' << rules;
+    return kExitSuccess;
+  }
+
+ private:
+  HttpOptions http_;
+  std::string duration_ = "1m", id_;
+};
+
 }  // namespace
 
+std::unique_ptr<Command> make_acl_learn() { return std::make_unique<AclLearn>(); }
 std::unique_ptr<Command> make_acl_explain() { return std::make_unique<AclExplain>(); }
 
 }  // namespace discovery::cli

@@ -58,6 +58,7 @@ constexpr std::array kCommands{
     Entry{"acl bootstrap", Kind::kCommand, "Makes the first token, which may do everything",
           &make_acl_bootstrap},
     Entry{"acl explain", Kind::kCommand, "Tells why a token may or may not do something", &make_acl_explain},
+    Entry{"acl learn", Kind::kCommand, "Writes policies from what tokens do", &make_acl_learn},
     Entry{"acl policy", Kind::kGroup, "Manages policies"},
     Entry{"acl policy create", Kind::kCommand, "Creates a policy", &AclCommands<AclKind::kPolicy>::create},
     Entry{"acl policy delete", Kind::kCommand, "Deletes a policy", &AclCommands<AclKind::kPolicy>::remove},

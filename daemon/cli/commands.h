@@ -23,6 +23,7 @@ std::unique_ptr<Command> make_acl_set_agent_token();
 std::unique_ptr<Command> make_acl_token_clone();
 // acl_explain.cc
 std::unique_ptr<Command> make_acl_explain();
+std::unique_ptr<Command> make_acl_learn();
 
 // agent.cc
 std::unique_ptr<Command> make_force_leave();

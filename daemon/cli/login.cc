@@ -7,10 +7,57 @@
 #include "daemon/cli/reply.h"
 #include "lib/base/strings.h"
 #include "lib/codec/json_writer.h"
+#include "lib/env/asio_env.h"
 #include "lib/env/posix.h"
+#include "lib/http/path.h"
+#include "lib/http1/server.h"
+#include "lib/model/acl.h"
 
 namespace discovery::cli {
 namespace {
+
+/// Where a provider of OpenID Connect sends the browser back to.
+class Callback final : public http1::Handler {
+ public:
+  static constexpr std::string_view kPath = "/oidc/callback";
+
+  /// Fills in the proof, and stops the loop.
+  Callback(env::AsioEnv& env, model::AclChange& login) : env_(env), login_(login), server_(env, {}, *this) {}
+
+  void serve(std::unique_ptr<env::Listener> listener) { server_.serve(std::move(listener)); }
+  /// What the provider said instead of giving one.
+  const std::string& error() const noexcept { return error_; }
+
+ private:
+  std::uint64_t body_limit(const http1::Request&) override { return 0; }
+
+  void handle(http1::Request& request, http1::Responder responder) override {
+    const http::Target target = http::split_target(request.target);
+    http::Params params;
+    (void)params.parse(target.query);
+    if (target.path != kPath || !login_.state.empty() || params.get("state").empty())
+      return std::move(responder).send({.status = 404});
+    login_.state = params.get("state");
+    login_.bearer = params.get("code");
+    error_ = params.get("error");
+    std::move(responder).send(http1::text_response(200, "Go on in your terminal.\n"));
+    env_.post([this] { server_.shutdown(std::chrono::seconds(1), [this] { env_.stop(); }); });
+  }
+
+  env::AsioEnv& env_;
+  model::AclChange& login_;
+  std::string error_;
+  http1::Server server_;
+};
+
+Result<std::string> post_login(ApiClient& client, std::string path, const model::LoginRequest& login,
+                               const char* wanted) {
+  const auto body = client.call({.method = "POST", .path = std::move(path), .body = codec::to_json(login)});
+  if (!body.ok()) return body.status();
+  const Result<rapidjson::Document> reply = parse_reply(*body);
+  if (!reply.ok()) return reply.status();
+  return text_of(*reply, wanted);
+}
 
 class Login final : public Command {
  public:
@@ -23,8 +70,11 @@ class Login final : public Command {
 
   void declare(FlagSet& flags) override {
     flags.add({"method", "name", "The auth method that knows who gave the proof. Required."}, method_);
-    flags.add({"type", "type", "The type of that. Not needed."}, type_);
-    flags.add({"bearer-token-file", "file", "Where the proof is. Required."}, proof_);
+    flags.add({"type", "type", "With oidc the proof comes by way of a browser."}, type_);
+    flags.add({"oidc-callback-listen-addr", "host:port",
+               "Where the browser comes back to. Default: localhost:8550."},
+              callback_);
+    flags.add({"bearer-token-file", "file", "Where the proof is. Required but for oidc."}, proof_);
     flags.add({"token-sink-file", "file", "Where the secret goes. Required."}, sink_);
     flags.add({"meta", "key=value", "What the token's description says. May be given several times."}, meta_);
     http_.declare(flags);
@@ -34,11 +84,16 @@ class Login final : public Command {
     if (!args.empty()) return fail(context, "Should have no non-flag arguments.");
     if (method_.empty()) return fail(context, "Missing required '-method' flag");
     if (sink_.empty()) return fail(context, "Missing required '-token-sink-file' flag");
-    if (proof_.empty()) return fail(context, "Missing required '-bearer-token-file' flag");
-    const Result<std::string> file = read_file(proof_);
-    if (!file.ok()) return fail(context, file.status().message());
-    const std::string_view proof = base::trim(*file);
-    if (proof.empty()) return fail(context, "No bearer token found in " + proof_);
+    model::LoginRequest login;
+    login.change.ids = {method_};
+    for (const auto& [key, value] : meta_) login.change.meta.set(key, value);
+    if (type_ != model::kOidc) {
+      if (proof_.empty()) return fail(context, "Missing required '-bearer-token-file' flag");
+      const Result<std::string> file = read_file(proof_);
+      if (!file.ok()) return fail(context, file.status().message());
+      login.change.bearer = base::trim(*file);
+      if (login.change.bearer.empty()) return fail(context, "No bearer token found in " + proof_);
+    }
 
     // Whoever logs in has no token yet, or one that is of no use.
     Result<ApiClientConfig> config = http_.resolve(context.env);
@@ -47,25 +102,46 @@ class Login final : public Command {
     Result<ApiClient> client = ApiClient::create(*std::move(config));
     if (!client.ok()) return fail(context, "Error connecting to Consul agent: ", client.status());
 
-    ApiRequest request{.method = "POST", .path = "/v1/acl/login"};
-    codec::JsonWriter writer(request.body);
-    writer.begin_object();
-    writer.field("AuthMethod", method_);
-    writer.field("BearerToken", proof);
-    writer.field("Meta", meta_, {.omit_empty = true});
-    writer.end_object();
-    const Result<std::string> body = client->call(request);
-    if (!body.ok()) return fail(context, "Error logging in: ", body.status());
-    const Result<rapidjson::Document> token = parse_reply(*body);
-    if (!token.ok()) return fail(context, "Error logging in: ", token.status());
-    if (Status status = env::PosixFiles().replace(sink_, text_of(*token, "SecretID")); !status.ok())
+    const Result<std::string> secret = type_ == model::kOidc
+                                           ? by_browser(context, *client, login)
+                                           : post_login(*client, "/v1/acl/login", login, "SecretID");
+    if (!secret.ok()) return fail(context, "Error logging in: ", secret.status());
+    if (Status status = env::PosixFiles().replace(sink_, *secret); !status.ok())
       return fail(context, "Error writing token to file sink: ", status);
     return kExitSuccess;
   }
 
  private:
+  Result<std::string> by_browser(Context& context, ApiClient& client, model::LoginRequest& login) const {
+    constexpr std::string_view kLocal = "localhost";
+    const auto at = env::Endpoint::parse(
+        callback_.starts_with(kLocal) ? "127.0.0.1" + callback_.substr(kLocal.size()) : callback_, 0);
+    if (!at || at->port == 0)
+      return invalid_argument("-oidc-callback-listen-addr takes localhost or an IP address, with a port");
+    const auto made = env::AsioEnv::create({});
+    if (!made.ok()) return made.status();
+    env::AsioEnv& loop = **made;
+    auto listener = loop.listen(*at, {});
+    if (!listener.ok()) return listener.status();
+
+    login.step = model::LoginRequest::Step::kAuthUrl;
+    login.change.redirect_uri = "http://" + callback_ + std::string(Callback::kPath);
+    login.change.client_nonce = env::random_uuid(loop.random());
+    const Result<std::string> url = post_login(client, "/v1/acl/oidc/auth-url", login, "AuthURL");
+    if (!url.ok()) return url.status();
+    context.out << "Open this in a browser:\n\n    " << *url << "\n\n" << std::flush;
+
+    Callback callback(loop, login.change);
+    callback.serve(*std::move(listener));
+    loop.run();
+    if (login.change.bearer.empty())
+      return invalid_argument("the provider says " + base::go_quote(callback.error()));
+    login.step = model::LoginRequest::Step::kCallback;
+    return post_login(client, "/v1/acl/oidc/callback", login, "SecretID");
+  }
+
   HttpOptions http_;
-  std::string method_, type_, proof_, sink_;
+  std::string method_, type_, proof_, sink_, callback_ = "localhost:8550";
   KeyValues meta_;
 };
 

@@ -19,21 +19,14 @@ std::string json_at(const rapidjson::Value& root, const char* pointer) {
 }
 
 void look_at_agent(const rapidjson::Value& self, Obstacles& found) {
-  constexpr std::pair<const char*, const char*> kSwitches[] = {
-      {"/DebugConfig/AutoEncryptAllowTLS",
-       "auto_encrypt: agents would get no certificates; give them files first"},
-      {"/DebugConfig/AutoConfig/Authorizer/Enabled",
-       "auto_config: agents would get no configuration; give them files first"},
-      {"/DebugConfig/ConnectMeshGatewayWANFederationEnabled",
-       "datacenters speak through mesh gateways, and would lose each other"}};
   if (json_at(self, "/Config/Server") != "true")
     found.emplace_back("this is a client agent, which does not know it: ask a server (-http-addr)");
   if (json_at(self, "/DebugConfig").empty()) found.emplace_back("it is not shown to this token");
-  for (const auto& [pointer, what] : kSwitches)
-    if (json_at(self, pointer) == "true") found.emplace_back(what);
+  if (json_at(self, "/DebugConfig/ConnectMeshGatewayWANFederationEnabled") == "true")
+    found.emplace_back("datacenters speak through mesh gateways, and would lose each other");
   if (json_at(self, "/Config/PrimaryDatacenter") != json_at(self, "/Config/Datacenter"))
     found.emplace_back(
-        "this is a secondary datacenter: tokens, configuration entries and certificates would not come from "
+        "this is a secondary datacenter: configuration entries and certificates would not come from "
         "the primary any more");
 }
 
@@ -70,7 +63,7 @@ void look_at_service(const rapidjson::Value& service, Obstacles& found) {
 
 void look_at_login(const rapidjson::Value& method, Obstacles& found) {
   const std::string type = text_of(method, "Type");
-  if (type != "jwt" && type != "kubernetes")
+  if (type != "jwt" && type != "oidc" && type != "kubernetes")
     found.push_back("nobody could log in by " + text_of(method, "Name") + " (" + type + ")");
 }
 

@@ -1,7 +1,5 @@
 // Certificates for agents, and all that a closed cluster needs.
 
-#include <arpa/inet.h>
-
 #include <array>
 #include <chrono>
 #include <filesystem>
@@ -46,21 +44,12 @@ Result<KeyPair> make_authority(const std::string& name, const std::string& trust
 Result<KeyPair> certify(const KeyPair& authority, std::vector<std::string> hosts, int days) {
   const auto issuer = tls::load_issuer(authority);
   if (!issuer.ok()) return issuer.status();
-  const auto request = tls::make_signing_request("dns:" + hosts.front());
-  if (!request.ok()) return request.status();
   hosts.insert(hosts.end(), {"localhost", "127.0.0.1"});
+  const auto request = tls::make_signing_request("dns:" + hosts.front(), hosts);
+  if (!request.ok()) return request.status();
   const auto certificate =
-      tls::sign_leaf(request->request, **issuer, terms_for(days), [&](tls::RequestedNames& names) {
-        names = {};
-        for (const std::string& host : hosts) {
-          std::array<char, sizeof(in6_addr)> bytes{};
-          const bool v4 = ::inet_pton(AF_INET, host.c_str(), bytes.data()) == 1;
-          if (v4 || ::inet_pton(AF_INET6, host.c_str(), bytes.data()) == 1) {
-            names.addresses.emplace_back(bytes.data(), v4 ? sizeof(in_addr) : bytes.size());
-          } else {
-            names.dns.push_back(host);
-          }
-        }
+      tls::sign_leaf(request->request, **issuer, terms_for(days), [](tls::RequestedNames& names) {
+        names.uris.clear();
         return Status();
       });
   if (!certificate.ok()) return certificate.status();
@@ -223,6 +212,7 @@ class Secure final : public Command {
     config += "]\nencrypt = \"" + gossip_key_ + "\"\nports { https = 8501 }\n";
     config += "acl {\n  enabled = true\n  default_policy = \"deny\"\n  enable_token_persistence = true\n" +
               tokens + "}\n";
+    config += "http_config {\n  refuse_browser_writes = true\n}\n";
     config += "tls {\n  defaults {\n    ca_file = " + base::go_quote(folder + "/ca.pem");
     config += "\n    cert_file = " + base::go_quote(folder + "/agent.pem");
     config += "\n    key_file = " + base::go_quote(folder + "/agent-key.pem") + "\n  }\n";

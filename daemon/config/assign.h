@@ -44,6 +44,7 @@ inline constexpr Type kTypeOf<std::map<std::string, Duration>> = Type::kDuration
 template <class T>
 inline constexpr Type kTypeOf<std::optional<T>> = kTypeOf<T>;
 
+inline void assign(hcl::Value& target, const hcl::Value& value) { target = value; }
 inline void assign(bool& target, const hcl::Value& value) { target = *value.as_bool(); }
 inline void assign(int& target, const hcl::Value& value) { target = static_cast<int>(*value.as_int()); }
 inline void assign(std::int64_t& target, const hcl::Value& value) { target = *value.as_int(); }

@@ -22,9 +22,6 @@ struct Draft : agent::Config {
       enable_local_script_checks_set{};
 
   // Not in force yet, but wrong values are refused already.
-  bool auto_config_enabled = false;
-  bool auto_encrypt_tls = false;
-  bool auto_encrypt_allow_tls = false;
   bool wan_federation_through_gateways = false;
   std::string ca_provider{};
   std::vector<std::string> primary_gateways{};

@@ -17,6 +17,8 @@ using C = agent::Config;
 using D = Draft;
 using agent::AclConfig;
 using agent::AclTokensConfig;
+using agent::AutoConfig;
+using agent::AutoEncryptConfig;
 using agent::AutopilotConfig;
 using agent::DnsConfig;
 using agent::HttpConfig;
@@ -181,8 +183,7 @@ constexpr AgentKey kKeys[] = {
     at<&C::enable_syslog>("enable_syslog"),
     at<&C::syslog_facility>("syslog_facility"),
     at<&C::auto_reload_config>("auto_reload_config"),
-    moot<&C::enable_debug>("enable_debug",
-                           "there are no profiles of Go's to serve; perf(1) shows where time goes"),
+    at<&C::enable_debug>("enable_debug"),
     at<&C::telemetry, &TelemetryConfig::prometheus_retention_time>("telemetry.prometheus_retention_time"),
     at<&C::telemetry, &TelemetryConfig::metrics_prefix>("telemetry.metrics_prefix"),
     at<&C::telemetry, &TelemetryConfig::disable_hostname>("telemetry.disable_hostname"),
@@ -273,7 +274,7 @@ constexpr AgentKey kKeys[] = {
     at<&C::acl, &AclConfig::tokens, &AclTokensConfig::agent_recovery>("acl.tokens.agent_recovery", kReload),
     at<&C::acl, &AclConfig::tokens, &AclTokensConfig::default_token>("acl.tokens.default", kReload),
     at<&C::acl, &AclConfig::tokens, &AclTokensConfig::agent>("acl.tokens.agent", kReload),
-    at<&C::acl, &AclConfig::tokens, &AclTokensConfig::replication>("acl.tokens.replication", kLater),
+    at<&C::acl, &AclConfig::tokens, &AclTokensConfig::replication>("acl.tokens.replication", kReload),
     at<&C::acl, &AclConfig::tokens, &AclTokensConfig::config_file_service_registration>(
         "acl.tokens.config_file_service_registration", kReload),
     at<&C::acl, &AclConfig::tokens, &AclTokensConfig::dns>("acl.tokens.dns", kReload),
@@ -284,7 +285,7 @@ constexpr AgentKey kKeys[] = {
     later("acl.role_ttl", Type::kDuration, kNothingKept),
     later("acl.disabled_ttl", Type::kDuration, kNothingKept),
     at<&C::acl, &AclConfig::enable_key_list_policy>("acl.enable_key_list_policy"),
-    later("acl.enable_token_replication", Type::kBool),
+    at<&C::acl, &AclConfig::enable_token_replication>("acl.enable_token_replication"),
     enterprise("acl.msp_disable_bootstrap", Type::kBool),
     enterprise("acl.tokens.managed_service_provider", Type::kAnyList),
     // Whoever names the datacenter that keeps the ACLs wants them.
@@ -372,18 +373,18 @@ constexpr AgentKey kKeys[] = {
     at<&C::wan, &PoolConfig::probe_timeout>("gossip_wan.probe_timeout"),
     at<&C::wan, &PoolConfig::suspicion_mult>("gossip_wan.suspicion_mult"),
     at<&C::wan, &PoolConfig::retransmit_mult>("gossip_wan.retransmit_mult"),
-    at<&D::auto_config_enabled>("auto_config.enabled", kLater),
-    later("auto_config.intro_token", Type::kString),
-    later("auto_config.intro_token_file", Type::kString),
-    later("auto_config.server_addresses", Type::kStrings),
-    later("auto_config.dns_sans", Type::kStrings),
-    later("auto_config.ip_sans", Type::kStrings),
-    later("auto_config.authorization.enabled", Type::kBool),
-    later("auto_config.authorization.static", Type::kAny),
-    at<&D::auto_encrypt_tls>("auto_encrypt.tls", kLater),
-    at<&D::auto_encrypt_allow_tls>("auto_encrypt.allow_tls", kLater),
-    later("auto_encrypt.dns_san", Type::kStrings),
-    later("auto_encrypt.ip_san", Type::kStrings),
+    at<&C::auto_config, &AutoConfig::enabled>("auto_config.enabled"),
+    at<&C::auto_config, &AutoConfig::intro_token>("auto_config.intro_token"),
+    at<&C::auto_config, &AutoConfig::intro_token_file>("auto_config.intro_token_file"),
+    at<&C::auto_config, &AutoConfig::server_addresses>("auto_config.server_addresses"),
+    at<&C::auto_config, &AutoConfig::dns_sans>("auto_config.dns_sans"),
+    at<&C::auto_config, &AutoConfig::ip_sans>("auto_config.ip_sans"),
+    at<&C::auto_config, &AutoConfig::authorizes>("auto_config.authorization.enabled"),
+    at<&C::auto_config, &AutoConfig::authorizer>("auto_config.authorization.static"),
+    at<&C::auto_encrypt, &AutoEncryptConfig::tls>("auto_encrypt.tls"),
+    at<&C::auto_encrypt, &AutoEncryptConfig::allow_tls>("auto_encrypt.allow_tls"),
+    at<&C::auto_encrypt, &AutoEncryptConfig::dns_san>("auto_encrypt.dns_san"),
+    at<&C::auto_encrypt, &AutoEncryptConfig::ip_san>("auto_encrypt.ip_san"),
 
     // The replicated log.
     at<&C::autopilot, &AutopilotConfig::cleanup_dead_servers>("autopilot.cleanup_dead_servers"),

@@ -21,19 +21,10 @@ struct Missing {
 constexpr std::string_view kNoProviders =
     "clouds are not asked for their machines yet: nobody would be found, and nobody joined";
 constexpr std::string_view kNameThem = "name the members' addresses, or a DNS name that stands for them";
-constexpr std::string_view kNoCertificates =
-    "servers do not hand certificates to agents yet: these would be without TLS";
-constexpr std::string_view kUseFiles =
-    "give each agent tls.defaults.cert_file and key_file; `discoveryd tls cert create -client` makes them";
 
 bool asks_a_provider(const agent::PoolConfig& pool) {
   return std::any_of(pool.retry_join.begin(), pool.retry_join.end(),
                      [](const std::string& member) { return member.find("provider=") != std::string::npos; });
-}
-
-bool replicates_acls(const agent::Config& config, const Merge& /*merge*/) {
-  return config.server && config.acl.enabled && !config.primary_datacenter.empty() &&
-         config.primary_datacenter != config.datacenter;
 }
 
 /// An entry goes when the feature comes.
@@ -42,14 +33,6 @@ constexpr Missing kMissing[] = {
      [](const agent::Config& config, const Merge&) { return asks_a_provider(config.lan); }},
     {"retry_join_wan", kNoProviders, kNameThem,
      [](const agent::Config& config, const Merge&) { return asks_a_provider(config.wan); }},
-    {"primary_datacenter",
-     "tokens and policies are not replicated between datacenters yet: anybody could make the first token "
-     "here",
-     "leave it out, and give this datacenter tokens of its own", replicates_acls},
-    {"auto_encrypt.tls", kNoCertificates, kUseFiles},
-    {"auto_encrypt.allow_tls", kNoCertificates, kUseFiles},
-    {"auto_config.enabled", kNoCertificates, kUseFiles},
-    {"auto_config.authorization.enabled", kNoCertificates, kUseFiles},
     {"tls.grpc.verify_incoming",
      "nothing is served at the ports for gRPC yet: proxies would find nobody there", "leave it out"},
 };

@@ -319,18 +319,6 @@ Status check_server_or_client(const Draft& draft) {
   if (!draft.primary_gateways.empty() && draft.primary_datacenter == draft.datacenter) {
     return invalid_argument("'primary_gateways' should only be configured in a secondary datacenter");
   }
-  if (draft.auto_config_enabled && draft.server) {
-    return invalid_argument("auto_config.enabled cannot be set to true for server agents.");
-  }
-  if (draft.auto_config_enabled && draft.auto_encrypt_tls) {
-    return invalid_argument("both auto_encrypt.tls and auto_config.enabled cannot be set to true.");
-  }
-  if (draft.server && draft.auto_encrypt_tls) {
-    return invalid_argument("auto_encrypt.tls can only be used on a client.");
-  }
-  if (!draft.server && draft.auto_encrypt_allow_tls) {
-    return invalid_argument("auto_encrypt.allow_tls can only be used on a server.");
-  }
   if (draft.server && draft.advertise_reconnect_timeout != Duration::zero()) {
     return invalid_argument("advertise_reconnect_timeout can only be used on a client");
   }

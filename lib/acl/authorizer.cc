@@ -90,12 +90,12 @@ bool Authorizer::allows(Resource resource, Access wanted, std::string_view name)
   return resource != Resource::kAcl && otherwise_ == Default::kAllow;
 }
 
-bool Authorizer::allows_writing_keys_below(std::string_view prefix) const {
+bool Authorizer::allows_keys_below(Access wanted, std::string_view prefix) const {
   const Table& keys = table(Resource::kKey);
-  if (!decide(find(keys, prefix, false), Access::kWrite)) return false;
-  const auto refuses = [](Access rule) { return rule != Access::kNone && rule != Access::kWrite; };
+  if (!decide(find(keys, prefix, false), wanted)) return false;
+  const auto refuses = [wanted](Access rule) { return rule != Access::kNone && !grants(rule, wanted); };
   auto at = std::lower_bound(keys.begin(), keys.end(), prefix,
-                             [](const Entry& entry, std::string_view wanted) { return entry.name < wanted; });
+                             [](const Entry& entry, std::string_view name) { return entry.name < name; });
   for (; at != keys.end() && at->name.starts_with(prefix); ++at) {
     if (refuses(at->exact) || refuses(at->prefix)) return false;
   }
@@ -139,6 +139,16 @@ Status Identity::denied(Resource resource, Access wanted, std::string_view name)
   if (!name.empty()) text += " on " + base::go_quote(name);
   if (anonymous) text += ". The anonymous token is used implicitly when a request does not specify a token.";
   return {Code::kPermissionDenied, text};
+}
+
+void Identity::note(Resource resource, Access used, std::string_view name) const {
+  witness->note({accessor, resource, std::string(name), false, used});
+}
+
+bool Identity::allows_keys_below(Access wanted, std::string_view prefix) const {
+  const bool allowed = rights->allows_keys_below(wanted, prefix);
+  if (allowed && witness) witness->note({accessor, Resource::kKey, std::string(prefix), true, wanted});
+  return allowed;
 }
 
 }  // namespace discovery::acl

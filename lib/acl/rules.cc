@@ -218,4 +218,64 @@ std::string to_string(const Rule& rule) {
   return text + " }";
 }
 
+std::map<std::string, std::string> smallest_policies(Uses uses) {
+  // In this order prefixes come before what they cover.
+  using Key = std::tuple<Resource, std::string, bool>;
+  std::map<std::string, std::map<Key, Rule>> tokens;
+  for (Use& use : uses) {
+    Rule wanted = smallest_rule(use.resource, use.access, has_names(use.resource) ? use.name : "");
+    wanted.is_prefix = use.is_prefix;
+    if (use.resource == Resource::kIntention && use.name == "*") {
+      wanted.is_prefix = true;
+      wanted.name.clear();
+    }
+    Rule& rule = tokens[std::move(use.accessor)]
+                     .try_emplace({wanted.resource, wanted.name, !wanted.is_prefix}, wanted)
+                     .first->second;
+    rule.access = stronger(rule.access, wanted.access);
+    rule.intentions = stronger(rule.intentions, wanted.intentions);
+  }
+  std::map<std::string, std::string> policies;
+  for (auto& [accessor, rules] : tokens) {
+    Rules prefixes;
+    for (auto& [key, rule] : rules) {
+      while (!prefixes.empty() &&
+             (prefixes.back().resource != rule.resource || !rule.name.starts_with(prefixes.back().name)))
+        prefixes.pop_back();
+      if (!prefixes.empty()) {
+        const Rule& wider = prefixes.back();
+        if (wider.access >= rule.access && wider.intentions >= rule.intentions) continue;
+        rule.intentions = stronger(rule.intentions, wider.intentions);  // this one will decide alone
+      }
+      if (rule.is_prefix) prefixes.push_back(rule);
+      policies[accessor] += to_string(rule) + "\n";
+    }
+  }
+  return policies;
+}
+
+std::optional<Use> read_refusal(std::string_view text) {
+  const auto until = [&text](std::string_view mark) {
+    const std::string_view passed = text.substr(0, text.find(mark));
+    text.remove_prefix(std::min(text.size(), passed.size() + mark.size()));
+    return passed;
+  };
+  Use use;
+  until(" lacks permission '");
+  const std::string_view resource = until(":");
+  use.access = to_access(until("'"));
+  std::size_t known = 0;
+  while (known < kResources && to_string(static_cast<Resource>(known)) != resource) ++known;
+  if (known == kResources || use.access <= Access::kDeny) return std::nullopt;
+  use.resource = static_cast<Resource>(known);
+  if (!text.starts_with(" on \"")) return use;
+  until("\"");
+  for (std::size_t at = 0; at < text.size(); ++at) {
+    if (text[at] == '"') return use;
+    if (text[at] == '\\' && (++at == text.size() || (text[at] != '"' && text[at] != '\\'))) break;
+    use.name += text[at];
+  }
+  return std::nullopt;
+}
+
 }  // namespace discovery::acl

@@ -448,6 +448,32 @@ Status check_config_entries(const Config& config) {
 }
 
 /// Nothing that is to be verified goes unverified for want of a file.
+Status check_enrolment(const Config& config) {
+  const AutoConfig& automatic = config.auto_config;
+  const TlsStanza tls = config.tls.complete(config.tls.internal_rpc);
+  const bool asks = config.auto_encrypt.tls || automatic.enabled;
+  const bool gives = config.auto_encrypt.allow_tls || automatic.authorizes;
+  const std::pair<bool, const char*> mistakes[] = {
+      {automatic.enabled && config.server, "auto_config.enabled cannot be set to true for server agents."},
+      {automatic.enabled && config.auto_encrypt.tls,
+       "both auto_encrypt.tls and auto_config.enabled cannot be set to true."},
+      {config.auto_encrypt.tls && config.server, "auto_encrypt.tls can only be used on a client."},
+      {config.auto_encrypt.allow_tls && !config.server,
+       "auto_encrypt.allow_tls can only be used on a server."},
+      {automatic.authorizes && !config.server,
+       "auto_config.authorization.enabled cannot be set to true for client agents"},
+      {asks && tls.ca_file.empty() && tls.ca_path.empty(),
+       "auto_encrypt and auto_config need tls.defaults.ca_file: else anybody could pass for a server"},
+      {gives && (tls.cert_file.empty() || !config.connect_enabled),
+       "auto_encrypt and auto_config need tls.defaults.cert_file on servers, and connect.enabled"},
+      {automatic.enabled && automatic.server_addresses.empty(),
+       "auto_config.enabled is set without providing a list of addresses"}};
+  for (const auto& [made, what] : mistakes) {
+    if (made) return invalid_argument(what);
+  }
+  return {};
+}
+
 Status check_tls(const Config& config) {
   constexpr std::string_view kVersions[] = {"",        "TLS_AUTO", "TLSv1_0", "TLSv1_1", "TLSv1_2",
                                             "TLSv1_3", "tls10",    "tls11",   "tls12",   "tls13"};
@@ -458,16 +484,17 @@ Status check_tls(const Config& config) {
       return invalid_argument((is_https ? "tls.https: " : "tls.internal_rpc: ") + what);
     };
     const bool trusts = !tls.ca_file.empty() || !tls.ca_path.empty();
+    const bool certified = !tls.cert_file.empty() || config.auto_encrypt.tls || config.auto_config.enabled;
     if (tls.cert_file.empty() != tls.key_file.empty())
       return wrong("cert_file and key_file belong together: give both");
-    if (*tls.verify_incoming && (!trusts || tls.cert_file.empty()))
+    if (*tls.verify_incoming && (!trusts || !certified))
       return wrong(
           "verify_incoming needs ca_file or ca_path, cert_file and key_file: `discoveryd secure` makes them");
     if (!is_https && *tls.verify_outgoing && !trusts)
       return wrong("verify_outgoing needs ca_file or ca_path");
     if (std::find(std::begin(kVersions), std::end(kVersions), tls.tls_min_version) == std::end(kVersions))
       return wrong("tls_min_version \"" + tls.tls_min_version + "\" is unknown: say TLSv1_2 or TLSv1_3");
-    if (is_https && config.ports.https != kPortOff && config.ports.http == kPortOff && tls.cert_file.empty())
+    if (is_https && config.ports.https != kPortOff && config.ports.http == kPortOff && !certified)
       return wrong("ports.https needs cert_file and key_file: without them the API would be served nowhere");
   }
   return {};
@@ -488,6 +515,7 @@ bool is_valid_datacenter(std::string_view name) {
 }
 
 Result<std::vector<std::string>> validate(const Config& config) {
+  if (Status status = check_enrolment(config); !status.ok()) return status;
   if (Status status = check_tls(config); !status.ok()) return status;
   Warnings warnings;
   if (Status status = check_identity(config, warnings); !status.ok()) return status;

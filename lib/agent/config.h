@@ -138,6 +138,8 @@ struct AclConfig {
   std::string down_policy = "extend-cache";
   Duration token_ttl = std::chrono::seconds(30);  ///< how long a client agent believes what a token may do
   bool enable_token_persistence = false;
+  bool enable_token_replication =
+      false;  ///< whether a secondary datacenter has copies of global tokens, and local ones
   bool enable_key_list_policy = false;  ///< whether listing keys takes more than reading them
   AclTokensConfig tokens{};
 };
@@ -154,6 +156,24 @@ struct TlsConfig {
 
   /// One of the last two, with the defaults filled in.
   TlsStanza complete(TlsStanza stanza) const;
+};
+
+/// Client agents get their certificates from the servers, for the agent's token.
+struct AutoEncryptConfig {
+  bool tls = false;                          ///< this one does
+  bool allow_tls = false;                    ///< this server gives them
+  std::vector<std::string> dns_san, ip_san;  ///< further names that it is for
+};
+
+/// Client agents get certificate, token, the key of gossip and whom to join from the servers, for a JSON web
+/// token.
+struct AutoConfig {
+  bool enabled = false;  ///< this one does
+  std::string intro_token, intro_token_file;
+  std::vector<std::string> server_addresses;  ///< "host[:port]"
+  std::vector<std::string> dns_sans, ip_sans;
+  bool authorizes = false;  ///< this server gives them
+  hcl::Value authorizer;    ///< to whom: the stanza `authorization.static`
 };
 
 /// How the servers of a new cluster are looked after; see model::AutopilotConfig.
@@ -258,6 +278,8 @@ struct Config {
   DnsConfig dns_config{};
   AclConfig acl{};
   TlsConfig tls{};
+  AutoEncryptConfig auto_encrypt{};
+  AutoConfig auto_config{};
   bool connect_enabled = true;              ///< whether there is a mesh: its certificate authority
   std::string ca_cluster_id;                ///< a UUID that its trust domain begins with; empty: by chance
   std::vector<std::string> config_entries;  ///< that a new cluster begins with, each a JSON object

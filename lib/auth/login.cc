@@ -6,7 +6,11 @@
 #include <utility>
 #include <vector>
 
+#include <absl/strings/escaping.h>
+#include <absl/strings/str_join.h>
+
 #include "lib/auth/methods.h"
+#include "lib/base/digest.h"
 #include "lib/base/encoding.h"
 #include "lib/base/strings.h"
 #include "lib/codec/json_writer.h"
@@ -92,14 +96,17 @@ class Questions {
   }
 
   /// Calls `answered` with a JSON answer, unless the status is none of success.
-  void ask(const std::string& url, const std::string& bearer, std::string body, Answered answered) {
+  /// `body` is JSON, or a form.
+  void ask(const std::string& url, const std::string& authorization, std::string body, Answered answered) {
     Result<health::Url> parsed = health::parse_url(url);
     if (!parsed.ok()) return answered(parsed.status());
     target_ = {.url = *std::move(parsed), .method = body.empty() ? "GET" : "POST", .max_answer = kMaxAnswer};
     http1::HeaderBlock headers;
     headers.add("Accept", "application/json");
-    if (!body.empty()) headers.add("Content-Type", "application/json");
-    if (!bearer.empty()) headers.add("Authorization", "Bearer " + bearer);
+    if (!body.empty())
+      headers.add("Content-Type",
+                  body.front() == '{' ? "application/json" : "application/x-www-form-urlencoded");
+    if (!authorization.empty()) headers.add("Authorization", authorization);
     answered_ = std::move(answered);
     request_ = std::make_unique<health::WebRequest>(
         world_, target_, std::move(headers), std::move(body),
@@ -113,6 +120,20 @@ class Questions {
         });
   }
 
+  /// Asks an issuer where its endpoints are (https://openid.net/specs/openid-connect-discovery-1_0.html).
+  void discover(const std::string& issuer, Answered answered) {
+    ask(issuer + (issuer.ends_with('/') ? "" : "/") + ".well-known/openid-configuration", "", "",
+        [issuer, answered = std::move(answered)](Result<hcl::Value> answer) mutable {
+          if (!answer.ok())
+            return answered(Status(answer.status().code(),
+                                   "error checking OIDCDiscoveryURL: " + answer.status().message()));
+          const std::string said = text_in(*answer, "issuer");
+          if (said == issuer) return answered(std::move(answer));
+          answered(invalid_argument("oidc: issuer did not match the issuer returned by provider, expected " +
+                                    base::go_quote(issuer) + " got " + base::go_quote(said)));
+        });
+  }
+
  private:
   health::WebWorld world_;
   health::WebTarget target_;
@@ -120,60 +141,122 @@ class Questions {
   std::unique_ptr<health::WebRequest> request_;
 };
 
-/// What all kinds of logins share.
-class Proof : public Login {
+/// What all steps of logins share.
+template <class T>
+class Step : public Login {
  public:
-  Proof(env::Env& env, env::Workers& workers, Done done)
-      : env_(env), workers_(workers), done_(std::move(done)), later_(env.make_timer()) {}
+  Step(env::Env& env, UniqueFunction<void(Result<T>)> done)
+      : env_(env), done_(std::move(done)), later_(env.make_timer()) {}
 
- protected:
-  /// Never inside of begin(), and nothing is touched behind it.
-  void end(Result<Proven> who) {
-    result_ = std::move(who);
-    later_->start(Duration::zero(), [this] {
-      Done done = std::move(done_);
-      done(std::move(*result_));
+  /// Never inside of the call that began it, and nothing is touched behind it.
+  void end(Result<T> result) {
+    later_->start(Duration::zero(), [this, result = std::move(result)]() mutable {
+      std::exchange(done_, nullptr)(std::move(result));
     });
   }
+
+ protected:
   void fail(std::string_view what, const Status& why) {
-    end(Status(why.code(), std::string(what) + ": " + std::string(why.message())));
+    end(Status(why.code(), std::string(what) + ": " + why.message()));
   }
 
   env::Env& env_;
-  env::Workers& workers_;
 
  private:
-  Done done_;
-  std::optional<Result<Proven>> result_;
+  UniqueFunction<void(Result<T>)> done_;
   const std::unique_ptr<env::Timer> later_;
+};
+using Proof = Step<Proven>;
+
+/// Cannot even begin.
+template <class T>
+std::unique_ptr<Login> refused(env::Env& env, const Status& why, UniqueFunction<void(Result<T>)> done) {
+  auto step = std::make_unique<Step<T>>(env, std::move(done));
+  step->end(why);
+  return step;
+}
+
+/// What is empty is left out.
+std::string form_of(std::initializer_list<std::pair<std::string_view, std::string>> fields) {
+  std::string form;
+  for (const auto& [name, value] : fields) {
+    if (!value.empty())
+      form.append(form.empty() ? "" : "&").append(name).append("=" + base::percent_encode(value));
+  }
+  return form;
+}
+
+/// Finds out where a browser has to go.
+class Directions final : public Step<std::string> {
+ public:
+  Directions(env::Env& env, health::Dialer& dialer, JwtConfig config, const OidcFlow& flow,
+             UniqueFunction<void(Result<std::string>)> done)
+      : Step(env, std::move(done)), questions_(env, dialer, config.discovery_ca) {
+    config.scopes.insert(config.scopes.begin(), "openid");
+    std::string form =
+        form_of({{"response_type", "code"},
+                 {"client_id", config.client_id},
+                 {"redirect_uri", flow.redirect_uri},
+                 {"scope", absl::StrJoin(config.scopes, " ")},
+                 {"acr_values", absl::StrJoin(config.acr_values, " ")},
+                 {"state", flow.state},
+                 {"nonce", flow.nonce},
+                 {"code_challenge",
+                  absl::WebSafeBase64Escape(absl::HexStringToBytes(base::sha256_hex(flow.verifier)))},
+                 {"code_challenge_method", "S256"}});
+    questions_.discover(
+        config.discovery_url, [this, form = std::move(form)](const Result<hcl::Value>& provider) {
+          if (!provider.ok()) return end(provider.status());
+          const std::string url = text_in(*provider, "authorization_endpoint");
+          if (!health::parse_url(url).ok())
+            return end(invalid_argument("oidc: the provider names no authorization_endpoint"));
+          end(url + (url.find('?') == std::string::npos ? "?" : "&") + form);
+        });
+  }
+
+ private:
+  Questions questions_;
 };
 
 class JwtLogin final : public Proof {
  public:
   JwtLogin(env::Env& env, env::Workers& workers, health::Dialer& dialer, JwtConfig config, Done done)
-      : Proof(env, workers, std::move(done)),
+      : Proof(env, std::move(done)),
+        workers_(workers),
         config_(std::make_shared<const JwtConfig>(std::move(config))),
         questions_(env, dialer, config_->jwks_ca.empty() ? config_->discovery_ca : config_->jwks_ca) {}
 
   void start(const std::string& bearer) {
-    if (bearer.empty()) return end(invalid_argument("missing jwt"));
-    Result<Jwt> token = parse_jwt(bearer);
-    if (!token.ok()) return fail("error parsing token", token.status());
-    token_ = std::make_shared<const Jwt>(*std::move(token));
+    if (!take_token(bearer)) return;
     if (!config_->keys.empty()) return verify("");
     if (config_->discovery_url.empty()) return fetch_keys(config_->jwks_url);
-    std::string url = config_->discovery_url;
-    if (!url.ends_with('/')) url += '/';
-    questions_.ask(
-        url + ".well-known/openid-configuration", "", "", [this](const Result<hcl::Value>& answer) {
-          if (!answer.ok()) return fail("error checking OIDCDiscoveryURL", answer.status());
-          std::string issuer = text_in(*answer, "issuer");
-          if (issuer != config_->discovery_url)
-            return end(
-                invalid_argument("oidc: issuer did not match the issuer returned by provider, expected " +
-                                 base::go_quote(config_->discovery_url) + " got " + base::go_quote(issuer)));
-          fetch_keys(text_in(*answer, "jwks_uri"));
-        });
+    questions_.discover(config_->discovery_url, [this](const Result<hcl::Value>& provider) {
+      provider.ok() ? fetch_keys(text_in(*provider, "jwks_uri")) : end(provider.status());
+    });
+  }
+
+  /// Gets the token from a provider of OpenID Connect first.
+  void redeem(const std::string& code, OidcFlow flow) {
+    std::string form = form_of({{"grant_type", "authorization_code"},
+                                {"code", code},
+                                {"redirect_uri", flow.redirect_uri},
+                                {"code_verifier", flow.verifier}});
+    questions_.discover(config_->discovery_url, [this, form = std::move(form), nonce = std::move(flow.nonce)](
+                                                    const Result<hcl::Value>& provider) {
+      if (!provider.ok()) return end(provider.status());
+      const std::string client =
+          base::percent_encode(config_->client_id) + ":" + base::percent_encode(config_->client_secret);
+      questions_.ask(text_in(*provider, "token_endpoint"), "Basic " + base::encode_base64(client), form,
+                     [this, nonce, keys = text_in(*provider, "jwks_uri")](const Result<hcl::Value>& answer) {
+                       if (!answer.ok())  // a code is good once: nobody is to try again
+                         return fail("error exchanging oidc code",
+                                     invalid_argument(answer.status().message()));
+                       if (!take_token(text_in(*answer, "id_token"))) return;
+                       if (text_in(token_->claims, "nonce") != nonce)
+                         return end(invalid_argument("invalid ID token nonce"));
+                       fetch_keys(keys);
+                     });
+    });
   }
 
  private:
@@ -184,6 +267,16 @@ class JwtLogin final : public Proof {
     std::chrono::seconds now{};
     Result<Proven> result = Status(Code::kInternal, "the token was not looked at");
   };
+
+  bool take_token(const std::string& text) {
+    Result<Jwt> token = parse_jwt(text);
+    if (token.ok()) {
+      token_ = std::make_shared<const Jwt>(*std::move(token));
+    } else {
+      text.empty() ? end(invalid_argument("missing jwt")) : fail("error parsing token", token.status());
+    }
+    return token_ != nullptr;
+  }
 
   void fetch_keys(const std::string& url) {
     questions_.ask(url, "", "", [this](const Result<hcl::Value>& answer) {
@@ -231,10 +324,19 @@ class JwtLogin final : public Proof {
     }
     ClaimRules rules = work.config->rules;
     if (rules.issuer.empty()) rules.issuer = work.config->discovery_url;
-    const Status status = check_claims(token.claims, rules, work.now);
+    Status status;
+    if (const std::string& client = work.config->client_id;
+        !client.empty()) {  // an ID token is for it, whomever else
+      ClaimRules own = rules;
+      own.audiences = {client};
+      status = check_claims(token.claims, own, work.now);
+      if (rules.audiences.empty()) rules = std::move(own);
+    }
+    if (status.ok()) status = check_claims(token.claims, rules, work.now);
     work.result = status.ok() ? Result<Proven>(take_claims(token.claims, *work.config)) : status;
   }
 
+  env::Workers& workers_;
   const std::shared_ptr<const JwtConfig> config_;
   const std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
   std::shared_ptr<const Jwt> token_;
@@ -244,11 +346,8 @@ class JwtLogin final : public Proof {
 /// Asks Kubernetes whose token it is, and what that service account is called.
 class KubernetesLogin final : public Proof {
  public:
-  KubernetesLogin(env::Env& env, env::Workers& workers, health::Dialer& dialer, KubernetesConfig config,
-                  Done done)
-      : Proof(env, workers, std::move(done)),
-        config_(std::move(config)),
-        questions_(env, dialer, config_.ca) {}
+  KubernetesLogin(env::Env& env, health::Dialer& dialer, KubernetesConfig config, Done done)
+      : Proof(env, std::move(done)), config_(std::move(config)), questions_(env, dialer, config_.ca) {}
 
   void start(const std::string& bearer) {
     if (const Result<Jwt> token = parse_jwt(bearer); !token.ok())
@@ -260,8 +359,8 @@ class KubernetesLogin final : public Proof {
     writer.field("apiVersion", std::string_view("authentication.k8s.io/v1"));
     writer.field("spec", std::map<std::string, std::string>{{"token", bearer}});
     writer.end_object();
-    questions_.ask(url("/apis/authentication.k8s.io/v1/tokenreviews"), config_.token, std::move(review),
-                   [this](const Result<hcl::Value>& answer) {
+    questions_.ask(url("/apis/authentication.k8s.io/v1/tokenreviews"), "Bearer " + config_.token,
+                   std::move(review), [this](const Result<hcl::Value>& answer) {
                      if (!answer.ok()) return fail("lookup failed", answer.status());
                      take_review(*answer);
                    });
@@ -291,7 +390,7 @@ class KubernetesLogin final : public Proof {
     who_.account = {std::string(parts[2]), std::string(parts[3]), text_in(*user, "uid")};
     const std::string account = "/api/v1/namespaces/" + base::percent_encode(who_.account.name_space) +
                                 "/serviceaccounts/" + base::percent_encode(who_.account.name);
-    questions_.ask(url(account), config_.token, "", [this](const Result<hcl::Value>& answer) {
+    questions_.ask(url(account), "Bearer " + config_.token, "", [this](const Result<hcl::Value>& answer) {
       if (!answer.ok()) return fail("annotation lookup failed", answer.status());
       const hcl::Value* metadata = answer->find("metadata");
       const hcl::Value* annotations = metadata == nullptr ? nullptr : metadata->find("annotations");
@@ -306,31 +405,36 @@ class KubernetesLogin final : public Proof {
   Proven who_;
 };
 
-/// Cannot even begin.
-class Refused final : public Proof {
- public:
-  Refused(env::Env& env, env::Workers& workers, const Status& why, Done done)
-      : Proof(env, workers, std::move(done)) {
-    end(why);
-  }
-};
-
 }  // namespace
 
 std::unique_ptr<Login> Login::begin(env::Env& env, env::Workers& workers, health::Dialer& dialer,
-                                    const model::AuthMethod& method, const std::string& bearer, Done done) {
-  if (method.type == kJwt) {
-    Result<JwtConfig> config = read_jwt_config(method);
-    if (!config.ok()) return std::make_unique<Refused>(env, workers, config.status(), std::move(done));
-    auto login = std::make_unique<JwtLogin>(env, workers, dialer, *std::move(config), std::move(done));
+                                    const model::AuthMethod& method, const std::string& bearer, Done done,
+                                    OidcFlow flow) {
+  if (method.type == kKubernetes) {
+    Result<KubernetesConfig> config = read_kubernetes_config(method);
+    if (!config.ok()) return refused<Proven>(env, config.status(), std::move(done));
+    auto login = std::make_unique<KubernetesLogin>(env, dialer, *std::move(config), std::move(done));
     login->start(bearer);
     return login;
   }
-  Result<KubernetesConfig> config = read_kubernetes_config(method);
-  if (!config.ok()) return std::make_unique<Refused>(env, workers, config.status(), std::move(done));
-  auto login = std::make_unique<KubernetesLogin>(env, workers, dialer, *std::move(config), std::move(done));
-  login->start(bearer);
+  Result<JwtConfig> config = read_jwt_config(method);
+  if (!is_method_type(method.type))
+    config = invalid_argument("logins of the type " + method.type + " are not supported");
+  if (!config.ok()) return refused<Proven>(env, config.status(), std::move(done));
+  auto login = std::make_unique<JwtLogin>(env, workers, dialer, *std::move(config), std::move(done));
+  method.type == kJwt ? login->start(bearer) : login->redeem(bearer, std::move(flow));
   return login;
+}
+
+std::unique_ptr<Login> Login::direct(env::Env& env, health::Dialer& dialer, const model::AuthMethod& method,
+                                     const OidcFlow& flow, UniqueFunction<void(Result<std::string>)> done) {
+  Result<JwtConfig> config = read_jwt_config(method);
+  if (config.ok() &&
+      std::count(config->redirect_uris.begin(), config->redirect_uris.end(), flow.redirect_uri) == 0)
+    config = invalid_argument("unauthorized redirect_uri " + base::go_quote(flow.redirect_uri) +
+                              ": add it to AllowedRedirectURIs");
+  if (!config.ok()) return refused<std::string>(env, config.status(), std::move(done));
+  return std::make_unique<Directions>(env, dialer, *std::move(config), flow, std::move(done));
 }
 
 }  // namespace discovery::auth

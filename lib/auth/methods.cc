@@ -245,6 +245,15 @@ Result<JwtConfig> read_jwt_config(const model::AuthMethod& method) {
   reader.read("ListClaimMappings", config.list_claim_mappings);
   reader.read("OIDCDiscoveryURL", config.discovery_url);
   reader.read("OIDCDiscoveryCACert", config.discovery_ca);
+  if (method.type == model::kOidc) {
+    std::string unused;
+    reader.read("OIDCClientID", config.client_id);
+    reader.read("OIDCClientSecret", config.client_secret);
+    reader.read("OIDCScopes", config.scopes);
+    reader.read("OIDCACRValues", config.acr_values);
+    reader.read("AllowedRedirectURIs", config.redirect_uris);
+    reader.read("VerboseOIDCLogging", unused);  // claims are never logged
+  }
   reader.read("JWKSURL", config.jwks_url);
   reader.read("JWKSCACert", config.jwks_ca);
   reader.read("JWTValidationPubKeys", config.keys);
@@ -276,7 +285,7 @@ constexpr std::size_t kLongestRoleName = 256;
 Proven nobody(const model::AuthMethod& method) {
   Proven who;
   const Result<JwtConfig> config = read_jwt_config(method);
-  if (method.type != kJwt || !config.ok()) return who;
+  if (method.type == kKubernetes || !config.ok()) return who;
   for (const auto& [claim, name] : config->claim_mappings) who.values[name];
   for (const auto& [claim, name] : config->list_claim_mappings) who.lists[name];
   return who;
@@ -329,6 +338,15 @@ Status check_targets(const Map& mappings, std::string_view what) {
 Status check_jwt(const model::AuthMethod& method) {
   const Result<JwtConfig> config = read_jwt_config(method);
   if (!config.ok()) return config.status();
+  if (method.type == model::kOidc) {
+    const std::pair<std::string, bool> lacks[] = {{"OIDCDiscoveryURL", config->discovery_url.empty()},
+                                                  {"OIDCClientID", config->client_id.empty()},
+                                                  {"OIDCClientSecret", config->client_secret.empty()},
+                                                  {"AllowedRedirectURIs", config->redirect_uris.empty()}};
+    for (const auto& [name, missing] : lacks) {
+      if (missing) return invalid_argument("'" + name + "' must be set for type \"oidc\"");
+    }
+  }
   const int sources = static_cast<int>(!config->discovery_url.empty()) +
                       static_cast<int>(!config->keys.empty()) + static_cast<int>(!config->jwks_url.empty());
   if (sources != 1) {
@@ -374,10 +392,12 @@ Status check_kubernetes(const model::AuthMethod& method) {
 
 }  // namespace
 
-bool is_method_type(std::string_view type) { return type == kJwt || type == kKubernetes; }
+bool is_method_type(std::string_view type) {
+  return type == kJwt || type == model::kOidc || type == kKubernetes;
+}
 
 Status check_method(const model::AuthMethod& method) {
-  return method.type == kJwt ? check_jwt(method) : check_kubernetes(method);
+  return method.type == kKubernetes ? check_kubernetes(method) : check_jwt(method);
 }
 
 Status check_rule(const model::BindingRule& rule, const model::AuthMethod& method) {
@@ -422,6 +442,14 @@ Status bind(const std::vector<model::BindingRulePtr>& rules, const Proven& who, 
     }
   }
   return {};
+}
+
+bool holds(const std::string& assertion, const std::string& node, const Proven& who) {
+  // The name becomes part of an expression.
+  const std::string name = base::to_lower(node);
+  if (name.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-_.") != std::string::npos) return false;
+  const auto selector = fill_in(assertion, {{"node", name}, {"segment", ""}, {"partition", "default"}});
+  return selector.ok() && !selector->empty() && selects(*selector, who);
 }
 
 }  // namespace discovery::auth

@@ -83,6 +83,11 @@ struct JwtConfig {
   std::vector<std::string> algorithms{};
   std::map<std::string, std::string> claim_mappings{}, list_claim_mappings{};
   ClaimRules rules{};
+  /// \name Of OpenID Connect
+  /// @{
+  std::string client_id{}, client_secret{};
+  std::vector<std::string> scopes{}, acr_values{}, redirect_uris{};
+  /// @}
 };
 /// kInvalidArgument with Consul's text.
 Result<JwtConfig> read_jwt_config(const model::AuthMethod& method);
@@ -127,6 +132,18 @@ Status check_rule(const model::BindingRule& rule, const model::AuthMethod& metho
 Status bind(const std::vector<model::BindingRulePtr>& rules, const Proven& who, std::string_view datacenter,
             const std::function<std::string(const std::string& role)>& find_role, model::AclToken& token);
 
+/// Whether somebody is as an assertion of auto_config says, a selector in which ${node} stands for the name
+/// that he asks for. Pure.
+bool holds(const std::string& assertion, const std::string& node, const Proven& who);
+
+/// What ties the two steps of a login by OpenID Connect together
+/// (https://openid.net/specs/openid-connect-core-1_0.html#CodeFlowAuth).
+struct OidcFlow {
+  std::string redirect_uri{};
+  std::string state{}, nonce{};  ///< by chance
+  std::string verifier{};        ///< likewise (RFC 7636)
+};
+
 /// Somebody's proof being looked at. Destroying it cancels it: its callback then never runs. Threads: the
 /// loop's. Cryptography runs off it.
 class Login {
@@ -136,7 +153,13 @@ class Login {
   virtual ~Login() = default;
   /// Errors: kInvalidArgument with Consul's text, kUnavailable (who knows the keys could not be asked).
   static std::unique_ptr<Login> begin(env::Env& env, env::Workers& workers, health::Dialer& dialer,
-                                      const model::AuthMethod& method, const std::string& bearer, Done done);
+                                      const model::AuthMethod& method, const std::string& bearer, Done done,
+                                      OidcFlow flow = {});
+
+  /// The step before that of OpenID Connect: the URL at which a browser gets the code, which is the proof
+  /// then. Likewise.
+  static std::unique_ptr<Login> direct(env::Env& env, health::Dialer& dialer, const model::AuthMethod& method,
+                                       const OidcFlow& flow, UniqueFunction<void(Result<std::string>)> done);
 };
 
 /// What selectors may name.

@@ -1,11 +1,15 @@
 #include "lib/base/process.h"
 
+#include <dirent.h>
 #include <dlfcn.h>
+#include <malloc.h>
 #include <pthread.h>
 #include <sched.h>
 
 #include <algorithm>
 #include <atomic>
+#include <fstream>
+#include <memory>
 #include <new>
 #include <thread>
 
@@ -61,6 +65,27 @@ unsigned usable_processors() {
   // Fails on machines with more processors than a set has room for; those are not scarce then.
   const int count = ::sched_getaffinity(0, sizeof set, &set) == 0 ? CPU_COUNT(&set) : 0;
   return count > 0 ? static_cast<unsigned>(count) : std::max(std::thread::hardware_concurrency(), 1U);
+}
+
+std::map<std::string, std::chrono::nanoseconds> thread_times() {
+  std::map<std::string, std::chrono::nanoseconds> times;
+  const std::unique_ptr<DIR, int (*)(DIR*)> tasks(::opendir("/proc/self/task"), ::closedir);
+  // NOLINTNEXTLINE(concurrency-mt-unsafe): the stream is this call's own
+  while (const dirent* const task = tasks ? ::readdir(tasks.get()) : nullptr) {
+    if (task->d_name[0] == '.') continue;
+    const std::string folder = std::string("/proc/self/task/") + task->d_name;
+    std::string name;
+    std::int64_t spent = 0;
+    std::ifstream(folder + "/comm") >> name;
+    std::ifstream(folder + "/schedstat") >> spent;
+    times.emplace(name + "/" + task->d_name, spent);
+  }
+  return times;
+}
+
+HeapUse heap_use() {
+  const struct mallinfo2 heap = ::mallinfo2();
+  return {heap.uordblks + heap.hblkhd, heap.fordblks};
 }
 
 }  // namespace discovery::base

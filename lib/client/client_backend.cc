@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "lib/base/and_then.h"
 #include "lib/env/env.h"
 #include "lib/rpc/sharing.h"
 
@@ -20,10 +21,10 @@ struct ClientBackend::Asking {
 };
 
 ClientBackend::ClientBackend(env::Env& env, std::string node, rpc::Client::Options servers,
-                             Tokens::Options tokens)
+                             auth::Tokens::Options tokens)
     : env_(env),
       node_(std::move(node)),
-      tokens_(env, *this, std::move(tokens)),
+      tokens_(env, *this, identities_, std::move(tokens)),
       servers_(env, std::move(servers)) {}
 
 ClientBackend::~ClientBackend() { life_.reset(); }
@@ -51,15 +52,35 @@ void ClientBackend::complete(model::Query& query, model::Read& read) const {
 
 Async<model::Answer> ClientBackend::query(model::Query query, model::Read read) {
   complete(query, read);
+  using Purpose = model::MatchIntentions::Purpose;
+  if (auto* match = std::get_if<model::MatchIntentions>(&query);
+      match != nullptr && match->purpose == Purpose::kConnect) {
+    match->purpose = Purpose::kShow;  // RPC knows no other: what it takes beyond that is asked for here
+    return base::and_then<model::Answer>(
+        this->query(model::GetIdentity{}, read),
+        [this, asked = *match, read](const model::Answer& answer) -> Async<model::Answer> {
+          const auto& who = std::get<model::Identities>(answer.value());  // nobody, without ACLs
+          for (const std::string& name : asked.names) {
+            Status status = who.empty()
+                                ? Status()
+                                : who.front()->require(acl::Resource::kService, acl::Access::kWrite, name);
+            if (!status.ok()) return status;
+          }
+          return this->query(asked, read);
+        });
+  }
   const bool identifies = std::holds_alternative<model::GetIdentity>(query);
   const bool may_recall =
       read.accept_last_known && read.min_index == 0 && read.consistency != Consistency::kConsistent;
   if (!identifies && !may_recall) return servers_.rpc().query(std::move(query), std::move(read));
-  if (identifies && env_.on_loop()) return tokens_.identify(read.call.token);
+  if (identifies && env_.on_loop())
+    return base::and_then_at_once<model::Answer>(tokens_.identify(read.call.token), &auth::as_answer);
   return env::on_loop<model::Answer>(
       env_, life_, {Code::kCancelled, "the agent is stopping"},
       [this, identifies, query = std::move(query), read = std::move(read)](auto done) mutable {
-        if (identifies) return tokens_.identify(read.call.token).then(std::move(done));
+        if (identifies)
+          return base::and_then_at_once<model::Answer>(tokens_.identify(read.call.token), &auth::as_answer)
+              .then(std::move(done));
         ask_or_recall(std::move(query), std::move(read), std::move(done));
       });
 }

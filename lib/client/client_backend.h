@@ -8,8 +8,8 @@
 #include <optional>
 #include <string>
 
+#include "lib/auth/tokens.h"
 #include "lib/client/server_list.h"
-#include "lib/client/tokens.h"
 #include "lib/model/backend.h"
 
 namespace discovery::client {
@@ -26,7 +26,7 @@ class ClientBackend final : public model::Backend {
   static constexpr std::size_t kMostKnownRows = 16'384;
 
   /// `node` is the agent's.
-  ClientBackend(env::Env& env, std::string node, rpc::Client::Options servers, Tokens::Options tokens);
+  ClientBackend(env::Env& env, std::string node, rpc::Client::Options servers, auth::Tokens::Options tokens);
   ~ClientBackend() override;
   ClientBackend(const ClientBackend&) = delete;
   ClientBackend& operator=(const ClientBackend&) = delete;
@@ -37,7 +37,8 @@ class ClientBackend final : public model::Backend {
   std::unique_ptr<model::WatchHandle> watch(model::Query query, model::Read read, model::Sink& sink) override;
 
   ServerList& servers() noexcept { return servers_; }
-  Tokens& tokens() noexcept { return tokens_; }
+  auth::Tokens& tokens() noexcept { return tokens_; }
+  auth::Identities& identities() noexcept { return identities_; }
 
  private:
   struct Known {
@@ -62,7 +63,8 @@ class ClientBackend final : public model::Backend {
   std::list<Known> known_;  ///< the latest used first
   std::map<std::string_view, std::list<Known>::iterator> by_key_;
   std::size_t known_rows_ = 0;
-  Tokens tokens_;
+  auth::Identities identities_{env_};
+  auth::Tokens tokens_;
   ServerList servers_;  // answers those who wait when it goes, which is first
 };
 

@@ -30,6 +30,12 @@ void ServerList::on_member(const gossip::Member& member) {
   shuffle(first);
 }
 
+std::string ServerList::any() const {
+  if (addresses_.empty()) return {};
+  return std::next(addresses_.begin(), static_cast<std::ptrdiff_t>(env_.random().below(addresses_.size())))
+      ->second;
+}
+
 void ServerList::shuffle(const std::string& first) {
   std::vector<std::string> order;
   for (const auto& [name, address] : addresses_) {

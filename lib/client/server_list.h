@@ -26,6 +26,8 @@ class ServerList {
   /// Something has happened to a member of a pool, be it one of these servers or not.
   void on_member(const gossip::Member& member);
   std::size_t alive() const noexcept { return addresses_.size(); }
+  /// The address of one, by chance; empty: there is none.
+  std::string any() const;
   /// Threads: any.
   rpc::Client& rpc() noexcept { return rpc_; }
 

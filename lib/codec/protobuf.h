@@ -153,7 +153,7 @@ void ProtobufReader::take(const Field& field, T& out) {
     ok_ = ok_ && pair.ok();
     out.set(std::move(name), std::move(text));
   } else if constexpr (detail::kIsOptional<T>) {
-    take(field, out.emplace());
+    take(field, out.emplace(typename T::value_type{}));
   } else {
     ProtobufReader inner(field.text);
     describe_wire(inner, out);

@@ -117,9 +117,10 @@ void Api::handle(http1::Request& message, http1::Responder responder) {
   if (message.target == "*") {
     return std::move(responder).send({.status = message.method == "OPTIONS" ? 200 : 400});
   }
-  responder = log_request(message, std::move(responder), context_.env);
   const Target target = split_target(message.target);
   Request request(context_, message);
+  const Params::Problem problem = request.params.parse(target.query);
+  responder = log_request(request, std::move(responder));
   std::string decoded;
   request.path = target.path;
   if (target.path.find('%') != std::string_view::npos) {
@@ -149,7 +150,6 @@ void Api::handle(http1::Request& message, http1::Responder responder) {
     return answer_nowhere(request, std::move(responder));
   }
 
-  const Params::Problem problem = request.params.parse(target.query);
   const bool pretty = context_.options.pretty || request.params.has("pretty");
   Reply reply(context_, std::move(responder), pretty, accepts_gzip(request.headers.accept_encoding));
   if (problem == Params::Problem::kBadEscape) return std::move(reply).empty(500);

@@ -63,6 +63,8 @@ struct Context {
   CacheNotes cache_notes{};
   std::unique_ptr<Renderings> renderings{};  ///< never null
   Feeds feeds{env};
+  env::DelayedTasks later{env};
+  Duration explained_until{};  ///< each refusal that is explained counts for a while
   BoundSessions bound_sessions{backend};
   live::Streams live{*this};
   std::vector<metrics::Series*> timings{};  ///< of requests, by route and method; made when they are needed

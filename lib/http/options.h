@@ -28,6 +28,7 @@ struct Options {
   std::vector<std::string> dns_zones{};  ///< where this datacenter's names end, as in "dc1.consul"
 
   bool pretty = false;            ///< indent JSON also when the request does not ask for it, as `-dev` does
+  bool enable_debug = false;      ///< whether profiles are served
   bool acl_enabled = false;       ///< whether there are ACLs; if not, their endpoints answer 401
   bool acl_default_allow = true;  ///< what X-Consul-Default-Acl-Policy says
   std::string acl_down_policy = "extend-cache";

@@ -74,7 +74,7 @@ constexpr Needs kAgentReads{Resource::kAgent, Access::kRead, Access::kNone, Need
 constexpr Needs kAgentChanges{Resource::kAgent, Access::kNone, Access::kWrite, Needs::Of::kAgent};
 constexpr Needs kOperator{Resource::kOperator, Access::kRead, Access::kWrite};
 constexpr Needs kKeyring{Resource::kKeyring, Access::kRead, Access::kWrite};
-constexpr Needs kSnapshots{Resource::kAcl, Access::kWrite, Access::kWrite};
+constexpr Needs kManagement{Resource::kAcl, Access::kWrite, Access::kWrite};
 constexpr Needs kPeerings{Resource::kPeering, Access::kNone, Access::kWrite};
 constexpr Needs kLeaves{Resource::kService, Access::kWrite, Access::kNone, Needs::Of::kTail};
 /// @}
@@ -87,8 +87,11 @@ constexpr Route kRoutes[] = {
     {"/v1/acl/binding-rule/", kGetPutDelete, v1::acl_binding_rule},
     {"/v1/acl/binding-rules", kGet, v1::acl_binding_rules},
     {"/v1/acl/bootstrap", kPut, v1::acl_bootstrap},
+    {"/v1/acl/learn", kPost, v1::acl_learn, kManagement},
     {"/v1/acl/login", kPost, v1::acl_login},
     {"/v1/acl/logout", kPost, v1::acl_logout},
+    {"/v1/acl/oidc/auth-url", kPost, v1::acl_oidc_auth_url},
+    {"/v1/acl/oidc/callback", kPost, v1::acl_oidc_callback},
     {"/v1/acl/policies", kGet, v1::acl_policies},
     {"/v1/acl/policy", kPut, v1::acl_policy_create},
     {"/v1/acl/policy/", kGetPutDelete, v1::acl_policy},
@@ -175,7 +178,7 @@ constexpr Route kRoutes[] = {
     {"/v1/internal/federation-state/", kGet, v1::federation_state},
     {"/v1/internal/federation-states", kGet, v1::federation_states},
     {"/v1/internal/federation-states/mesh-gateways", kGet, v1::federation_gateways},
-    {"/v1/internal/ui/catalog-overview", kGet, v1::ui_catalog_overview},
+    {"/v1/internal/ui/catalog-overview", kGet, v1::ui_catalog_overview, kOperator},
     {"/v1/internal/ui/exported-services", kGet, v1::ui_exported_services},
     {"/v1/internal/ui/gateway-intentions/", kGet, v1::ui_gateway_intentions},
     {"/v1/internal/ui/gateway-services-nodes/", kGet, v1::ui_gateway_services},
@@ -199,7 +202,7 @@ constexpr Route kRoutes[] = {
     {"/v1/query", kGetPost, v1::query},
     {"/v1/operator/usage", kGet, v1::operator_usage},
     {"/v1/peering/", kGetDelete, v1::peering, kPeerings},
-    {"/v1/peering/establish", kPost, v1::peering_establish},
+    {"/v1/peering/establish", kPost, v1::peering_establish, kPeerings},
     {"/v1/peering/token", kPost, v1::peering_token},
     {"/v1/peerings", kGet, v1::peerings},
     {"/v1/query/", kAny, v1::query_specific},
@@ -209,12 +212,12 @@ constexpr Route kRoutes[] = {
     {"/v1/session/list", kGet, v1::session_list},
     {"/v1/session/node/", kGet, v1::session_node},
     {"/v1/session/renew/", kPut, v1::session_renew},
-    {"/v1/snapshot", kGetPut, v1::snapshot, kSnapshots},
+    {"/v1/snapshot", kGetPut, v1::snapshot, kManagement},
     {"/v1/status/leader", kGet, v1::status_leader},
     {"/v1/status/peers", kGet, v1::status_peers},
     {"/v1/txn", kPut, v1::txn},
 
-    {"/debug/pprof/", kAny, v1::debug_pprof},
+    {"/debug/pprof/", kAny, v1::debug_pprof, kOperator},
 };
 
 }  // namespace

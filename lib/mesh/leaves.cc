@@ -187,7 +187,8 @@ void Leaves::fetch(Entry& entry, std::string datacenter, const std::string& trus
   fetch->leaf.uri =
       model::service_uri(trust_domain, datacenter.empty() ? datacenter_ : datacenter, entry.service);
   fetch->datacenter = std::move(datacenter);
-  if (!entry.askers.empty()) fetch->call.token = entry.askers.front().call.token;
+  const std::vector<Waiter>& waiters = entry.askers.empty() ? entry.parked : entry.askers;
+  if (!waiters.empty()) fetch->call.token = waiters.back().call.token;
   run(
       fetch,
       [](Fetch& made) {

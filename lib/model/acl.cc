@@ -217,6 +217,18 @@ Result<acl::Rules> rules_of(const std::vector<AclPolicyPtr>& policies) {
   return rules;
 }
 
+std::vector<AclPolicyPtr> policies_in(const std::vector<AclRecord>& records, std::string_view datacenter) {
+  std::vector<AclPolicyPtr> policies;
+  for (const AclRecord& record : records) {
+    const auto* policy = std::get_if<AclPolicyPtr>(&record);
+    if (policy == nullptr) continue;
+    const std::vector<std::string>& where = (*policy)->datacenters;
+    if (where.empty() || std::find(where.begin(), where.end(), datacenter) != where.end())
+      policies.push_back(*policy);
+  }
+  return policies;
+}
+
 acl::Rules recovery_rules(const std::string& node) {
   return {{acl::Resource::kAgent, false, node, acl::Access::kWrite},
           {acl::Resource::kNode, true, "", acl::Access::kRead}};

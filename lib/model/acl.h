@@ -94,6 +94,9 @@ struct AclToken {
   bool expired(std::chrono::nanoseconds now) const;
 };
 
+/// The type of auth methods with a browser and a provider of OpenID Connect.
+inline constexpr std::string_view kOidc = "oidc";
+
 /// A way to get a token for a proof that somebody else gave.
 struct AuthMethod {
   std::string name{};
@@ -139,9 +142,10 @@ enum class AclVerb : std::uint8_t {
   kBootstrap,  ///< the first token, which may do everything; once, or with the index that resets it
   /// \name What the leader is asked for, and makes one of the others
   /// @{
-  kLogin,   ///< a token for a proof
-  kLogout,  ///< the end of the caller's own token
-  kClone,   ///< a new token like that of ids.front(), with the description of the one in `records`
+  kLogin,       ///< a token for a proof
+  kBeginLogin,  ///< the outcome's id is the URL at which a provider of OpenID Connect gives a proof
+  kLogout,      ///< the end of the caller's own token
+  kClone,       ///< a new token like that of ids.front(), with the description of the one in `records`
   /// @}
 };
 
@@ -158,11 +162,14 @@ struct AclChange {
   bool from_replication = false;
   /// \name Of a request, not of the log
   /// @{
-  bool creates = false;  ///< the ID that is named must be new
-  bool settled = false;  ///< the leader's own words: nothing is to be completed
-  std::string bearer{};  ///< of kLogin: the proof
-  Labels meta{};         ///< likewise: what the token's description will tell
-  /// @}
+  bool creates = false;        ///< the ID that is named must be new
+  bool settled = false;        ///< the leader's own words: nothing is to be completed
+  std::string bearer{};        ///< of kLogin: the proof
+  Labels meta{};               ///< likewise: what the token's description will tell
+  std::string redirect_uri{};  ///< of kBeginLogin: where the provider is to send the browser
+  std::string state{};         ///< of kLogin behind it: what came there with the proof
+  std::string client_nonce{};  ///< of both: what shows that they come from the same client
+                               /// @}
 };
 
 /// Whether a change is for the log, and not for the leader to carry out.
@@ -188,6 +195,8 @@ std::string rules_of(const ServiceIdentity& identity);
 std::string rules_of(const NodeIdentity& identity);
 /// Those of several policies. kPermissionDenied: nobody gets a right because what forbids it cannot be read.
 Result<acl::Rules> rules_of(const std::vector<AclPolicyPtr>& policies);
+/// The policies among the records that count in a datacenter.
+std::vector<AclPolicyPtr> policies_in(const std::vector<AclRecord>& records, std::string_view datacenter);
 /// Those of an agent's recovery token.
 acl::Rules recovery_rules(const std::string& node);
 
@@ -280,6 +289,25 @@ void describe(Archive& archive, R& rule) {
   archive.field("BindName", rule.bind_name);
   archive.field("CreateIndex", rule.index.create);
   archive.field("ModifyIndex", rule.index.modify);
+}
+
+/// What a login begins with, or ends with, as HTTP and RPC have it.
+struct LoginRequest {
+  /// A proof in hand; or the two steps of OpenID Connect.
+  enum class Step : std::uint8_t { kPlain, kAuthUrl, kCallback };
+  Step step = Step::kPlain;
+  AclChange change{.verb = step == Step::kAuthUrl ? AclVerb::kBeginLogin : AclVerb::kLogin, .ids = {""}};
+};
+template <class Archive, codec::Described<LoginRequest> R>
+void describe(Archive& archive, R& login) {
+  using Step = LoginRequest::Step;
+  archive.field("AuthMethod", login.change.ids.front());
+  if (login.step == Step::kPlain) archive.field("BearerToken", login.change.bearer);
+  if (login.step != Step::kPlain) archive.field("ClientNonce", login.change.client_nonce);
+  if (login.step == Step::kAuthUrl) archive.field("RedirectURI", login.change.redirect_uri);
+  if (login.step != Step::kCallback) return archive.field("Meta", login.change.meta);
+  archive.field("Code", login.change.bearer);
+  archive.field("State", login.change.state);
 }
 
 /// \name Records in lists, which say less

@@ -10,6 +10,7 @@
 #include <discovery/async.h>
 #include <discovery/types.h>
 
+#include "lib/acl/rules.h"
 #include "lib/model/cluster.h"
 #include "lib/model/records.h"
 
@@ -82,6 +83,13 @@ class AgentControl {
   /// Lets another server lead, that with the id if it is not empty. kNotFound with Consul's text;
   /// kUnavailable.
   virtual Async<Unit> transfer_leadership(std::string id, Call call) = 0;
+  /// kUnavailable.
+  virtual Async<ReplicationStatus> replication(Call call) = 0;
+
+  /// Notes for a while which rights tokens make use of, here and at all servers of the datacenter.
+  /// kCancelled: somebody else has begun meanwhile; kResourceExhausted: there were too many; kUnavailable.
+  virtual Async<acl::Uses> learn(Duration duration, Call call) = 0;
+
   /// Where the agent is in the network of its datacenter.
   virtual Coordinate coordinate() = 0;
   /// All datacenters that are known, by name. kUnavailable.

@@ -26,7 +26,32 @@ struct LogStanding {
   std::optional<Duration> last_contact{};  ///< with the leader; nothing: there never was any
   std::uint64_t term = 0;                  ///< of the last entry
   Index index = 0;
+  unsigned feature_level = 0;  ///< of the commands that it understands in full; see feature_level_of()
 };
+
+/// How far a secondary datacenter has copied the primary's ACLs
+/// (https://developer.hashicorp.com/consul/api-docs/acl#check-acl-replication).
+struct ReplicationStatus {
+  bool enabled = false, running = false;
+  std::string source{};
+  std::string type{};                                       ///< "policies", or with them "tokens"
+  Index policy_index = 0, role_index = 0, token_index = 0;  ///< the primary's
+  std::string last_success{}, last_error{};                 ///< RFC 3339; empty: never
+  std::string last_error_message{};
+};
+template <class Archive, codec::Described<ReplicationStatus> R>
+void describe(Archive& archive, R& status) {
+  archive.field("Enabled", status.enabled);
+  archive.field("Running", status.running);
+  archive.field("SourceDatacenter", status.source);
+  archive.field("ReplicationType", status.type);
+  archive.field("ReplicatedIndex", status.policy_index);
+  archive.field("ReplicatedRoleIndex", status.role_index);
+  archive.field("ReplicatedTokenIndex", status.token_index);
+  archive.time("LastSuccess", status.last_success);
+  archive.time("LastError", status.last_error);
+  archive.field("LastErrorMessage", status.last_error_message);
+}
 
 struct ClusterServer {
   std::string id{}, name{}, address{};  ///< the address is that for other servers

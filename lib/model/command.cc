@@ -4,6 +4,8 @@
 #include <utility>
 
 #include "lib/base/go_format.h"
+#include "lib/model/acl.h"
+#include "lib/model/config_entry.h"
 #include "lib/model/local_agent.h"
 #include "lib/model/records.h"
 
@@ -131,6 +133,18 @@ std::string datacenter_of(const Command& command) {
         }
       },
       command);
+}
+
+unsigned feature_level_of(const Command& command) {
+  if (const auto* config = std::get_if<ConfigEntryCommand>(&command))
+    return says_newer(config->entry->root()) ? 1 : 0;
+  const auto* const acl = std::get_if<AclCommand>(&command);
+  if (acl == nullptr) return 0;
+  const auto is_oidc = [](const AclRecord& record) {
+    const auto* const method = std::get_if<AuthMethodPtr>(&record);
+    return method != nullptr && (*method)->type == kOidc;
+  };
+  return std::any_of(acl->change->records.begin(), acl->change->records.end(), is_oidc) ? 1 : 0;
 }
 
 }  // namespace discovery::model

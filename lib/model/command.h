@@ -159,6 +159,15 @@ Status validate(SessionCommand& command, Duration ttl_min);
 /// The datacenter that a command says itself that it is for; empty: it says none. Pure.
 std::string datacenter_of(const Command& command);
 
+/// \name Feature levels
+/// A leader logs no command above the level of any server of its cluster, which would lose a part of it.
+/// Level 0 is what Consul 1.16 understands; 1 adds later fields of configuration entries, and auth methods of
+/// OpenID Connect.
+/// @{
+inline constexpr unsigned kFeatureLevel = 1;  ///< of this version
+unsigned feature_level_of(const Command& command);
+/// @}
+
 /// The log's form of a command: Consul's message type, a byte, and its request in MessagePack.
 std::string encode(const Command& command);
 /// kDataLoss if the bytes are no known command; kNotFound if that may be ignored. `ignored`, if given, gets

@@ -169,6 +169,9 @@ class Speller {
     text(query.role_id);
     text(query.auth_method);
     text(query.service);
+    number(query.global_only ? 1 : 0);
+    number(query.ids.size());
+    for (const std::string& id : query.ids) text(id);
   }
   void operator()(const GetIdentity&) {}
 

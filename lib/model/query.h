@@ -255,10 +255,12 @@ struct GetAclRecord {
 /// All of a kind. Answer: AclRecords, by name, or by ID where they have none.
 struct ListAclRecords {
   AclKind kind{};
-  std::string policy_id{};    ///< only what refers to it
-  std::string role_id{};      ///< likewise
-  std::string auth_method{};  ///< only what came from it, or belongs to it
-  std::string service{};      ///< only tokens with the identity of this service
+  std::string policy_id{};         ///< only what refers to it
+  std::string role_id{};           ///< likewise
+  std::string auth_method{};       ///< only what came from it, or belongs to it
+  std::string service{};           ///< only tokens with the identity of this service
+  bool global_only = false;        ///< only tokens that count in all datacenters
+  std::vector<std::string> ids{};  ///< only these, and whole, which in other lists they need not be
 };
 /// Who the caller is, and what he may do. Answer: Identities with one; none if everybody may do everything.
 struct GetIdentity {};

@@ -156,7 +156,8 @@ class WholeAgent final : public AgentStack {
         control_({env, identity_, config_, host_,
                   [this](Config fresh) { return take_over(std::move(fresh)); },
                   [this](agent::AclTokensConfig fresh) { return take_over_tokens(std::move(fresh)); },
-                  [this] { return stats(); }, server_.get(), servers(), pools_.get(), cluster_.get()}),
+                  [this] { return stats(); }, server_.get(), servers(), pools_.get(), cluster_.get(),
+                  server_ ? server_->access().identities() : client_->backend.identities()}),
         api_(
             backend(), config_.acl.enabled ? static_cast<model::LocalAgent&>(guarded_) : *agent_, env,
             http_options(config_),
@@ -168,6 +169,11 @@ class WholeAgent final : public AgentStack {
         watches_(env, api_, *events_, agent_options_.checker.tls, agent_options_.checker.tls_unverified),
         forwarder_(env) {
     metrics_.on_collect([this] { show_counters(); });
+    if (client_ && (config_.auto_encrypt.tls || config_.auto_config.enabled)) {
+      certificate_.emplace(IssuedCertificate::Parts{env, config_, tls_, state_,
+                                                    [this] { return client_->backend.servers().any(); },
+                                                    [this] { agent_->sync_after_start(); }});
+    }
     if (pools_) agent_->set_pools([this](bool wan) { return pools_->members(wan); });
     if (const auto push = push_options(config_); push.wanted()) pusher_.emplace(env, metrics_, push);
   }
@@ -179,6 +185,7 @@ class WholeAgent final : public AgentStack {
     api_.end_feeds();
     watches_.replace({});
     dns_tcp_.clear();
+    certificate_.reset();
     if (cluster_) cluster_->end();
     pools_.reset();
     events_.reset();
@@ -198,9 +205,10 @@ class WholeAgent final : public AgentStack {
     zone_ = *std::move(zone);
     Result<Definitions> definitions = read_definitions(config_);
     if (!definitions.ok()) return definitions.status();
-    Result<AgentTls::Setup> tls = AgentTls::load(config_);
+    Result<AgentTls::Setup> tls = tls_.load(config_);
     if (!tls.ok()) return tls.status();
     tls_.use(*std::move(tls));
+    if (Status status = certificate_ ? certificate_->start() : Status(); !status.ok()) return status;
     if (Status status = cluster_ ? cluster_->start() : server_ ? server_->start() : Status(); !status.ok())
       return status;
     Result<WatchPlans> watches = read_watches(config_);
@@ -271,7 +279,9 @@ class WholeAgent final : public AgentStack {
       client::ServerList& list = client_->backend.servers();
       const bool had_none = list.alive() == 0;
       list.on_member(member);
-      if (had_none && list.alive() > 0) agent_->sync_after_start();
+      if (!had_none || list.alive() == 0) return;
+      if (certificate_) certificate_->hurry();
+      agent_->sync_after_start();
     };
   }
   /// Whom operators ask about the cluster; null if the server is alone.
@@ -328,7 +338,7 @@ class WholeAgent final : public AgentStack {
     if (!definitions.ok()) return definitions.status();
     Result<WatchPlans> watches = read_watches(fresh);
     if (!watches.ok()) return watches.status();
-    Result<AgentTls::Setup> tls = AgentTls::load(fresh);
+    Result<AgentTls::Setup> tls = tls_.load(fresh);
     if (!tls.ok()) return tls.status();
 
     config_ = std::move(fresh);
@@ -379,7 +389,9 @@ class WholeAgent final : public AgentStack {
     for (const auto& server : dns_tcp_) server->set_zone(zone_);
     for (const auto& server : udp_) server->set_zone(zone_);
     const std::string& recovery = config_.acl.tokens.agent_recovery;
-    server_ ? server_->set_recovery_token(recovery) : client_->backend.tokens().set_recovery_token(recovery);
+    server_ ? server_->access().set_tokens(recovery, config_.acl.tokens.replication)
+            : client_->backend.tokens().set_recovery_token(recovery);
+    if (certificate_) certificate_->hurry();
     if (config_.acl.enabled) agent_->sync_after_start();
   }
 
@@ -487,6 +499,7 @@ class WholeAgent final : public AgentStack {
   const std::unique_ptr<env::Timer> comparing_, parting_;
   std::unique_ptr<Pools> pools_;  // null: it is in none
   std::unique_ptr<mesh::Leaves> leaves_;
+  std::optional<IssuedCertificate> certificate_;
   Registrar registrar_;
   Control control_;
   http::Api api_;

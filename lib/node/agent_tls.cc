@@ -4,17 +4,20 @@
 #include <utility>
 
 #include "lib/base/strings.h"
+#include "lib/model/authority.h"
 
 namespace discovery::node {
 namespace {
 
-Status load_context(const agent::TlsStanza& stanza, bool serves,
+Status load_context(const agent::TlsStanza& stanza, bool serves, const AgentTls::Issued& issued,
                     std::shared_ptr<const tls::Context>& context) {
   tls::Context::Options options{.verify = !serves || *stanza.verify_incoming,
                                 .ca_file = stanza.ca_file,
                                 .ca_path = stanza.ca_path,
+                                .ca_text = issued.roots,
                                 .cert_file = stanza.cert_file,
                                 .key_file = stanza.key_file,
+                                .identity_text = issued.identity,
                                 .only_1_3 = stanza.tls_min_version.ends_with('3'),
                                 .serves = serves};
   for (const std::string_view suite : base::split(stanza.tls_cipher_suites, ','))
@@ -49,7 +52,7 @@ class AgentTls::HttpsListener final : public env::Listener {
   const std::unique_ptr<env::Listener> plain_;
 };
 
-Result<AgentTls::Setup> AgentTls::load(const agent::Config& config) {
+Result<AgentTls::Setup> AgentTls::load(const agent::Config& config) const {
   const agent::TlsStanza https = config.tls.complete(config.tls.https);
   const agent::TlsStanza rpc = config.tls.complete(config.tls.internal_rpc);
   Setup setup;
@@ -57,24 +60,45 @@ Result<AgentTls::Setup> AgentTls::load(const agent::Config& config) {
   setup.verify_server_hostname = *rpc.verify_server_hostname;
   setup.datacenter = config.datacenter;
   setup.domain = config.domain.substr(0, config.domain.find_last_not_of('.') + 1);
+  setup.awaits_certificate = config.auto_encrypt.tls && issued_.identity.empty();
   Status status;
-  if (config.ports.https != agent::kPortOff && !https.cert_file.empty())
-    status = load_context(https, true, setup.https);
+  const Issued own{.identity = issued_.identity};
+  if (config.ports.https != agent::kPortOff && !(https.cert_file.empty() && own.identity.empty()))
+    status = load_context(https, true, https.cert_file.empty() ? own : Issued(), setup.https);
   if (status.ok() && config.server && !rpc.cert_file.empty())
-    status = load_context(rpc, true, setup.incoming);
-  // Who demands TLS of others is among those who demand it of him.
-  if (status.ok() && (*rpc.verify_outgoing || *rpc.verify_incoming))
-    status = load_context(rpc, false, setup.outgoing);
+    status = load_context(rpc, true, issued_, setup.incoming);
+  if (status.ok() && (config.auto_encrypt.allow_tls || config.auto_config.authorizes)) {
+    agent::TlsStanza open = rpc;
+    open.verify_incoming = false;
+    status = load_context(open, true, {}, setup.enrolling);
+  }
+  // Who demands TLS of others is among those who demand it of him. Never is a server believed by the mesh's
+  // roots.
+  if (status.ok() &&
+      (*rpc.verify_outgoing || *rpc.verify_incoming || config.auto_encrypt.tls || config.auto_config.enabled))
+    status = load_context(rpc, false, own, setup.outgoing);
   if (!status.ok()) return status;
   return setup;
+}
+
+Status AgentTls::take(const agent::Config& config, Issued issued) {
+  std::swap(issued_, issued);
+  Result<Setup> setup = load(config);
+  setup.ok() ? use(*setup) : std::swap(issued_, issued);
+  return setup.status();
 }
 
 std::unique_ptr<env::Listener> AgentTls::https(std::unique_ptr<env::Listener> plain) {
   return std::make_unique<HttpsListener>(*this, std::move(plain));
 }
 
-void AgentTls::secure(std::unique_ptr<env::Stream> stream, rpc::Port::Take secured) {
-  accept(std::move(stream), setup_.incoming, std::move(secured));
+void AgentTls::secure(std::unique_ptr<env::Stream> stream, rpc::Protocol protocol, rpc::Port::Take secured) {
+  const bool enrols = protocol == rpc::Protocol::kEnrolment;
+  if (enrols && !setup_.enrolling)
+    return complain(
+        stream->remote(),
+        "it asks for a certificate, and neither auto_encrypt.allow_tls nor auto_config.authorization is set");
+  accept(std::move(stream), enrols ? setup_.enrolling : setup_.incoming, std::move(secured));
 }
 
 void AgentTls::accept(std::unique_ptr<env::Stream> stream, const std::shared_ptr<const tls::Context>& context,
@@ -97,38 +121,45 @@ bool AgentTls::admits(const env::Stream& stream, rpc::Protocol protocol, bool se
     complain(stream.remote(), "it speaks no TLS, and verify_incoming is set");
     return false;
   }
+  if (protocol != rpc::Protocol::kRaft) return true;
+  // The mesh's authority signs whatever host names it is asked for (CVE-2021-37219), but always with an ID.
+  for (const std::string& uri : tls::peer_uris(stream)) {
+    if (!model::parse_spiffe_id(uri)) continue;
+    complain(stream.remote(), "it speaks Raft, and its certificate is one of the mesh");
+    return false;
+  }
   // Else any client agent's certificate would be good for writing the log.
   const std::string name = server_name(setup_.datacenter);
-  if (protocol != rpc::Protocol::kRaft || !setup_.verify_server_hostname || tls::peer_is(stream, name))
-    return true;
+  if (!setup_.verify_server_hostname || tls::peer_is(stream, name)) return true;
   complain(stream.remote(), "it speaks Raft, and its certificate is not for " + name);
   return false;
 }
 
-rpc::ServerConnection::Dial AgentTls::dial(std::string datacenter, Duration timeout) {
-  return [this, datacenter = std::move(datacenter), timeout](const std::string& address,
-                                                             rpc::ServerConnection::Opened done) {
+rpc::ServerConnection::Dial AgentTls::dial(std::string datacenter, Duration timeout, rpc::Protocol greeting) {
+  return [this, datacenter = std::move(datacenter), timeout, greeting](const std::string& address,
+                                                                       rpc::ServerConnection::Opened done) {
     const auto to = env::Endpoint::parse(address, 0);
     if (!to) return done(invalid_argument("no address of a server: " + address));
     env_.connect(*to, timeout,
-                 [this, datacenter, life = std::weak_ptr(life_),
+                 [this, datacenter, greeting, life = std::weak_ptr(life_),
                   done = std::move(done)](Result<std::unique_ptr<env::Stream>> stream) mutable {
                    if (life.expired()) return;
+                   if (setup_.awaits_certificate && greeting == rpc::Protocol::kTls)
+                     return done(Status(Code::kUnavailable, "this agent has not got its certificate yet"));
                    if (!stream.ok() || !setup_.outgoing) return done(std::move(stream));
-                   greet({*std::move(stream), std::move(done)}, datacenter);
+                   greet({*std::move(stream), std::move(done), static_cast<char>(greeting)}, datacenter);
                  });
   };
 }
 
 void AgentTls::greet(Dialling dialling, const std::string& datacenter) {
-  static constexpr char kGreeting = static_cast<char>(rpc::Protocol::kTls);
   const std::uint64_t number = ++last_number_;
   Dialling& own = dialling_[number] = std::move(dialling);
   const auto end = [this, number, peer = own.stream->remote()](Result<std::unique_ptr<env::Stream>> result) {
     if (!result.ok()) complain(peer, result.status().message());
     dialling_.extract(number).mapped().done(std::move(result));
   };
-  const std::string_view pieces[] = {{&kGreeting, 1}};
+  const std::string_view pieces[] = {{&own.greeting, 1}};
   own.stream->write(
       pieces, [this, &own, end, context = setup_.outgoing,
                name = setup_.verify_server_hostname ? server_name(datacenter) : ""](const Status& written) {

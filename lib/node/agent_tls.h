@@ -24,27 +24,38 @@ class AgentTls final : public rpc::Port::Guard {
   /// What a configuration comes to. A context that is null means no TLS there.
   struct Setup {
     std::shared_ptr<const tls::Context> https, incoming, outgoing;
+    std::shared_ptr<const tls::Context> enrolling;  ///< asks for no certificate
     bool verify_incoming = false, verify_server_hostname = false;
+    bool awaits_certificate = false;
     std::string datacenter, domain;
   };
+  /// What comes from the mesh's authority, in PEM.
+  struct Issued {
+    std::string identity{};  ///< a client agent's certificate and key
+    std::string roots{};     ///< whose client agents a server lets in
+  };
+
   static constexpr Duration kHandshakeTimeout = std::chrono::seconds(5);
   /// Handshakes of strangers at a time; for a further one the oldest goes.
   static constexpr std::size_t kMostHandshakes = 1024;
 
   /// Reads certificates and keys. Errors: as tls::Context::create().
-  static Result<Setup> load(const agent::Config& config);
+  Result<Setup> load(const agent::Config& config) const;
+  /// The same, and use(), with what has been issued; after a failure all is as it was.
+  Status take(const agent::Config& config, Issued issued);
 
   explicit AgentTls(env::Env& env) : env_(env) {}
   /// Counts for connections that are opened from now on; those that are there go on.
   void use(Setup setup) { setup_ = std::move(setup); }
 
-  bool serves_https() const noexcept { return setup_.https != nullptr; }
+  bool serves_https() const noexcept { return setup_.https != nullptr || setup_.awaits_certificate; }
   /// A listener whose connections come once their handshake is over.
   std::unique_ptr<env::Listener> https(std::unique_ptr<env::Listener> plain);
   /// How servers of a datacenter are reached.
-  rpc::ServerConnection::Dial dial(std::string datacenter, Duration timeout = std::chrono::seconds(3));
+  rpc::ServerConnection::Dial dial(std::string datacenter, Duration timeout = std::chrono::seconds(3),
+                                   rpc::Protocol greeting = rpc::Protocol::kTls);
 
-  void secure(std::unique_ptr<env::Stream> stream, rpc::Port::Take secured) override;
+  void secure(std::unique_ptr<env::Stream> stream, rpc::Protocol protocol, rpc::Port::Take secured) override;
   bool admits(const env::Stream& stream, rpc::Protocol protocol, bool secured) override;
 
  private:
@@ -52,6 +63,7 @@ class AgentTls final : public rpc::Port::Guard {
   struct Dialling {
     std::unique_ptr<env::Stream> stream{};  ///< until the handshake has it
     rpc::ServerConnection::Opened done{};
+    char greeting = 0;
     std::unique_ptr<tls::Handshake> handshake{};
   };
 
@@ -65,6 +77,7 @@ class AgentTls final : public rpc::Port::Guard {
 
   env::Env& env_;
   Setup setup_;
+  Issued issued_;
   std::uint64_t last_number_ = 0;
   std::map<std::uint64_t, std::unique_ptr<tls::Handshake>> accepting_;
   std::map<std::uint64_t, Dialling> dialling_;

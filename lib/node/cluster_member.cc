@@ -18,44 +18,60 @@ namespace discovery::node {
 using acl::Access;
 using acl::Resource;
 
+template <class T>
+Async<T> GuardedCalls::with(const Call& call, acl::Use right, std::function<Async<T>()> then) {
+  return base::and_then<T>(server_.identify(call.token),
+                           [right = std::move(right), then = std::move(then)](const acl::IdentityPtr& who) {
+                             const Status status =
+                                 who ? who->require(right.resource, right.access, right.name) : Status();
+                             return status.ok() ? then() : Async<T>(status);
+                           });
+}
+
 Async<model::ClusterState> GuardedCalls::cluster(Call call) {
-  const Status status = server_.permit(call, Resource::kOperator, Access::kRead);
-  return status.ok() ? calls_.cluster(std::move(call)) : Async<model::ClusterState>(status);
+  return with<model::ClusterState>(call, {.resource = Resource::kOperator, .access = Access::kRead},
+                                   [this, call] { return calls_.cluster(call); });
 }
 
 Async<Unit> GuardedCalls::remove_server(std::string id, std::string address, Call call) {
-  const Status status = server_.permit(call, Resource::kOperator, Access::kWrite);
-  return status.ok() ? calls_.remove_server(std::move(id), std::move(address), std::move(call))
-                     : Async<Unit>(status);
+  return with<Unit>(call, {.resource = Resource::kOperator, .access = Access::kWrite},
+                    [this, id, address, call] { return calls_.remove_server(id, address, call); });
 }
 
 Async<Unit> GuardedCalls::transfer_leadership(std::string id, Call call) {
-  const Status status = server_.permit(call, Resource::kOperator, Access::kWrite);
-  return status.ok() ? calls_.transfer_leadership(std::move(id), std::move(call)) : Async<Unit>(status);
+  return with<Unit>(call, {.resource = Resource::kOperator, .access = Access::kWrite},
+                    [this, id, call] { return calls_.transfer_leadership(id, call); });
 }
 
 Async<Unit> GuardedCalls::fire_event(std::string name, std::string message, Call call) {
-  const Status status = server_.permit(call, Resource::kEvent, Access::kWrite, name);
-  return status.ok() ? calls_.fire_event(std::move(name), std::move(message), std::move(call))
-                     : Async<Unit>(status);
+  return with<Unit>(call, {.resource = Resource::kEvent, .name = name, .access = Access::kWrite},
+                    [this, name, message, call] { return calls_.fire_event(name, message, call); });
 }
 
 Async<std::vector<model::KeyringReport>> GuardedCalls::change_keys(model::KeyOrder order, Call call) {
-  const bool reads = order.verb == model::KeyOrder::Verb::kList;
-  const Status status = server_.permit(call, Resource::kKeyring, reads ? Access::kRead : Access::kWrite);
-  return status.ok() ? calls_.change_keys(std::move(order), std::move(call))
-                     : Async<std::vector<model::KeyringReport>>(status);
+  return with<std::vector<model::KeyringReport>>(
+      call,
+      {.resource = Resource::kKeyring,
+       .access = order.verb == model::KeyOrder::Verb::kList ? Access::kRead : Access::kWrite},
+      [this, order, call] { return calls_.change_keys(order, call); });
 }
 
 /// Whoever has the whole state has all secrets.
 Async<model::SavedState> GuardedCalls::save_state(Call call) {
-  const Status status = server_.permit(call, Resource::kAcl, Access::kWrite);
-  return status.ok() ? calls_.save_state(std::move(call)) : Async<model::SavedState>(status);
+  return with<model::SavedState>(call, {.resource = Resource::kAcl, .access = Access::kWrite},
+                                 [this, call] { return calls_.save_state(call); });
 }
 
 Async<Unit> GuardedCalls::restore_state(std::string archive, Call call) {
-  const Status status = server_.permit(call, Resource::kAcl, Access::kWrite);
-  return status.ok() ? calls_.restore_state(std::move(archive), std::move(call)) : Async<Unit>(status);
+  return with<Unit>(call, {.resource = Resource::kAcl, .access = Access::kWrite},
+                    [this, archive = std::move(archive), call]() mutable {
+                      return calls_.restore_state(std::move(archive), call);
+                    });
+}
+
+Async<acl::Uses> GuardedCalls::learn(Duration duration, bool alone, Call call) {
+  return with<acl::Uses>(call, {.resource = Resource::kAcl, .access = Access::kWrite},
+                         [this, duration, alone, call] { return calls_.learn(duration, alone, call); });
 }
 
 // --- cluster member ----------------------------------------------------------------------------------------
@@ -77,9 +93,11 @@ constexpr Duration kDrainTime = std::chrono::milliseconds(200);
 struct StandingReply {
   std::string last_contact;
   std::uint64_t last_term = 0, last_index = 0;
+  unsigned feature_level = 0;
 };
 template <class Archive, codec::Described<StandingReply> R>
 void describe(Archive& archive, R& reply) {
+  archive.field("FeatureLevel", reply.feature_level);
   archive.field("LastContact", reply.last_contact);
   archive.field("LastIndex", reply.last_index);
   archive.field("LastTerm", reply.last_term);
@@ -100,7 +118,7 @@ Async<Unit> changing(Begin begin) {
 Result<model::LogStanding> read_standing(std::string_view bytes) {
   StandingReply reply;
   if (Status status = codec::from_msgpack(bytes, reply); !status.ok()) return status;
-  model::LogStanding standing{{}, reply.last_term, reply.last_index};
+  model::LogStanding standing{{}, reply.last_term, reply.last_index, reply.feature_level};
   if (reply.last_contact == "never") return standing;
   const auto contact = base::parse_go_duration(reply.last_contact);
   if (!contact.ok()) return contact.status();
@@ -233,6 +251,7 @@ model::Backend& ClusterMember::attach(server::Server& server) {
 
 Status ClusterMember::start() {
   if (!recovery_.ok()) return recovery_.status();
+  if (Status status = Admissions::check(parts_.config); !status.ok()) return status;
   if (Status status = server_->start(); !status.ok() || recovery_->empty()) return status;
   parts_.env.log().write(Level::kWarn, "agent.server",
                          "the cluster is those of peers.json now; the file is deleted");
@@ -244,6 +263,9 @@ Status ClusterMember::listen() {
   answering_ = std::make_unique<Answering>(parts_.env, *server_, *this);
   port_.set_guard(parts_.tls);
   port_.serve(Protocol::kRaft, [this](auto stream) { transport_.accept(std::move(stream)); });
+  port_.serve(Protocol::kEnrolment, [this](auto stream) {
+    if (admissions_) admissions_->accept(std::move(stream));
+  });
   const auto serve = [this](Protocol protocol, void (*take)(Answering&, std::unique_ptr<env::Stream>)) {
     port_.serve(protocol, [this, take](std::unique_ptr<env::Stream> stream) {
       if (answering_) take(*answering_, std::move(stream));
@@ -259,6 +281,7 @@ Status ClusterMember::listen() {
 
 void ClusterMember::end() {
   answering_.reset();
+  admissions_.reset();
   timer_->cancel();
   leaving_->cancel();
   pools_ = nullptr;
@@ -270,7 +293,12 @@ void ClusterMember::end() {
 
 void ClusterMember::set_pools(Pools* pools) {
   pools_ = pools;
-  if (pools_ != nullptr) begin_cluster();
+  admissions_.reset();
+  if (pools_ == nullptr) return;
+  if (parts_.config.auto_encrypt.allow_tls || parts_.config.auto_config.authorizes)
+    admissions_ = std::make_unique<Admissions>(
+        Admissions::Parts{parts_.env, parts_.config, parts_.tls, *server_, *pools_});
+  begin_cluster();
 }
 
 void ClusterMember::on_member(gossip::PoolKind pool, const gossip::Member& member) {
@@ -507,6 +535,27 @@ Async<std::vector<model::KeyringReport>> ClusterMember::change_keys(model::KeyOr
 
 Async<std::vector<model::DatacenterPlaces>> ClusterMember::datacenters() {
   return pools_ == nullptr ? std::vector<model::DatacenterPlaces>() : pools_->datacenters();
+}
+
+Async<model::ReplicationStatus> ClusterMember::replication(Call call) {
+  const Result<rpc::Client*> other = addressee(call, true);
+  if (!other.ok()) return other.status();
+  if (*other != nullptr) return at(**other).replication(std::move(call));
+  return server_->leader()->replication();
+}
+
+Async<acl::Uses> ClusterMember::learn(Duration duration, bool alone, Call call) {
+  const Result<rpc::Client*> other = addressee(call, false);
+  if (!other.ok()) return other.status();
+  if (*other != nullptr) return at(**other).learn(duration, alone, std::move(call));
+  std::vector<Async<acl::Uses>> lessons;
+  lessons.push_back(server_->access().identities().learn(duration));
+  for (const server::KnownServer& each : server::known_servers(*this, parts_.config.datacenter)) {
+    if (!alone && each.status == gossip::Member::Status::kAlive &&
+        each.agent.id != parts_.identity.self.node_id)
+      lessons.push_back(at(client_of(each.address)).learn(duration, true, call));
+  }
+  return base::concatenate(std::move(lessons));
 }
 
 /// The whole state, as the leader has it.

@@ -15,6 +15,7 @@
 #include "lib/env/env.h"
 #include "lib/gossip/serf.h"
 #include "lib/node/agent_tls.h"
+#include "lib/node/enrolment.h"
 #include "lib/node/pools.h"
 #include "lib/raft/tcp_transport.h"
 #include "lib/rpc/client.h"
@@ -41,6 +42,9 @@ class GuardedCalls final : public rpc::ServerCalls {
   /// @{
   model::LogStanding standing() override { return calls_.standing(); }
   Async<std::vector<model::DatacenterPlaces>> datacenters() override { return calls_.datacenters(); }
+  Async<model::ReplicationStatus> replication(Call call) override {
+    return calls_.replication(std::move(call));
+  }
   /// @}
   Async<model::ClusterState> cluster(Call call) override;
   Async<Unit> remove_server(std::string id, std::string address, Call call) override;
@@ -50,7 +54,12 @@ class GuardedCalls final : public rpc::ServerCalls {
   Async<model::SavedState> save_state(Call call) override;
   Async<Unit> restore_state(std::string archive, Call call) override;
 
+  Async<acl::Uses> learn(Duration duration, bool alone, Call call) override;
+
  private:
+  template <class T>
+  Async<T> with(const Call& call, acl::Use right, std::function<Async<T>()> then);
+
   rpc::ServerCalls& calls_;
   server::Server& server_;
 };
@@ -138,6 +147,7 @@ class ClusterMember final : public server::Neighbours, public rpc::ServerCalls {
   bool bootstraps() const { return parts_.config.bootstrap || parts_.config.bootstrap_expect == 1; }
 
   const std::map<base::Text, gossip::Member, std::less<>>& members() const override;
+  model::Backend& everywhere() override { return *datacenters_; }
   void announce_leader() override {
     if (pools_ != nullptr) parts_.announce_leader();
   }
@@ -158,6 +168,8 @@ class ClusterMember final : public server::Neighbours, public rpc::ServerCalls {
   };
 
   model::LogStanding standing() override;
+  Async<model::ReplicationStatus> replication(Call call) override;
+  Async<acl::Uses> learn(Duration duration, bool alone, Call call) override;
   Async<model::ClusterState> cluster(Call call) override;
   Async<Unit> fire_event(std::string name, std::string message, Call call) override;
   Async<std::vector<model::KeyringReport>> change_keys(model::KeyOrder order, Call call) override;
@@ -180,6 +192,7 @@ class ClusterMember final : public server::Neighbours, public rpc::ServerCalls {
   std::unique_ptr<client::Datacenters> datacenters_;
   Result<std::vector<raft::Server>> recovery_ = std::vector<raft::Server>();  ///< what peers.json says
   std::unique_ptr<Answering> answering_;
+  std::unique_ptr<Admissions> admissions_;  ///< null: client agents bring their certificates
   std::map<std::string, std::unique_ptr<rpc::Client>> clients_;  ///< of other servers, by address
   unsigned expect_;      ///< servers that begin a cluster together; 0: it is not for this one to begin one
   bool asking_ = false;  ///< whether others know of a cluster

@@ -250,6 +250,18 @@ Async<Unit> Control::transfer_leadership(std::string id, Call call) {
   return cannot_lead(id, parts_.identity.self.node_id);
 }
 
+Async<model::ReplicationStatus> Control::replication(Call call) {
+  return parts_.servers != nullptr ? parts_.servers->replication(std::move(call))
+                                   : model::ReplicationStatus();
+}
+
+Async<acl::Uses> Control::learn(Duration duration, Call call) {
+  std::vector<Async<acl::Uses>> lessons;
+  if (parts_.cluster == nullptr) lessons.push_back(parts_.identities.learn(duration));
+  if (parts_.servers != nullptr) lessons.push_back(parts_.servers->learn(duration, false, std::move(call)));
+  return base::concatenate(std::move(lessons));
+}
+
 model::Coordinate Control::coordinate() {
   return parts_.pools != nullptr ? parts_.pools->coordinate() : parts_.identity.self.coordinate;
 }

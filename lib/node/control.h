@@ -11,6 +11,7 @@
 #include <discovery/types.h>
 
 #include "lib/agent/config.h"
+#include "lib/auth/tokens.h"
 #include "lib/env/env.h"
 #include "lib/env/log_tap.h"
 #include "lib/http/site.h"
@@ -85,6 +86,7 @@ class Control final : public model::AgentControl {
     rpc::ClusterCalls* servers;  ///< null: its server is alone
     Pools* pools;                ///< null: the agent is in none
     ClusterMember* cluster;      ///< null: either of these
+    auth::Identities& identities;
   };
 
   explicit Control(Parts parts) : parts_(std::move(parts)) {}
@@ -100,6 +102,8 @@ class Control final : public model::AgentControl {
   Async<model::ClusterState> cluster(Call call) override;
   Async<Unit> remove_server(std::string id, std::string address, Call call) override;
   Async<Unit> transfer_leadership(std::string id, Call call) override;
+  Async<model::ReplicationStatus> replication(Call call) override;
+  Async<acl::Uses> learn(Duration duration, Call call) override;
   model::Coordinate coordinate() override;
   Async<std::vector<model::DatacenterPlaces>> datacenters() override;
   Async<model::SavedState> save_state(Call call) override;

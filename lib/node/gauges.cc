@@ -1,6 +1,5 @@
 #include "lib/node/gauges.h"
 
-#include <malloc.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
@@ -18,6 +17,7 @@
 #include <system_error>
 #include <utility>
 
+#include "lib/base/process.h"
 #include "lib/base/strings.h"
 #include "lib/codec/json_writer.h"
 
@@ -230,7 +230,7 @@ ProcessFacts process_facts() {
   std::uint64_t resident = 0;
   file >> size >> resident;
   facts.resident_bytes = resident * static_cast<std::uint64_t>(sysconf(_SC_PAGESIZE));
-  facts.heap_bytes = mallinfo2().uordblks;
+  facts.heap_bytes = base::heap_use().used;
   facts.threads = number(get(read_pairs("/proc/self/status", ':'), "Threads"));
   facts.open_files = open_files();
   rlimit files{};

@@ -100,6 +100,7 @@ constexpr std::array kTokenNames{
     TokenName{"agent_recovery", &AclTokensConfig::agent_recovery, true},
     TokenName{"agent_master", &AclTokensConfig::agent_recovery},
     TokenName{"acl_agent_master_token", &AclTokensConfig::agent_recovery},
+    TokenName{"dns", &AclTokensConfig::dns, true},
     TokenName{"replication", &AclTokensConfig::replication, true},
     TokenName{"acl_replication_token", &AclTokensConfig::replication},
     TokenName{"config_file_service_registration", &AclTokensConfig::config_file_service_registration, true},

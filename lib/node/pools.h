@@ -80,6 +80,8 @@ class Pools {
   /// Fires a user event in the datacenter's pool. kInvalidArgument with Serf's text.
   Status fire(std::string name, std::string payload);
   bool encrypted() const { return !lan_.pool->keyring().empty(); }
+  /// The key that it speaks with there. REQUIRES: encrypted().
+  const std::string& primary_key() const { return lan_.pool->keyring().keys().front(); }
   /// The groups "serf_lan" and "serf_wan" of the agent's inner state.
   void add_stats(model::AgentStats& stats) const;
 

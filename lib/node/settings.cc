@@ -216,7 +216,14 @@ server::ServerOptions server_options(const Config& config, const agent::AgentIde
                  .key_list_policy = config.acl.enable_key_list_policy,
                  .initial_management = config.acl.tokens.initial_management,
                  .agent_recovery = config.acl.tokens.agent_recovery,
-                 .reset_file = config.data_dir.empty() ? "" : config.data_dir + "/acl-bootstrap-reset"};
+                 .reset_file = config.data_dir.empty() ? "" : config.data_dir + "/acl-bootstrap-reset",
+                 .primary = config.acl.enabled && config.primary_datacenter != config.datacenter
+                                ? config.primary_datacenter
+                                : "",
+                 .token_replication = config.acl.enable_token_replication,
+                 .replication_token = config.acl.tokens.replication,
+                 .down_policy = config.acl.down_policy,
+                 .token_ttl = config.acl.token_ttl};
   return options;
 }
 
@@ -239,7 +246,7 @@ raft::NodeOptions raft_options(const Config& config, const std::string& node_id)
   return options;
 }
 
-client::Tokens::Options token_options(const Config& config) {
+auth::Tokens::Options token_options(const Config& config) {
   return {.enabled = config.acl.enabled,
           .default_allow = config.acl.default_policy != "deny",
           .down_policy = config.acl.down_policy,
@@ -257,6 +264,7 @@ http::Options http_options(const Config& config) {
     if (!domain.empty()) options.dns_zones.push_back(config.datacenter + "." + domain);
   }
   options.pretty = config.dev_mode;
+  options.enable_debug = config.enable_debug;
   options.acl_enabled = config.acl.enabled;
   options.acl_default_allow = config.acl.default_policy != "deny";
   options.acl_down_policy = config.acl.down_policy;

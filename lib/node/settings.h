@@ -9,7 +9,7 @@
 
 #include "lib/agent/config.h"
 #include "lib/agent/local_agent.h"
-#include "lib/client/tokens.h"
+#include "lib/auth/tokens.h"
 #include "lib/dns/lookup.h"
 #include "lib/gossip/consul_pool.h"
 #include "lib/gossip/pool.h"
@@ -46,7 +46,7 @@ metrics::Pusher::Options push_options(const agent::Config& config);
 std::string server_address(const agent::Config& config);
 /// Of a server that begins alone.
 raft::NodeOptions raft_options(const agent::Config& config, const std::string& node_id);
-client::Tokens::Options token_options(const agent::Config& config);
+auth::Tokens::Options token_options(const agent::Config& config);
 
 // --- runtime config ----------------------------------------------------------------------------------------
 

@@ -446,7 +446,7 @@ class Reader {
     return std::visit(Sees{*this}, row);
   }
 
-  bool changes_acls() const { return who_.allows(Resource::kAcl, Access::kWrite); }
+  bool changes_acls() const { return who_.rights->allows(Resource::kAcl, Access::kWrite); }
   /// Others live as long as their sessions, and only who may do everything sees them.
   static bool is_named(const model::PreparedQuery& query) {
     return !query.name.empty() || query.is_template();

@@ -25,15 +25,16 @@ struct KindNames {
   std::string_view name;     ///< of its name; empty: it is not asked for by that
   std::string_view reply;    ///< of one record
   std::string_view records;  ///< of several
+  std::string_view ids{};    ///< of their IDs; empty: they are not asked for by those
 };
 template <class Record>
 constexpr KindNames kNames{};
 template <>
-constexpr KindNames kNames<AclToken>{"ACLToken", "TokenID", "", "Token", "Tokens"};
+constexpr KindNames kNames<AclToken>{"ACLToken", "TokenID", "", "Token", "Tokens", "AccessorIDs"};
 template <>
-constexpr KindNames kNames<AclPolicy>{"Policy", "PolicyID", "PolicyName", "Policy", "Policies"};
+constexpr KindNames kNames<AclPolicy>{"Policy", "PolicyID", "PolicyName", "Policy", "Policies", "PolicyIDs"};
 template <>
-constexpr KindNames kNames<AclRole>{"Role", "RoleID", "RoleName", "Role", "Roles"};
+constexpr KindNames kNames<AclRole>{"Role", "RoleID", "RoleName", "Role", "Roles", "RoleIDs"};
 template <>
 constexpr KindNames kNames<AuthMethod>{"AuthMethod", "AuthMethodName", "", "AuthMethod", "AuthMethods"};
 template <>
@@ -71,13 +72,8 @@ struct IdArguments {
   std::string id{};
 };
 struct LoginArguments {
-  struct Auth {
-    std::string method{};
-    std::string bearer{};
-    base::Labels meta{};
-  };
   Call call{};
-  Auth auth{};
+  model::LoginRequest auth{};
 };
 struct BootstrapArguments {
   Call call{};
@@ -97,12 +93,6 @@ requires requires { typename std::remove_const_t<R>::OfId; }
 void describe(Archive& archive, R& arguments) {
   archive.field(kNames<typename std::remove_const_t<R>::OfId>.id, arguments.id);
   describe_call(archive, arguments.call);
-}
-template <class Archive, codec::Described<LoginArguments::Auth> R>
-void describe(Archive& archive, R& auth) {
-  archive.field("AuthMethod", auth.method);
-  archive.field("BearerToken", auth.bearer);
-  archive.field("Meta", auth.meta);
 }
 template <class Archive, codec::Described<LoginArguments> R>
 void describe(Archive& archive, R& arguments) {
@@ -169,19 +159,26 @@ void write_delete(std::string& out, const model::Command& command, const Call& c
   codec::append_msgpack(out, IdArguments<Record>{call, change.ids.empty() ? "" : change.ids.front()});
 }
 
-Result<Change> read_login(std::string_view bytes) {
-  return read_change<LoginArguments>(bytes, AclVerb::kLogin, AclKind::kToken,
-                                     [](AclChange& change, LoginArguments& arguments) {
-                                       change.ids = {std::move(arguments.auth.method)};
-                                       change.bearer = std::move(arguments.auth.bearer);
-                                       change.meta = std::move(arguments.auth.meta);
-                                       return Status();
-                                     });
-}
-void write_login(std::string& out, const model::Command& command, const Call& call) {
+using LoginStep = model::LoginRequest::Step;
+
+template <LoginStep kStep>
+bool is_login(const model::Command& command) {
   const AclChange& change = change_in(command);
-  codec::append_msgpack(
-      out, LoginArguments{call, {change.ids.empty() ? "" : change.ids.front(), change.bearer, change.meta}});
+  if (kStep == LoginStep::kAuthUrl) return change.verb == AclVerb::kBeginLogin;
+  return change.verb == AclVerb::kLogin && change.state.empty() == (kStep == LoginStep::kPlain);
+}
+template <LoginStep kStep>
+Result<Change> read_login(std::string_view bytes) {
+  LoginArguments arguments{{}, {kStep}};
+  MsgpackReader reader(bytes, kMostElements);
+  if (!reader.read(arguments)) return reader.status();
+  return Change{model::AclCommand{std::make_shared<const AclChange>(arguments.auth.change)}, arguments.call};
+}
+template <LoginStep kStep>
+void write_login(std::string& out, const model::Command& command, const Call& call) {
+  LoginArguments arguments{call, {kStep, change_in(command)}};
+  arguments.auth.change.ids.resize(1);
+  codec::append_msgpack(out, arguments);
 }
 
 Result<Change> read_logout(std::string_view bytes) {
@@ -263,6 +260,18 @@ constexpr ChangeMethod remove(std::string_view name) {
           &Gone<Reply>::read};
 }
 
+template <LoginStep kStep, class Reply>
+constexpr ChangeMethod login(std::string_view name) {
+  return {name,
+          kIndexOf<model::AclCommand, model::Command>,
+          "",
+          is_login<kStep>,
+          read_login<kStep>,
+          write_login<kStep>,
+          &Reply::write,
+          &Reply::read};
+}
+
 constexpr ChangeMethod kAclChangeMethods[] = {
     remove<AuthMethod, bool>("ACL.AuthMethodDelete"),
     set<AuthMethod, AclVerb::kSet>("ACL.AuthMethodSet"),
@@ -276,14 +285,9 @@ constexpr ChangeMethod kAclChangeMethods[] = {
      write_bootstrap,
      &RecordSet<AclToken>::write,
      &RecordSet<AclToken>::read},
-    {"ACL.Login",
-     kIndexOf<model::AclCommand, model::Command>,
-     {},
-     is<AclVerb::kLogin, AclKind::kToken>,
-     read_login,
-     write_login,
-     &RecordSet<AclToken>::write,
-     &RecordSet<AclToken>::read},
+    login<LoginStep::kPlain, RecordSet<AclToken>>("ACL.Login"),
+    login<LoginStep::kAuthUrl, Made>("ACL.OIDCAuthURL"),
+    login<LoginStep::kCallback, RecordSet<AclToken>>("ACL.OIDCCallback"),
     {"ACL.Logout",
      kIndexOf<model::AclCommand, model::Command>,
      {},
@@ -307,9 +311,10 @@ template <AclKind kKind>
 bool gets(const model::Query& query) {
   return std::get<model::GetAclRecord>(query).kind == kKind;
 }
-template <AclKind kKind>
+template <AclKind kKind, bool kByIds>
 bool lists(const model::Query& query) {
-  return std::get<model::ListAclRecords>(query).kind == kKind;
+  const auto& wanted = std::get<model::ListAclRecords>(query);
+  return wanted.kind == kKind && wanted.ids.empty() != kByIds;
 }
 
 /// The question, and how it is asked.
@@ -351,7 +356,9 @@ void describe(Archive& archive, R& arguments) {
   if constexpr (std::same_as<Record, AclToken>) {
     bool all = true;
     archive.field("IncludeGlobal", all);
-    archive.field("IncludeLocal", all);
+    bool local = !query.global_only;
+    archive.field("IncludeLocal", local);
+    if constexpr (!std::is_const_v<R>) query.global_only = all && !local;
     archive.field("Role", query.role_id);
     archive.field("ServiceName", query.service);
   }
@@ -359,6 +366,8 @@ void describe(Archive& archive, R& arguments) {
     archive.field("Policy", query.policy_id);
   if constexpr (std::same_as<Record, AclToken> || std::same_as<Record, BindingRule>)
     archive.field("AuthMethod", query.auth_method);
+  if constexpr (!kNames<Record>.ids.empty())
+    archive.field(kNames<Record>.ids, query.ids, {.omit_empty = true});
   describe(archive, arguments.options);
 }
 
@@ -445,7 +454,10 @@ struct AllRecords {
   static void write(std::string& out, const model::Answer& answer, const Showing&) {
     const auto records = of_kind<Record>(std::get<AclRecords>(answer.value()));
     MsgpackWriter writer = writer_of(out);
-    writer.map(1 + kMetaMembers);
+    constexpr bool kHasSecrets = kWhole && std::same_as<Record, AclToken>;
+    writer.map((kHasSecrets ? 2 : 1) + kMetaMembers);
+    if constexpr (kHasSecrets)
+      writer.field("Redacted", !records.empty() && records.front()->secret == model::kHiddenSecret);
     writer.raw(kNames<Record>.records);
     records.empty() ? writer.null() : writer.array(records.size());
     for (const auto& record : records) {
@@ -492,16 +504,16 @@ constexpr QueryMethod get(std::string_view name, std::string_view missing = {}) 
           &OneRecord<Record>::read,
           missing};
 }
-template <class Record>
+template <class Record, bool kByIds = false>
 constexpr QueryMethod list(std::string_view name) {
   using Arguments = ListArguments<Record>;
   return {name,
           kIndexOf<model::ListAclRecords, model::Query>,
-          lists<model::kAclKind<Record>>,
+          lists<model::kAclKind<Record>, kByIds>,
           read_asked<Arguments>,
           write_asked<Arguments, model::ListAclRecords>,
-          &AllRecords<Record, false>::write,
-          &AllRecords<Record, false>::read};
+          &AllRecords<Record, kByIds>::write,
+          &AllRecords<Record, kByIds>::read};
 }
 template <class Record>
 constexpr QueryMethod resolve(std::string_view name) {
@@ -519,12 +531,15 @@ constexpr QueryMethod kAclQueryMethods[] = {
     get<AuthMethod>("ACL.AuthMethodRead"),
     list<BindingRule>("ACL.BindingRuleList"),
     get<BindingRule>("ACL.BindingRuleRead"),
+    list<AclPolicy, true>("ACL.PolicyBatchRead"),
     list<AclPolicy>("ACL.PolicyList"),
     get<AclPolicy>("ACL.PolicyRead"),
     resolve<AclPolicy>("ACL.PolicyResolve"),
+    list<AclRole, true>("ACL.RoleBatchRead"),
     list<AclRole>("ACL.RoleList"),
     get<AclRole>("ACL.RoleRead"),
     resolve<AclRole>("ACL.RoleResolve"),
+    list<AclToken, true>("ACL.TokenBatchRead"),
     list<AclToken>("ACL.TokenList"),
     get<AclToken>("ACL.TokenRead", "token does not exist: ACL not found"),
 };

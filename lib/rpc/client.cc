@@ -180,7 +180,8 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
            if (!answer.ok()) return done(std::move(answer));
            answer->meta.epoch = 1;
            answer->shared->supersede();  // nobody will say when it is
-           if (!std::holds_alternative<model::GetAuthority>(query)) return done(std::move(answer));
+           const auto* authority = std::get_if<model::GetAuthority>(&query);
+           if (authority == nullptr || !authority->with_configuration) return done(std::move(answer));
            add_configuration(*std::move(answer), call_as, std::move(done));
          });
   }
@@ -193,7 +194,7 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
     waits_.wait(asked, read, std::move(done));
   }
 
-  /// Who may not see the configuration sees the rest.
+  /// It has a method of its own, which takes another right.
   void add_configuration(model::Answer authority, const Call& call_as, Async<model::Answer>::Callback done) {
     Request request{.method = std::string(kAuthorityConfiguration)};
     model::Read read;
@@ -201,7 +202,8 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
     method_of(model::GetAuthority{})->write_arguments(request.arguments, model::GetAuthority{}, read);
     call(std::move(request), call_as,
          [authority = std::move(authority), done = std::move(done)](const Ending& ending) mutable {
-           done(ending.reply.ok() ? with_configuration(authority, *ending.reply) : std::move(authority));
+           if (!ending.reply.ok()) return done(ending.reply.status());
+           done(with_configuration(authority, *ending.reply));
          });
   }
 

@@ -384,6 +384,12 @@ Result<Question> read_judgement(std::string_view bytes) {
       {.source = std::move(arguments.ends->source)}};
 }
 
+Result<Question> read_configuration_question(std::string_view bytes) {
+  Result<Question> asked = read_question<model::GetAuthority>(bytes);
+  if (asked.ok()) asked->query = model::GetAuthority{.with_configuration = true};
+  return asked;
+}
+
 /// {Op, Intention}
 struct IntentionRequest {
   Call call;
@@ -598,7 +604,9 @@ constexpr QueryMethod kQueries[] = {
     question<model::GetConfigEntry, OneEntry>("ConfigEntry.Get"),
     question<model::ListConfigEntries, EntriesOfKind>("ConfigEntry.List", names_kind),
     question<model::ListConfigEntries, AllEntries>("ConfigEntry.ListAll"),
-    question<model::GetAuthority, ShownOnly<AuthorityConfig>>(kAuthorityConfiguration, never),
+    {kAuthorityConfiguration, kIndexOf<model::GetAuthority, model::Query>, never, read_configuration_question,
+     write_question<model::GetAuthority>, &ShownOnly<AuthorityConfig>::write,
+     &ShownOnly<AuthorityConfig>::read},
     question<model::GetAuthority, AuthorityRoots>("ConnectCA.Roots"),
     {"Intention.Check", kIndexOf<model::MatchIntentions, model::Query>, never, read_judgement,
      write_question<model::MatchIntentions>, &Judgement::write, &ShownOnly<Judgement>::read},

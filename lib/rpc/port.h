@@ -23,6 +23,7 @@ enum class Protocol : std::uint8_t {
   kTls = 3,        ///< TLS, and within it another of these bytes
   kManyCalls = 4,  ///< Service::accept_multiplexed()
   kSnapshot = 5,
+  kEnrolment = 7,  ///< TLS without the caller's certificate, and within it one call (enrolment.h)
   kGrpc = 8,
 };
 
@@ -49,7 +50,7 @@ class Port {
   class Guard {
    public:
     /// Begins TLS, and calls `secured` unless that fails.
-    virtual void secure(std::unique_ptr<env::Stream> stream, Take secured) = 0;
+    virtual void secure(std::unique_ptr<env::Stream> stream, Protocol protocol, Take secured) = 0;
     /// Whether a connection may speak a protocol.
     virtual bool admits(const env::Stream& stream, Protocol protocol, bool secured) = 0;
 

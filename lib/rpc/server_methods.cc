@@ -65,17 +65,13 @@ void describe(Archive& archive, const StatsForm<Standing>& form) {
 
 void ping(ServerCalls& /*server*/, std::string_view /*arguments*/, Replied done) { done(kNoMembers); }
 
-/// Nothing is replicated, and nobody starts who asks for that: all members have their defaults.
-void acl_replication(ServerCalls& /*server*/, std::string_view /*arguments*/, Replied done) {
-  done(kNoMembers);
-}
-
 /// Here the time is a text, and a number wherever else servers are shown.
 void raft_stats(ServerCalls& server, std::string_view /*arguments*/, Replied done) {
   const model::LogStanding log = server.standing();
   std::string reply;
   MsgpackWriter writer = writer_of(reply);
-  writer.map(3);
+  writer.map(log.feature_level > 0 ? 4 : 3);
+  if (log.feature_level > 0) writer.field("FeatureLevel", log.feature_level);  // ours
   writer.field("LastContact", log.last_contact ? base::format_go_duration(*log.last_contact) : "never");
   writer.field("LastIndex", log.index);
   writer.field("LastTerm", log.term);
@@ -345,7 +341,57 @@ void datacenters(ServerCalls& server, std::string_view /*arguments*/, Replied do
   });
 }
 
+// ACLs.
+
+void acl_replication(ServerCalls& server, std::string_view arguments, Replied done) {
+  with_arguments<ReadOptions>(arguments, std::move(done), [&](const ReadOptions& options, Replied then) {
+    reply_with(server.replication(call_of(options)), std::move(then),
+               [](MsgpackWriter& writer, const auto& status) { writer.value(status); });
+  });
+}
+
+struct LessonArguments {
+  ReadOptions options;
+  Duration duration{};
+  bool alone = false;
+};
+template <class Archive, codec::Described<LessonArguments> R>
+void describe(Archive& archive, R& arguments) {
+  describe(archive, arguments.options);
+  archive.duration("Duration", arguments.duration);
+  archive.field("Forwarded", arguments.alone);
+}
+
+struct UseForm : acl::Use {};
+template <class Archive, codec::Described<UseForm> R>
+void describe(Archive& archive, R& use) {
+  auto resource = static_cast<std::size_t>(use.resource);
+  std::string_view access = acl::to_string(use.access);
+  archive.field("AccessorID", use.accessor);
+  archive.field("Resource", resource);
+  archive.field("Name", use.name);
+  archive.field("Prefix", use.is_prefix);
+  archive.field("Access", access);
+  if constexpr (!std::is_const_v<R>) {
+    use.resource = static_cast<acl::Resource>(std::min(resource, acl::kResources - 1));
+    use.access = resource < acl::kResources ? acl::to_access(access) : acl::Access::kNone;
+  }
+}
+
+/// Ours.
+void acl_learn(ServerCalls& server, std::string_view arguments, Replied done) {
+  with_arguments<LessonArguments>(
+      arguments, std::move(done), [&](const LessonArguments& wanted, Replied then) {
+        reply_with(server.learn(wanted.duration, wanted.alone, call_of(wanted.options)), std::move(then),
+                   [](MsgpackWriter& writer, const acl::Uses& uses) {
+                     writer.array(uses.size());
+                     for (const acl::Use& use : uses) writer.value(UseForm{use});
+                   });
+      });
+}
+
 constexpr ServerMethod kMethods[] = {
+    {"ACL.Learn", acl_learn},
     {"ACL.ReplicationStatus", acl_replication},
     {"Coordinate.ListDatacenters", datacenters},
     {"Internal.EventFire", fire_event},
@@ -447,6 +493,29 @@ Async<std::vector<model::DatacenterPlaces>> RemoteCalls::datacenters() {
                                   for (PlacesForm& form : forms) places.push_back(std::move(form.places));
                                   return places;
                                 });
+}
+
+Async<model::ReplicationStatus> RemoteCalls::replication(Call call) {
+  return base::and_then<model::ReplicationStatus>(
+      client_.call("ACL.ReplicationStatus", codec::to_msgpack(options_of(complete(call))), call),
+      [](const std::string& reply) -> Result<model::ReplicationStatus> {
+        model::ReplicationStatus said;
+        if (Status status = codec::from_msgpack(reply, said); !status.ok())
+          return makes_no_sense(status.message());
+        return said;
+      });
+}
+
+Async<acl::Uses> RemoteCalls::learn(Duration duration, bool alone, Call call) {
+  const LessonArguments arguments{options_of(complete(call)), duration, alone};
+  call.timeout = std::min(duration, Duration::max() / 4) + client_.options().timeout;
+  return base::and_then<acl::Uses>(client_.call("ACL.Learn", codec::to_msgpack(arguments), call),
+                                   [](const std::string& reply) -> Result<acl::Uses> {
+                                     std::vector<UseForm> forms;
+                                     if (Status status = codec::from_msgpack(reply, forms); !status.ok())
+                                       return makes_no_sense(status.message());
+                                     return acl::Uses(forms.begin(), forms.end());
+                                   });
 }
 
 Async<model::SavedState> RemoteCalls::save_state(Call call) {

@@ -34,6 +34,9 @@ class ClusterCalls {
   /// @{
   virtual Async<std::vector<model::KeyringReport>> change_keys(model::KeyOrder order, Call call) = 0;
   virtual Async<std::vector<model::DatacenterPlaces>> datacenters() = 0;
+  virtual Async<model::ReplicationStatus> replication(Call call) = 0;
+  /// At the server that is called `alone`, or at all of its datacenter.
+  virtual Async<acl::Uses> learn(Duration duration, bool alone, Call call) = 0;
   virtual Async<model::SavedState> save_state(Call call) = 0;
   virtual Async<Unit> restore_state(std::string archive, Call call) = 0;
   /// @}
@@ -70,6 +73,8 @@ class RemoteCalls final : public ClusterCalls {
   Async<Unit> fire_event(std::string name, std::string message, Call call) override;
   Async<std::vector<model::KeyringReport>> change_keys(model::KeyOrder order, Call call) override;
   Async<std::vector<model::DatacenterPlaces>> datacenters() override;
+  Async<model::ReplicationStatus> replication(Call call) override;
+  Async<acl::Uses> learn(Duration duration, bool alone, Call call) override;
   Async<model::SavedState> save_state(Call call) override;
   Async<Unit> restore_state(std::string archive, Call call) override;
 

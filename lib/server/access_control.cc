@@ -26,6 +26,9 @@ using acl::Identity;
 using acl::Resource;
 using state::Snapshot;
 
+/// A primary datacenter that takes longer to tell of a token counts as down.
+constexpr Duration kPrimaryPatience = std::chrono::seconds(3);
+
 Status not_found() { return {Code::kUnauthenticated, "ACL not found"}; }
 
 /// The name that rules for prepared queries speak of; none for one that only its session knows.
@@ -67,9 +70,8 @@ class Permit {
     }
     if (command.service) {
       if (Status status = write(Resource::kService, command.service->name); !status.ok()) return status;
-      const auto* replaced = find_row<state::ServiceTable>(state_, command.node, command.service->id);
-      if (replaced != nullptr && !write(Resource::kService, replaced->value()->name).ok())
-        return acl::permission_denied();
+      const model::Text& id = command.service->id.empty() ? command.service->name : command.service->id;
+      if (!owns_service(command.node, id).ok()) return acl::permission_denied();
     }
     for (const model::HealthCheck& check : command.checks) {
       if (Status status = check_of(command, check); !status.ok()) return status;
@@ -97,7 +99,7 @@ class Permit {
   Status operator()(const model::KvOperation& operation) const {
     switch (operation.verb) {
       case model::Verb::kDeleteTree:
-        return who_.rights->allows_writing_keys_below(operation.key)
+        return who_.allows_keys_below(Access::kWrite, operation.key)
                    ? Status()
                    : who_.denied(Resource::kKey, Access::kWrite, operation.key);
       case model::Verb::kGet:
@@ -115,13 +117,18 @@ class Permit {
     return operation.verb == kGet ? Status() : write(Resource::kNode, operation.node.name);
   }
   Status operator()(const model::ServiceOperation& operation) const {
-    return operation.verb == kGet ? Status() : service(operation.service);
+    if (operation.verb == kGet) return {};
+    Status status = service(operation.service);
+    return status.ok() ? owns_service(operation.node, operation.service.id.empty() ? operation.service.name
+                                                                                   : operation.service.id)
+                       : status;
   }
   Status operator()(const model::CheckOperation& operation) const {
     const model::HealthCheck& check = operation.check;
     if (operation.verb == kGet) return {};
-    return check.service_id.empty() ? write(Resource::kNode, check.node)
-                                    : write(Resource::kService, check.service_name);
+    Status status = owner_of(check);
+    if (status.ok()) status = owns_service(check.node, check.service_id);
+    return status.ok() ? owns_check(check.node, check.check_id) : status;
   }
   Status operator()(const model::SessionOperation& operation) const { return session(operation.session.id); }
 
@@ -190,8 +197,32 @@ class Permit {
     if (instance.kind != model::kConnectProxy || !instance.proxy) return {};
     return write(Resource::kService, instance.proxy->destination_service_name);
   }
+  Status owner_of(const model::HealthCheck& check) const {
+    return check.service_id.empty() ? write(Resource::kNode, check.node)
+                                    : write(Resource::kService, check.service_name);
+  }
+
+  /// \name What is there under an ID
+  /// It is its owner's, whatever name a change gives it.
+  /// @{
+  Status owns_service(std::string_view node, std::string_view id) const {
+    const auto* row = find_row<state::ServiceTable>(state_, node, id);
+    return row == nullptr || write(Resource::kService, row->value()->name).ok() ? Status()
+                                                                                : acl::permission_denied();
+  }
+  Status owns_check(std::string_view node, std::string_view id) const {
+    const auto* row = find_row<state::CheckTable>(state_, node, id);
+    return row == nullptr || owner_of(*row->value()).ok() || write(Resource::kNode, node).ok()
+               ? Status()
+               : acl::permission_denied();
+  }
+  /// @}
+
   Status check_of(const model::RegisterCommand& command, const model::HealthCheck& check) const {
     if (check.service_id.empty()) return write(Resource::kNode, command.node);
+    if (Status status = owns_check(command.node, check.check_id.empty() ? check.name : check.check_id);
+        !status.ok())
+      return status;
     if (command.service) {
       const model::Text& id = command.service->id;
       if ((id.empty() ? command.service->name : id) == check.service_id) return {};
@@ -304,6 +335,8 @@ class PermitQuery {
     return rows->empty() ? acl::permission_denied() : Status();
   }
   Status list(std::string_view prefix) const {
+    // For a witness: whoever lists keys will want to see those that come later as well.
+    if (who_.witness) who_.allows_keys_below(key_list_policy_ ? Access::kList : Access::kRead, prefix);
     return key_list_policy_ ? who_.require(Resource::kKey, Access::kList, prefix) : Status();
   }
 
@@ -314,30 +347,71 @@ class PermitQuery {
 
 }  // namespace
 
-AccessControl::AccessControl(env::Env& env, const state::Store& state, AclOptions options,
-                             std::string datacenter, std::string node)
+AccessControl::AccessControl(env::Env& env, const state::Store& state, model::Backend& server,
+                             AclOptions options, std::string datacenter, std::string node)
     : env_(env),
       state_(state),
       options_(std::move(options)),
       datacenter_(std::move(datacenter)),
-      node_(std::move(node)) {}
+      node_(std::move(node)),
+      leaders_(env, server, identities_,
+               {.enabled = true,
+                .default_allow = options_.default_allow,
+                .down_policy = "deny",
+                .ttl = {},
+                .datacenter = datacenter_}),
+      primarys_(env, server, identities_,
+                {.enabled = true,
+                 .default_allow = options_.default_allow,
+                 .down_policy = options_.down_policy,
+                 .ttl = options_.token_ttl,
+                 .datacenter = datacenter_,
+                 .patience = kPrimaryPatience}) {}
 
 std::chrono::nanoseconds AccessControl::now() const { return env_.clock().wall().time_since_epoch(); }
 
 acl::IdentityPtr AccessControl::make(std::string accessor, const acl::Rules& rules) {
-  using Default = acl::Authorizer::Default;
-  auto authorizer = std::make_shared<const acl::Authorizer>(
-      rules, options_.default_allow ? Default::kAllow : Default::kDeny);
-  if (rights_.size() >= kMostKnown)
-    absl::erase_if(rights_, [](const auto& known) { return known.second.authorizer.expired(); });
-  Rights& shared = rights_[authorizer->signature()];
-  if (auto same = shared.authorizer.lock()) {
-    authorizer = std::move(same);
-  } else {
-    shared = {++last_number_, authorizer};
+  return identities_.make(std::move(accessor), rules, options_.default_allow);
+}
+
+std::string AccessControl::server_token() const {
+  const Snapshot state = state_.snapshot();
+  const auto* const row = state.table<state::SystemMetadataTable>().find(kServerToken);
+  return row == nullptr ? std::string() : std::string(row->value().value);
+}
+
+/// The anonymous token comes with the first that are replicated.
+bool AccessControl::has_tokens() const {
+  return options_.primary.empty() ||
+         (options_.token_replication && state::find_acl<model::AclToken>(state_.snapshot(), acl::kAnonymous));
+}
+
+Result<bool> AccessControl::is_for_primary(const model::AclChange& change, const std::string& secret) const {
+  using model::AclKind;
+  using model::AclVerb;
+  if (options_.primary.empty()) return false;
+  if (change.verb == AclVerb::kBootstrap) return Status(Code::kUnauthenticated, "ACL support disabled");
+  if (change.kind == AclKind::kPolicy || change.kind == AclKind::kRole) return true;
+  if (change.kind != AclKind::kToken || change.verb == AclVerb::kLogin ||
+      change.verb == AclVerb::kBeginLogin) {
+    if (!has_tokens()) return invalid_argument("Token replication is required for auth methods to function");
+    for (const model::AclRecord& record : change.records) {
+      if (const auto* method = std::get_if<model::AuthMethodPtr>(&record);
+          method && (*method)->token_locality == "global")
+        return invalid_argument(
+            "Invalid Auth Method: TokenLocality 'global' can only be used in the primary datacenter");
+    }
+    return false;
   }
-  return std::make_shared<const Identity>(
-      Identity{std::move(accessor), std::move(authorizer), shared.number});
+  if (change.verb == AclVerb::kSet) {
+    const bool local = !change.records.empty() && std::get<model::AclTokenPtr>(change.records.front())->local;
+    if (local && !has_tokens()) return invalid_argument("Local tokens are disabled");
+    return !local;
+  }
+  const Snapshot state = state_.snapshot();
+  const auto token = change.ids.empty() ? state::find_token_by_secret(state, secret)
+                                        : state::find_acl<model::AclToken>(state, change.ids.front());
+  return !token || !token->local;
 }
 
 Result<AccessControl::Known> AccessControl::look_up(const std::string& secret) {
@@ -345,17 +419,17 @@ Result<AccessControl::Known> AccessControl::look_up(const std::string& secret) {
     // It works while the servers cannot be asked, and never beyond this agent.
     return Known{make("agent-recovery:" + node_, model::recovery_rules(node_))};
   }
+  if (!secret.empty() && secret == server_token()) {
+    const auto everything = std::make_shared<const model::AclPolicy>(model::global_management());
+    return Known{make(std::string(kServerToken), *model::rules_of(std::vector{everything}))};
+  }
+  if (!has_tokens()) return not_found();
   const std::string asked = secret.empty() ? std::string(model::kAnonymousSecret) : secret;
   const Snapshot state = state_.snapshot();
   const model::AclTokenPtr token = state::find_token_by_secret(state, asked);
   if (!token) {
     if (secret.empty()) return Known{make(std::string(acl::kAnonymous), {})};  // it is not written yet
-    const auto* const servers = state.table<state::SystemMetadataTable>().find(kServerToken);
-    if (servers != nullptr && servers->value().value == secret) {
-      const auto everything = std::make_shared<const model::AclPolicy>(model::global_management());
-      return Known{make(std::string(kServerToken), *model::rules_of(std::vector{everything}))};
-    }
-    if (state::acl_bootstrap_index(state) != 0) return not_found();
+    if (state::acl_bootstrap_index(state) != 0 || !options_.primary.empty()) return not_found();
     return Status(Code::kUnauthenticated,
                   "ACL system must be bootstrapped before making any requests that require authorization: "
                   "ACL not found");
@@ -371,7 +445,8 @@ Result<AccessControl::Known> AccessControl::look_up(const std::string& secret) {
 Result<acl::IdentityPtr> AccessControl::identify(const std::string& secret) {
   if (!options_.enabled) return acl::IdentityPtr();
   if (const auto found = known_.find(secret); found != known_.end()) {
-    if (found->second.until.count() == 0 || now() < found->second.until) return found->second.identity;
+    if (found->second.until.count() == 0 || now() < found->second.until)
+      return identities_.asking(found->second.identity);
     known_.erase(found);
   }
   if (secret == "allow" || secret == "deny" || secret == "manage")
@@ -379,9 +454,16 @@ Result<acl::IdentityPtr> AccessControl::identify(const std::string& secret) {
   Result<Known> known = look_up(secret);
   if (!known.ok()) return known.status();
   if (known_.size() >= kMostKnown) known_.clear();
-  acl::IdentityPtr identity = known->identity;
+  acl::IdentityPtr identity = identities_.asking(known->identity);
   known_.emplace(secret, *std::move(known));
   return identity;
+}
+
+Async<acl::IdentityPtr> AccessControl::resolve(const std::string& secret, bool follows) {
+  Result<acl::IdentityPtr> who = identify(secret);
+  if (who.status().code() != Code::kUnauthenticated) return who;
+  if (!has_tokens()) return primarys_.identify(secret);
+  return follows ? leaders_.identify(secret) : std::move(who);
 }
 
 Status AccessControl::permit(const Identity& who, const model::Command& command) const {

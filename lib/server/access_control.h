@@ -13,6 +13,7 @@
 #include <discovery/status.h>
 
 #include "lib/acl/authorizer.h"
+#include "lib/auth/tokens.h"
 #include "lib/env/env.h"
 #include "lib/model/acl.h"
 #include "lib/model/command.h"
@@ -30,23 +31,45 @@ struct AclOptions {
   std::string agent_recovery{};      ///< a secret that always lets its holder into this agent; empty: none
   std::string
       reset_file{};  ///< an operator's word that the first token may be made anew; see settle_bootstrap()
+  /// \name Of a secondary datacenter
+  /// @{
+  std::string primary{};  ///< whose policies, roles and global tokens count here; empty: this one is it
+  bool token_replication = false;  ///< else it is asked about each token, and there are no local ones
+  std::string replication_token{};
+  std::string down_policy = "extend-cache";
+  Duration token_ttl = std::chrono::seconds(30);
+  /// @}
 };
 
 /// Decides who may do what. It stands in front of the state, so that whoever asks is asked the same. Threads:
 /// the loop's.
 class AccessControl {
  public:
-  /// `state` outlives it.
-  AccessControl(env::Env& env, const state::Store& state, AclOptions options, std::string datacenter,
-                std::string node);
+  /// `state` outlives it. `server` is asked about tokens that are not in it.
+  AccessControl(env::Env& env, const state::Store& state, model::Backend& server, AclOptions options,
+                std::string datacenter, std::string node);
 
   const AclOptions& options() const noexcept { return options_; }
 
   /// Who has a token; nobody in particular has an empty one. Null if everybody may do everything. Costs a
   /// look at a table for one that was seen lately. kUnauthenticated ("ACL not found"), kPermissionDenied.
   Result<acl::IdentityPtr> identify(const std::string& secret);
-  void set_recovery_token(std::string secret) {
-    options_.agent_recovery = std::move(secret);
+  /// The same, but of a token that is not known here those are asked who may know better: the primary
+  /// datacenter, or the leader of a server that `follows`, who may just have made it.
+  Async<acl::IdentityPtr> resolve(const std::string& secret, bool follows);
+
+  /// Whether tokens are in this state, and not only in the primary datacenter's.
+  bool has_tokens() const;
+  /// Whether a change is for the primary datacenter to make. Errors, with Consul's texts: it is for nobody.
+  Result<bool> is_for_primary(const model::AclChange& change, const std::string& secret) const;
+
+  auth::Identities& identities() noexcept { return identities_; }
+  /// The secret that servers of this datacenter let each other in with; empty: there is none.
+  std::string server_token() const;
+
+  void set_tokens(std::string recovery, std::string replication) {
+    options_.agent_recovery = std::move(recovery);
+    options_.replication_token = std::move(replication);
     forget();
   }
   /// Something has changed of who may do what.
@@ -68,11 +91,6 @@ class AccessControl {
     acl::IdentityPtr identity;
     std::chrono::nanoseconds until{};  ///< when the token expires; 0: never
   };
-  /// Those who may do the same share one.
-  struct Rights {
-    std::uint64_t number;
-    std::weak_ptr<const acl::Authorizer> authorizer;
-  };
 
   acl::IdentityPtr make(std::string accessor, const acl::Rules& rules);
   Result<Known> look_up(const std::string& secret);
@@ -84,8 +102,8 @@ class AccessControl {
   const std::string datacenter_;
   const std::string node_;
   absl::flat_hash_map<std::string, Known> known_;
-  absl::flat_hash_map<std::string, Rights> rights_;
-  std::uint64_t last_number_ = 0;
+  auth::Identities identities_{env_};
+  auth::Tokens leaders_, primarys_;
 };
 
 }  // namespace discovery::server

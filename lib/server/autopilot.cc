@@ -366,10 +366,10 @@ void Membership::settle_servers() {
   const std::vector<KnownServer> known = known_servers(parts_.neighbours, datacenter_);
   const std::string& self = parts_.log.node().core().options().id;
   if (const auto step = next_change(cluster, known, self)) return change(*step);
+  if (const auto step = promotion()) return change(*step);
   const Duration now = env_.clock().monotonic();
   if (now - looked_at_servers_ < kServerInterval) return;
   looked_at_servers_ = now;
-  if (const auto step = promotion()) return change(*step);
   if (const auto step = clean_up()) change(*step);
 }
 

@@ -148,6 +148,8 @@ Leader::Leader(env::Env& env, const state::Store& state, Options options, Propos
                  }),
       upkeep_(env, state, options_.self.datacenter, options_.acl, options_.autopilot,
               [this](model::Command command) { return this->propose(std::move(command)); }) {
+  if (options_.primary)
+    replication_.emplace(env_, state_, *options_.primary, std::bind_front(&Leader::propose, this));
   if (options_.cluster) {
     membership_.emplace(env_, state_, *options_.cluster, options_.self.datacenter, options_.self.node,
                         [this](model::Command command) { return this->propose(std::move(command)); });

@@ -25,6 +25,7 @@
 #include "lib/model/session.h"
 #include "lib/server/access_control.h"
 #include "lib/server/autopilot.h"
+#include "lib/server/replication.h"
 #include "lib/server/upkeep.h"
 #include "lib/state/store.h"
 #include "lib/state/watch_registry.h"
@@ -113,14 +114,15 @@ class SessionTimers {
 class Leader {
  public:
   struct Options {
-    model::ConfigEntries config_entries;         ///< see ServerOptions
-    model::RegisterCommand self;                 ///< the server's own entry in the catalog
-    std::string ca_cluster_id;                   ///< see ServerOptions
-    codec::Opaque ca_config;                     ///< likewise
-    AclOptions acl;                              ///< likewise
-    Index began_after = 0;                       ///< the last index before this server took part
-    std::optional<Membership::Parts> cluster{};  ///< nothing: it is alone
-    model::AutopilotConfigPtr autopilot{};       ///< see ServerOptions
+    model::ConfigEntries config_entries;           ///< see ServerOptions
+    model::RegisterCommand self;                   ///< the server's own entry in the catalog
+    std::string ca_cluster_id;                     ///< see ServerOptions
+    codec::Opaque ca_config;                       ///< likewise
+    AclOptions acl;                                ///< likewise
+    Index began_after = 0;                         ///< the last index before this server took part
+    std::optional<Membership::Parts> cluster{};    ///< nothing: it is alone
+    model::AutopilotConfigPtr autopilot{};         ///< see ServerOptions
+    std::optional<Replication::Source> primary{};  ///< nothing: ACLs come from nowhere else
   };
   /// Puts a command into the log. What must happen is proposed again if it fails.
   using Propose = std::function<Async<model::Outcome>(model::Command)>;
@@ -149,6 +151,9 @@ class Leader {
   bool renew(const model::SessionKey& session) { return timers_.renew(session); }
   std::size_t sessions_with_ttl() const noexcept { return timers_.size(); }
   mesh::CertificateAuthority& authority() noexcept { return authority_; }
+  model::ReplicationStatus replication() const {
+    return replication_ ? replication_->status() : model::ReplicationStatus();
+  }
 
   /// \name Lock-delays
   /// Which keys may not be locked is known once every command that may end a session has been applied:
@@ -187,6 +192,7 @@ class Leader {
   mesh::CertificateAuthority authority_;
   Upkeep upkeep_;
   std::optional<Membership> membership_;
+  std::optional<Replication> replication_;
 };
 
 }  // namespace discovery::server

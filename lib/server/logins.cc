@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "lib/base/and_then.h"
 #include "lib/base/strings.h"
 #include "lib/codec/json_writer.h"
 #include "lib/model/acl.h"
@@ -30,7 +31,31 @@ Logins::Logins(env::Env& env, const state::Store& state, std::string datacenter,
       workers_(env.make_workers(kMostUnderWay)) {}
 
 Logins::~Logins() {
-  for (auto& [number, waiting] : std::exchange(under_way_, {})) waiting.done(cancelled());
+  for (auto& [number, waiting] : std::exchange(under_way_, {})) waiting.cancel();
+}
+
+/// `begin(done)` returns an auth::Login, which lives until it is done.
+template <class T, class Begin>
+Async<T> Logins::run(Begin begin) {
+  if (under_way_.size() >= kMostUnderWay)
+    return Status(Code::kResourceExhausted,
+                  "too many logins at a time (limit " + std::to_string(kMostUnderWay) + ")");
+  return Async<T>::pending([this, begin = std::move(begin)](typename Async<T>::Callback callback) {
+    const std::uint64_t number = ++last_;
+    const auto done = std::make_shared<typename Async<T>::Callback>(std::move(callback));
+    under_way_[number] = {begin([this, number, done](Result<T> result) {
+                            const auto ended = under_way_.extract(number);
+                            (*done)(std::move(result));
+                          }),
+                          [done] { (*done)(cancelled()); }};
+  });
+}
+
+Async<auth::Proven> Logins::prove(model::AuthMethodPtr method, std::string bearer, auth::OidcFlow flow) {
+  return run<auth::Proven>(
+      [this, method = std::move(method), bearer = std::move(bearer), flow = std::move(flow)](auto done) {
+        return auth::Login::begin(env_, *workers_, dialer_, *method, bearer, std::move(done), flow);
+      });
 }
 
 Async<model::Outcome> Logins::begin(const model::AclChange& change) {
@@ -39,25 +64,53 @@ Async<model::Outcome> Logins::begin(const model::AclChange& change) {
   if (!method)
     return Status(Code::kUnauthenticated,
                   "ACL not found: auth method " + base::go_quote(name) + " not found");
-  if (under_way_.size() >= kMostUnderWay)
-    return Status(Code::kResourceExhausted,
-                  "too many logins at a time (limit " + std::to_string(kMostUnderWay) + ")");
-  return Async<model::Outcome>::pending([this, method, bearer = change.bearer,
-                                         description = description_of(change)](auto done) mutable {
-    const std::uint64_t number = ++last_;
-    under_way_[number].done = std::move(done);
-    under_way_[number].login = auth::Login::begin(
-        env_, *workers_, dialer_, *method, bearer,
-        [this, number, method, description = std::move(description)](
-            const Result<auth::Proven>& who) mutable { take(number, *method, std::move(description), who); });
+  const bool begins = change.verb == model::AclVerb::kBeginLogin;
+  if ((method->type == model::kOidc) != (begins || !change.state.empty()))
+    return invalid_argument("auth method " + base::go_quote(name) + " is of the type " + method->type +
+                            ": log in with -type=" + method->type);
+  if (begins) return begin_flow(method, change);
+  Flow flow{{}, {}, {}, description_of(change), {}};
+  if (method->type == model::kOidc) {
+    const auto found = std::find_if(flows_.begin(), flows_.end(),
+                                    [&](const Flow& one) { return one.secrets.state == change.state; });
+    if (found != flows_.end()) {  // it is good for one attempt
+      flow = std::move(*found);
+      flows_.erase(found);
+    }
+    if (flow.method != method->name || flow.client_nonce != change.client_nonce ||
+        flow.until < env_.clock().monotonic())
+      return Status(Code::kPermissionDenied,
+                    "Permission denied: this login was not begun here, or too long ago; begin anew");
+  }
+  return base::and_then<model::Outcome>(
+      prove(method, change.bearer, std::move(flow.secrets)),
+      [this, method, description = std::move(flow.description)](const auth::Proven& who) {
+        return make_token(*method, description, who);
+      });
+}
+
+Async<model::Outcome> Logins::begin_flow(const model::AuthMethodPtr& method, const model::AclChange& change) {
+  constexpr std::size_t kMostBytes = 4096;  // strangers say it, and it is kept
+  const auto chance = [this] { return env::random_uuid(env_.random()); };
+  const Flow flow{{change.redirect_uri, chance(), chance(), chance() + chance()},
+                  method->name,
+                  change.client_nonce,
+                  description_of(change),
+                  env_.clock().monotonic() + kFlowLifetime};
+  if (flow.client_nonce.size() + flow.description.size() > kMostBytes)
+    return invalid_argument("ClientNonce and Meta are too long");
+  auto url = run<std::string>([this, method, secrets = flow.secrets](auto done) {
+    return auth::Login::direct(env_, dialer_, *method, secrets, std::move(done));
+  });
+  return base::and_then<model::Outcome>(std::move(url), [this, flow](const std::string& there) {
+    if (flows_.size() >= kMostFlows) flows_.pop_front();
+    flows_.push_back(flow);
+    return model::Outcome{.id = there};
   });
 }
 
-void Logins::take(std::uint64_t number, const model::AuthMethod& method, std::string description,
-                  const Result<auth::Proven>& who) {
-  const auto ended = under_way_.extract(number);
-  auto done = std::move(ended.mapped().done);
-  if (!who.ok()) return done(who.status());
+Async<model::Outcome> Logins::make_token(const model::AuthMethod& method, std::string description,
+                                         const auth::Proven& who) {
   const state::Snapshot state = state_.snapshot();
   std::vector<model::BindingRulePtr> rules;
   for (const model::AclRecord& rule :
@@ -72,15 +125,14 @@ void Logins::take(std::uint64_t number, const model::AuthMethod& method, std::st
     const auto found = state::find_acl_by_name<model::AclRole>(state, role);
     return found ? found->id : std::string();
   };
-  if (Status status = auth::bind(rules, *who, datacenter_, find_role, *token); !status.ok())
-    return done(status);
+  if (Status status = auth::bind(rules, who, datacenter_, find_role, *token); !status.ok()) return status;
   if (token->service_identities.empty() && token->node_identities.empty() && token->roles.empty())
-    return done(acl::permission_denied());
+    return acl::permission_denied();
   auto change = std::make_shared<model::AclChange>();
   change->records = {model::AclTokenPtr(std::move(token))};
   change->allow_missing_links = true;
   change->prohibit_unprivileged = true;
-  propose_(model::AclCommand{std::move(change)}).then(std::move(done));
+  return propose_(model::AclCommand{std::move(change)});
 }
 
 }  // namespace discovery::server

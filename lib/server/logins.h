@@ -2,6 +2,7 @@
 
 #include <cstddef>
 #include <functional>
+#include <list>
 #include <memory>
 #include <string>
 #include <unordered_map>
@@ -33,19 +34,34 @@ class Logins {
 
   /// So many at a time; a further one gets kResourceExhausted.
   static constexpr std::size_t kMostUnderWay = 256;
+  /// So many browsers may be with providers of OpenID Connect, and for so long; for a further one the oldest
+  /// is forgotten.
+  static constexpr std::size_t kMostFlows = 4096;
+  static constexpr Duration kFlowLifetime = std::chrono::minutes(10);
 
-  /// The outcome's details are the token, as AclRecords. `change` is kLogin, with the proof. Errors:
-  /// kUnauthenticated (there is no such method), kPermissionDenied (no rule gives anything), and those of
-  /// auth::Login.
+  /// The outcome's details are the token, as AclRecords. `change` is kLogin, with the proof, or kBeginLogin.
+  /// Errors: kUnauthenticated (there is no such method), kPermissionDenied (no rule gives anything), and
+  /// those of auth::Login.
   Async<model::Outcome> begin(const model::AclChange& change);
+  /// What a proof says of somebody, by a method that need not be the state's.
+  Async<auth::Proven> prove(model::AuthMethodPtr method, std::string bearer, auth::OidcFlow flow = {});
 
  private:
   struct UnderWay {
     std::unique_ptr<auth::Login> login;
-    Async<model::Outcome>::Callback done;
+    UniqueFunction<void()> cancel;
   };
-  void take(std::uint64_t number, const model::AuthMethod& method, std::string description,
-            const Result<auth::Proven>& who);
+  struct Flow {
+    auth::OidcFlow secrets;
+    std::string method, client_nonce, description;
+    Duration until;
+  };
+
+  template <class T, class Begin>
+  Async<T> run(Begin begin);
+  Async<model::Outcome> begin_flow(const model::AuthMethodPtr& method, const model::AclChange& change);
+  Async<model::Outcome> make_token(const model::AuthMethod& method, std::string description,
+                                   const auth::Proven& who);
 
   env::Env& env_;
   const state::Store& state_;
@@ -53,6 +69,7 @@ class Logins {
   const Propose propose_;
   health::Dialer dialer_;
   std::unordered_map<std::uint64_t, UnderWay> under_way_;
+  std::list<Flow> flows_;  ///< the oldest first
   std::uint64_t last_ = 0;
   const std::unique_ptr<env::Workers> workers_;
 };

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "lib/codec/protobuf.h"
+#include "lib/model/command.h"
 
 namespace discovery::server {
 namespace {
@@ -147,7 +148,8 @@ Duration RaftLog::last_contact() const {
 model::LogStanding RaftLog::standing() const {
   const raft::Core& core = node_->core();
   const bool heard = core.role() == raft::Role::kLeader || core.last_contact() > Duration::zero();
-  return {heard ? std::optional(last_contact()) : std::nullopt, core.last().term, core.last().index};
+  return {heard ? std::optional(last_contact()) : std::nullopt, core.last().term, core.last().index,
+          model::kFeatureLevel};
 }
 
 std::vector<std::string> RaftLog::peer_addresses() const {

@@ -9,12 +9,14 @@
 #include <utility>
 #include <variant>
 
+#include "lib/base/and_then.h"
 #include "lib/base/go_format.h"
 #include "lib/base/strings.h"
 #include "lib/codec/tree.h"
 #include "lib/env/env.h"
 #include "lib/model/acl.h"
 #include "lib/model/prepared_query.h"
+#include "lib/raft/snapshot.h"
 #include "lib/server/decisions.h"
 #include "lib/state/acl.h"
 #include "lib/state/cluster.h"
@@ -117,8 +119,6 @@ bool is_about_mesh(const model::Query& query) {
 
 Status no_mesh() { return {Code::kInternal, "Connect must be enabled in order to use this endpoint"}; }
 
-Status acls_disabled() { return {Code::kUnauthenticated, "ACL support disabled"}; }
-
 Status session_not_found(const std::string& id) {
   return {Code::kNotFound, "Session id '" + id + "' not found"};
 }
@@ -170,7 +170,7 @@ Server::Server(env::Env& env, ServerOptions options, std::unique_ptr<ReplicatedL
         on_commit(index, touched, aftermath);
       }),
       engine_(env, machine_.store(), options_.query_limits),
-      access_(env, machine_.store(), options_.acl, options_.datacenter, options_.node.name.str()),
+      access_(env, machine_.store(), *this, options_.acl, options_.datacenter, options_.node.name.str()),
       logins_(env, machine_.store(), options_.datacenter,
               [this](model::Command command) { return apply_here(std::move(command), {}); }),
       tidying_(env.make_timer()),
@@ -182,6 +182,9 @@ Server::Server(env::Env& env, ServerOptions options, std::unique_ptr<ReplicatedL
 Server::~Server() = default;
 
 Status Server::start() {
+  if (!options_.acl.primary.empty() && options_.neighbours == nullptr)
+    return invalid_argument("primary_datacenter: a server in memory is alone, and gets no ACLs from " +
+                            options_.acl.primary + "; give it a data_dir");
   if (options_.raft_log != nullptr && options_.neighbours != nullptr) {
     autopilot_ = std::make_unique<Autopilot>(env_, machine_.store(), *options_.raft_log, *options_.neighbours,
                                              options_.datacenter);
@@ -203,11 +206,15 @@ void Server::lead(bool leads) {
   if (!leads || !unreadable_.ok()) return changed();
   std::optional<Membership::Parts> cluster;
   if (autopilot_) cluster.emplace(Membership::Parts{*options_.raft_log, *options_.neighbours, *autopilot_});
-  leader_ = std::make_unique<Leader>(
-      env_, machine_.store(),
-      Leader::Options{options_.config_entries, own_entry(options_), options_.ca_cluster_id,
-                      options_.ca_config, options_.acl, log_->last_index(), cluster, options_.autopilot},
-      [this](model::Command command) { return apply_here(std::move(command), {}); });
+  std::optional<Replication::Source> primary;
+  if (!options_.acl.primary.empty())
+    primary.emplace(Replication::Source{options_.neighbours->everywhere(), access_.options()});
+  leader_ =
+      std::make_unique<Leader>(env_, machine_.store(),
+                               Leader::Options{options_.config_entries, own_entry(options_),
+                                               options_.ca_cluster_id, options_.ca_config, options_.acl,
+                                               log_->last_index(), cluster, options_.autopilot, primary},
+                               [this](model::Command command) { return apply_here(std::move(command), {}); });
   leader_->begin();
   note_own_health(options_, *chronicle_, env_.clock().wall());
   changed();
@@ -265,85 +272,6 @@ Async<model::Outcome> Server::apply(model::Command command, Call call) {
       });
 }
 
-/// Asks first whether the caller may.
-Async<model::Outcome> Server::apply_for_caller(model::Command command, const Call& call) {
-  if (hands_over()) {
-    return route_.ask<model::Outcome>([this, command = std::move(command), call](model::Backend& leader) {
-      return hands_over() ? Status(Code::kNotLeader, no_leader().message()) : leader.apply(command, call);
-    });
-  }
-  if (!access_.options().enabled) {
-    if (std::holds_alternative<model::AclCommand>(command)) return acls_disabled();
-    return apply_here(std::move(command), call);
-  }
-  auto* const acls = std::get_if<model::AclCommand>(&command);
-  if (acls != nullptr && !leader_) return apply_here(std::move(command), call);  // who leads asks who may
-  const bool is_first = acls != nullptr && acls->change->verb == model::AclVerb::kBootstrap;
-  const Result<acl::IdentityPtr> who = is_first ? access_.identify({}) : access_.identify(call.token);
-  if (acls != nullptr) {  // without a good token a login is fine
-    if (Status status = take_up(*acls, call); !status.ok()) return status;
-    if (acls->change->verb == model::AclVerb::kLogin) return logins_.begin(*acls->change);
-  }
-  if (!who.ok()) return who.status();
-  // A caller's own token ends without another right.
-  const bool leaves = acls != nullptr && acls->change->settled;
-  if (Status status = leaves ? Status() : access_.permit(**who, command); !status.ok()) return status;
-  if (auto* txn = std::get_if<model::TxnCommand>(&command)) {
-    Decision refused = refuse_operations(**who, *txn);
-    if (*refused) return **std::move(refused);
-  }
-  if (auto* authority = std::get_if<model::AuthorityCommand>(&command)) {
-    auto change = std::make_shared<model::AuthorityChange>(*authority->change);
-    change->caller = *who;
-    authority->change = std::move(change);
-  }
-  return apply_here(std::move(command), call);
-}
-
-/// What is wrong with the operations of a transaction, if somebody may not have one of them.
-Decision Server::refuse_operations(const acl::Identity& who, model::TxnCommand& txn) {
-  std::vector<model::TxnError> denied = access_.refuse(who, txn.operations);
-  if (denied.empty()) return std::optional<model::Outcome>();
-  model::TxnResults results;
-  results.errors = model::complete(txn.operations);
-  for (model::TxnError& error : denied) {
-    const auto is_same = [&](const model::TxnError& other) { return other.operation == error.operation; };
-    if (std::none_of(results.errors.begin(), results.errors.end(), is_same))
-      results.errors.push_back(std::move(error));
-  }
-  std::sort(results.errors.begin(), results.errors.end(),
-            [](const auto& a, const auto& b) { return a.operation < b.operation; });
-  return std::optional(model::Outcome{
-      .result = false, .details = std::make_shared<const model::SharedAnswer>(std::move(results))});
-}
-
-/// Makes of what a caller asks for what can be decided without him.
-Status Server::take_up(model::AclCommand& command, const Call& call) {
-  auto change = std::make_shared<model::AclChange>(*command.change);
-  change->settled = change->from_replication = change->allow_missing_links = change->prohibit_unprivileged =
-      false;
-  if (change->verb == model::AclVerb::kLogout) {
-    const auto token = state::find_token_by_secret(machine_.store().snapshot(), call.token);
-    if (call.token.empty() || !token) return {Code::kUnauthenticated, "ACL not found"};
-    if (token->auth_method.empty())
-      return {Code::kPermissionDenied, "Permission denied: token wasn't created via login"};
-    change->verb = model::AclVerb::kDelete;
-    change->kind = model::AclKind::kToken;
-    change->ids = {token->accessor};
-    change->settled = true;
-  } else if (change->verb == model::AclVerb::kBootstrap) {
-    constexpr std::size_t kMostDigits = 64;
-    const std::string& file = options_.acl.reset_file;
-    const auto said =
-        file.empty() ? Result<std::string>(std::string()) : env_.files().read(file, kMostDigits);
-    const Result<std::uint64_t> index = said.ok() ? base::parse_go_uint(base::trim(*said)) : said.status();
-    change->reset_index = index.ok() ? *index : 0;
-    if (said.ok() && !file.empty()) (void)env_.files().remove(file);  // it is good for one attempt
-  }
-  command.change = std::move(change);
-  return {};
-}
-
 Async<model::Outcome> Server::apply_here(model::Command command, const Call& call) {
   if (!is_local(call.datacenter) || !is_local(datacenter_of(command))) return no_path();
   if (!leader_) {
@@ -360,6 +288,7 @@ Async<model::Outcome> Server::apply_here(model::Command command, const Call& cal
   Decision early = decide(command);
   if (!early.ok()) return early.status();
   if (*early) return **std::move(early);
+  if (Status status = check_feature_level(command); !status.ok()) return status;
   std::string entry = model::encode(command);
   // No server could read it, and each would stop there.
   if (entry.size() > codec::kMaxTreeBytes)
@@ -428,6 +357,18 @@ Decision Server::decide(model::Command& command) {
   return std::optional<model::Outcome>();
 }
 
+Status Server::check_feature_level(const model::Command& command) {
+  const unsigned needed = model::feature_level_of(command);
+  if (needed == 0 || !autopilot_) return {};
+  for (const model::ClusterServer& server : autopilot_->cluster().servers) {
+    if (server.log.feature_level >= needed) continue;
+    return invalid_argument("this change needs feature level " + std::to_string(needed) +
+                            ", and the server at " + server.address +
+                            " has not said that it has it: upgrade, start or remove that server first");
+  }
+  return {};
+}
+
 model::Text Server::new_session_id() {
   while (true) {
     std::string id = env::random_uuid(env_.random());
@@ -482,70 +423,10 @@ Async<model::Answer> Server::query(model::Query query, model::Read read) {
       });
 }
 
-Status Server::permit(const Call& call, acl::Resource resource, acl::Access wanted, std::string_view name) {
-  const Result<acl::IdentityPtr> who = access_.identify(call.token);
-  if (!who.ok()) return who.status();
-  return *who ? (*who)->require(resource, wanted, name) : Status();  // null: everybody may do everything
-}
-
 Async<model::Answer> Server::ask_itself(model::Query query) {
   model::Read read;
   read.consistency = Consistency::kStale;
   return query_here(std::move(query), std::move(read));
-}
-
-/// Asks first whether the caller may, and then for what he may see.
-Async<model::Answer> Server::query_for_caller(model::Query query, model::Read read) {
-  const bool enabled = access_.options().enabled;
-  if (!enabled && !std::holds_alternative<model::GetIdentity>(query)) {
-    const bool about_acls = std::holds_alternative<model::GetAclRecord>(query) ||
-                            std::holds_alternative<model::ListAclRecords>(query);
-    return about_acls ? Async<model::Answer>(acls_disabled()) : query_here(std::move(query), std::move(read));
-  }
-  // Who names a secret is told what it is good for.
-  const auto* record = std::get_if<model::GetAclRecord>(&query);
-  const bool names_secret = record != nullptr && !record->secret.empty();
-  Result<acl::IdentityPtr> who = access_.identify(names_secret ? std::string() : read.call.token);
-  if (!who.ok()) return who.status();
-  if (std::holds_alternative<model::GetIdentity>(query)) {
-    model::Identities identities;
-    if (*who) identities.push_back(*std::move(who));
-    return model::Answer{{}, std::make_shared<const model::SharedAnswer>(std::move(identities))};
-  }
-  if (const auto* instances = std::get_if<model::ListServiceInstances>(&query);
-      instances != nullptr && instances->role == model::ServiceRole::kConnect &&
-      !(*who)->allows(acl::Resource::kService, acl::Access::kRead, instances->service))
-    return model::Answer{{}, std::make_shared<const model::SharedAnswer>(model::ServiceNodes())};
-  if (Status status = access_.permit(**who, query); !status.ok()) return status;
-  if (const auto* prepared = std::get_if<model::ExecutePreparedQuery>(&query)) {
-    // What it finds is what its own token may see, if it has one.
-    const Result<model::PreparedQueryPtr> found =
-        prepared->given ? prepared->given
-                        : state::resolve_prepared_query(machine_.store().snapshot(), prepared->id_or_name);
-    if (found.ok() && *found && !(*found)->token.empty()) who = access_.identify((*found)->token);
-    if (!who.ok()) return who.status();
-  }
-  return query_as(*std::move(who), std::move(query), std::move(read));
-}
-
-/// Who waits for long may not see the same any more when there is something to see.
-Async<model::Answer> Server::query_as(acl::IdentityPtr who, model::Query query, model::Read read) {
-  const std::uint64_t visibility = who->visibility;
-  read.viewer = std::move(who);
-  if (read.min_index == 0) return query_here(std::move(query), std::move(read));
-  auto again = std::make_unique<std::pair<model::Query, model::Read>>(query, read);
-  auto answer = std::make_unique<Async<model::Answer>>(query_here(std::move(query), std::move(read)));
-  if (answer->ready()) return std::move(*answer);
-  return Async<model::Answer>::pending(
-      [this, visibility, again = std::move(again), answer = std::move(answer)](auto done) mutable {
-        answer->then([this, visibility, again = std::move(again),
-                      done = std::move(done)](Result<model::Answer> result) mutable {
-          if (!result.ok()) return done(std::move(result));
-          const Result<acl::IdentityPtr> now = access_.identify(again->second.call.token);
-          if (now.ok() && *now && (*now)->visibility == visibility) return done(std::move(result));
-          query_for_caller(std::move(again->first), std::move(again->second)).then(std::move(done));
-        });
-      });
 }
 
 Async<model::Answer> Server::query_here(model::Query query, model::Read read) {
@@ -720,14 +601,83 @@ Async<model::SessionPtr> Server::renew_here(const std::string& id, const Call& c
   if (!key) return session_not_found(id);
   model::SessionPtr session = state::find_session(machine_.store().snapshot(), *key);
   if (!session) return session_not_found(id);
-  if (Status status = permit(call, acl::Resource::kSession, acl::Access::kWrite, session->node); !status.ok())
-    return status;
-  if (!leader_->renew(*key)) return session_not_found(id);
-  return session;
+  return base::and_then_at_once<model::SessionPtr>(
+      identify(call.token),
+      [this, key, session = std::move(session)](const acl::IdentityPtr& who) -> Result<model::SessionPtr> {
+        if (Status status =
+                who ? who->require(acl::Resource::kSession, acl::Access::kWrite, session->node) : Status();
+            !status.ok())
+          return status;
+        if (!leader_) return no_leader();
+        if (!leader_->renew(*key)) return session_not_found(session->id.str());
+        return session;
+      });
 }
 
 std::unique_ptr<model::WatchHandle> Server::watch(model::Query query, model::Read read, model::Sink& sink) {
   return std::make_unique<Watch>(*this, std::move(query), std::move(read), sink);
+}
+
+Async<model::SavedState> Server::save_state(const Call& call) {
+  if (!is_local(call.datacenter)) return no_path();
+  return Async<model::SavedState>::pending([this](Async<model::SavedState>::Callback done) {
+    struct Job {
+      std::optional<state::Snapshot> state;
+      Result<std::string> archive = std::string();
+      Async<model::SavedState>::Callback done;
+    };
+    raft::SnapshotMeta meta;
+    meta.index = log_->last_index();
+    meta.term = log_->term();
+    for (std::string& address : log_->peer_addresses())
+      meta.servers.push_back({0, options_.node.id.str(), std::move(address)});
+    auto job = std::make_unique<Job>(Job{machine_.store().snapshot(), std::string(), std::move(done)});
+    auto work = [job = job.get(), meta, now = env_.clock().wall()] {
+      job->archive = raft::make_archive(meta, now, [&](const raft::StateSink& sink) {
+        state::write_image(*job->state, sink);
+        return true;
+      });
+      job->state.reset();
+    };
+    const auto shared = std::make_shared<std::unique_ptr<Job>>(std::move(job));
+    const Status begun = archivist_->run(std::move(work), [shared, index = meta.index] {
+      Job& ended = **shared;
+      if (!ended.archive.ok()) return ended.done(ended.archive.status());
+      ended.done(model::SavedState{*std::move(ended.archive), index});
+    });
+    if (!begun.ok()) (*shared)->done(begun);
+  });
+}
+
+/// A state that cannot be read must not come into the log: it is tried beside the running one first.
+Async<state::LeftOut> Server::restore_state(std::string archive, const Call& call) {
+  if (!is_local(call.datacenter)) return no_path();
+  if (!leader_) return no_leader();
+  return Async<state::LeftOut>::pending([this, archive = std::move(archive)](
+                                            Async<state::LeftOut>::Callback done) mutable {
+    struct Job {
+      std::string archive;
+      Result<std::string> image = std::string();
+      Index index = 0;
+      Async<state::LeftOut>::Callback done;
+    };
+    auto job = std::make_unique<Job>(Job{std::move(archive), std::string(), 0, std::move(done)});
+    auto work = [job = job.get()] {
+      Result<raft::Snapshot> read = raft::read_archive(job->archive);
+      job->archive = {};
+      StateMachine trial([](Index, const state::Touched&, const state::Aftermath&) {});
+      const Status good = read.ok() ? trial.restore(read->meta.index, read->state).status() : read.status();
+      if (good.ok()) job->index = read->meta.index;
+      job->image = good.ok() ? Result<std::string>(std::move(read->state)) : good;
+    };
+    const auto shared = std::make_shared<std::unique_ptr<Job>>(std::move(job));
+    const Status begun = archivist_->run(std::move(work), [this, shared] {
+      Job& ended = **shared;
+      if (!ended.image.ok()) return ended.done(ended.image.status());
+      log_->replace_state(*std::move(ended.image), ended.index).then(std::move(ended.done));
+    });
+    if (!begun.ok()) (*shared)->done(begun);
+  });
 }
 
 }  // namespace discovery::server

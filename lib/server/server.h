@@ -64,15 +64,15 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
   Async<model::SavedState> save_state(const Call& call);
   Async<state::LeftOut> restore_state(std::string archive, const Call& call);
 
-  /// Whether a caller may do something that is neither a question nor a command. kPermissionDenied,
-  /// kUnauthenticated. Threads: the loop's.
-  Status permit(const Call& call, acl::Resource resource, acl::Access wanted, std::string_view name = {});
+  /// Who may do what, and the ways to a token. Threads: the loop's.
+  AccessControl& access() noexcept { return access_; }
+  Logins& logins() noexcept { return logins_; }
+  /// Who has a token, as AccessControl::resolve() says. Threads: the loop's.
+  Async<acl::IdentityPtr> identify(const std::string& secret) { return access_.resolve(secret, !leader_); }
+
   /// Asks this server's own state for the agent's own figures: nobody's rights are looked at, and no other
   /// server is asked. Threads: the loop's.
   Async<model::Answer> ask_itself(model::Query query);
-
-  /// See AclOptions::agent_recovery. Threads: the loop's.
-  void set_recovery_token(std::string secret) { access_.set_recovery_token(std::move(secret)); }
 
   /// How the log stands. Threads: the loop's.
   const ReplicatedLog& log() const noexcept { return *log_; }
@@ -95,14 +95,19 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
  private:
   class Watch;
   Async<model::Outcome> apply_for_caller(model::Command command, const Call& call);
+  Async<model::Outcome> change_acls(model::AclCommand command, const Call& call);
+  Async<model::Outcome> apply_as(const acl::IdentityPtr& who, model::Command command, const Call& call);
   Result<std::optional<model::Outcome>> refuse_operations(const acl::Identity& who, model::TxnCommand& txn);
   Status take_up(model::AclCommand& command, const Call& call);
   Async<model::Answer> query_for_caller(model::Query query, model::Read read);
+  Async<model::Answer> ask_primary(model::Query query, model::Read read);
+  Async<model::Answer> query_if_permitted(acl::IdentityPtr who, model::Query query, model::Read read);
   Async<model::Answer> query_as(acl::IdentityPtr who, model::Query query, model::Read read);
   Async<model::Outcome> apply_here(model::Command command, const Call& call);
   Async<model::Outcome> apply_behind_barrier(model::Command command, const Call& call);
   Status prepare(model::Command& command);
   Result<std::optional<model::Outcome>> decide(model::Command& command);
+  Status check_feature_level(const model::Command& command);
   model::Text new_session_id();
   Async<model::SessionPtr> renew_here(const std::string& id, const Call& call);
   Result<model::CommandResult> apply_entry(Index index, std::string_view entry) override;

@@ -51,12 +51,9 @@ model::AclRecord finish(AclToken token) {
   return std::make_shared<const AclToken>(std::move(token));
 }
 
-}  // namespace
-
-std::vector<model::Command> due_acls(const state::Snapshot& snapshot, const AclOptions& options,
-                                     std::chrono::nanoseconds now, env::Random& random) {
+std::vector<model::Command> first_acls(const state::Snapshot& snapshot, const AclOptions& options,
+                                       std::chrono::nanoseconds now, env::Random& random) {
   std::vector<model::Command> commands;
-  if (!options.enabled) return commands;
   for (model::AclPolicy policy : {model::global_management(), model::global_read_only()}) {
     const model::AclPolicyPtr there = state::find_acl<model::AclPolicy>(snapshot, policy.id);
     if (there && there->rules == policy.rules) continue;
@@ -76,6 +73,17 @@ std::vector<model::Command> due_acls(const state::Snapshot& snapshot, const AclO
     commands.push_back(set(finish(make_token(std::string(acl::kAnonymous),
                                              std::string(model::kAnonymousSecret), "Anonymous Token", now))));
   }
+  return commands;
+}
+
+}  // namespace
+
+std::vector<model::Command> due_acls(const state::Snapshot& snapshot, const AclOptions& options,
+                                     std::chrono::nanoseconds now, env::Random& random) {
+  std::vector<model::Command> commands;
+  if (!options.enabled) return commands;
+  if (options.primary.empty())
+    commands = first_acls(snapshot, options, now, random);  // others get them from there
   if (snapshot.table<state::SystemMetadataTable>().find(kServerToken) == nullptr)
     commands.emplace_back(model::SystemMetadataCommand{std::string(kServerToken), env::random_uuid(random)});
   if (auto expired = state::expired_tokens(snapshot, now, kMostExpired); !expired.empty()) {

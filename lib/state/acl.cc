@@ -420,7 +420,7 @@ AclRecords list_acl_records(const Snapshot& snapshot, const model::ListAclRecord
       if (!links_to(record.policies, query.policy_id)) return false;
     }
     if constexpr (requires { record.roles; }) {
-      if (!links_to(record.roles, query.role_id)) return false;
+      if (!links_to(record.roles, query.role_id) || (query.global_only && record.local)) return false;
       const auto is_named = [&](const auto& identity) { return identity.service == query.service; };
       if (!query.service.empty() &&
           std::none_of(record.service_identities.begin(), record.service_identities.end(), is_named))
@@ -439,7 +439,11 @@ AclRecords list_acl_records(const Snapshot& snapshot, const model::ListAclRecord
         record);
   };
   const bool has_names = query.kind == AclKind::kPolicy || query.kind == AclKind::kRole;
-  if (has_names) {
+  if (!query.ids.empty()) {
+    for (const std::string& id : query.ids) {
+      if (const auto* row = snapshot.table<AclTable>().find(row_key(query.kind, id))) take(row->value());
+    }
+  } else if (has_names) {
     snapshot.table<AclNameTable>().scan(prefix_of(query.kind), [&](const AclNameTable::Leaf& leaf) {
       if (const auto* row = snapshot.table<AclTable>().find(row_key(query.kind, leaf.value()));
           row != nullptr)

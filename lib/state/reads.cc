@@ -1,6 +1,7 @@
 #include "lib/state/reads.h"
 
 #include <algorithm>
+#include <array>
 #include <set>
 #include <utility>
 #include <vector>
@@ -517,6 +518,10 @@ struct WhyNot {
     return asked.id.empty() ? Status() : check_acl_id(asked.kind, asked.id);
   }
   Status operator()(const model::ListAclRecords& asked) const {
+    const std::array unset{asked.policy_id.empty(), asked.role_id.empty(), asked.auth_method.empty(),
+                           asked.service.empty()};
+    if (std::count(unset.begin(), unset.end(), false) > 1)
+      return invalid_argument("can only filter by one of policy, role, serviceName, or methodName at a time");
     for (const std::string& id : {asked.policy_id, asked.role_id}) {
       if (id.empty()) continue;
       if (Status status = check_acl_id(asked.kind, id); !status.ok()) return status;

@@ -1,5 +1,7 @@
 #include "lib/tls/certificate.h"
 
+#include <arpa/inet.h>
+
 #include <algorithm>
 #include <array>
 #include <cstddef>
@@ -213,6 +215,38 @@ std::string key_to_pem(const OpenSsl& api, EVP_PKEY* key) {
   });
 }
 
+/// \name Public keys as they are encoded already
+/// X509_set_pubkey() encodes one and decodes it again, which takes longer than all the rest of a certificate.
+/// @{
+/// Of the curve P-256. Takes over `bytes`.
+bool set_point(const OpenSsl& api, X509_PUBKEY* to, unsigned char* bytes, int size) {
+  const bool set = bytes != nullptr &&
+                   api.X509_PUBKEY_set0_param(to, api.OBJ_nid2obj(NID_X9_62_id_ecPublicKey), V_ASN1_OBJECT,
+                                              api.OBJ_nid2obj(NID_X9_62_prime256v1), bytes, size) == 1;
+  if (!set) api.CRYPTO_free(bytes, OPENSSL_FILE, OPENSSL_LINE);
+  return set;
+}
+
+bool set_public_key(const OpenSsl& api, X509_PUBKEY* to, EVP_PKEY* p256) {
+  unsigned char* bytes = nullptr;
+  const std::size_t size = api.EVP_PKEY_get1_encoded_public_key(p256, &bytes);
+  return set_point(api, to, bytes, static_cast<int>(size));
+}
+
+/// Of any kind.
+bool copy_public_key(const OpenSsl& api, X509_PUBKEY* to, const X509_PUBKEY* from) {
+  const unsigned char* bytes = nullptr;
+  int size = 0;
+  X509_ALGOR* kind = nullptr;
+  X509_ALGOR* own_kind = nullptr;
+  if (api.X509_PUBKEY_get0_param(nullptr, &bytes, &size, &kind, from) != 1) return false;
+  void* const copy = api.CRYPTO_memdup(bytes, static_cast<std::size_t>(size), OPENSSL_FILE, OPENSSL_LINE);
+  return set_point(api, to, static_cast<unsigned char*>(copy), size) &&
+         api.X509_PUBKEY_get0_param(nullptr, nullptr, nullptr, &own_kind, to) == 1 &&
+         api.X509_ALGOR_copy(own_kind, kind) == 1;
+}
+/// @}
+
 /// Whoever made the request has the key, if this is well.
 Result<RequestedNames> names_of(const OpenSsl& api, X509_REQ* request) {
   if (request == nullptr) return invalid_argument("no PEM-encoded data found");
@@ -292,6 +326,13 @@ std::vector<std::string> hosts_of(const OpenSsl& api, X509* certificate) {
   return hosts;
 }
 
+std::vector<std::string> uris_of(const OpenSsl& api, X509* certificate) {
+  const Handle<GENERAL_NAMES> names(
+      static_cast<GENERAL_NAMES*>(api.X509_get_ext_d2i(certificate, NID_subject_alt_name, nullptr, nullptr)),
+      api.GENERAL_NAMES_free);
+  return names_in(api, names.get(), GEN_URI);
+}
+
 Result<std::string> make_private_key(std::string_view type, std::int64_t bits) {
   const auto api = load_openssl();
   if (!api.ok()) return api.status();
@@ -324,10 +365,7 @@ Result<CertificateFacts> inspect_certificate(const std::string& certificate) {
   facts.key_type = api.EVP_PKEY_is_a(key, "RSA") == 1 ? "rsa" : "ec";
   facts.key_bits = api.EVP_PKEY_get_bits(key);
   facts.authority = api.X509_check_ca(it) > 0;
-  const Handle<GENERAL_NAMES> names(
-      static_cast<GENERAL_NAMES*>(api.X509_get_ext_d2i(it, NID_subject_alt_name, nullptr, nullptr)),
-      api.GENERAL_NAMES_free);
-  facts.uris = names_in(api, names.get(), GEN_URI);
+  facts.uris = uris_of(api, it);
   api.ERR_clear_error();
   return facts;
 }
@@ -355,7 +393,7 @@ Result<std::string> make_root_certificate(const RootSubject& subject, const std:
   return maker.sign(key.get());
 }
 
-Result<SigningRequest> make_signing_request(const std::string& uri) {
+Result<SigningRequest> make_signing_request(const std::string& uri, const std::vector<std::string>& hosts) {
   constexpr std::int64_t kBits = 256;
   const auto loaded = load_openssl();
   if (!loaded.ok()) return loaded.status();
@@ -365,6 +403,12 @@ Result<SigningRequest> make_signing_request(const std::string& uri) {
   if (!key || !request) return failure(api, "a key");
   RequestedNames names;
   names.uris.push_back(uri);
+  for (const std::string& host : hosts) {
+    const bool long_form = host.find(':') != std::string::npos;
+    std::string address(long_form ? sizeof(in6_addr) : sizeof(in_addr), '\0');
+    const bool is_address = ::inet_pton(long_form ? AF_INET6 : AF_INET, host.c_str(), address.data()) == 1;
+    is_address ? names.addresses.push_back(address) : names.dns.push_back(host);
+  }
   X509_EXTENSION* const extension = api.X509V3_EXT_conf_nid(nullptr, nullptr, NID_subject_alt_name,
                                                             ("critical," + encode_names(names)).c_str());
   OPENSSL_STACK* const list = api.OPENSSL_sk_new_null();
@@ -374,7 +418,7 @@ Result<SigningRequest> make_signing_request(const std::string& uri) {
   api.OPENSSL_sk_free(list);
   api.X509_EXTENSION_free(extension);
   made = made && api.X509_REQ_set_version(request.get(), 0) == 1 &&
-         api.X509_REQ_set_pubkey(request.get(), key.get()) == 1 &&
+         set_public_key(api, api.X509_REQ_get_X509_PUBKEY(request.get()), key.get()) &&
          api.X509_REQ_sign(request.get(), key.get(), api.EVP_sha256()) > 0;
   SigningRequest result;
   if (made) {
@@ -400,12 +444,11 @@ Result<std::string> sign_leaf(const std::string& request, const LoadedIssuer& is
   Result<RequestedNames> names = names_of(api, read.get());
   if (!names.ok()) return names.status();
   if (Status status = check(*names); !status.ok()) return status;
-  EVP_PKEY* const key = api.X509_REQ_get0_pubkey(read.get());
   Maker maker(api, {api.X509_new(), api.X509_free});
   maker.set(terms);
-  maker.require(api.X509_set_issuer_name(maker.get(), api.X509_get_subject_name(issuer.certificate.get())) ==
-                    1 &&
-                api.X509_set_pubkey(maker.get(), key) == 1);
+  maker.require(
+      api.X509_set_issuer_name(maker.get(), api.X509_get_subject_name(issuer.certificate.get())) == 1 &&
+      copy_public_key(api, api.X509_get_X509_PUBKEY(maker.get()), api.X509_REQ_get_X509_PUBKEY(read.get())));
   maker.extend(NID_key_usage, "critical,digitalSignature,keyEncipherment,dataEncipherment,keyAgreement");
   maker.extend(NID_ext_key_usage, "clientAuth,serverAuth");
   maker.extend(NID_basic_constraints, "critical,CA:FALSE");

@@ -55,8 +55,10 @@ struct SigningRequest {
   std::string request;
   std::string private_key;
 };
-/// Makes a key (EC, P-256) and asks for a certificate with a URI as its only name.
-Result<SigningRequest> make_signing_request(const std::string& uri);
+/// Makes a key (EC, P-256) and asks for a certificate with a URI as its name, and host names or IP addresses
+/// beside.
+Result<SigningRequest> make_signing_request(const std::string& uri,
+                                            const std::vector<std::string>& hosts = {});
 
 /// Whom a request names.
 struct RequestedNames {

@@ -36,8 +36,22 @@ bool add_certificates(const OpenSsl& api, SSL_CTX& context, const std::string& t
 /// Nobody is asked for a passphrase: a program's terminal is its own.
 int no_passphrase(char*, int, int, void*) { return 0; }
 
+Status take_identity(const OpenSsl& api, SSL_CTX& context, const std::string& text) {
+  const Bio bio(api.BIO_new_mem_buf(text.data(), static_cast<int>(text.size())), api.BIO_free_all);
+  const auto next = [&] {
+    return Certificate(api.PEM_read_bio_X509(bio.get(), nullptr, nullptr, nullptr), api.X509_free);
+  };
+  bool good = api.SSL_CTX_use_certificate(&context, next().get()) == 1;
+  while (const Certificate between = next())
+    good = good && api.SSL_CTX_ctrl(&context, SSL_CTRL_CHAIN_CERT, 1, between.get()) == 1;
+  good = good && api.SSL_CTX_use_PrivateKey(&context, read_key(api, text).get()) == 1;
+  return good ? Status()
+              : invalid_argument("cannot use the certificate that was issued: " + api.last_error());
+}
+
 /// Reads who this end is.
 Status load_identity(const OpenSsl& api, SSL_CTX& context, const Context::Options& options) {
+  if (!options.identity_text.empty()) return take_identity(api, context, options.identity_text);
   if (options.cert_file.empty() && options.key_file.empty()) return {};
   if (options.cert_file.empty() || options.key_file.empty()) {
     return invalid_argument("both client cert and client key must be provided");
@@ -71,7 +85,7 @@ Result<SslContext> load(const OpenSsl& api, const Context::Options& options) {
   if (!context) return Status(Code::kResourceExhausted, "cannot set up TLS: " + api.last_error());
   api.SSL_CTX_ctrl(context.get(), SSL_CTRL_SET_MIN_PROTO_VERSION,
                    options.only_1_3 ? TLS1_3_VERSION : TLS1_2_VERSION, nullptr);
-  api.SSL_CTX_ctrl(context.get(), SSL_CTRL_MODE, SSL_MODE_RELEASE_BUFFERS, nullptr);
+  api.SSL_CTX_ctrl(context.get(), SSL_CTRL_MODE, SSL_MODE_RELEASE_BUFFERS | SSL_MODE_NO_AUTO_CHAIN, nullptr);
   api.SSL_CTX_set_verify(context.get(),
                          options.verify ? SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT : SSL_VERIFY_NONE,
                          nullptr);
@@ -81,6 +95,7 @@ Result<SslContext> load(const OpenSsl& api, const Context::Options& options) {
     constexpr unsigned char kSessions[] = "discovery";
     api.SSL_CTX_set_session_id_context(context.get(), kSessions, sizeof kSessions);
     api.SSL_CTX_ctrl(context.get(), SSL_CTRL_SET_SESS_CACHE_MODE, SSL_SESS_CACHE_OFF, nullptr);
+    api.SSL_CTX_set_num_tickets(context.get(), 1);
     api.SSL_CTX_set_options(context.get(), SSL_OP_NO_RENEGOTIATION);
   }
   const char* file = options.ca_file.empty() ? nullptr : options.ca_file.c_str();
@@ -162,6 +177,11 @@ class TlsStream final : public env::Stream, public std::enable_shared_from_this<
            api_.X509_check_host(peer, name.data(), name.size(), 0, nullptr) == 1;
   }
 
+  std::vector<std::string> peer_uris() const {
+    X509* const peer = api_.SSL_get0_peer_certificate(ssl_.get());
+    return peer == nullptr ? std::vector<std::string>() : uris_of(api_, peer);
+  }
+
   /// Says whom the certificate must be for, and what will be spoken.
   void expect(const Server& server, bool verify) {
     api_.SSL_set_connect_state(ssl_.get());
@@ -203,12 +223,18 @@ class TlsStream final : public env::Stream, public std::enable_shared_from_this<
   void write(std::span<const std::string_view> pieces, WriteDone done) override {
     write_done_ = std::move(done);
     api_.ERR_clear_error();  // as before each call: what others on this thread have left would pass for ours
+    // Short pieces make one record.
+    std::array<char, kChunk / 4> gathered;  // NOLINT(cppcoreguidelines-pro-type-member-init)
+    std::size_t size = 0;
     for (const std::string_view piece : pieces) {
-      std::size_t written = 0;
-      if (!piece.empty() && api_.SSL_write_ex(ssl_.get(), piece.data(), piece.size(), &written) != 1) {
-        write_failure_ = Status(Code::kUnavailable, "tls: " + api_.last_error());
+      if (piece.size() <= gathered.size() - size) {
+        size += piece.copy(gathered.data() + size, piece.size());
+      } else {
+        encrypt({gathered.data(), std::exchange(size, 0)});
+        encrypt(piece);
       }
     }
+    encrypt({gathered.data(), size});
     flush();
   }
 
@@ -223,6 +249,12 @@ class TlsStream final : public env::Stream, public std::enable_shared_from_this<
 
  private:
   static constexpr std::size_t kChunk = 16384;
+
+  void encrypt(std::string_view bytes) {
+    std::size_t written = 0;
+    if (!bytes.empty() && api_.SSL_write_ex(ssl_.get(), bytes.data(), bytes.size(), &written) != 1)
+      write_failure_ = Status(Code::kUnavailable, "tls: " + api_.last_error());
+  }
 
   /// Whether more has come from below than was handed over.
   bool has_unread() const { return api_.SSL_pending(ssl_.get()) > 0 || api_.BIO_ctrl_pending(in_) > 0; }
@@ -378,7 +410,7 @@ class OwnedStream final : public env::Stream {
   void shutdown_send() override { stream_->shutdown_send(); }
   void close() override { stream_->close(); }
   const env::Endpoint& remote() const override { return stream_->remote(); }
-  bool peer_is(const std::string& name) const { return stream_->peer_is(name); }
+  const TlsStream& shared() const { return *stream_; }
 
  private:
   std::shared_ptr<TlsStream> stream_;
@@ -443,7 +475,8 @@ class Shaking final : public Handshake {
 Result<std::shared_ptr<const Context>> Context::create(const Options& options) {
   auto context = std::make_shared<LoadedContext>(options);
   const bool names_any = !options.ca_file.empty() || !options.ca_path.empty() || !options.ca_text.empty() ||
-                         !options.cert_file.empty() || !options.key_file.empty();
+                         !options.cert_file.empty() || !options.key_file.empty() ||
+                         !options.identity_text.empty();
   if (names_any) {
     if (Status status = context->prepare(); !status.ok()) return status;
   }
@@ -469,7 +502,12 @@ std::unique_ptr<Handshake> accept(env::Env& env, std::unique_ptr<env::Stream> st
 
 bool peer_is(const env::Stream& stream, const std::string& name) {
   const auto* const secured = dynamic_cast<const OwnedStream*>(&stream);
-  return secured != nullptr && secured->peer_is(name);
+  return secured != nullptr && secured->shared().peer_is(name);
+}
+
+std::vector<std::string> peer_uris(const env::Stream& stream) {
+  const auto* const secured = dynamic_cast<const OwnedStream*>(&stream);
+  return secured == nullptr ? std::vector<std::string>() : secured->shared().peer_uris();
 }
 
 }  // namespace discovery::tls

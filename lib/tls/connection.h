@@ -27,8 +27,9 @@ class Context {
     std::string ca_text{};  ///< PEM, in addition
     /// \name Who this end is, which a server must say: both or none
     /// @{
-    std::string cert_file{};  ///< PEM: the certificate, and those between it and what the other trusts
-    std::string key_file{};   ///< PEM, without a passphrase
+    std::string cert_file{};      ///< PEM: the certificate, and those between it and what the other trusts
+    std::string key_file{};       ///< PEM, without a passphrase
+    std::string identity_text{};  ///< PEM, instead: what both would hold
     /// @}
     bool only_1_3 = false;                     ///< whether TLS 1.2 is refused as well as all before it
     std::vector<std::string> cipher_suites{};  ///< of TLS 1.2, by IANA's names; none: OpenSSL's choice
@@ -75,5 +76,8 @@ struct Server {
 
 /// Whether a stream is one that these have made, and the other end has proved that it has a host name.
 bool peer_is(const env::Stream& stream, const std::string& name);
+
+/// The URIs in the certificate of such a stream's other end.
+std::vector<std::string> peer_uris(const env::Stream& stream);
 
 }  // namespace discovery::tls

@@ -38,6 +38,7 @@ struct OpenSsl {
   decltype(&::BIO_s_mem) BIO_s_mem;
   decltype(&::BIO_write) BIO_write;
   decltype(&::CRYPTO_free) CRYPTO_free;
+  decltype(&::CRYPTO_memdup) CRYPTO_memdup;
   decltype(&::ERR_clear_error) ERR_clear_error;
   decltype(&::ERR_get_error) ERR_get_error;
   decltype(&::ERR_reason_error_string) ERR_reason_error_string;
@@ -49,6 +50,7 @@ struct OpenSsl {
   decltype(&::EVP_PKEY_CTX_set_rsa_padding) EVP_PKEY_CTX_set_rsa_padding;
   decltype(&::EVP_PKEY_Q_keygen) EVP_PKEY_Q_keygen;
   decltype(&::EVP_PKEY_free) EVP_PKEY_free;
+  decltype(&::EVP_PKEY_get1_encoded_public_key) EVP_PKEY_get1_encoded_public_key;
   decltype(&::EVP_PKEY_get_bits) EVP_PKEY_get_bits;
   decltype(&::EVP_PKEY_is_a) EVP_PKEY_is_a;
   decltype(&::EVP_sha1) EVP_sha1;
@@ -56,6 +58,7 @@ struct OpenSsl {
   decltype(&::EVP_sha384) EVP_sha384;
   decltype(&::EVP_sha512) EVP_sha512;
   decltype(&::GENERAL_NAMES_free) GENERAL_NAMES_free;
+  decltype(&::OBJ_nid2obj) OBJ_nid2obj;
   decltype(&::OPENSSL_cipher_name) OPENSSL_cipher_name;
   decltype(&::OPENSSL_sk_free) OPENSSL_sk_free;
   decltype(&::OPENSSL_sk_new_null) OPENSSL_sk_new_null;
@@ -78,10 +81,13 @@ struct OpenSsl {
   decltype(&::SSL_CTX_set_cipher_list) SSL_CTX_set_cipher_list;
   decltype(&::SSL_CTX_set_default_passwd_cb) SSL_CTX_set_default_passwd_cb;
   decltype(&::SSL_CTX_set_default_verify_paths) SSL_CTX_set_default_verify_paths;
+  decltype(&::SSL_CTX_set_num_tickets) SSL_CTX_set_num_tickets;
   decltype(&::SSL_CTX_set_options) SSL_CTX_set_options;
   decltype(&::SSL_CTX_set_session_id_context) SSL_CTX_set_session_id_context;
   decltype(&::SSL_CTX_set_verify) SSL_CTX_set_verify;
+  decltype(&::SSL_CTX_use_PrivateKey) SSL_CTX_use_PrivateKey;
   decltype(&::SSL_CTX_use_PrivateKey_file) SSL_CTX_use_PrivateKey_file;
+  decltype(&::SSL_CTX_use_certificate) SSL_CTX_use_certificate;
   decltype(&::SSL_CTX_use_certificate_chain_file) SSL_CTX_use_certificate_chain_file;
   decltype(&::SSL_ctrl) SSL_ctrl;
   decltype(&::SSL_do_handshake) SSL_do_handshake;
@@ -103,16 +109,18 @@ struct OpenSsl {
   decltype(&::TLS_method) TLS_method;
   decltype(&::X509V3_EXT_conf_nid) X509V3_EXT_conf_nid;
   decltype(&::X509V3_get_d2i) X509V3_get_d2i;
+  decltype(&::X509_ALGOR_copy) X509_ALGOR_copy;
   decltype(&::X509_EXTENSION_free) X509_EXTENSION_free;
   decltype(&::X509_NAME_add_entry_by_txt) X509_NAME_add_entry_by_txt;
   decltype(&::X509_NAME_get_text_by_NID) X509_NAME_get_text_by_NID;
+  decltype(&::X509_PUBKEY_get0_param) X509_PUBKEY_get0_param;
+  decltype(&::X509_PUBKEY_set0_param) X509_PUBKEY_set0_param;
   decltype(&::X509_REQ_add_extensions) X509_REQ_add_extensions;
   decltype(&::X509_REQ_free) X509_REQ_free;
   decltype(&::X509_REQ_get0_pubkey) X509_REQ_get0_pubkey;
   decltype(&::X509_REQ_get_X509_PUBKEY) X509_REQ_get_X509_PUBKEY;
   decltype(&::X509_REQ_get_extensions) X509_REQ_get_extensions;
   decltype(&::X509_REQ_new) X509_REQ_new;
-  decltype(&::X509_REQ_set_pubkey) X509_REQ_set_pubkey;
   decltype(&::X509_REQ_set_version) X509_REQ_set_version;
   decltype(&::X509_REQ_sign) X509_REQ_sign;
   decltype(&::X509_REQ_verify) X509_REQ_verify;
@@ -128,6 +136,7 @@ struct OpenSsl {
   decltype(&::X509_get0_authority_key_id) X509_get0_authority_key_id;
   decltype(&::X509_get0_pubkey) X509_get0_pubkey;
   decltype(&::X509_get0_subject_key_id) X509_get0_subject_key_id;
+  decltype(&::X509_get_X509_PUBKEY) X509_get_X509_PUBKEY;
   decltype(&::X509_get_ext_by_NID) X509_get_ext_by_NID;
   decltype(&::X509_get_ext_d2i) X509_get_ext_d2i;
   decltype(&::X509_get_serialNumber) X509_get_serialNumber;
@@ -172,5 +181,8 @@ CertificateHandle read_certificate(const OpenSsl& api, const std::string& pem);
 
 /// Which hosts a certificate is for, by name: its common name first, which may be empty.
 std::vector<std::string> hosts_of(const OpenSsl& api, X509* certificate);
+
+/// The URIs that a certificate is for.
+std::vector<std::string> uris_of(const OpenSsl& api, X509* certificate);
 
 }  // namespace discovery::tls

@@ -59,11 +59,11 @@ TEST_CASE("authorizer: a tree of keys is written by whoever may write each of th
     key_prefix "a/" { policy = "write" }
     key "a/b/secret" { policy = "read" }
     key "lone" { policy = "write" })");
-  CHECK(authorizer.allows_writing_keys_below("a/c"));
-  CHECK_FALSE(authorizer.allows_writing_keys_below("a/"));
-  CHECK_FALSE(authorizer.allows_writing_keys_below("a/b/"));
-  CHECK_FALSE(authorizer.allows_writing_keys_below("lone"));
-  CHECK_FALSE(authorizer.allows_writing_keys_below(""));
+  CHECK(authorizer.allows_keys_below(Access::kWrite, "a/c"));
+  CHECK_FALSE(authorizer.allows_keys_below(Access::kWrite, "a/"));
+  CHECK_FALSE(authorizer.allows_keys_below(Access::kWrite, "a/b/"));
+  CHECK_FALSE(authorizer.allows_keys_below(Access::kWrite, "lone"));
+  CHECK_FALSE(authorizer.allows_keys_below(Access::kWrite, ""));
 }
 
 TEST_CASE("authorizer: intentions of all services") {

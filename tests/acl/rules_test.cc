@@ -1,8 +1,12 @@
 #include "lib/acl/rules.h"
 
+#include <algorithm>
+#include <random>
 #include <string>
 
 #include <catch2/catch.hpp>
+
+#include "lib/acl/authorizer.h"
 
 namespace discovery::acl {
 namespace {
@@ -56,6 +60,36 @@ TEST_CASE("acl rules: refusals in Consul's words") {
   CHECK(refusal(R"(session_prefix "a" { policy = "list" })") ==
         R"(Invalid session_prefix policy: &acl.SessionRule{Node:"a", Policy:"list"})");
   CHECK(refusal(R"(operator = "maybe")") == R"(Invalid operator policy: "maybe")");
+}
+
+TEST_CASE("acl rules: a refusal says what was lacking") {
+  const std::string name = GENERATE("", "a/b", "say \"it\" on \"x\\", "lacks permission 'acl:write'");
+  const auto lacking = read_refusal(Identity().denied(Resource::kKey, Access::kList, name).message());
+  CHECK(lacking == Use{"", Resource::kKey, name, false, Access::kList});
+  CHECK_FALSE(read_refusal("Permission denied"));
+  CHECK_FALSE(read_refusal(Identity().denied(Resource::kKey, Access::kRead, "a\r\nb").message()));
+}
+
+TEST_CASE("acl rules: the smallest policy allows what was used, and nothing else") {
+  std::mt19937 random(1);
+  const std::vector<std::string> names = {"a", "ab", "abc", "ac", "b", "b\"c"};
+  for (int round = 0; round < 500; ++round) {
+    Uses uses;
+    for (auto left = 1 + random() % 5; left > 0; --left)
+      uses.push_back({"t", Resource::kKey, names[random() % names.size()], random() % 2 == 0,
+                      random() % 2 == 0 ? Access::kRead : Access::kWrite});
+    const std::string policy = smallest_policies(uses).at("t");
+    const Authorizer learnt(*parse_rules(policy), Authorizer::Default::kDeny);
+    for (const std::string& name : names) {
+      for (const Access access : {Access::kRead, Access::kWrite}) {
+        const bool used = std::any_of(uses.begin(), uses.end(), [&](const Use& use) {
+          return use.access >= access && (use.is_prefix ? name.starts_with(use.name) : name == use.name);
+        });
+        CAPTURE(policy, name);
+        REQUIRE(learnt.allows(Resource::kKey, access, name) == used);
+      }
+    }
+  }
 }
 
 }  // namespace

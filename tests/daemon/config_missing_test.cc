@@ -45,8 +45,6 @@ TEST_CASE("missing: what would only look safe is refused by its key", "[config]"
   const std::pair<const char*, const char*> asked[] = {
       {"retry_join = [\"10.0.0.1\", \"provider=aws tag_key=role\"]", "retry_join: "},
       {"retry_join_wan = [\"provider=gce\"]", "retry_join_wan: "},
-      {"auto_encrypt { allow_tls = true }", "auto_encrypt.allow_tls: "},
-      {"acl { enabled = true } primary_datacenter = \"other\"", "primary_datacenter: "},
       {"tls { grpc { verify_incoming = true } }", "tls.grpc.verify_incoming: "},
   };
   for (const auto& [fragment, beginning] : asked) {
@@ -72,11 +70,18 @@ TEST_CASE("missing: TLS that lacks its files is refused", "[config]") {
   CHECK_THAT(refusal_with(fragment), Catch::StartsWith("tls.") && Catch::Contains("_file"));
 }
 
+TEST_CASE("missing: no certificates are given, nor asked for, without TLS", "[config]") {
+  CHECK_THAT(refusal_with("auto_encrypt { allow_tls = true }"),
+             Catch::Contains("need tls.defaults.cert_file"));
+  CHECK_THAT(refusal_with("server = false auto_encrypt { tls = true }"),
+             Catch::Contains("need tls.defaults.ca_file"));
+}
+
 TEST_CASE("missing: the last word on a key counts, and all keys are named at once", "[config]") {
   CHECK(refusal_of({"-dev", "-hcl", "verify_incoming = true", "-hcl", "verify_incoming = false"}) == "");
   CHECK(refusal_of({"-dev", "-retry-join=provider=x", "-hcl", "retry_join = []"}) != "");  // lists grow
-  const std::string text = refusal_with("retry_join = [\"provider=x\"] auto_encrypt { allow_tls = true }");
-  CHECK_THAT(text, Catch::StartsWith("retry_join: ") && Catch::Contains("\nauto_encrypt.allow_tls: "));
+  const std::string text = refusal_with("retry_join = [\"provider=x\"] retry_join_wan = [\"provider=y\"]");
+  CHECK_THAT(text, Catch::StartsWith("retry_join: ") && Catch::Contains("\nretry_join_wan: "));
 }
 
 TEST_CASE("missing: validate says what the agent would", "[config]") {

@@ -24,6 +24,7 @@ void must(bool holds) {
 }
 
 void read_rules(std::string_view text) {
+  if (const auto lacking = discovery::acl::read_refusal(text)) must(lacking->name.size() < text.size());
   const Result<discovery::acl::Rules> rules = discovery::acl::parse_rules(text);
   if (!rules.ok()) return must(!rules.status().message().empty());
   const Authorizer closed(*rules, Authorizer::Default::kDeny);

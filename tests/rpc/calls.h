@@ -23,6 +23,8 @@ namespace discovery::rpc {
 using namespace std::chrono_literals;
 
 struct Facts final : ServerCalls {
+  Async<model::ReplicationStatus> replication(Call) override { return model::ReplicationStatus(); }
+  Async<acl::Uses> learn(Duration, bool, Call) override { return acl::Uses(); }
   explicit Facts(server::Server& its_server) : server(its_server) {}
 
   model::LogStanding standing() override { return {3ms, 7, 11}; }

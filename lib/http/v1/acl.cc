@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "lib/base/go_format.h"
 #include "lib/base/strings.h"
 #include "lib/codec/json_writer.h"
 #include "lib/codec/record_reader.h"
@@ -164,20 +165,28 @@ void show_token(Request& request, Reply reply, model::GetAclRecord query) {
       });
 }
 
+template <class T>
+void send_value(Reply reply, const T& value) {
+  std::string json = codec::to_json(value, reply.style());
+  std::move(reply).json(std::move(json));
+}
+
 /// Has a change made, and shows the record that came of it, if there is one.
 void change(const Request& request, Reply reply, AclChange asked) {
   const AclKind kind = asked.kind;
   const bool deletes = asked.verb == model::AclVerb::kDelete;
   const bool bootstraps = asked.verb == model::AclVerb::kBootstrap;
+  const bool directs = asked.verb == model::AclVerb::kBeginLogin;
   model::AclCommand command{std::make_shared<const AclChange>(std::move(asked))};
   request.context.backend.apply(std::move(command), request.call())
-      .then([reply = std::move(reply), kind, deletes,
+      .then([reply = std::move(reply), kind, deletes, directs,
              bootstraps](const Result<model::Outcome>& outcome) mutable {
         if (!outcome.ok()) {
           if (!deletes || outcome.status().code() != Code::kNotFound)
             return std::move(reply).fail(outcome.status());
           return std::move(reply).text(404, "Cannot find " + std::string(to_string(kind)) + " to delete");
         }
+        if (directs) return send_value(std::move(reply), model::Labels{{"AuthURL", outcome->id}});
         const auto* records =
             outcome->details ? std::get_if<AclRecords>(&outcome->details->value()) : nullptr;
         if (records == nullptr || records->empty()) return std::move(reply).json("true");
@@ -282,15 +291,11 @@ void describe(Archive& archive, R& body) {
   archive.field("BootstrapSecret", body.secret);
 }
 
-struct LoginBody {
-  std::string method, bearer;
-  model::Labels meta;
-};
-template <class Archive, codec::Described<LoginBody> R>
-void describe(Archive& archive, R& body) {
-  archive.field("AuthMethod", body.method);
-  archive.field("BearerToken", body.bearer);
-  archive.field("Meta", body.meta);
+void login(Request& request, Reply reply, model::LoginRequest::Step step) {
+  if (refuse_without_acls(request, reply)) return;
+  model::LoginRequest body{step};
+  if (read_acl_body(request, reply, "Failed to decode request body", body))
+    change(request, std::move(reply), std::move(body.change));
 }
 
 struct Authorization {
@@ -334,15 +339,13 @@ void acl_bootstrap(Request& request, Reply reply) {
 }
 
 void acl_login(Request& request, Reply reply) {
-  if (refuse_without_acls(request, reply)) return;
-  LoginBody body;
-  if (!read_acl_body(request, reply, "Failed to decode request body", body)) return;
-  AclChange asked;
-  asked.verb = model::AclVerb::kLogin;
-  asked.ids = {std::move(body.method)};
-  asked.bearer = std::move(body.bearer);
-  asked.meta = std::move(body.meta);
-  change(request, std::move(reply), std::move(asked));
+  login(request, std::move(reply), model::LoginRequest::Step::kPlain);
+}
+void acl_oidc_auth_url(Request& request, Reply reply) {
+  login(request, std::move(reply), model::LoginRequest::Step::kAuthUrl);
+}
+void acl_oidc_callback(Request& request, Reply reply) {
+  login(request, std::move(reply), model::LoginRequest::Step::kCallback);
 }
 
 void acl_logout(Request& request, Reply reply) {
@@ -355,21 +358,24 @@ void acl_logout(Request& request, Reply reply) {
 
 void acl_replication(Request& request, Reply reply) {
   if (refuse_without_acls(request, reply)) return;
-  constexpr std::string_view kNever = "0001-01-01T00:00:00Z";
-  std::string json;
-  codec::JsonWriter writer(json, reply.style());
-  writer.begin_object();
-  writer.field("Enabled", false);
-  writer.field("Running", false);
-  writer.field("SourceDatacenter", std::string_view());
-  writer.field("ReplicationType", std::string_view());
-  for (const std::string_view name : {"ReplicatedIndex", "ReplicatedRoleIndex", "ReplicatedTokenIndex"})
-    writer.field(name, 0);
-  writer.field("LastSuccess", kNever);
-  writer.field("LastError", kNever);
-  writer.field("LastErrorMessage", std::string_view());
-  writer.end_object();
-  std::move(reply).json(std::move(json));
+  model::AgentControl* const control = request.context.around.control;
+  if (control == nullptr) return send_value(std::move(reply), model::ReplicationStatus());
+  control->replication(request.call())
+      .then([reply = std::move(reply)](const Result<model::ReplicationStatus>& status) mutable {
+        status.ok() ? send_value(std::move(reply), *status) : std::move(reply).fail(status.status());
+      });
+}
+
+void acl_learn(Request& request, Reply reply) {
+  if (refuse_without_acls(request, reply)) return;
+  const Result<Duration> duration = base::parse_go_duration(request.params.get("duration"));
+  if (!duration.ok()) return std::move(reply).text(400, "Say for how long, as in ?duration=10m");
+  model::AgentControl* const control = request.context.around.control;
+  if (control == nullptr) return std::move(reply).text(500, "nothing controls this agent");
+  control->learn(*duration, request.call()).then([reply = std::move(reply)](Result<acl::Uses> uses) mutable {
+    if (!uses.ok()) return std::move(reply).fail(uses.status(), {.invalid_argument = 400});
+    send_value(std::move(reply), acl::smallest_policies(*std::move(uses)));
+  });
 }
 
 void acl_tokens(Request& request, Reply reply) {

@@ -89,7 +89,7 @@ Result<Duration> read_lock_delay(const codec::Opaque& json) {
 void settle_checks(model::Session& session) {
   if (session.checks.empty()) {
     session.node_checks.emplace();
-  } else if (session.checks == model::Tags{model::kSerfHealth}) {
+  } else if (session.checks.size() == 1 && *session.checks.begin() == model::kSerfHealth) {
     session.checks.clear();
   } else if (!session.node_checks || session.node_checks->empty()) {
     session.checks.clear();

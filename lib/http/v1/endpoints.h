@@ -308,6 +308,12 @@ void acl_bootstrap(Request& request, Reply reply);
 void acl_login(Request& request, Reply reply);
 /// POST /v1/acl/logout: the end of the token that it is asked with.
 void acl_logout(Request& request, Reply reply);
+/// POST /v1/acl/oidc/auth-url
+void acl_oidc_auth_url(Request& request, Reply reply);
+/// POST /v1/acl/oidc/callback
+void acl_oidc_callback(Request& request, Reply reply);
+/// POST /v1/acl/learn?duration= (ours): by accessor ID, the rules that tokens have needed meanwhile.
+void acl_learn(Request& request, Reply reply);
 /// GET /v1/acl/replication: how a datacenter follows the one that leads all others.
 void acl_replication(Request& request, Reply reply);
 /// GET /v1/acl/tokens, policies, roles, auth-methods, binding-rules: all of a kind.

@@ -273,6 +273,10 @@ void send_token(Context& context, Reply reply, PeeringToken token, const Call& c
       [token = std::move(token)](Reply held, const Result<model::Answer>& servers) mutable {
         if (!servers.ok()) return std::move(held).fail(servers.status());
         token.addresses = server_addresses(rows_in<model::ServiceNodes>(*servers));
+        if (servers->shared->filtered())
+          return std::move(held).text(403,
+                                      "Permission denied: a peering token names the servers, which takes "
+                                      "'service:read' on \"consul\" and 'node:read' on them");
         if (token.addresses.empty())
           return std::move(held).text(
               500, "a grpc bind port must be specified in the configuration for all servers");

@@ -1,0 +1,72 @@
+#!/usr/bin/env python3
+"""What closed doors cost: a get of a key with a token of 50 rules and over TLS, each in turns with a plain one; and full handshakes.
+
+    bench/closed.py [--rounds 9]
+
+Needs wrk and openssl (Debian's packages). The agent has one core and the client another; figures are medians of the rounds.
+"""
+
+import argparse
+import glob
+import json
+import os
+import pathlib
+import re
+import statistics
+import subprocess
+import sys
+import tempfile
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../tests/e2e"))
+from agent import DAEMON, Agent, free_ports  # noqa: E402
+
+
+def measure(agent, command, counted):
+    """How many a second, and microseconds of the agent's processor each."""
+    def spent():
+        return sum(int(pathlib.Path(task).read_text().split()[0]) for task in glob.glob(f"/proc/{agent.process.pid}/task/*/schedstat"))
+    before = spent()
+    said = subprocess.check_output(command, text=True)
+    assert "Non-2xx" not in said, said
+    count, seconds = map(float, re.search(counted, said).groups())
+    return count / seconds, (spent() - before) / 1000 / count
+
+
+def get(agent, url, *more):
+    return measure(agent, ["wrk", "-t1", "-c16", "-d1s", *more, url + "/v1/kv/app25/key"], r"(\d+) requests in ([\d.]+)s")
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--rounds", type=int, default=9)
+    rounds = parser.parse_args().rounds
+    os.environ["OPENSSL_CONF"] = os.devnull  # its own choice of curves: with P-384 a handshake takes five times as long
+    own, other = sorted(os.sched_getaffinity(0))[:2]
+    with tempfile.TemporaryDirectory() as folder, open(f"{folder}/log", "w", encoding="utf-8") as log:
+        subprocess.run([DAEMON, "secure", f"{folder}/c", "127.0.0.1"], check=True, stdout=subprocess.DEVNULL)
+        https, pair = free_ports(1)[0], f"{folder}/c/server-1/agent"
+        os.sched_setaffinity(0, {own})
+        plain = Agent(["-dev", "-log-level=err", f'-hcl=tls {{ https {{ cert_file = "{pair}.pem" key_file = "{pair}-key.pem" }} }}'], log, https=https)
+        closed = Agent(["-dev", "-log-level=err", '-hcl=acl { enabled = true default_policy = "deny" tokens { initial_management = "r" default = "r" } }'], log)
+        os.sched_setaffinity(0, {other})
+        try:
+            closed.put("/v1/acl/policy", {"Name": "p", "Rules": "\n".join(f'key_prefix "app{n}/" {{ policy = "read" }}' for n in range(50))})
+            token = json.loads(closed.request(closed.connect(), "PUT", "/v1/acl/token", {"Policies": [{"Name": "p"}]})[1])["SecretID"]
+            for agent in (plain, closed):
+                agent.put("/v1/kv/app25/key", "v" * 100)
+            figures = []
+            for _ in range(rounds):
+                with_token = get(closed, f"http://127.0.0.1:{closed.port}", "-H", f"X-Consul-Token: {token}")
+                bare = get(plain, f"http://127.0.0.1:{plain.port}")
+                over_tls = get(plain, f"https://127.0.0.1:{https}")
+                shaken = measure(plain, ["openssl", "s_time", "-new", "-time", "1", "-connect", f"127.0.0.1:{https}"], r"(\d+) connections in (\d+) real")
+                figures.append((bare[1], with_token[1] / bare[1], over_tls[0] / bare[0], shaken[1], 1e6 / shaken[1]))
+        finally:
+            plain.process.kill()
+            closed.process.kill()
+    print("a get takes {:.1f} us, with a token {:.2f} times that; over TLS the rate is {:.2f} times the plain one\n"
+          "a full handshake takes {:.0f} us: {:.0f} a second on one core".format(*map(statistics.median, zip(*figures))))
+
+
+if __name__ == "__main__":
+    main()

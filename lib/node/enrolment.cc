@@ -1,0 +1,409 @@
+#include "lib/node/enrolment.h"
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "lib/base/and_then.h"
+#include "lib/base/encoding.h"
+#include "lib/base/go_format.h"
+#include "lib/base/strings.h"
+#include "lib/codec/json_writer.h"
+#include "lib/env/asio_env.h"
+#include "lib/health/web_request.h"
+#include "lib/tls/certificate.h"
+
+namespace discovery::node {
+namespace {
+
+constexpr std::size_t kLongestPem = std::size_t{1} << 20;
+
+/// Who is admitted by auto_config.
+struct Introductions {
+  model::AuthMethodPtr method;
+  std::vector<std::string> assertions;
+};
+
+/// The stanza has the keys of a jwt auth method, with underscores, and durations as texts.
+Introductions read_authorizer(const hcl::Value& stanza) {
+  Introductions read;
+  hcl::Value::Object config = stanza.as_object() != nullptr ? *stanza.as_object() : hcl::Value::Object();
+  for (hcl::Member& member : config) {
+    std::erase(member.key, '_');
+    if (member.key.ends_with("leeway") && member.value.as_string() != nullptr) {
+      if (const auto leeway = base::parse_go_duration(*member.value.as_string()); leeway.ok())
+        member.value = hcl::Value(std::int64_t{leeway->count()});
+    }
+  }
+  std::erase_if(config, [&](const hcl::Member& member) {
+    if (member.key != "claimassertions" || member.value.as_list() == nullptr)
+      return member.key == "allowreuse";
+    for (const hcl::Value& one : *member.value.as_list()) auth::to_text(one, read.assertions.emplace_back());
+    return true;
+  });
+  read.method = std::make_shared<const model::AuthMethod>(model::AuthMethod{
+      .type = std::string(auth::kJwt), .config = {hcl::to_json(hcl::Value(std::move(config)))}});
+  return read;
+}
+
+/// It will be signed by the servers' own right.
+Status check_applicant(const rpc::Application& application) {
+  const Result<tls::RequestedNames> names = tls::read_signing_request(application.request);
+  if (!names.ok()) return names.status();
+  const auto id = names->uris.size() == 1 ? model::parse_spiffe_id(names->uris[0]) : std::nullopt;
+  if (id && id->kind == model::SpiffeId::Kind::kAgent && id->name == application.node) return {};
+  return invalid_argument("the certificate signing request is not for the agent " +
+                          base::go_quote(application.node));
+}
+
+model::Command signing(std::string request) {
+  return model::AuthorityCommand{std::make_shared<const model::AuthorityChange>(
+      model::AuthorityChange{.verb = model::AuthorityVerb::kSign, .request = std::move(request)})};
+}
+
+std::vector<std::string> configured_roots(env::Files& files, const agent::Config& config) {
+  const agent::TlsStanza tls = config.tls.complete(config.tls.internal_rpc);
+  std::vector<std::string> paths = {tls.ca_file}, roots;
+  if (const auto names = files.list(tls.ca_path); names.ok() && !tls.ca_path.empty()) {
+    for (const std::string& name : *names) paths.push_back(tls.ca_path + "/" + name);
+  }
+  // Certificates only: a key may lie beside them.
+  constexpr std::string_view kBegin = "-----BEGIN CERTIFICATE-----", kEnd = "-----END CERTIFICATE-----";
+  for (const std::string& path : paths) {
+    const Result<std::string> text = files.read(path, kLongestPem);
+    for (std::size_t end = 0; text.ok();) {
+      const std::size_t begin = text->find(kBegin, end);
+      end = text->find(kEnd, begin);
+      if (end == std::string::npos) break;
+      roots.push_back(text->substr(begin, end + kEnd.size() - begin) + "\n");
+    }
+  }
+  return roots;
+}
+
+/// Whoever signs it fills in the trust domain.
+Result<tls::SigningRequest> own_request(const agent::Config& config) {
+  std::vector<std::string> hosts = {"localhost", "127.0.0.1", "::1"};
+  for (const auto* more : {&config.auto_encrypt.dns_san, &config.auto_encrypt.ip_san,
+                           &config.auto_config.dns_sans, &config.auto_config.ip_sans})
+    hosts.insert(hosts.end(), more->begin(), more->end());
+  return tls::make_signing_request("spiffe://unknown/agent/client/dc/" + config.datacenter + "/id/" +
+                                       base::percent_encode(config.node_name),
+                                   hosts);
+}
+
+std::string issued_folder(const agent::Config& config) { return config.data_dir + "/auto-config"; }
+std::string identity_file(const agent::Config& config) { return issued_folder(config) + "/agent.pem"; }
+
+Duration longer(Duration pause) {
+  return std::clamp<Duration>(2 * pause, std::chrono::milliseconds(250), IssuedCertificate::kSpread);
+}
+
+}  // namespace
+
+// --- a server's part ---------------------------------------------------------------------------------------
+
+Status Admissions::check(const agent::Config& config) {
+  if (!config.auto_config.authorizes) return {};
+  const Status status = auth::check_method(*read_authorizer(config.auto_config.authorizer).method);
+  return status.ok() ? status : invalid_argument("auto_config.authorization.static: " + status.message());
+}
+
+Admissions::Admissions(Parts parts) : parts_(parts), calls_(parts.env), retry_(parts.env.make_timer()) {
+  model::Read read;
+  read.consistency = Consistency::kStale;
+  roots_ = parts_.server.watch(model::GetAuthority{}, read, *this);
+}
+
+void Admissions::on_answer(const model::Answer& authority) {
+  AgentTls::Issued issued;
+  for (const model::AuthorityPtr& one : std::get<model::Authorities>(authority.value())) {
+    for (const model::CaRoot& root : one->roots) issued.roots += root.root_cert + "\n";
+  }
+  const Status status = parts_.tls.take(parts_.config, std::move(issued));
+  if (status.ok()) return retry_->cancel();
+  parts_.env.log().write(Level::kError, "agent.tls",
+                         "the mesh's roots are not trusted yet: " + status.message());
+  retry_->start(IssuedCertificate::kSpread, [this, authority] { on_answer(authority); });
+}
+
+void Admissions::accept(std::unique_ptr<env::Stream> stream) {
+  calls_.answer(std::move(stream), std::bind_front(&Admissions::admit, this));
+}
+
+template <class T, class Next>
+Async<rpc::Admission> Admissions::then(Async<T> first, Next next) {
+  return base::and_then<rpc::Admission>(
+      std::move(first),
+      [life = std::weak_ptr(life_), next = std::move(next)](T value) mutable -> Async<rpc::Admission> {
+        if (life.expired()) return Status(Code::kCancelled, "the server is stopping");
+        return next(std::move(value));
+      });
+}
+
+Async<rpc::Admission> Admissions::admit(const rpc::Application& application) {
+  const agent::Config& config = parts_.config;
+  if (!application.datacenter.empty() && application.datacenter != config.datacenter)
+    return invalid_argument("this server is in the datacenter " + config.datacenter +
+                            ": give the agent the same");
+  if (!application.configures) {
+    if (config.auto_encrypt.allow_tls) return certify(application, application.proof);
+    return invalid_argument("AutoEncrypt.AllowTLS must be enabled in order to use this endpoint");
+  }
+  if (!config.auto_config.authorizes) return invalid_argument("Auto Config is disabled");
+  const Introductions wanted = read_authorizer(config.auto_config.authorizer);
+  return then(parts_.server.logins().prove(wanted.method, application.proof),
+              [this, application, wanted](const auth::Proven& who) -> Async<rpc::Admission> {
+                for (const std::string& assertion : wanted.assertions) {
+                  if (!auth::holds(assertion, application.node, who))
+                    return Status(Code::kPermissionDenied, "Permission denied: Failed JWT claim assertion");
+                }
+                if (Status status = check_applicant(application); !status.ok()) return status;
+                return then(certify(application, parts_.server.access().server_token()),
+                            std::bind_front(&Admissions::add_token, this));
+              });
+}
+
+Async<rpc::Admission> Admissions::certify(const rpc::Application& application, const std::string& token) {
+  return then(parts_.server.apply(signing(application.request), {.token = token}),
+              [this, node = application.node](const model::Outcome& issued) {
+                return then(parts_.server.query(model::GetAuthority{}, {}), [this, node, issued](
+                                                                                model::Answer authority) {
+                  return rpc::Admission{settings(node), std::get<model::Names>(issued.details->value()).at(0),
+                                        issued.index, std::move(authority),
+                                        configured_roots(parts_.env.files(), parts_.config)};
+                });
+              });
+}
+
+Async<rpc::Admission> Admissions::add_token(rpc::Admission admission) {
+  if (!parts_.config.acl.enabled) return admission;
+  const std::string& node = admission.settings.node_name;
+  auto change = std::make_shared<model::AclChange>();
+  change->records = {std::make_shared<const model::AclToken>(
+      model::AclToken{.description = "Auto Config Token for Node " + base::go_quote(node),
+                      .node_identities = {{node, parts_.config.datacenter}},
+                      .local = true})};
+  auto made = parts_.server.apply(model::AclCommand{std::move(change)},
+                                  {.token = parts_.server.access().server_token()});
+  return then(std::move(made), [admission = std::move(admission)](const model::Outcome& outcome) mutable {
+    admission.settings.acl.tokens.agent =
+        std::get<model::AclTokenPtr>(std::get<model::AclRecords>(outcome.details->value()).at(0))->secret;
+    return std::move(admission);
+  });
+}
+
+rpc::AgentSettings Admissions::settings(const std::string& node) const {
+  const agent::Config& config = parts_.config;
+  const agent::TlsStanza tls = config.tls.complete(config.tls.internal_rpc);
+  rpc::AgentSettings settings{config.datacenter, config.primary_datacenter, node};
+  settings.acl = {config.acl.enabled, config.acl.enable_key_list_policy,
+                  base::format_go_duration(config.acl.token_ttl), config.acl.down_policy,
+                  config.acl.default_policy};
+  settings.tls = {true, *tls.verify_server_hostname, tls.tls_cipher_suites,
+                  tls.tls_min_version.ends_with('3') ? "tls13" : "tls12"};
+  if (parts_.pools.encrypted())
+    settings.gossip.encryption =
+        rpc::AgentSettings::Encryption{base::encode_base64(parts_.pools.primary_key()),
+                                       config.encrypt_verify_incoming, config.encrypt_verify_outgoing};
+  for (const auto& [name, member] : parts_.pools.lan_members()) {
+    if (member.status == gossip::Member::Status::kAlive && gossip::read_server(name, member.tags()))
+      settings.gossip.retry_join.push_back(gossip::to_endpoint(member.address).to_string());
+  }
+  return settings;
+}
+
+// --- a client agent's part ---------------------------------------------------------------------------------
+
+Status IssuedCertificate::start() {
+  if (!parts_.config.auto_config.enabled) return {};  // it hurries once a server is known
+  const Result<std::string> kept = parts_.env.files().read(identity_file(parts_.config), kLongestPem);
+  return kept.ok() && !kept->empty() ? use(*kept) : kept.status();
+}
+
+void IssuedCertificate::hurry() {
+  if (parts_.config.auto_encrypt.tls && issuer_.empty()) renew_in(pause_ = {});
+}
+
+void IssuedCertificate::renew_in(Duration pause) {
+  timer_->start(pause, [this] { renew(); });
+}
+
+void IssuedCertificate::renew() {
+  const agent::Config& config = parts_.config;
+  const Result<tls::SigningRequest> made = own_request(config);
+  if (!made.ok()) return take(made.status());
+  const std::string& token =
+      config.acl.tokens.agent.empty() ? config.acl.tokens.default_token : config.acl.tokens.agent;
+  if (config.auto_encrypt.tls) {  // which works with one that has expired, too
+    return calls_.ask(
+        parts_.tls.dial(config.datacenter, AgentTls::kHandshakeTimeout, rpc::Protocol::kEnrolment),
+        parts_.server(), {.datacenter = config.datacenter, .proof = token, .request = made->request},
+        [this, key = made->private_key](const Result<rpc::Admission>& admission) {
+          admission.ok() ? take(key + admission->certificate) : take(admission.status());
+        });
+  }
+  parts_.backend.apply(signing(made->request), {.token = token})
+      .then(
+          [this, life = std::weak_ptr(life_), key = made->private_key](const Result<model::Outcome>& issued) {
+            if (life.expired()) return;
+            issued.ok() ? take(key + std::get<model::Names>(issued->details->value()).at(0))
+                        : take(issued.status());
+          });
+}
+
+void IssuedCertificate::take(const Result<std::string>& identity) {
+  const bool is_first = issuer_.empty();
+  Status status = identity.ok() ? use(*identity) : identity.status();
+  if (status.ok() && parts_.config.auto_config.enabled)
+    status = parts_.env.files().replace(identity_file(parts_.config), *identity);
+  if (!status.ok()) {
+    parts_.env.log().write(Level::kWarn, "agent.tls",
+                           "no new certificate for this agent: " + status.message());
+    return renew_in(pause_ = longer(pause_));
+  }
+  pause_ = {};
+  parts_.env.log().write(Level::kInfo, "agent.tls", "this agent has a new certificate");
+  if (is_first) parts_.certified();
+}
+
+Status IssuedCertificate::use(const std::string& identity) {
+  const Result<tls::CertificateFacts> facts = tls::inspect_certificate(identity);
+  if (!facts.ok()) return facts.status();
+  if (Status status = parts_.tls.take(parts_.config, {.identity = identity}); !status.ok()) return status;
+  issuer_ = facts->issuer_key_id;
+  const Duration tenth = (facts->not_after - facts->not_before) / 10;
+  const auto due = facts->not_before + 6 * tenth + parts_.env.random().below(3 * tenth);
+  renew_in(std::max<Duration>(due - parts_.env.clock().wall(), kSpread));  // its clock may be far ahead
+  if (!roots_) roots_ = parts_.backend.watch(model::GetAuthority{}, {}, *this);
+  return {};
+}
+
+void IssuedCertificate::on_answer(const model::Answer& authority) {
+  for (const model::AuthorityPtr& one : std::get<model::Authorities>(authority.value())) {
+    const model::CaRoot* const root = one->active_root();
+    if (root == nullptr || root->signing_key_id == root_) continue;
+    root_ = root->signing_key_id;
+    if (root_ != issuer_) renew_in(parts_.env.random().below(kSpread));
+  }
+}
+
+// --- before its start --------------------------------------------------------------------------------------
+
+namespace {
+
+std::string as_file(const rpc::AgentSettings& settings) {
+  constexpr codec::FieldOptions kIfSaid{.omit_empty = true};
+  std::string json;
+  codec::JsonWriter writer(json, codec::JsonStyle::kPretty);
+  const auto stanza = [&](std::string_view name) {
+    writer.key(name);
+    writer.begin_object();
+  };
+  writer.begin_object();
+  writer.field("primary_datacenter", settings.primary_datacenter, kIfSaid);
+  writer.field("retry_join", settings.gossip.retry_join);
+  if (const auto& encryption = settings.gossip.encryption) {
+    writer.field("encrypt", encryption->key);
+    writer.field("encrypt_verify_incoming", encryption->verify_incoming);
+    writer.field("encrypt_verify_outgoing", encryption->verify_outgoing);
+  }
+  stanza("acl");
+  writer.field("enabled", settings.acl.enabled);
+  writer.field("default_policy", settings.acl.default_policy, kIfSaid);
+  writer.field("down_policy", settings.acl.down_policy, kIfSaid);
+  writer.field("token_ttl", settings.acl.token_ttl, kIfSaid);
+  writer.field("enable_key_list_policy", settings.acl.enable_key_list_policy);
+  writer.field("tokens", base::Labels{{"agent", settings.acl.tokens.agent}});
+  writer.end_object();
+  stanza("tls");
+  stanza("defaults");
+  writer.field("verify_server_hostname", settings.tls.verify_server_hostname);
+  writer.field("tls_cipher_suites", settings.tls.cipher_suites, kIfSaid);
+  writer.field("tls_min_version", settings.tls.min_version, kIfSaid);
+  for (int open = 3; open > 0; --open) writer.end_object();
+  return json;
+}
+
+/// Runs the loop until `begin(done)` is done.
+template <class T, class Begin>
+Result<T> run_until(env::AsioEnv& loop, Begin begin) {
+  std::optional<Result<T>> result;
+  loop.post([&] { begin([&result](Result<T> value) { result = std::move(value); }); });
+  while (!result) loop.run_some(std::chrono::milliseconds(100));
+  return *std::move(result);
+}
+
+/// Each address of each server once.
+Result<rpc::Admission> ask_servers(env::AsioEnv& loop, const agent::Config& config, AgentTls& tls,
+                                   const rpc::Application& application) {
+  rpc::Enrolments calls(loop);
+  const auto dial = tls.dial(config.datacenter, AgentTls::kHandshakeTimeout, rpc::Protocol::kEnrolment);
+  std::string why;
+  for (const std::string& server : config.auto_config.server_addresses) {
+    auto where = health::split_host_port(server);
+    if (!where.ok()) where = std::pair(server, static_cast<std::uint16_t>(config.ports.server));
+    const auto found =
+        run_until<std::vector<std::string>>(loop, [&](auto done) { loop.resolve(where->first, done); });
+    if (!found.ok()) why += "; " + server + ": " + found.status().message();
+    for (const std::string& address : found.ok() ? *found : std::vector<std::string>()) {
+      auto admission = run_until<rpc::Admission>(loop, [&](auto done) {
+        calls.ask(dial, env::Endpoint{address, where->second}.to_string(), application, done);
+      });
+      if (admission.ok()) return admission;
+      why += "; " + address + ": " + admission.status().message();
+    }
+  }
+  return Status(Code::kUnavailable, "no server has admitted this agent yet" + why);
+}
+
+bool is_still_valid(env::Env& env, const agent::Config& config) {
+  const Result<std::string> kept = env.files().read(identity_file(config), kLongestPem);
+  if (!kept.ok() || kept->empty()) return kept.ok();
+  const auto facts = tls::inspect_certificate(*kept);
+  return facts.ok() && facts->not_after > env.clock().wall() + 2 * IssuedCertificate::kSpread;
+}
+
+}  // namespace
+
+Result<std::string> fetch_configuration(const agent::Config& config, const Environment& environment) {
+  const auto made = env::AsioEnv::create(environment);
+  if (!made.ok()) return made.status();
+  env::AsioEnv& loop = **made;
+  env::Files& files = loop.files();
+  std::string file = issued_folder(config) + "/agent.json";
+  if (is_still_valid(loop, config)) return file;
+
+  const agent::AutoConfig& wanted = config.auto_config;
+  if (wanted.intro_token.empty() && wanted.intro_token_file.empty())
+    return invalid_argument("auto_config needs intro_token, intro_token_file or CONSUL_INTRO_TOKEN");
+  if (Status status = files.make_directory(issued_folder(config)); !status.ok()) return status;
+  AgentTls tls(loop);
+  if (Status status = tls.take(config, {}); !status.ok()) return status;
+  const Result<tls::SigningRequest> own = own_request(config);
+  if (!own.ok()) return own.status();
+  for (Duration pause = longer({});; pause = longer(pause)) {
+    const auto proof = wanted.intro_token.empty() ? files.read(wanted.intro_token_file, auth::kMaxToken)
+                                                  : wanted.intro_token;
+    if (!proof.ok()) return proof.status();
+    const auto admission = ask_servers(
+        loop, config, tls,
+        {true, config.datacenter, config.node_name, std::string(base::trim(*proof)), own->request});
+    if (admission.ok()) {
+      Status status =
+          files.replace(file, as_file(admission->settings));  // first: the other one says that both are there
+      if (status.ok())
+        status =
+            files.replace(identity_file(config),
+                          admission->certificate.empty() ? "" : own->private_key + admission->certificate);
+      if (!status.ok()) return status;
+      return file;
+    }
+    loop.log().write(Level::kWarn, "agent.auto_config", admission.status().message());
+    const auto timer = loop.make_timer();
+    (void)run_until<Unit>(loop, [&](auto done) { timer->start(pause, [done] { done(Unit()); }); });
+  }
+}
+
+}  // namespace discovery::node

@@ -1,0 +1,238 @@
+#!/usr/bin/env python3
+"""Every endpoint, kind of DNS question and RPC method, at a client agent and at a server, against no token, an unknown one,
+those that lack one right, and one with just the rights that rights.txt names. What the tables of routes and methods have
+and that file has not is a failure. Then what refusals say, and attacks that such agents have seen.
+
+    tests/e2e/rights.py
+
+Exits with 1, and says what was otherwise, if something was.
+"""
+
+import functools
+import glob
+import http.client
+import json
+import pathlib
+import re
+import select
+import socket
+import string
+import subprocess
+import sys
+import tempfile
+
+from agent import DAEMON, PATIENCE, eventually, free_ports
+from closed_doors import ROOT, STRANGER, routes
+from cluster import ADDRESSES, Server, expect
+from rpc import pack, unpack
+
+
+def rows():
+    for line in pathlib.Path(__file__).with_suffix(".txt").read_text(encoding="utf-8").splitlines():
+        if line and not line.startswith("#"):
+            request, rights, body = (line.split(" | ") + [""])[:3]
+            way, what = request.split(" ", 1)
+            for one in what.split() if way == "RPC" else [what]:
+                yield way, one, rights, body
+
+
+def not_in_the_table():
+    patterns = dict(routes())
+    covered = {(way, max((p for p in patterns if what.startswith(p)), key=len, default=what)) for way, what, _, _ in rows()}
+    wanted = {(method, pattern) for pattern, methods in patterns.items() for method in methods}
+    # These endpoints look at the method themselves, and know no such one.
+    wanted -= {(method, "/v1/agent/check/") for method in ("PUT", "POST", "DELETE")} | {("POST", "/v1/query/")}
+    for source in glob.glob("lib/rpc/*"):
+        wanted |= {("RPC", name) for name in re.findall(r'"([A-Z]\w+\.[A-Z]\w+)"', pathlib.Path(source).read_text(encoding="utf-8"))}
+    return sorted(wanted - covered)
+
+
+def ask(agent, token, method, path, body="", headers=None):
+    connection = http.client.HTTPConnection(agent.address, agent.http, timeout=PATIENCE)
+    connection.request(method, path, body, {"X-Consul-Token": token, **(headers or {})})
+    answer = connection.getresponse()
+    text = b""
+    if answer.status != 200 or not re.search("/(monitor|stream|live)", path):
+        text = answer.read()
+    while answer.status == 200 and "/live" in path and b'"watch"' not in text:
+        text += answer.readline()
+    connection.close()
+    return answer.status, text.decode(errors="replace"), answer.headers
+
+
+class Visit:
+    """One agent, asked with many tokens."""
+
+    def __init__(self, agent, port, request):
+        self.agent, self.port = agent, port
+        self.names = {"AGENT": f"hidden-{agent.number}", "NONE": STRANGER, "REQUEST": json.dumps(request)[1:-1]}
+
+    def root(self, method, path, body=None):
+        status, text, _ = ask(self.agent, ROOT, method, path, json.dumps(body) if body is not None else "")
+        return json.loads(text) if status == 200 and text else None
+
+    def fill(self):
+        """Something of each kind, unless it is there."""
+        put, names = functools.partial(self.root, "PUT"), self.names
+        node, check = {"Node": "hidden", "Address": "10.0.0.1"}, {"CheckID": "hidden", "Name": "hidden", "Status": "passing"}
+        put("/v1/catalog/register", {**node, "Service": {"Service": "hidden", "Port": 1, "Tags": ["tag"], "Connect": {"Native": True}},
+                                     "Check": {**check, "ServiceID": "hidden"}})
+        put("/v1/catalog/register", {**node, "Service": {"Service": "hidden-gate", "Kind": "ingress-gateway", "Port": 2}})
+        put("/v1/agent/service/register", {"Name": "hidden", "Check": {**check, "TTL": "1h"}})
+        put("/v1/agent/check/pass/hidden")
+        for maintained in ("maintenance", "service/maintenance/hidden"):
+            put(f"/v1/agent/{maintained}?enable=false")
+        put("/v1/config", {"Kind": "service-defaults", "Name": "hidden", "Expose": {"Paths": [{"Path": "/hidden"}]}})
+        put("/v1/config", {"Kind": "ingress-gateway", "Name": "hidden-gate", "Listeners": [{"Port": 3, "Services": [{"Name": "hidden"}]}]})
+        put("/v1/config", {"Kind": "exported-services", "Name": "default", "Services": [{"Name": "hidden", "Consumers": [{"Peer": "p"}]}]})
+        put("/v1/connect/intentions/exact?source=a&destination=hidden", {"Action": "allow"})
+        for name, listed, method, path, body in (
+                ("POLICY", "acl/policies", "PUT", "acl/policy", {"Name": "hidden"}), ("ROLE", "acl/roles", "PUT", "acl/role", {"Name": "hidden"}),
+                ("TOKEN", "acl/tokens", "PUT", "acl/token", {"Description": "hidden"}),
+                ("QUERY", "query", "POST", "query", {"Name": "hidden", "Service": {"Service": "hidden"}}),
+                ("SESSION", "session/list", "PUT", "session/create", {"Name": "hidden", "Node": "hidden", "NodeChecks": [], "LockDelay": "1ms"}),
+                ("INTENTION", "connect/intentions", "POST", "connect/intentions", {"Description": "old", "SourceName": "a", "DestinationName": "old", "Action": "deny"})):
+            keys = [key for key in body if key.endswith("Name")] or ["Description"]
+            there = [row for row in self.root("GET", "/v1/" + listed) if all(row[key] == body[key] for key in keys)]
+            row = there[0] if there else self.root(method, "/v1/" + path, body)
+            names[name] = row.get("ID") or row["AccessorID"]
+        eventually("the key is locked", lambda: put(f"/v1/kv/hidden?acquire={names['SESSION']}", "v"))
+
+    @functools.cache
+    def token(self, *rights):
+        rules = ""
+        for right in rights:
+            resource, access, name = (right.split(":") + ["hidden"])[:3]
+            if resource in ("acl", "keyring", "mesh", "operator", "peering"):
+                rules += f'{resource} = "{access}"\n'
+            elif resource == "intention":
+                rules += f'service "{name}" {{ policy = "read" intentions = "{access}" }}\n'
+            else:
+                rules += f'{resource} "{name}" {{ policy = "{access}" }}\n'
+        policy = self.root("PUT", "/v1/acl/policy", {"Name": f"p{self.agent.number}-" + re.sub(r"\W", "-", "-".join(rights)), "Rules": rules})
+        return self.root("PUT", "/v1/acl/token", {"Policies": [{"ID": policy["ID"]}]})["SecretID"]
+
+    def call(self, token, method, body):
+        arguments = {"Datacenter": "dc1", "Token": token, **json.loads(body or "{}")}
+        if method in ("ConfigEntry.Apply", "ConfigEntry.Delete"):
+            arguments = pack("service-defaults") + pack(arguments)
+        with socket.create_connection((self.agent.address, self.port), PATIENCE) as line:
+            line.sendall(b"\x00" + pack({"ServiceMethod": method, "Seq": 1}) + pack(arguments))
+            data = b""
+            while piece := line.recv(65536):
+                data += piece
+                try:
+                    head, at = unpack(data)
+                    return 500 if head["Error"] else 200, head["Error"] or repr(unpack(data, at)[0])
+                except IndexError:
+                    continue
+        return 0, "no answer"
+
+    def look_up(self, token, question):
+        self.root("PUT", "/v1/agent/token/dns", {"Token": token})
+        found = subprocess.check_output(["dig", "+short", "+tcp", f"@{self.agent.address}", "-p", str(self.agent.dns), *question.split()], text=True)
+        return 200 if found else 403, found
+
+    def check(self, way, what, rights, body):
+        """Yields what is wrong."""
+        what, rights, body = (string.Template(text).substitute(self.names) for text in (what, rights, body))
+        words = rights.split()
+        needed = [word for word in words if ":" in word]
+        lacking = [needed[:at] + [right.replace(":read", ":deny").replace(":write", ":read")] + needed[at + 1:] for at, right in enumerate(needed)]
+        callers = [("no token", "", "open" in words)]
+        if "open" not in words:
+            callers += [("an unknown token", STRANGER, False), *((fewer, self.token(*fewer), False) for fewer in lacking),
+                        (needed, self.token(*needed), bool(needed))]
+        for who, token, may in callers:
+            status, text = (self.call(token, what, body) if way == "RPC" else self.look_up(token, what) if way == "DNS"
+                            else ask(self.agent, token, way, what, body)[:2])
+            refused = status in (401, 403) or (status != 404 and re.search("Permission denied|(?<!exist: )ACL not found", text))
+            if may:
+                good = not refused and status == int(next(filter(str.isdigit, words), 200)) and ("~" not in words or "hidden" in text)
+            else:
+                good = refused or ("~" in words and "hidden" not in text)
+            if not good:
+                yield f"{way} {what} at {self.names['AGENT']} with {who}: {status} {text[:150]!r}"
+
+
+def check_teaching(visit):
+    agent, reader = visit.agent, visit.token("key:read")
+    headers = ask(agent, reader, "PUT", "/v1/kv/hidden")[2]
+    expect(f"a refusal names the rule: {headers}", headers["X-Discovery-Denied-By"] == f'key "hidden" {{ policy = "read" }} in the policy "p{agent.number}-key-read"')
+    expect(f"and its cure: {headers}", headers["X-Discovery-Would-Allow"] == 'key "hidden" { policy = "write" }')
+    headers = ask(agent, "", "DELETE", "/v1/kv/a/?recurse")[2]
+    expect(f"strangers learn nothing of policies: {headers}", "X-Discovery-Denied-By" not in headers and headers["X-Discovery-Would-Allow"].startswith('key_prefix "a/"'))
+    ask(agent, "", "GET", f"/v1/kv/other?token={reader}")
+    log = pathlib.Path(agent.log)
+    eventually("the log explains it", lambda: re.search("/v1/kv/other.*the default policy", log.read_text(encoding="utf-8")))
+    expect("without the token", reader not in log.read_text(encoding="utf-8"))
+
+    generous = visit.root("PUT", "/v1/acl/token", {"Policies": [{"Name": "global-management"}]})
+    expect("no token deletes itself", "not permitted" in ask(agent, generous["SecretID"], "DELETE", "/v1/acl/token/" + generous["AccessorID"])[1])
+    with subprocess.Popen([DAEMON, "acl", "learn", "-duration=2s", f"-accessor-id={generous['AccessorID']}", f"-http-addr={agent.address}:{agent.http}"],
+                          env={"CONSUL_HTTP_TOKEN": ROOT}, stdout=subprocess.PIPE, text=True) as learning:
+        while learning.poll() is None:
+            for method, path in (("PUT", "kv/app/a"), ("GET", "kv/app/b"), ("GET", "kv/app/?recurse"), ("GET", "agent/self")):
+                ask(agent, generous["SecretID"], method, "/v1/" + path)
+        learnt = learning.stdout.read().splitlines()[1:]
+    expect(f"what a token did is its policy: {learnt}", learnt == [f'agent "hidden-{agent.number}" {{ policy = "read" }}',
+                                                                   'key_prefix "app/" { policy = "read" }', 'key "app/a" { policy = "write" }'])
+
+
+def check_attacks(visit):
+    agent, owner = visit.agent, visit.token("service:write:probe")
+
+    def register(token, **check):
+        return ask(agent, token, "PUT", "/v1/agent/service/register", json.dumps({"Name": "probe", "Check": {"Interval": "1s", **check}}))
+
+    def output():
+        return eventually("the check has run", lambda: visit.root("GET", "/v1/agent/checks")["service:probe"]["Output"])
+
+    with socket.create_server(("127.0.0.1", 0)) as lure, socket.create_server(("127.0.0.1", 0)) as inner:
+        lure_url, inner_url = (f"http://127.0.0.1:{one.getsockname()[1]}/" for one in (lure, inner))
+        expect("a stranger sends the agent nowhere", register("", HTTP=inner_url)[0] == 403)
+        expect("nobody has it run programs", "Scripts are disabled" in register(ROOT, Args=["true"])[1])
+        register(owner, HTTP=lure_url, DisableRedirects=True)
+        lure.settimeout(PATIENCE)
+        with lure.accept()[0] as line:
+            expect("a check carries no token", not re.search(f"{ROOT}|{owner}", line.recv(4096).decode()))
+            line.sendall(f"HTTP/1.1 302 Found\r\nLocation: {inner_url}\r\nContent-Length: 0\r\n\r\n".encode())
+            expect("nor follows where it was told not to", "302" in output() and not select.select([inner], [], [], 0)[0])
+    for url, said in ((f"http://{agent.address}:{agent.http}/v1/kv/hidden", "403"), ("file:///etc/passwd", "unsupported protocol")):
+        visit.root("PUT", "/v1/agent/service/deregister/probe")
+        register(owner, HTTP=url)
+        expect(f"a check reads nothing from {url}: {output()}", said in output())
+    visit.root("PUT", "/v1/agent/service/deregister/probe")
+    rebound = {"Host": "evil.example.com", "Origin": "http://evil.example.com"}
+    expect("a page whose name leads here reads nothing", ask(agent, "", "GET", "/v1/kv/hidden", headers=rebound)[0] == 403)
+
+
+def main():
+    wrong = [f"{way} {what} is not in rights.txt" for way, what in not_in_the_table()]
+    with tempfile.TemporaryDirectory(prefix="rights-") as folder:
+        request = subprocess.check_output(
+            ["openssl", "req", "-new", "-newkey", "rsa:2048", "-noenc", "-keyout", f"{folder}/key", "-subj", "/",
+             "-addext", "subjectAltName=URI:spiffe://a/agent/client/dc/dc1/id/hidden"], text=True, stderr=subprocess.DEVNULL)
+        ports = free_ports(5)
+        closed = f'-hcl=enable_debug = true ui_config {{ enabled = true }} acl {{ enabled = true default_policy = "deny" tokens {{ initial_management = "{ROOT}" agent = "{ROOT}" }} }}'
+        server = Server(folder, 0, ports, ["-server", "-bootstrap", "-node=hidden-0", closed])
+        client = Server(folder, 1, ports, [f"-retry-join={ADDRESSES[0]}", "-node=hidden-1", closed])
+        try:
+            eventually("both are in the catalog", lambda: len(client.read(f"/v1/catalog/nodes?token={ROOT}") or []) == 2)
+            for agent in (client, server):
+                visit = Visit(agent, ports[2], request)
+                check_teaching(visit)
+                check_attacks(visit)
+                for row in rows():
+                    if row[0] != "RPC" or agent is server:
+                        visit.fill()
+                        wrong += visit.check(*row)
+        finally:
+            server.kill()
+            client.kill()
+            print("\n".join(wrong) or f"rights: {len(list(rows()))} rows")
+    sys.exit(bool(wrong))
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,82 @@
+#include "lib/server/access_control.h"
+
+#include <optional>
+
+#include <catch2/catch.hpp>
+
+#include "lib/env/sim_env.h"
+#include "lib/server/server.h"
+
+namespace discovery::server {
+namespace {
+
+struct ClosedServer {
+  ClosedServer() {
+    REQUIRE(server.start().ok());
+    // Whatever token the first one's caller brings.
+    root = secret_of(change({.verb = model::AclVerb::kBootstrap}));
+  }
+  static ServerOptions options() {
+    ServerOptions closed;
+    closed.node.name = "one";
+    closed.acl = {.enabled = true, .default_allow = false};
+    return closed;
+  }
+  template <class T>
+  T wait_for(Async<T> operation) {
+    std::optional<Result<T>> result;
+    operation.then([&](Result<T> value) { result = std::move(value); });
+    REQUIRE(world.run_until([&] { return result.has_value(); }, std::chrono::seconds(5)));
+    REQUIRE(result->status().message() == "");
+    return **result;
+  }
+  model::Outcome change(model::AclChange wanted) {
+    return wait_for(server.apply(
+        model::AclCommand{std::make_shared<const model::AclChange>(std::move(wanted))}, {.token = root}));
+  }
+  template <class Record>
+  model::Outcome set(const Record& record) {
+    return change({.kind = model::kAclKind<Record>, .records = {std::make_shared<const Record>(record)}});
+  }
+  static std::string secret_of(const model::Outcome& made) {
+    return std::get<model::AclTokenPtr>(std::get<model::AclRecords>(made.details->value()).at(0))->secret;
+  }
+
+  env::Simulation world{1};
+  Server server{world.add_env("one"), options(), std::make_unique<MemoryLog>("10.0.0.1:8300")};
+  std::string root = "unknown";
+};
+
+TEST_CASE_METHOD(ClosedServer, "A thousand tokens of ten roles cost ten evaluations", "[acl]") {
+  for (int instance = 100; instance < 200; ++instance) {
+    model::RegisterCommand entity;
+    entity.node = "n" + std::to_string(instance);
+    entity.address = "10.0.0.2";
+    entity.service.emplace().name = "web";
+    wait_for(server.apply(entity, {.token = server.access().server_token()}));
+  }
+  std::vector<std::string> secrets;
+  for (int role = 10; role < 20; ++role) {
+    const std::string name = "n" + std::to_string(role);
+    set(model::AclPolicy{
+        .name = name,
+        .rules = R"(service "web" { policy = "read" } node_prefix ")" + name + R"(" { policy = "read" })"});
+    set(model::AclRole{.name = name, .policies = {{"", name}}});
+    for (int token = 0; token < 100; ++token)
+      secrets.push_back(secret_of(set(model::AclToken{.roles = {{"", name}}})));
+  }
+  const std::uint64_t before = server.query_statistics().evaluations;
+  model::ListServiceHealth query;
+  query.service = "web";
+  for (std::size_t at = 0; at < secrets.size(); ++at) {
+    model::Read read;
+    read.call.token = secrets[at];
+    const auto rows = std::get<model::CheckServiceNodes>(wait_for(server.query(query, read)).value());
+    REQUIRE(rows.size() == 10);
+    REQUIRE(rows[0].node->name == "n" + std::to_string(100 + at / 100 * 10));
+  }
+  CHECK(server.query_statistics().evaluations - before == 10);
+}
+
+}  // namespace
+}  // namespace discovery::server
