@@ -60,17 +60,20 @@ endfunction()
 set(lean_sources "")
 set(lean_beginnings
     "(api|auth|client|hcl|http2|http/live|mesh|node|remote|tls)/"
-    "agent/(config|definition_store|guarded_agent|local_checks|node_events|sidecar)"
+    "acl/rules"
+    "agent/(anti_entropy|config|definition_store|guarded_agent|local_checks|local_sync|node_events|sidecar)"
     "filter/expression"
     "gossip/"
-    "health/(active|grpc|http2)_"
-    "metrics/pusher"
-    "http/(site|v1/(acl|agent|connect|debug|intentions|mesh|operator|peering|query|ui))"
+    "health/"
+    "dns/forwarder"
+    "env/(asio_process|log_tap)"
+    "metrics/"
+    "http/(feeds|site|v1/(acl|agent|connect|debug|intentions|mesh|operator|peering|query|ui))"
     "model/(acl|api_gateway|authority|config|discovery_chain|event|gateway|intention)"
     "model/(local_agent|peering|prepared_query|session|shape|topology)"
     "raft/(host_parts|router|snapshot)"
     "rpc/([a-z_]*method|enrolment|grpc|port|sharing|snapshots)"
-    "server/(autopilot|decisions|logins|replication|server_archives|upkeep)"
+    "server/(autopilot|decisions|logins|replication|upkeep)"
     "state/(acl|cluster|config|gateways|mesh_reads|prepared_queries)")
 foreach(beginning IN LISTS lean_beginnings)
   set(matching ${library_sources})
@@ -82,6 +85,7 @@ list(REMOVE_ITEM library_sources ${lean_sources})
 
 discovery_library_objects(discovery_objects ${library_sources} ${public_headers})
 discovery_library_objects(discovery_lean ${lean_sources})
+target_compile_options(discovery_objects PRIVATE "$<$<CONFIG:Release>:${discovery_for_speed}>")
 target_compile_options(discovery_lean PRIVATE ${discovery_for_size})
 foreach(hidden discovery_objects discovery_lean)
   target_compile_definitions(${hidden} PRIVATE DISCOVERY_STATIC) # to export nothing

@@ -27,6 +27,8 @@ target_compile_options(discovery_flags INTERFACE -ffunction-sections -fdata-sect
 set(discovery_for_size $<$<CONFIG:Release>:-Os>)
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
   list(APPEND discovery_for_size $<$<CONFIG:Release>:-mstringop-strategy=libcall>)
+  # Fast code likewise, and without the padding and the second unwind tables that make it a twentieth larger.
+  set(discovery_for_speed -mstringop-strategy=libcall -fno-align-jumps -fno-align-labels -fno-reorder-blocks-and-partition)
 endif()
 
 if(DISCOVERY_SANITIZE)
