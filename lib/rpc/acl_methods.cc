@@ -178,6 +178,7 @@ template <LoginStep kStep>
 void write_login(std::string& out, const model::Command& command, const Call& call) {
   LoginArguments arguments{call, {kStep, change_in(command)}};
   arguments.auth.change.ids.resize(1);
+  arguments.call.token.clear();  // Consul's servers refuse a login that brings one, even an agent's default
   codec::append_msgpack(out, arguments);
 }
 

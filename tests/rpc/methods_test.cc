@@ -6,6 +6,7 @@
 
 #include <catch2/catch.hpp>
 
+#include "lib/model/acl.h"
 #include "lib/rpc/server_connection.h"
 #include "tests/rpc/captures.h"
 #include "tests/rpc/difference.h"
@@ -44,7 +45,8 @@ TEST_CASE("Questions of Consul's agents are read, and asked by us the same way",
     REQUIRE(question.ok());
     CHECK(question->query.index() == method->kind);
     const QueryMethod* asked = method_of(question->query);
-    if (asked == nullptr) continue;  // we do not ask so
+    if (asked == nullptr) continue;                              // we do not ask so
+    if (head.method == kAuthorityConfiguration) asked = method;  // the second of two calls
     std::string again;
     asked->write_arguments(again, question->query, question->read);
     const Result<Question> twice = asked->read_arguments(again);
@@ -142,6 +144,16 @@ TEST_CASE("A message that is too long is refused before it has come", "[rpc][mes
   std::copy(head.begin(), head.end(), reader.room().begin());
   reader.filled(head.size());
   CHECK_FALSE(reader.next().ok());
+}
+
+TEST_CASE("A login brings no token to the servers", "[rpc][methods]") {
+  model::AclChange change;
+  change.verb = model::AclVerb::kLogin;
+  const model::Command login = model::AclCommand{std::make_shared<const model::AclChange>(change)};
+  std::string arguments;
+  method_of(login)->write_arguments(arguments, login, {.token = "the default"});
+  CHECK(arguments.find("Auth") != std::string::npos);
+  CHECK(arguments.find("the default") == std::string::npos);
 }
 
 }  // namespace

@@ -73,7 +73,8 @@ TEST_CASE("What pages show of all nodes, and whom the mesh trusts", "[rpc][servi
     return a.of == b.of && a.number == b.number;
   }));
   CHECK(std::get<model::KvEntries>(calls.ask(model::ListLockedKeys{})->value()).empty());
-  const auto authority = std::get<model::Authorities>(calls.ask(model::GetAuthority{})->value()).at(0);
+  const auto authority =
+      std::get<model::Authorities>(calls.ask(model::GetAuthority{.with_configuration = true})->value()).at(0);
   CHECK(authority->active_root() != nullptr);
   CHECK(authority->config.cluster_id.size() == 36);
   CHECK(authority->config.config.json.find("LeafCertTTL") != std::string::npos);
