@@ -359,11 +359,14 @@ void acl_logout(Request& request, Reply reply) {
 void acl_replication(Request& request, Reply reply) {
   if (refuse_without_acls(request, reply)) return;
   model::AgentControl* const control = request.context.around.control;
-  if (control == nullptr) return send_value(std::move(reply), model::ReplicationStatus());
-  control->replication(request.call())
-      .then([reply = std::move(reply)](const Result<model::ReplicationStatus>& status) mutable {
-        status.ok() ? send_value(std::move(reply), *status) : std::move(reply).fail(status.status());
-      });
+  auto send = [reply = std::move(reply)](Result<model::ReplicationStatus> status) mutable {
+    if (!status.ok()) return std::move(reply).fail(status.status());
+    for (std::string* time : {&status->last_success, &status->last_error})
+      if (time->empty()) *time = "0001-01-01T00:00:00Z";  // Go's "never"
+    send_value(std::move(reply), *status);
+  };
+  if (control == nullptr) return send(model::ReplicationStatus());
+  control->replication(request.call()).then(std::move(send));
 }
 
 void acl_learn(Request& request, Reply reply) {
