@@ -106,7 +106,7 @@ TEST_CASE("lock: a program whose lock is lost is ended", "[cli][lock]") {
                             out.path() + "; while :; do sleep 0.05; done";
   const auto run =
       run_cli(agent, {"lock", "-verbose", "p",
-                      "sh -c '" + inner + "' & trap 'wait; exit 7' TERM; while :; do sleep 0.05; done"});
+                      "trap 'wait; exit 7' TERM; sh -c '" + inner + "' & while :; do sleep 0.05; done"});
   CHECK(run.code == 0);
   CHECK(run.out.find("Lock lost, killing child\nTerminating child pid ") != std::string::npos);
   CHECK(run.out.find("Child terminated\n") != std::string::npos);
@@ -116,10 +116,14 @@ TEST_CASE("lock: a program whose lock is lost is ended", "[cli][lock]") {
 TEST_CASE("lock: failures of the agent are borne for a while", "[cli][lock]") {
   Agent agent;
   agent.on_each(kPath, {{404, "", "1"}, {500, "No cluster leader", ""}, {200, lock_of("s-1"), ""}});
-  CHECK(run_cli(agent, {"lock", "-verbose", "p", "sleep 1.3"}).out.find("lost") == std::string::npos);
-  agent.on_each(kPath, {{404, "", "1"}, {500, "No cluster leader", ""}, {200, lock_of("s-1"), ""}});
-  CHECK(run_cli(agent, {"lock", "-verbose", "-monitor-retry=0", "p", "sleep 10"}).out.find("Lock lost") !=
-        std::string::npos);
+  // An agent for each: the last question of one run would take an answer of the next.
+  SECTION("by default") {
+    CHECK(run_cli(agent, {"lock", "-verbose", "p", "sleep 1.3"}).out.find("lost") == std::string::npos);
+  }
+  SECTION("unless told otherwise") {
+    CHECK(run_cli(agent, {"lock", "-verbose", "-monitor-retry=0", "p", "sleep 10"}).out.find("Lock lost") !=
+          std::string::npos);
+  }
 }
 
 TEST_CASE("lock: what cannot be had", "[cli][lock]") {

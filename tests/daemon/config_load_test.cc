@@ -245,21 +245,18 @@ TEST_CASE("flags of what is not there yet are taken with a warning") {
 }
 
 TEST_CASE("keys of what is not there yet are taken with one warning each") {
-  const Strings warnings = warnings_of({"-dev", "-hcl", "acl { tokens { replication = \"root\" } }", "-hcl",
-                                        "acl { tokens { replication = \"root\" } } segments = [] "
+  const Strings warnings = warnings_of({"-dev", "-hcl", "protocol = 3", "-hcl",
+                                        "segments = [] "
                                         "server_rejoin_age_max = \"80h\" protocol = 3"});
-  for (const char* key : {"acl.tokens.replication", "server_rejoin_age_max", "protocol"}) {
+  for (const char* key : {"server_rejoin_age_max", "protocol"}) {
     INFO(key);
     CHECK(std::count(warnings.begin(), warnings.end(),
                      "config key \"" + std::string(key) + "\" is accepted but not in force yet") == 1);
   }
-  CHECK(warnings.size() == 3);
+  CHECK(warnings.size() == 2);
 }
 
 TEST_CASE("keys that mean nothing here say why") {
-  CHECK(warnings_of({"-dev", "-hcl", "enable_debug = true"}) ==
-        Strings{"config key \"enable_debug\" has no effect: there are no profiles of Go's to serve; perf(1) "
-                "shows where time goes"});
   CHECK(warnings_of({"-dev"}).empty());
   const Strings circonus = warnings_of({"-dev", "-hcl", "telemetry { circonus_api_token = \"x\" }"});
   REQUIRE(circonus.size() == 1);

@@ -210,11 +210,16 @@ TEST_CASE("The log's form is Consul's type, and MessagePack with Consul's names"
   command.key = "k";
   command.value = "v";
   command.index = 3;
-  // {Op: "set", DirEnt: {Key: "k", Flags: 0, Value: "v", Session: "", ModifyIndex: 3}}
-  CHECK(encode(command) ==
-        "\x02\x82\xa2Op\xa3set\xa6"
-        "DirEnt\x85\xa3Key\xa1k\xa5"
-        "Flags\x00\xa5Value\xa1v\xa7Session\xa0\xabModifyIndex\x03"s);
+  // {Op: "set", DirEnt: {Key: "k", Value: "v", ModifyIndex: 3}}
+  const std::string frozen =
+      "\x02\x82\xa2Op\xa3set\xa6"
+      "DirEnt\x83\xa3Key\xa1k\xa5Value\xa1v\xabModifyIndex\x03"s;
+  CHECK(encode(command) == frozen);
+  const std::string with_zeros =
+      "\x02\x82\xa2Op\xa3set\xa6"
+      "DirEnt\x85\xa3Key\xa1k\xa5"
+      "Flags\x00\xa5Value\xa1v\xa7Session\xa0\xabModifyIndex\x03"s;
+  CHECK(encode(*decode_command(with_zeros)) == frozen);  // as earlier versions wrote it
   CHECK(encode(ReapTombstonesCommand{9}) == "\x05\x82\xa2Op\xa4reap\xa9ReapIndex\x09"s);
   CHECK(encode(UpdateCoordinatesCommand{}) == "\x86\x90"s);  // who does not know it may leave it out
   CHECK(encode(full_registration())[0] == '\x00');

@@ -50,7 +50,7 @@ struct Teller {
   std::string operator()(const model::GatewayInstances&) const { return {}; }
   template <class Record>
   std::string operator()(const std::vector<std::shared_ptr<const Record>>& records) const {
-    if constexpr (requires { Record{}; }) {
+    if constexpr (requires(codec::JsonWriter & writer, const Record& record) { describe(writer, record); }) {
       return codec::to_json(records);
     } else {
       return std::to_string(records.size());
