@@ -21,14 +21,16 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../
 from agent import DAEMON, Agent, free_ports  # noqa: E402
 
 
-def measure(agent, command, counted):
+def measure(agent, command, counted, clients=1):
     """How many a second, and microseconds of the agent's processor each."""
     def spent():
         return sum(int(pathlib.Path(task).read_text().split()[0]) for task in glob.glob(f"/proc/{agent.process.pid}/task/*/schedstat"))
     before = spent()
-    said = subprocess.check_output(command, text=True)
+    running = [subprocess.Popen(command, stdout=subprocess.PIPE, text=True) for _ in range(clients)]
+    said = "".join(client.communicate()[0] for client in running)
     assert "Non-2xx" not in said, said
-    count, seconds = map(float, re.search(counted, said).groups())
+    results = re.findall(counted, said)
+    count, seconds = sum(float(one) for one, _ in results), float(results[0][1])
     return count / seconds, (spent() - before) / 1000 / count
 
 
@@ -59,7 +61,7 @@ def main():
                 with_token = get(closed, f"http://127.0.0.1:{closed.port}", "-H", f"X-Consul-Token: {token}")
                 bare = get(plain, f"http://127.0.0.1:{plain.port}")
                 over_tls = get(plain, f"https://127.0.0.1:{https}")
-                shaken = measure(plain, ["openssl", "s_time", "-new", "-time", "1", "-connect", f"127.0.0.1:{https}"], r"(\d+) connections in (\d+) real")
+                shaken = measure(plain, ["openssl", "s_time", "-new", "-time", "1", "-connect", f"127.0.0.1:{https}"], r"(\d+) connections in (\d+) real", clients=8)
                 figures.append((bare[1], with_token[1] / bare[1], over_tls[0] / bare[0], shaken[1], 1e6 / shaken[1]))
         finally:
             plain.process.kill()
