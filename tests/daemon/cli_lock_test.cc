@@ -91,16 +91,21 @@ TEST_CASE("lock: what a program's failure means", "[cli][lock]") {
         "Error starting handler: exec: \"no-such-program\": executable file not found in $PATH\n");
 }
 
-TEST_CASE("lock: a program whose lock is lost is ended", "[cli][lock]") {
-  Agent agent;
-  const TemporaryFile out("out", "");
-  const auto ready = [&out] {
+/// Holds an answer back until the program runs: one whose lock is lost before is never started.
+auto once_ready(const TemporaryFile& out) {
+  return [&out] {
     const auto end = std::chrono::steady_clock::now() + 20s;
     while (out.content().find("ready") == std::string::npos && std::chrono::steady_clock::now() < end) {
       std::this_thread::sleep_for(10ms);
     }
   };
-  agent.on_each(kPath, {{404, "", "1"}, {200, lock_of("s-1"), "5"}, {200, lock_of("other"), "6", ready}});
+}
+
+TEST_CASE("lock: a program whose lock is lost is ended", "[cli][lock]") {
+  Agent agent;
+  const TemporaryFile out("out", "");
+  agent.on_each(kPath,
+                {{404, "", "1"}, {200, lock_of("s-1"), "5"}, {200, lock_of("other"), "6", once_ready(out)}});
   // What it has started goes with it: else two would be at work.
   const std::string inner = "trap \"echo ended >>" + out.path() + "; exit\" TERM; echo ready >>" +
                             out.path() + "; while :; do sleep 0.05; done";
@@ -114,15 +119,18 @@ TEST_CASE("lock: a program whose lock is lost is ended", "[cli][lock]") {
 }
 
 TEST_CASE("lock: failures of the agent are borne for a while", "[cli][lock]") {
+  const TemporaryFile out("out", "");
+  const std::string begin = "echo ready >>" + out.path() + "; ";
   Agent agent;
-  agent.on_each(kPath, {{404, "", "1"}, {500, "No cluster leader", ""}, {200, lock_of("s-1"), ""}});
-  // An agent for each: the last question of one run would take an answer of the next.
+  agent.on_each(kPath,
+                {{404, "", "1"}, {500, "No cluster leader", "", once_ready(out)}, {200, lock_of("s-1"), ""}});
   SECTION("by default") {
-    CHECK(run_cli(agent, {"lock", "-verbose", "p", "sleep 1.3"}).out.find("lost") == std::string::npos);
+    CHECK(run_cli(agent, {"lock", "-verbose", "p", begin + "sleep 1.3"}).out.find("lost") ==
+          std::string::npos);
   }
   SECTION("unless told otherwise") {
-    CHECK(run_cli(agent, {"lock", "-verbose", "-monitor-retry=0", "p", "sleep 10"}).out.find("Lock lost") !=
-          std::string::npos);
+    CHECK(run_cli(agent, {"lock", "-verbose", "-monitor-retry=0", "p", begin + "sleep 10"})
+              .out.find("Lock lost") != std::string::npos);
   }
 }
 
