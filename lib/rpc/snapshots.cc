@@ -135,7 +135,17 @@ class Snapshots::Session : public std::enable_shared_from_this<Session> {
     written_ += piece.size();
     if (!piece.empty()) return write(piece);
     stream_->shutdown_send();
-    end();
+    bytes_ = std::string();
+    linger();
+  }
+
+  /// Until the other end has finished too, or the time of the last write is up. Closing with anything unread,
+  /// such as the farewell of TLS, resets the connection, and what is still on its way is lost.
+  void linger() {
+    stream_->read_some(piece_, [this](const Result<std::size_t>& size) {
+      const auto self = shared_from_this();
+      size.ok() && *size > 0 ? linger() : end();
+    });
   }
 
   void write(std::string_view piece) {

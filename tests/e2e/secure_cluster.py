@@ -106,7 +106,7 @@ def check(root, agents, ports, https):
     web = json.loads(made[2])["SecretID"]
     for name, status in (("web", 200), ("db", 403)):
         expect(f"web's token registers {name}", client.ask("PUT", f"/v1/agent/service/register?token={web}", json.dumps({"Name": name}))[0] == status)
-    for verb in ("save", "restore"):
+    for verb in ["save"] * 20 + ["restore"]:  # the client's farewell comes with its request or behind it, as it happens
         run(root, "snapshot", verb, f"-http-addr={client.address}:{client.http}", "-token-file=management.token", "state.snap")
     check_port(root, agents[0], ports[2])
     check_https(root, agents[0], https, token)
