@@ -7,10 +7,8 @@ Needs wrk and openssl (Debian's packages). The agent has one core and the client
 """
 
 import argparse
-import glob
 import json
 import os
-import pathlib
 import re
 import statistics
 import subprocess
@@ -23,15 +21,13 @@ from agent import DAEMON, Agent, free_ports  # noqa: E402
 
 def measure(agent, command, counted, clients=1):
     """How many a second, and microseconds of the agent's processor each."""
-    def spent():
-        return sum(int(pathlib.Path(task).read_text().split()[0]) for task in glob.glob(f"/proc/{agent.process.pid}/task/*/schedstat"))
-    before = spent()
+    before = agent.processor_us()
     running = [subprocess.Popen(command, stdout=subprocess.PIPE, text=True) for _ in range(clients)]
     said = "".join(client.communicate()[0] for client in running)
     assert "Non-2xx" not in said, said
     results = re.findall(counted, said)
     count, seconds = sum(float(one) for one, _ in results), float(results[0][1])
-    return count / seconds, (spent() - before) / 1000 / count
+    return count / seconds, (agent.processor_us() - before) / count
 
 
 def get(agent, url, *more):

@@ -3,6 +3,7 @@
 import http.client
 import json
 import os
+import pathlib
 import socket
 import subprocess
 import time
@@ -37,11 +38,11 @@ def eventually(what, condition, limit=PATIENCE):
 class Agent:
     """One life of an agent. Ports that are not given are free ones."""
 
-    def __init__(self, arguments, log, **ports):
+    def __init__(self, arguments, log, program=DAEMON, **ports):
         found = dict(zip(("http", "dns", "server", "serf_lan", "serf_wan"), free_ports(5)), **ports)
         self.port, self.dns = found["http"], found["dns"]
         flags = [f"-{name.replace('_', '-')}-port={port}" for name, port in found.items()]
-        self.process = subprocess.Popen([DAEMON, "agent", "-bind=127.0.0.1", "-grpc-port=-1", *flags, *arguments],
+        self.process = subprocess.Popen([program, "agent", "-bind=127.0.0.1", "-grpc-port=-1", *flags, *arguments],
                                         stdout=log, stderr=log)
         try:
             eventually("the agent answers", self._answers)
@@ -75,6 +76,11 @@ class Agent:
 
     def get(self, path):
         return json.loads(self.request(self.connect(), "GET", path)[1])
+
+    def processor_us(self):
+        """What its threads have used so far."""
+        tasks = pathlib.Path(f"/proc/{self.process.pid}/task").glob("*/schedstat")
+        return sum(int(task.read_text().split()[0]) for task in tasks) / 1000
 
     def end(self, sig):
         self.process.send_signal(sig)
