@@ -64,7 +64,7 @@ Node::Node(env::Env& env, NodeOptions options, Consumer& consumer, Transport* tr
       again_(env.make_timer()),
       later_(env),
       disk_(env.make_waiting_workers(1)),
-      snapshot_worker_(env.make_workers(1)) {}
+      snapshot_worker_(env.make_waiting_workers(1)) {}
 
 Node::~Node() {
   ending_ = true;

@@ -174,7 +174,7 @@ Server::Server(env::Env& env, ServerOptions options, std::unique_ptr<ReplicatedL
       logins_(env, machine_.store(), options_.datacenter,
               [this](model::Command command) { return apply_here(std::move(command), {}); }),
       tidying_(env.make_timer()),
-      archivist_(env.make_workers(kMaxArchives)),
+      archivist_(env.make_waiting_workers(kMaxArchives)),
       stepping_down_(env.make_timer()),
       route_(env, *this, options_.dial),
       log_(std::move(log)) {}

@@ -14,6 +14,7 @@ import http.client
 import json
 import os
 import random
+import select
 import shutil
 import signal
 import subprocess
@@ -240,6 +241,30 @@ def damage(folder, log, chance, rounds):
     return "cut and damaged files"
 
 
+def large_snapshot(folder, log, chance, _rounds):
+    """Others are served while one is made, on a single processor too."""
+    cores = os.sched_getaffinity(0)
+    os.sched_setaffinity(0, {min(cores)})
+    agent = start(folder, log)
+    os.sched_setaffinity(0, cores)
+    try:
+        for key in range(128):
+            agent.put(f"/v1/kv/{key}", base64.b85encode(chance.randbytes(32_000)).decode() * 12)
+        download = agent.connect()
+        download.request("GET", "/v1/snapshot")
+        served = 0
+        while not select.select([download.sock], [], [], 0)[0]:
+            agent.put("/v1/agent/service/register", {"Name": "web", "Port": served % 1000})
+            served += 1
+        assert served > 3, "registrations have waited for the snapshot"
+        archive = download.getresponse().read()
+        download.request("PUT", "/v1/snapshot", archive)
+        assert download.getresponse().status == 200, "it cannot be restored"
+    finally:
+        agent.end(signal.SIGKILL)
+    return f"a snapshot of {len(archive) >> 20} MB keeps nobody waiting"
+
+
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--rounds", type=int, default=10)
@@ -247,7 +272,7 @@ def main():
     parser.add_argument("--only", default="")
     options = parser.parse_args()
     print(f"durable: seed {options.seed}", flush=True)
-    for scenario in (kills, copies, disks, full_disk, damage):
+    for scenario in (kills, copies, disks, full_disk, damage, large_snapshot):
         if options.only not in scenario.__name__:
             continue
         with tempfile.TemporaryDirectory() as folder, open(os.path.join(folder, "log"), "ab") as log:
