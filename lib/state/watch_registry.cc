@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include <absl/container/flat_hash_set.h>
+
 namespace discovery::state {
 
 WatchRegistry::~WatchRegistry() = default;
@@ -98,10 +100,15 @@ void WatchRegistry::notify_all() {
   tell();
 }
 
-/// Tells each of those that were collected once.
+/// Tells each of those that were collected once, in that order: their addresses differ from run to run.
 void WatchRegistry::tell() {
-  std::sort(notifying_.begin(), notifying_.end());
-  notifying_.erase(std::unique(notifying_.begin(), notifying_.end()), notifying_.end());
+  if (notifying_.size() > 1) {
+    absl::flat_hash_set<Watcher*> seen;
+    seen.reserve(notifying_.size());
+    for (Watcher*& watcher : notifying_) {
+      if (!seen.insert(watcher).second) watcher = nullptr;
+    }
+  }
   // A watcher may end other subscriptions while it is told; remove() blanks those out here.
   for (std::size_t at = 0; at < notifying_.size(); ++at) {
     if (Watcher* watcher = std::exchange(notifying_[at], nullptr); watcher != nullptr) watcher->on_touched();

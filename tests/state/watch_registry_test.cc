@@ -44,6 +44,19 @@ TEST_CASE("a commit tells exactly those whom it concerns", "[state][watch]") {
   REQUIRE(web.calls == 1);
 }
 
+TEST_CASE("the order in which watchers are told does not follow their addresses", "[state][watch]") {
+  const auto first = GENERATE(std::size_t{0}, std::size_t{1});
+  WatchRegistry registry;
+  std::vector<Recorder> watchers(2);
+  std::string told;
+  watchers[first].then = [&] { told += 'a'; };
+  watchers[1 - first].then = [&] { told += 'b'; };
+  const auto a = registry.subscribe(touched({{Topic::kKey, "a"}}), watchers[first]);
+  const auto b = registry.subscribe(touched({{Topic::kKey, "b"}}), watchers[1 - first]);
+  registry.notify(touched({{Topic::kKey, "a"}, {Topic::kKey, "b"}, {Topic::kKey, "a"}}));
+  CHECK(told == "ab");
+}
+
 TEST_CASE("keys wake their prefixes, deleted prefixes wake all below", "[state][watch]") {
   WatchRegistry registry;
   const std::vector<std::pair<Topic, std::string>> watched = {{Topic::kKey, "app/a"},
