@@ -44,29 +44,28 @@ Status take(std::string_view& message, RequestHead& head) { return codec::take_m
 Status take(std::string_view& message, ResponseHead& head) { return codec::take_msgpack(message, head); }
 
 std::span<char> MessageReader::room() {
-  const std::size_t size = std::clamp(missing_, kLeastRoom, kMostRoom);
-  bytes_.resize(size_ + size);
-  return std::span(bytes_).subspan(size_);
+  bytes_.erase(0, begin_);
+  end_ -= std::exchange(begin_, 0);
+  bytes_.resize(end_ + std::clamp(missing_, kLeastRoom, kMostRoom));
+  return std::span(bytes_).subspan(end_);
 }
 
 void MessageReader::filled(std::size_t bytes) {
-  size_ += bytes;
-  bytes_.resize(size_);
+  end_ += bytes;
+  bytes_.resize(end_);
 }
 
 Result<std::optional<std::string>> MessageReader::next() {
-  const Result<std::size_t> missing = scanner_.scan(std::string_view(bytes_).substr(0, size_));
+  const Result<std::size_t> missing = scanner_.scan(std::string_view(bytes_).substr(begin_, size()));
   if (!missing.ok()) return missing.status();
   missing_ = *missing;
-  if (size_ + missing_ > max_bytes_ + kMostRoom) return invalid_argument("a message that is too long");
+  if (size() + missing_ > max_bytes_ + kMostRoom) return invalid_argument("a message that is too long");
   if (missing_ > 0) return std::optional<std::string>();
-  const std::size_t end = scanner_.size();
-  scanner_ = raft::ValueScanner(kValues);
-  std::string rest = bytes_.substr(end, size_ - end);
-  std::string message = std::exchange(bytes_, std::move(rest));
-  message.resize(end);
-  size_ = bytes_.size();
-  return std::optional(std::move(message));
+  const std::size_t length = std::exchange(scanner_, raft::ValueScanner(kValues)).size();
+  if (length < bytes_.size())
+    return std::optional(bytes_.substr(std::exchange(begin_, begin_ + length), length));
+  end_ = 0;  // it is all that there is, and nobody writes behind it
+  return std::optional(std::exchange(bytes_, {}));
 }
 
 // --- server connection -------------------------------------------------------------------------------------

@@ -57,20 +57,21 @@ class MessageReader {
  public:
   explicit MessageReader(std::size_t max_bytes) : max_bytes_(max_bytes) {}
 
-  /// Room for what comes next; valid until filled(), which says how much of it has.
+  /// Room for what comes next; valid until filled(), which says how much of it has, whatever next() takes
+  /// meanwhile.
   std::span<char> room();
   void filled(std::size_t bytes);
   /// The next message; none while it is not whole. kInvalidArgument: this is no message, or too long.
   Result<std::optional<std::string>> next();
   /// What is there and was not taken.
-  std::size_t size() const noexcept { return size_; }
+  std::size_t size() const noexcept { return end_ - begin_; }
 
  private:
   static constexpr std::uint64_t kValues = 2;
 
   const std::size_t max_bytes_;
-  std::string bytes_;
-  std::size_t size_ = 0;
+  std::string bytes_;  ///< what was taken, what was not, and the room
+  std::size_t begin_ = 0, end_ = 0;
   std::size_t missing_ = 0;
   raft::ValueScanner scanner_{kValues};
 };

@@ -130,7 +130,7 @@ class Service::Caller : public std::enable_shared_from_this<Caller> {
       stop_ = std::stop_source();
       read.call.stop = stop_.get_token();
     }
-    message_ = {};
+    std::string().swap(message_);
     service_.backend_.query(std::move(question->query), std::move(read))
         .then([weak = weak_from_this(), method = &method,
                showing = std::move(showing)](const Result<model::Answer>& answered) {
@@ -162,7 +162,7 @@ class Service::Caller : public std::enable_shared_from_this<Caller> {
   void change(const ChangeMethod& method, std::string_view arguments) {
     Result<Change> wanted = method.read_arguments(arguments);
     if (!wanted.ok()) return fail(wanted.status(), Then::kClose);
-    message_ = {};
+    std::string().swap(message_);
     const Losing losing = losing_of(wanted->command);
     service_.backend_.apply(std::move(wanted->command), std::move(wanted->call))
         .then([weak = weak_from_this(), method = &method, losing](const Result<model::Outcome>& outcome) {
@@ -230,8 +230,8 @@ class Service::Caller : public std::enable_shared_from_this<Caller> {
       const auto self = shared_from_this();
       if (!status.ok()) return end();
       service_.outgoing_.remove(std::exchange(outgoing_, 0));
-      message_ = {};
-      reply_ = {};
+      std::string().swap(message_);
+      std::string().swap(reply_);
       busy_ = false;
       if (then == Then::kClose) {
         closing_ = true;

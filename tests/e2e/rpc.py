@@ -136,12 +136,26 @@ def test_by_hand(address, port):
     check("the connection goes on", caller.call("Status.Ping"), {})
 
 
+def test_calls_ahead_of_their_turn(address, port):
+    with socket.create_connection((address, port), PATIENCE) as connection:
+        connection.sendall(b"\x00")
+        answered = 0
+        for _ in range(50):
+            connection.sendall(5 * (pack({"ServiceMethod": "Status.Ping", "Seq": 1}) + pack({})))
+            received = b""
+            while received.count(b"Status.Ping") < 5 and (piece := connection.recv(65536)):
+                received += piece
+            answered += received.count(b"Status.Ping")
+        check("calls that come five at a time are all answered", answered, 250)
+
+
 def main():
     with tempfile.TemporaryDirectory() as folder, open(folder + "/log", "wb") as log:
         port, = free_ports(1)
         agent = Agent(["-server", "-bootstrap", f"-data-dir={folder}/data"], log, server=port)
         try:
             test_by_hand("127.0.0.1", port)
+            test_calls_ahead_of_their_turn("127.0.0.1", port)
         finally:
             agent.end(signal.SIGKILL)
 

@@ -13,6 +13,7 @@
 #include "lib/model/describe_records.h"
 #include "lib/model/intention.h"
 #include "lib/model/prepared_query.h"
+#include "lib/rpc/server_connection.h"
 #include "tests/rpc/calls.h"
 
 namespace discovery::rpc {
@@ -296,6 +297,21 @@ TEST_CASE("Configuration entries, intentions and queries over the wire", "[rpc][
   CHECK(std::get<model::PreparedQueries>(calls.ask(model::GetPreparedQuery{query->id})->value())
             .at(0)
             ->service.only_passing);
+}
+
+TEST_CASE("Calls that came ahead of their turn leave the room for further ones where it is",
+          "[rpc][service]") {
+  MessageReader reader(1000);
+  const std::string call =
+      codec::to_msgpack(std::string("head")) + codec::to_msgpack(std::string("arguments"));
+  reader.filled((call + call).copy(reader.room().data(), 2 * call.size()));
+  const std::span<char> room = reader.room();
+  CHECK(*reader.next() == call);
+  CHECK(*reader.next() == call);
+  CHECK(*reader.next() == std::nullopt);
+  reader.filled(call.copy(room.data(), room.size()));
+  CHECK(*reader.next() == call);
+  CHECK(reader.size() == 0);
 }
 
 TEST_CASE("Who sends and sends, and ends no call, is cut off before memory is", "[rpc][service]") {
