@@ -64,7 +64,7 @@ void Datacenters::end() {
 }
 
 void Datacenters::on_member(const gossip::Member& member) {
-  const auto server = gossip::read_server(member.name, member.tags());
+  const auto server = gossip::read_server(member);
   if (!server || is_here(server->datacenter)) return;
   if (others_.size() >= kMostDatacenters && !others_.contains(server->datacenter)) return;
   rpc::Client::Options options{

@@ -14,7 +14,7 @@ ServerList::ServerList(env::Env& env, rpc::Client::Options options)
 }
 
 void ServerList::on_member(const gossip::Member& member) {
-  const auto server = gossip::read_server(member.name, member.tags());
+  const auto server = gossip::read_server(member);
   const bool serves = server && server->datacenter == rpc_.options().datacenter &&
                       member.status == gossip::Member::Status::kAlive;
   const bool was_known = addresses_.erase(member.name.str()) > 0;

@@ -142,6 +142,11 @@ base::Labels pool_tags(const PoolAgent& agent, PoolKind pool) {
   return tags;
 }
 
+std::optional<PoolAgent> read_server(const Member& member) {
+  if (member.meta.view().find("consul") == std::string_view::npos) return std::nullopt;  // their role
+  return read_server(member.name, member.tags());
+}
+
 std::optional<PoolAgent> read_server(std::string_view name, const base::Labels& tags) {
   PoolAgent agent{.name = std::string(name), .server = true};
   agent.datacenter = tag(tags, "dc");
@@ -171,7 +176,7 @@ std::vector<std::string> missing_from_wan(const Serf& lan, const Serf& wan) {
   std::vector<std::string> missing;
   for (const auto& [name, member] : lan.members()) {
     if (member.status != Member::Status::kAlive) continue;
-    const auto server = read_server(name, member.tags());
+    const auto server = read_server(member);
     if (!server || server->wan_join_port == 0) continue;
     const std::string wan_name = pool_name(*server, PoolKind::kWan);
     const auto known = wan.members().find(wan_name);

@@ -45,6 +45,8 @@ std::string pool_name(const PoolAgent& agent, PoolKind pool);
 base::Labels pool_tags(const PoolAgent& agent, PoolKind pool);
 /// The server that a member is; nothing if it is none, or one that cannot be understood.
 std::optional<PoolAgent> read_server(std::string_view name, const base::Labels& tags);
+/// The same without decoding the tags of clients, of which there are thousands.
+std::optional<PoolAgent> read_server(const Member& member);
 
 /// Servers of the datacenter that the WAN pool lacks, as Pool::join() takes them: each server brings the
 /// others of its datacenter there.

@@ -16,8 +16,6 @@ using State = Node::State;
 constexpr std::size_t kMessageOverhead = 2;   // of each message in a compound: its length
 constexpr std::size_t kCompoundOverhead = 2;  // type and number of messages
 constexpr std::size_t kMaxQueued = 4096;
-/// Of push_pull_interval: the time from an exchange that brought news to the next one.
-constexpr int kFollowUp = 30;
 /// Nobody could refute what is said of this incarnation.
 constexpr std::uint32_t kLastIncarnation = std::numeric_limits<std::uint32_t>::max();
 
@@ -658,9 +656,10 @@ void Swim::push_pull() {
 }
 
 /// While gossip cannot keep up, as when hundreds join at once, exchanges do: they go on until they bring
-/// nothing new, and then become rarer and rarer, as with Trickle (RFC 6206).
+/// nothing new, and then become rarer and rarer, as with Trickle (RFC 6206). They begin at the pace of
+/// probes, which slackens where a machine is overloaded.
 void Swim::follow_up() {
-  push_pull_pause_ = options_.push_pull_interval / kFollowUp;
+  push_pull_pause_ = options_.probe_interval * (health_score_ + 1);
   push_pull_at_ = std::min(push_pull_at_, now_ + push_pull_pause_ * (1000 + draw_.below(1000)) / 1000);
 }
 

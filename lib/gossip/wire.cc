@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <bit>
+#include <cstring>
 #include <memory>
 
 namespace discovery::gossip {
@@ -124,13 +125,13 @@ std::string lzw_compress(std::string_view bytes) {
 }
 
 std::optional<std::string> lzw_decompress(std::string_view compressed, std::size_t limit) {
-  constexpr unsigned kNone = ~0U;
-  std::array<std::uint16_t, kCodes> prefix{};  // always smaller than its index, so that chains end
-  std::array<char, kCodes> suffix{};
-  std::array<char, kCodes> expansion{};
+  // What a code stands for has been put out before: one expansion, and the first byte of the next.
+  constexpr std::size_t kStride = 16;
+  std::array<std::uint32_t, kCodes + 1> begins{};
   std::string out;
+  std::size_t size = 0;
   std::uint64_t bits = 0;
-  unsigned count = 0, width = kFirstWidth, newest = kEnd, last = kNone;
+  unsigned count = 0, width = kFirstWidth, newest = kEnd;
   for (const char byte : compressed) {
     bits |= std::uint64_t{static_cast<unsigned char>(byte)} << count;
     count += 8;
@@ -138,37 +139,26 @@ std::optional<std::string> lzw_decompress(std::string_view compressed, std::size
     const auto code = static_cast<unsigned>(bits & ((1U << width) - 1));
     bits >>= width;
     count -= width;
-    if (code == kEnd) return out;
+    if (code == kEnd) {
+      out.resize(size);
+      return out;
+    }
     if (code == kClear) {
       width = kFirstWidth;
       newest = kEnd;
-      last = kNone;
       continue;
     }
     if (code > newest) return std::nullopt;
-    std::size_t at = expansion.size();
-    unsigned from = code;
-    if (code == newest && last != kNone) {  // just being made: the last expansion and its own first byte
-      from = last;
-      --at;
-    }
-    for (; from >= kClear; from = prefix[from]) expansion[--at] = suffix[from];
-    expansion[--at] = static_cast<char>(from);
-    if (code == newest && last != kNone) expansion.back() = expansion[at];
-    if (out.size() + (expansion.size() - at) > limit) return std::nullopt;
-    out.append(expansion.data() + at, expansion.size() - at);
-    if (last != kNone) {
-      suffix[newest] = expansion[at];
-      prefix[newest] = static_cast<std::uint16_t>(last);
-    }
-    last = code;
-    if (++newest < 1U << width) continue;
-    if (width < kLastWidth) {
-      ++width;
-    } else {
-      --newest;
-      last = kNone;
-    }
+    if (newest < kCodes) begins[++newest] = static_cast<std::uint32_t>(size);
+    if (newest == 1U << width && width < kLastWidth) ++width;
+    const std::size_t known = code < kClear ? 0 : begins[code + 1] - begins[code];
+    if (size + known >= limit) return std::nullopt;
+    if (size + known + kStride > out.size()) out.resize(std::min(2 * (size + known), limit) + kStride);
+    char* const to = out.data() + size;
+    const char* const from = out.data() + begins[code];
+    for (std::size_t at = 0; at < known; at += kStride) std::memmove(to + at, from + at, kStride);
+    to[known] = code < kClear ? static_cast<char>(code) : from[known];
+    size += known + 1;
   }
   return std::nullopt;  // no end
 }

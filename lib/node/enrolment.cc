@@ -208,7 +208,7 @@ rpc::AgentSettings Admissions::settings(const std::string& node) const {
         rpc::AgentSettings::Encryption{base::encode_base64(parts_.pools.primary_key()),
                                        config.encrypt_verify_incoming, config.encrypt_verify_outgoing};
   for (const auto& [name, member] : parts_.pools.lan_members()) {
-    if (member.status == gossip::Member::Status::kAlive && gossip::read_server(name, member.tags()))
+    if (member.status == gossip::Member::Status::kAlive && gossip::read_server(member))
       settings.gossip.retry_join.push_back(gossip::to_endpoint(member.address).to_string());
   }
   return settings;

@@ -204,7 +204,7 @@ void Pools::take(Part& part, const gossip::SerfEvent& event) {
     if (parts_.member) parts_.member(part.kind, change->member);
     if (change->kind != Kind::kJoin) return;
     count("serf.member.join");
-    const auto server = gossip::read_server(change->member.name, change->member.tags());
+    const auto server = gossip::read_server(change->member);
     if (server && parts_.member && part.kind == PoolKind::kLan) flood_in(Duration::zero());
     if (parts_.member || !server || server->datacenter == parts_.config.datacenter) return;
     parts_.env.log().write(Level::kWarn, "agent",
@@ -229,7 +229,7 @@ std::vector<std::string> Pools::nearest_datacenters() const {
   const Serf& serf = wan_.pool->serf();
   std::map<std::string, std::vector<Duration>> trips;
   for (const auto& [name, member] : serf.members()) {
-    const auto server = gossip::read_server(name, member.tags());
+    const auto server = gossip::read_server(member);
     if (!server || server->datacenter == names.front() || member.status == Member::Status::kLeft) continue;
     const model::Coordinate* const place = serf.place_of(name);
     trips[server->datacenter].push_back(place == nullptr ? Duration::max()
@@ -265,7 +265,7 @@ std::vector<model::DatacenterPlaces> Pools::datacenters() const {
   if (wan_.pool == nullptr) return {};
   const Serf& serf = wan_.pool->serf();
   for (const auto& [name, member] : serf.members()) {
-    const auto server = gossip::read_server(name, member.tags());
+    const auto server = gossip::read_server(member);
     const model::Coordinate* const place = serf.place_of(name);
     if (!server || place == nullptr || member.status == Member::Status::kLeft) continue;
     std::string node = name.str();

@@ -20,7 +20,7 @@ constexpr Duration kPatience = Autopilot::kInterval / 2;
 std::vector<KnownServer> known_servers(const Neighbours& neighbours, std::string_view datacenter) {
   std::vector<KnownServer> servers;
   for (const auto& [name, member] : neighbours.members()) {
-    auto agent = gossip::read_server(name, member.tags());
+    auto agent = gossip::read_server(member);
     if (!agent || agent->datacenter != datacenter) continue;
     env::Endpoint at = gossip::to_endpoint(member.address);
     at.port = agent->port;
