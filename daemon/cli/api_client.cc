@@ -107,7 +107,7 @@ class Exchange : public std::enable_shared_from_this<Exchange> {
     if (sink_) connection_->on_body(sink_);
     const http1::ClientLimits limits{.timeout = sink_ ? kForever : Duration(kAnswerTimeout),
                                      .max_body_bytes = kMaxResponseBytes};
-    connection_->exchange(request_, limits, [this](Outcome outcome) { end(std::move(outcome)); });
+    connection_->round_trip(request_, limits, [this](Outcome outcome) { end(std::move(outcome)); });
   }
 
   env::Env& env_;

@@ -320,8 +320,8 @@ class DockerProbe final : public BoundedProbe {
                                            .keep_fields = false,
                                            .buffers = &world().buffers};
           fetch_ =
-              http1::exchange(world().env, *std::move(stream), request_, limits,
-                              [this](const Result<http1::ClientResponse>& response) { answer(response); });
+              http1::round_trip(world().env, *std::move(stream), request_, limits,
+                                [this](const Result<http1::ClientResponse>& response) { answer(response); });
         });
   }
   void answer(const Result<http1::ClientResponse>& response) {

@@ -157,11 +157,12 @@ class HttpRun {
                                      .keep_end = true,
                                      .keep_fields = false,
                                      .buffers = &target_.world.buffers};
-    fetch_ = http1::exchange(target_.world.env, std::move(stream), moved_ ? moved_->request : target_.request,
-                             limits, [this](Result<http1::ClientResponse> response) {
-                               if (!response.ok()) return fail(response.status());
-                               on_response(*std::move(response));
-                             });
+    fetch_ =
+        http1::round_trip(target_.world.env, std::move(stream), moved_ ? moved_->request : target_.request,
+                          limits, [this](Result<http1::ClientResponse> response) {
+                            if (!response.ok()) return fail(response.status());
+                            on_response(*std::move(response));
+                          });
   }
 
   void on_response(const http1::ClientResponse& response) {

@@ -229,8 +229,8 @@ void WebRequest::send(std::unique_ptr<env::Stream> stream) {
   http1::ClientLimits limits;
   limits.timeout = left();
   limits.max_body_bytes = target_.max_answer;
-  fetch_ = http1::exchange(world_.env, std::move(stream), request_, limits,
-                           [this](Result<http1::ClientResponse> answer) { end(std::move(answer)); });
+  fetch_ = http1::round_trip(world_.env, std::move(stream), request_, limits,
+                             [this](Result<http1::ClientResponse> answer) { end(std::move(answer)); });
 }
 
 }  // namespace discovery::health

@@ -51,8 +51,8 @@ class Exchanging final : public Fetch {
     ClientLimits limits = limits_;
     limits.timeout = std::max(deadline_ - env_.clock().monotonic(), Duration(1));
     connection_.emplace(env_, std::move(stream), limits_.buffers);
-    connection_->exchange(request, limits,
-                          [this](Result<ClientResponse> response) { end(std::move(response)); });
+    connection_->round_trip(request, limits,
+                            [this](Result<ClientResponse> response) { end(std::move(response)); });
   }
 
  private:
@@ -113,9 +113,9 @@ std::unique_ptr<Fetch> fetch(env::Env& env, const env::Endpoint& endpoint, const
   return exchanging;
 }
 
-std::unique_ptr<Fetch> exchange(env::Env& env, std::unique_ptr<env::Stream> stream,
-                                const EncodedRequest& request, const ClientLimits& limits,
-                                UniqueFunction<void(Result<ClientResponse>)> done) {
+std::unique_ptr<Fetch> round_trip(env::Env& env, std::unique_ptr<env::Stream> stream,
+                                  const EncodedRequest& request, const ClientLimits& limits,
+                                  UniqueFunction<void(Result<ClientResponse>)> done) {
   auto exchanging = std::make_unique<Exchanging>(env, limits, std::move(done));
   exchanging->start(std::move(stream), request);
   return exchanging;
@@ -142,7 +142,7 @@ ClientConnection::ClientConnection(env::Env& env, std::unique_ptr<env::Stream> s
 
 ClientConnection::~ClientConnection() { in_.release(pool_); }
 
-void ClientConnection::exchange(const EncodedRequest& request, const ClientLimits& limits, Done done) {
+void ClientConnection::round_trip(const EncodedRequest& request, const ClientLimits& limits, Done done) {
   limits_ = limits;
   done_ = std::move(done);
   to_head_ = request.to_head;

@@ -82,9 +82,9 @@ class Fetch {
 
 /// The same over a stream that is connected already, TLS or not; limits.timeout counts from here. `request`
 /// must outlive the Fetch.
-[[nodiscard]] std::unique_ptr<Fetch> exchange(env::Env& env, std::unique_ptr<env::Stream> stream,
-                                              const EncodedRequest& request, const ClientLimits& limits,
-                                              UniqueFunction<void(Result<ClientResponse>)> done);
+[[nodiscard]] std::unique_ptr<Fetch> round_trip(env::Env& env, std::unique_ptr<env::Stream> stream,
+                                                const EncodedRequest& request, const ClientLimits& limits,
+                                                UniqueFunction<void(Result<ClientResponse>)> done);
 
 // --- client connection -------------------------------------------------------------------------------------
 
@@ -106,7 +106,7 @@ class ClientConnection {
   /// Sends `request`, which must stay until the end of the exchange, and calls `done` from the loop with the
   /// answer, whatever its status. limits.timeout counts from here; limits.buffers means nothing here. Errors:
   /// as fetch(); the connection is closed then. REQUIRES: open(), and no exchange is under way.
-  void exchange(const EncodedRequest& request, const ClientLimits& limits, Done done);
+  void round_trip(const EncodedRequest& request, const ClientLimits& limits, Done done);
 
   /// From now on hands over the body of answers with status 200 in pieces, as it comes, instead of gathering
   /// it, however long it is. `take` returns whether more is wanted, and leaves the connection alone; without,

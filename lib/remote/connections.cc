@@ -182,7 +182,7 @@ class Connections::Sending final : public Ticket {
     sent_ = true;
     const http1::ClientLimits limits{.timeout = left(),
                                      .max_body_bytes = pool_.options_.limits.max_answer_bytes};
-    connection_->exchange(encoded_, limits, [this](Result<http1::ClientResponse> response) {
+    connection_->round_trip(encoded_, limits, [this](Result<http1::ClientResponse> response) {
       on_response(std::move(response));
     });
   }

@@ -42,8 +42,8 @@ struct KeptWorld {
     REQUIRE(request.ok());
     std::optional<Result<ClientResponse>> result;
     asked.clear();
-    connection->exchange(*request, limits,
-                         [&](Result<ClientResponse> got) { result.emplace(std::move(got)); });
+    connection->round_trip(*request, limits,
+                           [&](Result<ClientResponse> got) { result.emplace(std::move(got)); });
     REQUIRE(world.run_until([&] { return asked.ends_with("\r\n\r\n"); }, seconds(1)));
     if (!answer.empty()) send(answer);
     REQUIRE(world.run_until([&] { return result.has_value(); }, seconds(60)));
@@ -94,7 +94,8 @@ TEST_CASE("a connection that was to carry one exchange is closed after it, whate
   KeptWorld it;
   const auto request = encode({.host = "h"});
   std::optional<Result<ClientResponse>> result;
-  it.connection->exchange(*request, it.limits, [&](Result<ClientResponse> got) { result = std::move(got); });
+  it.connection->round_trip(*request, it.limits,
+                            [&](Result<ClientResponse> got) { result = std::move(got); });
   it.send(kAnswer);
   REQUIRE(it.world.run_until([&] { return result.has_value(); }, seconds(1)));
   CHECK(result->ok());
@@ -114,8 +115,8 @@ TEST_CASE("a body is handed over as it comes, as long as it is wanted") {
   const auto request = encode({.host = "h", .keep_alive = true});
   std::optional<Result<ClientResponse>> result;
   const auto ask = [&] {
-    it.connection->exchange(*request, it.limits,
-                            [&](Result<ClientResponse> got) { result = std::move(got); });
+    it.connection->round_trip(*request, it.limits,
+                              [&](Result<ClientResponse> got) { result = std::move(got); });
     it.send(head + "5\r\nfirst\r\n");
   };
   ask();
@@ -189,7 +190,8 @@ TEST_CASE("a connection that breaks within an exchange says whether any of the a
   const bool partly = GENERATE(false, true);
   const auto request = encode({.host = "h", .keep_alive = true});
   std::optional<Result<ClientResponse>> result;
-  it.connection->exchange(*request, {}, [&](Result<ClientResponse> got) { result.emplace(std::move(got)); });
+  it.connection->round_trip(*request, {},
+                            [&](Result<ClientResponse> got) { result.emplace(std::move(got)); });
   REQUIRE(it.world.run_until([&] { return !it.asked.empty(); }, seconds(1)));
   if (partly) it.send("HTTP/1.1 2");
   it.world.run_for(seconds(1));

@@ -37,7 +37,7 @@ class Keeper {
     answer_.reset();
     http1::ClientLimits limits;
     limits.timeout = 1h;
-    connection_->exchange(request_, limits, [this](Result<http1::ClientResponse> answer) {
+    connection_->round_trip(request_, limits, [this](Result<http1::ClientResponse> answer) {
       REQUIRE(answer.ok());
       answer_ = *std::move(answer);
     });
