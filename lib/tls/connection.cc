@@ -96,7 +96,11 @@ Result<SslContext> load(const OpenSsl& api, const Context::Options& options) {
     api.SSL_CTX_set_session_id_context(context.get(), kSessions, sizeof kSessions);
     api.SSL_CTX_ctrl(context.get(), SSL_CTRL_SET_SESS_CACHE_MODE, SSL_SESS_CACHE_OFF, nullptr);
     api.SSL_CTX_set_num_tickets(context.get(), 1);
-    api.SSL_CTX_set_options(context.get(), SSL_OP_NO_RENEGOTIATION);
+    // In Go's order. Processors compute SHA-256 themselves, and a handshake hashes a hundred times.
+    api.SSL_CTX_set_ciphersuites(
+        context.get(), "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256");
+    api.SSL_CTX_set_options(
+        context.get(), SSL_OP_NO_RENEGOTIATION | SSL_OP_CIPHER_SERVER_PREFERENCE | SSL_OP_PRIORITIZE_CHACHA);
   }
   const char* file = options.ca_file.empty() ? nullptr : options.ca_file.c_str();
   const char* path = options.ca_path.empty() ? nullptr : options.ca_path.c_str();
@@ -167,7 +171,8 @@ class TlsStream final : public env::Stream, public std::enable_shared_from_this<
   }
 
   /// Makes it the server's end.
-  void serve() {
+  void serve(bool verifies) {
+    verifies_ = verifies;
     api_.SSL_set_accept_state(ssl_.get());
     workers_ = env_.make_workers(1);
   }
@@ -273,13 +278,20 @@ class TlsStream final : public env::Stream, public std::enable_shared_from_this<
     return Status(Code::kUnavailable, std::move(why));
   }
 
+  /// Whether the next step of a server may compute with public keys. What is left of TLS 1.3 once a server
+  /// that wants no certificate has sent its Finished takes less than the way to another thread and back.
+  bool needs_keys() const {
+    char none = 0;
+    return verifies_ || api_.SSL_get_finished(ssl_.get(), &none, 0) == 0;
+  }
+
   void shake() {
     const auto work = [this] { stepped_ = step(); };
     const auto go_on = [this] {
       flush();  // an alert as well
       stepped_ ? finish_handshake(*stepped_) : fill();
     };
-    if (workers_ && !flushing_ && workers_->run(work, go_on).ok()) return;
+    if (workers_ && !flushing_ && needs_keys() && workers_->run(work, go_on).ok()) return;
     work();
     go_on();
   }
@@ -389,6 +401,7 @@ class TlsStream final : public env::Stream, public std::enable_shared_from_this<
   std::unique_ptr<std::array<char, kChunk>> memory_;
   std::string pending_;
   bool filling_ = false;
+  bool verifies_ = false;  // its clients
   bool flushing_ = false;
   bool ended_ = false;
   bool shutting_down_ = false;
@@ -446,7 +459,7 @@ class Shaking final : public Handshake {
       return;
     }
     stream_ = std::make_shared<TlsStream>(env_, std::move(below_), *context_);
-    server_ ? stream_->expect(*server_, context_->verify()) : stream_->serve();
+    server_ ? stream_->expect(*server_, context_->verify()) : stream_->serve(context_->verify());
     stream_->handshake([this](Status status) {
       if (!status.ok()) return end(std::move(status));
       end(std::unique_ptr<env::Stream>(std::make_unique<OwnedStream>(std::move(stream_))));

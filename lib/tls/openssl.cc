@@ -37,6 +37,7 @@ void find_connections(base::LoadedLibrary& library, OpenSsl& api) {
   library.find("SSL_CTX_use_certificate_chain_file", api.SSL_CTX_use_certificate_chain_file);
   library.find("OPENSSL_cipher_name", api.OPENSSL_cipher_name);
   library.find("SSL_CTX_set_cipher_list", api.SSL_CTX_set_cipher_list);
+  library.find("SSL_CTX_set_ciphersuites", api.SSL_CTX_set_ciphersuites);
   library.find("SSL_CTX_set_options", api.SSL_CTX_set_options);
   library.find("SSL_CTX_set_session_id_context", api.SSL_CTX_set_session_id_context);
   library.find("SSL_get0_peer_certificate", api.SSL_get0_peer_certificate);
@@ -50,6 +51,7 @@ void find_connections(base::LoadedLibrary& library, OpenSsl& api) {
   library.find("SSL_free", api.SSL_free);
   library.find("SSL_get0_param", api.SSL_get0_param);
   library.find("SSL_get_error", api.SSL_get_error);
+  library.find("SSL_get_finished", api.SSL_get_finished);
   library.find("SSL_get_verify_result", api.SSL_get_verify_result);
   library.find("SSL_new", api.SSL_new);
   library.find("SSL_pending", api.SSL_pending);

@@ -79,6 +79,7 @@ struct OpenSsl {
   decltype(&::SSL_CTX_load_verify_locations) SSL_CTX_load_verify_locations;
   decltype(&::SSL_CTX_new) SSL_CTX_new;
   decltype(&::SSL_CTX_set_cipher_list) SSL_CTX_set_cipher_list;
+  decltype(&::SSL_CTX_set_ciphersuites) SSL_CTX_set_ciphersuites;
   decltype(&::SSL_CTX_set_default_passwd_cb) SSL_CTX_set_default_passwd_cb;
   decltype(&::SSL_CTX_set_default_verify_paths) SSL_CTX_set_default_verify_paths;
   decltype(&::SSL_CTX_set_num_tickets) SSL_CTX_set_num_tickets;
@@ -95,6 +96,7 @@ struct OpenSsl {
   decltype(&::SSL_get0_param) SSL_get0_param;
   decltype(&::SSL_get0_peer_certificate) SSL_get0_peer_certificate;
   decltype(&::SSL_get_error) SSL_get_error;
+  decltype(&::SSL_get_finished) SSL_get_finished;
   decltype(&::SSL_get_verify_result) SSL_get_verify_result;
   decltype(&::SSL_new) SSL_new;
   decltype(&::SSL_pending) SSL_pending;
