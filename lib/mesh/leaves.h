@@ -34,7 +34,7 @@ class Leaves final : public model::LeafSource, private model::Sink {
   Leaves& operator=(const Leaves&) = delete;
 
   /// So many are kept; the one that was asked for longest ago goes first.
-  static constexpr std::size_t kMaxLeaves = 8192;
+  static constexpr std::size_t kMaxLeaves = 16384;
   /// So many may wait at a time.
   static constexpr std::size_t kMaxWaiting = 16384;
   /// A new root lets all agents ask for new certificates, each within this time.
