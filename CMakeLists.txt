@@ -61,7 +61,7 @@ set(lean_sources "")
 set(lean_beginnings
     "(api|auth|client|hcl|http2|http/live|mesh|node|remote|tls)/"
     "acl/rules"
-    "agent/(anti_entropy|config|definition_store|guarded_agent|local_checks|local_sync|node_events|sidecar)"
+    "agent/(config|definition_store|guarded_agent|local_checks|node_events|sidecar)"
     "filter/expression"
     "gossip/"
     "health/"

@@ -137,7 +137,7 @@ void bench_kv() {
 void bench_image(state::Store& store) {
   std::string image;
   auto start = cpu_seconds();
-  state::write_image(store.snapshot(), [&](std::string_view bytes) {
+  state::Image(store.snapshot()).write([&](std::string_view bytes) {
     image += bytes;
     return true;
   });

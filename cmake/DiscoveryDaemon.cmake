@@ -20,7 +20,7 @@ if(daemon_sources MATCHES "\\.cc")
   target_link_libraries(discovery_daemon_archive PRIVATE discovery_internal)
   target_link_libraries(discovery_daemon INTERFACE discovery_daemon_archive)
 endif()
-target_link_options(discoveryd PRIVATE $<$<CONFIG:Release>:-Wl,--gc-sections>)
+target_link_options(discoveryd PRIVATE $<$<CONFIG:Release>:LINKER:--gc-sections,--exclude-libs=ALL>)
 
 # Relative relocations in their short form (glibc 2.36) are a twentieth of the program, and its start is shorter without them.
 # GNU ld writes it, and lld from 15 on, which also folds functions that came out the same: another twentieth. An option behind the

@@ -26,6 +26,7 @@ void tune_malloc() {
   // NOLINTBEGIN(concurrency-mt-unsafe): there is no other thread yet
   mallopt(M_MMAP_THRESHOLD, 256 << 10);
   mallopt(M_TRIM_THRESHOLD, 8 << 20);
+  mallopt(M_MXFAST, 0);  // each block of a kilobyte that is asked for would sweep these bins
   // NOLINTEND(concurrency-mt-unsafe)
 #endif
 }

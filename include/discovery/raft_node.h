@@ -147,9 +147,9 @@ class DISCOVERY_EXPORT RaftNode {
   Async<Unit> read_barrier(const Call& call = {});
 
   /// Adds a server, or changes the address or the vote of one that belongs. A new one that votes has no vote
-  /// until it has the state, which the call waits for. On the leader, one change at a time. kNotLeader,
-  /// kUnavailable, kInvalidArgument, kFailedPrecondition (another change is under way, or nobody would vote
-  /// any more), kUnknownOutcome.
+  /// until it has the state, which the call waits for. On the leader, which makes one change after the other.
+  /// kNotLeader, kUnavailable, kInvalidArgument, kFailedPrecondition (nobody would vote any more),
+  /// kUnknownOutcome.
   Async<Unit> set_member(RaftMember member, const Call& call = {});
   /// Removes a server, which may be the leader itself. It hears no more of the others; stop it then. Errors:
   /// as set_member(), and kNotFound.

@@ -135,7 +135,7 @@ void AntiEntropy::start_pushes() {
   starting_pushes_ = false;
 }
 
-void AntiEntropy::start_push(SyncUnit& unit, Push push) {
+void AntiEntropy::start_push(SyncUnit& unit, Push&& push) {
   unit.pushing = true;
   const std::uint64_t number = begin_push();
   Call call{.token = push.token};

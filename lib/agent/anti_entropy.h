@@ -65,7 +65,7 @@ class AntiEntropy {
   };
 
   void start_pushes();
-  void start_push(SyncUnit& unit, Push push);
+  void start_push(SyncUnit& unit, Push&& push);
   /// Counts a push in, and out.
   std::uint64_t begin_push();
   void end_push(std::uint64_t number);

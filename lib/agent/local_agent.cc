@@ -115,7 +115,7 @@ Async<Unit> NodeAgent::register_service(model::ServiceSpec spec, Call) {
   return change([this, spec = std::move(spec)]() mutable -> Result<SyncUnit*> {
     const auto sidecar = check_and_complete(spec);
     if (!sidecar.ok()) return sidecar.status();
-    auto unit = register_and_keep(spec);
+    auto unit = register_and_keep(std::move(spec));
     if (!unit.ok() || !*sidecar) return unit;
     after_change(*unit);
     return register_and_keep(**sidecar);
@@ -158,11 +158,10 @@ Status NodeAgent::refusal(const model::ServiceSpec& service) const {
   return {};
 }
 
-Result<SyncUnit*> NodeAgent::register_and_keep(const model::ServiceSpec& spec) {
+Result<SyncUnit*> NodeAgent::register_and_keep(model::ServiceSpec spec) {
+  if (!store_) return state_.register_service(std::move(spec), now());
   const StoredService stored{spec.service, spec.token, spec.is_sidecar};
-  const auto keep = [&] {
-    if (!store_) return;
-    const bool configured = spec.origin == model::Origin::kConfig;
+  const auto keep = [&, configured = spec.origin == model::Origin::kConfig] {
     if (configured) {
       store_->erase_service(stored.service.id);
     } else {
@@ -173,7 +172,7 @@ Result<SyncUnit*> NodeAgent::register_and_keep(const model::ServiceSpec& spec) {
   // had must not be found without a service, for then it would be lost.
   const bool first = note_moves(spec.checks, spec.service.id);
   if (first) keep();
-  auto unit = state_.register_service(spec, now());
+  auto unit = state_.register_service(std::move(spec), now());
   if (!first && unit.ok()) keep();
   return unit;
 }

@@ -171,7 +171,7 @@ class NodeAgent final : public model::LocalAgent {
   /// Fills in what a definition leaves open, if it may be registered, and returns that of its sidecar.
   Result<std::optional<model::ServiceSpec>> check_and_complete(model::ServiceSpec& spec) const;
   /// Registers a complete definition, and keeps it.
-  Result<SyncUnit*> register_and_keep(const model::ServiceSpec& spec);
+  Result<SyncUnit*> register_and_keep(model::ServiceSpec spec);
   void drop_orphans();
   void on_check_added(const model::CheckSpec& spec, std::size_t max_output);
   void on_check_removed(const std::string& id);

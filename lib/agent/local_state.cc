@@ -243,9 +243,9 @@ LocalState::LocalState(const AgentIdentity& identity, Options options)
     : identity_(identity), options_(std::move(options)) {}
 
 SyncUnit& LocalState::unit(std::string_view id) {
-  const auto found = units_.find(id);
-  if (found != units_.end()) return found->second;
-  SyncUnit& added = units_[std::string(id)];
+  const auto found = units_.lower_bound(id);
+  if (found != units_.end() && found->first == id) return found->second;
+  SyncUnit& added = units_.try_emplace(found, std::string(id))->second;
   added.id = id;
   return added;
 }
@@ -524,8 +524,7 @@ void LocalState::add_check(SyncUnit& unit, const CheckSpec& spec, Shape shape, D
   unit.checks.insert(id);
   reaping_.clear(id);
   watch_critical(id, check, now);
-  expiry_.clear(id);
-  if (check.ttl > Duration::zero()) expiry_.set(id, later(now, check.ttl));
+  check.ttl > Duration::zero() ? expiry_.set(id, later(now, check.ttl)) : expiry_.clear(id);
   mark_dirty(unit, id, check);
   if (check.kind == model::CheckKind::kAlias && spec.alias_node.empty()) {
     check.alias_of = spec.alias_service;

@@ -239,7 +239,7 @@ class LocalState {
   void mark_dirty(SyncUnit& unit);
   void mark_dirty(SyncUnit& unit, const std::string& id, OwnCheck& check);
   void settle_check(SyncUnit& unit, const std::string& id, bool accepted);
-  bool is_dirty(const SyncUnit& unit, const std::string& check_id) const;
+  OwnCheck* dirty_check(const SyncUnit& unit, const std::string& check_id);
   /// Moves the dirty checks that can go in one push with their service to the list's end, so that nobody sees
   /// it without them.
   void gather_checks(SyncUnit& unit);

@@ -254,15 +254,17 @@ Push LocalState::deregistration(std::string token, std::string service_id, std::
   return {.command = std::move(command), .token = std::move(token), .removal = true};
 }
 
-bool LocalState::is_dirty(const SyncUnit& unit, const std::string& check_id) const {
+OwnCheck* LocalState::dirty_check(const SyncUnit& unit, const std::string& check_id) {
   const auto found = checks_.find(check_id);
-  return found != checks_.end() && found->second.dirty && found->second.service_id == unit.id;
+  return found != checks_.end() && found->second.dirty && found->second.service_id == unit.id ? &found->second
+                                                                                              : nullptr;
 }
 
 OwnCheck* LocalState::next_dirty_check(SyncUnit& unit) {
   auto& ids = unit.dirty_checks;
-  while (!ids.empty() && !is_dirty(unit, ids.back())) ids.pop_back();
-  if (!ids.empty()) return &checks_.find(ids.back())->second;
+  for (; !ids.empty(); ids.pop_back()) {
+    if (OwnCheck* check = dirty_check(unit, ids.back())) return check;
+  }
   ids.shrink_to_fit();
   return nullptr;
 }
@@ -273,13 +275,13 @@ void LocalState::gather_checks(SyncUnit& unit) {
     return !check.record || check.token != unit.token;
   };
   auto& ids = unit.dirty_checks;
-  std::erase_if(ids, [&](const std::string& id) { return !is_dirty(unit, id); });
+  std::erase_if(ids, [&](const std::string& id) { return dirty_check(unit, id) == nullptr; });
   std::stable_partition(ids.begin(), ids.end(), goes_later);
 }
 
 std::optional<Push> LocalState::next_push(SyncUnit& unit) {
   const bool whole_service = unit.dirty && unit.service;
-  if (whole_service) gather_checks(unit);
+  if (whole_service && unit.dirty_checks.size() > 1) gather_checks(unit);
   OwnCheck* check = next_dirty_check(unit);
   const auto take = [&](Push& push) {
     check->dirty = false;

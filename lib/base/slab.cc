@@ -3,6 +3,7 @@
 #include <sys/mman.h>
 
 #include <algorithm>
+#include <memory>
 #include <new>
 
 namespace discovery::base {
@@ -28,6 +29,11 @@ constexpr std::size_t kHugePage = std::size_t{2} << 20;
 bool is_apart(std::size_t size) { return kCellsApart || size > Slab::kLargestCell; }
 
 }  // namespace
+
+void prefer_huge_pages(void* memory, std::size_t size) noexcept {
+  if (std::align(kHugePage, kHugePage, memory, size) != nullptr)
+    ::madvise(memory, size / kHugePage * kHugePage, MADV_HUGEPAGE);
+}
 
 Slab::~Slab() {
   for (const Chunk& chunk : chunks_) {
@@ -72,7 +78,7 @@ void Slab::add_chunk() {
   const std::size_t alignment = huge ? kHugePage : kCacheLine;
   chunks_.reserve(chunks_.size() + 1);  // so that nothing is lost if memory runs out
   void* memory = ::operator new (size, std::align_val_t{alignment});
-  if (huge) ::madvise(memory, size, MADV_HUGEPAGE);  // a wish: without huge pages it all works as well
+  prefer_huge_pages(memory, size);
   chunks_.push_back({memory, size, alignment});
   chunk_ = {static_cast<std::byte*>(memory), static_cast<std::byte*>(memory) + size};
 }

@@ -3,11 +3,14 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
-#include <future>
 #include <utility>
 #include <vector>
 
 namespace discovery::base {
+
+/// Asks for huge pages below memory that is about to be filled: one fault instead of 512. It is a wish,
+/// without which all works as well. Threads: safe.
+void prefer_huge_pages(void* memory, std::size_t size) noexcept;
 
 /// Cells of few sizes that live and go together: nodes of a tree. No header a cell, freed cells are used
 /// again for the same size, and all memory goes back when the slab goes. Large slabs lie on huge pages where
@@ -55,20 +58,5 @@ class Slab {
   Run chunk_;
   std::vector<Chunk> chunks_;
 };
-
-// --- read ahead --------------------------------------------------------------------------------------------
-
-/// Calls `use(batch)` with each batch that `make()` returns, in their order, until one is empty. The next one
-/// is made on another thread meanwhile, if there is any to be had: what comes of it does not depend on that.
-/// Whatever either throws is thrown here. Blocking: to the end.
-template <class Make, class Use>
-void read_ahead(Make make, Use use) {
-  auto batch = make();
-  while (!batch.empty()) {
-    auto next = std::async(std::launch::async | std::launch::deferred, [&make] { return make(); });
-    use(std::move(batch));
-    batch = next.get();
-  }
-}
 
 }  // namespace discovery::base

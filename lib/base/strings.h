@@ -5,6 +5,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <cstring>
 #include <span>
 #include <string>
 #include <string_view>
@@ -25,6 +26,19 @@ Rune decode_rune(std::string_view text);
 
 /// Appends a code point; what is none (surrogates, too large) becomes U+FFFD.
 void append_utf8(std::string& out, std::uint32_t code_point);
+
+/// `a == b` for names of a few bytes, where the call of memcmp takes longer than the comparison.
+inline bool equal_names(std::string_view a, std::string_view b) noexcept {
+  const std::size_t size = a.size();
+  if (size != b.size()) return false;
+  if (size < 4)
+    return size == 0 || (a[0] == b[0] && a[size / 2] == b[size / 2] && a[size - 1] == b[size - 1]);
+  const auto same_at = [&](std::size_t at) { return std::memcmp(a.data() + at, b.data() + at, 4) == 0; };
+  for (std::size_t at = 0; at < size - 4; at += 4) {
+    if (!same_at(at)) return false;
+  }
+  return same_at(size - 4);
+}
 
 /// Equal without regard to the case of ASCII letters.
 bool equal_ignoring_case(std::string_view a, std::string_view b);

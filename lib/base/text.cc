@@ -10,8 +10,9 @@ static_assert(std::endian::native == std::endian::little, "the lowest byte of a 
 
 Text::Text(std::string_view text) {
   if (text.size() <= kInline) {
-    bits_ = kEmpty | text.size() << 1;
-    if (!text.empty()) std::memcpy(reinterpret_cast<char*>(&bits_) + 1, text.data(), text.size());
+    std::uintptr_t bits = 0;
+    for (auto c = text.rbegin(); c != text.rend(); ++c) bits = (bits | static_cast<unsigned char>(*c)) << 8;
+    bits_ = bits | kEmpty | text.size() << 1;
     return;
   }
   void* memory = ::operator new(sizeof(Block) + text.size());

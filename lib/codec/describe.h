@@ -73,6 +73,9 @@ concept TellsNone = Archive::kTellsNone;
 
 namespace detail {
 
+/// For how many elements room is made before they are read: what comes from outside may lie about its size.
+inline constexpr std::size_t kReservedOnTrust = 8;
+
 template <class T>
 inline constexpr bool kIsText = std::same_as<T, std::string> || std::same_as<T, base::Text>;
 

@@ -5,6 +5,7 @@
 #include <charconv>
 #include <cmath>
 #include <cstring>
+#include <utility>
 
 #include "lib/base/encoding.h"
 #include "lib/base/go_format.h"
@@ -111,6 +112,13 @@ Escape escape(std::string_view text) {
   }
 }
 
+constexpr std::string_view kIndent = "    ";
+
+char* write_new_line(char* to, std::size_t depth) {
+  *to++ = '\n';
+  return std::fill_n(to, kIndent.size() * depth, ' ');
+}
+
 }  // namespace
 
 void JsonWriter::grow(std::size_t size) {
@@ -128,9 +136,25 @@ void JsonWriter::trim() {
 }
 
 void JsonWriter::new_line() {
-  room(1 + 4 * depth_);
-  *at_++ = '\n';
-  at_ = std::fill_n(at_, 4 * depth_, ' ');
+  room(1 + kIndent.size() * depth_);
+  at_ = write_new_line(at_, depth_);
+}
+
+// Through a pointer of its own: after each byte that is written through a member all members are read anew.
+void JsonWriter::field_name(std::string_view name) {
+  const bool pretty = pretty_;
+  const bool first = std::exchange(first_, false);
+  const std::size_t depth = depth_;
+  room(name.size() + (first ? 3 : 4) + (pretty ? 2 + kIndent.size() * depth : 0));
+  char* to = at_;
+  if (!first) *to++ = ',';
+  if (pretty) to = write_new_line(to, depth);
+  *to++ = '"';
+  to = std::copy(name.begin(), name.end(), to);
+  *to++ = '"';
+  *to++ = ':';
+  if (pretty) *to++ = ' ';
+  at_ = to;
 }
 
 void JsonWriter::integer(std::int64_t value) {

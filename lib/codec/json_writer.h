@@ -108,14 +108,7 @@ class JsonWriter {
     complete();
   }
   /// Names of fields hold nothing that needs an escape.
-  void field_name(std::string_view name) {
-    separate();
-    room(name.size() + 2);
-    *at_++ = '"';
-    at_ = std::copy(name.begin(), name.end(), at_);
-    *at_++ = '"';
-    colon();
-  }
+  void field_name(std::string_view name);
 
   /// \name The end of the text
   /// Text goes to room that was made ahead, since appending piece by piece would cost more than making the

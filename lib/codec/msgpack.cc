@@ -7,6 +7,7 @@
 
 #include <msgpack.hpp>
 
+#include "lib/base/strings.h"
 #include "lib/codec/record_reader.h"
 
 namespace discovery::codec {
@@ -22,6 +23,7 @@ struct Output {
 
 using Packer = msgpack::packer<Output>;
 
+constexpr std::size_t kFixText = 0xA0, kLongestFixText = 31;
 constexpr std::size_t kMaxLength = std::numeric_limits<std::uint32_t>::max();
 
 std::uint32_t clamp_length(std::size_t size) {
@@ -99,6 +101,11 @@ void MsgpackWriter::number(double value) {
 }
 
 void MsgpackWriter::raw(std::string_view bytes) {
+  if (bytes.size() <= kLongestFixText) {
+    out_.push_back(static_cast<char>(kFixText | bytes.size()));
+    out_.append(bytes);
+    return;
+  }
   Output output{out_};
   const std::uint32_t length = clamp_length(bytes.size());
   Packer(output).pack_v4raw(length).pack_v4raw_body(bytes.data(), length);
@@ -172,6 +179,7 @@ MsgpackReader::Token MsgpackReader::next_long(unsigned char head) {
 // Without recursion: containers add what they hold to what is to be passed over. Each turn takes a byte.
 bool MsgpackReader::skip() {
   for (std::uint64_t left = 1; ok() && left > 0; --left) {
+    if (short_text().data() != nullptr) continue;
     const Token token = next();
     if (token.kind == Kind::kArray) left += token.number;
     if (token.kind == Kind::kObject) left += 2 * token.number;
@@ -186,7 +194,44 @@ bool MsgpackReader::skip_nil() {
   return is_nil;
 }
 
+inline std::string_view MsgpackReader::short_text() {
+  if (in_.empty() || !ok()) return {};
+  const std::size_t size = static_cast<unsigned char>(in_.front()) ^ kFixText;
+  if (size > kLongestFixText || size >= in_.size()) return {};
+  const std::string_view text(in_.data() + 1, size);
+  in_.remove_prefix(1 + size);
+  return text;
+}
+
+std::string_view MsgpackReader::any_text() {
+  if (const std::string_view text = short_text(); text.data() != nullptr) return text;
+  const Token token = next();
+  if (token.kind != Kind::kString && token.kind != Kind::kNull) fail("a value of another type");
+  return token.text;
+}
+
+bool MsgpackReader::go_to(std::string_view name, std::size_t& looked) {
+  if (!ok()) {
+    if (looked > 0 && wrong_.empty()) wrong_ = name;
+    return false;
+  }
+  if (members_.all == nullptr) {
+    if (looked++ == 0) return members_.named && base::equal_names(members_.name, name);
+    next_name();
+    return false;
+  }
+  while (looked < members_.all->size()) {
+    Member& member = (*members_.all)[looked++];
+    if (!base::equal_names(member.name, name)) continue;
+    member.known = true;
+    in_ = member.value;
+    return true;
+  }
+  return false;
+}
+
 std::string_view MsgpackReader::name_token() {
+  if (const std::string_view text = short_text(); text.data() != nullptr) return text;
   const Token name = next();
   if (ok() && name.kind != Kind::kString) fail("a map key is not a string");
   return name.text;

@@ -203,10 +203,16 @@ class MsgpackReader {
   std::uint64_t big_endian(std::size_t size);
   Token text(std::uint64_t size) {
     if (!has(size)) return {};
-    const std::string_view text = in_.substr(0, size);
+    const std::string_view text(in_.data(), size);
     in_.remove_prefix(size);
     return {.kind = Kind::kString, .text = text};
   }
+  /// The next value if it is a text of up to 31 bytes, as most are; else a view without data.
+  std::string_view short_text();
+  /// The next value as a text; a view without data if it is nil, or after a failure.
+  std::string_view any_text();
+  /// Goes to the value of the next member that has this name, if there is one. `looked` begins as 0.
+  bool go_to(std::string_view name, std::size_t& looked);
   void next_name();
   std::string_view name_token();
   std::vector<Member> take_members(std::uint64_t size);
@@ -328,8 +334,12 @@ void MsgpackWriter::field(std::string_view name, const T& value, const FieldOpti
 
 template <class T>
 bool MsgpackReader::read(T& out) {
-  if (skip_nil()) return true;
-  if constexpr (detail::kIsOptional<T>) {
+  if constexpr (std::same_as<T, std::string_view> || detail::kIsText<T>) {
+    if (const std::string_view text = any_text(); text.data() != nullptr) out = text;
+    return ok();
+  } else if (skip_nil()) {
+    return true;
+  } else if constexpr (detail::kIsOptional<T>) {
     return read(out.emplace());
   } else if constexpr (detail::kIsShared<T>) {
     auto target = std::make_shared<std::remove_const_t<typename T::element_type>>();
@@ -353,9 +363,6 @@ bool MsgpackReader::take(const Token& token, T& out) {
     return token.kind == Kind::kBool;
   } else if constexpr (std::is_arithmetic_v<T>) {
     return take_number(token, out);
-  } else if constexpr (std::same_as<T, std::string_view> || detail::kIsText<T>) {
-    out = token.text;
-    return token.kind == Kind::kString;
   } else if constexpr (detail::kIsPairs<T> || detail::kIsMap<T>) {
     if (token.kind == Kind::kObject) take_map(token.number, out);
     return token.kind == Kind::kObject;
@@ -389,6 +396,7 @@ void MsgpackReader::take_list(std::uint64_t size, T& out) {
   constexpr bool kPlain = std::same_as<T, std::vector<std::string_view>>;
   out.clear();
   if (size > (kPlain ? in_.size() : max_elements_)) return void(fail("a list that is too long"));
+  out.reserve(std::min<std::uint64_t>(size, detail::kReservedOnTrust));
   for (; ok() && size > 0; --size) read(out.emplace_back());
 }
 
@@ -397,6 +405,7 @@ template <class T>
 void MsgpackReader::take_map(std::uint64_t size, T& out) {
   if constexpr (std::same_as<T, base::Labels>) {
     std::vector<base::Labels::value_type> items;
+    items.reserve(std::min<std::uint64_t>(size, detail::kReservedOnTrust));
     for (; ok() && size > 0; --size) {
       auto& [name, value] = items.emplace_back(name_token(), base::Text());
       read(value);
@@ -441,24 +450,16 @@ void MsgpackReader::take_record(std::uint64_t size, T& out) {
 
 template <class T>
 void MsgpackReader::field(std::string_view name, T& out, const FieldOptions& options) {
-  if (!ok()) return;
-  bool found = false;
-  if (members_.all != nullptr) {
-    for (Member& member : *members_.all) {
-      if (member.name != name) continue;
-      member.known = found = true;
-      in_ = member.value;
-      read(out);
-    }
-  } else if (members_.named && members_.name == name) {
-    found = read(out);
-    if (found) next_name();
-  }
-  if (!ok() && wrong_.empty()) wrong_ = name;
+  if (members_.all == nullptr && members_.name.size() != name.size()) return;
+  std::size_t looked = 0;
+  if (!go_to(name, looked)) return;
+  do {
+    read(out);
+  } while (go_to(name, looked));
   if constexpr (detail::kIsShared<T>) {
     using Record = std::remove_const_t<typename T::element_type>;
     if constexpr (std::equality_comparable<Record>) {
-      if (found && options.default_if_null && out && *out == Record{}) out = nullptr;
+      if (options.default_if_null && out && *out == Record{}) out = nullptr;
     }
   }
 }

@@ -13,27 +13,15 @@ namespace {
 
 /// Writes a value with the names of objects sorted and each of them once, so that equal values give equal
 /// text. The recursion is bounded by the depth that the tree was parsed with.
-void write_canonical(JsonWriter& writer, Value value);
-
-void write_members(JsonWriter& writer, Value object) {
-  std::vector<Value> names;
-  names.reserve(object.size());
-  Value name = object.first();
-  for (std::size_t left = object.size(); left > 0; --left, name = name.next().next()) names.push_back(name);
-  std::stable_sort(names.begin(), names.end(), [](Value a, Value b) { return a.text() < b.text(); });
-  for (std::size_t i = 0; i < names.size(); ++i) {
-    if (i + 1 < names.size() && names[i].text() == names[i + 1].text()) continue;
-    writer.key(names[i].text());
-    write_canonical(writer, names[i].next());
-  }
-}
-
 void write_canonical(JsonWriter& writer, Value value) {
   if (write_plain(writer, value)) return;
   if (value.kind() == Kind::kString) return writer.string(value.text());
   if (value.kind() == Kind::kObject) {
     writer.begin_object();
-    write_members(writer, value);
+    for (const Value name : sorted_names(value)) {
+      writer.key(name.text());
+      write_canonical(writer, name.next());
+    }
     return writer.end_object();
   }
   writer.begin_array();
@@ -47,7 +35,8 @@ void write_canonical(JsonWriter& writer, Value value) {
 
 /// Whether a member's name is a field's, without regard to case.
 bool is_called(std::string_view member, std::string_view field) {
-  return member.size() == field.size() && (member == field || base::equal_ignoring_case(member, field));
+  return member.size() == field.size() &&
+         (base::equal_names(member, field) || base::equal_ignoring_case(member, field));
 }
 
 std::uint64_t bit_of(std::string_view name) {
@@ -67,6 +56,17 @@ std::optional<Duration> to_nanoseconds(Value number) {
 
 }  // namespace
 
+std::vector<Value> sorted_names(Value object) {
+  std::vector<Value> names(object.size());
+  Value name = object.first();
+  for (auto at = names.rbegin(); at != names.rend(); ++at, name = name.next().next()) *at = name;
+  if (names.size() < 2) return names;
+  std::stable_sort(names.begin(), names.end(), [](Value a, Value b) { return a.text() < b.text(); });
+  names.erase(std::unique(names.begin(), names.end(), [](Value a, Value b) { return a.text() == b.text(); }),
+              names.end());
+  return names;
+}
+
 Opaque to_opaque(Value value) {
   Opaque out;
   JsonWriter writer(out.json);
@@ -76,75 +76,83 @@ Opaque to_opaque(Value value) {
 
 void RecordReader::bytes(std::string_view name, std::string& out, const FieldOptions& options) {
   const auto value = find(name, options.alias);
-  if (!value || value->kind() == Kind::kNull) return;
-  path_.push_back(name);
-  if (expect<std::vector<std::uint8_t>>(*value, Kind::kString)) {
-    if (Result<std::string> decoded = base::decode_base64(value->text()); decoded.ok()) {
+  if (!value || value.kind() == Kind::kNull) return;
+  if (expect<std::vector<std::uint8_t>>(value, Kind::kString)) {
+    if (Result<std::string> decoded = base::decode_base64(value.text()); decoded.ok()) {
       out = *std::move(decoded);
     } else {
       fail(decoded.status());
     }
   }
-  path_.pop_back();
 }
 
 void RecordReader::duration(std::string_view name, Duration& out, const FieldOptions& options) {
   const auto value = find(name, options.alias);
-  if (!value || value->kind() == Kind::kNull) return;
-  path_.push_back(name);
-  if (value->kind() == Kind::kString) {
-    const auto parsed = base::parse_go_duration(value->text());
+  if (!value || value.kind() == Kind::kNull) return;
+  if (value.kind() == Kind::kString) {
+    const auto parsed = base::parse_go_duration(value.text());
     if (parsed.ok()) {
       out = *parsed;
     } else {
       fail(parsed.status());
     }
-  } else if (const auto nanoseconds = to_nanoseconds(*value)) {
+  } else if (const auto nanoseconds = to_nanoseconds(value)) {
     out = *nanoseconds;
   } else {
-    fail_mismatch(*value, "time.Duration", true);
+    fail_mismatch(value, "time.Duration", true);
   }
-  path_.pop_back();
 }
 
-void RecordReader::enter(Value object, std::string_view record) {
-  members_ = {object, std::nullopt, object.size(), 0, members_.thorough, record};
+void RecordReader::enter(Value object, std::string_view record, const Members& outer) {
+  std::uint64_t names = 0;
   Value name = object.first();
   for (std::size_t left = object.size(); left > 0; --left, name = name.next().next()) {
     name.set_marked(false);
-    members_.names |= bit_of(name.text());
+    names |= bit_of(name.text());
   }
+  members_ = {.object = object,
+              .unmarked = object.size(),
+              .thorough = outer.thorough,
+              .record = record,
+              .names = names,
+              .outer = &outer};
 }
 
-std::optional<Value> RecordReader::unread() const {
-  if (members_.unmarked == 0) return std::nullopt;
-  Value name = members_.object->first();
-  for (std::size_t left = members_.object->size(); left > 0; --left, name = name.next().next()) {
+Value RecordReader::unread() const {
+  if (members_.unmarked == 0) return {};
+  Value name = members_.object.first();
+  for (std::size_t left = members_.object.size(); left > 0; --left, name = name.next().next()) {
     if (!name.marked()) return name;
   }
-  return std::nullopt;
+  return {};
 }
 
-std::optional<Value> RecordReader::find(std::string_view name, std::string_view alias) {
-  if (!status_.ok() || !members_.object) return std::nullopt;
-  std::optional<Value> found;
-  if (members_.unmarked == 0 && !members_.thorough) return found;  // all that is there was found
-  if ((members_.names & (bit_of(name) | bit_of(alias))) == 0) return found;
-  for (std::size_t left = members_.object->size(); left > 0; --left) {
-    if (members_.left == 0) {
-      members_.next = members_.object->first();
-      members_.left = members_.object->size();
+Value RecordReader::find(std::string_view name, std::string_view alias) {
+  if (members_.unmarked == 0 && !members_.thorough) return {};  // all that is there was found
+  if ((members_.names & (bit_of(name) | bit_of(alias))) == 0 || !status_.ok()) return {};
+  return search(name, alias);
+}
+
+Value RecordReader::search(std::string_view name, std::string_view alias) {
+  members_.field = name;
+  Value found;
+  Value next = members_.next;
+  std::size_t ahead = members_.left;
+  const std::size_t size = members_.object.size();
+  for (std::size_t left = size; left > 0 && (!found || members_.thorough); --left, --ahead) {
+    if (ahead == 0) {
+      next = members_.object.first();
+      ahead = size;
     }
-    Value candidate = *members_.next;
-    members_.next = candidate.next().next();
-    --members_.left;
+    Value candidate = std::exchange(next, next.next().next());
     if (!is_called(candidate.text(), name) && (alias.empty() || !is_called(candidate.text(), alias)))
       continue;
     if (!candidate.marked()) --members_.unmarked;
     candidate.set_marked(true);
     found = candidate.next();
-    if (!members_.thorough) break;
   }
+  members_.next = next;
+  members_.left = ahead;
   return found;
 }
 
@@ -156,11 +164,14 @@ void RecordReader::fail_mismatch(Value value, const std::string& go_type, bool s
   std::string message = "json: cannot unmarshal ";
   message += to_string(value.kind());
   if (show_number && value.kind() == Kind::kDigits) message.append(" ").append(value.text());
-  if (path_.empty()) {
+  std::string path;
+  for (const Members* in = &members_; in != nullptr; in = in->outer) {
+    if (!in->field.empty()) path.insert(0, "." + std::string(in->field));
+  }
+  if (path.empty()) {
     message += " into Go value of type ";
   } else {
-    message.append(" into Go struct field ").append(members_.record);
-    for (const std::string_view name : path_) message.append(".").append(name);
+    message.append(" into Go struct field ").append(members_.record).append(path);
     message += " of type ";
   }
   fail(invalid_argument(message + go_type));
@@ -169,7 +180,7 @@ void RecordReader::fail_mismatch(Value value, const std::string& go_type, bool s
 void RecordReader::refuse_unknown() {
   if (ignore_unknown_fields_ || !status_.ok()) return;
   if (const auto name = unread())
-    fail(invalid_argument("json: unknown field " + base::go_quote(name->text())));
+    fail(invalid_argument("json: unknown field " + base::go_quote(name.text())));
 }
 
 }  // namespace discovery::codec

@@ -64,6 +64,9 @@ std::string go_type() {
 
 }  // namespace detail
 
+/// The names of an object's members in their order; of those that are alike the last one.
+std::vector<Value> sorted_names(Value object);
+
 /// A value as JSON text with the names of objects sorted and each of them once, so that equal values are
 /// equal.
 Opaque to_opaque(Value value);
@@ -107,19 +110,21 @@ class RecordReader {
   }
   /// The members of the object that is being read.
   struct Members {
-    std::optional<Value> object{};
-    std::optional<Value> next{};  ///< the name behind the one that was found last
-    std::size_t unmarked = 0;     ///< how many no field was called yet
-    std::size_t left = 0;         ///< how many members there are from `next` to the last one
-    bool thorough = false;        ///< look at all members for each field: there may be two of a name
-    std::string_view record{};    ///< the name of the record's type
-    std::uint64_t names = 0;      ///< a Bloom filter of theirs: most fields are not among them
+    Value object{};
+    Value next{};                    ///< the name behind the one that was found last
+    std::size_t unmarked = 0;        ///< how many no field was called yet
+    std::size_t left = 0;            ///< how many members there are from `next` to the last one
+    bool thorough = false;           ///< look at all members for each field: there may be two of a name
+    std::string_view record{};       ///< the name of the record's type
+    std::uint64_t names = 0;         ///< a Bloom filter of theirs: most fields are not among them
+    std::string_view field{};        ///< that is being read
+    const Members* outer = nullptr;  ///< of the record that this one is in
   };
-  void enter(Value object, std::string_view record);
+  void enter(Value object, std::string_view record, const Members& outer);
   /// The first member that no field was called, if there is one. After a first reading such a member is
   /// unknown, or has the same name as another: the record is read once more, thoroughly, and so is what is in
   /// it.
-  std::optional<Value> unread() const;
+  Value unread() const;
   void look_thoroughly() {
     members_.thorough = true;
     members_.left = 0;
@@ -127,7 +132,8 @@ class RecordReader {
 
   /// The value of the member that has one of the names, the last one if it is thorough. Marks what it finds.
   /// Fields mostly come in the order in which they are described, so looking begins behind the last one.
-  std::optional<Value> find(std::string_view name, std::string_view alias);
+  Value find(std::string_view name, std::string_view alias);
+  Value search(std::string_view name, std::string_view alias);
   void fail(Status status);
   /// Go's errors show a number that does not fit, but not one where none was wanted.
   void fail_mismatch(Value value, const std::string& go_type, bool show_number = false);
@@ -136,7 +142,6 @@ class RecordReader {
   const bool ignore_unknown_fields_;
   Status status_;
   Members members_;
-  std::vector<std::string_view> path_;  ///< the fields that lead to the value being read
 };
 
 template <class T>
@@ -157,6 +162,7 @@ void RecordReader::read(Value value, T& out) {
   } else if constexpr (detail::kIsVector<T>) {
     if (!expect<T>(value, Kind::kArray)) return;
     out.clear();
+    out.reserve(std::min(value.size(), detail::kReservedOnTrust));
     Value element = value.first();
     for (std::size_t left = value.size(); left > 0 && status_.ok(); --left, element = element.next()) {
       read(element, out.emplace_back());
@@ -190,24 +196,16 @@ void RecordReader::read_integer(Value value, T& out) {
 template <class T>
 void RecordReader::read_map(Value value, T& out) {
   if (!expect<T>(value, Kind::kObject)) return;
-  std::vector<std::pair<std::string_view, Value>> members;
-  members.reserve(value.size());
-  Value name = value.first();
-  for (std::size_t left = value.size(); left > 0; --left, name = name.next().next()) {
-    members.emplace_back(name.text(), name.next());
-  }
-  // In order, so that each insertion is at the end.
-  std::stable_sort(members.begin(), members.end(),
-                   [](const auto& a, const auto& b) { return a.first < b.first; });
+  const std::vector<Value> names = sorted_names(value);  // so that each insertion is at the end
   out = T();
-  for (std::size_t i = 0; i < members.size() && status_.ok(); ++i) {
-    if (i + 1 < members.size() && members[i].first == members[i + 1].first) continue;
+  for (const Value name : names) {
+    if (!status_.ok()) return;
     detail::Mapped<T> mapped{};
-    read(members[i].second, mapped);
+    read(name.next(), mapped);
     if constexpr (std::same_as<T, base::Labels>) {
-      out.set(members[i].first, std::move(mapped));
+      out.set(name.text(), std::move(mapped));
     } else {
-      out.emplace_hint(out.end(), members[i].first, std::move(mapped));
+      out.emplace_hint(out.end(), name.text(), std::move(mapped));
     }
   }
 }
@@ -216,7 +214,7 @@ template <class T>
 void RecordReader::read_object(Value value, T& out) {
   if (!expect<T>(value, Kind::kObject)) return;
   const Members outer = members_;
-  enter(value, detail::kTypeName<T>);
+  enter(value, detail::kTypeName<T>, outer);
   describe(*this, out);
   if (status_.ok() && !members_.thorough && unread()) {
     look_thoroughly();
@@ -230,9 +228,7 @@ template <class T>
 void RecordReader::field(std::string_view name, T& out, const FieldOptions& options) {
   const auto value = find(name, options.alias);
   if (!value) return;
-  path_.push_back(name);
-  read(*value, out);
-  path_.pop_back();
+  read(value, out);
   if constexpr (detail::kIsShared<T>) {
     using Record = std::remove_const_t<typename T::element_type>;
     if constexpr (std::equality_comparable<Record>) {

@@ -86,17 +86,18 @@ TreeBuilder::TreeBuilder(std::string_view source, std::size_t max_depth) : max_d
 }
 
 bool TreeBuilder::open(Kind container) {
-  if (open_.size() == max_depth_) return false;
-  open_.push_back(tree_.nodes_.size());
-  add(container);
+  if (depth_ == max_depth_) return false;
+  ++depth_;
+  Tree::Node& node = add(container);
+  node.end = std::exchange(open_, node.end - 1);
   return true;
 }
 
 void TreeBuilder::close(std::size_t size) {
-  Tree::Node& node = tree_.nodes_[open_.back()];
+  Tree::Node& node = tree_.nodes_[open_];
   node.size = static_cast<std::uint32_t>(size);
-  node.end = static_cast<std::uint32_t>(tree_.nodes_.size());
-  open_.pop_back();
+  open_ = std::exchange(node.end, static_cast<std::uint32_t>(tree_.nodes_.size()));
+  --depth_;
 }
 
 Tree TreeBuilder::finish(std::vector<char> owned) && {

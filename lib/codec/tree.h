@@ -28,6 +28,9 @@ class Tree;
 class Value {
  public:
   Value(Tree& tree, std::size_t at) : tree_(&tree), at_(at) {}
+  /// None, of which nothing else may be asked. Unlike an optional value it fits into two registers.
+  Value() = default;
+  explicit operator bool() const { return tree_ != nullptr; }
 
   Kind kind() const;
   bool is_number() const { return kind() >= Kind::kDigits && kind() <= Kind::kReal; }
@@ -63,8 +66,8 @@ class Value {
   /// @}
 
  private:
-  Tree* tree_;
-  std::size_t at_;
+  Tree* tree_ = nullptr;
+  std::size_t at_ = 0;
 };
 
 /// Writes a value that is neither text nor container: with `writer`'s null(), boolean(), integer() or
@@ -152,7 +155,9 @@ class TreeBuilder {
   void add_text(Kind kind, std::string_view text);
 
   Tree tree_;
-  std::vector<std::size_t> open_;
+  std::uint32_t open_ =
+      0;  ///< the innermost open container, whose `end` names the next one until it is closed
+  std::size_t depth_ = 0;
   const std::size_t max_depth_;
 };
 

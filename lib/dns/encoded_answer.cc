@@ -215,7 +215,7 @@ void EncodedAnswer::add_locations(const std::vector<Choice>& choices, NameTable*
   }
   if (alike && !locations_.empty()) {
     stride_ = locations_.front().answer;
-    locations_ = {};
+    locations_ = std::vector<Location>();
   }
   answer_at_.resize(locations_.size());
   seen_.resize(targets.size());

@@ -153,6 +153,8 @@ namespace {
 
 /// For work that waits; threads are started as they are needed.
 constexpr unsigned kMaxWaitingThreads = 16;
+/// For the log's own snapshot, and one that somebody has asked for.
+constexpr unsigned kMaxBackgroundThreads = 2;
 
 class DiscardingLog final : public LogSink {
  public:
@@ -211,6 +213,7 @@ struct AsioEnv::Parts {
     resolver.emplace(*loop);
     pool.emplace(host.worker_threads);
     waiting_pool.emplace(kMaxWaitingThreads, WorkerPool::Priority::kUsual);
+    background_pool.emplace(kMaxBackgroundThreads);
     if (host.io_context == nullptr) work.emplace(loop->io.get_executor());
   }
   Parts(const Parts&) = delete;
@@ -218,6 +221,7 @@ struct AsioEnv::Parts {
   ~Parts() {
     pool.reset();  // the threads post to the loop
     waiting_pool.reset();
+    background_pool.reset();
     resolver.reset();
     work.reset();
     loop->close();
@@ -233,6 +237,7 @@ struct AsioEnv::Parts {
   std::optional<asio::executor_work_guard<AsioLoop::Executor>> work;
   std::optional<WorkerPool> pool;
   std::optional<WorkerPool> waiting_pool;
+  std::optional<WorkerPool> background_pool;
   std::optional<AsioResolver> resolver;
 };
 
@@ -286,6 +291,10 @@ std::unique_ptr<Workers> AsioEnv::make_workers(std::size_t limit) {
 
 std::unique_ptr<Workers> AsioEnv::make_waiting_workers(std::size_t limit) {
   return make_pool_workers(*this, *parts_->waiting_pool, limit);
+}
+
+std::unique_ptr<Workers> AsioEnv::make_background_workers(std::size_t limit) {
+  return make_pool_workers(*this, *parts_->background_pool, limit);
 }
 
 Result<std::unique_ptr<Listener>> AsioEnv::listen(const Endpoint& at, const ListenOptions& options) {

@@ -248,6 +248,9 @@ class Env {
   /// The same for work that may wait for others for long: it has threads of its own, so that no computation
   /// waits behind it.
   virtual std::unique_ptr<Workers> make_waiting_workers(std::size_t limit) { return make_workers(limit); }
+  /// The same for computations of seconds or minutes, such as a snapshot: nothing that a request needs waits
+  /// behind them.
+  virtual std::unique_ptr<Workers> make_background_workers(std::size_t limit) { return make_workers(limit); }
   /// kUnavailable (address in use, not local), kPermissionDenied; the message says which and what to do.
   virtual Result<std::unique_ptr<Listener>> listen(const Endpoint& at, const ListenOptions& options) = 0;
   /// kUnavailable, kDeadlineExceeded. `to` holds an IP address or a path, no name.

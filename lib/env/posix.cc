@@ -28,6 +28,8 @@
 #include <system_error>
 #include <utility>
 
+#include "lib/base/slab.h"
+
 namespace discovery::env {
 namespace {
 
@@ -231,6 +233,8 @@ Result<std::string> PosixFiles::read(const std::string& path, std::size_t limit)
   const auto size = static_cast<std::size_t>(std::max<off_t>(about.st_size, 0));
   if (size > limit) return too_large();
   std::string content;
+  content.reserve(size + 1);
+  base::prefer_huge_pages(content.data(), size);
   std::size_t used = 0;
   while (true) {
     // One byte more than is expected, so that the usual file ends with one read more.

@@ -197,7 +197,7 @@ void set_text(http1::Response& response, std::string text) {
 
 // --- write -------------------------------------------------------------------------------------------------
 
-void apply(Request& request, Reply reply, model::Command command, Call call, Outcomes outcomes) {
+void apply(Request& request, Reply reply, model::Command&& command, Call call, Outcomes outcomes) {
   request.context.backend.apply(std::move(command), std::move(call))
       .then([reply = std::move(reply), outcomes](Result<model::Outcome> outcome) mutable {
         if (!outcome.ok()) return std::move(reply).fail(outcome.status());

@@ -152,7 +152,7 @@ enum class Outcomes {
 };
 
 /// Has a command applied and answers "true" or "false".
-void apply(Request& request, Reply reply, model::Command command, Call call,
+void apply(Request& request, Reply reply, model::Command&& command, Call call,
            Outcomes outcomes = Outcomes::kDone);
 
 /// The id of what was made, as an object.

@@ -4,7 +4,8 @@
 #include <cstdint>
 #include <span>
 #include <string_view>
-#include <unordered_map>
+
+#include <absl/container/flat_hash_map.h>
 
 #include "lib/acl/rules.h"
 #include "lib/http/exchange.h"
@@ -61,7 +62,7 @@ class Router {
   Match find(std::string_view path) const;
 
  private:
-  std::unordered_map<std::string_view, Match> matches_;
+  absl::flat_hash_map<std::string_view, Match> matches_;
   std::size_t longest_pattern_ = 0;
   std::size_t deepest_pattern_ = 0;  ///< in slashes
 };

@@ -2,6 +2,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <string>
 #include <string_view>
@@ -22,8 +23,14 @@ using AgentStats = std::map<std::string, std::map<std::string, std::string>>;
 
 /// A state as an archive in Consul's form (https://developer.hashicorp.com/consul/api-docs/snapshot).
 struct SavedState {
-  std::string archive;
-  Index index = 0;  ///< the last change in it
+  /// A large one comes in pieces of about this size, so that nobody on its way holds all of it.
+  static constexpr std::size_t kPieceBytes = std::size_t{512} << 10;
+
+  std::string archive;  ///< all of it, or the first piece
+  Index index = 0;      ///< the last change in it
+  /// The next piece, one at a time; an empty one is the end. Null if there is only the first. Threads: the
+  /// loop's, while the agent runs.
+  std::function<Async<std::string>()> more{};
 };
 
 /// What to do with the keys of gossip, at all members of the agent's pools.

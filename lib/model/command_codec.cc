@@ -23,6 +23,7 @@ namespace {
 /// What the names and small fields of a command take at most, beside a key and a value.
 constexpr std::size_t kKvOverhead = 128;
 constexpr std::size_t kUsualRegistration = 768;
+constexpr std::size_t kUsualOperations = 64;
 
 using Zeros = codec::MsgpackWriter::Zeros;
 
@@ -400,17 +401,18 @@ class Encoder {
 
 template <class C>
 Result<Command> decode_as(const LogEntry& entry) {
-  C command;
-  if (Status status = entry.read(command); !status.ok()) return status;
-  return Command(std::move(command));
+  Command command(std::in_place_type<C>);
+  if (Status status = entry.read(std::get<C>(command)); !status.ok()) return status;
+  return command;
 }
 
 Result<Command> decode_kv(const LogEntry& entry) {
-  KvOperation operation;
+  Command command(std::in_place_type<KvOperation>);
+  auto& operation = std::get<KvOperation>(command);
   LoggedKv<KvOperation> logged{operation, "Op"};
   if (Status status = entry.read(logged); !status.ok()) return status;
   if (!writes(operation.verb)) return damaged("unknown operation on a key");
-  return Command(std::move(operation));
+  return command;
 }
 
 Result<Command> decode_session(const LogEntry& entry) {
@@ -591,15 +593,13 @@ Result<Command> decode_addresses(const LogEntry& entry) {
 /// Reads an operation of this kind.
 template <class Operation>
 bool read_operation_as(codec::MsgpackReader& reader, TxnOperations& out) {
-  Operation operation;
+  auto& operation = std::get<Operation>(out.emplace_back(std::in_place_type<Operation>));
   if constexpr (std::same_as<Operation, KvOperation>) {
     LoggedKv<KvOperation> logged{operation, "Verb"};
-    reader.read(logged);
+    return reader.read(logged);
   } else {
-    reader.read(operation);
+    return reader.read(operation);
   }
-  out.emplace_back(std::move(operation));
-  return reader.status().ok();
 }
 
 /// An operation is its one member that is there, called after its kind: {KV: {...}, Node: nil, ...}.
@@ -622,6 +622,7 @@ bool read_operation(codec::MsgpackReader& reader, TxnOperations& out) {
 /// kind.
 Result<Command> decode_txn(const LogEntry& entry) {
   TxnCommand command;
+  command.operations.reserve(std::min(entry.bytes.size() / kKvOverhead, kUsualOperations));
   const Status status = entry.read_by([&](codec::MsgpackReader& reader) {
     reader.each_member([&](std::string_view name) {
       if (name != "Ops") return reader.skip();

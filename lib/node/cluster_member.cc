@@ -566,7 +566,7 @@ Async<model::SavedState> ClusterMember::save_state(Call call) {
   return server_->save_state(call);
 }
 
-Async<state::LeftOut> ClusterMember::replace_state(std::string archive, Call call) {
+Async<state::LeftOut> ClusterMember::restore_archive(std::string archive, Call call) {
   const Result<rpc::Client*> other = addressee(call, true);
   if (!other.ok()) return other.status();
   if (*other != nullptr)
@@ -576,7 +576,7 @@ Async<state::LeftOut> ClusterMember::replace_state(std::string archive, Call cal
 }
 
 Async<Unit> ClusterMember::restore_state(std::string archive, Call call) {
-  return base::and_then<Unit>(replace_state(std::move(archive), std::move(call)),
+  return base::and_then<Unit>(restore_archive(std::move(archive), std::move(call)),
                               [](const state::LeftOut&) { return Unit(); });
 }
 

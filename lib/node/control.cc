@@ -282,7 +282,7 @@ Async<std::map<std::string, std::size_t>> Control::restore_state(std::string arc
   if (parts_.server == nullptr)
     return base::and_then<state::LeftOut>(parts_.servers->restore_state(std::move(archive), std::move(call)),
                                           [](Unit) { return state::LeftOut(); });
-  return parts_.cluster != nullptr ? parts_.cluster->replace_state(std::move(archive), std::move(call))
+  return parts_.cluster != nullptr ? parts_.cluster->restore_archive(std::move(archive), std::move(call))
                                    : parts_.server->restore_state(std::move(archive), call);
 }
 
@@ -337,11 +337,23 @@ void Backups::wait() {
   timer_->start(kInterval, [this] { save(); });
 }
 
+struct Backups::Copy {
+  model::SavedState saved;  ///< with the piece that is written next
+  std::string path;
+  std::unique_ptr<env::File> file{};
+  Status status{};
+};
+
 void Backups::save() {
   control_.save_state({}).then([alive = self_](Result<model::SavedState> saved) {
     if (*alive == nullptr) return;
     Backups& self = **alive;
-    if (saved.ok() && saved->index != self.saved_) return self.write(*std::move(saved));
+    if (saved.ok() && saved->index != self.saved_) {
+      const auto seconds =
+          std::chrono::duration_cast<std::chrono::seconds>(self.env_.clock().wall().time_since_epoch());
+      std::string path = self.directory_ + "/" + self.prefix_ + std::to_string(seconds.count()) + kSuffix;
+      return self.write(std::make_shared<Copy>(Copy{*std::move(saved), std::move(path)}));
+    }
     if (!saved.ok()) {
       self.env_.log().write(Level::kError, "agent",
                             "no snapshot could be made: " + std::string(saved.status().message()));
@@ -350,26 +362,48 @@ void Backups::save() {
   });
 }
 
-void Backups::write(model::SavedState saved) {
-  const auto seconds =
-      std::chrono::duration_cast<std::chrono::seconds>(env_.clock().wall().time_since_epoch());
-  const std::string path = directory_ + "/" + prefix_ + std::to_string(seconds.count()) + kSuffix;
-  const Index index = saved.index;
-  const auto written = std::make_shared<Status>();
-  auto work = [this, path, written, archive = std::move(saved.archive)] {
-    *written = env_.files().replace(path, archive);
-    if (written->ok()) remove_old(env_.files(), directory_, prefix_);
-  };
-  const Status begun = disk_->run(std::move(work), [this, written, index, path] {
-    if (written->ok()) {
-      saved_ = index;
-      env_.log().write(Level::kInfo, "agent", "the state was saved to " + path);
-    } else {
-      env_.log().write(Level::kError, "agent", "the state was not saved: " + std::string(written->message()));
-    }
-    wait();
-  });
+void Backups::write(const std::shared_ptr<Copy>& copy) {
+  const Status begun =
+      disk_->run([this, copy] { copy->status = write_piece(*copy); }, [this, copy] { go_on(copy); });
   if (!begun.ok()) wait();
+}
+
+/// On the worker's thread. The file gets its name with the last piece, and goes after a failure.
+Status Backups::write_piece(Copy& copy) {
+  env::Files& files = env_.files();
+  const std::string unfinished = directory_ + "/" + prefix_ + "unfinished.tmp";
+  Status status = copy.status;
+  if (!copy.file) {
+    auto file = files.open(unfinished, env::Files::Access::kWrite);
+    if (!file.ok()) return file.status();
+    copy.file = *std::move(file);
+    status = copy.file->truncate(0);
+  }
+  if (status.ok()) status = copy.file->append(copy.saved.archive);
+  if (status.ok()) status = copy.file->sync();
+  if (status.ok() && copy.saved.more) return {};
+  if (status.ok()) status = files.rename(unfinished, copy.path);
+  status.ok() ? remove_old(files, directory_, prefix_) : void(files.remove(unfinished));
+  copy.file.reset();
+  return status;
+}
+
+void Backups::go_on(const std::shared_ptr<Copy>& copy) {
+  if (copy->file) {
+    return copy->saved.more().then([alive = self_, copy](Result<std::string> piece) {
+      copy->status = piece.status();
+      copy->saved.archive = piece.ok() ? *std::move(piece) : std::string();
+      if (copy->saved.archive.empty()) copy->saved.more = nullptr;
+      if (*alive != nullptr) (*alive)->write(copy);
+    });
+  }
+  if (copy->status.ok()) {
+    saved_ = copy->saved.index;
+    env_.log().write(Level::kInfo, "agent", "the state was saved to " + copy->path);
+  } else {
+    env_.log().write(Level::kError, "agent", "the state was not saved: " + copy->status.message());
+  }
+  wait();
 }
 
 }  // namespace discovery::node

@@ -144,7 +144,10 @@ class Backups {
  private:
   void wait();
   void save();
-  void write(model::SavedState saved);
+  struct Copy;
+  void write(const std::shared_ptr<Copy>& copy);
+  Status write_piece(Copy& copy);
+  void go_on(const std::shared_ptr<Copy>& copy);
 
   env::Env& env_;
   model::AgentControl& control_;

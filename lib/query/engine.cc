@@ -380,14 +380,21 @@ void Engine::post_wake() {
   });
 }
 
-/// One question a turn: a commit may concern thousands.
+/// One question a turn, or a few that are for a single key: a commit may concern thousands.
 void Engine::wake() {
   wake_posted_ = false;
-  if (to_wake_.empty()) return;
-  Shared& shared = *to_wake_.front();
-  to_wake_.pop_front();
-  shared.waking = false;
-  post_wake();
+  const auto enough = statistics_.wakeups + kWakeBatch;
+  for (std::size_t left = kWakeBatch; left > 0 && statistics_.wakeups < enough && !to_wake_.empty(); --left) {
+    Shared& shared = *to_wake_.front();
+    to_wake_.pop_front();
+    shared.waking = false;
+    post_wake();
+    if (!std::holds_alternative<model::GetKey>(shared.question.query)) return wake(shared);
+    wake(shared);
+  }
+}
+
+void Engine::wake(Shared& shared) {
   if (shared.flight) return;
   if (!shared.answer && takes_long(shared)) return launch_or_queue(shared);
   const Result<model::Answer> answer = answer_now(shared, Meta());

@@ -117,6 +117,7 @@ class Engine {
   void schedule_wake(Shared& shared);
   void post_wake();
   void wake();
+  void wake(Shared& shared);
   void hand_out(const Result<model::Answer>& answer, std::vector<std::uint64_t> woken, std::size_t from = 0);
   void arm_timer();
   void on_timer();

@@ -181,7 +181,7 @@ bool takes_long(const Question& question, const Snapshot& snapshot) {
   if (std::holds_alternative<model::ListServices>(question.query) && !question.filter.empty())
     cost.rows += count<state::ServiceTable>(snapshot);
   if (!question.filter.empty()) cost.each += kFilter;
-  if (question.filter.find("matches") != std::string::npos) cost.each += kPattern;
+  if (question.filter.view().find("matches") != std::string::npos) cost.each += kPattern;
   if (!question.near.empty()) cost.each += kDistance;
   return cost.rows * cost.each > kBudget;
 }

@@ -21,8 +21,8 @@ namespace discovery::query {
 /// A query with what shapes its rows.
 struct Question {
   model::Query query;
-  std::string near{};
-  std::string filter{};
+  base::Text near{};
+  base::Text filter{};
   acl::IdentityPtr reader{};  ///< who may not see everything; null: who may
 };
 

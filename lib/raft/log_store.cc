@@ -232,7 +232,7 @@ class FileLog final : public LogStore {
     if (Status status = end_->sync(); !status.ok()) return broken_ = std::move(status);
     parts_.back().size += buffer_.size();
     last_ = entries.back().index;
-    if (buffer_.capacity() > kPortion) buffer_ = std::string();
+    if (buffer_.capacity() > kPortion) std::string().swap(buffer_);
     return {};
   }
 

@@ -64,7 +64,7 @@ Node::Node(env::Env& env, NodeOptions options, Consumer& consumer, Transport* tr
       again_(env.make_timer()),
       later_(env),
       disk_(env.make_waiting_workers(1)),
-      snapshot_worker_(env.make_waiting_workers(1)) {}
+      snapshot_worker_(env.make_background_workers(1)) {}
 
 Node::~Node() {
   ending_ = true;
@@ -78,6 +78,7 @@ void Node::end_all(Status why, const Status& unknown) {
   fail_waiting([](const Waiting&) { return true; }, unknown);
   for (Reader& each : std::exchange(readers_, {})) each.passed(broken_);
   for (Staged& each : std::exchange(staged_, {})) each.done(unknown);
+  for (Staged& each : std::exchange(queued_, {})) each.done(broken_);
   if (handed_over_) std::exchange(handed_over_, nullptr)(unknown);
   if (replacement_) {
     UniqueFunction<void(Status)> done = std::move(replacement_->done);
@@ -211,6 +212,7 @@ void Node::settle() {
   begin_job();
   apply();
   follow_leadership();
+  change_next();
   promote_staged();
   finish_transfer();
   replace_now();
@@ -445,7 +447,7 @@ Status Node::apply_commands(std::size_t& room) {
 
 /// Tells those who wait for an entry that it was applied, or another one in its place.
 void Node::finish(const Entry& entry) {
-  bytes_since_snapshot_ += entry.data.size();
+  bytes_since_snapshot_ += std::max<std::size_t>(entry.data.size(), 1);
   applied_ = entry.index;
   while (!waiting_.empty() && waiting_.front().index <= entry.index) {
     const Waiting ended = std::move(waiting_.front());
@@ -557,9 +559,18 @@ void Node::end_late() {
   watch();
 }
 
+/// That ends: the change is accepted, or the leader finds itself without a majority.
+bool Node::changes_members() const {
+  return core_->role() == Role::kLeader && core_->log().configuration_index() > core_->commit();
+}
+
+void Node::change_next() {
+  if (changes_members()) return;
+  for (Staged& each : std::exchange(queued_, {})) change(each.change, std::move(each.done));
+}
+
 /// Gives those a vote who have the log now.
 void Node::promote_staged() {
-  const bool settled = core_->log().configuration_index() <= core_->commit();
   for (std::size_t i = 0; i < staged_.size();) {
     Staged& each = staged_[i];
     const auto& followers = core_->followers();
@@ -571,7 +582,7 @@ void Node::promote_staged() {
       each.goal = core_->last().index;
       ++each.rounds;
     }
-    if (!gone && (each.rounds < kStagingRounds || !settled)) {
+    if (!gone && (each.rounds < kStagingRounds || changes_members())) {
       ++i;
       continue;
     }
@@ -595,12 +606,16 @@ void Node::finish_transfer() {
 
 // --- snapshots, and the end -----------------------------------------------------------------------------
 
+/// After many changes at once the older snapshot may need more of the log than the state itself takes.
+bool Node::log_piles_up() const {
+  return bytes_between_snapshots_ + bytes_since_snapshot_ >
+         std::max(4 * options_.snapshot_bytes, state_bytes_);
+}
+
 void Node::snapshot_if_due() {
-  // After many changes at once the older snapshot may need more of the log than the state itself takes.
-  const bool piled_up = bytes_since_snapshot_ > 0 && bytes_between_snapshots_ + bytes_since_snapshot_ >
-                                                         std::max(4 * options_.snapshot_bytes, state_bytes_);
-  if (piled_up || bytes_since_snapshot_ >= std::max(options_.snapshot_bytes, state_bytes_ / 2))
-    take_snapshot();
+  const std::uint64_t due = std::max(options_.snapshot_bytes, state_bytes_ / 2);
+  snapshots_->hurry(std::max(bytes_since_snapshot_, bytes_between_snapshots_) > due + due / 4);
+  if (bytes_since_snapshot_ >= due || (bytes_since_snapshot_ > 0 && log_piles_up())) take_snapshot();
 }
 
 void Node::take_snapshot() {
@@ -633,6 +648,9 @@ void Node::take_snapshot() {
       state_bytes_ = taken->bytes;
       core_->snapshot_saved(mark);
       drop_until_ = *taken->oldest;  // from the older one as well all can be brought back
+      // The older one gives way only to one of a later entry. A follower has to wait for the leader's next.
+      if (bytes_since_snapshot_ == 0 && log_piles_up() && leads_ && !replacement_)
+        (void)core_->propose(now(), EntryType::kNoop, {});
     } else {
       no_snapshot_before_ = now() + kSnapshotPause;
       note(Level::kError, "no snapshot could be written: " + taken->oldest.status().message());
@@ -678,6 +696,7 @@ bool Node::reads_at_once() const { return leads_ && broken_.ok() && core_->lease
 
 void Node::change(const Change& change, UniqueFunction<void(Status)> done) {
   if (!broken_.ok()) return done(broken_);
+  if (changes_members()) return queued_.push_back({.change = change, .done = std::move(done)});
   Change first = change;
   const bool staged =
       change.kind == Change::Kind::kAddVoter && core_->configuration().find(change.id) == nullptr;

@@ -133,9 +133,12 @@ class Node {
   /// Whether all that was accepted can be read here at once: it leads, and nobody else can.
   bool reads_at_once() const;
 
+  /// Where its files are.
+  const std::string& directory() const noexcept { return options_.directory; }
+
   /// Changes who belongs to the cluster; `done` is called when that is accepted, or will not be. A new voter
-  /// has no vote until it has the log: else nothing might be accepted meanwhile. Errors: as Core::change(),
-  /// and kUnknownOutcome.
+  /// has no vote until it has the log: else nothing might be accepted meanwhile. A change waits for the one
+  /// that is under way. Errors: as Core::change(), and kUnknownOutcome.
   void change(const Change& change, UniqueFunction<void(Status)> done);
   /// Puts a state in the place of that of all servers, behind what was proposed before, and behind the index
   /// `from`. `done` is called when that is accepted, and applied here. Errors: as propose().
@@ -234,10 +237,13 @@ class Node {
   void answer_readers();
   void replace_now();
   void promote_staged();
+  bool changes_members() const;
+  void change_next();
   void finish_transfer();
   void follow_leadership();
   void watch();
   void end_late();
+  bool log_piles_up() const;
   void snapshot_if_due();
   void take_snapshot();
   void break_down(const Status& why);
@@ -269,6 +275,7 @@ class Node {
   bool asks_again_ = false;  ///< for those whose reads nobody could answer
   bool watching_ = false;    ///< for those whose time is over
   std::vector<Staged> staged_;
+  std::vector<Staged> queued_;  ///< changes that wait for another one
   UniqueFunction<void(Status)> handed_over_;
   std::optional<Replacement> replacement_;
   bool leads_ = false;

@@ -15,6 +15,7 @@
 
 #include "lib/base/digest.h"
 #include "lib/base/go_format.h"
+#include "lib/base/slab.h"
 #include "lib/base/strings.h"
 #include "lib/codec/json_writer.h"
 #include "lib/codec/msgpack.h"
@@ -121,10 +122,12 @@ class ArchiveWriter {
   ArchiveWriter& operator=(const ArchiveWriter&) = delete;
 
   /// False after a failure.
-  bool add_state(std::string_view piece) {
+  bool add_state(std::string_view piece, bool haste = false) {
     digest_.add(piece);
     size_ += piece.size();
     compress(piece, Z_NO_FLUSH);
+    if (stream_.total_in - stretch_.in >= (stretch_.stored ? kStoredStretch : kPackedStretch))
+      next_stretch(haste);
     return status_.ok();
   }
 
@@ -150,6 +153,26 @@ class ArchiveWriter {
   }
 
  private:
+  static constexpr uLong kPackedStretch = 256U << 10, kStoredStretch = 8U << 20;
+  /// A part of the stream that is treated alike, and where it began.
+  struct Stretch {
+    uLong in = 0, out = 0;
+    bool stored = false;
+  };
+
+  /// What hardly shrinks takes the longest to compress: in haste, what follows such a stretch is stored as it
+  /// is.
+  void next_stretch(bool haste) {
+    const bool store =
+        haste && !stretch_.stored && 2 * (stream_.total_out - stretch_.out) > stream_.total_in - stretch_.in;
+    if (store != stretch_.stored) {
+      compress({}, Z_BLOCK);
+      if (!status_.ok()) return;
+      // Nothing is pending, so this puts nothing out.
+      ::deflateParams(&stream_, store ? Z_NO_COMPRESSION : Z_BEST_SPEED, Z_DEFAULT_STRATEGY);
+    }
+    stretch_ = {stream_.total_in, stream_.total_out, store};
+  }
   void emit(std::string_view bytes) {
     if (status_.ok()) status_ = sink_(bytes);
   }
@@ -168,6 +191,7 @@ class ArchiveWriter {
   const Sink sink_;
   const std::int64_t now_ms_;
   z_stream stream_{};
+  Stretch stretch_;
   std::string out_ = std::string(kPiece, '\0');
   base::Sha256 digest_;
   std::uint64_t size_ = 0;
@@ -245,6 +269,7 @@ class TarReader {
               "the file " + name + " in the snapshot is too large: " + std::to_string(size) + " bytes"};
     file_ = &files_[name];
     file_->reserve(std::min<std::uint64_t>(size, likely_size_));  // who made it may have lied about the size
+    base::prefer_huge_pages(file_->data(), file_->capacity());
     padding_ = padding(size).size();
     left_ = size + padding_;
     return {};
@@ -328,7 +353,7 @@ Status unpack(std::string_view archive, TarReader& tar) {
 Status incomplete() { return {Code::kCancelled, "the state was not written to its end"}; }
 
 /// So much of a snapshot goes to the disk in one piece: what is synced for the log meanwhile waits behind it.
-constexpr std::size_t kSyncedAtOnce = std::size_t{4} << 20;
+constexpr std::size_t kSyncedAtOnce = std::size_t{64} << 10, kSyncedInHaste = std::size_t{4} << 20;
 constexpr std::string_view kArchiveSuffix = ".tgz";
 constexpr std::string_view kUnfinished = ".tmp";
 constexpr std::size_t kIndexDigits = 20;
@@ -367,6 +392,24 @@ Result<std::string> make_archive(SnapshotMeta meta, std::chrono::system_clock::t
   return archive;
 }
 
+Status write_archive(env::File& file, SnapshotMeta meta, std::chrono::system_clock::time_point now,
+                     const WriteState& write_state, const std::atomic<bool>& haste) {
+  if (Status status = file.truncate(0); !status.ok()) return status;
+  std::size_t unsynced = 0;
+  const auto append = [&](std::string_view bytes) {
+    Status status = file.append(bytes);
+    if (!status.ok() || (unsynced += bytes.size()) < (haste ? kSyncedInHaste : kSyncedAtOnce)) return status;
+    unsynced = 0;
+    return file.sync();
+  };
+  ArchiveWriter writer(append, now);
+  const bool whole = write_state([&](std::string_view piece) { return writer.add_state(piece, haste); });
+  const Result<std::string> head = writer.finish(std::move(meta));
+  if (!head.ok()) return head.status();
+  if (!whole) return incomplete();
+  return file.overwrite(0, *head);
+}
+
 Result<Snapshot> read_archive(std::string_view archive, bool check_sums) {
   if (Status status = check_magic(archive); !status.ok()) return status;
   TarReader tar(archive.size());
@@ -402,20 +445,8 @@ Result<Index> SnapshotFiles::save(SnapshotMeta meta, std::chrono::system_clock::
   auto file = files_.open(unfinished, env::Files::Access::kWrite);
   if (!file.ok()) return file.status();
   const auto write = [&]() -> Status {
-    if (Status status = (*file)->truncate(0); !status.ok()) return status;
-    std::size_t unsynced = 0;
-    const auto append = [&](std::string_view bytes) {
-      Status status = (*file)->append(bytes);
-      if (!status.ok() || (unsynced += bytes.size()) < kSyncedAtOnce) return status;
-      unsynced = 0;
-      return (*file)->sync();
-    };
-    ArchiveWriter writer(append, now);
-    const bool whole = write_state([&](std::string_view piece) { return writer.add_state(piece); });
-    const Result<std::string> head = writer.finish(std::move(meta));
-    if (!head.ok()) return head.status();
-    if (!whole) return incomplete();
-    if (Status status = (*file)->overwrite(0, *head); !status.ok()) return status;
+    if (Status status = write_archive(**file, std::move(meta), now, write_state, haste_); !status.ok())
+      return status;
     if (Status status = (*file)->sync(); !status.ok()) return status;
     return files_.rename(unfinished, path);
   };

@@ -5,6 +5,7 @@
 /// meta.json, state.bin and SHA256SUMS (https://developer.hashicorp.com/consul/api-docs/snapshot). The same
 /// files are what a server starts from, so that a copy of one is a backup.
 
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <optional>
@@ -46,6 +47,11 @@ struct Snapshot {
 Result<std::string> make_archive(SnapshotMeta meta, std::chrono::system_clock::time_point now,
                                  const WriteState& write_state);
 
+/// The same into a file, whose end is not synced. It leaves the disk to others most of the time, but
+/// while `haste` is set. Errors: the file's as well.
+Status write_archive(env::File& file, SnapshotMeta meta, std::chrono::system_clock::time_point now,
+                     const WriteState& write_state, const std::atomic<bool>& haste = false);
+
 /// What an archive holds. kInvalidArgument with Consul's text: it is none, or damaged. `check_sums`: whether
 /// the digests in it are looked at, as who brings it may mean; damage shows without them.
 Result<Snapshot> read_archive(std::string_view archive, bool check_sums = true);
@@ -65,6 +71,8 @@ class SnapshotStore {
   /// Returns the index of the oldest that stays. kCancelled: the state was not given whole.
   virtual Result<Index> save(SnapshotMeta meta, std::chrono::system_clock::time_point now,
                              const WriteState& write_state, std::size_t kept) = 0;
+  /// Whether save(), also one under way, is to be over soon rather than unfelt. Threads: any.
+  virtual void hurry(bool /*wanted*/) noexcept {}
 };
 
 /// Snapshots as archives in a directory that nobody else uses.
@@ -77,10 +85,12 @@ class SnapshotFiles final : public SnapshotStore {
   Result<std::optional<Snapshot>> load(std::vector<std::string>& damaged) override;
   Result<Index> save(SnapshotMeta meta, std::chrono::system_clock::time_point now,
                      const WriteState& write_state, std::size_t kept) override;
+  void hurry(bool wanted) noexcept override { haste_.store(wanted, std::memory_order_relaxed); }
 
  private:
   env::Files& files_;
   const std::string directory_;
+  std::atomic<bool> haste_ = false;
 };
 
 }  // namespace discovery::raft

@@ -12,7 +12,8 @@
 namespace discovery::rpc {
 namespace {
 
-constexpr std::size_t kReadBytes = std::size_t{32} << 10;
+/// What is read at a time grows with what comes: most of the thousands of connections to a server say little.
+constexpr std::size_t kLeastRead = 1024, kMostRead = std::size_t{32} << 10;
 /// So much is written at a time: what comes meanwhile from other streams has its turn behind it.
 constexpr std::size_t kWriteBytes = std::size_t{128} << 10;
 
@@ -65,14 +66,11 @@ class Mux::Impl : public std::enable_shared_from_this<Impl> {
   std::size_t streams() const noexcept { return yamux_.streams(); }
   const env::Endpoint& remote() const noexcept { return remote_; }
 
-  std::uint32_t open() {
-    const std::uint32_t id = over() ? 0 : yamux_.open();
-    if (id != 0) channels_.try_emplace(id);
-    return id;
-  }
+  std::uint32_t open() { return over() ? 0 : yamux_.open(); }
+  /// Valid until release().
+  Channel& add(std::uint32_t id) { return channels_[id]; }
 
-  void read_some(std::uint32_t id, std::span<char> buffer, env::Stream::ReadDone done) {
-    Channel& channel = channels_[id];
+  void read_some(std::uint32_t id, Channel& channel, std::span<char> buffer, env::Stream::ReadDone done) {
     channel.buffer = buffer;
     channel.reading = std::move(done);
     if (channel.left() > 0 || channel.ended || !channel.broken.ok()) {
@@ -80,8 +78,8 @@ class Mux::Impl : public std::enable_shared_from_this<Impl> {
     }
   }
 
-  void write(std::uint32_t id, std::span<const std::string_view> pieces, env::Stream::WriteDone done) {
-    Channel& channel = channels_[id];
+  void write(std::uint32_t id, Channel& channel, std::span<const std::string_view> pieces,
+             env::Stream::WriteDone done) {
     if (!channel.broken.ok()) {
       env_.post([done = std::move(done), why = channel.broken]() mutable { done(why); });
       return;
@@ -141,6 +139,7 @@ class Mux::Impl : public std::enable_shared_from_this<Impl> {
       handle_events();
       if (over()) return;
       if (!status.ok()) return fail(status);
+      if (*size == input_.size() && *size < kMostRead) input_.resize(2 * *size);
       flush_soon();
       read();
     });
@@ -198,7 +197,7 @@ class Mux::Impl : public std::enable_shared_from_this<Impl> {
     std::memcpy(channel.buffer.data(), channel.received.data() + channel.taken, size);
     channel.taken += size;
     if (channel.left() == 0) {
-      channel.received = std::string();
+      std::string().swap(channel.received);
       channel.taken = 0;
     }
     yamux_.consumed(id, size);
@@ -273,7 +272,7 @@ class Mux::Impl : public std::enable_shared_from_this<Impl> {
   std::uint32_t pings_ = 0;
   std::map<std::uint32_t, Channel> channels_;
   std::vector<YamuxEvent> events_;
-  std::string input_ = std::string(kReadBytes, '\0');
+  std::string input_ = std::string(kLeastRead, '\0');
   bool writing_ = false;
   bool flush_posted_ = false;
 };
@@ -285,10 +284,10 @@ class Mux::Stream final : public env::Stream {
   ~Stream() override { impl_->release(id_); }
 
   void read_some(std::span<char> buffer, ReadDone done) override {
-    impl_->read_some(id_, buffer, std::move(done));
+    impl_->read_some(id_, channel_, buffer, std::move(done));
   }
   void write(std::span<const std::string_view> pieces, WriteDone done) override {
-    impl_->write(id_, pieces, std::move(done));
+    impl_->write(id_, channel_, pieces, std::move(done));
   }
   void shutdown_send() override { impl_->finish(id_); }
   void close() override { impl_->close(id_); }
@@ -297,10 +296,10 @@ class Mux::Stream final : public env::Stream {
  private:
   const std::shared_ptr<Impl> impl_;
   const std::uint32_t id_;
+  Impl::Channel& channel_ = impl_->add(id_);
 };
 
 void Mux::Impl::take(std::uint32_t id) {
-  channels_.try_emplace(id);
   auto stream = std::make_unique<Stream>(shared_from_this(), id);
   if (accepted_) accepted_(std::move(stream));
 }

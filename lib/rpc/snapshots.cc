@@ -1,6 +1,7 @@
 #include "lib/rpc/snapshots.h"
 
 #include <algorithm>
+#include <optional>
 #include <span>
 #include <string_view>
 #include <utility>
@@ -112,6 +113,7 @@ class Snapshots::Session : public std::enable_shared_from_this<Session> {
       if (!self) return;
       if (!saved.ok()) return self->answer(saved.status());
       self->bytes_ = std::move(saved->archive);
+      self->more_ = std::move(saved->more);
       self->answer({}, saved->index);
     });
   }
@@ -134,9 +136,23 @@ class Snapshots::Session : public std::enable_shared_from_this<Session> {
     const std::string_view piece = std::string_view(bytes_).substr(written_, kPieceBytes);
     written_ += piece.size();
     if (!piece.empty()) return write(piece);
+    if (more_) return fetch();
     stream_->shutdown_send();
-    bytes_ = std::string();
+    std::string().swap(bytes_);
     linger();
+  }
+
+  /// The protocol cannot tell of a failure from here on; the archive's checksums do.
+  void fetch() {
+    more_().then([weak = weak_from_this()](Result<std::string> piece) {
+      const auto self = weak.lock();
+      if (!self) return;
+      if (!piece.ok()) return self->end();
+      if (piece->empty()) self->more_ = nullptr;
+      self->bytes_ = *std::move(piece);
+      self->written_ = 0;
+      self->write_next();
+    });
   }
 
   /// Until the other end has finished too, or the time of the last write is up. Closing with anything unread,
@@ -164,6 +180,7 @@ class Snapshots::Session : public std::enable_shared_from_this<Session> {
   std::string piece_;
   std::string bytes_;  ///< that came, or are to go
   std::string answer_;
+  std::function<Async<std::string>()> more_;
   std::size_t written_ = 0;
   const std::unique_ptr<env::Timer> timer_;
   const std::unique_ptr<env::Stream> stream_;
@@ -184,7 +201,7 @@ void Snapshots::accept(std::unique_ptr<env::Stream> stream) {
 
 namespace {
 
-/// One state on its way, in one direction or the other. It holds itself until it is done.
+/// One state on its way, in one direction or the other. It holds itself while somebody waits for a piece.
 class Transfer : public std::enable_shared_from_this<Transfer> {
  public:
   using Done = UniqueFunction<void(Result<model::SavedState>)>;
@@ -200,7 +217,7 @@ class Transfer : public std::enable_shared_from_this<Transfer> {
 
   void begin(const ServerConnection::Dial& dial, const std::string& address) {
     const auto self = shared_from_this();
-    timer_->start(timeout_, [self] { self->end(Status(Code::kDeadlineExceeded, "i/o timeout")); });
+    limit_time();
     dial(address, [self](Result<std::unique_ptr<env::Stream>> stream) {
       if (!self->done_) return;
       if (!stream.ok()) return self->end(stream.status());
@@ -211,6 +228,11 @@ class Transfer : public std::enable_shared_from_this<Transfer> {
   }
 
  private:
+  void limit_time() {
+    timer_->start(timeout_,
+                  [self = shared_from_this()] { self->end(Status(Code::kDeadlineExceeded, "i/o timeout")); });
+  }
+
   void send() {
     const std::string_view pieces[] = {out_, archive_};
     stream_->write(pieces, [self = shared_from_this()](const Status& status) {
@@ -223,9 +245,9 @@ class Transfer : public std::enable_shared_from_this<Transfer> {
     stream_->read_some(piece_, [self = shared_from_this()](const Result<std::size_t>& size) {
       if (!self->done_) return;
       if (!size.ok()) return self->end(self->lost(size.status().message()));
-      if (*size == 0) return self->finish();
+      if (*size == 0) return self->hand_over(/*last=*/true);
       self->in_.append(self->piece_, 0, *size);
-      self->read();
+      self->in_.size() < model::SavedState::kPieceBytes ? self->read() : self->hand_over(/*last=*/false);
     });
   }
 
@@ -233,15 +255,36 @@ class Transfer : public std::enable_shared_from_this<Transfer> {
     return {order_ == Order::kRestore ? Code::kUnknownOutcome : Code::kUnavailable, why};
   }
 
-  void finish() {
+  Status take_head() {
     const Result<std::size_t> size = head_size(in_);
     SnapshotAnswer answer;
     if (!size.ok() || *size == 0 || !codec::from_msgpack(std::string_view(in_).substr(0, *size), answer).ok())
-      return end(lost("EOF"));
+      return lost("EOF");
     if (!answer.error.empty())
-      return end(Status(model::code_of_failure(answer.error, order_ == Order::kRestore), answer.error));
+      return {model::code_of_failure(answer.error, order_ == Order::kRestore), answer.error};
     in_.erase(0, *size);
-    end(model::SavedState{std::move(in_), answer.index});
+    index_ = answer.index;
+    return {};
+  }
+
+  void hand_over(bool last) {
+    if (Status status = index_ ? Status() : take_head(); !status.ok()) return end(std::move(status));
+    model::SavedState saved{std::exchange(in_, {}), index_.value_or(0)};
+    if (last) return end(std::move(saved));
+    saved.more = [self = shared_from_this()] { return self->next(); };
+    timer_->cancel();
+    std::exchange(done_, nullptr)(std::move(saved));
+  }
+
+  Async<std::string> next() {
+    if (!stream_) return std::string();
+    return Async<std::string>::pending([self = shared_from_this()](Async<std::string>::Callback done) {
+      self->done_ = [done = std::move(done)](Result<model::SavedState> piece) mutable {
+        piece.ok() ? done(std::move(piece->archive)) : done(piece.status());
+      };
+      self->limit_time();
+      self->read();
+    });
   }
 
   void end(Result<model::SavedState> result) {
@@ -256,6 +299,7 @@ class Transfer : public std::enable_shared_from_this<Transfer> {
   const std::string out_;
   const std::string archive_;
   std::string piece_, in_;
+  std::optional<Index> index_;  ///< once the head of the answer has come
   Done done_;
   const std::unique_ptr<env::Timer> timer_;
   const Duration timeout_;

@@ -8,6 +8,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <list>
 #include <map>
 #include <string>
 #include <string_view>
@@ -71,8 +72,8 @@ class Yamux {
 
  private:
   struct Stream {
-    std::deque<std::string> queue{};  ///< to be sent
-    std::size_t sent = 0;             ///< of the first of them
+    std::list<std::string> queue{};  ///< to be sent; an empty deque takes 576 bytes
+    std::size_t sent = 0;            ///< of the first of them
     std::uint32_t send_room = kWindow;
     std::uint32_t receive_room = kWindow;
     std::uint32_t consumed = 0;  ///< and not given back yet

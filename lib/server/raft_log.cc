@@ -65,6 +65,10 @@ Result<std::optional<base::Text>> Chunks::add(const raft::Entry& entry) {
 
 // --- raft log ----------------------------------------------------------------------------------------------
 
+raft::WriteState writer_of(state::Snapshot snapshot) {
+  return std::bind_front(&state::Image::write, std::make_shared<state::Image>(std::move(snapshot)));
+}
+
 /// Somebody who waits for a command.
 class RaftLog::Pending final : public raft::Proposal {
  public:
@@ -183,12 +187,7 @@ Status RaftLog::apply(std::span<const raft::Accepted>& commands) {
 /// Pieces of a command are not in the state: there is no snapshot as long as some wait for others.
 raft::WriteState RaftLog::snapshot() {
   if (chunks_.pending()) return nullptr;
-  return
-      [state = std::make_shared<const state::Snapshot>(consumer_->snapshot())](const raft::StateSink& sink) {
-        bool wanted = true;
-        state::write_image(*state, [&](std::string_view piece) { return wanted = sink(piece); });
-        return wanted;
-      };
+  return writer_of(consumer_->snapshot());
 }
 
 Status RaftLog::restore(Index last, std::string_view state) {

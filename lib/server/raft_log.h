@@ -99,4 +99,7 @@ class RaftLog final : public ReplicatedLog, private raft::Consumer {
   std::unique_ptr<raft::Node> node_;
 };
 
+/// What writes the image of a state, as often as it is called.
+raft::WriteState writer_of(state::Snapshot snapshot);
+
 }  // namespace discovery::server

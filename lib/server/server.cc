@@ -39,6 +39,51 @@ bool has_memory_for(std::size_t entry_size) {
 
 /// How many snapshots are made or read at a time.
 constexpr std::size_t kMaxArchives = 4;
+constexpr std::size_t kMaxArchiveReaders = 64;
+
+/// Has `work` done by `workers`, and completes with what it returns.
+template <class T>
+Async<T> computed_by(env::Workers& workers, std::function<Result<T>()> work) {
+  return Async<T>::pending([&workers, work = std::move(work)](typename Async<T>::Callback done) mutable {
+    const auto result = std::make_shared<Result<T>>(T());
+    const auto waiter = std::make_shared<typename Async<T>::Callback>(std::move(done));
+    const Status begun = workers.run([result, work = std::move(work)] { *result = work(); },
+                                     [result, waiter] { (*waiter)(std::move(*result)); });
+    if (!begun.ok()) (*waiter)(begun);
+  });
+}
+
+/// An archive that waits for its reader in a file without a name. Blocking: all calls.
+class Spool {
+ public:
+  /// Returns the first piece.
+  Result<std::string> fill(env::Files& files, const std::string& path, const raft::SnapshotMeta& meta,
+                           std::chrono::system_clock::time_point now, const raft::WriteState& write) {
+    auto file = files.open(path, env::Files::Access::kWrite);
+    if (!file.ok()) return file.status();
+    if (Status status = files.remove(path); !status.ok()) return status;
+    if (Status status = raft::write_archive(**file, meta, now, write); !status.ok()) return status;
+    file_ = *std::move(file);
+    return next();
+  }
+
+  bool empty() const noexcept { return file_ == nullptr; }
+
+  Result<std::string> next() {
+    if (empty()) return std::string();
+    std::string piece(model::SavedState::kPieceBytes, '\0');
+    const Result<std::size_t> size = file_->read(taken_, piece);
+    if (!size.ok()) return size.status();
+    piece.resize(*size);
+    taken_ += *size;
+    if (taken_ == file_->size()) file_.reset();  // here, since giving back its space takes long
+    return piece;
+  }
+
+ private:
+  std::unique_ptr<env::File> file_;
+  std::uint64_t taken_ = 0;
+};
 
 /// The server itself in the catalog.
 model::RegisterCommand own_entry(const ServerOptions& options) {
@@ -174,7 +219,8 @@ Server::Server(env::Env& env, ServerOptions options, std::unique_ptr<ReplicatedL
       logins_(env, machine_.store(), options_.datacenter,
               [this](model::Command command) { return apply_here(std::move(command), {}); }),
       tidying_(env.make_timer()),
-      archivist_(env.make_waiting_workers(kMaxArchives)),
+      archivist_(env.make_background_workers(kMaxArchives)),
+      archive_readers_(env.make_waiting_workers(kMaxArchiveReaders)),
       stepping_down_(env.make_timer()),
       route_(env, *this, options_.dial),
       log_(std::move(log)) {}
@@ -272,7 +318,7 @@ Async<model::Outcome> Server::apply(model::Command command, Call call) {
       });
 }
 
-Async<model::Outcome> Server::apply_here(model::Command command, const Call& call) {
+Async<model::Outcome> Server::apply_here(model::Command&& command, const Call& call) {
   if (!is_local(call.datacenter) || !is_local(datacenter_of(command))) return no_path();
   if (!leader_) {
     return route_.ask<model::Outcome>(
@@ -620,64 +666,49 @@ std::unique_ptr<model::WatchHandle> Server::watch(model::Query query, model::Rea
 
 Async<model::SavedState> Server::save_state(const Call& call) {
   if (!is_local(call.datacenter)) return no_path();
-  return Async<model::SavedState>::pending([this](Async<model::SavedState>::Callback done) {
-    struct Job {
-      std::optional<state::Snapshot> state;
-      Result<std::string> archive = std::string();
-      Async<model::SavedState>::Callback done;
-    };
-    raft::SnapshotMeta meta;
-    meta.index = log_->last_index();
-    meta.term = log_->term();
-    for (std::string& address : log_->peer_addresses())
-      meta.servers.push_back({0, options_.node.id.str(), std::move(address)});
-    auto job = std::make_unique<Job>(Job{machine_.store().snapshot(), std::string(), std::move(done)});
-    auto work = [job = job.get(), meta, now = env_.clock().wall()] {
-      job->archive = raft::make_archive(meta, now, [&](const raft::StateSink& sink) {
-        state::write_image(*job->state, sink);
-        return true;
+  raft::SnapshotMeta meta;
+  meta.index = log_->last_index();
+  meta.term = log_->term();
+  for (std::string& address : log_->peer_addresses())
+    meta.servers.push_back({0, options_.node.id.str(), std::move(address)});
+  std::string path;
+  if (options_.raft_log != nullptr)
+    path = options_.raft_log->node().directory() + "/" + env::random_uuid(env_.random()) + ".tmp";
+  const raft::WriteState write = writer_of(machine_.store().snapshot());
+  return computed_by<model::SavedState>(
+      *archivist_, [this, meta, path, write, now = env_.clock().wall()]() -> Result<model::SavedState> {
+        const auto spool = std::make_shared<Spool>();
+        if (!path.empty()) {
+          if (Result<std::string> first = spool->fill(env_.files(), path, meta, now, write); first.ok()) {
+            model::SavedState saved{*std::move(first), meta.index};
+            if (spool->empty()) return saved;
+            saved.more = [this, spool] {
+              return computed_by<std::string>(*archive_readers_, [spool] { return spool->next(); });
+            };
+            return saved;
+          }
+        }
+        // Also where the disk is full or broken: then a backup is wanted most.
+        Result<std::string> whole = raft::make_archive(meta, now, write);
+        if (!whole.ok()) return whole.status();
+        return model::SavedState{*std::move(whole), meta.index};
       });
-      job->state.reset();
-    };
-    const auto shared = std::make_shared<std::unique_ptr<Job>>(std::move(job));
-    const Status begun = archivist_->run(std::move(work), [shared, index = meta.index] {
-      Job& ended = **shared;
-      if (!ended.archive.ok()) return ended.done(ended.archive.status());
-      ended.done(model::SavedState{*std::move(ended.archive), index});
-    });
-    if (!begun.ok()) (*shared)->done(begun);
-  });
 }
 
 /// A state that cannot be read must not come into the log: it is tried beside the running one first.
 Async<state::LeftOut> Server::restore_state(std::string archive, const Call& call) {
   if (!is_local(call.datacenter)) return no_path();
   if (!leader_) return no_leader();
-  return Async<state::LeftOut>::pending([this, archive = std::move(archive)](
-                                            Async<state::LeftOut>::Callback done) mutable {
-    struct Job {
-      std::string archive;
-      Result<std::string> image = std::string();
-      Index index = 0;
-      Async<state::LeftOut>::Callback done;
-    };
-    auto job = std::make_unique<Job>(Job{std::move(archive), std::string(), 0, std::move(done)});
-    auto work = [job = job.get()] {
-      Result<raft::Snapshot> read = raft::read_archive(job->archive);
-      job->archive = {};
-      StateMachine trial([](Index, const state::Touched&, const state::Aftermath&) {});
-      const Status good = read.ok() ? trial.restore(read->meta.index, read->state).status() : read.status();
-      if (good.ok()) job->index = read->meta.index;
-      job->image = good.ok() ? Result<std::string>(std::move(read->state)) : good;
-    };
-    const auto shared = std::make_shared<std::unique_ptr<Job>>(std::move(job));
-    const Status begun = archivist_->run(std::move(work), [this, shared] {
-      Job& ended = **shared;
-      if (!ended.image.ok()) return ended.done(ended.image.status());
-      log_->replace_state(*std::move(ended.image), ended.index).then(std::move(ended.done));
-    });
-    if (!begun.ok()) (*shared)->done(begun);
-  });
+  auto unpack = [archive = std::move(archive)]() mutable -> Result<raft::Snapshot> {
+    Result<raft::Snapshot> read = raft::read_archive(std::exchange(archive, {}));
+    if (!read.ok()) return read;
+    StateMachine trial([](Index, const state::Touched&, const state::Aftermath&) {});
+    if (const auto tried = trial.restore(read->meta.index, read->state); !tried.ok()) return tried.status();
+    return read;
+  };
+  return base::and_then<state::LeftOut>(
+      computed_by<raft::Snapshot>(*archivist_, std::move(unpack)),
+      [this](raft::Snapshot good) { return log_->replace_state(std::move(good.state), good.meta.index); });
 }
 
 }  // namespace discovery::server

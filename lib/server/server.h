@@ -94,7 +94,7 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
 
  private:
   class Watch;
-  Async<model::Outcome> apply_for_caller(model::Command command, const Call& call);
+  Async<model::Outcome> apply_for_caller(model::Command&& command, const Call& call);
   Async<model::Outcome> change_acls(model::AclCommand command, const Call& call);
   Async<model::Outcome> apply_as(const acl::IdentityPtr& who, model::Command command, const Call& call);
   Result<std::optional<model::Outcome>> refuse_operations(const acl::Identity& who, model::TxnCommand& txn);
@@ -103,7 +103,7 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
   Async<model::Answer> ask_primary(model::Query query, model::Read read);
   Async<model::Answer> query_if_permitted(acl::IdentityPtr who, model::Query query, model::Read read);
   Async<model::Answer> query_as(acl::IdentityPtr who, model::Query query, model::Read read);
-  Async<model::Outcome> apply_here(model::Command command, const Call& call);
+  Async<model::Outcome> apply_here(model::Command&& command, const Call& call);
   Async<model::Outcome> apply_behind_barrier(model::Command command, const Call& call);
   Status prepare(model::Command& command);
   Result<std::optional<model::Outcome>> decide(model::Command& command);
@@ -136,6 +136,7 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
   const std::unique_ptr<env::Timer> tidying_;
   bool tidying_due_ = false;
   const std::unique_ptr<env::Workers> archivist_;
+  const std::unique_ptr<env::Workers> archive_readers_;
   bool live_ = false;        ///< what is applied happens now, and is not read back from the log
   std::uint64_t epoch_ = 1;  ///< changes when the state is replaced
   std::uint64_t refused_for_memory_ = 0;

@@ -38,7 +38,7 @@ bool names_secret(const model::Query& query) {
 }  // namespace
 
 /// Asks first whether the caller may.
-Async<model::Outcome> Server::apply_for_caller(model::Command command, const Call& call) {
+Async<model::Outcome> Server::apply_for_caller(model::Command&& command, const Call& call) {
   if (hands_over()) {
     return route_.ask<model::Outcome>([this, command = std::move(command), call](model::Backend& leader) {
       return hands_over() ? Status(Code::kNotLeader, no_leader().message()) : leader.apply(command, call);

@@ -29,8 +29,8 @@ using Applied = Result<model::CommandResult>;
 
 const model::CommandResult kDone{};
 
-Applied change(state::Transaction& tx, const model::RegisterCommand& command) {
-  if (Status status = state::register_entity(tx, command); !status.ok()) return status;
+Applied change(state::Transaction& tx, model::RegisterCommand& command) {
+  if (Status status = state::register_entity(tx, std::move(command)); !status.ok()) return status;
   return kDone;
 }
 Applied change(state::Transaction& tx, const model::DeregisterCommand& command) {
@@ -119,16 +119,16 @@ Applied change(state::Transaction& tx, const model::TxnCommand& command) {
 
 Applied StateMachine::apply(Index index, std::string_view entry) {
   std::vector<std::string> ignored;
-  const Result<model::Command> command = model::decode_command(entry, &ignored);
+  Result<model::Command> command = model::decode_command(entry, &ignored);
   unknown_fields_.insert(ignored.begin(), ignored.end());
-  if (command.ok()) return apply(index, *command);
+  if (command.ok()) return apply(index, std::move(*command));
   if (command.status().code() == Code::kNotFound) return kDone;  // whoever wrote it allows that
   return command.status();
 }
 
-Applied StateMachine::apply(Index index, const model::Command& command) {
+Applied StateMachine::apply(Index index, model::Command&& command) {
   state::Transaction tx = store_.begin(index);
-  Applied result = std::visit([&](const auto& kind) { return change(tx, kind); }, command);
+  Applied result = std::visit([&](auto& kind) { return change(tx, kind); }, command);
   // What lost a comparison has changed nothing, but a transaction may have until then.
   if (!result.ok() || !result->won) return result;
   const state::Touched touched = tx.commit();

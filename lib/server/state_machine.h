@@ -37,7 +37,7 @@ class StateMachine {
   /// that is known here.
   Result<model::CommandResult> apply(Index index, std::string_view entry);
   /// The same of a command, which was not read from the log.
-  Result<model::CommandResult> apply(Index index, const model::Command& command);
+  Result<model::CommandResult> apply(Index index, model::Command&& command);
 
   /// Puts the state of an image in the place of this one, in one step for all who read. After a failure all
   /// is as it was; see state::read_image(). The observer is not told.

@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "lib/base/strings.h"
 #include "lib/model/config_entry.h"
 #include "lib/state/gateways.h"
 #include "lib/state/kv.h"
@@ -26,9 +27,9 @@ void add(Transaction& tx, std::string_view of, int by) {
   const std::string row = usage_row(of);
   const Index count = tx.index(row) + static_cast<Index>(by);
   if (count == 0) {
-    tx.erase<IndexTable>(row);
+    tx.drop(row);
   } else {
-    tx.put<IndexTable>(row, count);
+    tx.set(row, count);
   }
 }
 
@@ -89,10 +90,14 @@ void touch_services_of(Transaction& tx, std::string_view node) {
 // --- checks
 // ---------------------------------------------------------------------------------------------------------
 
-void insert_check(Transaction& tx, const CheckPtr& check) {
-  const std::string key = table_key({check->node, check->check_id});
-  if (const auto* old = tx.table<CheckTable>().find(key); old != nullptr) {
-    const CheckPtr before = old->value();
+CheckPtr check_under(const Transaction& tx, std::string_view key) {
+  const auto* leaf = tx.table<CheckTable>().find(key);
+  return leaf == nullptr ? nullptr : leaf->value();
+}
+
+/// `before`: the one that it replaces, or null.
+void insert_check(Transaction& tx, std::string_view key, const CheckPtr& check, const CheckPtr& before) {
+  if (before) {
     if (before->service_id != check->service_id) {
       tx.erase<ServiceCheckTable>(table_key({before->node, before->service_id, before->check_id}));
     }
@@ -131,20 +136,21 @@ void touch_services_behind(Transaction& tx, const HealthCheck& check) {
 Status ensure_check(Transaction& tx, const Node& node, HealthCheck check) {
   check.node = node.name;
   if (check.status.empty()) check.status = model::kCritical;
+  const ServiceInstance* service = nullptr;
   if (!check.service_id.empty()) {
     const auto* leaf = tx.table<ServiceTable>().find(table_key({check.node, check.service_id}));
     if (leaf == nullptr) return refused("Missing service registration");
-    if (check.service_id == leaf->value()->id) check.service_id = leaf->value()->id;  // shares the bytes
-    check.service_name = leaf->value()->name;
-    check.service_tags = leaf->value()->tags;
+    service = leaf->value().get();
+    if (check.service_id == service->id) check.service_id = service->id;  // shares the bytes
+    check.service_name = service->name;
+    check.service_tags = service->tags;
   }
   // Also by one that was critical before.
   if (check.status == model::kCritical) end_sessions_on_check(tx, check.node, check.check_id);
   check.index = {tx.index(), tx.index()};
-  CheckPtr before;
-  if (const auto* leaf = tx.table<CheckTable>().find(table_key({check.node, check.check_id}));
-      leaf != nullptr) {
-    before = leaf->value();
+  const std::string key = table_key({check.node, check.check_id});
+  CheckPtr before = check_under(tx, key);
+  if (before) {
     if (before->same_content(check)) return {};
     check.index.create = before->index.create;
     if (before->service_id != check.service_id) {  // those that it counted for lose it
@@ -154,10 +160,10 @@ Status ensure_check(Transaction& tx, const Node& node, HealthCheck check) {
   }
   tx.share_texts(check);
   const auto stored = std::make_shared<const HealthCheck>(std::move(check));
-  insert_check(tx, stored);
+  insert_check(tx, key, stored, before);
   if (before ? before->status != stored->status : stored->status != model::kPassing)
     tx.aftermath().moved.push_back({std::move(before), stored});
-  touch_services_behind(tx, *stored);
+  service != nullptr ? touch_service(tx, *service) : touch_services_of(tx, node.name);
   touch_check(tx, *stored);
   return {};
 }
@@ -179,9 +185,8 @@ void erase_check(Transaction& tx, const CheckPtr& erased) {
 }  // namespace
 
 void delete_check(Transaction& tx, std::string_view node, std::string_view check_id) {
-  const auto* leaf = tx.table<CheckTable>().find(table_key({node, check_id}));
-  if (leaf == nullptr) return;
-  const CheckPtr check = leaf->value();
+  const CheckPtr check = check_under(tx, table_key({node, check_id}));
+  if (!check) return;
   touch_services_behind(tx, *check);
   if (check->service_id.empty()) {
     tx.bump(kServicesRow);
@@ -201,9 +206,12 @@ void count_in(ServiceSummary& summary, const ServiceInstance& service, int by) {
   if (summary.instances == 0) summary.name = service.name;
   summary.instances += static_cast<std::size_t>(by);
   for (const model::Text& tag : service.tags) {
-    std::size_t& count = summary.tags[tag];
-    count += static_cast<std::size_t>(by);
-    if (count == 0) summary.tags.erase(tag);
+    auto& tags = summary.tags;
+    auto at =
+        std::partition_point(tags.begin(), tags.end(), [&](const auto& one) { return one.first < tag; });
+    if (at == tags.end() || at->first != tag) at = tags.emplace(at, tag, 0);
+    at->second += static_cast<std::size_t>(by);
+    if (at->second == 0) tags.erase(at);
   }
 }
 
@@ -304,8 +312,8 @@ void ensure_service(Transaction& tx, const Node& node, ServiceInstance service) 
   count_usage(tx, *stored, 1);
   insert_service(tx, node.name, stored);
   if (same_service) touch_mesh(tx, *before);  // it may have spoken for another until now
-  touch_service(tx, *stored);
   touch_services_table(tx, node.name);
+  touch_service(tx, *stored);  // last: its checks touch it next, which costs nothing then
 }
 
 void delete_service(Transaction& tx, std::string_view node, const ServiceInstance& service) {
@@ -412,11 +420,11 @@ std::string_view mesh_destination(const ServiceInstance& service) {
 
 namespace {
 
-Status register_check(Transaction& tx, const Node& node, const HealthCheck& check) {
-  if (lower(check.node) != lower(node.name)) {
+Status register_check(Transaction& tx, const Node& node, HealthCheck&& check) {
+  if (!base::equal_ignoring_case(check.node, node.name)) {
     return refused("check node \"" + check.node + "\" does not match node \"" + node.name + "\"");
   }
-  Status status = ensure_check(tx, node, check);
+  Status status = ensure_check(tx, node, std::move(check));
   if (status.ok()) return status;
   return refused("failed inserting check: " + std::string(status.message()) + " on node \"" + node.name +
                  "\"");
@@ -424,27 +432,29 @@ Status register_check(Transaction& tx, const Node& node, const HealthCheck& chec
 
 }  // namespace
 
-Status register_entity(Transaction& tx, const model::RegisterCommand& command) {
+Status register_entity(Transaction& tx, model::RegisterCommand command) {
   NodePtr node = find_node(tx, command.node);
   if (!node || !command.skip_node_update) {
     Node wanted{command.id,
                 command.node,
                 command.address,
                 command.datacenter,
-                command.tagged_addresses,
-                command.node_meta,
-                command.locality,
+                std::move(command.tagged_addresses),
+                std::move(command.node_meta),
+                std::move(command.locality),
                 {}};
-    if (const Status status = ensure_node(tx, std::move(wanted)); !status.ok())
-      return refused("failed inserting node: " + std::string(status.message()));
-    node = find_node(tx, command.node);
+    if (!node || !node->same_content(wanted)) {
+      if (const Status status = ensure_node(tx, std::move(wanted)); !status.ok())
+        return refused("failed inserting node: " + std::string(status.message()));
+      node = find_node(tx, command.node);
+    }
   }
-  if (command.service) ensure_service(tx, *node, *command.service);
+  if (command.service) ensure_service(tx, *node, *std::move(command.service));
   if (command.check) {
-    if (Status status = register_check(tx, *node, *command.check); !status.ok()) return status;
+    if (Status status = register_check(tx, *node, *std::move(command.check)); !status.ok()) return status;
   }
-  for (const HealthCheck& check : command.checks) {
-    if (Status status = register_check(tx, *node, check); !status.ok()) return status;
+  for (HealthCheck& check : command.checks) {
+    if (Status status = register_check(tx, *node, std::move(check)); !status.ok()) return status;
   }
   return {};
 }
@@ -499,7 +509,8 @@ void put_back_summaries(Transaction& tx) {
 
 void put_back(Transaction& tx, std::shared_ptr<HealthCheck> check) {
   tx.share_texts(*check);
-  insert_check(tx, std::move(check));
+  const std::string key = table_key({check->node, check->check_id});
+  insert_check(tx, key, std::move(check), check_under(tx, key));
 }
 
 }  // namespace discovery::state

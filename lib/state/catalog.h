@@ -38,7 +38,7 @@ model::Counts usage_counts(const Snapshot& snapshot, std::size_t instances);
 /// Makes or changes a node, its service and its checks. On a failure the transaction must not be committed.
 /// kFailedPrecondition with Consul's text: a check of an unknown service or of another node, a node name that
 /// a live node with another ID holds.
-Status register_entity(Transaction& transaction, const model::RegisterCommand& command);
+Status register_entity(Transaction& transaction, model::RegisterCommand command);
 
 /// Removes a node, an instance or a check; fine if there is none.
 void deregister_entity(Transaction& transaction, const model::DeregisterCommand& command);

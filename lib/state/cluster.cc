@@ -161,7 +161,7 @@ void set_ca_key(Transaction& tx, Index at, model::CaKey key) {
     *old = std::move(key);
   }
   put_row(tx, kCaKeys, std::move(holder));
-  tx.put<IndexTable>(kCaKeysRow, at);
+  tx.set(kCaKeysRow, at);
 }
 
 void delete_ca_key(Transaction& tx, Index at, std::string_view id) {
@@ -170,7 +170,7 @@ void delete_ca_key(Transaction& tx, Index at, std::string_view id) {
   if (old == holder.keys.end()) return;
   holder.keys.erase(old);
   put_row(tx, kCaKeys, std::move(holder));
-  tx.put<IndexTable>(kCaKeysRow, at);
+  tx.set(kCaKeysRow, at);
 }
 
 }  // namespace
@@ -186,7 +186,7 @@ Result<model::CommandResult> change_authority(Transaction& tx, const model::Auth
       const Result<bool> set = set_roots(tx, at, change, authority);
       if (!set.ok()) return set.status();
       if (!*set) return model::CommandResult{.won = false};
-      tx.put<IndexTable>(kAuthorityRow, at);
+      tx.set(kAuthorityRow, at);
     }
     if (sets_config) {
       if (!change.config) return refused("there is no configuration");
@@ -206,13 +206,12 @@ Result<model::CommandResult> change_authority(Transaction& tx, const model::Auth
         break;
       }
       set_ca_key(tx, at, *change.key);
-      if (change.as_of != 0 && tx.index(kSerialRow) == 0)
-        tx.put<IndexTable>(kSerialRow, model::kSerialsTaken);
+      if (change.as_of != 0 && tx.index(kSerialRow) == 0) tx.set(kSerialRow, model::kSerialsTaken);
       break;
     case Verb::kIncrementSerial: {
       // Before there was a counter, the numbers were indexes of this row.
       const std::uint64_t last = tx.index(kSerialRow) != 0 ? tx.index(kSerialRow) : tx.index(kCaKeysRow);
-      tx.put<IndexTable>(kSerialRow, last + 1);
+      tx.set(kSerialRow, last + 1);
       return model::CommandResult{.number = last + 1};
     }
     case Verb::kIncrementLeafIndex:
@@ -240,8 +239,8 @@ void put_back(Transaction& tx, model::Authority authority) {
   for (const model::CaRoot& root : authority.roots) roots = std::max(roots, root.index.modify);
   Index keys = 0;
   for (const model::CaKey& key : authority.keys) keys = std::max(keys, key.index.modify);
-  if (roots != 0) tx.put<IndexTable>(kAuthorityRow, roots);
-  if (keys != 0) tx.put<IndexTable>(kCaKeysRow, keys);
+  if (roots != 0) tx.set(kAuthorityRow, roots);
+  if (keys != 0) tx.set(kCaKeysRow, keys);
   if (!authority.keys.empty()) {
     model::Authority holder;
     holder.keys = std::exchange(authority.keys, {});

@@ -13,7 +13,6 @@
 #include "lib/model/config_entry.h"
 #include "lib/model/discovery_chain.h"
 #include "lib/model/topology.h"
-#include "lib/state/config_entries.h"
 
 namespace discovery::state {
 namespace {

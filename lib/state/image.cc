@@ -2,15 +2,20 @@
 
 #include <algorithm>
 #include <array>
+#include <condition_variable>
 #include <cstdint>
+#include <future>
 #include <map>
 #include <memory>
+#include <mutex>
 #include <string>
+#include <system_error>
 #include <utility>
 #include <variant>
 #include <vector>
 
-#include "lib/base/slab.h"
+#include <absl/cleanup/cleanup.h>
+
 #include "lib/codec/msgpack.h"
 #include "lib/model/acl.h"
 #include "lib/model/authority.h"
@@ -349,17 +354,17 @@ class ImageReader {
   const Status& status() const noexcept { return status_; }
   LeftOut& left_out() noexcept { return left_out_; }
 
-  /// The next ones, in the memory of `rows`, which is empty; none at the end, and after a failure.
-  Rows next(Rows rows) {
-    constexpr std::size_t kMany = 1024;
-    if (!status_.ok() || rest_.empty()) return rows;
-    rows.reserve(std::min(kMany, rest_.size() / kLeastRecord + 1));
+  /// Puts the next ones in the place of `rows`; false at the end, and after a failure.
+  bool next(Rows& rows) {
+    constexpr std::size_t kMany = 512;
+    rows.clear();
+    rows.reserve(std::min(kMany, rest_.size() / kLeastRecord));
     while (status_.ok() && !rest_.empty() && rows.size() < kMany) {
       const auto type = static_cast<std::uint8_t>(rest_[0]);
       rest_.remove_prefix(1);
       read_record(type, rows);
     }
-    return status_.ok() ? std::move(rows) : Rows();
+    return status_.ok() && !rows.empty();
   }
 
  private:
@@ -512,6 +517,57 @@ class ImageReader {
   LeftOut left_out_;
 };
 
+/// Reads on another thread while what was read before is put back. Where there is no thread to be had, or
+/// none is worth it, it reads on demand: what comes of it is the same.
+class ReadAhead {
+ public:
+  ReadAhead(ImageReader& reader, bool worth_a_thread) : reader_(reader) {
+    if (!worth_a_thread) return;
+    try {
+      reading_ = std::async(std::launch::async, [this] { read(); });
+    } catch (const std::system_error&) {  // no more threads for this process or user
+    }
+  }
+  ~ReadAhead() { end(); }
+  ReadAhead(const ReadAhead&) = delete;
+  ReadAhead& operator=(const ReadAhead&) = delete;
+
+  /// As ImageReader::next(), and throws what that does.
+  bool next(Rows& rows) {
+    if (!reading_.valid()) return reader_.next(rows);
+    std::unique_lock lock(mutex_);
+    changed_.wait(lock, [this] { return taken_ < read_ || ended_; });
+    if (taken_ == read_) return reading_.get(), false;
+    rows.swap(ring_[taken_++ % ring_.size()]);
+    changed_.notify_one();
+    return true;
+  }
+
+ private:
+  void read() {
+    const absl::Cleanup ends = [this] { end(); };
+    for (Rows rows; reader_.next(rows); changed_.notify_one()) {
+      std::unique_lock lock(mutex_);
+      changed_.wait(lock, [this] { return read_ - taken_ < ring_.size() || ended_; });
+      if (ended_) return;
+      rows.swap(ring_[read_++ % ring_.size()]);
+    }
+  }
+  void end() {
+    const std::lock_guard lock(mutex_);
+    ended_ = true;
+    changed_.notify_one();
+  }
+
+  ImageReader& reader_;
+  std::mutex mutex_;  ///< guards the ring, its counts and its end
+  std::condition_variable changed_;
+  std::array<Rows, 16> ring_;
+  std::size_t read_ = 0, taken_ = 0;
+  bool ended_ = false;
+  std::future<void> reading_;  ///< last: its end waits for the thread
+};
+
 /// Puts rows back into a state that has been cleared.
 class Restorer {
  public:
@@ -578,7 +634,7 @@ class Restorer {
     put_back_summaries(tx_);
     put_back(tx_, std::move(authority_));
     // What is here said that it was made; the rows say when it was.
-    for (const auto& [row, index] : indexes_) tx_.put<IndexTable>(row, index);
+    for (const auto& [row, index] : indexes_) tx_.set(row, index);
     return {};
   }
 
@@ -590,10 +646,7 @@ class Restorer {
   model::Authority authority_;
 };
 
-}  // namespace
-
-void write_image(const Snapshot& snapshot, const ImageSink& sink) {
-  ImageWriter out(sink);
+void write_before_keys(const Snapshot& snapshot, ImageWriter& out) {
   out.value(ImageHeader{snapshot.last_index()});
   snapshot.table<NodeTable>().scan("", [&](const NodeTable::Leaf& leaf) {
     write_node(snapshot, *leaf.value(), out);
@@ -608,14 +661,18 @@ void write_image(const Snapshot& snapshot, const ImageSink& sink) {
   snapshot.table<EndedSessionTable>().scan("", [&](const EndedSessionTable::Leaf& leaf) {
     return out.record(kSessionRecord, SavedSession{*leaf.value(), true});
   });
-  snapshot.table<KvTable>().scan("", [&](const KvEntry& entry) {
-    return out.record(kKeyRecord, SavedKey{std::string(entry.key()),
-                                           std::string(entry.value()),
-                                           std::string(entry.session()),
-                                           entry.flags(),
-                                           entry.lock_index(),
-                                           {entry.create_index(), entry.modify_index()}});
-  });
+}
+
+bool write_key(const KvEntry& entry, ImageWriter& out) {
+  return out.record(kKeyRecord, SavedKey{std::string(entry.key()),
+                                         std::string(entry.value()),
+                                         std::string(entry.session()),
+                                         entry.flags(),
+                                         entry.lock_index(),
+                                         {entry.create_index(), entry.modify_index()}});
+}
+
+void write_behind_keys(const Snapshot& snapshot, ImageWriter& out) {
   snapshot.table<TombstoneTable>().scan("", [&](const TombstoneTable::Leaf& leaf) {
     return out.record(kTombstoneRecord, SavedKey{std::string(leaf.key()), {}, {}, 0, 0, {0, leaf.value()}});
   });
@@ -636,13 +693,62 @@ void write_image(const Snapshot& snapshot, const ImageSink& sink) {
   write_cluster(snapshot, out);
   write_acls(snapshot, out);
   write_peerings(snapshot, out);
-  snapshot.table<IndexTable>().scan("", [&](const IndexTable::Leaf& leaf) {
-    std::string row(leaf.key());
+  const auto write_row = [&](std::string_view name, Index value) {
+    std::string row(name);
     if (row.starts_with(kUsageRows)) return out.wanted();
     if (is_of_catalog(row)) row.insert(0, kOwnRows);
-    return out.record(kIndexRecord, SavedIndex{std::move(row), leaf.value()});
-  });
+    return out.record(kIndexRecord, SavedIndex{std::move(row), value});
+  };
+  for (const std::string_view row : kBusyRows) {
+    if (const Index value = snapshot.index(row); value != 0) write_row(row, value);
+  }
+  snapshot.table<IndexTable>().scan(
+      "", [&](const IndexTable::Leaf& leaf) { return write_row(leaf.key(), leaf.value()); });
+}
+
+/// A part of an image in its pieces; nothing if that is too much to keep.
+std::optional<std::vector<std::string>> in_memory(const Snapshot& snapshot,
+                                                  void (*write)(const Snapshot&, ImageWriter&)) {
+  constexpr std::size_t kMostBytes = std::size_t{8} << 20;
+  std::vector<std::string> pieces;
+  std::size_t bytes = 0;
+  const ImageSink keep = [&](std::string_view piece) {
+    return (bytes += pieces.emplace_back(piece).size()) <= kMostBytes;
+  };
+  ImageWriter out(keep);
+  write(snapshot, out);
   out.flush();
+  return out.wanted() ? std::optional(std::move(pieces)) : std::nullopt;
+}
+
+}  // namespace
+
+bool Image::write(const ImageSink& sink) {
+  if (snapshot_) detach();
+  ImageWriter out(sink);
+  if (snapshot_) {
+    write_before_keys(*snapshot_, out);
+    snapshot_->table<KvTable>().scan("", [&](const KvEntry& entry) { return write_key(entry, out); });
+    write_behind_keys(*snapshot_, out);
+  } else if (!std::all_of(before_.begin(), before_.end(), std::cref(sink)) ||
+             !std::all_of(keys_.begin(), keys_.end(),
+                          [&](const auto& entry) { return write_key(*entry, out); })) {
+    return false;
+  }
+  out.flush();
+  return out.wanted() && std::all_of(behind_.begin(), behind_.end(), std::cref(sink));
+}
+
+void Image::detach() {
+  auto before = in_memory(*snapshot_, write_before_keys);
+  auto behind = before ? in_memory(*snapshot_, write_behind_keys) : std::nullopt;
+  if (!behind) return;
+  keys_.reserve(snapshot_->table<KvTable>().count());
+  snapshot_->table<KvTable>().scan(
+      "", [&](const KvEntry& entry) { keys_.push_back(model::KvEntryRef::share(&entry)); });
+  before_ = *std::move(before);
+  behind_ = *std::move(behind);
+  snapshot_.reset();
 }
 
 Index last_change(std::string_view image) {
@@ -655,16 +761,11 @@ Result<LeftOut> read_image(Transaction& transaction, std::string_view image) {
   if (!reader.status().ok()) return reader.status();
   transaction.clear();
   Restorer restorer(transaction);
-  // Two batches are there at a time, and their memory serves all others.
-  std::array<Rows, 2> spare;
-  std::size_t made = 0;
-  std::size_t used = 0;
-  base::read_ahead([&] { return reader.next(std::move(spare[made++ % 2])); },
-                   [&](Rows rows) {
-                     for (Row& row : rows) std::visit(restorer, row);
-                     rows.clear();
-                     spare[used++ % 2] = std::move(rows);
-                   });
+  constexpr std::size_t kLargeImage = std::size_t{64} << 10;
+  ReadAhead ahead(reader, image.size() > kLargeImage);
+  for (Rows rows; ahead.next(rows);) {
+    for (Row& row : rows) std::visit(restorer, row);
+  }
   if (!reader.status().ok()) return reader.status();
   if (Status status = restorer.finish(); !status.ok()) return status;
   return std::move(reader.left_out());

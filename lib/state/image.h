@@ -8,8 +8,11 @@
 #include <cstddef>
 #include <functional>
 #include <map>
+#include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
+#include <vector>
 
 #include <discovery/status.h>
 #include <discovery/types.h>
@@ -21,8 +24,23 @@ namespace discovery::state {
 /// Takes the next bytes. False: no more are wanted.
 using ImageSink = std::function<bool(std::string_view)>;
 
-/// Writes a state, while others go on to change it. Threads: any.
-void write_image(const Snapshot& snapshot, const ImageSink& sink);
+/// A state that is written while others go on to change it. A Snapshot keeps all that they replace meanwhile,
+/// however much; so where all but the keys is little, that is put into memory, and the keys are held one by
+/// one instead. Threads: any, one at a time.
+class Image {
+ public:
+  explicit Image(Snapshot snapshot) : snapshot_(std::move(snapshot)) {}
+  /// The same bytes each time. False: not all were wanted.
+  bool write(const ImageSink& sink);
+
+ private:
+  void detach();
+
+  std::optional<Snapshot> snapshot_;  ///< or else what follows
+  std::vector<std::string> before_;
+  std::vector<model::KvEntryRef> keys_;
+  std::vector<std::string> behind_;
+};
 
 /// The index of the last change that an image has in it; 0 if it says none.
 Index last_change(std::string_view image);

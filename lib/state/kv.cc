@@ -161,7 +161,7 @@ void delete_key(Transaction& tx, std::string_view key) {
 }
 
 void reap_tombstones(Transaction& tx, const model::ReapTombstonesCommand&) {
-  if (tx.erase_prefix<TombstoneTable>({})) tx.put<IndexTable>(kReapedRow, tx.index(kTombstonesRow));
+  if (tx.erase_prefix<TombstoneTable>({})) tx.set(kReapedRow, tx.index(kTombstonesRow));
 }
 
 namespace {

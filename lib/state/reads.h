@@ -51,7 +51,7 @@ struct IndexRule {
 
   Index fixed = 0;             ///< at least this
   std::uint16_t rows = kNone;  ///< and the highest of these rows
-  std::string name{};          ///< whose row; empty: nobody's
+  base::Text name{};           ///< whose row; empty: nobody's
   Own own = Own::kService;
 
   Index resolve(const Snapshot& snapshot) const;

@@ -1,6 +1,8 @@
 #include "lib/state/store.h"
 
 #include <algorithm>
+#include <cstring>
+#include <new>
 #include <utility>
 
 #include "lib/base/strings.h"
@@ -113,16 +115,28 @@ void TextPool::share(model::Session& session) {
 namespace {
 
 char* copy_lower(std::string_view text, char* to) {
+  constexpr std::uint64_t kOnes = 0x0101010101010101U;
+  for (std::uint64_t word = 0; text.size() >= sizeof word;
+       text.remove_prefix(sizeof word), to += sizeof word) {
+    std::memcpy(&word, text.data(), sizeof word);
+    // The top bit of each byte that is 'A' or more, but neither beyond 'Z' nor beyond ASCII.
+    const std::uint64_t ascii = word & 0x7F * kOnes;
+    const std::uint64_t upper = (ascii + (0x80 - 'A') * kOnes) & ~(ascii + (0x7F - 'Z') * kOnes) & ~word;
+    word |= (upper & 0x80 * kOnes) >> 2;
+    std::memcpy(to, &word, sizeof word);
+  }
   return std::transform(text.begin(), text.end(), to, [](char c) { return base::to_lower(c); });
+}
+
+std::string lower_behind(std::string_view prefix, std::string_view text) {
+  std::string out(prefix.size() + text.size(), '\0');
+  copy_lower(text, copy_lower(prefix, out.data()));
+  return out;
 }
 
 }  // namespace
 
-std::string lower(std::string_view text) {
-  std::string out(text.size(), '\0');
-  copy_lower(text, out.data());
-  return out;
-}
+std::string lower(std::string_view text) { return lower_behind({}, text); }
 
 std::string table_key(std::initializer_list<std::string_view> parts) {
   std::size_t size = parts.size() - 1;
@@ -133,15 +147,20 @@ std::string table_key(std::initializer_list<std::string_view> parts) {
   return key;
 }
 
-std::string service_row(std::string_view service) { return "service." + lower(service); }
-std::string node_row(std::string_view node) { return "node." + lower(node); }
-std::string mesh_row(std::string_view service) { return "mesh." + lower(service); }
+std::string service_row(std::string_view service) { return lower_behind("service.", service); }
+std::string node_row(std::string_view node) { return lower_behind("node.", node); }
+std::string mesh_row(std::string_view service) { return lower_behind("mesh.", service); }
 
 // --- store -------------------------------------------------------------------------------------------------
 
 namespace {
 
-Index row_index(const TreeView<IndexTable::Leaf>& rows, std::string_view row) {
+std::size_t busy_place(std::string_view row) {
+  return static_cast<std::size_t>(std::find(kBusyRows.begin(), kBusyRows.end(), row) - kBusyRows.begin());
+}
+
+Index row_index(const TreeView<IndexTable::Leaf>& rows, const BusyRows& busy, std::string_view row) {
+  if (const std::size_t place = busy_place(row); place < busy.size()) return busy[place];
   const IndexTable::Leaf* leaf = rows.find(row);
   return leaf == nullptr ? 0 : leaf->value();
 }
@@ -172,26 +191,55 @@ constexpr auto kAllTables = std::make_index_sequence<kTableCount>();
 /// How many branches and leaves are freed at once; each takes up to 400 ns, most of it for getting to it.
 constexpr std::size_t kFreedAtOnce = 400;
 
+/// glibc lengthens the heap of any thread but the first by just the page that is missing, which is a system
+/// call for every third registration. A large block that is given back at once leaves room for many.
+void make_room_on_heap() {
+  void* volatile block = ::operator new (std::size_t{96} << 10, std::nothrow);
+  ::operator delete(block);
+}
+constexpr std::uint64_t kCommitsWithRoom = 32;
+
 }  // namespace
 
-Index Snapshot::index(std::string_view row) const noexcept { return row_index(table<IndexTable>(), row); }
+Index Snapshot::index(std::string_view row) const noexcept {
+  return row_index(table<IndexTable>(), version_->busy, row);
+}
 
 Transaction::Transaction(Store& store, Index index)
     : store_(store),
       index_(index),
+      garbage_(std::move(store.spare_)),
       editors_(make_editors(*store.current_.load(std::memory_order_relaxed), store.next_owner_++, store.slab_,
-                            garbage_, kAllTables)) {}
+                            garbage_, kAllTables)),
+      busy_(store.current_.load(std::memory_order_relaxed)->busy) {
+  constexpr std::size_t kOfARegistration = 8;
+  touched_.reserve(kOfARegistration);
+}
 
 Transaction::~Transaction() {
   if (!done_) rollback_all(editors_, *store_.current_.load(std::memory_order_relaxed), kAllTables);
 }
 
-Index Transaction::index(std::string_view row) const noexcept { return row_index(table<IndexTable>(), row); }
+Index Transaction::index(std::string_view row) const noexcept {
+  return row_index(table<IndexTable>(), busy_, row);
+}
 
 void Transaction::bump(std::string_view row) {
-  if (row == last_bumped_) return;
-  last_bumped_ = row;
-  if (index(row) != index_) put<IndexTable>(row, index_);
+  if (const std::size_t place = busy_place(row); place < busy_.size()) {
+    busy_[place] = index_;
+  } else if (row != last_bumped_) {
+    last_bumped_ = row;
+    if (index(row) != index_) put<IndexTable>(row, index_);
+  }
+}
+
+void Transaction::set(std::string_view row, Index value) {
+  if (const std::size_t place = busy_place(row); place < busy_.size()) {
+    busy_[place] = value;
+  } else {
+    last_bumped_.clear();
+    put<IndexTable>(row, value);
+  }
 }
 
 void Transaction::drop(std::string_view row) {
@@ -201,6 +249,7 @@ void Transaction::drop(std::string_view row) {
 
 void Transaction::clear() {
   erase_all(editors_, kAllTables);
+  busy_ = {};
   last_bumped_.clear();
 }
 
@@ -208,6 +257,7 @@ Touched Transaction::commit() {
   auto next = std::make_unique<Version>();
   next->number = store_.current_.load(std::memory_order_relaxed)->number + 1;
   next->last_index = index_;
+  next->busy = busy_;
   collect_roots(editors_, *next, kAllTables);
   done_ = true;
   store_.publish(std::move(next), std::move(garbage_));
@@ -233,6 +283,7 @@ Snapshot Store::snapshot() const {
 
 void Store::publish(std::unique_ptr<const Version> next, Garbage garbage) {
   const std::size_t made = garbage.branches.size() + garbage.subtrees.size();
+  if (next->number % kCommitsWithRoom == 0) make_room_on_heap();
   const Version* previous = current_.exchange(next.release(), std::memory_order_acq_rel);
   retired_.push_back({epochs_.current(), std::move(garbage), std::unique_ptr<const Version>(previous)});
   epochs_.advance();
@@ -245,8 +296,12 @@ bool Store::free(std::size_t most) {
   const std::uint64_t oldest = epochs_.oldest();
   std::size_t left = most;
   while (left > 0 && !retired_.empty() && retired_.front().version < oldest) {
-    left = retired_.front().garbage.free(slab_, left);
-    if (left > 0) retired_.pop_front();
+    Garbage& garbage = retired_.front().garbage;
+    left = garbage.free(slab_, left);
+    if (left == 0) break;
+    if (garbage.branches.capacity() + garbage.subtrees.capacity() <= kFreedAtOnce)
+      spare_ = std::move(garbage);
+    retired_.pop_front();
   }
   return left < most;
 }

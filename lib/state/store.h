@@ -135,8 +135,8 @@ class TextPool {
 struct ServiceSummary {
   model::Text name;
   std::size_t instances = 0;
-  std::map<model::Text, std::size_t, std::less<>>
-      tags;  ///< each distinct tag, and how many instances carry it
+  /// Each distinct tag in order, and how many instances carry it.
+  std::vector<std::pair<model::Text, std::size_t>> tags;
 };
 
 /// What a table holds whose keys say it all.
@@ -282,11 +282,17 @@ std::string mesh_row(std::string_view service);
 /// A command does not fit to the state.
 inline Status refused(std::string message) { return {Code::kFailedPrecondition, std::move(message)}; }
 
+/// Rows of the index table that nearly every commit moves. They lie beside its tree, where that copies
+/// nothing.
+inline constexpr std::array kBusyRows = {kKvRow, kNodesRow, kChecksRow, kServicesRow};
+using BusyRows = std::array<Index, kBusyRows.size()>;
+
 /// One version of all tables: what a root pointer points at.
 struct Version {
   std::uint64_t number = 1;
   Index last_index = 0;  ///< of the last command that changed anything
   std::array<Root, kTableCount> roots{};
+  BusyRows busy{};
 };
 
 /// The state as it was at one moment. Costs O(1) to take; while it lives, nothing that it shows is freed, so
@@ -298,7 +304,7 @@ class Snapshot {
   TreeView<typename Table::Leaf> table() const noexcept {
     return TreeView<typename Table::Leaf>(version_->roots[Table::kNumber]);
   }
-  /// The index at which a row of the index table was last moved; 0 if never. See index_rows.h.
+  /// The index at which a row of the index table was last moved; 0 if never.
   Index index(std::string_view row) const noexcept;
   /// Grows with every commit.
   std::uint64_t version() const noexcept { return version_->number; }
@@ -355,7 +361,9 @@ class Transaction {
   Index index(std::string_view row) const noexcept;
   /// Moves a row of the index table to this transaction's index.
   void bump(std::string_view row);
-  /// Removes a row.
+  /// Gives a row any value.
+  void set(std::string_view row, Index value);
+  /// Removes a row. REQUIRES: it is none of kBusyRows.
   void drop(std::string_view row);
 
   /// Lets a record share strings with others; see TextPool.
@@ -387,6 +395,7 @@ class Transaction {
   Index index_;
   Garbage garbage_;
   Editors editors_;
+  BusyRows busy_;
   Touched touched_;
   Aftermath aftermath_;
   std::string last_bumped_;  ///< a transaction moves one row again and again
@@ -431,11 +440,28 @@ class Store {
   std::atomic<const Version*> current_;
   std::uint64_t next_owner_ = 1;
   std::deque<Retired> retired_;
+  Garbage spare_;  ///< empty, with the room that a small commit needs
 };
 
 template <class Record>
 void Transaction::share_texts(Record& record) {
   store_.texts_.share(record);
+}
+
+/// One configuration entry, or null. `state` is a Snapshot or a Transaction.
+template <class State>
+model::ConfigEntryPtr find_config_entry(const State& state, std::string_view kind, std::string_view name) {
+  const auto* leaf = state.template table<ConfigEntryTable>().find(table_key({kind, name}));
+  return leaf == nullptr ? nullptr : leaf->value();
+}
+/// All of a kind, by name; without one all of them.
+template <class State>
+model::ConfigEntries config_entries_of(const State& state, std::string_view kind) {
+  model::ConfigEntries entries;
+  state.template table<ConfigEntryTable>().scan(
+      kind.empty() ? std::string() : table_key({kind, ""}),
+      [&](const ConfigEntryTable::Leaf& leaf) { entries.push_back(leaf.value()); });
+  return entries;
 }
 
 }  // namespace discovery::state

@@ -11,10 +11,8 @@ namespace {
 /// The steps in which room for children comes: small branches of one, one and a half and two cache lines,
 /// one with all the sixteen that a small branch can have, then wide ones.
 std::size_t capacity_for(std::size_t count) {
-  for (const std::size_t capacity : {std::size_t{3}, std::size_t{7}, std::size_t{11}, std::size_t{16}}) {
-    if (count <= capacity) return capacity;
-  }
-  return std::max<std::size_t>((count + 15) / 16 * 16, 32);
+  if (count <= 11) return count | 3U;
+  return (count + 15) / 16 * 16;
 }
 
 constexpr std::size_t rounded_up(std::size_t size) {
@@ -75,6 +73,12 @@ Branch* Branch::make(base::Slab& slab, std::uint64_t owner, std::size_t depth, s
 }
 
 Branch* Branch::copy(base::Slab& slab, std::uint64_t new_owner, std::size_t room) const {
+  if (capacity_for(room) == capacity_) {  // as nearly always
+    const std::size_t size = allocated_size();
+    auto* same = static_cast<Branch*>(std::memcpy(slab.allocate(rounded_up(size)), this, size));
+    same->owner = new_owner;
+    return same;
+  }
   Branch* branch = make(slab, new_owner, depth, room);
   branch->end = end;
   branch->count_ = count_;
@@ -243,6 +247,7 @@ void RadixEditor::insert(const void* leaf) {
   // A leaf that shares the path as far as it goes tells where the new key leaves it.
   Child probe = root_.top;
   while (!probe.is_leaf()) {
+    __builtin_prefetch(reinterpret_cast<const char*>(probe.branch()) + 64);  // as in find_leaf()
     const Child* next = step(*probe.branch(), key);
     probe = next != nullptr ? *next : Child(any_leaf(probe));
   }

@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include <absl/container/flat_hash_set.h>
-
 namespace discovery::state {
 
 WatchRegistry::~WatchRegistry() = default;
@@ -102,13 +100,8 @@ void WatchRegistry::notify_all() {
 
 /// Tells each of those that were collected once, in that order: their addresses differ from run to run.
 void WatchRegistry::tell() {
-  if (notifying_.size() > 1) {
-    absl::flat_hash_set<Watcher*> seen;
-    seen.reserve(notifying_.size());
-    for (Watcher*& watcher : notifying_) {
-      if (!seen.insert(watcher).second) watcher = nullptr;
-    }
-  }
+  std::erase_if(notifying_, [](Watcher* watcher) { return std::exchange(watcher->counted_, true); });
+  for (Watcher* watcher : notifying_) watcher->counted_ = false;
   // A watcher may end other subscriptions while it is told; remove() blanks those out here.
   for (std::size_t at = 0; at < notifying_.size(); ++at) {
     if (Watcher* watcher = std::exchange(notifying_[at], nullptr); watcher != nullptr) watcher->on_touched();
@@ -117,5 +110,12 @@ void WatchRegistry::tell() {
 }
 
 std::size_t WatchRegistry::size() const noexcept { return tables_.size() + keys_.size() + prefixes_.size(); }
+
+void Touched::add(Topic topic, std::string_view name) {
+  if (!subjects_.empty() && subjects_.back().topic == topic && subjects_.back().name == name) return;
+  Subject& subject = subjects_.emplace_back();
+  subject.topic = topic;
+  subject.name.append(name);
+}
 
 }  // namespace discovery::state

@@ -59,10 +59,9 @@ struct Subject {
 /// The subjects of one query or one commit; duplicates do no harm.
 class Touched {
  public:
-  void add(Topic topic, std::string_view name = {}) {
-    if (!subjects_.empty() && subjects_.back().topic == topic && subjects_.back().name == name) return;
-    subjects_.push_back({topic, std::string(name)});
-  }
+  void add(Topic topic, std::string_view name = {});
+  /// Makes room for so many.
+  void reserve(std::size_t count) { subjects_.reserve(count); }
   bool empty() const noexcept { return subjects_.empty(); }
   auto begin() const noexcept { return subjects_.begin(); }
   auto end() const noexcept { return subjects_.end(); }
@@ -110,6 +109,10 @@ class Watcher {
   /// A commit changed at least one subject. Called once a commit, after the new version can be read. It may
   /// cancel any subscription, its own too, and must not subscribe.
   virtual void on_touched() = 0;
+
+ private:
+  friend class WatchRegistry;
+  bool counted_ = false;  ///< only while duplicates are sorted out
 };
 
 /// Who is told about which changes: a commit reaches exactly the watchers of the subjects that it touched. A

@@ -179,6 +179,19 @@ TEST_CASE("members come with the state, change their vote, and go", "[raft_node]
   CHECK(cluster.nodes[1]->remove_member("b").get().status().code() == Code::kFailedPrecondition);
 }
 
+TEST_CASE("changes of members that are asked for at once are made one after the other", "[raft_node]") {
+  Cluster cluster(3);
+  cluster.propose("one");
+  const int first = cluster.leader();
+  RaftNode& leader = *cluster.nodes[first];
+  const auto earlier = std::make_shared<std::promise<bool>>();
+  leader.remove_member(cluster.member((first + 1) % 3).id).then([earlier](const Result<Unit>& gone) {
+    earlier->set_value(gone.ok());
+  });
+  CHECK(leader.remove_member(cluster.member((first + 2) % 3).id).get().status().message() == "");
+  CHECK(earlier->get_future().get());
+}
+
 TEST_CASE("a server that is alone needs no port, and keeps what it has confirmed", "[raft_node]") {
   Cluster cluster(0);
   RaftOptions options = cluster.options(0);

@@ -84,5 +84,14 @@ TEST_CASE("text is quoted as Go quotes it") {
   CHECK(go_quote("\xF3\xA0\x80\x81") == R"("\U000e0001")");
 }
 
+TEST_CASE("names differ wherever one of their bytes does", "[base][strings]") {
+  for (std::string name; name.size() < 20; name += 'a') {
+    CHECK(equal_names(name, std::string(name)));
+    CHECK_FALSE(equal_names(name, name + 'a'));
+    for (std::size_t at = 0; at < name.size(); ++at)
+      CHECK_FALSE(equal_names(name, std::string(name).replace(at, 1, "b")));
+  }
+}
+
 }  // namespace
 }  // namespace discovery::base

@@ -82,6 +82,9 @@ class Agent:
         tasks = pathlib.Path(f"/proc/{self.process.pid}/task").glob("*/schedstat")
         return sum(int(task.read_text().split()[0]) for task in tasks) / 1000
 
+    def resident_mb(self):
+        return int(pathlib.Path(f"/proc/{self.process.pid}/statm").read_text().split()[1]) * os.sysconf("SC_PAGE_SIZE") / 1e6
+
     def end(self, sig):
         self.process.send_signal(sig)
         return self.process.wait(PATIENCE)

@@ -3,7 +3,7 @@
 that are killed. What was written and read at any of them must be linearizable; services come and go all the while, and in
 the end the catalog must say what the agents do.
 
-    tests/e2e/cluster_faults.py [--rounds 10] [--seed N]
+    tests/e2e/cluster_faults.py [--rounds 10] [--kills] [--seed N]
 
 Needs root. Exits with 1, and says what was seen, if something was wrong.
 """
@@ -111,7 +111,8 @@ if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--rounds", type=int, default=10)
     parser.add_argument("--seed", type=int, default=random.randrange(1 << 32))
-    parser.set_defaults(peek=False, kills=False)
+    parser.add_argument("--kills", action="store_true", help="no other fault than kill -9 of the leader")
+    parser.set_defaults(peek=False)
     options = parser.parse_args()
     print(f"cluster_faults: seed {options.seed}", flush=True)
     try:

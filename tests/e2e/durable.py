@@ -242,7 +242,7 @@ def damage(folder, log, chance, rounds):
 
 
 def large_snapshot(folder, log, chance, _rounds):
-    """Others are served while one is made, on a single processor too."""
+    """Others are served while one is made, on a single processor too; and it takes little memory."""
     cores = os.sched_getaffinity(0)
     os.sched_setaffinity(0, {min(cores)})
     agent = start(folder, log)
@@ -250,14 +250,16 @@ def large_snapshot(folder, log, chance, _rounds):
     try:
         for key in range(128):
             agent.put(f"/v1/kv/{key}", base64.b85encode(chance.randbytes(32_000)).decode() * 12)
-        download = agent.connect()
+        before, download = agent.resident_mb(), agent.connect()
         download.request("GET", "/v1/snapshot")
         served = 0
         while not select.select([download.sock], [], [], 0)[0]:
             agent.put("/v1/agent/service/register", {"Name": "web", "Port": served % 1000})
             served += 1
         assert served > 3, "registrations have waited for the snapshot"
-        archive = download.getresponse().read()
+        answer = download.getresponse()
+        assert agent.resident_mb() < 1.3 * before, f"memory has grown from {before} to {agent.resident_mb()} MB"
+        archive = answer.read()
         download.request("PUT", "/v1/snapshot", archive)
         assert download.getresponse().status == 200, "it cannot be restored"
     finally:

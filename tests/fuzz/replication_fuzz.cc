@@ -20,7 +20,7 @@ server::StateMachine::Observer nobody() {
 
 std::string image_of(const server::StateMachine& machine) {
   std::string image;
-  state::write_image(machine.store().snapshot(), [&](std::string_view piece) {
+  state::Image(machine.store().snapshot()).write([&](std::string_view piece) {
     image += piece;
     return true;
   });

@@ -1,8 +1,11 @@
 // Client agents, and datacenters that ask each other.
 
+#include <random>
+
 #include <catch2/catch.hpp>
 
 #include "lib/model/prepared_query.h"
+#include "lib/raft/snapshot.h"
 #include "tests/node/fleet.h"
 
 namespace discovery::node {
@@ -107,6 +110,54 @@ TEST_CASE("operators see and change the cluster through a client agent", "[node]
   CHECK(fleet.await_leader() == next);
   REQUIRE(fleet.wait_for(control.restore_state(saved->archive, {})).ok());
   CHECK(fleet.get(client, "a") == "saved");
+}
+
+/// Keys that make an archive of several pieces.
+void fill_with_noise(Fleet& fleet) {
+  std::mt19937 random(1);
+  std::string noise(model::SavedState::kPieceBytes * 3 / 4, '\0');
+  for (const char* key : {"a", "b", "c", "d", "e"}) {
+    for (char& byte : noise) byte = static_cast<char>(random());
+    REQUIRE(fleet.put(0, key, noise).ok());
+  }
+}
+
+TEST_CASE("a large state passes each agent in pieces", "[node][client][snapshots]") {
+  Fleet fleet(4);
+  const std::size_t client = fleet.add("c1");
+  const std::size_t leader = fleet.await_leader();
+  fill_with_noise(fleet);
+  for (const std::size_t at : {leader, (leader + 1) % 3, client}) {
+    REQUIRE(fleet.wait_for(fleet.agent(at).control().save_state({})).ok());  // and is not read to its end
+    const auto saved = fleet.wait_for(fleet.agent(at).control().save_state({}));
+    REQUIRE(saved.ok());
+    REQUIRE(saved->more);
+    std::string archive;
+    for (std::string piece = saved->archive; !piece.empty(); piece = *fleet.wait_for(saved->more())) {
+      CHECK(piece.size() < 2 * model::SavedState::kPieceBytes);
+      archive += piece;
+    }
+    CHECK(raft::read_archive(archive).ok());
+  }
+  fleet.world.run_for(1s);
+}
+
+TEST_CASE("the state is saved each hour, whole or not at all", "[node][snapshots]") {
+  Fleet fleet(4, 1, [](agent::Config& config) { config.snapshot_dir = "/backups"; });
+  fleet.await_leader();
+  fill_with_noise(fleet);
+  env::SimFiles& disk = fleet.machine(0).sim_files();
+  env::FileFaults full;
+  full.capacity = 0;
+  disk.set_faults(full);
+  CHECK(raft::read_archive(fleet.wait_for(fleet.agent(0).control().save_state({}))->archive).ok());
+  fleet.world.run_for(61min);
+  CHECK(disk.list("/backups")->empty());
+  disk.set_faults({});
+  fleet.world.run_for(61min);
+  const auto names = disk.list("/backups");
+  REQUIRE(names->size() == 1);
+  CHECK(raft::read_archive(*disk.read("/backups/" + names->front(), std::string::npos)).ok());
 }
 
 TEST_CASE("a client agent learns from the servers what a token may do", "[node][client]") {

@@ -44,7 +44,7 @@ std::map<Index, std::string> captured_log(const std::string& file, std::size_t c
 
 std::string saved_image(const StateMachine& machine) {
   std::string image;
-  state::write_image(machine.store().snapshot(), [&](std::string_view piece) {
+  state::Image(machine.store().snapshot()).write([&](std::string_view piece) {
     image += piece;
     return true;
   });

@@ -253,6 +253,26 @@ TEST_CASE("snapshots take the place of the log, and one that rots is made good b
   CHECK(lost.message().find("Restore a backup") != std::string::npos);
 }
 
+TEST_CASE("the log of a burst goes though nothing is written behind it", "[server][durable]") {
+  DurableWorld world(5, 20'000);
+  REQUIRE(world.start().ok());
+  std::string noise(400'000, '\0');  // so that a snapshot in haste stores some of it as it is
+  for (char& byte : noise) byte = static_cast<char>(world.machine.random().next());
+  REQUIRE(world.put("first", noise).ok());
+  world.simulation.run_for(1s);
+  for (int n = 0; n < 100; ++n)
+    world.propose(KvOperation{.key = std::to_string(n % 25), .value = noise + std::to_string(n)});
+  world.simulation.run_for(10s);
+  std::size_t bytes = 0;
+  for (const std::string& name : world.files("log"))
+    bytes += world.machine.files().read("/data/raft/log/" + name, 1U << 30)->size();
+  CHECK(bytes < 25 * noise.size());
+  CHECK(world.files("snapshots").size() == 2);
+  const std::string image = world.image();
+  world.restart();
+  CHECK(difference(world.image(), image) == "");
+}
+
 TEST_CASE("a full disk refuses changes with a clear word until it has space", "[server][durable]") {
   DurableWorld world(3);
   REQUIRE(world.start().ok());

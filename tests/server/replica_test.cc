@@ -25,7 +25,7 @@ StateMachine::Observer nobody() {
 
 std::string image_of(const StateMachine& machine) {
   std::string image;
-  state::write_image(machine.store().snapshot(), [&](std::string_view piece) {
+  state::Image(machine.store().snapshot()).write([&](std::string_view piece) {
     image += piece;
     return true;
   });
@@ -69,7 +69,7 @@ TEST_CASE("applying a command, its entry, and a snapshot with the rest of the lo
       story += std::to_string(index) + ": " + show(command) + '\n';
       INFO("history " << history << ", restored at " << restored_at << ":\n" << story);
       const std::string entry = model::encode(command);
-      const std::string outcome = outcome_of(direct.apply(index, command));
+      const std::string outcome = outcome_of(direct.apply(index, model::Command(command)));
       REQUIRE(outcome_of(decoded.apply(index, entry)) == outcome);
       if (index == restored_at) {
         REQUIRE(restored.restore(index, image_of(direct)).ok());
@@ -85,6 +85,32 @@ TEST_CASE("applying a command, its entry, and a snapshot with the rest of the lo
     REQUIRE(image_of(restored) == image);
     REQUIRE(answers_of(restored) == answers_of(direct));
   }
+}
+
+TEST_CASE("what changes while an image is written is not in it, and is freed unless the catalog is large",
+          "[server]") {
+  const bool large = GENERATE(false, true);
+  StateMachine machine(nobody());
+  Index index = 0;
+  model::RegisterCommand node;
+  node.node = "n";
+  node.check.emplace().check_id = "c";
+  node.check->node = node.node;
+  node.check->output = std::string(large ? 9'000'000 : 9, 'x');
+  REQUIRE(machine.apply(++index, node).ok());
+  REQUIRE(machine.apply(++index, model::KvOperation{.key = "k", .value = "before"}).ok());
+  const std::string before = image_of(machine);
+  CHECK(before.find("before") != std::string::npos);
+  state::Image image(machine.store().snapshot());
+  CHECK_FALSE(image.write([](std::string_view) { return false; }));
+  std::string written;
+  CHECK(image.write([&](std::string_view piece) {
+    written += piece;
+    return machine.apply(++index, model::KvOperation{.key = "k", .value = std::to_string(written.size())})
+        .ok();
+  }));
+  CHECK(bool(written == before));
+  CHECK((machine.store().pending_garbage() > 0) == large);
 }
 
 TEST_CASE("a damaged snapshot changes nothing", "[server]") {

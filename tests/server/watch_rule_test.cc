@@ -133,7 +133,7 @@ Broken replay(const std::vector<std::uint64_t>& steps,
     const Index index = 10 + at;
     const model::Command command = RandomCommand(steps[at], state.store().snapshot()).make();
     if (tell) tell(index, command);
-    (void)state.apply(index, command);  // many are refused
+    (void)state.apply(index, model::Command(command));  // many are refused
     simulation.run_for(1ms);
     for (std::size_t number = 0; number < all.size(); ++number) {
       std::string how = all[number]->look(index, engine, state.store());

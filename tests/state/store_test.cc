@@ -7,6 +7,7 @@
 
 #include <catch2/catch.hpp>
 
+#include "lib/base/strings.h"
 #include "lib/model/records.h"
 #include "lib/state/kv.h"
 
@@ -173,6 +174,13 @@ TEST_CASE("readers on other threads see whole versions only", "[state][store][th
   stop = true;
   for (std::thread& reader : readers) reader.join();
   REQUIRE(torn.load() == 0);
+}
+
+TEST_CASE("keys have ASCII letters in lower case, and all other bytes as they are", "[state][store]") {
+  std::string bytes;
+  for (int byte = 0; byte < 256; ++byte) bytes += static_cast<char>(byte);
+  for (std::size_t from = 0; from < 8; ++from)
+    CHECK(lower(bytes.substr(from)) == base::to_lower(bytes.substr(from)));
 }
 
 }  // namespace

@@ -47,7 +47,7 @@ class SlowLog final : public ReplicatedLog {
   /// The state as bytes, and the same put back in the place of another.
   std::string image() const {
     std::string image;
-    state::write_image(consumer_->snapshot(), [&](std::string_view piece) {
+    state::Image(consumer_->snapshot()).write([&](std::string_view piece) {
       image += piece;
       return true;
     });

@@ -442,6 +442,22 @@ void operator_usage(Request& request, Reply reply) {
 
 namespace {
 
+/// An archive on its way. After a failure the answer lacks its end, so that no client takes it for whole.
+struct Download {
+  http1::ResponseStream stream;
+  std::function<Async<std::string>()> more;
+};
+
+void send_more(const std::shared_ptr<Download>& download) {
+  download->more().then([download](Result<std::string> piece) {
+    if (!piece.ok()) return;
+    if (piece->empty()) return std::move(download->stream).finish();
+    download->stream.write(*std::move(piece), [download](const Status& sent) {
+      if (sent.ok()) send_more(download);
+    });
+  });
+}
+
 void save(model::AgentControl& control, const Request& request, Reply reply) {
   control.save_state(request.call())
       .then([reply = std::move(reply)](Result<model::SavedState> saved) mutable {
@@ -453,7 +469,9 @@ void save(model::AgentControl& control, const Request& request, Reply reply) {
         meta.known_leader = true;
         add_meta(response.headers, meta);
         response.body = std::move(saved->archive);
-        std::move(reply).send_as_is(std::move(response));
+        if (!saved->more) return std::move(reply).send_as_is(std::move(response));
+        send_more(std::make_shared<Download>(
+            Download{std::move(reply).stream(std::move(response)), std::move(saved->more)}));
       });
 }
 
