@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Three servers and hundreds of client agents, each a process of its own on this machine.
 
-    bench/fleet.py [--agents 300] [--kills 1] [--key BASE64] [--settle 60] [--servers PROGRAM]
+    bench/fleet.py [--agents 300] [--instances 1] [--kills 1] [--key BASE64] [--settle 60] [--servers PROGRAM] [--slow]
 
 Starts them as fast as it can, each joining the first; then says how soon all saw all, what each costs when idle, how soon a new
 service is found by all, what ten watches of each cost the servers, and how soon after some were killed, one after another,
@@ -24,6 +24,7 @@ PROGRAM = "build/release/discoveryd"
 PATIENCE = 60  # seconds
 SERVERS = 3
 WATCHES = 10
+SLOW = '-hcl=gossip_lan { probe_interval = "30s" probe_timeout = "10s" gossip_interval = "5s" gossip_nodes = 1 }'
 
 
 def address_of(number):
@@ -35,11 +36,11 @@ class Agent:
         self.name, self.address, self.joined, self.dead, self.rest = f"m{number}", address_of(number), {}, {}, b""
         path = os.path.join(folder, self.name)
         role = ([options.servers, "agent", "-server", f"-bootstrap-expect={SERVERS}", "-hcl=limits { rpc_max_conns_per_client = 0 }"]
-                if number < SERVERS else [PROGRAM, "agent"])
+                if number < SERVERS else [*(["nice", "-n19"] if options.slow else []), PROGRAM, "agent"])
         with open(f"{path}.log", "wb") as log:
             self.process = subprocess.Popen(
                 [*role, f"-node={self.name}", f"-data-dir={path}", f"-bind={self.address}", f"-client={self.address}",
-                 f"-retry-join={address_of(0)}", "-retry-interval=1s", "-hcl=disable_update_check = true",
+                 f"-retry-join={address_of(0)}", "-retry-interval=1s", "-hcl=disable_update_check = true", *([SLOW] if options.slow else []),
                  *([f"-encrypt={options.key}"] if options.key else [])], stdout=log, stderr=log)
         self.log = open(f"{path}.log", "rb")  # pylint: disable=consider-using-with  # for as long as the agent lives
 
@@ -92,14 +93,16 @@ def wait(agents, condition):
         time.sleep(0.5)
 
 
-def measure_watches(servers, clients, changes=30):
-    """Each client watches ten services, which change in turn. False if somebody did not hear of a change."""
+def measure_watches(servers, clients, instances, changes=30):
+    """Each client watches ten services, which change in turn. False if somebody was woken without one."""
     for number in range(WATCHES):
-        clients[0].register(f"s{number}", 1)
+        for client in clients[:instances]:
+            client.register(f"s{number}", 1)
+    wait(clients[:max(instances, WATCHES)], lambda client: "serfHealth" in client.ask("GET", f"/v1/health/node/{client.name}")[1])
     time.sleep(1)
     used = -sum(server.processor_seconds() for server in servers)
     watches = [[client.watch(f"s{number}") for client in clients] for number in range(WATCHES)]
-    delays = []
+    delays, early, begun = [], 0, used + sum(server.processor_seconds() for server in servers)
     for change in range(changes):
         service, port = f"s{change % WATCHES}", 1000 + change
         time.sleep(0.5)
@@ -114,16 +117,19 @@ def measure_watches(servers, clients, changes=30):
                     waiting.unregister(key.fileobj)
         for watch in watches[change % WATCHES]:
             answer = watch.getresponse()
-            if port not in [entry["Service"]["Port"] for entry in json.load(answer)]:
-                print(f"{watch.host} was woken without the change")
-                return False
+            while port not in [entry["Service"]["Port"] for entry in json.load(answer)]:
+                early += 1
+                watch.request("GET", f"/v1/health/service/{service}?index={answer.headers['X-Consul-Index']}")
+                answer = watch.getresponse()
+        for watch in watches[change % WATCHES]:  # together, as programs on many machines would
             watch.request("GET", f"/v1/health/service/{service}?index={answer.headers['X-Consul-Index']}")
     used += sum(server.processor_seconds() for server in servers)
     delays.sort()
-    print(f"a new service is found after {delays[len(delays) // 2] * 1000:.0f} ms, p99 {delays[len(delays) * 99 // 100] * 1000:.0f} ms")
-    print(f"{WATCHES} watches each, {changes} changes: the servers take {used:.2f} s of processor and "
+    print(f"a new service is found after {delays[len(delays) // 2] * 1000:.0f} ms, p99 {delays[len(delays) * 99 // 100] * 1000:.0f} ms; "
+          f"{early} were woken without it")
+    print(f"{WATCHES} watches each, {changes} changes: the servers take {used:.2f} s of processor ({begun:.2f} until all wait) and "
           f"{sum(server.resident_kb() for server in servers) / 1024:.0f} MB together; a client {clients[-1].resident_kb() / 1024:.1f} MB")
-    return True
+    return not early
 
 
 def measure_deaths(agents, kills):
@@ -153,22 +159,25 @@ def measure_deaths(agents, kills):
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--agents", type=int, default=300)
+    parser.add_argument("--instances", type=int, default=1, help="of each service that is watched")
     parser.add_argument("--kills", type=int, default=1)
     parser.add_argument("--key", help="to encrypt with")
     parser.add_argument("--settle", type=int, default=60, help="seconds until what was new is old")
     parser.add_argument("--servers", default=PROGRAM, help="another program for the servers, to compare with")
+    parser.add_argument("--slow", action="store_true", help="hardly any gossip, and the servers go first: for a thousand on two cores")
     options = parser.parse_args()
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
-    count, agents, started = SERVERS + options.agents, [], []
+    count, started = SERVERS + options.agents, []
     with tempfile.TemporaryDirectory() as folder:
         try:
-            for number in range(count):
-                agents.append(Agent(number, options, folder))
-                started.append(agents[-1])
+            # Joining slows down the starts that follow, unless there is nobody to join yet.
+            for number in sorted(range(count), reverse=options.slow):
+                started.append(Agent(number, options, folder))
+            agents = started[::-1] if options.slow else started[:]
             last = time.time()
-            missed = wait(agents, lambda agent: len(agent.joined) == count)
+            missed = wait(agents[:1] if options.slow else agents, lambda agent: len(agent.joined) == count)
             seconds = max(seconds_of(stamp) for agent in agents for stamp in agent.joined.values()) - last
-            print(f"{count} agents: all see all {seconds:.1f} s after the last start; {missed} miss somebody", flush=True)
+            print(f"{count} agents: {'the first sees' if options.slow else 'all see'} all {seconds:.1f} s after the last start; {missed} miss somebody", flush=True)
 
             time.sleep(options.settle)
             before = sum(agent.processor_seconds() for agent in agents)
@@ -177,7 +186,7 @@ def main():
             resident = sorted(agent.resident_kb() for agent in agents)
             print(f"idle: {used * 10 / count:.3f} % of a core and {resident[count // 2] / 1024:.1f} MB each "
                   f"({resident[-1] / 1024:.1f} at most)", flush=True)
-            heard = measure_watches(agents[:SERVERS], agents[SERVERS:])
+            heard = measure_watches(agents[:SERVERS], agents[SERVERS:], options.instances)
             return 0 if measure_deaths(agents, options.kills) and heard and not missed else 1
         finally:
             for agent in started:

@@ -44,7 +44,42 @@ def at_agent(n):
         {"ID": f"s-{n}", "Name": f"svc-{n // 10}", "Port": 8000, "Tags": ["v1"], "Check": {"TTL": "3600s", "Status": "passing"}}))
 
 
-# name: the request of each number, how many make a turn, and of what a thousand come before
+def changed_instance(n):
+    return http_request("PUT", "/v1/catalog/register", json.dumps(registration(n % 10, "fan", n % 10, {"round": str(n)})))
+
+
+def changed_keys(n):
+    return http_request("PUT", "/v1/txn", json.dumps(
+        [{"KV": {"Verb": "set", "Key": f"k/{n % 20 * 50 + k}", "Value": b64(b"%d" % n)}} for k in range(50)]))
+
+
+def send(agent, path, connections):
+    done = tool("httpload", "--port", agent.port, "--conns", connections, "--requests", path, "--once", "--duration", 60)
+    assert done["requests"] and not done["non2xx"], done
+    return done["requests"]
+
+
+def look_up(kind):
+    def drive(agent, path, _connections):
+        with open(path, "w", encoding="ascii") as file:
+            file.write(f"svc-1.service.consul {kind}\n")
+        done = tool("dnsload", "--port", agent.dns, "--queries", path, "--edns", 4096, "--min-answers", 1, "--sockets", 4, "--window", 16, "--duration", 0.04)
+        assert not done["bad"], done
+        return done["requests"]
+    return drive
+
+
+def wake(watched, changes):
+    """A thousand watchers come, and are woken three times by so many changes."""
+    def drive(agent, path, _connections):
+        done = tool("fanout", "--port", agent.port, "--triggers", path, "--watchers", 1000, "--rounds", 3, "--per-round", changes,
+                    "--settle-ms", 40, "--path", watched)
+        assert not done["missing"], done
+        return 3000
+    return drive
+
+
+# name: the request of each number, how many make a turn, of what a thousand come before, and what is done instead of sending them
 CASES = {
     "status": (get("status/leader"), 2000, None),
     "kv get": (get("kv/k/{}"), 2000, put(100)),
@@ -56,38 +91,45 @@ CASES = {
     "services": (get("catalog/services"), 2000, in_catalog),
     "register in catalog": (in_catalog, 2000, None),
     "register at agent": (at_agent, 400, None),
+    "dns A of 100": (None, 0, in_catalog, look_up("A")),
+    "dns SRV of 100": (None, 0, in_catalog, look_up("SRV")),
+    "wake by a service": (changed_instance, 3, changed_instance, wake("/v1/health/service/fan?passing", 1)),
+    "wake by own keys": (changed_keys, 60, put(100), wake("/v1/kv/k/{i}", 20)),
 }
 
 
-def take_turn(agents, requests, folder, connections):
-    """Microseconds a request, by agent."""
+def write_requests(folder, requests):
     with open(f"{folder}/requests", "wb") as file:
         file.writelines(struct.pack("<I", len(request)) + request for request in requests)
-    costs = {}
+    return file.name
+
+
+def take_turn(agents, requests, folder, connections, drive=send):
+    """Microseconds a request, by agent."""
+    path, costs = write_requests(folder, requests), {}
     for agent in agents:
         before = agent.processor_us()
-        done = tool("httpload", "--port", agent.port, "--conns", connections, "--requests", file.name, "--once", "--duration", 60)
-        assert done["requests"] == len(requests) and not done["non2xx"], done
-        costs[agent] = (agent.processor_us() - before) / len(requests)
+        count = drive(agent, path, connections)
+        costs[agent] = (agent.processor_us() - before) / count
     return costs
 
 
 def measure(name, options, cores):
-    request, count, before = CASES[name]
+    request, count, before, *drive = CASES[name]
     connections, agents, turns = 64 if options.durable else 16, [], []
     with tempfile.TemporaryDirectory() as folder, open(f"{folder}/log", "wb") as log:
         try:
             os.sched_setaffinity(0, cores[:1])
             for program in options.programs:
                 mode = ["-server", "-bootstrap", f"-data-dir={folder}/{len(agents)}"] if options.durable else ["-dev"]
-                agents.append(Agent([*mode, "-log-level=err"], log, program))
+                agents.append(Agent([*mode, "-log-level=err", "-hcl=limits { http_max_conns_per_client = 15000 }"], log, program))
             os.sched_setaffinity(0, cores[-1:])
             if before:
                 take_turn(agents, [before(n) for n in range(1000)], folder, connections)
             for turn in range(options.turns):
                 first = turn % len(agents)
                 requests = [request(turn * count + n) for n in range(count)]
-                turns.append(take_turn(agents[first:] + agents[:first], requests, folder, connections))
+                turns.append(take_turn(agents[first:] + agents[:first], requests, folder, connections, *drive))
         finally:
             for agent in agents:
                 agent.process.kill()

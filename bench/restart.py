@@ -65,13 +65,12 @@ def main():
             begun = time.monotonic()
             agent = start()
             seconds.append(time.monotonic() - begun)
-            with open(f"/proc/{agent.process.pid}/statm", encoding="ascii") as statm:
-                resident = int(statm.read().split()[1]) * os.sysconf("SC_PAGE_SIZE")
+            resident = agent.resident_mb()
         agent.process.kill()
         agent.process.wait()
         disk = sum(os.stat(os.path.join(path, name)).st_blocks * 512 for path, _, names in os.walk(data) for name in names)
     print(json.dumps({"instances": options.instances, "seconds": round(statistics.median(seconds), 3), "worst": round(max(seconds), 3),
-                      "resident_mb": round(resident / 1e6, 1), "disk_mb": round(disk / 1e6, 1)}))
+                      "resident_mb": round(resident, 1), "disk_mb": round(disk / 1e6, 1)}))
 
 
 if __name__ == "__main__":
