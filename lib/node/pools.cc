@@ -274,6 +274,7 @@ std::vector<model::DatacenterPlaces> Pools::datacenters() const {
     places[server->datacenter].push_back({std::move(node), "", *place});
   }
   std::vector<model::DatacenterPlaces> datacenters;
+  datacenters.reserve(places.size());
   for (auto& [name, servers] : places) datacenters.push_back({name, std::move(servers)});
   return datacenters;
 }

@@ -456,8 +456,8 @@ model::ConfigEntryPtr find_config_entry(const State& state, std::string_view kin
 }
 /// All of a kind, by name; without one all of them.
 template <class State>
-model::ConfigEntries config_entries_of(const State& state, std::string_view kind) {
-  model::ConfigEntries entries;
+std::vector<model::ConfigEntryPtr> config_entries_of(const State& state, std::string_view kind) {
+  std::vector<model::ConfigEntryPtr> entries;
   state.template table<ConfigEntryTable>().scan(
       kind.empty() ? std::string() : table_key({kind, ""}),
       [&](const ConfigEntryTable::Leaf& leaf) { entries.push_back(leaf.value()); });

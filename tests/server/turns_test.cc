@@ -73,15 +73,17 @@ TEST_CASE("sessions that are due together end one after another", "[server][sess
   CHECK(largest_step(world, sessions, 0) <= 50);
 }
 
-TEST_CASE("questions that one commit concerns are answered one a turn", "[server][blocking]") {
+TEST_CASE("questions that one commit concerns are answered one a turn, or four for single keys",
+          "[server][blocking]") {
+  const bool single = GENERATE(false, true);
   constexpr std::size_t kQuestions = 200;
   World world;
   std::vector<std::unique_ptr<Waiting>> waiting;
   for (std::size_t n = 0; n < kQuestions; ++n) REQUIRE(world.put("a/" + std::to_string(n)).ok());
   for (std::size_t n = 0; n < kQuestions; ++n) {
     const std::string key = "a/" + std::to_string(n);
-    waiting.push_back(
-        std::make_unique<Waiting>(world, model::GetKey{key}, world.ask(model::GetKey{key})->meta.index));
+    const model::Query query = single ? model::Query(model::GetKey{key}) : model::ListKeys{key, ""};
+    waiting.push_back(std::make_unique<Waiting>(world, query, world.ask(query)->meta.index));
   }
   REQUIRE(world.apply(model::KvOperation{Verb::kDeleteTree, "a/", "", 0, 0}).ok());
   const auto answered = [&] {
@@ -89,7 +91,7 @@ TEST_CASE("questions that one commit concerns are answered one a turn", "[server
                                                   [](const auto& one) { return one->result.has_value(); }));
   };
   CHECK(answered() == 0);
-  CHECK(largest_step(world, answered, kQuestions) == 1);
+  CHECK(largest_step(world, answered, kQuestions) == (single ? 4U : 1U));
 }
 
 TEST_CASE("a tree of keys is gone at once, and freed in many turns without another command", "[server][kv]") {
