@@ -227,6 +227,7 @@ void ClusterMember::introduce(server::ServerOptions& options) {
   options.raft_log = log_;
   options.neighbours = this;
   options.dial = [this](const std::string& address) { return make_client(address); };
+  options.wan = [this]() -> model::Backend& { return *datacenters_; };
 }
 
 ClusterMember::Answering::Answering(env::Env& env, server::Server& server, ClusterMember& member)

@@ -147,7 +147,6 @@ class ClusterMember final : public server::Neighbours, public rpc::ServerCalls {
   bool bootstraps() const { return parts_.config.bootstrap || parts_.config.bootstrap_expect == 1; }
 
   const std::map<base::Text, gossip::Member, std::less<>>& members() const override;
-  model::Backend& everywhere() override { return *datacenters_; }
   void announce_leader() override {
     if (pools_ != nullptr) parts_.announce_leader();
   }

@@ -37,8 +37,6 @@ class Neighbours {
   /// All members of the datacenter's pool that are remembered, this agent among them, by name. Valid until
   /// the next event.
   virtual const std::map<base::Text, gossip::Member, std::less<>>& members() const = 0;
-  /// The states of all datacenters.
-  virtual model::Backend& everywhere() = 0;
   /// Says to all agents that this server leads: what they have to tell it they tell again.
   virtual void announce_leader() = 0;
   /// Says of a failed member that it has left.

@@ -228,7 +228,7 @@ Server::Server(env::Env& env, ServerOptions options, std::unique_ptr<ReplicatedL
 Server::~Server() = default;
 
 Status Server::start() {
-  if (!options_.acl.primary.empty() && options_.neighbours == nullptr)
+  if (!options_.acl.primary.empty() && !options_.wan)
     return invalid_argument("primary_datacenter: a server in memory is alone, and gets no ACLs from " +
                             options_.acl.primary + "; give it a data_dir");
   if (options_.raft_log != nullptr && options_.neighbours != nullptr) {
@@ -253,8 +253,7 @@ void Server::lead(bool leads) {
   std::optional<Membership::Parts> cluster;
   if (autopilot_) cluster.emplace(Membership::Parts{*options_.raft_log, *options_.neighbours, *autopilot_});
   std::optional<Replication::Source> primary;
-  if (!options_.acl.primary.empty())
-    primary.emplace(Replication::Source{options_.neighbours->everywhere(), access_.options()});
+  if (!options_.acl.primary.empty()) primary.emplace(Replication::Source{options_.wan(), access_.options()});
   leader_ =
       std::make_unique<Leader>(env_, machine_.store(),
                                Leader::Options{options_.config_entries, own_entry(options_),

@@ -39,6 +39,8 @@ struct ServerOptions {
   LeaderRoute::Dial dial{};          ///< the way to the others; none: it is alone
   RaftLog* raft_log = nullptr;       ///< its log
   Neighbours* neighbours = nullptr;  ///< outlives it
+  /// The way to other datacenters, from start() on.
+  std::function<model::Backend&()> wan{};
   /// @}
 };
 

@@ -63,7 +63,7 @@ Async<model::Outcome> Server::change_acls(model::AclCommand command, const Call&
   if (*elsewhere) {
     Call there = call;
     there.datacenter = options_.acl.primary;
-    return options_.neighbours->everywhere().apply(std::move(command), std::move(there));
+    return options_.wan().apply(std::move(command), std::move(there));
   }
   const AclVerb verb = command.change->verb;
   if (Status status = take_up(command, call); !status.ok()) return status;
@@ -176,7 +176,7 @@ Async<model::Answer> Server::ask_primary(model::Query query, model::Read read) {
   if (auto* all = std::get_if<model::ListAclRecords>(&query)) all->global_only = true;
   const bool identifies = names_secret(query);
   return base::and_then<model::Answer>(
-      options_.neighbours->everywhere().query(std::move(query), std::move(read)),
+      options_.wan().query(std::move(query), std::move(read)),
       [identifies, primary = options_.acl.primary](model::Answer answer) -> Result<model::Answer> {
         const auto& found = std::get<model::AclRecords>(answer.value());
         const auto* token = found.empty() ? nullptr : std::get_if<model::AclTokenPtr>(&found.front());
