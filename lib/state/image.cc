@@ -2,20 +2,15 @@
 
 #include <algorithm>
 #include <array>
-#include <condition_variable>
 #include <cstdint>
-#include <future>
 #include <map>
 #include <memory>
-#include <mutex>
 #include <string>
-#include <system_error>
 #include <utility>
 #include <variant>
 #include <vector>
 
-#include <absl/cleanup/cleanup.h>
-
+#include "lib/base/read_ahead.h"
 #include "lib/codec/msgpack.h"
 #include "lib/model/acl.h"
 #include "lib/model/authority.h"
@@ -517,57 +512,6 @@ class ImageReader {
   LeftOut left_out_;
 };
 
-/// Reads on another thread while what was read before is put back. Where there is no thread to be had, or
-/// none is worth it, it reads on demand: what comes of it is the same.
-class ReadAhead {
- public:
-  ReadAhead(ImageReader& reader, bool worth_a_thread) : reader_(reader) {
-    if (!worth_a_thread) return;
-    try {
-      reading_ = std::async(std::launch::async, [this] { read(); });
-    } catch (const std::system_error&) {  // no more threads for this process or user
-    }
-  }
-  ~ReadAhead() { end(); }
-  ReadAhead(const ReadAhead&) = delete;
-  ReadAhead& operator=(const ReadAhead&) = delete;
-
-  /// As ImageReader::next(), and throws what that does.
-  bool next(Rows& rows) {
-    if (!reading_.valid()) return reader_.next(rows);
-    std::unique_lock lock(mutex_);
-    changed_.wait(lock, [this] { return taken_ < read_ || ended_; });
-    if (taken_ == read_) return reading_.get(), false;
-    rows.swap(ring_[taken_++ % ring_.size()]);
-    changed_.notify_one();
-    return true;
-  }
-
- private:
-  void read() {
-    const absl::Cleanup ends = [this] { end(); };
-    for (Rows rows; reader_.next(rows); changed_.notify_one()) {
-      std::unique_lock lock(mutex_);
-      changed_.wait(lock, [this] { return read_ - taken_ < ring_.size() || ended_; });
-      if (ended_) return;
-      rows.swap(ring_[read_++ % ring_.size()]);
-    }
-  }
-  void end() {
-    const std::lock_guard lock(mutex_);
-    ended_ = true;
-    changed_.notify_one();
-  }
-
-  ImageReader& reader_;
-  std::mutex mutex_;  ///< guards the ring, its counts and its end
-  std::condition_variable changed_;
-  std::array<Rows, 16> ring_;
-  std::size_t read_ = 0, taken_ = 0;
-  bool ended_ = false;
-  std::future<void> reading_;  ///< last: its end waits for the thread
-};
-
 /// Puts rows back into a state that has been cleared.
 class Restorer {
  public:
@@ -762,7 +706,7 @@ Result<LeftOut> read_image(Transaction& transaction, std::string_view image) {
   transaction.clear();
   Restorer restorer(transaction);
   constexpr std::size_t kLargeImage = std::size_t{64} << 10;
-  ReadAhead ahead(reader, image.size() > kLargeImage);
+  base::ReadAhead<ImageReader, Rows> ahead(reader, image.size() > kLargeImage);
   for (Rows rows; ahead.next(rows);) {
     for (Row& row : rows) std::visit(restorer, row);
   }
