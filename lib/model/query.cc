@@ -181,6 +181,7 @@ class Speller {
     number(static_cast<std::uint64_t>(operation.verb));
     text(operation.unknown_verb);
     text(operation.key);
+    number(operation.flags);
     number(operation.index);
     text(operation.session);
   }

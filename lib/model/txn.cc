@@ -14,9 +14,9 @@ namespace discovery::model {
 namespace {
 
 /// By Verb.
-constexpr std::array<std::string_view, 13> kVerbs{
+constexpr std::array<std::string_view, 14> kVerbs{
     "",       "set", "cas",      "delete",      "delete-cas",       "delete-tree",   "lock",
-    "unlock", "get", "get-tree", "check-index", "check-not-exists", "check-session",
+    "unlock", "get", "get-tree", "check-index", "check-not-exists", "check-session", "get-or-empty",
 };
 
 bool is_get(const std::string& verb) { return parse_verb(verb) == Verb::kGet; }

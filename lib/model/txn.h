@@ -38,6 +38,7 @@ enum class Verb : std::uint8_t {
   kCheckIndex,
   kCheckNotExists,
   kCheckSession,
+  kGetOrEmpty,  ///< an absent key is no failure, and is shown without a value
 };
 
 /// The verb of this name; kUnknown for any other text. The names are those of Consul's API and log. Pure.

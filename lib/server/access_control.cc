@@ -1,6 +1,7 @@
 #include "lib/server/access_control.h"
 
 #include <algorithm>
+#include <span>
 #include <utility>
 #include <variant>
 
@@ -17,6 +18,7 @@
 #include "lib/state/kv.h"
 #include "lib/state/prepared_queries.h"
 #include "lib/state/reads.h"
+#include "lib/state/txn.h"
 
 namespace discovery::server {
 namespace {
@@ -104,6 +106,7 @@ class Permit {
                    : who_.denied(Resource::kKey, Access::kWrite, operation.key);
       case model::Verb::kGet:
       case model::Verb::kGetTree:
+      case model::Verb::kGetOrEmpty:
         return {};  // the answer is looked at
       case model::Verb::kCheckIndex:
       case model::Verb::kCheckSession:
@@ -248,6 +251,39 @@ class Permit {
   const Identity& who_;
   const Snapshot& state_;
 };
+
+/// \name Which record of the catalog an operation is about; empty: it is known by its name, not by an ID
+/// @{
+std::string record_of(const model::NodeOperation& operation) { return state::lower(operation.node.id); }
+std::string record_of(const model::ServiceOperation& operation) {
+  const model::ServiceInstance& service = operation.service;
+  return state::table_key({operation.node, service.id.empty() ? service.name : service.id});
+}
+std::string record_of(const model::CheckOperation& operation) {
+  const model::HealthCheck& check = operation.check;
+  return state::table_key({check.node, check.check_id.empty() ? check.name : check.check_id});
+}
+/// @}
+
+/// A `get` by ID of what its caller may not see fails like one of what is not there. An ID does not tell
+/// whose record it is, so both are decided here, unless the transaction itself writes the record before.
+template <class Operation>
+Status permit_get(const Identity& who, const Snapshot& state, std::span<const model::TxnOperation> so_far) {
+  const auto* const get = std::get_if<Operation>(&so_far.back());
+  if (get == nullptr || !model::only_reads(so_far.back())) return {};
+  const std::string record = record_of(*get);
+  const auto writes_it = [&](const model::TxnOperation& operation) {
+    const auto* const other = std::get_if<Operation>(&operation);
+    const model::Verb verb = other == nullptr ? model::Verb::kUnknown : model::parse_verb(other->verb);
+    return (verb == model::Verb::kSet || verb == model::Verb::kCas) && record_of(*other) == record;
+  };
+  if (record.empty() || std::any_of(so_far.begin(), so_far.end(), writes_it)) return {};
+  model::Value found = model::TxnResults();
+  std::vector<model::TxnRow>& rows = std::get<model::TxnResults>(found).rows;
+  state::TxnReader<Snapshot>(state, 1, rows)(*get);
+  query::hide(model::ReadTxn{}, found, who);
+  return rows.empty() ? Status(Code::kNotFound, state::absence(*get)) : Status();
+}
 
 /// Whether somebody may ask.
 class PermitQuery {
@@ -478,11 +514,39 @@ std::vector<model::TxnError> AccessControl::refuse(const Identity& who,
                                                    const model::TxnOperations& operations) const {
   std::vector<model::TxnError> errors;
   const Snapshot state = state_.snapshot();
+  const bool sees_catalog = who.rights->allows_all(Resource::kNode, Access::kRead) &&
+                            who.rights->allows_all(Resource::kService, Access::kRead);
   for (std::size_t at = 0; at < operations.size(); ++at) {
-    const Status status = std::visit(Permit(who, state), operations[at]);
+    Status status = std::visit(Permit(who, state), operations[at]);
+    for (const auto permit : {permit_get<model::NodeOperation>, permit_get<model::ServiceOperation>,
+                              permit_get<model::CheckOperation>}) {
+      if (status.ok() && !sees_catalog) status = permit(who, state, std::span(operations).first(at + 1));
+    }
     if (!status.ok()) errors.push_back({at, std::string(status.message())});
   }
   return errors;
+}
+
+HiddenGets::HiddenGets(const Identity& who, model::TxnOperations& operations) {
+  const auto is_hidden = [&](const model::TxnOperation& operation) {
+    if (const auto* kv = std::get_if<model::KvOperation>(&operation))
+      return kv->verb == model::Verb::kGet && !kv->key.empty() &&
+             !who.allows(Resource::kKey, Access::kRead, kv->key);
+    const auto* const node = std::get_if<model::NodeOperation>(&operation);
+    return node != nullptr && model::only_reads(operation) && node->node.id.empty() &&
+           !who.allows(Resource::kNode, Access::kRead, node->node.name);
+  };
+  for (std::size_t at = 0; at < operations.size(); ++at) {
+    if (is_hidden(operations[at])) places_.push_back(at);
+  }
+  for (auto place = places_.rbegin(); place != places_.rend(); ++place)
+    operations.erase(operations.begin() + static_cast<std::ptrdiff_t>(*place));
+}
+
+void HiddenGets::renumber(std::vector<model::TxnError>& errors) const {
+  for (model::TxnError& error : errors) {
+    for (const std::size_t place : places_) error.operation += place <= error.operation ? 1 : 0;
+  }
 }
 
 Status AccessControl::permit(const Identity& who, const model::Query& query) const {

@@ -41,6 +41,21 @@ struct AclOptions {
   /// @}
 };
 
+/// The `get`s of a transaction that name a key or a node which their caller may not read. They would show
+/// nothing, but fail where it is absent, and so tell where it is not. Threads: a value.
+class HiddenGets {
+ public:
+  /// Takes them out of `operations`.
+  HiddenGets(const acl::Identity& who, model::TxnOperations& operations);
+
+  bool empty() const noexcept { return places_.empty(); }
+  /// Gives errors of the operations that were left the places that these had before.
+  void renumber(std::vector<model::TxnError>& errors) const;
+
+ private:
+  std::vector<std::size_t> places_;  ///< rising
+};
+
 /// Decides who may do what. It stands in front of the state, so that whoever asks is asked the same. Threads:
 /// the loop's.
 class AccessControl {

@@ -104,6 +104,7 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
   Async<model::Answer> query_for_caller(model::Query query, model::Read read);
   Async<model::Answer> ask_primary(model::Query query, model::Read read);
   Async<model::Answer> query_if_permitted(acl::IdentityPtr who, model::Query query, model::Read read);
+  Async<model::Answer> read_txn_as(acl::IdentityPtr who, model::ReadTxn txn, model::Read read);
   Async<model::Answer> query_as(acl::IdentityPtr who, model::Query query, model::Read read);
   Async<model::Outcome> apply_here(model::Command&& command, const Call& call);
   Async<model::Outcome> apply_behind_barrier(model::Command command, const Call& call);

@@ -81,11 +81,14 @@ Async<model::Outcome> Server::apply_as(const acl::IdentityPtr& who, model::Comma
   if (auto* txn = std::get_if<model::TxnCommand>(&command)) {
     Decision refused = refuse_operations(*who, *txn);
     if (*refused) return **std::move(refused);
+    HiddenGets hidden(*who, txn->operations);
     return base::and_then<model::Outcome>(
-        apply_here(std::move(command), call), [who](model::Outcome outcome) -> Result<model::Outcome> {
+        apply_here(std::move(command), call),
+        [who, hidden = std::move(hidden)](model::Outcome outcome) -> Result<model::Outcome> {
           if (!outcome.details) return outcome;
           model::Value results = outcome.details->value();  // it may have read too
-          if (query::hide(model::ReadTxn{}, results, *who))
+          hidden.renumber(std::get<model::TxnResults>(results).errors);
+          if (query::hide(model::ReadTxn{}, results, *who) || !hidden.empty())
             outcome.details = std::make_shared<const model::SharedAnswer>(std::move(results));
           return outcome;
         });
@@ -193,12 +196,8 @@ Async<model::Answer> Server::query_if_permitted(acl::IdentityPtr who, model::Que
       !who->allows(acl::Resource::kService, acl::Access::kRead, instances->service))
     return model::Answer{{}, std::make_shared<const model::SharedAnswer>(model::ServiceNodes())};
   if (Status status = access_.permit(*who, query); !status.ok()) return status;
-  if (const auto* txn = std::get_if<model::ReadTxn>(&query)) {
-    model::TxnResults refused;
-    refused.errors = access_.refuse(*who, txn->operations);
-    if (!refused.errors.empty())
-      return model::Answer{{}, std::make_shared<const model::SharedAnswer>(std::move(refused))};
-  }
+  if (auto* txn = std::get_if<model::ReadTxn>(&query))
+    return read_txn_as(std::move(who), std::move(*txn), std::move(read));
   if (const auto* prepared = std::get_if<model::ExecutePreparedQuery>(&query)) {
     // What it finds is what its own token may see, if it has one.
     const Result<model::PreparedQueryPtr> found =
@@ -213,6 +212,24 @@ Async<model::Answer> Server::query_if_permitted(acl::IdentityPtr who, model::Que
     }
   }
   return query_as(std::move(who), std::move(query), std::move(read));
+}
+
+Async<model::Answer> Server::read_txn_as(acl::IdentityPtr who, model::ReadTxn txn, model::Read read) {
+  model::TxnResults refused;
+  refused.errors = access_.refuse(*who, txn.operations);
+  if (!refused.errors.empty())
+    return model::Answer{{}, std::make_shared<const model::SharedAnswer>(std::move(refused))};
+  HiddenGets hidden(*who, txn.operations);
+  Async<model::Answer> answered = query_as(std::move(who), std::move(txn), std::move(read));
+  if (hidden.empty()) return answered;
+  return base::and_then<model::Answer>(
+      std::move(answered), [hidden = std::move(hidden)](model::Answer answer) {
+        auto results = std::get<model::TxnResults>(answer.value());
+        hidden.renumber(results.errors);
+        const bool filtered = results.errors.empty();
+        answer.shared = std::make_shared<const model::SharedAnswer>(std::move(results), nullptr, filtered);
+        return answer;
+      });
 }
 
 /// Who waits for long may not see the same any more when there is something to see.

@@ -78,6 +78,21 @@ inline TxnFailure unknown_verb(std::string_view kind, std::string_view verb) {
   return "unknown " + std::string(kind) + " verb " + base::go_quote(verb);
 }
 
+/// \name What a `get` fails with that finds nothing
+/// @{
+inline TxnFailure absence(const model::NodeOperation& operation) {
+  return "node " + base::go_quote(operation.node.name) + " doesn't exist";
+}
+inline TxnFailure absence(const model::ServiceOperation& operation) {
+  return "service " + base::go_quote(operation.service.id) + " on node " + base::go_quote(operation.node) +
+         " doesn't exist";
+}
+inline TxnFailure absence(const model::CheckOperation& operation) {
+  return "check " + base::go_quote(operation.check.check_id) + " on node " +
+         base::go_quote(operation.check.node) + " doesn't exist";
+}
+/// @}
+
 template <class Tables>
 TxnFailure TxnReader<Tables>::operator()(const model::KvOperation& operation) {
   const model::Verb verb = operation.verb;
@@ -88,6 +103,11 @@ TxnFailure TxnReader<Tables>::operator()(const model::KvOperation& operation) {
     case model::Verb::kGet:
       if (entry == nullptr) return "key " + quoted() + " doesn't exist";
       return show(model::TxnKey{model::KvEntryRef::share(entry)});
+    case model::Verb::kGetOrEmpty:
+      if (entry != nullptr) return show(model::TxnKey{model::KvEntryRef::share(entry)});
+      return show(model::TxnKey{model::KvEntry::make(
+          operation.key, {},
+          {.flags = operation.flags, .modify_index = operation.index, .session = operation.session})});
     case model::Verb::kCheckNotExists:
       return entry == nullptr ? TxnFailure() : "key " + quoted() + " exists";
     case model::Verb::kCheckIndex:
@@ -123,24 +143,19 @@ template <class Tables>
 TxnFailure TxnReader<Tables>::operator()(const model::NodeOperation& operation) {
   const model::Node& wanted = operation.node;
   model::NodePtr found = wanted.id.empty() ? node(wanted.name) : node_by_id(wanted.id);
-  if (!found) return "node " + base::go_quote(wanted.name) + " doesn't exist";
-  return show(std::move(found));
+  return found ? show(std::move(found)) : absence(operation);
 }
 
 template <class Tables>
 TxnFailure TxnReader<Tables>::operator()(const model::ServiceOperation& operation) {
   model::ServicePtr found = service(operation.node, operation.service.id);
-  if (found) return show(std::move(found));
-  return "service " + base::go_quote(operation.service.id) + " on node " + base::go_quote(operation.node) +
-         " doesn't exist";
+  return found ? show(std::move(found)) : absence(operation);
 }
 
 template <class Tables>
 TxnFailure TxnReader<Tables>::operator()(const model::CheckOperation& operation) {
   model::CheckPtr found = check(operation.check.node, operation.check.check_id);
-  if (found) return show(std::move(found));
-  return "check " + base::go_quote(operation.check.check_id) + " on node " +
-         base::go_quote(operation.check.node) + " doesn't exist";
+  return found ? show(std::move(found)) : absence(operation);
 }
 
 template <class Tables>

@@ -124,6 +124,21 @@ TEST_CASE("verbs on keys and what they fail with", "[state][txn]") {
   CHECK(world.store.snapshot().table<KvTable>().empty());
 }
 
+TEST_CASE("get-or-empty shows an absent key without a value, and fails nothing", "[state][txn]") {
+  TxnWorld world;
+  const TxnResults results =
+      world.apply({kv("set", "a", "1"), kv("get-or-empty", "a"), kv("get-or-empty", "x", "ignored")});
+  REQUIRE(results.errors.empty());
+  REQUIRE(results.rows.size() == 3);
+  CHECK(key_row(results, 1).entry->value() == "1");
+  CHECK(key_row(results, 2).entry->key() == "x");
+  CHECK(key_row(results, 2).entry->value().empty());
+  CHECK(key_row(results, 2).entry->create_index() == 0);
+  CHECK(world.value("a") == "1");
+  CHECK(world.value("x") == "-");
+  CHECK(world.read({kv("get-or-empty", "x")}).rows.size() == 1);
+}
+
 TEST_CASE("records of the catalog in a transaction", "[state][txn]") {
   TxnWorld world;
   TxnResults made =
