@@ -1,9 +1,11 @@
 """What the end-to-end tests share: an agent of the release build on free ports of loopback, and patience."""
 
 import http.client
+import itertools
 import json
 import os
 import pathlib
+import random
 import socket
 import subprocess
 import time
@@ -13,14 +15,30 @@ DAEMON = os.path.join(ROOT, "build/release/discoveryd")
 PATIENCE = 20  # seconds that a slow machine may need for anything
 
 
+def _unused_ports():
+    """Ports that the kernel gives to no client. One of its own could go to a connection before the server listens there; and dig,
+    which shares its port as name servers do, would now and then get the server's, and take its own question for the answer."""
+    first, last = map(int, pathlib.Path("/proc/sys/net/ipv4/ip_local_port_range").read_text().split())
+    ports = [port for port in range(10000, 65536) if not first <= port <= last] or list(range(first, last + 1))
+    random.SystemRandom().shuffle(ports)
+    return itertools.cycle(ports)
+
+
+_PORTS = _unused_ports()
+
+
+def _is_free(port):
+    try:
+        for kind in (socket.SOCK_STREAM, socket.SOCK_DGRAM):
+            with socket.socket(type=kind) as probe:
+                probe.bind(("127.0.0.1", port))
+    except OSError:
+        return False
+    return True
+
+
 def free_ports(count):
-    sockets = [socket.socket() for _ in range(count)]
-    for s in sockets:
-        s.bind(("127.0.0.1", 0))
-    ports = [s.getsockname()[1] for s in sockets]
-    for s in sockets:
-        s.close()
-    return ports
+    return list(itertools.islice(filter(_is_free, _PORTS), count))
 
 
 def eventually(what, condition, limit=PATIENCE):
