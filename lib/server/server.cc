@@ -211,9 +211,9 @@ Status check_services_of_checks(const model::RegisterCommand& command, const sta
 Server::Server(env::Env& env, ServerOptions options, std::unique_ptr<ReplicatedLog> log)
     : env_(env),
       options_(std::move(options)),
-      machine_([this](Index index, const state::Touched& touched, const state::Aftermath& aftermath) {
-        on_commit(index, touched, aftermath);
-      }),
+      machine_([this](Index index, const state::Touched& touched,
+                      const state::Aftermath& aftermath) { on_commit(index, touched, aftermath); },
+               options_.neighbours == nullptr),
       engine_(env, machine_.store(), options_.query_limits),
       access_(env, machine_.store(), *this, options_.acl, options_.datacenter, options_.node.name.str()),
       logins_(env, machine_.store(), options_.datacenter,

@@ -29,6 +29,9 @@ using Applied = Result<model::CommandResult>;
 
 const model::CommandResult kDone{};
 
+/// So many keys are let go by one command of a server that is alone, in about 200 µs.
+constexpr std::size_t kKeysAtOnce = 128;
+
 Applied change(state::Transaction& tx, model::RegisterCommand& command) {
   if (Status status = state::register_entity(tx, std::move(command)); !status.ok()) return status;
   return kDone;
@@ -128,6 +131,7 @@ Applied StateMachine::apply(Index index, std::string_view entry) {
 
 Applied StateMachine::apply(Index index, model::Command&& command) {
   state::Transaction tx = store_.begin(index);
+  if (alone_) tx.aftermath().keys_to_let_go = kKeysAtOnce;
   Applied result = std::visit([&](auto& kind) { return change(tx, kind); }, command);
   // What lost a comparison has changed nothing, but a transaction may have until then.
   if (!result.ok() || !result->won) return result;

@@ -31,7 +31,10 @@ class StateMachine {
   /// Told what each commit touched and left to be done, once its version can be read.
   using Observer = std::function<void(Index, const state::Touched&, state::Aftermath)>;
 
-  explicit StateMachine(Observer observer) : observer_(std::move(observer)) {}
+  /// `alone`: no other server ever applies this log. Only then may the keys of a session that ends be let go
+  /// in parts: Consul's servers let go of all at once, and as leaders would never ask for the rest.
+  explicit StateMachine(Observer observer, bool alone = false)
+      : observer_(std::move(observer)), alone_(alone) {}
 
   /// Applies one entry of the log. A failure changes nothing; its text is Consul's. kDataLoss: it is no entry
   /// that is known here.
@@ -53,6 +56,7 @@ class StateMachine {
  private:
   state::Store store_;
   Observer observer_;
+  bool alone_;
   std::set<std::string> unknown_fields_;
 };
 

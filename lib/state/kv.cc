@@ -289,21 +289,18 @@ Status check_checks(const Transaction& tx, const Session& session) {
   return status;
 }
 
-/// So many keys are let go by one command, in about 200 µs.
-constexpr std::size_t kKeysAtOnce = 128;
-
-/// Releases or deletes what a session held that has ended; if that is much, a part of it. What is left is
+/// Releases or deletes what a session held that has ended; if that is too much, a part of it. What is left is
 /// noted in EndedSessionTable.
 void let_go(Transaction& tx, const SessionPtr& session, const SessionKey& key) {
   std::vector<std::string> held;
   const std::string prefix = lock_row(key, "");
-  std::size_t& count = tx.aftermath().keys_let_go;
+  std::size_t& allowed = tx.aftermath().keys_to_let_go;
   bool all = true;
   tx.table<LockTable>().scan(prefix, [&](const LockTable::Leaf& leaf) {
-    all = count < kKeysAtOnce;
+    all = allowed > 0;
     if (!all) return false;
     held.emplace_back(leaf.key().substr(prefix.size()));
-    ++count;
+    --allowed;
     return true;
   });
   const Duration delay = std::min(session->lock_delay, model::kMaxLockDelay);

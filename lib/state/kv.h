@@ -63,8 +63,8 @@ Status create_session(Transaction& transaction, model::Session session);
 void put_back(Transaction& transaction, model::Session session, bool ended);
 
 /// Ends the session of this id; fine if there is none. kFailedPrecondition if the text is no id. Of one that
-/// held many keys some stay locked, though it has ended: who ends it again, until Aftermath::keys_left is no
-/// longer set, lets go of the rest. So no command takes long. EndedSessionTable has those sessions.
+/// held more keys than Aftermath::keys_to_let_go the rest stays locked, though it has ended: who ends it
+/// again, until Aftermath::keys_left is no longer set, lets go of them. EndedSessionTable has those sessions.
 Status destroy_session(Transaction& transaction, std::string_view id);
 
 /// Ends the sessions that live on a check.

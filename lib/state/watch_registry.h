@@ -95,9 +95,9 @@ struct Aftermath {
   std::vector<model::SessionPtr> ended;  ///< sessions that ended
   std::vector<LockMove> locks;
   std::vector<LockDelay> delays;
-  std::size_t keys_let_go = 0;  ///< by sessions that ended
-  bool keys_left = false;       ///< there are more than one command lets go: see destroy_session()
-  bool buried = false;          ///< there is a new tombstone
+  std::size_t keys_to_let_go = SIZE_MAX;  ///< how many more the sessions that end may let go of
+  bool keys_left = false;                 ///< there are more than one command lets go: see destroy_session()
+  bool buried = false;                    ///< there is a new tombstone
 };
 
 // --- watch registry ----------------------------------------------------------------------------------------

@@ -239,5 +239,14 @@ TEST_CASE("A lock-delay has a bound, and may be none", "[session][kv]") {
   CHECK(delays(-5s).empty());
 }
 
+TEST_CASE("The write that ends a session frees all its keys, however many", "[session][kv]") {
+  World world;
+  for (int key = 0; key < 300; ++key) REQUIRE(world.lock("k" + std::to_string(key), world.one));
+  REQUIRE(world.destroy(world.one).ok());
+  CHECK(world.lock_rows() == 0);
+  CHECK(world.entry("k99")->modify_index() == world.last);
+  CHECK(world.lock("k99", world.two));
+}
+
 }  // namespace
 }  // namespace discovery::state
