@@ -53,6 +53,7 @@ struct DeregisterCommand {
   std::string service_id;
   std::string check_id;
   std::string address;  ///< accepted and ignored, as Consul does
+  std::string peer{};   ///< whose cluster it was imported from; such records are not kept here
 };
 
 enum class SessionVerb : std::uint8_t { kCreate, kDestroy };
@@ -199,6 +200,7 @@ void describe(Archive& archive, R& command) {
   archive.field("ServiceID", command.service_id);
   archive.field("CheckID", command.check_id);
   archive.field("Address", command.address);
+  archive.field("PeerName", command.peer, {.omit_empty = true});
 }
 
 template <class Archive, codec::Described<ReapTombstonesCommand> R>

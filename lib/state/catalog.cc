@@ -433,6 +433,7 @@ Status register_check(Transaction& tx, const Node& node, HealthCheck&& check) {
 }  // namespace
 
 Status register_entity(Transaction& tx, model::RegisterCommand command) {
+  if (!command.peer.empty()) return {};  // a leader of Consul's imports it; it is not our node of that name
   NodePtr node = find_node(tx, command.node);
   if (!node || !command.skip_node_update) {
     Node wanted{command.id,
@@ -461,7 +462,7 @@ Status register_entity(Transaction& tx, model::RegisterCommand command) {
 
 void deregister_entity(Transaction& tx, const model::DeregisterCommand& command) {
   const NodePtr node = find_node(tx, command.node);
-  if (!node) return;
+  if (!node || !command.peer.empty()) return;
   if (!command.service_id.empty()) {
     const auto* leaf = tx.table<ServiceTable>().find(table_key({node->name, command.service_id}));
     if (leaf == nullptr) return;

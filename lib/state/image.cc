@@ -62,6 +62,7 @@ enum RecordType : std::uint8_t {
 /// What Consul's snapshots have besides.
 std::string name_of_record(std::uint8_t type) {
   constexpr std::pair<std::uint8_t, std::string_view> kNames[] = {
+      {kEntityRecord, "records imported from peers"},
       {12, "intentions"},
       {42, "resources"},
   };
@@ -171,10 +172,12 @@ void describe(Archive& archive, R& service) {
 }
 struct SavedPeered {
   SavedName service;
+  std::string peer{};
 };
 template <class Archive, codec::Described<SavedPeered> R>
 void describe(Archive& archive, R& peered) {
   archive.field("ServiceName", peered.service);
+  archive.field("Peer", peered.peer, {.omit_empty = true});
 }
 struct SavedAddress {
   SavedPeered service;
@@ -476,29 +479,32 @@ class ImageReader {
     ++left_out_[name_of_record(type)];
   }
 
-  /// Reads a service or a check without the node that stands in each of them. False: it is a node, or
-  /// damaged.
-  bool read_part(NodePart& part) {
+  /// Reads a service or a check without the node that stands in each of them. False: it is a node, a
+  /// peer's, or damaged.
+  bool read_part(NodePart& part, std::string& peer) {
     codec::MsgpackReader reader(rest_);
     const auto read_new = [&reader]<class Record>(std::shared_ptr<Record>& record) {
       return reader.skip_nil() || reader.read(*(record = std::make_shared<Record>()));
     };
     const bool read = reader.each_member([&](std::string_view name) {
       if (name == "Node") return reader.read(part.node);
+      if (name == "PeerName") return reader.read(peer);
       if (name == "Service") return read_new(part.service);
       if (name == "Check") return read_new(part.check);
       return reader.skip();
     });
-    if (!read || (!part.service && !part.check)) return false;
+    if (!read || !peer.empty() || (!part.service && !part.check)) return false;
     rest_ = reader.rest();
     return true;
   }
 
   void read_registration(Rows& rows) {
-    if (NodePart part; read_part(part)) {
+    std::string peer;
+    if (NodePart part; read_part(part, peer)) {
       rows.emplace_back(std::move(part));
       return;
     }
+    if (!peer.empty()) return leave_out(kEntityRecord);
     SavedEntity row;
     if (!take(row)) return;
     const model::RegisterCommand& entity = row.entity;
@@ -544,6 +550,7 @@ class Restorer {
     if (const auto* config = std::get_if<model::ConfigEntryCommand>(&command)) put_back(tx_, config->entry);
   }
   void operator()(SavedAddress& row) {
+    if (!row.service.peer.empty()) return;
     VirtualAddress address{std::move(row.service.service.name), from_bytes(row.number), std::move(row.manual),
                            row.index};
     const std::string key = lower(address.service);

@@ -139,5 +139,28 @@ TEST_CASE("a damaged snapshot changes nothing", "[server]") {
   CHECK(*foreign == state::LeftOut{{"records of type 63", 1}, {"resources", 2}});
 }
 
+TEST_CASE("what Consul imports from a peer is not taken for this cluster's own", "[server]") {
+  StateMachine machine(nobody());
+  model::RegisterCommand node;
+  node.node = "n";
+  node.address = "10.0.0.1";
+  REQUIRE(machine.apply(1, node).ok());
+  const std::string own = image_of(machine);
+  node.address = "10.9.9.9";
+  node.peer = "other";
+  REQUIRE(machine.apply(2, model::encode(node)).ok());
+  CHECK(image_of(machine) == own);
+  REQUIRE(machine.apply(3, model::encode(model::DeregisterCommand{"", "n", "", "", "", "other"})).ok());
+  CHECK(image_of(machine) == own);
+
+  std::string image = own + model::encode(node);
+  node.service.emplace().id = "web";
+  image += model::encode(node);
+  const auto left_out = machine.restore(3, image);
+  REQUIRE(left_out.ok());
+  CHECK(*left_out == state::LeftOut{{"records imported from peers", 2}});
+  CHECK(image_of(machine) == own);
+}
+
 }  // namespace
 }  // namespace discovery::server
