@@ -47,7 +47,7 @@ def registration(service, number, port):
     return request("PUT", "/v1/catalog/register", json.dumps(
         {"Node": f"n{number}", "Address": "10.0.0.0", "SkipNodeUpdate": True,
          "Service": {"Service": service, "ID": f"{service}-{number}", "Port": port,
-                     "Meta": {"padding": "x" * 800}}}).encode())
+                     "Meta": {"padding": "x" * 400, "more": "x" * 400}}}).encode())
 
 
 class Bench:

@@ -113,6 +113,19 @@ void insert_check(Transaction& tx, std::string_view key, const CheckPtr& check, 
   }
 }
 
+/// Consul's servers do not look at how a check is run: that is stored only with another change. Where they
+/// keep an index and we do not, a comparison with it wins on one side only.
+bool is_change(const HealthCheck& before, const HealthCheck& check) {
+  if (before.status != check.status || before.output != check.output) return true;
+  if (before.same_content(check)) return false;
+  HealthCheck alike = check;
+  alike.type = before.type;
+  alike.interval = before.interval;
+  alike.timeout = before.timeout;
+  alike.exposed_port = before.exposed_port;
+  return !before.same_content(alike);
+}
+
 void touch_check(Transaction& tx, const HealthCheck& check) {
   tx.bump(kChecksRow);
   Touched& touched = tx.touched();
@@ -134,6 +147,8 @@ void touch_services_behind(Transaction& tx, const HealthCheck& check) {
 }  // namespace
 
 Status ensure_check(Transaction& tx, const Node& node, HealthCheck check) {
+  if (check.check_id.empty())
+    return refused("failed health check lookup: index error: object is missing a value for this index");
   check.node = node.name;
   if (check.status.empty()) check.status = model::kCritical;
   const ServiceInstance* service = nullptr;
@@ -151,7 +166,7 @@ Status ensure_check(Transaction& tx, const Node& node, HealthCheck check) {
   const std::string key = table_key({check.node, check.check_id});
   CheckPtr before = check_under(tx, key);
   if (before) {
-    if (before->same_content(check)) return {};
+    if (!is_change(*before, check)) return {};
     check.index.create = before->index.create;
     if (before->service_id != check.service_id) {  // those that it counted for lose it
       touch_services_behind(tx, *before);
@@ -279,7 +294,23 @@ void touch_services_table(Transaction& tx, std::string_view node) {
 
 }  // namespace
 
+Status admit_service(std::string_view node, const ServiceInstance& service) {
+  Status status = model::validate_meta(service.meta);
+  if (!status.ok() && service.kind == "mesh-gateway") {  // which may have one of the reserved keys
+    model::Labels others;
+    for (const auto& [key, value] : service.meta)
+      others.set(key == "consul-wan-federation" ? std::string_view("wan-federation") : key.view(),
+                 value.view());
+    status = model::validate_meta(others);
+  }
+  if (status.ok()) return status;
+  return refused("Invalid Service Meta for node " + std::string(node) + " and serviceID " + service.id +
+                 ": " + std::string(status.message()));
+}
+
 void ensure_service(Transaction& tx, const Node& node, ServiceInstance service) {
+  // Consul's leaders log weights as they were asked for.
+  if (!model::validate_weights(service.weights).ok()) service.weights = {};
   if (const std::string_view destination = mesh_destination(service); !destination.empty()) {
     if (std::optional<std::string> address = assign_address(tx, destination))
       service.tagged_addresses[std::string(model::kVirtualTag)] = {*std::move(address), service.port};
@@ -367,10 +398,11 @@ void delete_node(Transaction& tx, const Node& node) {
 
 namespace {
 
-/// Whether a live member of the gossip pool holds the node's name under another ID.
-Status refuse_taken_name(const Transaction& tx, const Node& node) {
+/// Whether a live member of the gossip pool holds the node's name under another ID. One without an ID gives
+/// way to a new node, but not to one that is renamed.
+Status refuse_taken_name(const Transaction& tx, const Node& node, bool renamed) {
   const NodePtr holder = find_node(tx, node.name);
-  if (!holder || holder->id.empty() || holder->id == node.id) return {};
+  if (!holder || (holder->id.empty() && !renamed) || holder->id == node.id) return {};
   const auto* alive = tx.table<CheckTable>().find(table_key({holder->name, model::kSerfHealth}));
   if (alive == nullptr || alive->value()->status == model::kCritical) return {};
   return refused("Error while renaming Node ID: \"" + node.id + "\": Node name " + node.name +
@@ -391,7 +423,7 @@ Status ensure_node(Transaction& tx, Node node) {
     const auto* by_id = tx.table<NodeIdTable>().find(lower(node.id));
     if (by_id != nullptr) before = by_id->value();
     if (!before || lower(before->name) != lower(node.name)) {
-      if (Status taken = refuse_taken_name(tx, node); !taken.ok()) return taken;
+      if (Status taken = refuse_taken_name(tx, node, before != nullptr); !taken.ok()) return taken;
       if (before) delete_node(tx, *before);
     }
   }
@@ -426,8 +458,7 @@ Status register_check(Transaction& tx, const Node& node, HealthCheck&& check) {
   }
   Status status = ensure_check(tx, node, std::move(check));
   if (status.ok()) return status;
-  return refused("failed inserting check: " + std::string(status.message()) + " on node \"" + node.name +
-                 "\"");
+  return refused("failed inserting check on node \"" + node.name + "\": " + std::string(status.message()));
 }
 
 }  // namespace
@@ -450,7 +481,11 @@ Status register_entity(Transaction& tx, model::RegisterCommand command) {
       node = find_node(tx, command.node);
     }
   }
-  if (command.service) ensure_service(tx, *node, *std::move(command.service));
+  if (command.service) {
+    if (const Status status = admit_service(command.node, *command.service); !status.ok())
+      return refused("failed inserting service: " + std::string(status.message()));
+    ensure_service(tx, *node, *std::move(command.service));
+  }
   if (command.check) {
     if (Status status = register_check(tx, *node, *std::move(command.check)); !status.ok()) return status;
   }

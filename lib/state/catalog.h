@@ -56,9 +56,13 @@ model::NodePtr find_node(const Transaction& transaction, std::string_view name);
 /// Makes or changes a node; one of a known ID is renamed. kFailedPrecondition: a live node with another ID
 /// holds the name.
 Status ensure_node(Transaction& transaction, model::Node node);
+/// kFailedPrecondition: an instance that Consul's servers refuse only when they apply it, for its metadata.
+/// To be asked before ensure_service().
+Status admit_service(std::string_view node, const model::ServiceInstance& service);
 /// Makes or changes an instance on a node that is there.
 void ensure_service(Transaction& transaction, const model::Node& node, model::ServiceInstance service);
-/// Makes or changes a check on a node that is there. kFailedPrecondition: its service is not.
+/// Makes or changes a check on a node that is there. kFailedPrecondition: its service is not, or it has no
+/// ID.
 Status ensure_check(Transaction& transaction, const model::Node& node, model::HealthCheck check);
 
 /// Removes a node that is there, with its instances and checks.

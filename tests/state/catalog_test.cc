@@ -261,7 +261,7 @@ TEST_CASE("a failing registration changes nothing", "[state][catalog]") {
   command.check->check_id = "c";
   command.check->service_id = "nope";
   const Status status = catalog.apply(command);
-  REQUIRE(status.message() == "failed inserting check: Missing service registration on node \"n1\"");
+  REQUIRE(status.message() == "failed inserting check on node \"n1\": Missing service registration");
   REQUIRE(catalog.rows<model::Nodes>(model::ListNodes{}).empty());
 }
 
@@ -436,6 +436,49 @@ TEST_CASE("names of keys are cut behind the separator", "[state][kv]") {
   REQUIRE(names("dir", "/") == model::Names{"dir!", "dir/", "dir0"});
   REQUIRE(names("dir/", "sub") == model::Names{"dir/", "dir/a", "dir/sub"});
   REQUIRE(names("dir/sub", "").size() == 2);
+}
+
+TEST_CASE("what Consul's servers refuse when they apply it is refused here", "[state][catalog]") {
+  Catalog catalog;
+  RegisterCommand command = service("n1", "web");
+  command.service->meta = {{"a.b", "v"}};
+  CHECK(catalog.apply(command).message() ==
+        "failed inserting service: Invalid Service Meta for node n1 and serviceID web-id: Couldn't load "
+        "metadata pair ('a.b', 'v'): Key contains invalid characters");
+  command.service->meta = {{"consul-wan-federation", "1"}};
+  CHECK_FALSE(catalog.apply(command).ok());
+  command.service->kind = "mesh-gateway";
+  CHECK(catalog.apply(command).ok());
+  CHECK_FALSE(catalog.apply(check("n1", "", "passing")).ok());
+
+  REQUIRE(catalog.apply(check("n1", "serfHealth", "passing")).ok());
+  RegisterCommand renamed = node("n2");
+  renamed.id = "40e4a748-2192-161a-0510-9bf59fe950b5";
+  REQUIRE(catalog.apply(renamed).ok());
+  renamed.node = "n1";
+  CHECK_FALSE(catalog.apply(renamed).ok());
+}
+
+TEST_CASE("weights that mean nothing are not stored", "[state][catalog]") {
+  Catalog catalog;
+  RegisterCommand command = service("n1", "web");
+  command.service->weights = {.passing = 0, .warning = 0};
+  REQUIRE(catalog.apply(command).ok());
+  REQUIRE(catalog.apply(service("n1", "web")).ok());
+  CHECK(catalog.index(service_row("web")) == 1);
+}
+
+TEST_CASE("how a check is run is no change of it", "[state][catalog]") {
+  Catalog catalog;
+  RegisterCommand command = check("n1", "c", "passing");
+  REQUIRE(catalog.apply(command).ok());
+  command.check->type = "http";
+  command.check->interval = "5s";
+  REQUIRE(catalog.apply(command).ok());
+  CHECK(catalog.index(kChecksRow) == 1);
+  command.check->notes = "new";
+  REQUIRE(catalog.apply(command).ok());
+  CHECK(catalog.index(kChecksRow) == 3);
 }
 
 }  // namespace
