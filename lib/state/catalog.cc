@@ -277,9 +277,6 @@ void erase_service(Transaction& tx, std::string_view node, const ServiceInstance
   if (!tx.table<InstanceTable>().any(table_key({service.name, ""}))) {
     tx.drop(service_row(service.name));
     tx.bump(kExtinctionRow);
-    // To Consul a gateway that leads to `*` still leads to a service whose last plain instance has just gone.
-    const bool is_plain = service.kind.empty() && !service.connect.native;
-    if (!is_plain || !is_behind_gateway(tx, "*")) release_address(tx, service.name);
   }
 }
 
@@ -358,6 +355,11 @@ void delete_service(Transaction& tx, std::string_view node, const ServiceInstanc
   }
   tx.bump(kChecksRow);  // always, whether there were checks or not
   erase_service(tx, node, service);
+  if (find_virtual_address(tx, service.name) != nullptr) {
+    // To Consul a gateway that leads to `*` still leads to a service whose last plain instance has just gone.
+    const bool is_plain = service.kind.empty() && !service.connect.native;
+    if (!is_plain || !is_behind_gateway(tx, "*")) release_address(tx, service.name);
+  }
   count_usage(tx, service, -1);
   touch_services_table(tx, node);
 }
@@ -452,6 +454,15 @@ std::string_view mesh_destination(const ServiceInstance& service) {
 
 namespace {
 
+/// Agents repeat an instance, with the address that it was given, whenever one of its checks changes. That
+/// gives out no address, even if its own has been given back since.
+bool is_known_proxy(const Transaction& tx, const Node& node, const ServiceInstance& service) {
+  if (service.kind != model::kConnectProxy) return false;
+  const auto* leaf = tx.table<ServiceTable>().find(table_key({node.name, service.id}));
+  return leaf != nullptr && service.tagged_addresses.contains(std::string(model::kVirtualTag)) &&
+         leaf->value()->same_content(service);
+}
+
 Status register_check(Transaction& tx, const Node& node, HealthCheck&& check) {
   if (!base::equal_ignoring_case(check.node, node.name)) {
     return refused("check node \"" + check.node + "\" does not match node \"" + node.name + "\"");
@@ -481,7 +492,7 @@ Status register_entity(Transaction& tx, model::RegisterCommand command) {
       node = find_node(tx, command.node);
     }
   }
-  if (command.service) {
+  if (command.service && !is_known_proxy(tx, *node, *command.service)) {
     if (const Status status = admit_service(command.node, *command.service); !status.ok())
       return refused("failed inserting service: " + std::string(status.message()));
     ensure_service(tx, *node, *std::move(command.service));

@@ -171,7 +171,17 @@ std::string number_key(std::uint32_t number) {
   return digits.data();
 }
 
+/// What the key of the number that was given back begins with; it may be the last one that was given out.
+constexpr std::string_view kGivenBack = "-";
+
+/// Consul's servers remember only the latest.
+void give_back(Transaction& tx, std::uint32_t number) {
+  tx.erase_prefix<FreeAddressTable>(kGivenBack);
+  tx.put<FreeAddressTable>(std::string(kGivenBack) + number_key(number), false);
+}
+
 std::uint32_t number_of(std::string_view key) {
+  if (key.starts_with(kGivenBack)) key.remove_prefix(kGivenBack.size());
   std::uint32_t number = 0;
   std::from_chars(key.data(), key.data() + key.size(), number, 16);
   return number;
@@ -195,7 +205,7 @@ std::uint32_t take_number(Transaction& tx) {
     return !free;
   });
   if (free) {
-    tx.erase<FreeAddressTable>(number_key(*free));
+    tx.erase_prefix<FreeAddressTable>(kGivenBack);
     return *free;
   }
   if (last + 1 >= kNumbers) return 0;
@@ -261,7 +271,7 @@ void release_address(Transaction& tx, std::string_view service, std::string_view
   if (own == nullptr || tx.table<InstanceTable>().any(table_key({service, ""})) ||
       is_configured(tx, service) || is_behind_gateway(tx, service, gateway))
     return;
-  tx.put<FreeAddressTable>(number_key(own->number), false);
+  give_back(tx, own->number);
   tx.erase<VirtualAddressTable>(lower(service));
   touch(tx, service);
 }
@@ -302,7 +312,8 @@ void for_each_free_address(const Snapshot& snapshot,
 }
 
 void put_back_free_address(Transaction& tx, std::uint32_t number, bool is_last) {
-  tx.put<FreeAddressTable>(number_key(number), is_last);
+  if (!is_last) return give_back(tx, number);
+  tx.put<FreeAddressTable>(number_key(number), true);
 }
 
 }  // namespace discovery::state

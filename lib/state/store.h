@@ -211,7 +211,7 @@ struct PreparedQueryTable : Table<20, Box<model::PreparedQueryPtr>> {};
 struct SystemMetadataTable : Table<21, Box<SystemMetadata>> {};
 /// service: the address that stands for it in the mesh
 struct VirtualAddressTable : Table<22, Box<VirtualAddress>> {};
-/// address, as eight hexadecimal digits: given back, or the last one that was given out (true)
+/// address, as eight hexadecimal digits: the last one that was given out (true); behind "-", given back
 struct FreeAddressTable : Table<23, Box<bool>> {};
 /// the one configuration of autopilot, under a key that is always the same
 struct AutopilotTable : Table<24, Box<model::AutopilotConfigPtr>> {};

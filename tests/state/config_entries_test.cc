@@ -290,5 +290,34 @@ TEST_CASE("One source of a service's intentions changes at a time, and the last 
   CHECK(find_config_entry(mesh.store.snapshot(), model::kServiceIntentions, "db") == nullptr);
 }
 
+TEST_CASE("Addresses in the mesh are given out as Consul's servers do, and never twice", "[config]") {
+  Mesh mesh;
+  for (const char* name : {"a", "b", "c"}) {
+    mesh.add(name);
+    mesh.register_proxy(name);
+  }
+  SECTION("only the latest that was given back is remembered") {
+    mesh.deregister("b");
+    mesh.deregister("c");
+    mesh.register_proxy("d");
+    mesh.register_proxy("e");
+    CHECK(mesh.address_of("d") == "240.0.0.3");
+    CHECK(mesh.address_of("e") == "240.0.0.4");
+  }
+  SECTION("other tags take none away") {
+    model::ServiceInstance tagged;
+    tagged.name = "a";
+    tagged.tags.emplace_back("new");
+    mesh.add(tagged);
+    CHECK(mesh.address_of("a") == "240.0.0.1");
+  }
+  SECTION("a proxy that is repeated as it is gets none") {
+    mesh.deregister("a");
+    const Snapshot snapshot = mesh.store.snapshot();
+    mesh.add(*snapshot.table<ServiceTable>().find(table_key({"n1", "a-px"}))->value());
+    CHECK(mesh.address_of("a") == "none");
+  }
+}
+
 }  // namespace
 }  // namespace discovery::state
