@@ -498,11 +498,20 @@ Status change_intention(Transaction& tx, const model::IntentionChange& change) {
   if (before && (by_id || change.verb == IntentionVerb::kCreate)) {
     if (Status status = refuse_newer(*before); !status.ok()) return status;
   }
+  const std::size_t count = entry->root().records(kSources).size();
   replace_source(*entry, deletes ? hcl::Value() : change.value, [&](const Part& source) {
     if (by_id) return source.text("LegacyID") == change.id;
     return change.verb != IntentionVerb::kCreate && source.text("Name") == change.source &&
            !source.has("Peer");
   });
+  if (deletes && entry->root().records(kSources).size() == count) return {};
+  if (!by_id && change.verb != IntentionVerb::kCreate) {
+    // A change by names takes the whole entry away from the older API.
+    entry->edit().each(kSources, [](model::Editor source) {
+      for (const std::string_view field : {"LegacyID", "LegacyCreateTime", "LegacyUpdateTime"})
+        source.set(field, hcl::Value());
+    });
+  }
   return write(tx, std::move(entry));
 }
 

@@ -319,5 +319,27 @@ TEST_CASE("Addresses in the mesh are given out as Consul's servers do, and never
   }
 }
 
+TEST_CASE("A change of intentions by names takes the IDs of all sources away", "[intention]") {
+  Mesh mesh;
+  const std::string id = "40e4a748-2192-161a-0510-9bf59fe950b5";
+  const auto change = [&](model::IntentionVerb verb, const std::string& source) {
+    model::IntentionChange made{.verb = verb, .source = source, .destination = "db"};
+    made.value = hcl::Value(hcl::Value::Object());
+    model::Editor editor(model::source_shape(), made.value);
+    editor.set("Name", source);
+    editor.set("Action", std::string("allow"));
+    if (verb == model::IntentionVerb::kCreate) editor.set("LegacyID", id);
+    mesh.change([&](Transaction& tx) { CHECK(change_intention(tx, made).ok()); });
+  };
+  change(model::IntentionVerb::kCreate, "web");
+  const Index made_at = mesh.last;
+  change(model::IntentionVerb::kDelete, "nobody");
+  CHECK(find_config_entry(mesh.store.snapshot(), model::kServiceIntentions, "db")->index.modify == made_at);
+  CHECK(find_intention(mesh.store.snapshot(), id) != nullptr);
+  change(model::IntentionVerb::kUpsert, "api");
+  CHECK(find_intention(mesh.store.snapshot(), id) == nullptr);
+  CHECK(find_intention(mesh.store.snapshot(), "web", "db") != nullptr);
+}
+
 }  // namespace
 }  // namespace discovery::state
