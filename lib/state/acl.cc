@@ -197,13 +197,17 @@ Result<std::optional<AclRecord>> set(Transaction& tx, const model::BindingRulePt
   return std::optional(store(tx, *rule, find_stored<BindingRule>(tx, rule->id)));
 }
 
-/// What came from an auth method goes with it.
+/// What came from an auth method goes with it. Tokens of the other locality stay: they may be those of the
+/// primary datacenter's method of the same name.
 template <class Record>
-void erase_from_method(Transaction& tx, std::string_view method) {
+void erase_from_method(Transaction& tx, const AuthMethod& method) {
   AclRecords doomed;
   tx.table<AclTable>().scan(prefix_of(model::kAclKind<Record>), [&](const AclTable::Leaf& leaf) {
-    if (lower(std::get<std::shared_ptr<const Record>>(leaf.value())->auth_method) == lower(method))
-      doomed.push_back(leaf.value());
+    const Record& record = *std::get<std::shared_ptr<const Record>>(leaf.value());
+    if constexpr (requires { record.local; }) {
+      if (record.local == (method.token_locality == "global")) return;
+    }
+    if (lower(record.auth_method) == lower(method.name)) doomed.push_back(leaf.value());
   });
   for (const AclRecord& record : doomed) erase(tx, record);
   if (!doomed.empty()) touch(tx, model::kAclKind<Record>);
@@ -219,9 +223,9 @@ Status erase(Transaction& tx, AclKind kind, const std::string& id) {
   const AclRecord doomed = leaf->value();
   erase(tx, doomed);
   touch(tx, kind);
-  if (kind == AclKind::kAuthMethod) {
-    erase_from_method<BindingRule>(tx, id);
-    erase_from_method<AclToken>(tx, id);
+  if (const auto* method = std::get_if<model::AuthMethodPtr>(&doomed)) {
+    erase_from_method<BindingRule>(tx, **method);
+    erase_from_method<AclToken>(tx, **method);
   }
   return {};
 }

@@ -13,6 +13,7 @@
 
 #include "lib/model/authority.h"
 #include "lib/server/state_machine.h"
+#include "lib/state/acl.h"
 #include "lib/state/image.h"
 #include "tests/server/random_commands.h"
 
@@ -160,6 +161,26 @@ TEST_CASE("what Consul imports from a peer is not taken for this cluster's own",
   REQUIRE(left_out.ok());
   CHECK(*left_out == state::LeftOut{{"records imported from peers", 2}});
   CHECK(image_of(machine) == own);
+}
+
+TEST_CASE("an auth method takes only the tokens of its own locality with it", "[server][acl]") {
+  StateMachine machine(nobody());
+  Index index = 0;
+  const auto change = [&](model::AclChange wanted) {
+    const model::AclCommand command{std::make_shared<const model::AclChange>(std::move(wanted))};
+    REQUIRE(machine.apply(++index, command).ok());
+  };
+  const model::AuthMethod method{.name = "m", .type = "jwt"};
+  change(
+      {.kind = model::AclKind::kAuthMethod, .records = {std::make_shared<const model::AuthMethod>(method)}});
+  for (const std::string name : {"local", "global"}) {
+    const model::AclToken token{
+        .accessor = name, .secret = name, .local = name == "local", .auth_method = "m"};
+    change({.records = {std::make_shared<const model::AclToken>(token)}});
+  }
+  change({.verb = model::AclVerb::kDelete, .kind = model::AclKind::kAuthMethod, .ids = {"m"}});
+  CHECK(state::find_token_by_secret(machine.store().snapshot(), "local") == nullptr);
+  CHECK(state::find_token_by_secret(machine.store().snapshot(), "global") != nullptr);
 }
 
 }  // namespace
