@@ -33,6 +33,7 @@ enum MessageType : std::uint8_t {
   kDeregister = 1,
   kKvs = 2,
   kSession = 3,
+  kOldAcl = 4,
   kTombstone = 5,
   kCoordinateBatch = 6,
   kPreparedQuery = 7,
@@ -411,8 +412,10 @@ Result<Command> decode_kv(const LogEntry& entry) {
   auto& operation = std::get<KvOperation>(command);
   LoggedKv<KvOperation> logged{operation, "Op"};
   if (Status status = entry.read(logged); !status.ok()) return status;
-  if (!writes(operation.verb)) return damaged("unknown operation on a key");
-  return command;
+  if (writes(operation.verb)) return command;
+  if (operation.key.empty()) return damaged("unknown operation on a key");
+  // Consul's leaders log whatever verb a caller names, a read even without a token; then it changes nothing.
+  return Status(Code::kNotFound, "unknown operation on a key");
 }
 
 Result<Command> decode_session(const LogEntry& entry) {
@@ -656,6 +659,8 @@ Result<Command> decode_command(std::string_view bytes, std::vector<std::string>*
       return decode_kv(entry);
     case kSession:
       return decode_session(entry);
+    case kOldAcl:
+      return Status(Code::kNotFound, "a change of the first ACL system, which Consul ignores as well");
     case kTombstone:
       return decode_reaping(entry);
     case kCoordinateBatch:

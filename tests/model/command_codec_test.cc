@@ -412,5 +412,10 @@ TEST_CASE("What datacenters say of their gateways survives the log", "[command]"
   CHECK(round_trip(FederationStateCommand{true, state}).deletes);
 }
 
+TEST_CASE("What Consul's servers log and then pass over ends no server here", "[command]") {
+  CHECK(decode_command(encode(KvOperation{Verb::kGet, "k", "", 0, 0})).status().code() == Code::kNotFound);
+  CHECK(decode_command("\x04\x80").status().code() == Code::kNotFound);
+}
+
 }  // namespace
 }  // namespace discovery::model
