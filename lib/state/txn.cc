@@ -43,6 +43,12 @@ class Writer {
   TxnFailure set(const model::Node& node);
   TxnFailure set(const std::string& node, const model::ServiceInstance& service);
   TxnFailure set(const model::HealthCheck& check);
+  /// Ends a `cas` of a node or a check. Where its index fits and the catalog refuses it, Consul's servers
+  /// show what is there and go on, and so must whoever shares their log.
+  template <class Record>
+  TxnFailure show_if_there(std::shared_ptr<const Record> record) {
+    return record ? reader_.show(std::move(record)) : TxnFailure();
+  }
 
   Transaction& tx_;
   TxnReader<Transaction> reader_;
@@ -93,7 +99,9 @@ TxnFailure Writer::operator()(const model::NodeOperation& operation) {
     case Verb::kSet:
       return set(node);
     case Verb::kCas:
-      return index_fits(reader_.node(node.name), node.index.modify) ? set(node) : stale("set", quoted());
+      if (!index_fits(reader_.node(node.name), node.index.modify)) return stale("set", quoted());
+      (void)ensure_node(tx_, node);
+      return show_if_there(node.id.empty() ? reader_.node(node.name) : reader_.node_by_id(node.id));
     case Verb::kDelete:
       if (const auto before = reader_.node(node.name)) delete_node(tx_, *before);
       return {};
@@ -111,6 +119,7 @@ TxnFailure Writer::operator()(const model::NodeOperation& operation) {
 TxnFailure Writer::set(const std::string& node, const model::ServiceInstance& service) {
   const auto on = reader_.node(node);
   if (!on) return kNoNode;
+  if (const Status status = admit_service(node, service); !status.ok()) return failure_of(status);
   ensure_service(tx_, *on, service);
   return reader_.show(reader_.service(node, service.id));
 }
@@ -162,7 +171,9 @@ TxnFailure Writer::operator()(const model::CheckOperation& operation) {
     case Verb::kSet:
       return set(check);
     case Verb::kCas:
-      return index_fits(before(), check.index.modify) ? set(check) : stale("set", quoted());
+      if (!index_fits(before(), check.index.modify)) return stale("set", quoted());
+      if (const auto on = reader_.node(check.node)) (void)ensure_check(tx_, *on, check);
+      return show_if_there(before());
     case Verb::kDelete:
       delete_check(tx_, check.node, check.check_id);
       return {};

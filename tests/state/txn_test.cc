@@ -139,6 +139,15 @@ TEST_CASE("get-or-empty shows an absent key without a value, and fails nothing",
   CHECK(world.read({kv("get-or-empty", "x")}).rows.size() == 1);
 }
 
+TEST_CASE("a cas of a check that the catalog refuses fails nothing, as on Consul's servers", "[state][txn]") {
+  TxnWorld world;
+  const TxnResults results = world.apply({check_operation("cas", "nobody", "c"), kv("set", "a", "1")});
+  CHECK(results.errors.empty());
+  CHECK(results.rows.size() == 1);
+  CHECK(world.value("a") == "1");
+  CHECK(world.store.snapshot().table<CheckTable>().empty());
+}
+
 TEST_CASE("records of the catalog in a transaction", "[state][txn]") {
   TxnWorld world;
   TxnResults made =
