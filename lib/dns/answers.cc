@@ -44,11 +44,22 @@ struct Found {
   std::uint32_t ttl = 0;
 };
 
+/// Names in an answer are in the domain that was asked in: a client may have a way to that one only.
+const DomainName& domain_of(const DomainName& name, const Zone& zone) {
+  const DomainName& other = zone.alt_domain();
+  if (other.is_root() || !name.is_below(other)) return zone.domain();
+  return zone.domain().is_below(other) && name.is_below(zone.domain()) ? zone.domain() : other;
+}
+
 /// One run over the facts.
 class Builder {
  public:
   Builder(const Question& question, const Zone& zone, const Facts& facts)
-      : question_(question), zone_(zone), options_(zone.options()), facts_(facts) {}
+      : question_(question),
+        zone_(zone),
+        options_(zone.options()),
+        facts_(facts),
+        domain_(domain_of(question.name, zone)) {}
 
   std::variant<Reply, Ask, Relay> run();
 
@@ -90,6 +101,7 @@ class Builder {
   const Zone& zone_;
   const Options& options_;
   const Facts& facts_;
+  const DomainName& domain_;
   std::optional<Ask> missing_;
   bool cacheable_ = true;
   std::size_t chased_count_ = 0;
@@ -394,7 +406,7 @@ Reply Builder::name_server_reply(Type type) {
     const auto name = zone_name(base::to_lower(node.name + ".node." + node.datacenter));
     if (!name) continue;
     Choice choice;
-    choice.answer = pointer(zone_.domain(), Type::kNs, ttl, *name);
+    choice.answer = pointer(domain_, Type::kNs, ttl, *name);
     choice.extra = flatten(node_address_reply({*name, Type::kAny}, node));
     reply.choices.push_back(std::move(choice));
   }
@@ -417,17 +429,22 @@ Reply Builder::no_such_name() const {
 
 Record Builder::soa_record() const {
   const SoaTimes& times = options_.soa;
+  // Of the second domain's own name Consul gives the first one's record.
+  const bool is_apex = question_.name.wire().size() == domain_.wire().size();
+  const DomainName& domain = is_apex ? zone_.domain() : domain_;
+  const std::string text = domain.to_text();
   Soa soa;
-  soa.server = zone_name("ns").value_or(zone_.domain());
-  soa.contact = zone_name("hostmaster").value_or(zone_.domain());
+  soa.server = DomainName::parse("ns." + text).value_or(domain);
+  soa.contact = DomainName::parse("hostmaster." + text).value_or(domain);
   soa.refresh = times.refresh;
   soa.retry = times.retry;
   soa.expire = times.expire;
   soa.minimum = times.min_ttl;
-  return {zone_.domain(), Type::kSoa, kClassInternet, times.min_ttl, std::move(soa)};
+  return {domain, Type::kSoa, kClassInternet, times.min_ttl, std::move(soa)};
 }
 
 std::optional<DomainName> Builder::zone_name(const std::string& below) const {
+  if (&domain_ != &zone_.domain()) return DomainName::parse(below + "." + domain_.to_text());
   return DomainName::parse(below + "." + zone_.domain_text());
 }
 

@@ -221,7 +221,7 @@ TEST_CASE("names that lead to other names", "[dns][answers]") {
 
 TEST_CASE("the zone itself", "[dns][answers]") {
   Example dns;
-  for (const char* text : {"consul", "web.service.consul", "alt.test", "no.such.name.consul"}) {
+  for (const char* text : {"consul", "web.service.consul", "no.such.name.consul"}) {
     const Message soa = dns.ask(text, Type::kSoa);
     CHECK(to_texts(soa.answers) == Texts{kSoa});
     CHECK(to_texts(soa.authority) == Texts{"consul. 10 NS ns1.node.dc1.consul."});
@@ -233,9 +233,17 @@ TEST_CASE("the zone itself", "[dns][answers]") {
   }
   CHECK(dns.ask("consul", Type::kAxfr).rcode() == Rcode::kNotImplemented);
   CHECK((dns.ask("consul", Type::kAxfr).flags & kAuthoritativeFlag) != 0);
-  // Answers are in the primary domain.
+}
+
+TEST_CASE("answers stay in the domain that was asked in", "[dns][answers]") {
+  Example dns;
   CHECK(dns.answers("web.service.alt.test", Type::kSrv)[0] ==
-        "web.service.alt.test. 30 SRV 1 2 81 c6336402.addr.dc1.consul.");
+        "web.service.alt.test. 30 SRV 1 2 81 c6336402.addr.dc1.alt.test.");
+  CHECK(dns.answers("alt.test", Type::kNs) == Texts{"alt.test. 10 NS ns1.node.dc1.alt.test."});
+  CHECK(dns.additional("alt.test", Type::kNs) == Texts{"ns1.node.dc1.alt.test. 10 A 192.0.2.53"});
+  CHECK(to_texts(dns.ask("nope.service.alt.test", Type::kA).authority) ==
+        Texts{"alt.test. 60 SOA ns.alt.test. hostmaster.alt.test. 1700000000 1800 600 86400 60"});
+  CHECK(dns.answers("alt.test", Type::kSoa) == Texts{kSoa});
 }
 
 TEST_CASE("three of the servers, in turn, and none with an odd name", "[dns][answers]") {
