@@ -25,6 +25,7 @@
 /// std::optional<T>; std::shared_ptr<const T>; Opaque; and any T that has a describe() itself.
 
 #include <concepts>
+#include <initializer_list>
 #include <map>
 #include <memory>
 #include <optional>
@@ -67,6 +68,18 @@ struct Opaque {
 /// An archive that tells an empty list from none: the log does.
 template <class Archive>
 concept TellsNone = Archive::kTellsNone;
+
+/// Members that JSON may have and that mean nothing here. Other archives are not told of them.
+template <class Archive>
+void pass_over(Archive& archive, std::initializer_list<std::string_view> names) {
+  if constexpr (requires { archive.pass_over(names); }) archive.pass_over(names);
+}
+
+/// The same of all members of this record that describe() has not named until here.
+template <class Archive>
+void pass_over_rest(Archive& archive) {
+  if constexpr (requires { archive.pass_over_rest(); }) archive.pass_over_rest();
+}
 
 // --- traits ------------------------------------------------------------------------------------------------
 // What the archives ask of the types that describe.h names.

@@ -103,6 +103,10 @@ void RecordReader::duration(std::string_view name, Duration& out, const FieldOpt
   }
 }
 
+void RecordReader::pass_over(std::initializer_list<std::string_view> names) {
+  for (const std::string_view name : names) (void)find(name, {});
+}
+
 void RecordReader::enter(Value object, std::string_view record, const Members& outer) {
   std::uint64_t names = 0;
   Value name = object.first();
@@ -178,7 +182,7 @@ void RecordReader::fail_mismatch(Value value, const std::string& go_type, bool s
 }
 
 void RecordReader::refuse_unknown() {
-  if (ignore_unknown_fields_ || !status_.ok()) return;
+  if (ignore_unknown_fields_ || members_.lenient || !status_.ok()) return;
   if (const auto name = unread())
     fail(invalid_argument("json: unknown field " + base::go_quote(name.text())));
 }

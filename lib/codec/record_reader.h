@@ -7,6 +7,7 @@
 #include <concepts>
 #include <cstddef>
 #include <cstdint>
+#include <initializer_list>
 #include <memory>
 #include <optional>
 #include <string>
@@ -91,6 +92,8 @@ class RecordReader {
   void bytes(std::string_view name, std::string& out, const FieldOptions& options = {});
   void duration(std::string_view name, Duration& out, const FieldOptions& options = {});
   void time(std::string_view name, std::string& out) { field(name, out); }
+  void pass_over(std::initializer_list<std::string_view> names);
+  void pass_over_rest() { members_.lenient = true; }
   /// @}
 
  private:
@@ -115,6 +118,7 @@ class RecordReader {
     std::size_t unmarked = 0;        ///< how many no field was called yet
     std::size_t left = 0;            ///< how many members there are from `next` to the last one
     bool thorough = false;           ///< look at all members for each field: there may be two of a name
+    bool lenient = false;            ///< members that no field is called are no error
     std::string_view record{};       ///< the name of the record's type
     std::uint64_t names = 0;         ///< a Bloom filter of theirs: most fields are not among them
     std::string_view field{};        ///< that is being read

@@ -191,6 +191,7 @@ void describe(Archive& archive, R& command) {
   archive.field("Check", command.check);
   archive.field("Checks", command.checks);
   archive.field("SkipNodeUpdate", command.skip_node_update);
+  codec::pass_over(archive, {"Token", "CreateIndex", "ModifyIndex"});
 }
 
 template <class Archive, codec::Described<DeregisterCommand> R>
@@ -201,6 +202,7 @@ void describe(Archive& archive, R& command) {
   archive.field("CheckID", command.check_id);
   archive.field("Address", command.address);
   archive.field("PeerName", command.peer, {.omit_empty = true});
+  codec::pass_over(archive, {"Token"});
 }
 
 template <class Archive, codec::Described<ReapTombstonesCommand> R>

@@ -166,6 +166,7 @@ void describe(Archive& archive, R& proxy) {
 template <class Archive, codec::Described<ServiceConnect> R>
 void describe(Archive& archive, R& connect) {
   archive.field("Native", connect.native, {.omit_empty = true});
+  codec::pass_over_rest(archive);
 }
 
 /// `null_lists`: no tags are written as null, as transactions show them.
@@ -231,6 +232,7 @@ void describe(Archive& archive, R& definition) {
   archive.duration("Timeout", definition.timeout, {.omit_empty = true});
   archive.duration("DeregisterCriticalServiceAfter", definition.deregister_critical_service_after,
                    {.omit_empty = true});
+  codec::pass_over_rest(archive);
 }
 
 /// `null_lists`: as describe_service().

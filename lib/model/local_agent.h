@@ -277,13 +277,13 @@ void describe_check(Archive& archive, auto& check, auto& scripts) {
   archive.field("ScriptArgs", scripts, {.alias = "script_args"});
   archive.field("HTTP", check.http);
   archive.field("H2PING", check.h2ping);
-  archive.field("H2PingUseTLS", check.h2ping_use_tls);
+  archive.field("H2PingUseTLS", check.h2ping_use_tls, {.alias = "h2ping_use_tls"});
   archive.field("Header", check.header);
   archive.field("Method", check.method);
   archive.field("Body", check.body);
   archive.field("DisableRedirects", check.disable_redirects, {.alias = "disable_redirects"});
   archive.field("TCP", check.tcp);
-  archive.field("TCPUseTLS", check.tcp_use_tls);
+  archive.field("TCPUseTLS", check.tcp_use_tls, {.alias = "tcp_use_tls"});
   archive.field("UDP", check.udp);
   archive.field("OSService", check.os_service);
   archive.duration("Interval", check.interval);
@@ -292,7 +292,7 @@ void describe_check(Archive& archive, auto& check, auto& scripts) {
   archive.field("DockerContainerID", check.docker_container_id, {.alias = "docker_container_id"});
   archive.field("Shell", check.shell);
   archive.field("GRPC", check.grpc);
-  archive.field("GRPCUseTLS", check.grpc_use_tls);
+  archive.field("GRPCUseTLS", check.grpc_use_tls, {.alias = "grpc_use_tls"});
   archive.field("TLSServerName", check.tls_server_name, {.alias = "tls_server_name"});
   archive.field("TLSSkipVerify", check.tls_skip_verify, {.alias = "tls_skip_verify"});
   archive.duration("Timeout", check.timeout);

@@ -214,6 +214,20 @@ TEST_CASE("a service's definition is read in both spellings") {
   }
 }
 
+TEST_CASE("what else Consul takes in a service's definition") {
+  World world;
+  const auto kept = world.put("/v1/agent/service/register", R"({"Name":"x","Connect":{"Proxy":null},"Checks":[
+      {"ServiceID":"x","service_id":"y","TCP":"a:1","Interval":"1s","tcp_use_tls":true},
+      {"GRPC":"a:1","Interval":"1s","grpc_use_tls":true},
+      {"H2PING":"a:1","Interval":"1s","h2ping_use_tls":false}]})");
+  REQUIRE(kept->status() == 200);
+  const std::vector<model::CheckSpec>& checks = world.agent.registered.back().checks;
+  CHECK(checks.at(0).service_id.empty());
+  CHECK(checks.at(0).tcp_use_tls);
+  CHECK(checks.at(1).grpc_use_tls);
+  CHECK_FALSE(checks.at(2).h2ping_use_tls);
+}
+
 TEST_CASE("a service may be no more than a name") {
   World world;
   CHECK(world.put("/v1/agent/service/register?token=t", R"({"Name":"x","Check":{},"Connect":null})")

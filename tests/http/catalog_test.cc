@@ -165,6 +165,19 @@ TEST_CASE("registrations") {
   CHECK(refused->body() == "Must provide node");
 }
 
+TEST_CASE("members of registrations that mean nothing") {
+  World world;
+  const auto kept =
+      world.put("/v1/catalog/register", R"({"Node":"n","Token":"t","CreateIndex":1,"ModifyIndex":2,)"
+                                        R"("Service":{"Connect":{"Native":true,"SidecarService":null}},)"
+                                        R"("Check":{"Definition":{"IntervalDuration":5,"TCP":"a:1"}}})");
+  REQUIRE(kept->status() == 200);
+  CHECK(world.backend.last_command<model::RegisterCommand>().check->definition->tcp == "a:1");
+  CHECK(world.backend.commands.back().second.token.empty());
+  CHECK(world.put("/v1/catalog/deregister", R"({"Node":"n","Token":"t"})")->status() == 200);
+  CHECK(world.put("/v1/catalog/register", R"({"Check":{"Definition":{},"Bogus":1}})")->status() == 400);
+}
+
 TEST_CASE("registrations that cannot be decoded") {
   World world;
   const std::pair<const char*, const char*> table[] = {

@@ -38,6 +38,7 @@ template <class Archive, codec::Described<ConnectBody> R>
 void describe(Archive& archive, R& connect) {
   archive.field("Native", connect.native);
   archive.field("SidecarService", connect.sidecar_service, {.alias = "sidecar_service"});
+  codec::pass_over_rest(archive);
 }
 
 /// What PUT /v1/agent/service/register takes.

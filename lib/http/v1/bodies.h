@@ -78,6 +78,8 @@ template <class Archive, codec::Described<ServiceCheckBody> R>
 void describe(Archive& archive, R& check) {
   archive.field("CheckID", check.spec.id);
   model::describe_check(archive, check.spec, check.script_args);
+  // Some clients have one type for both kinds of checks, and name the service that this one is in.
+  codec::pass_over(archive, {"ServiceID", "service_id", "ProxyHTTP", "ProxyGRPC"});
 }
 
 template <class Archive, codec::Described<CheckDefinitionBody> R>
