@@ -33,6 +33,7 @@ Request::Headers known_headers(std::span<const http1::Header> headers) {
         break;
       case 18:
         take(known.name_space, header, "X-Consul-Namespace");
+        take(known.partition, header, "X-Consul-Partition");
         break;
       default:
         break;
@@ -41,12 +42,12 @@ Request::Headers known_headers(std::span<const http1::Header> headers) {
   return known;
 }
 
-/// The token of `Bearer <token>`; what follows a second space is not looked at.
+/// The token of `Bearer <token>`; what follows it is not looked at.
 std::string_view bearer_token(std::string_view authorization) {
   const std::size_t space = authorization.find(' ');
   if (space == std::string_view::npos) return {};
   if (!base::equal_ignoring_case(authorization.substr(0, space), "bearer")) return {};
-  const std::string_view rest = authorization.substr(space + 1);
+  const std::string_view rest = base::trim(authorization.substr(space + 1));
   return base::trim(rest.substr(0, rest.find(' ')));
 }
 
@@ -74,6 +75,11 @@ std::string Request::token() const {
     return std::string(token);
   const model::AgentControl* control = context.around.control;
   return context.options.acl_enabled && control != nullptr ? control->default_token() : std::string();
+}
+
+Call Request::call() const {
+  const std::string_view spelled_out = params.get("datacenter");
+  return {.token = token(), .datacenter = std::string(spelled_out.empty() ? params.get("dc") : spelled_out)};
 }
 
 // --- reply -------------------------------------------------------------------------------------------------

@@ -33,6 +33,7 @@ struct Request {
     std::string_view token;          ///< X-Consul-Token
     std::string_view authorization;  ///< Authorization
     std::string_view name_space;     ///< X-Consul-Namespace
+    std::string_view partition;      ///< X-Consul-Partition
     std::string_view cache_control;
     std::string_view accept_encoding;
     std::string_view accept;
@@ -51,8 +52,8 @@ struct Request {
   /// The token: the first of `?token`, X-Consul-Token, `Authorization: Bearer` and the agent's default one
   /// that is there.
   std::string token() const;
-  /// Who asks, and with `?dc` where.
-  Call call() const { return {.token = token(), .datacenter = std::string(params.get("dc"))}; }
+  /// Who asks, and with `?datacenter` or `?dc` where.
+  Call call() const;
 };
 
 // --- reply -------------------------------------------------------------------------------------------------

@@ -15,6 +15,7 @@ namespace discovery::http {
 namespace {
 
 constexpr std::string_view kNoNamespaces = " - Namespaces are a Consul Enterprise feature";
+constexpr std::string_view kNoPartitions = " - Partitions are a Consul Enterprise feature";
 
 Status parse_cache_control(std::string_view header, ReadParams& params) {
   const std::string lower = base::to_lower(header);
@@ -23,9 +24,9 @@ Status parse_cache_control(std::string_view header, ReadParams& params) {
     if (part == "must-revalidate") params.must_revalidate = true;
     const bool max_age = part.starts_with("max-age=");
     if (!max_age && !part.starts_with("stale-if-error=")) continue;
-    const auto seconds = base::parse_go_duration(std::string(part.substr(part.find('=') + 1)) + "s");
+    const auto seconds = base::parse_go_atoi(part.substr(part.find('=') + 1));
     if (!seconds.ok()) return invalid_argument("Invalid Cache-Control header.");
-    if (max_age && *seconds == Duration::zero()) params.must_revalidate = true;
+    if (max_age && *seconds == 0) params.must_revalidate = true;
   }
   return {};
 }
@@ -181,9 +182,12 @@ Status check_namespace(const Request& request) {
   if (!request.params.get("ns").empty()) {
     return invalid_argument("Invalid query parameter: \"ns\"" + std::string(kNoNamespaces));
   }
-  if (!request.params.get("partition").empty())
-    return invalid_argument(
-        "Invalid query parameter: \"partition\" - Partitions are a Consul Enterprise feature");
+  if (!request.headers.partition.empty()) {
+    return invalid_argument("Invalid header: \"X-Consul-Partition\"" + std::string(kNoPartitions));
+  }
+  if (!request.params.get("partition").empty()) {
+    return invalid_argument("Invalid query parameter: \"partition\"" + std::string(kNoPartitions));
+  }
   return {};
 }
 

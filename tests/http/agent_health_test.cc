@@ -74,6 +74,8 @@ TEST_CASE("health of a service is a status code and a word, for load balancers")
     CHECK(text->header("Content-Type") == "text/plain");
     CHECK(world.agent.calls.back() == "service_health_by_id web-1");
   }
+  CHECK(world.ask("/v1/agent/health/service/id/web-1?format=json", {.headers = {{"Accept", "text/plain"}}})
+            ->body() == "maintenance");
   world.agent.health_list.clear();
   CHECK(world.ask("/v1/agent/health/service/id/nope")->status() == 404);
 }

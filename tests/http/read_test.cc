@@ -96,6 +96,9 @@ TEST_CASE("bad parameters of a read are refused before it is asked") {
           "Invalid header: \"X-Consul-Namespace\" - Namespaces are a Consul Enterprise feature");
     const auto age = world.ask(path, {.headers = {{"Cache-Control", "max-age=x"}}});
     CHECK(age->body() == "Invalid Cache-Control header.");
+    CHECK(world.ask(path, {.headers = {{"Cache-Control", "max-age=1.5"}}})->status() == 400);
+    CHECK(world.ask(path, {.headers = {{"X-Consul-Partition", "other"}}})->body() ==
+          "Invalid header: \"X-Consul-Partition\" - Partitions are a Consul Enterprise feature");
   }
   CHECK(world.backend.queries.empty());
   world.backend.next = answer(nodes(1), 1);
@@ -125,6 +128,8 @@ TEST_CASE("a read passes on who asks, where, and how to wait, sort and filter") 
   CHECK_FALSE(world.backend.last_read().call.stop.stop_possible());
   world.ask("/v1/catalog/nodes?wait=-5s&index=1");
   CHECK(world.backend.last_read().wait == 0s);
+  world.ask("/v1/catalog/nodes?dc=dc2&datacenter=dc3");
+  CHECK(world.backend.last_read().call.datacenter == "dc3");
 }
 
 TEST_CASE("the token is the first that is there") {
@@ -139,6 +144,7 @@ TEST_CASE("the token is the first that is there") {
   CHECK(token("/v1/catalog/nodes?token=", {{"x-consul-token", "h"}}) == "h");
   CHECK(token(plain, {{"Authorization", "Bearer abc def"}}) == "abc");
   CHECK(token(plain, {{"authorization", "bEARER abc"}}) == "abc");
+  CHECK(token(plain, {{"Authorization", "Bearer  abc"}}) == "abc");
   CHECK(token(plain, {{"Authorization", "Basic abc"}}).empty());
   CHECK(token(plain, {{"Authorization", "Bearer"}}).empty());
   CHECK(token(plain, {{"Authorization", "Bearer b"}, {"X-Consul-Token", "h"}}) == "h");

@@ -248,8 +248,7 @@ int badness(std::string_view health) {
 }
 
 bool wants_text(const Request& request) {
-  const std::string_view format = request.params.get("format");
-  return format == "text" || (format.empty() && request.headers.accept.starts_with("text/plain"));
+  return request.headers.accept.starts_with("text/plain") || request.params.get("format") == "text";
 }
 
 void write_health(codec::JsonWriter& writer, const model::ServiceHealth& health,
