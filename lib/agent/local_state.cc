@@ -258,7 +258,7 @@ Status LocalState::complete(ServiceSpec& spec) const {
   if (const Status status = model::validate_weights(service.weights); !status.ok()) {
     return invalid_argument("Invalid Weights: " + std::string(status.message()));
   }
-  if (const Status status = model::validate_meta(service.meta); !status.ok()) {
+  if (const Status status = model::validate_meta(service.meta, service.kind); !status.ok()) {
     return invalid_argument("Invalid Service Meta: " + std::string(status.message()));
   }
   Status valid = model::validate_service(service);

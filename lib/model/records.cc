@@ -211,13 +211,15 @@ bool is_meta_character(char c) {
   return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '_' || c == '-';
 }
 
-std::string meta_error(std::string_view key, std::string_view value) {
+std::string meta_error(std::string_view key, std::string_view value, std::string_view kind) {
   if (key.empty()) return "Key cannot be blank";
   if (!std::all_of(key.begin(), key.end(), is_meta_character)) return "Key contains invalid characters";
   if (key.size() > kMaxMetaKeySize) {
     return "Key is too long (limit: " + std::to_string(kMaxMetaKeySize) + " characters)";
   }
-  if (key.starts_with(kReservedPrefix)) {
+  // By this key a mesh gateway says that it leads to the servers.
+  const bool is_granted = kind == "mesh-gateway" && key == "consul-wan-federation";
+  if (key.starts_with(kReservedPrefix) && !is_granted) {
     return "Key prefix '" + std::string(kReservedPrefix) + "' is reserved for internal use";
   }
   if (value.size() > kMaxMetaValueSize) {
@@ -261,13 +263,13 @@ Status validate_sidecar(std::string_view parent_kind, bool has_id, bool has_side
   return to_status(errors);
 }
 
-Status validate_meta(const Labels& meta) {
+Status validate_meta(const Labels& meta, std::string_view kind) {
   if (meta.size() > kMaxMetaPairs) {
     return invalid_argument("Node metadata cannot contain more than " + std::to_string(kMaxMetaPairs) +
                             " key/value pairs");
   }
   for (const auto& [key, value] : meta) {
-    if (const auto error = meta_error(key, value); !error.empty()) {
+    if (const auto error = meta_error(key, value, kind); !error.empty()) {
       return invalid_argument("Couldn't load metadata pair ('" + key + "', '" + value + "'): " + error);
     }
   }

@@ -389,8 +389,9 @@ Status validate_service(const ServiceInstance& service);
 Status validate_sidecar(std::string_view parent_kind, bool has_id, bool has_sidecar);
 
 /// Metadata of a node or a service
-/// (https://developer.hashicorp.com/consul/docs/agent/config/config-files#node_meta). kInvalidArgument.
-Status validate_meta(const Labels& meta);
+/// (https://developer.hashicorp.com/consul/docs/agent/config/config-files#node_meta). `kind` is the
+/// service's. kInvalidArgument.
+Status validate_meta(const Labels& meta, std::string_view kind = {});
 
 /// kInvalidArgument.
 Status validate_weights(const Weights& weights);

@@ -183,7 +183,7 @@ class Reader {
                                 std::string(status.message()));
       }
     }
-    if (Status status = model::validate_meta(body.meta); !status.ok()) {
+    if (Status status = model::validate_meta(body.meta, body.kind); !status.ok()) {
       return invalid_argument("invalid meta for service " + body.name + ": " + std::string(status.message()));
     }
     return {};

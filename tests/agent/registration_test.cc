@@ -59,6 +59,17 @@ TEST_CASE("Addresses are tagged by their family", "[agent]") {
   CHECK(f.catalog.services.at("name").tagged_addresses.empty());
 }
 
+TEST_CASE("Only a mesh gateway may say that it leads to the servers", "[agent]") {
+  Fixture f;
+  auto spec = service_of("gateway", 8443);
+  spec.service.meta = {{"consul-wan-federation", "1"}};
+  CHECK(f.failure(f.agent->register_service(spec, {})).ends_with("is reserved for internal use"));
+  spec.service.kind = "mesh-gateway";
+  f.ok(f.agent->register_service(spec, {}));
+  spec.service.meta = {{"consul-other", "1"}};
+  CHECK(f.failure(f.agent->register_service(spec, {})).ends_with("is reserved for internal use"));
+}
+
 TEST_CASE("Several checks of a service are numbered", "[agent]") {
   Fixture f;
   auto named = ttl_check("mine", 10s);
