@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "lib/base/go_format.h"
+#include "lib/base/strings.h"
 #include "lib/model/acl.h"
 #include "lib/model/config_entry.h"
 #include "lib/model/local_agent.h"
@@ -13,12 +14,11 @@ namespace discovery::model {
 namespace {
 
 Status validate_node(const RegisterCommand& command) {
-  // Of an ID is spoken last.
-  if (Status status = check_node(command.node, {}); !status.ok()) return status;
+  if (Status status = check_node(command.node, command.id); !status.ok()) return status;
   if (command.address.empty() && !command.skip_node_update) {
     return invalid_argument("Must provide address if SkipNodeUpdate is not set");
   }
-  return check_node(command.node, command.id);
+  return {};
 }
 
 Status check_names(const RegisterCommand& command) {
@@ -53,11 +53,17 @@ std::string_view type_of(const CheckDefinition& definition) {
 }
 
 Status complete_check_of(HealthCheck& check, const std::string& node) {
-  if (check.node.empty()) check.node = node;
-  if (check.node != node) {
-    return invalid_argument("check node \"" + check.node + "\" does not match node \"" + node + "\"");
-  }
   complete_check(check);
+  if (!check.node.empty() && !base::equal_ignoring_case(check.node, node)) {
+    return invalid_argument("Node '" + check.node + "' for check '" + check.check_id +
+                            "' doesn't match register request node '" + node + "'");
+  }
+  check.node = node;
+  if (check.check_id.empty()) {  // nobody could name it to take it away
+    return invalid_argument(
+        "failed inserting check on node " + base::go_quote(node) +
+        ": failed health check lookup: index error: object is missing a value for this index");
+  }
   if (check.type.empty() && check.definition != nullptr) check.type = type_of(*check.definition);
   return {};
 }
@@ -65,10 +71,15 @@ Status complete_check_of(HealthCheck& check, const std::string& node) {
 }  // namespace
 
 Status validate(RegisterCommand& command) {
-  if (!command.peer.empty()) return invalid_argument("PeerName: there is no cluster peering yet");
+  if (!command.peer.empty()) return invalid_argument("cannot register requests with PeerName in them");
   if (Status status = validate_node(command); !status.ok()) return status;
   if (command.service) {
-    if (Status status = complete_service(*command.service); !status.ok()) return status;
+    ServiceInstance& service = *command.service;
+    if (Status status = complete_service(service); !status.ok()) return status;
+    if (Status status = validate_meta(service.meta, service.kind); !status.ok()) {
+      return invalid_argument("failed inserting service: Invalid Service Meta for node " + command.node +
+                              " and serviceID " + service.id + ": " + std::string(status.message()));
+    }
   }
   if (command.check) {
     command.checks.push_back(std::move(*command.check));

@@ -253,6 +253,7 @@ void describe_health_check(Archive& archive, R& check, bool null_lists) {
   archive.field("ExposedPort", check.exposed_port);
   archive.field("Definition", check.definition, {.hidden_from_filter = true, .default_if_null = true});
   describe_indexes(archive, check.index);
+  codec::pass_over(archive, {"PeerName"});
 }
 
 template <class Archive, codec::Described<HealthCheck> R>

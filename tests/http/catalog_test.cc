@@ -167,10 +167,10 @@ TEST_CASE("registrations") {
 
 TEST_CASE("members of registrations that mean nothing") {
   World world;
-  const auto kept =
-      world.put("/v1/catalog/register", R"({"Node":"n","Token":"t","CreateIndex":1,"ModifyIndex":2,)"
-                                        R"("Service":{"Connect":{"Native":true,"SidecarService":null}},)"
-                                        R"("Check":{"Definition":{"IntervalDuration":5,"TCP":"a:1"}}})");
+  const auto kept = world.put("/v1/catalog/register",
+                              R"({"Node":"n","Token":"t","CreateIndex":1,"ModifyIndex":2,)"
+                              R"("Service":{"Connect":{"Native":true,"SidecarService":null}},)"
+                              R"("Check":{"PeerName":"","Definition":{"IntervalDuration":5,"TCP":"a:1"}}})");
   REQUIRE(kept->status() == 200);
   CHECK(world.backend.last_command<model::RegisterCommand>().check->definition->tcp == "a:1");
   CHECK(world.backend.commands.back().second.token.empty());

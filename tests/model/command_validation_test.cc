@@ -85,7 +85,9 @@ TEST_CASE("A registration names a node and its address", "[command]") {
 TEST_CASE("A node's id is a UUID or empty", "[command]") {
   auto command = node_x();
   command.id = "not-a-uuid";
+  command.address.clear();  // of which is spoken later
   CHECK(refusal(command) == "Bad node ID: uuid string is wrong length");
+  command = node_x();
   command.id = "40e4a748-2192-161a-0510-9bf59fe950bz";
   CHECK(refusal(command) == "Bad node ID: uuid is improperly formatted");
   command.id = "40e4a748-2192-161a-0510-9bf59fe950b5";
@@ -138,7 +140,21 @@ TEST_CASE("The single check joins the others, and all are completed", "[command]
 TEST_CASE("A check belongs to the node that is registered", "[command]") {
   auto check = check_of("c", "");
   check.node = "other";
-  CHECK(refusal(with(check)) == "check node \"other\" does not match node \"x\"");
+  CHECK(refusal(with(check)) == "Node 'other' for check 'c' doesn't match register request node 'x'");
+  check.node = "X";
+  CHECK(refusal(with(check)).empty());
+}
+
+TEST_CASE("A check has an id or a name", "[command]") {
+  CHECK(refusal(with(check_of("", ""))).starts_with("failed inserting check on node \"x\": "));
+}
+
+TEST_CASE("A service's metadata keep their bounds in the catalog too", "[command]") {
+  auto service = service_of("w1", "web");
+  service.meta = {{"a b", "c"}};
+  CHECK(refusal(with(service)) ==
+        "failed inserting service: Invalid Service Meta for node x and serviceID w1: Couldn't load metadata "
+        "pair ('a b', 'c'): Key contains invalid characters");
 }
 
 TEST_CASE("A deregistration names a node", "[command]") {
