@@ -176,14 +176,33 @@ Duration later(Duration now, Duration span) {
   return span > Duration::max() - now ? Duration::max() : now + span;
 }
 
+/// "ipv4" or "ipv6"; empty for what is no IP address.
+std::string_view family_of(const std::string& address) {
+  in6_addr bytes{};
+  if (inet_pton(AF_INET6, address.c_str(), &bytes) == 1)
+    return IN6_IS_ADDR_V4MAPPED(&bytes) ? "ipv4" : "ipv6";
+  return inet_pton(AF_INET, address.c_str(), &bytes) == 1 ? "ipv4" : "";
+}
+
+/// DNS answers with these when it is asked for a family. Consul does not look at wan_ipv6.
+Status check_tagged_addresses(const ServiceInstance& service) {
+  for (const auto& [tag, at] : service.tagged_addresses) {
+    if (tag != "lan_ipv4" && tag != "wan_ipv4" && tag != "lan_ipv6") continue;
+    const std::string family = tag.substr(tag.find('_') + 1);
+    if (family_of(at.address) == family) continue;
+    return {Code::kFailedPrecondition,
+            "Service tagged address " + base::go_quote(tag) + " must be a valid " + family + " address"};
+  }
+  return {};
+}
+
 /// A service with an IP address is reached there by all who ask for addresses of that family.
 void tag_address(ServiceInstance& service) {
-  in6_addr bytes{};
   const std::string address = service.address.str();
-  const bool v6 = inet_pton(AF_INET6, address.c_str(), &bytes) == 1;
-  const bool v4 = v6 ? IN6_IS_ADDR_V4MAPPED(&bytes) : inet_pton(AF_INET, address.c_str(), &bytes) == 1;
-  if (!v4 && !v6) return;
-  for (const char* tag : v4 ? std::array{"lan_ipv4", "wan_ipv4"} : std::array{"lan_ipv6", "wan_ipv6"}) {
+  const std::string_view family = family_of(address);
+  if (family.empty()) return;
+  for (const char* tag :
+       family == "ipv4" ? std::array{"lan_ipv4", "wan_ipv4"} : std::array{"lan_ipv6", "wan_ipv6"}) {
     service.tagged_addresses.try_emplace(tag, model::ServiceAddress{address, service.port});
   }
 }
@@ -286,6 +305,7 @@ Status LocalState::complete(ServiceSpec& spec) const {
     check.service_id = service.id;
     check.origin = spec.origin;
   }
+  if (Status status = check_tagged_addresses(service); !status.ok()) return status;
   tag_address(service);
   complete_upstreams(service);
   service.index = {};
@@ -325,7 +345,7 @@ Result<std::optional<ServiceSpec>> LocalState::sidecar_of(const ServiceSpec& par
     }
     const auto port = choose_sidecar_port(options_.sidecar_ports, former,
                                           [&](int candidate) { return used.contains(candidate); });
-    if (!port.ok()) return wrong(port.status());
+    if (!port.ok()) return Status(Code::kFailedPrecondition, std::string(port.status().message()));
     service.port = *port;
   }
   if (const Status status = model::validate_service(service); !status.ok())

@@ -71,7 +71,7 @@ ServiceSpec expand_sidecar(const ServiceSpec& parent) {
   if (service.meta.empty()) service.meta = above.meta;
   if (service.address.empty()) service.address = above.address;
   if (!service.locality) service.locality = above.locality;
-  service.weights = nested.weights.value_or(above.weights);
+  service.weights = nested.weights.value_or(model::Weights{});
   service.proxy = complete_proxy(service, above);
   sidecar.checks = nested.checks;
   sidecar.token = nested.token.empty() ? parent.token : nested.token;

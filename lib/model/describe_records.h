@@ -79,7 +79,8 @@ void describe(Archive& archive, R& path) {
   archive.field("Path", path.path, {.omit_empty = true});
   archive.field("LocalPathPort", path.local_path_port, {.omit_empty = true, .alias = "local_path_port"});
   archive.field("Protocol", path.protocol, {.omit_empty = true});
-  archive.field("ParsedFromCheck", path.parsed_from_check, {.omit_empty = true});
+  archive.field("ParsedFromCheck", path.parsed_from_check,
+                {.omit_empty = true, .alias = "parsed_from_check"});
 }
 
 template <class Archive, codec::Described<Expose> R>

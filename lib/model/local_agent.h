@@ -368,8 +368,10 @@ void describe(Archive& archive, const AgentProxyView& view) {
 template <class Archive>
 void describe_content(Archive& archive, const ServiceInstance& service, std::string_view content_hash) {
   // A plain service may have been given a proxy's fields; they mean nothing, and are not shown.
+  const ConnectProxy none;
   std::optional<AgentProxyView> proxy;
-  if (service.proxy && !service.kind.empty()) proxy.emplace(AgentProxyView{*service.proxy});
+  if (service.kind == kConnectProxy || service.kind.view().ends_with("-gateway"))
+    proxy.emplace(AgentProxyView{service.proxy ? *service.proxy : none});
   std::optional<ServiceConnect> connect;
   if (service.connect.native) connect = service.connect;
   archive.field("Kind", service.kind, {.omit_empty = true});

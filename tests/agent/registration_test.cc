@@ -57,6 +57,9 @@ TEST_CASE("Addresses are tagged by their family", "[agent]") {
   spec.service.address = "db.example.com";
   f.ok(f.agent->register_service(spec, {}));
   CHECK(f.catalog.services.at("name").tagged_addresses.empty());
+  spec.service.tagged_addresses = {{"lan_ipv6", {"10.0.0.1", 1}}};
+  CHECK(f.failure(f.agent->register_service(spec, {})) ==
+        "Service tagged address \"lan_ipv6\" must be a valid ipv6 address");
 }
 
 TEST_CASE("Only a mesh gateway may say that it leads to the servers", "[agent]") {

@@ -57,7 +57,7 @@ TEST_CASE("a sidecar follows from its parent", "[sidecar]") {
   CHECK(sidecar->tags == model::Tags{"a"});
   CHECK(sidecar->meta == model::Labels{{"k", "v"}});
   CHECK(sidecar->address == "10.0.0.7");
-  CHECK(sidecar->weights == model::Weights{5, 2});
+  CHECK(sidecar->weights == model::Weights{1, 1});
   REQUIRE(sidecar->proxy);
   CHECK(sidecar->proxy->destination_service_name == "web");
   CHECK(sidecar->proxy->destination_service_id == "web1");
@@ -110,7 +110,7 @@ TEST_CASE("sidecars get the first free port, and keep it", "[sidecar]") {
   CHECK(service(f, "a-sidecar-proxy")->port == 3000);
   CHECK(service(f, "b-sidecar-proxy")->port == 3002);
   const std::string full =
-      "Invalid SidecarService: no port provided for sidecar_service and none left in the configured range "
+      "no port provided for sidecar_service and none left in the configured range "
       "[3000, 3002]";
   CHECK(f.failure(f.agent->register_service(with_sidecar("c"), {})) == full);
   CHECK(service_ids(f) == Ids{"a", "a-sidecar-proxy", "b", "b-sidecar-proxy", "other"});
@@ -121,9 +121,8 @@ TEST_CASE("sidecars get the first free port, and keep it", "[sidecar]") {
   CHECK(service(f, "c-sidecar-proxy")->port == 3000);
 
   Fixture off(1, with_ports(-1, -1));
-  CHECK(
-      off.failure(off.agent->register_service(with_sidecar("a"), {})) ==
-      "Invalid SidecarService: no port provided for sidecar_service and auto-assignment disabled in config");
+  CHECK(off.failure(off.agent->register_service(with_sidecar("a"), {})) ==
+        "no port provided for sidecar_service and auto-assignment disabled in config");
   auto given = with_sidecar("a");
   given.sidecar->service.port = 5;
   off.ok(off.agent->register_service(given, {}));

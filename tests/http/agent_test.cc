@@ -80,6 +80,15 @@ TEST_CASE("one of the agent's services, with its hash") {
   CHECK(missing->body() == "unknown service ID: nope");
 }
 
+TEST_CASE("a gateway is shown with a proxy, also if it has said nothing of one") {
+  World world;
+  auto gateway = std::make_shared<model::ServiceInstance>();
+  gateway->kind = "ingress-gateway";
+  world.agent.one_service = model::AgentService{gateway, "h"};
+  CHECK_THAT(world.ask("/v1/agent/service/g")->body(),
+             Catch::Contains(R"("Proxy":{"MeshGateway":{},"Expose":{}})"));
+}
+
 TEST_CASE("the agent's checks") {
   World world;
   auto check = std::make_shared<model::HealthCheck>();
@@ -326,6 +335,7 @@ TEST_CASE("checks of their own") {
       {R"({"CheckID":"x","Name":"n"})", "Request decode failed: json: unknown field \"CheckID\""},
       {R"({"ID":"x","TTL":"10s"})", "Missing check name"},
       {R"({"Name":"x","TTL":"10s","Status":"strange"})", "Bad check status"},
+      {R"({"Name":"x","Status":"strange"})", "Bad check status"},
       {R"({"Name":"x"})", "Invalid check: TTL must be > 0 for TTL checks"},
       {R"({"Name":"x","TTL":"-1s"})", "Invalid check: TTL must be > 0 for TTL checks"},
   };

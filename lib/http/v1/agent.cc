@@ -165,7 +165,10 @@ void agent_check_register(Request& request, Reply reply) {
   CheckDefinitionBody body;
   if (!read_body(request, reply, body)) return;
   if (body.spec.name.empty()) return std::move(reply).text(400, "Missing check name");
-  if (refuse_check(reply, body, "Bad check status")) return;
+  constexpr const char* kBadStatus = "Bad check status";
+  const std::string& status = body.spec.status;
+  if (!status.empty() && !model::is_check_status(status)) return std::move(reply).text(400, kBadStatus);
+  if (refuse_check(reply, body, kBadStatus)) return;
   model::CheckSpec spec = to_spec(std::move(body));
   finish(std::move(reply), request.context.agent.register_check(std::move(spec), caller(request)),
          kBadRequest);
