@@ -93,8 +93,7 @@ template <class Archive, codec::Described<TransparentProxy> R>
 void describe(Archive& archive, R& proxy) {
   archive.field("OutboundListenerPort", proxy.outbound_listener_port,
                 {.omit_empty = true, .alias = "outbound_listener_port"});
-  archive.field("DialedDirectly", proxy.dialed_directly,
-                {.omit_empty = true, .hidden_from_filter = true, .alias = "dialed_directly"});
+  archive.field("DialedDirectly", proxy.dialed_directly, {.omit_empty = true, .alias = "dialed_directly"});
 }
 
 template <class Archive, codec::Described<AccessLogs> R>
@@ -159,7 +158,7 @@ void describe(Archive& archive, R& proxy) {
   archive.field("Config", proxy.config, {.omit_empty = true, .hidden_from_filter = true});
   archive.field("Upstreams", proxy.upstreams, {.omit_empty = true});
   archive.field("MeshGateway", proxy.mesh_gateway, {.alias = "mesh_gateway"});
-  archive.field("Expose", proxy.expose, {.hidden_from_filter = true});
+  archive.field("Expose", proxy.expose);
   archive.field("AccessLogs", proxy.access_logs, {.omit_empty = true, .alias = "access_logs"});
   archive.field("EnvoyExtensions", proxy.envoy_extensions, {.omit_empty = true, .alias = "envoy_extensions"});
 }
@@ -184,7 +183,7 @@ void describe_service(Archive& archive, R& service, bool null_lists) {
   archive.field("TaggedAddresses", service.tagged_addresses, {.omit_empty = !has_map});
   archive.field("Meta", service.meta, {.null_if_empty = true});
   archive.field("Port", service.port, {.omit_empty = true});
-  archive.field("SocketPath", service.socket_path, {.omit_empty = true, .hidden_from_filter = true});
+  archive.field("SocketPath", service.socket_path, {.omit_empty = true});
   archive.field("Weights", service.weights);
   archive.field("EnableTagOverride", service.enable_tag_override);
   archive.field("Locality", service.locality, {.omit_empty = true, .hidden_from_filter = true});
@@ -280,7 +279,7 @@ void describe_service_node(Archive& archive, auto& node, auto& service) {
   archive.field("ServiceWeights", service.weights);
   archive.field("ServiceMeta", service.meta);
   archive.field("ServicePort", service.port);
-  archive.field("ServiceSocketPath", service.socket_path, {.hidden_from_filter = true});
+  archive.field("ServiceSocketPath", service.socket_path);
   archive.field("ServiceEnableTagOverride", service.enable_tag_override);
   archive.field("ServiceProxy", service.proxy, {.default_if_null = true});
   archive.field("ServiceConnect", service.connect);

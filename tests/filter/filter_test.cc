@@ -412,7 +412,8 @@ TEST_CASE("rows of service health are filtered by Consul's names") {
         "Service.Weights.Passing==10", "Node.Node==n1", "Checks is not empty",
         "Service.TaggedAddresses.lan.Port == 8001", "Service.Connect.Native == false",
         "Service.Proxy.Mode == \"\"", "Service.Proxy.Upstreams is empty", "Service.ID matches \"^web[13]\"",
-        "Service.Kind == \"\"", "Service.EnableTagOverride == false"}) {
+        "Service.Kind == \"\"", "Service.EnableTagOverride == false", "Service.SocketPath == \"\"",
+        "Service.Proxy.Expose.Checks == false", "Service.Proxy.TransparentProxy.DialedDirectly == false"}) {
     CHECK(fits(expression, row));
   }
   for (const char* expression : {"Service.Port==8002", "Node.Meta.rack==r2", "Checks.Status==warning",
@@ -435,7 +436,8 @@ TEST_CASE("rows of the catalog are filtered by Consul's names") {
   for (const char* expression :
        {"ServicePort==8001", "ServiceMeta.version==1", "\"v1\" in ServiceTags", "ServiceTags is not empty",
         "ServiceWeights.Passing==10", "Node==n1 or Node==n2", "(Node==n1 or Node==n2) and NodeMeta.rack!=r2",
-        "ServiceKind==\"\"", "ServiceEnableTagOverride==false", "Address matches \"10.0.0.[12]\""}) {
+        "ServiceKind==\"\"", "ServiceEnableTagOverride==false", "ServiceSocketPath==\"\"",
+        "Address matches \"10.0.0.[12]\""}) {
     CHECK(fits(expression, row));
   }
   CHECK(compile_error<model::ServiceNode>("ServiceAddress is empty") ==
