@@ -106,7 +106,7 @@ ServiceLookup service_lookup(Labels parts, std::string datacenter, bool multiple
   lookup.datacenter = std::move(datacenter);
   if (parts.size() == 2 && parts[0].starts_with('_') && parts[1].starts_with('_')) {  // RFC 2782
     lookup.service = parts[0].substr(1);
-    if (parts[1] != "_tcp") lookup.tags.emplace_back(parts[1].substr(1));
+    if (parts[1] != "_tcp" && parts[1] != "_") lookup.tags.emplace_back(parts[1].substr(1));
     return lookup;
   }
   lookup.service = parts.back();
@@ -130,7 +130,9 @@ Lookup virtual_lookup(const Split& name) {
   const bool is_place =
       suffix.size() <= 1 || (suffix.size() == 2 && (suffix[1] == "dc" || suffix[1] == "peer"));
   if (!is_place) return NoSuchName{};
-  return VirtualLookup{std::string(name.parts.back()), suffix.empty()};
+  // A single label names a peer here, and a datacenter is not looked at.
+  return VirtualLookup{std::string(name.parts.back()),
+                       suffix.empty() || (suffix.size() == 2 && suffix[1] == "dc")};
 }
 
 Lookup address_lookup(Labels parts) {

@@ -130,7 +130,7 @@ struct PreparedLookup {
 /// `SVC.virtual`: the address that stands for a service in the mesh.
 struct VirtualLookup {
   std::string service;
-  bool is_here = true;  ///< false with `[.DC]` or `.PEER.peer`: others' addresses are not known here
+  bool is_here = true;  ///< false with `.PEER` or `.PEER.peer`: others' addresses are not known here
 };
 
 /// `HEX.addr[.DC]`: the address is in the name itself. None: not of an address's length, which is no error.

@@ -63,6 +63,7 @@ TEST_CASE("names of services", "[dns][lookup]") {
   CHECK(meaning("web.service.dc2.consul") == "service web tag= dc=dc2");
   CHECK(meaning("v1.web.service.consul") == "service web tag=v1 dc=dc1");
   CHECK(meaning("prim.ary.web.service.dc2.consul") == "service web tag=prim.ary dc=dc2");
+  CHECK(meaning("_web._.service.consul") == "service web tag= dc=dc1");
   CHECK(meaning("_web._tcp.service.consul") == "service web tag= dc=dc1");
   CHECK(meaning("_web._v1.service.dc2.consul") == "service web tag=v1 dc=dc2");
   CHECK(meaning("_web._udp.service.consul", Type::kSrv) == "service web tag=udp dc=dc1");
@@ -106,6 +107,7 @@ TEST_CASE("names of prepared queries", "[dns][lookup]") {
 
 TEST_CASE("names of virtual addresses", "[dns][lookup]") {
   CHECK(meaning("WEB.virtual.consul") == "virtual web");
+  CHECK(meaning("web.virtual.dc1.dc.consul") == "virtual web");
   CHECK(meaning("a.web.virtual.consul") == "virtual web");
   CHECK(meaning("web.virtual.dc2.consul") == "virtual web elsewhere");
   CHECK(meaning("web.virtual.east.peer.consul") == "virtual web elsewhere");
