@@ -288,8 +288,9 @@ Status check_failover_policy(const Part& policy) {
 
 /// What sorts by locality is left to Consul Enterprise.
 Status refuse_locality(const Part& entry) {
-  return entry.has("PrioritizeByLocality") ? refuse("Prioritize-by-locality requires Consul Enterprise ")
-                                           : Status();
+  return entry.record("PrioritizeByLocality").text("Mode").empty()
+             ? Status()
+             : refuse("Prioritize-by-locality requires Consul Enterprise ");
 }
 
 }  // namespace

@@ -116,7 +116,10 @@ Status check_permission(const Part& permission, const std::string& where) {
   if (Status status = check_paths(http, of_http, "."); !status.ok()) return status;
   if (Status status = check_headers(http, of_http, "."); !status.ok()) return status;
   if (Status status = check_methods(http, of_http, "."); !status.ok()) return status;
-  if (http.content()->as_object()->empty()) return refuse(of_http + " should not be empty");
+  const bool has_path =
+      !http.text("PathExact").empty() || !http.text("PathPrefix").empty() || !http.text("PathRegex").empty();
+  if (!has_path && http.records("Header").empty() && http.texts("Methods").empty())
+    return refuse(of_http + " should not be empty");
   return check_jwt(permission.record("JWT"));
 }
 
