@@ -192,7 +192,7 @@ Result<IntentionChange> to_change(const Intention& intention, IntentionVerb verb
   IntentionChange change{
       .verb = verb, .id = intention.id, .source = intention.source, .destination = intention.destination};
   hcl::Value value{hcl::Value::Object()};
-  if (!intention.permissions.json.empty()) {
+  if (!intention.permissions.empty() && intention.permissions.json != "[]") {
     auto permissions = codec::parse_json("{\"Permissions\":" + intention.permissions.json + "}");
     if (!permissions.ok()) return permissions.status();
     std::vector<std::string> unknown;

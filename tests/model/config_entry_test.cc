@@ -7,6 +7,7 @@
 
 #include "lib/codec/json_writer.h"
 #include "lib/model/command.h"
+#include "lib/model/intention.h"
 #include "tests/support/config_entries.h"
 
 namespace discovery::model {
@@ -53,6 +54,14 @@ TEST_CASE("Each kind of configuration entry is checked", "[config]") {
        {R"({"Kind": "bound-api-gateway", "Name": "gw"})",
         "Permission denied: only writeable by controller"}}));
   CHECK(refusal(json) == wrong);
+}
+
+TEST_CASE("An intention with an empty list of permissions has none", "[config]") {
+  Intention intention;
+  intention.permissions.json = "[]";
+  const auto change = to_change(intention, IntentionVerb::kCreate);
+  REQUIRE(change.ok());
+  CHECK_FALSE(Part(source_shape(), &change->value).has("Permissions"));
 }
 
 TEST_CASE("A configuration entry has the hash that Consul shows for it", "[config]") {
