@@ -36,10 +36,17 @@ constexpr std::array kForms = {
     Form{Resource::kPeering, "", ""},
 };
 
-std::string text_of(const hcl::Value* value) {
-  if (value == nullptr || value->is_null()) return {};
-  const std::string* text = value->as_string();
-  return text != nullptr ? *text : hcl::to_json(*value);
+/// Words of the language are known in any case, and the last one counts.
+std::string text_of(const hcl::Value& block, std::string_view word) {
+  const hcl::Value* last = nullptr;
+  if (const hcl::Value::Object* members = block.as_object()) {
+    for (const auto& [key, value] : *members) {
+      if (base::equal_ignoring_case(key, word)) last = &value;
+    }
+  }
+  if (last == nullptr || last->is_null()) return {};
+  const std::string* text = last->as_string();
+  return text != nullptr ? *text : hcl::to_json(*last);
 }
 
 bool is_valid(Access access, Resource resource) {
@@ -84,11 +91,11 @@ class Blocks {
   }
 
   Status add(const std::string& name, const hcl::Value& block) {
-    const std::string policy = text_of(block.find("policy"));
+    const std::string policy = text_of(block, "policy");
     Rule rule{form_.resource, is_prefix_, name, to_access(policy)};
     if (!is_valid(rule.access, form_.resource)) return refuse("", name, policy, block);
     if (form_.resource == Resource::kService) {
-      const std::string intentions = text_of(block.find("intentions"));
+      const std::string intentions = text_of(block, "intentions");
       rule.intentions = to_access(intentions);
       if (!intentions.empty() && !is_valid(rule.intentions, Resource::kIntention))
         return refuse(" intentions", name, policy, block);
@@ -104,7 +111,7 @@ class Blocks {
     text.append(" policy: &acl.").append(form_.type).append("{").append(form_.name);
     text.append(":" + base::go_quote(name) + ", Policy:" + base::go_quote(policy));
     if (form_.resource == Resource::kService)
-      text += ", Intentions:" + base::go_quote(text_of(block.find("intentions")));
+      text += ", Intentions:" + base::go_quote(text_of(block, "intentions"));
     if (form_.extended) text += ", EnterpriseRule:acl.EnterpriseRule{}";
     return {Code::kInvalidArgument, text + "}"};
   }
@@ -151,11 +158,12 @@ Result<Rules> parse_rules(std::string_view text) {
   if (!parsed.ok())
     return Status(Code::kInvalidArgument,
                   "Failed to parse ACL rules: " + std::string(parsed.status().message()));
+  if (parsed->as_object() == nullptr) return rules;
   const bool is_json = base::trim(text).starts_with('{');
   for (const Form& form : kForms) {
     const std::string name(to_string(form.resource));
     if (form.type.empty()) {
-      const std::string level = text_of(parsed->find(name));
+      const std::string level = text_of(*parsed, name);
       if (level.empty()) continue;
       const Access access = to_access(level);
       if (!is_valid(access, form.resource))
@@ -164,9 +172,11 @@ Result<Rules> parse_rules(std::string_view text) {
       continue;
     }
     for (const bool is_prefix : {false, true}) {
-      const hcl::Value* blocks = parsed->find(is_prefix ? name + "_prefix" : name);
-      if (blocks == nullptr) continue;
-      if (Status status = Blocks(form, is_prefix, is_json, rules).read(*blocks); !status.ok()) return status;
+      const std::string word = is_prefix ? name + "_prefix" : name;
+      for (const auto& [key, blocks] : *parsed->as_object()) {
+        if (!base::equal_ignoring_case(key, word)) continue;
+        if (Status status = Blocks(form, is_prefix, is_json, rules).read(blocks); !status.ok()) return status;
+      }
     }
   }
   return rules;

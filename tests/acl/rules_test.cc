@@ -92,5 +92,17 @@ TEST_CASE("acl rules: the smallest policy allows what was used, and nothing else
   }
 }
 
+TEST_CASE("acl rules: no denial is lost for how its words are spelt") {
+  const Result<Rules> rules = parse_rules(R"(
+      key_prefix "a/" { policy = "read" }
+      Key_Prefix "b/" { Policy = "deny" }
+      OPERATOR = "deny")");
+  REQUIRE(rules.ok());
+  const Authorizer rights(*rules, Authorizer::Default::kAllow);
+  CHECK_FALSE(rights.allows(Resource::kKey, Access::kWrite, "a/x"));
+  CHECK_FALSE(rights.allows(Resource::kKey, Access::kRead, "b/x"));
+  CHECK_FALSE(rights.allows(Resource::kOperator, Access::kRead));
+}
+
 }  // namespace
 }  // namespace discovery::acl
