@@ -154,8 +154,9 @@ class Permit {
   }
   Status operator()(const model::IntentionCommand& command) const {
     const model::IntentionChange& change = *command.change;
-    std::string destination = change.destination;
-    if (destination.empty() && !change.id.empty()) destination = destination_of(change.id);
+    // An ID decides which one is changed, whatever destination is named beside it.
+    const bool by_id = !change.id.empty() && change.verb != model::IntentionVerb::kCreate;
+    const std::string destination = by_id ? destination_of(change.id) : change.destination;
     return write(Resource::kIntention, destination).ok() ? Status() : acl::permission_denied();
   }
   Status operator()(const model::PreparedQueryCommand& command) const {

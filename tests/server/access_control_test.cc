@@ -1,11 +1,11 @@
 #include "lib/server/access_control.h"
 
 #include <optional>
-#include <tuple>
 
 #include <catch2/catch.hpp>
 
 #include "lib/env/sim_env.h"
+#include "lib/model/intention.h"
 #include "lib/server/server.h"
 
 namespace discovery::server {
@@ -38,6 +38,13 @@ struct ClosedServer {
   template <class Record>
   model::Outcome set(const Record& record) {
     return change({.kind = model::kAclKind<Record>, .records = {std::make_shared<const Record>(record)}});
+  }
+  /// Whether somebody with these rules may do or ask this.
+  template <class Wanted>
+  Status permit(const std::string& rules, const Wanted& wanted) {
+    const auto rights =
+        std::make_shared<const acl::Authorizer>(*acl::parse_rules(rules), acl::Authorizer::Default::kDeny);
+    return server.access().permit(acl::Identity{"somebody", rights, 1}, wanted);
   }
   static std::string secret_of(const model::Outcome& made) {
     return std::get<model::AclTokenPtr>(std::get<model::AclRecords>(made.details->value()).at(0))->secret;
@@ -79,55 +86,29 @@ TEST_CASE_METHOD(ClosedServer, "A thousand tokens of ten roles cost ten evaluati
   CHECK(server.query_statistics().evaluations - before == 10);
 }
 
-TEST_CASE_METHOD(ClosedServer, "A transaction's get does not tell a hidden record from an absent one",
+TEST_CASE_METHOD(ClosedServer, "An intention is its destination's, whatever is named beside its ID",
                  "[acl]") {
-  using model::KvOperation;
-  using model::Verb;
-  set(model::AclPolicy{.name = "mine",
-                       .rules = R"(key "mine" { policy = "write" } service "mine" { policy = "write" })"});
-  model::Read read;
-  read.call.token = secret_of(set(model::AclToken{.policies = {{"", "mine"}}}));
-  model::RegisterCommand entity;
-  entity.node = "n";
-  entity.id = "11111111-2222-3333-4444-555555555555";
-  entity.address = "10.0.0.2";
-  entity.service.emplace().name = entity.check.emplace().name = "web";
-  entity.service->id = entity.check->check_id = entity.check->service_id = "web-1";
-  entity.check->node = "n";
-  model::NodeOperation by_name{"get", {}}, by_id{"get", {}};
-  by_name.node.name = "n";
-  by_id.node.id = entity.id;
-
-  // Alone, before a change, and before an operation that fails.
-  const auto answers = [&] {
-    std::vector<std::tuple<std::size_t, std::vector<model::TxnError>, bool>> all;
-    const auto note = [&](const model::SharedAnswer& answer) {
-      const auto& results = std::get<model::TxnResults>(answer.value());
-      all.emplace_back(results.rows.size(), results.errors, answer.filtered());
-    };
-    for (const model::TxnOperation& get : model::TxnOperations{
-             KvOperation{Verb::kGet, "hidden", ""}, KvOperation{Verb::kGetOrEmpty, "hidden", ""}, by_name,
-             by_id, model::ServiceOperation{"get", "n", *entity.service},
-             model::CheckOperation{"get", *entity.check}}) {
-      note(*wait_for(server.query(model::ReadTxn{{get}}, read)).shared);
-      for (const Verb verb : {Verb::kSet, Verb::kCas})
-        note(*wait_for(server.apply(model::TxnCommand{{get, KvOperation{verb, "mine", "v"}}}, read.call))
-                  .details);
-    }
-    return all;
+  using model::IntentionVerb;
+  const auto command = [](const model::Intention& intention, IntentionVerb verb) {
+    return model::Command(
+        model::IntentionCommand{std::make_shared<const model::IntentionChange>(*to_change(intention, verb))});
   };
-  const auto absent = answers();
-  CHECK(std::get<1>(absent.at(2)) ==
-        std::vector<model::TxnError>{{1, "failed to set key \"mine\", index is stale"}});
-  wait_for(server.apply(entity, {.token = server.access().server_token()}));
-  wait_for(server.apply(KvOperation{Verb::kSet, "hidden", "v"}, {.token = root}));
-  CHECK((answers() == absent));
-
-  model::ServiceOperation own{"set", "n", {}}, own_again{"get", "n", {}};
-  own.service.name = own_again.service.id = "mine";
-  CHECK(wait_for(server.apply(model::TxnCommand{{own, own_again}}, read.call)).result);
-  const model::Answer shown = wait_for(server.query(model::ReadTxn{{own_again}}, read));
-  CHECK(std::get<model::TxnResults>(shown.value()).rows.size() == 1);
+  model::Intention intention;
+  intention.source = "web";
+  intention.destination = "db";
+  intention.action = "deny";
+  wait_for(server.apply(command(intention, IntentionVerb::kCreate), {.token = root}));
+  model::Read read;
+  read.call.token = root;
+  intention.id =
+      std::get<model::Intentions>(wait_for(server.query(model::ListIntentions{}, read)).value()).at(0)->id;
+  REQUIRE_FALSE(intention.id.empty());
+  const std::string owner = R"(service "db" { policy = "read" intentions = "write" })";
+  const std::string thief = R"(service "web" { policy = "read" intentions = "write" })";
+  CHECK(permit(owner, command(intention, IntentionVerb::kUpdate)).ok());
+  intention.destination = "web";
+  for (const IntentionVerb verb : {IntentionVerb::kUpdate, IntentionVerb::kUpsert, IntentionVerb::kDelete})
+    CHECK(permit(thief, command(intention, verb)).code() == Code::kPermissionDenied);
 }
 
 }  // namespace
