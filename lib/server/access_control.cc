@@ -52,9 +52,9 @@ model::NodePtr find_node(const Snapshot& state, std::string_view name) {
 
 bool changes_node(const model::RegisterCommand& command, const model::Node& node) {
   if (command.skip_node_update) return false;
-  return (!command.id.empty() && command.id != node.id) || command.node != node.name ||
-         command.address != node.address || command.tagged_addresses != node.tagged_addresses ||
-         command.node_meta != node.meta;
+  return command.id != node.id || command.node != node.name || command.address != node.address ||
+         command.tagged_addresses != node.tagged_addresses || command.node_meta != node.meta ||
+         !model::same_locality(command.locality, node.locality);
 }
 
 /// Whether somebody may have a command carried out.
@@ -86,12 +86,12 @@ class Permit {
     if (by_node.ok()) return {};
     if (!command.service_id.empty()) {
       const auto* row = find_row<state::ServiceTable>(state_, command.node, command.service_id);
-      if (row == nullptr) return {Code::kPermissionDenied, "Unknown service '" + command.service_id + "'"};
+      if (row == nullptr) return unknown("service", command.service_id);
       return write(Resource::kService, row->value()->name);
     }
     if (!command.check_id.empty()) {
       const auto* row = find_row<state::CheckTable>(state_, command.node, command.check_id);
-      if (row == nullptr) return {Code::kPermissionDenied, "Unknown check '" + command.check_id + "'"};
+      if (row == nullptr) return unknown("check", command.check_id);
       const model::HealthCheck& check = *row->value();
       return check.service_id.empty() ? by_node : write(Resource::kService, check.service_name);
     }
@@ -193,6 +193,10 @@ class Permit {
   Status write(Resource resource, std::string_view name = {}) const {
     return who_.require(resource, Access::kWrite, name);
   }
+  /// Agents take this for a deregistration that is done.
+  static Status unknown(const std::string& what, const std::string& id) {
+    return invalid_argument("Unknown " + what + " ID '" + id + "'");
+  }
   /// Servers register themselves. A proxy speaks for its destination.
   Status service(const model::ServiceInstance& instance) const {
     if (instance.name != model::kConsulService) {
@@ -232,10 +236,9 @@ class Permit {
       if ((id.empty() ? command.service->name : id) == check.service_id) return {};
     }
     const auto* other = find_row<state::ServiceTable>(state_, command.node, check.service_id);
-    if (other == nullptr) {
-      return {Code::kPermissionDenied,
-              "Unknown service '" + check.service_id + "' for check '" + check.check_id + "'"};
-    }
+    if (other == nullptr)
+      return invalid_argument("Unknown service ID '" + check.service_id + "' for check ID '" +
+                              check.check_id + "'");
     return write(Resource::kService, other->value()->name);
   }
   Status session(std::string_view id) const {
@@ -317,10 +320,11 @@ class PermitQuery {
     }
     return {};
   }
-  /// Who speaks for a service in the mesh is told to who sees the service.
+  /// Who speaks for a service in the mesh, or leads to it, is told to who sees the service.
   Status operator()(const model::ListServiceHealth& query) const {
-    const bool shown = query.role != model::ServiceRole::kConnect ||
-                       who_.allows(Resource::kService, Access::kRead, query.service);
+    const bool of_others =
+        query.role == model::ServiceRole::kConnect || query.role == model::ServiceRole::kIngress;
+    const bool shown = !of_others || who_.allows(Resource::kService, Access::kRead, query.service);
     return shown ? Status() : acl::permission_denied();
   }
   /// \name One record

@@ -111,5 +111,25 @@ TEST_CASE_METHOD(ClosedServer, "An intention is its destination's, whatever is n
     CHECK(permit(thief, command(intention, verb)).code() == Code::kPermissionDenied);
 }
 
+TEST_CASE_METHOD(ClosedServer, "The right to a service changes nothing of its node", "[acl]") {
+  model::RegisterCommand entity;
+  entity.id = "40e4a748-2192-161a-0510-9bf59fe950b5";
+  entity.node = "n";
+  entity.address = "10.0.0.2";
+  entity.service.emplace().name = "web";
+  wait_for(server.apply(entity, {.token = root}));
+  const std::string rules = R"(service "web" { policy = "write" })";
+  CHECK(permit(rules, model::Command(entity)).ok());
+  model::RegisterCommand moved = entity;
+  moved.locality = std::make_shared<const model::Locality>(model::Locality{"far", "away"});
+  CHECK(permit(rules, model::Command(moved)).code() == Code::kPermissionDenied);
+  entity.id = {};
+  CHECK(permit(rules, model::Command(entity)).code() == Code::kPermissionDenied);
+  model::DeregisterCommand removal;
+  removal.node = "n";
+  removal.service_id = "none";
+  CHECK(permit(rules, model::Command(removal)).message() == "Unknown service ID 'none'");
+}
+
 }  // namespace
 }  // namespace discovery::server
