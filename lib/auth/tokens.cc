@@ -76,8 +76,7 @@ void Identities::end_lesson(const Status& why) {
 Async<acl::IdentityPtr> Tokens::identify(const std::string& secret) {
   if (!options_.enabled) return acl::IdentityPtr();
   if (!secret.empty() && secret == options_.agent_recovery)
-    return identities_.make("agent-recovery:" + options_.node, model::recovery_rules(options_.node),
-                            options_.default_allow);
+    return identities_.make("agent-recovery:" + options_.node, model::recovery_rules(options_.node), false);
   Known* const known = find(secret);
   if (known != nullptr && env_.clock().monotonic() < known->until) return identities_.asking(known->identity);
   auto asking = Async<acl::IdentityPtr>::pending([this, secret](Async<acl::IdentityPtr>::Callback done) {
@@ -103,8 +102,11 @@ Result<acl::IdentityPtr> Tokens::take(const std::string& secret, const Result<mo
   const Duration until = env_.clock().monotonic() + options_.ttl;
   const Code code = records.status().code();
   if (code == Code::kUnavailable || code == Code::kDeadlineExceeded) {
-    Known* const extended = options_.down_policy.ends_with("-cache") ? find(secret) : nullptr;
-    if (extended == nullptr) return identities_.make("primary-dc-down", {}, options_.down_policy == "allow");
+    const bool extends = options_.down_policy.ends_with("-cache");
+    Known* const extended = extends ? find(secret) : nullptr;
+    if (extended == nullptr)
+      return identities_.make("primary-dc-down", {},
+                              extends ? options_.default_allow : options_.down_policy == "allow");
     extended->until = until;
     return identities_.asking(extended->identity);
   }

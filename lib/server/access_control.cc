@@ -458,7 +458,7 @@ Result<bool> AccessControl::is_for_primary(const model::AclChange& change, const
 Result<AccessControl::Known> AccessControl::look_up(const std::string& secret) {
   if (!options_.agent_recovery.empty() && secret == options_.agent_recovery) {
     // It works while the servers cannot be asked, and never beyond this agent.
-    return Known{make("agent-recovery:" + node_, model::recovery_rules(node_))};
+    return Known{identities_.make("agent-recovery:" + node_, model::recovery_rules(node_), false)};
   }
   if (!secret.empty() && secret == server_token()) {
     const auto everything = std::make_shared<const model::AclPolicy>(model::global_management());

@@ -189,6 +189,30 @@ TEST_CASE("a client agent learns from the servers what a token may do", "[node][
   CHECK(may("stranger") == Code::kPermissionDenied);
 }
 
+TEST_CASE("the default policy counts for strangers while servers are away, and never for recovery",
+          "[node][client]") {
+  Fleet fleet(5, 3, [&](agent::Config& config) {
+    config.acl = {.enabled = true, .default_policy = "allow", .down_policy = "extend-cache"};
+    config.acl.tokens.agent_recovery = "recovery";
+  });
+  const std::size_t client = fleet.add("c1");
+  fleet.world.run_for(20s);
+  const auto writes_keys = [&](std::size_t at, const std::string& token) {
+    model::Read read;
+    read.call.token = token;
+    const auto who = fleet.wait_for(fleet.backend(at).query(model::GetIdentity{}, read));
+    REQUIRE(who.ok());
+    return std::get<model::Identities>(who->value())
+        .at(0)
+        ->allows(acl::Resource::kKey, acl::Access::kWrite, "a");
+  };
+  CHECK_FALSE(writes_keys(0, "recovery"));
+  CHECK_FALSE(writes_keys(client, "recovery"));
+  fleet.isolate(client);
+  fleet.world.run_for(2min);
+  CHECK(writes_keys(client, "stranger"));
+}
+
 TEST_CASE("datacenters answer for each other, the nearest first, and one that is cut off harms nobody",
           "[node][client]") {
   Fleet fleet(6);
