@@ -63,29 +63,6 @@ std::vector<SetKey> read_key_set(const std::string& json) {
   return keys;
 }
 
-/// What a token's claims come to.
-Proven take_claims(const hcl::Value& claims, const JwtConfig& config) {
-  Proven who;
-  for (const auto& [claim, name] : config.claim_mappings) {
-    std::string& value = who.values[name];
-    if (const hcl::Value* found = find_claim(claims, claim)) to_text(*found, value);
-  }
-  for (const auto& [claim, name] : config.list_claim_mappings) {
-    std::vector<std::string>& values = who.lists[name];
-    const hcl::Value* found = find_claim(claims, claim);
-    if (found == nullptr) continue;
-    std::string text;
-    if (const hcl::Value::List* list = found->as_list()) {
-      for (const hcl::Value& element : *list) {
-        if (to_text(element, text)) values.push_back(text);
-      }
-    } else if (to_text(*found, text)) {
-      values.push_back(text);
-    }
-  }
-  return who;
-}
-
 /// One question of HTTP after the other, with a certificate authority of its own.
 class Questions {
  public:
@@ -333,7 +310,7 @@ class JwtLogin final : public Proof {
       if (rules.audiences.empty()) rules = std::move(own);
     }
     if (status.ok()) status = check_claims(token.claims, rules, work.now);
-    work.result = status.ok() ? Result<Proven>(take_claims(token.claims, *work.config)) : status;
+    work.result = status.ok() ? take_claims(token.claims, *work.config) : Result<Proven>(status);
   }
 
   env::Workers& workers_;

@@ -265,6 +265,30 @@ Result<JwtConfig> read_jwt_config(const model::AuthMethod& method) {
   return config;
 }
 
+Result<Proven> take_claims(const hcl::Value& claims, const JwtConfig& config) {
+  Proven who;
+  for (const auto& [claim, name] : config.claim_mappings) {
+    std::string& value = who.values[name];
+    const hcl::Value* found = find_claim(claims, claim);
+    if (found != nullptr && !found->is_null() && !to_text(*found, value))
+      return invalid_argument("error converting claim '" + claim + "' to string from unknown type " +
+                              (found->as_list() != nullptr ? "[]interface {}" : "map[string]interface {}"));
+  }
+  for (const auto& [claim, name] : config.list_claim_mappings) {
+    std::vector<std::string>& values = who.lists[name];
+    const hcl::Value* found = find_claim(claims, claim);
+    if (found == nullptr || found->is_null()) continue;
+    const hcl::Value::List* list = found->as_list();
+    for (const hcl::Value& element : list != nullptr ? std::span(*list) : std::span(found, 1)) {
+      std::string text;
+      if (!to_text(element, text))
+        return invalid_argument(base::go_quote(claim) + " list claim could not be converted to string list");
+      if (!text.empty()) values.push_back(std::move(text));
+    }
+  }
+  return who;
+}
+
 Result<KubernetesConfig> read_kubernetes_config(const model::AuthMethod& method) {
   KubernetesConfig config;
   ConfigReader reader(method.config);

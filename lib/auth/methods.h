@@ -116,6 +116,10 @@ struct Proven {
   Account account{};
 };
 
+/// What a token's claims come to. kInvalidArgument: one that is mapped is no text or list of texts, and a
+/// selector that speaks against it would fit. Pure.
+Result<Proven> take_claims(const hcl::Value& claims, const JwtConfig& config);
+
 /// Whether there are auth methods of a type.
 bool is_method_type(std::string_view type);
 

@@ -147,5 +147,16 @@ TEST_CASE("binding rules: they give what fits, and never a name that is none") {
   CHECK_FALSE(bind({rule("", "service", "${value.team}")}, mallory, "dc1", find_role, token).ok());
 }
 
+TEST_CASE("jwt: a claim that cannot be read does not count as none") {
+  JwtConfig config;
+  config.claim_mappings = {{"team", "team"}};
+  config.list_claim_mappings = {{"groups", "groups"}};
+  const Result<Proven> who = take_claims(claims(R"({"team": null, "groups": ["a", "", 7]})"), config);
+  REQUIRE(who.ok());
+  CHECK(who->lists.at("groups") == std::vector<std::string>{"a", "7"});
+  CHECK_FALSE(take_claims(claims(R"({"team": ["banned"]})"), config).ok());
+  CHECK_FALSE(take_claims(claims(R"({"groups": [{"name": "banned"}]})"), config).ok());
+}
+
 }  // namespace
 }  // namespace discovery::auth
