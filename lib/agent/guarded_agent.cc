@@ -6,6 +6,9 @@
 #include <utility>
 #include <variant>
 
+#include "lib/agent/sidecar.h"
+#include "lib/base/and_then.h"
+
 namespace discovery::agent {
 namespace {
 
@@ -89,15 +92,29 @@ Status GuardedAgent::may_change_check(const Identity& who, const std::string& id
              : who.require(Resource::kService, Access::kWrite, (*check)->service_name);
 }
 
+/// A sidecar is a service like any other, but may bring a token of its own.
+Async<Unit> GuardedAgent::may_register_sidecar(model::ServiceSpec parent, Call call) {
+  if (parent.service.id.empty()) parent.service.id = parent.service.name;
+  if (!parent.sidecar->token.empty()) call.token = parent.sidecar->token;
+  return as_caller<Unit>(
+      backend_, call, [this, sidecar = expand_sidecar(parent).service](const Identity& who) -> Async<Unit> {
+        const Status status = may_register(who, sidecar);
+        return status.ok() ? Result<Unit>(Unit{}) : Result<Unit>(status);
+      });
+}
+
 Async<Unit> GuardedAgent::register_service(model::ServiceSpec spec, Call call) {
   if (spec.token.empty()) spec.token = call.token;  // the catalog is told in the caller's name
-  return as_caller<Unit>(
-      backend_, call, [this, spec = std::move(spec), call](const Identity& who) mutable -> Async<Unit> {
-        Status status = may_register(who, spec.service);
-        if (status.ok() && spec.sidecar && !spec.sidecar->service.name.empty())
-          status = who.require(Resource::kService, Access::kWrite, spec.sidecar->service.name);
-        return status.ok() ? agent_.register_service(std::move(spec), call) : Async<Unit>(status);
-      });
+  return as_caller<Unit>(backend_, call,
+                         [this, spec = std::move(spec), call](const Identity& who) mutable -> Async<Unit> {
+                           if (Status status = may_register(who, spec.service); !status.ok()) return status;
+                           if (!spec.sidecar) return agent_.register_service(std::move(spec), call);
+                           Async<Unit> permitted = may_register_sidecar(spec, call);
+                           return base::and_then_at_once<Unit>(
+                               std::move(permitted), [this, spec = std::move(spec), call](Unit) mutable {
+                                 return agent_.register_service(std::move(spec), call);
+                               });
+                         });
 }
 
 Async<Unit> GuardedAgent::deregister_service(std::string id, Call call) {

@@ -43,6 +43,7 @@ class GuardedAgent final : public model::LocalAgent {
   Status may_change_service(const acl::Identity& who, const std::string& id);
   Status may_change_check(const acl::Identity& who, const std::string& id);
   Status may_register(const acl::Identity& who, const model::ServiceInstance& service);
+  Async<Unit> may_register_sidecar(model::ServiceSpec parent, Call call);
 
   model::LocalAgent& agent_;
   model::Backend& backend_;
