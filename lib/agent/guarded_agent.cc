@@ -165,7 +165,15 @@ Async<model::AgentService> GuardedAgent::service(std::string id, std::string has
         const auto there = now(agent_.service(id, {}, {}, {}));
         if (!there.ok()) return there.status();
         Status status = who.require(Resource::kService, Access::kRead, there->service->name);
-        return status.ok() ? agent_.service(id, hash, wait, call) : Async<model::AgentService>(status);
+        if (!status.ok()) return status;
+        // While he waits, another service may take the ID.
+        return base::and_then_at_once<model::AgentService>(
+            agent_.service(id, hash, wait, call),
+            [who](model::AgentService found) -> Result<model::AgentService> {
+              Status shown = who.require(Resource::kService, Access::kRead, found.service->name);
+              if (!shown.ok()) return shown;
+              return found;
+            });
       });
 }
 

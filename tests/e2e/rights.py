@@ -8,6 +8,7 @@ and that file has not is a failure. Then what refusals say, and attacks that suc
 Exits with 1, and says what was otherwise, if something was.
 """
 
+import concurrent.futures
 import functools
 import glob
 import http.client
@@ -199,6 +200,14 @@ def check_attacks(visit):
         visit.root("PUT", "/v1/agent/service/deregister/probe")
         register(owner, HTTP=url)
         expect(f"a check reads nothing from {url}: {output()}", said in output())
+    visit.root("PUT", "/v1/agent/service/deregister/probe")
+    register(owner, TTL="1h", Interval="0s")
+    content = ask(agent, owner, "GET", "/v1/agent/service/probe")[2]["X-Consul-ContentHash"]
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        waiting = pool.submit(ask, agent, owner, "GET", f"/v1/agent/service/probe?hash={content}")
+        concurrent.futures.wait([waiting], 0.2)
+        visit.root("PUT", "/v1/agent/service/register", {"ID": "probe", "Name": "hidden"})
+        expect("who waits for a service is not shown its successor", waiting.result()[0] == 403)
     visit.root("PUT", "/v1/agent/service/deregister/probe")
     rebound = {"Host": "evil.example.com", "Origin": "http://evil.example.com"}
     expect("a page whose name leads here reads nothing", ask(agent, "", "GET", "/v1/kv/hidden", headers=rebound)[0] == 403)
