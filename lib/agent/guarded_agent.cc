@@ -28,6 +28,11 @@ bool sees_service(const Identity& who, std::string_view name) {
   return name.empty() || who.allows(Resource::kService, Access::kRead, name);
 }
 
+bool sees_check(const Identity& who, std::string_view node, const model::HealthCheck& check) {
+  return check.service_name.empty() ? who.allows(Resource::kNode, Access::kRead, node)
+                                    : sees_service(who, check.service_name);
+}
+
 /// Calls `next` with who asks, which returns an Async<T>, or a Status that it does not come to.
 template <class T, class Next>
 Async<T> as_caller(model::Backend& backend, const Call& call, Next next) {
@@ -181,12 +186,7 @@ Async<std::vector<model::CheckPtr>> GuardedAgent::checks(std::string filter, Cal
   using Checks = std::vector<model::CheckPtr>;
   return as_caller<Checks>(backend_, call, [this, filter, call](const Identity& who) -> Async<Checks> {
     Result<Checks> all = now(agent_.checks(filter, call));
-    const bool sees_node = who.allows(Resource::kNode, Access::kRead, node_);
-    if (all.ok()) {
-      std::erase_if(*all, [&](const auto& one) {
-        return one->service_name.empty() ? !sees_node : !sees_service(who, one->service_name);
-      });
-    }
+    if (all.ok()) std::erase_if(*all, [&](const auto& one) { return !sees_check(who, node_, *one); });
     return all;
   });
 }
@@ -244,6 +244,25 @@ Async<std::vector<model::Member>> GuardedAgent::members(bool wan, std::string fi
   });
 }
 
+Async<bool> GuardedAgent::hides_some(Listing listing, const std::string& filter, const Call& call) {
+  return as_caller<bool>(backend_, call, [this, listing, filter](const Identity& who) -> Async<bool> {
+    const auto any = [](const auto& all, auto sees) {
+      return Result<bool>(all.ok() && !std::all_of(all->begin(), all->end(), sees));
+    };
+    if (who.rights->allows_all(Resource::kService, Access::kRead) &&
+        who.rights->allows_all(Resource::kNode, Access::kRead))
+      return Result<bool>(false);
+    if (listing == Listing::kServices)
+      return any(now(agent_.services(filter, {})),
+                 [&](const auto& one) { return sees_service(who, one.service->name); });
+    if (listing == Listing::kChecks)
+      return any(now(agent_.checks(filter, {})),
+                 [&](const auto& one) { return sees_check(who, node_, *one); });
+    return any(now(agent_.members(listing == Listing::kWanMembers, filter, {})),
+               [&](const auto& one) { return who.allows(Resource::kNode, Access::kRead, one.name); });
+  });
+}
+
 Async<model::UserEvent> GuardedEvents::fire(model::UserEvent event, Call call) {
   return as_caller<model::UserEvent>(
       backend_, call,
@@ -262,9 +281,10 @@ Async<model::UserEvents> GuardedEvents::list(model::EventRead read, Call call) {
                       events_.list(std::move(read), std::move(call)))](auto done) mutable {
               list->then([who, done = std::move(done)](Result<model::UserEvents> found) mutable {
                 if (found.ok()) {
-                  std::erase_if(found->events, [&](const model::UserEventPtr& event) {
+                  const auto hidden = std::erase_if(found->events, [&](const model::UserEventPtr& event) {
                     return !who.allows(Resource::kEvent, Access::kRead, event->name);
                   });
+                  found->filtered = hidden != 0;
                 }
                 done(std::move(found));
               });

@@ -37,6 +37,7 @@ class GuardedAgent final : public model::LocalAgent {
   Async<std::vector<model::ServiceHealth>> service_health_by_name(std::string name, Call call) override;
   model::AgentSelf self() const override { return agent_.self(); }
   Async<std::vector<model::Member>> members(bool wan, std::string filter, Call call) override;
+  Async<bool> hides_some(Listing listing, const std::string& filter, const Call& call) override;
 
  private:
   /// The right to change a service or a check that is there; of others the agent says that they are not.

@@ -58,6 +58,7 @@ Index event_index(std::string_view id);
 struct UserEvents {
   Index index = 1;                     ///< event_index() of the last; 1 if there is none
   std::vector<UserEventPtr> events{};  ///< in the order of their coming
+  bool filtered = false;               ///< some are left out for want of rights
 };
 
 /// What a list of events is asked for with.

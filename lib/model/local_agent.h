@@ -251,6 +251,12 @@ class LocalAgent {
   /// The members of the pool of its datacenter, or with `wan` of the one of all servers, by name.
   /// kInvalidArgument for a bad filter.
   virtual Async<std::vector<Member>> members(bool wan, std::string filter, Call call) = 0;
+
+  enum class Listing : std::uint8_t { kServices, kChecks, kMembers, kWanMembers };
+  /// Whether one of the lists above leaves out, for want of rights, what the filter would keep.
+  virtual Async<bool> hides_some(Listing, const std::string& /*filter*/, const Call&) {
+    return Result<bool>(false);
+  }
 };
 
 // --- consul version ----------------------------------------------------------------------------------------

@@ -90,6 +90,7 @@ struct Topology {
   bool is_transparent = false;  ///< all its proxies take the connections of any program
   Neighbours upstreams{};
   Neighbours downstreams{};
+  bool filtered = false;  ///< some of them are left out for want of rights
 };
 
 template <class Archive, codec::Described<IntentionDecision> R>

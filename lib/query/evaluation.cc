@@ -537,7 +537,7 @@ bool keep_visible(model::Topologies& topologies, const Reader& reader) {
     const bool upstreams = keep_visible(copy->upstreams.instances, reader);
     const bool downstreams = keep_visible(copy->downstreams.instances, reader);
     if (!upstreams && !downstreams) continue;
-    left_out = true;
+    left_out = copy->filtered = true;
     topology = std::move(copy);
   }
   return left_out;

@@ -17,7 +17,7 @@ struct Chain {
     writer.map(1 + kMetaMembers);
     const auto& chains = std::get<model::DiscoveryChains>(answer.value());
     writer.field("Chain", chains.empty() ? nullptr : chains.front());
-    write_meta(writer, answer.meta);
+    write_meta(writer, answer.meta, answer.shared->filtered());
   }
   static Result<model::Answer> read(std::string_view bytes, const model::Query& query) {
     return read_chain(bytes, query);
@@ -32,10 +32,10 @@ struct GatewayRows {
     const auto& rows = std::get<model::GatewayServices>(answer.value());
     writer.array(rows.size());
     for (const model::GatewayServicePtr& row : rows) writer.value(*row);
-    write_meta(writer, answer.meta);
+    write_meta(writer, answer.meta, answer.shared->filtered());
   }
   static Result<model::Answer> read(std::string_view bytes, const model::Query&) {
-    Meta meta;
+    ReplyMeta meta;
     model::GatewayServices rows;
     if (Status status = read_reply(bytes, "Services", rows, meta); !status.ok()) return status;
     std::erase(rows, nullptr);
@@ -74,10 +74,10 @@ struct GatewayDump {
       writer.map(1);
       writer.field("GatewayService", *service.row);
     }
-    write_meta(writer, answer.meta);
+    write_meta(writer, answer.meta, answer.shared->filtered());
   }
   static Result<model::Answer> read(std::string_view bytes, const model::Query&) {
-    Meta meta;
+    ReplyMeta meta;
     std::vector<ServedForm> rows;
     if (Status status = read_reply(bytes, "Dump", rows, meta); !status.ok()) return status;
     model::GatewayInstances services;
@@ -121,19 +121,20 @@ struct ServiceTopology {
     const model::Topology& topology = *std::get<model::Topologies>(answer.value()).front();
     MsgpackWriter writer = writer_of(out);
     writer.map(2 + kMetaMembers);
-    writer.field("FilteredByACLs", false);
+    writer.field("FilteredByACLs", topology.filtered);
     writer.raw("ServiceTopology");
     writer.map(8);
     writer.field("MetricsProtocol", topology.protocol);
     writer.field("TransparentProxy", topology.is_transparent);
     write_neighbours(writer, "Upstream", topology.upstreams);
     write_neighbours(writer, "Downstream", topology.downstreams);
-    write_meta(writer, answer.meta);
+    write_meta(writer, answer.meta, answer.shared->filtered());
   }
   static Result<model::Answer> read(std::string_view bytes, const model::Query&) {
-    Meta meta;
+    ReplyMeta meta;
     TopologyForm form;
     if (Status status = read_reply(bytes, "ServiceTopology", form, meta); !status.ok()) return status;
+    form.topology.filtered = meta.filtered;
     return make_answer(meta,
                        model::Topologies{std::make_shared<const model::Topology>(std::move(form.topology))});
   }
@@ -231,7 +232,7 @@ struct CentralConfig {
       writer.field("Config", upstream.config);
       writer.field("Upstream", PeeredName{{upstream.destination_name}, upstream.destination_peer});
     }
-    write_meta(writer, answer.meta);
+    write_meta(writer, answer.meta, answer.shared->filtered());
     writer_of(out).raw(reply);
   }
 };
@@ -308,10 +309,10 @@ struct PeeringRows {
     MsgpackWriter writer = writer_of(out);
     writer.map(1 + kMetaMembers);
     writer.field("Peerings", std::get<model::Peerings>(answer.value()));
-    write_meta(writer, answer.meta);
+    write_meta(writer, answer.meta, answer.shared->filtered());
   }
   static Result<model::Answer> read(std::string_view bytes, const model::Query&) {
-    Meta meta;
+    ReplyMeta meta;
     model::Peerings rows;
     if (Status status = read_reply(bytes, "Peerings", rows, meta); !status.ok()) return status;
     std::erase(rows, nullptr);
@@ -339,10 +340,10 @@ struct ExportedServices {
     MsgpackWriter writer = writer_of(out);
     writer.map(1 + kMetaMembers);
     writer.field("Services", services);
-    write_meta(writer, answer.meta);
+    write_meta(writer, answer.meta, answer.shared->filtered());
   }
   static Result<model::Answer> read(std::string_view bytes, const model::Query&) {
-    Meta meta;
+    ReplyMeta meta;
     std::vector<model::ServiceKey> services;
     if (Status status = read_reply(bytes, "Services", services, meta); !status.ok()) return status;
     model::Names names;
@@ -374,7 +375,7 @@ struct OneFederationState {
     MsgpackWriter writer = writer_of(out);
     writer.map(1 + kMetaMembers);
     writer.field("State", states.empty() ? model::FederationStatePtr() : states.front());
-    write_meta(writer, answer.meta);
+    write_meta(writer, answer.meta, answer.shared->filtered());
   }
 };
 /// {DatacenterNodes: gateways by datacenter}
@@ -387,7 +388,7 @@ struct MeshGateways {
     writer.map(states.size());
     for (const model::FederationStatePtr& state : states)
       writer.field(state->datacenter, state->mesh_gateways);
-    write_meta(writer, answer.meta);
+    write_meta(writer, answer.meta, answer.shared->filtered());
   }
 };
 

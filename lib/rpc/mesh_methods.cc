@@ -20,10 +20,10 @@ struct Explained {
     MsgpackWriter writer = writer_of(out);
     writer.map(1 + kMetaMembers);
     writer.field("Query", std::get<model::PreparedQueries>(answer.value()).front());
-    write_meta(writer, answer.meta);
+    write_meta(writer, answer.meta, answer.shared->filtered());
   }
   static Result<model::Answer> read(std::string_view bytes, const model::Query&) {
-    Meta meta;
+    ReplyMeta meta;
     model::PreparedQueryPtr query;
     MsgpackReader reader(bytes);
     const bool good = reader.each_member([&](std::string_view name) {
@@ -51,7 +51,7 @@ struct Executed {
     writer.field("Datacenter", is_here ? showing.datacenter : found.datacenter);
     writer.field("PeerName", found.peer);
     writer.field("Failovers", found.failovers);
-    write_meta(writer, answer.meta);
+    write_meta(writer, answer.meta, answer.shared->filtered());
   }
   static Result<model::Answer> read(std::string_view bytes, const model::Query&) {
     ExecutionForm form;
@@ -62,7 +62,7 @@ struct Executed {
       form.found.nodes.push_back(to_row(std::move(row)));
     }
     form.found.ties.assign(form.found.nodes.size(), 1);  // who was asked has chosen an order
-    Meta meta;
+    ReplyMeta meta;
     form.found.by_client = true;  // it may be, where that is not said
     if (Status status = read_reply(bytes, "ByClient", form.found.by_client, meta); !status.ok())
       return status;
@@ -115,7 +115,7 @@ Result<model::ConfigEntryPtr> take_config_entry(MsgpackReader& reader, std::stri
   return inner.ok() ? restored(inner->root()) : makes_no_sense(inner.status().message());
 }
 
-bool read_meta(MsgpackReader& reader, Meta& meta) {
+bool read_meta(MsgpackReader& reader, ReplyMeta& meta) {
   return reader.each_member([&](std::string_view name) { return take_meta(reader, name, meta); });
 }
 
@@ -128,7 +128,7 @@ struct OneEntry {
     writer.raw(entries.empty() ? std::string_view() : entries.front()->kind->name);
     if (!entries.empty()) write_config_entry(writer, *entries.front());
     writer.map(kMetaMembers);
-    write_meta(writer, answer.meta);
+    write_meta(writer, answer.meta, answer.shared->filtered());
     writer_of(out).raw(values);
   }
   static Result<model::Answer> read(std::string_view bytes, const model::Query&) {
@@ -136,7 +136,7 @@ struct OneEntry {
     if (!codec::from_msgpack(bytes, values).ok()) return makes_no_sense("an entry is missing");
     MsgpackReader reader(values);
     model::ConfigEntries entries;
-    Meta meta;
+    ReplyMeta meta;
     if (reader.read(kind) && !kind.empty()) {
       Result<model::ConfigEntryPtr> entry = take_config_entry(reader, kind);
       if (!entry.ok()) return entry.status();
@@ -161,7 +161,7 @@ struct EntriesOfKind {
     writer.array(entries.size());
     for (const model::ConfigEntryPtr& entry : entries) write_config_entry(writer, *entry);
     writer.field("Kind", kind);
-    write_meta(writer, answer.meta);
+    write_meta(writer, answer.meta, answer.shared->filtered());
     writer_of(out).raw(values);
   }
   static Result<model::Answer> read(std::string_view bytes, const model::Query&) {
@@ -170,7 +170,7 @@ struct EntriesOfKind {
     if (!codec::from_msgpack(bytes, values).ok()) return makes_no_sense("entries are missing");
     MsgpackReader reader(values);
     model::ConfigEntries entries;
-    Meta meta;
+    ReplyMeta meta;
     const bool good =
         reader.read(count) && reader.read(kind) && reader.each_member([&](std::string_view name) {
           if (name != "Entries" || reader.skip_nil())
@@ -198,7 +198,7 @@ struct AllEntries {
       write_config_entry(writer, *entry);
     }
     writer.map(kMetaMembers);
-    write_meta(writer, answer.meta);
+    write_meta(writer, answer.meta, answer.shared->filtered());
     writer_of(out).raw(values);
   }
   static Result<model::Answer> read(std::string_view bytes, const model::Query&) {
@@ -207,7 +207,7 @@ struct AllEntries {
     if (!codec::from_msgpack(bytes, values).ok()) return makes_no_sense("entries are missing");
     MsgpackReader reader(values);
     model::ConfigEntries entries;
-    Meta meta;
+    ReplyMeta meta;
     for (bool good = reader.read(count); good && count > 0; --count) {
       std::string_view kind;
       good = reader.read(kind);
@@ -307,14 +307,14 @@ struct IntentionRows {
     writer.map(2 + kMetaMembers);
     writer.field("DataOrigin", std::string_view("config"));
     writer.field("Intentions", std::get<model::Intentions>(answer.value()));
-    write_meta(writer, answer.meta);
+    write_meta(writer, answer.meta, answer.shared->filtered());
   }
   static Result<model::Answer> read(std::string_view bytes, const model::Query& query) {
     const auto answer = Rows<"Intentions", model::Intentions, model::IntentionPtr>::read(bytes, query);
     if (!answer.ok()) return answer.status();
     model::Intentions rows = std::get<model::Intentions>(answer->value());
     leave_out_zeros(rows);
-    return make_answer(answer->meta, std::move(rows));
+    return make_answer(answer->meta, std::move(rows), answer->shared->filtered());
   }
 };
 
@@ -327,11 +327,11 @@ struct IntentionMatches {
     writer.raw("Matches");
     writer.array(lists.size());
     for (const auto& [name, intentions] : lists) write_rows(writer, intentions);
-    write_meta(writer, answer.meta);
+    write_meta(writer, answer.meta, answer.shared->filtered());
   }
   static Result<model::Answer> read(std::string_view bytes, const model::Query& query) {
     const std::vector<std::string>& names = std::get<model::MatchIntentions>(query).names;
-    Meta meta;
+    ReplyMeta meta;
     model::IntentionLists lists;
     MsgpackReader reader(bytes);
     const bool good = reader.each_member([&](std::string_view member) {
@@ -466,10 +466,10 @@ struct AuthorityRoots {
     MsgpackWriter writer = writer_of(out);
     writer.map(3 + kMetaMembers);
     describe(writer, std::as_const(form));
-    write_meta(writer, answer.meta);
+    write_meta(writer, answer.meta, answer.shared->filtered());
   }
   static Result<model::Answer> read(std::string_view bytes, const model::Query&) {
-    Meta meta;
+    ReplyMeta meta;
     RootsForm form;
     MsgpackReader reader(bytes);
     const bool good = reader.each_member([&](std::string_view name) {

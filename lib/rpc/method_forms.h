@@ -225,12 +225,25 @@ template <class Value>
 model::Answer make_answer(const Meta& meta, Value value, bool filtered = false) {
   return {meta, std::make_shared<const model::SharedAnswer>(std::move(value), nullptr, filtered)};
 }
+
+/// How a reply came about, and whether it leaves something out for want of rights.
+struct ReplyMeta : Meta {
+  bool filtered = false;
+};
+inline bool take_meta(MsgpackReader& reader, std::string_view name, ReplyMeta& meta) {
+  return name == "ResultsFilteredByACLs" ? reader.read(meta.filtered)
+                                         : take_meta(reader, name, static_cast<Meta&>(meta));
+}
+template <class Value>
+model::Answer make_answer(const ReplyMeta& meta, Value value) {
+  return make_answer(meta, std::move(value), meta.filtered);
+}
 /// Of what says nothing of itself.
 inline constexpr Meta kBareMeta{.index = 1, .known_leader = true};
 
 /// Reads one member of a reply, and how the answer came about.
-template <class Form>
-Status read_reply(std::string_view bytes, std::string_view member, Form& form, Meta& meta) {
+template <class Form, class AnyMeta>
+Status read_reply(std::string_view bytes, std::string_view member, Form& form, AnyMeta& meta) {
   MsgpackReader reader(bytes);
   const bool good = reader.each_member([&](std::string_view name) {
     return name == member ? reader.read(form) : take_meta(reader, name, meta);
@@ -264,17 +277,15 @@ struct Rows {
   }
 
   static Result<model::Answer> read(std::string_view bytes, const model::Query& query) {
-    Meta meta;
+    ReplyMeta meta;
     List rows;
-    bool filtered = false;
     MsgpackReader reader(bytes);
     const bool good = reader.each_member([&](std::string_view name) {
-      if (name == "ResultsFilteredByACLs") return reader.read(filtered);
       return name == kName.view() ? read_list(reader, rows) : take_meta(reader, name, meta);
     });
     if (!good) return makes_no_sense(reader.status().message());
     narrow(query, rows);
-    return make_answer(meta, std::move(rows), filtered);
+    return make_answer(meta, std::move(rows));
   }
 
  private:

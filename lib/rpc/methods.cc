@@ -208,7 +208,7 @@ struct ServiceNames {
       writer.map(1);
       writer.field("Name", name);
     }
-    write_meta(writer, answer.meta);
+    write_meta(writer, answer.meta, answer.shared->filtered());
   }
 };
 
@@ -235,10 +235,10 @@ struct ServicesOfNode {
     writer.map(1 + kMetaMembers);
     writer.raw("NodeServices");
     write_value(writer, {std::get<model::NodeServices>(answer.value()), kAsList});
-    write_meta(writer, answer.meta);
+    write_meta(writer, answer.meta, answer.shared->filtered());
   }
   static Result<model::Answer> read(std::string_view bytes, const model::Query&) {
-    Meta meta;
+    ReplyMeta meta;
     model::NodeServices found;
     std::map<std::string, model::ServicePtr> by_id;
     MsgpackReader reader(bytes);
@@ -302,10 +302,10 @@ struct TxnReply {
     MsgpackWriter writer = writer_of(out);
     writer.map(2 + kMetaMembers);
     write_results(writer, std::get<model::TxnResults>(answer.value()));
-    write_meta(writer, answer.meta);
+    write_meta(writer, answer.meta, answer.shared->filtered());
   }
   static Result<model::Answer> read(std::string_view bytes, const model::Query&) {
-    Meta meta;
+    ReplyMeta meta;
     TxnForm form;
     MsgpackReader reader(bytes);
     const bool good = reader.each_member([&](std::string_view name) {

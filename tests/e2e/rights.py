@@ -177,6 +177,20 @@ def check_teaching(visit):
                                                                    'key_prefix "app/" { policy = "read" }', 'key "app/a" { policy = "write" }'])
 
 
+def check_filtered(visit):
+    """Lists say that they leave something out, but only to who has shown a token."""
+    visit.fill()
+    visit.root("PUT", "/v1/event/fire/hidden")
+    eventually("the event is heard", lambda: visit.root("GET", "/v1/event/list"))
+    token = visit.token("key:read:other")
+    for path in ("agent/services", "agent/checks", "agent/members", "event/list", "catalog/nodes", "catalog/services", "catalog/node/hidden",
+                 "catalog/node-services/hidden", "config/service-defaults", "query/hidden/execute", "internal/ui/nodes", "internal/ui/services",
+                 "kv/?keys", "kv/?recurse", "session/list", "health/service/hidden", "connect/intentions"):
+        said = [ask(visit.agent, who, "GET", "/v1/" + path)[2]["X-Consul-Results-Filtered-By-ACLs"] for who in (token, "", ROOT)]
+        if said != ["true", None, None]:
+            yield f"GET /v1/{path} at {visit.names['AGENT']} says that it is filtered: {said}"
+
+
 def check_attacks(visit):
     agent, owner = visit.agent, visit.token("service:write:probe")
 
@@ -229,6 +243,7 @@ def main():
                 visit = Visit(agent, ports[2], request)
                 check_teaching(visit)
                 check_attacks(visit)
+                wrong += check_filtered(visit)
                 for row in rows():
                     if row[0] != "RPC" or agent is server:
                         visit.fill()

@@ -18,6 +18,7 @@
 #include "lib/http/rendering.h"
 #include "lib/http/v1/agent_bodies.h"
 #include "lib/http/v1/endpoints.h"
+#include "lib/http/v1/reads.h"
 #include "lib/model/local_agent.h"
 #include "lib/model/records.h"
 
@@ -50,13 +51,14 @@ void report(Request& request, Reply reply, std::string_view status) {
 /// Answers with an object of the items, each written by `write`; off the loop if that takes long, so that it
 /// may use nothing but what it holds.
 template <class Item, class Write>
-void send_object(Context& context, Reply reply, std::vector<Item> items, Write write) {
+void send_object(Context& context, Reply reply, OwnList asked, std::vector<Item> items, Write write) {
   struct List {
+    OwnList asked;
     std::vector<Item> items;
     std::string json{};
   };
   const bool is_short = json_size(std::span<const Item>(items), kLongJson) <= kLongJson;
-  auto list = std::make_shared<List>(List{std::move(items)});
+  auto list = std::make_shared<List>(List{std::move(asked), std::move(items)});
   auto render = [list, style = reply.style(), write = std::move(write)] {
     codec::JsonWriter writer(list->json, style);
     writer.begin_object();
@@ -66,7 +68,7 @@ void send_object(Context& context, Reply reply, std::vector<Item> items, Write w
   };
   auto send = [list, reply = std::move(reply)](const Status& done) mutable {
     if (!done.ok()) return std::move(reply).fail(done);
-    std::move(reply).json(std::move(list->json));
+    list->asked.send(std::move(reply), std::move(list->json));
   };
   if (is_short || !context.env.on_loop()) {
     render();
@@ -79,11 +81,12 @@ void send_object(Context& context, Reply reply, std::vector<Item> items, Write w
 
 void agent_services(Request& request, Reply reply) {
   if (refuse_namespace(request, reply)) return;
-  request.context.agent.services(std::string(request.params.get("filter")), caller(request))
-      .then([reply = std::move(reply),
+  const OwnList asked(request, model::LocalAgent::Listing::kServices);
+  asked.agent.services(asked.filter, asked.call)
+      .then([reply = std::move(reply), asked,
              &context = request.context](Result<std::vector<model::AgentService>> services) mutable {
         if (!services.ok()) return std::move(reply).fail(services.status());
-        send_object(context, std::move(reply), *std::move(services),
+        send_object(context, std::move(reply), asked, *std::move(services),
                     [datacenter = context.options.datacenter](codec::JsonWriter& writer,
                                                               const model::AgentService& item) {
                       writer.key(item.service->id);
@@ -118,11 +121,12 @@ void agent_service(Request& request, Reply reply) {
 
 void agent_checks(Request& request, Reply reply) {
   if (refuse_namespace(request, reply)) return;
-  request.context.agent.checks(std::string(request.params.get("filter")), caller(request))
-      .then([reply = std::move(reply),
+  const OwnList asked(request, model::LocalAgent::Listing::kChecks);
+  asked.agent.checks(asked.filter, asked.call)
+      .then([reply = std::move(reply), asked,
              &context = request.context](Result<std::vector<model::CheckPtr>> checks) mutable {
         if (!checks.ok()) return std::move(reply).fail(checks.status());
-        send_object(context, std::move(reply), *std::move(checks),
+        send_object(context, std::move(reply), asked, *std::move(checks),
                     [](codec::JsonWriter& writer, const model::CheckPtr& check) {
                       writer.key(check->check_id);
                       writer.value(check);

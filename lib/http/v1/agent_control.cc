@@ -12,6 +12,7 @@
 #include "lib/http/read.h"
 #include "lib/http/v1/agent_bodies.h"
 #include "lib/http/v1/endpoints.h"
+#include "lib/http/v1/reads.h"
 #include "lib/metrics/registry.h"
 #include "lib/model/event.h"
 
@@ -52,8 +53,10 @@ void agent_members(Request& request, Reply reply) {
   if (one_segment) {
     return std::move(reply).text(500, "Network segments are not supported in this version of Consul");
   }
-  request.context.agent.members(wan, std::string(request.params.get("filter")), caller(request))
-      .then([reply = std::move(reply)](Result<std::vector<model::Member>> members) mutable {
+  using Listing = model::LocalAgent::Listing;
+  const OwnList asked(request, wan ? Listing::kWanMembers : Listing::kMembers);
+  asked.agent.members(wan, asked.filter, asked.call)
+      .then([reply = std::move(reply), asked](Result<std::vector<model::Member>> members) mutable {
         if (!members.ok()) return std::move(reply).fail(members.status());
         std::string json;
         codec::JsonWriter writer(json, reply.style());
@@ -63,7 +66,7 @@ void agent_members(Request& request, Reply reply) {
           writer.value(member);
         }
         writer.end_array();
-        std::move(reply).json(std::move(json));
+        asked.send(std::move(reply), std::move(json));
       });
 }
 
@@ -276,12 +279,14 @@ void event_list(Request& request, Reply reply) {
   if (Status status = parse_wait(request, read); !status.ok()) return std::move(reply).refuse(status);
   Call call = request.call();
   if (read.min_index > 0) call.stop = stop_on_disconnect(reply);
+  const bool has_token = !call.token.empty();
   bus->list({.name = std::string(request.params.get("name")), .index = read.min_index, .wait = read.wait},
             std::move(call))
-      .then([reply = std::move(reply)](const Result<model::UserEvents>& list) mutable {
+      .then([reply = std::move(reply), has_token](const Result<model::UserEvents>& list) mutable {
         if (!list.ok()) return std::move(reply).fail(list.status());
         http1::Response response = reply.response();
         response.headers.add("X-Consul-Index", list->index);
+        if (has_token && list->filtered) response.headers.add(kFilteredHeader, "true");
         response.headers.add("Content-Type", kJsonType);
         std::string json;
         codec::JsonWriter writer(json, reply.style());

@@ -30,4 +30,24 @@ std::vector<std::string> parse_tags(const Request& request) {
   return tags;
 }
 
+OwnList::OwnList(const Request& request, model::LocalAgent::Listing which)
+    : agent(request.context.agent),
+      listing(which),
+      filter(request.params.get("filter")),
+      call{.token = request.token()} {}
+
+void OwnList::send(Reply reply, std::string json) const {
+  if (call.token.empty()) return std::move(reply).json(std::move(json));
+  agent.hides_some(listing, filter, call)
+      .then([reply = std::move(reply), json = std::move(json)](const Result<bool>& hides) mutable {
+        if (!hides.ok() || !*hides) return std::move(reply).json(std::move(json));
+        http1::Response response = reply.response();
+        response.headers.add(kFilteredHeader, "true");
+        response.headers.add("Content-Type", kJsonType);
+        reply.end_json(json);
+        response.body = std::move(json);
+        std::move(reply).send(std::move(response));
+      });
+}
+
 }  // namespace discovery::http::v1

@@ -10,6 +10,7 @@
 
 #include "lib/codec/json_writer.h"
 #include "lib/http/read.h"
+#include "lib/model/local_agent.h"
 
 namespace discovery::http::v1 {
 
@@ -28,6 +29,18 @@ std::vector<std::string> parse_tags(const Request& request);
 
 /// Whether proxies and gateways are shown with what configuration entries say of them.
 inline bool wants_merged(const Request& request) { return request.params.has("merge-central-config"); }
+
+/// A question for one of the agent's own lists.
+struct OwnList {
+  OwnList(const Request& request, model::LocalAgent::Listing which);
+  /// Answers with the list, and tells who has named a token whether something is left out.
+  void send(Reply reply, std::string json) const;
+
+  model::LocalAgent& agent;
+  model::LocalAgent::Listing listing;
+  std::string filter;
+  Call call;
+};
 
 // --- operator answers --------------------------------------------------------------------------------------
 // What the answers about the cluster itself have in common.

@@ -190,7 +190,7 @@ void write_topology(codec::JsonWriter& writer, const model::Topology& topology,
   writer.field("TransparentProxy", topology.is_transparent);
   write_neighbours(writer, "Upstreams", topology.upstreams, datacenter);
   write_neighbours(writer, "Downstreams", topology.downstreams, datacenter);
-  writer.field("FilteredByACLs", false);
+  writer.field("FilteredByACLs", topology.filtered);
   writer.end_object();
 }
 
