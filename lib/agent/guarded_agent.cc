@@ -33,6 +33,13 @@ bool sees_check(const Identity& who, std::string_view node, const model::HealthC
                                     : sees_service(who, check.service_name);
 }
 
+/// Who has a right to no service at all is refused as if the one that he names were there. Others have to
+/// learn that theirs is not: its ID need not be its name.
+Status may_miss_service(const Identity& who, Access wanted, std::string_view id) {
+  return who.rights->allows_any(Resource::kService, wanted) ? Status()
+                                                            : who.denied(Resource::kService, wanted, id);
+}
+
 /// Calls `next` with who asks, which returns an Async<T>, or a Status that it does not come to.
 template <class T, class Next>
 Async<T> as_caller(model::Backend& backend, const Call& call, Next next) {
@@ -83,7 +90,8 @@ Status GuardedAgent::may_register(const Identity& who, const model::ServiceInsta
 
 Status GuardedAgent::may_change_service(const Identity& who, const std::string& id) {
   const auto there = now(agent_.service(id, {}, {}, {}));
-  return there.ok() ? who.require(Resource::kService, Access::kWrite, there->service->name) : Status();
+  return there.ok() ? who.require(Resource::kService, Access::kWrite, there->service->name)
+                    : may_miss_service(who, Access::kWrite, id);
 }
 
 Status GuardedAgent::may_change_check(const Identity& who, const std::string& id) {
@@ -168,8 +176,8 @@ Async<model::AgentService> GuardedAgent::service(std::string id, std::string has
   return as_caller<model::AgentService>(
       backend_, call, [this, id, hash, wait, call](const Identity& who) -> Async<model::AgentService> {
         const auto there = now(agent_.service(id, {}, {}, {}));
-        if (!there.ok()) return there.status();
-        Status status = who.require(Resource::kService, Access::kRead, there->service->name);
+        Status status = there.ok() ? who.require(Resource::kService, Access::kRead, there->service->name)
+                                   : may_miss_service(who, Access::kRead, id);
         if (!status.ok()) return status;
         // While he waits, another service may take the ID.
         return base::and_then_at_once<model::AgentService>(
@@ -219,8 +227,10 @@ Async<std::vector<model::ServiceHealth>> GuardedAgent::service_health_by_id(std:
   using Health = std::vector<model::ServiceHealth>;
   return as_caller<Health>(backend_, call, [this, id, call](const Identity& who) -> Async<Health> {
     Result<Health> found = now(agent_.service_health_by_id(id, call));
-    if (!found.ok() || found->empty()) return found;
-    const Status status = who.require(Resource::kService, Access::kRead, found->front().service->name);
+    if (!found.ok()) return found;
+    const Status status = found->empty()
+                              ? may_miss_service(who, Access::kRead, id)
+                              : who.require(Resource::kService, Access::kRead, found->front().service->name);
     return status.ok() ? std::move(found) : Result<Health>(status);
   });
 }

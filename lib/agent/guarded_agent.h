@@ -40,7 +40,8 @@ class GuardedAgent final : public model::LocalAgent {
   Async<bool> hides_some(Listing listing, const std::string& filter, const Call& call) override;
 
  private:
-  /// The right to change a service or a check that is there; of others the agent says that they are not.
+  /// The right to change a service or a check that is there; of others the agent mostly says that they are
+  /// not.
   Status may_change_service(const acl::Identity& who, const std::string& id);
   Status may_change_check(const acl::Identity& who, const std::string& id);
   Status may_register(const acl::Identity& who, const model::ServiceInstance& service);

@@ -5,6 +5,7 @@
 #include <utility>
 #include <variant>
 
+#include "lib/base/encoding.h"
 #include "lib/base/go_format.h"
 #include "lib/model/authority.h"
 #include "lib/model/config_entry.h"
@@ -328,16 +329,22 @@ class PermitQuery {
     return shown ? Status() : acl::permission_denied();
   }
   /// \name One record
-  /// A list leaves out what is hidden; who asks for it alone is refused.
+  /// A list leaves out what is hidden; who asks for it by its ID is refused. Names can be guessed: there,
+  /// what is hidden and what is absent get one answer.
   /// @{
   Status operator()(const model::ListIntentions& query) const {
-    return query.id.empty() && query.source.empty() ? Status() : if_shown<model::Intentions>(query);
+    return query.id.empty() ? Status() : if_shown<model::Intentions>(query);
   }
   Status operator()(const model::GetPreparedQuery& query) const {
     return if_shown<model::PreparedQueries>(query);
   }
   Status operator()(const model::ExplainPreparedQuery& query) const {
-    return if_shown<model::PreparedQueries>(query);
+    const auto found = state::resolve_prepared_query(state_.snapshot(), query.id_or_name);
+    if (found.ok() && *found) return if_shown<model::PreparedQueries>(query);
+    const bool may_know = base::is_uuid(query.id_or_name) ||
+                          who_.rights->allows(Resource::kAcl, Access::kWrite) ||
+                          who_.allows(Resource::kQuery, Access::kRead, query.id_or_name);
+    return may_know ? Status() : acl::permission_denied();
   }
   /// @}
   Status operator()(const model::ListGatewayServices& query) const {

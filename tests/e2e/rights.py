@@ -191,6 +191,56 @@ def check_filtered(visit):
             yield f"GET /v1/{path} at {visit.names['AGENT']} says that it is filtered: {said}"
 
 
+# What is asked about the name "ghost", before and after there is something of each kind under it. docs/security.md names
+# what is missing here.
+GHOSTS = [*(("GET", path, "") for path in """
+    kv/ghost kv/ghost?recurse kv/ghost?keys kv/ghost?raw catalog/node/ghost catalog/node-services/ghost catalog/service/ghost
+    catalog/connect/ghost catalog/gateway-services/ghost catalog/nodes catalog/services health/node/ghost health/checks/ghost
+    health/service/ghost health/connect/ghost health/ingress/ghost health/state/any coordinate/node/ghost session/node/ghost session/list
+    config/service-defaults/ghost config/service-defaults config/service-intentions/ghost discovery-chain/ghost query query/ghost/explain
+    connect/intentions connect/intentions/exact?source=a&destination=ghost connect/intentions/match?by=destination&name=ghost
+    connect/intentions/check?source=a&destination=ghost acl/policy/name/ghost acl/role/name/ghost acl/auth-method/ghost peering/ghost
+    agent/service/ghost agent/health/service/id/ghost agent/health/service/name/ghost agent/services agent/checks agent/connect/ca/leaf/ghost
+    internal/ui/node/ghost internal/ui/service-topology/ghost?kind= internal/ui/gateway-services-nodes/ghost""".split()),
+    *(("PUT", path, "") for path in "kv/ghost kv/ghost?cas=0 agent/service/deregister/ghost agent/service/maintenance/ghost?enable=true".split()),
+    *(("DELETE", path, "") for path in """
+    kv/ghost kv/ghost?recurse config/service-defaults/ghost connect/intentions/exact?source=a&destination=ghost""".split()),
+    ("PUT", "agent/service/register", '{"Name": "ghost"}'), ("PUT", "agent/check/register", '{"Name": "c", "ServiceID": "ghost", "TTL": "1h"}'),
+    ("PUT", "catalog/register", '{"Node": "ghost", "Address": "10.0.0.8"}'), ("PUT", "catalog/deregister", '{"Node": "ghost"}'),
+    ("PUT", "session/create", '{"Node": "ghost"}'), ("POST", "query", '{"Name": "ghost", "Service": {"Service": "a"}}'),
+    ("PUT", "coordinate/update", '{"Node": "ghost", "Coord": {"Vec": [0, 0, 0, 0, 0, 0, 0, 0]}}'),
+    *(("DNS", f"ghost.{kind}.consul", "") for kind in ("node", "service", "connect", "virtual", "query"))]
+
+
+def check_ghosts(visit):
+    """Who has no right cannot tell what is hidden from what is absent."""
+    name, put = f"ghost{visit.agent.number}", functools.partial(visit.root, "PUT")
+
+    def answer(token, way, what, body):
+        if way != "DNS":
+            return ask(visit.agent, token, way, "/v1/" + what, body)[:2]
+        put("/v1/agent/token/dns", {"Token": token})
+        said = subprocess.check_output(["dig", "+tcp", f"@{visit.agent.address}", "-p", str(visit.agent.dns), what], text=True)
+        return re.findall(r"status: \w+|ANSWER: \d+", said)
+
+    def answers():
+        return {(who, way, what): answer(token, way, what.replace("ghost", name), body.replace("ghost", name))
+                for who, token in (("no token", ""), ("another right", visit.token("key:read:other"))) for way, what, body in GHOSTS}
+
+    absent = answers()
+    check = {"CheckID": name, "Name": name, "Status": "passing"}
+    made = [put(path, body) for path, body in (
+        ("/v1/catalog/register", {"Node": name, "Address": "10.0.0.9", "Service": {"Service": name, "Port": 1, "Connect": {"Native": True}}, "Check": check}),
+        (f"/v1/kv/{name}", "v"), ("/v1/session/create", {"Node": name, "NodeChecks": []}), ("/v1/config", {"Kind": "service-defaults", "Name": name}),
+        (f"/v1/connect/intentions/exact?source=a&destination={name}", {"Action": "allow"}), ("/v1/acl/policy", {"Name": name}), ("/v1/acl/role", {"Name": name}))]
+    made.append(visit.root("POST", "/v1/query", {"Name": name, "Service": {"Service": name}}))
+    put("/v1/agent/service/register", {"Name": name, "Check": {**check, "TTL": "1h"}})
+    expect(f"all is there: {made}", all(made) and visit.root("GET", f"/v1/agent/service/{name}"))
+    for asked, hidden in answers().items():
+        if hidden != absent[asked]:
+            yield f"{asked} at {visit.names['AGENT']}: absent {absent[asked]}, hidden {hidden}"
+
+
 def check_attacks(visit):
     agent, owner = visit.agent, visit.token("service:write:probe")
 
@@ -244,6 +294,7 @@ def main():
                 check_teaching(visit)
                 check_attacks(visit)
                 wrong += check_filtered(visit)
+                wrong += check_ghosts(visit)
                 for row in rows():
                     if row[0] != "RPC" or agent is server:
                         visit.fill()
