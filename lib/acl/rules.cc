@@ -67,7 +67,9 @@ class Blocks {
       return {};
     }
     const hcl::Value::Object* members = value.as_object();
-    if (members == nullptr) return {};
+    if (value.is_null()) return {};
+    if (members == nullptr)  // whoever writes `key_prefix = "deny"` must not believe that it holds
+      return {Code::kInvalidArgument, "Failed to parse ACL rules: unknown slice type: *ast.LiteralType"};
     if (!is_json_ && !has_labels(*members)) return add("", value);
     for (const auto& [name, block] : *members) {
       if (const hcl::Value::List* list = block.as_list()) {

@@ -104,5 +104,9 @@ TEST_CASE("acl rules: no denial is lost for how its words are spelt") {
   CHECK_FALSE(rights.allows(Resource::kOperator, Access::kRead));
 }
 
+TEST_CASE("acl rules: a plain level is refused for what has names") {
+  CHECK(refusal(R"(key_prefix = "deny")").starts_with("Failed to parse ACL rules: "));
+}
+
 }  // namespace
 }  // namespace discovery::acl
