@@ -312,13 +312,17 @@ void describe(Archive& archive, R& asked) {
 
 /// Whether somebody may do what a question names. kInvalidArgument: it names nothing.
 Result<bool> decide(const acl::Identity& who, const Authorization& asked) {
-  const std::string resource = base::to_lower(asked.resource);
   const acl::Access access = acl::to_access(asked.access);
-  if (access == acl::Access::kNone || access == acl::Access::kDeny)
-    return invalid_argument("Invalid access level: " + base::go_quote(asked.access));
   for (std::size_t at = 0; at < acl::kResources; ++at) {
     const auto known = static_cast<acl::Resource>(at);
-    if (to_string(known) == resource) return who.allows(known, access, asked.segment);
+    if (!base::equal_ignoring_case(to_string(known), asked.resource)) continue;
+    const bool is_key = known == acl::Resource::kKey;
+    if (is_key && base::equal_ignoring_case(asked.access, "write-prefix"))
+      return who.allows_keys_below(acl::Access::kWrite, asked.segment);
+    if (access == acl::Access::kRead || access == acl::Access::kWrite ||
+        (is_key && access == acl::Access::kList))
+      return who.allows(known, access, asked.segment);
+    return invalid_argument("Invalid access level for " + asked.resource + " resource: " + asked.access);
   }
   return invalid_argument("Invalid ACL resource requested: " + base::go_quote(asked.resource));
 }
