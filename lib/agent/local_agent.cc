@@ -77,6 +77,7 @@ LocalState::Options NodeAgent::state_options() {
   options.recall = [this](const std::string& id) { return recall(id); };
   options.discard_output = options_.discard_check_output;
   options.sidecar_ports = options_.sidecar_ports;
+  options.token_of_files = options_.token_of_files;
   return options;
 }
 

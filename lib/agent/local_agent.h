@@ -81,6 +81,9 @@ class NodeAgent final : public model::LocalAgent {
     SidecarPorts sidecar_ports{};
     /// Where registered services and checks are kept; empty: they are not.
     std::string data_dir{};
+    /// Registers what configuration files define without a token. It outlives the agent, and may change on
+    /// the loop.
+    const std::string* token_of_files = nullptr;
   };
   /// What a reload of the configuration may change.
   struct Reloadable {

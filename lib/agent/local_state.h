@@ -128,6 +128,7 @@ class LocalState {
     };
     bool discard_output = false;  ///< outputs are not kept
     SidecarPorts sidecar_ports{};
+    const std::string* token_of_files = nullptr;  ///< see NodeAgent::Options
   };
   /// How a check is shown.
   enum class Shape : std::uint8_t {

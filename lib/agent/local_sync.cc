@@ -304,6 +304,7 @@ std::optional<Push> LocalState::next_push(SyncUnit& unit) {
   if (!unit.dirty && check == nullptr) return std::nullopt;
 
   Push push{.token = unit.dirty ? unit.token : check->token.str(), .whole = std::exchange(unit.dirty, false)};
+  const bool of_file = (push.whole ? unit.origin : check->origin) == model::Origin::kConfig;
   RegisterCommand command = node_command();
   push.node = !command.skip_node_update;
   if (whole_service) command.service = *unit.service;
@@ -312,6 +313,8 @@ std::optional<Push> LocalState::next_push(SyncUnit& unit) {
     command.checks.push_back(*check->record);
     take(push);
   }
+  if (push.token.empty() && of_file && options_.token_of_files != nullptr)
+    push.token = *options_.token_of_files;
   push.command = std::move(command);
   return push;
 }

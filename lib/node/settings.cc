@@ -157,6 +157,7 @@ std::optional<server::RequestLimits> request_limits(const Config& config) {
 
 agent::NodeAgent::Options agent_options(const Config& config) {
   agent::NodeAgent::Options options;
+  options.token_of_files = &config.acl.tokens.config_file_service_registration;
   options.check_update_interval = config.check_update_interval;
   options.max_check_output = static_cast<std::size_t>(config.check_output_max_size);
   options.discard_check_output = config.discard_check_output;

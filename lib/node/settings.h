@@ -31,6 +31,7 @@ agent::AgentIdentity make_identity(const agent::Config& config, const std::strin
 /// How it takes part in one of its pools. The key is not checked.
 gossip::PoolOptions pool_options(const agent::Config& config, const std::string& node_id,
                                  gossip::PoolKind kind);
+/// `config` outlives them: tokens are read from it when they are needed.
 agent::NodeAgent::Options agent_options(const agent::Config& config);
 agent::NodeAgent::Reloadable reloadable_agent_options(const agent::Config& config);
 server::ServerOptions server_options(const agent::Config& config, const agent::AgentIdentity& identity);

@@ -311,5 +311,25 @@ TEST_CASE("Outputs are discarded, and kept again, from a reload on", "[reload]")
   CHECK(f.check("c")->output == "loud");
 }
 
+TEST_CASE("What files define without a token is registered with the one for files", "[agent][acl]") {
+  const std::string token = "files";
+  NodeAgent::Options options;
+  options.token_of_files = &token;
+  Fixture f(1, options);
+  model::ServiceSpec plain = service_of("plain", 0, {ttl_check("alive", 1h)}), own = service_of("own");
+  plain.origin = own.origin = model::Origin::kConfig;
+  own.token = "its own";
+  for (const model::ServiceSpec& spec : {plain, own, service_of("api")})
+    f.ok(f.agent->register_service(spec, {}));
+  f.world.run_for(1min);
+  CHECK(f.catalog.service_tokens.at("plain") == "files");
+  CHECK(f.catalog.service_tokens.at("own") == "its own");
+  CHECK(f.catalog.service_tokens.at("api").empty());
+  f.catalog.check_tokens.clear();
+  f.ok(f.agent->update_check("service:plain", "passing", "", {}));
+  f.world.run_for(1min);
+  CHECK(f.catalog.check_tokens.at("service:plain") == "files");
+}
+
 }  // namespace
 }  // namespace discovery::agent
