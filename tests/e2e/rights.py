@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """Every endpoint, kind of DNS question and RPC method, at a client agent and at a server, against no token, an unknown one,
 those that lack one right, and one with just the rights that rights.txt names. What the tables of routes and methods have
-and that file has not is a failure. Then what refusals say, and attacks that such agents have seen.
+and that file has not is a failure. Then what refusals say, what hidden things give away, attacks that such agents have seen,
+and where tokens come from.
 
     tests/e2e/rights.py
 
@@ -12,6 +13,7 @@ import concurrent.futures
 import functools
 import glob
 import http.client
+import http.server
 import json
 import pathlib
 import re
@@ -21,6 +23,7 @@ import string
 import subprocess
 import sys
 import tempfile
+import threading
 
 from agent import DAEMON, PATIENCE, eventually, free_ports
 from closed_doors import ROOT, STRANGER, routes
@@ -277,6 +280,71 @@ def check_attacks(visit):
     expect("a page whose name leads here reads nothing", ask(agent, "", "GET", "/v1/kv/hidden", headers=rebound)[0] == 403)
 
 
+class Kubernetes(http.server.BaseHTTPRequestHandler):
+    """Knows one service account, and tells the reviewer alone."""
+    REVIEWER, ACCOUNT, FORGED = (f"e30.e30.{signature}" for signature in ("AAAA", "BBBB", "CCCC"))
+
+    def answer(self, body):
+        self.send_response(200 if self.headers["Authorization"] == f"Bearer {self.REVIEWER}" else 401)
+        self.end_headers()
+        self.wfile.write(json.dumps(body).encode())
+
+    def do_POST(self):
+        token = json.loads(self.rfile.read(int(self.headers["Content-Length"])))["spec"]["token"]
+        self.answer({"status": {"authenticated": token == self.ACCOUNT, "user": {"username": "system:serviceaccount:shop:cart", "uid": "1"}}})
+
+    def do_GET(self):
+        self.answer({"metadata": {"annotations": {"consul.hashicorp.com/service-name": "basket"}}})
+
+    def log_message(self, *_):
+        pass
+
+
+def check_kubernetes(agent, token, folder):
+    ca = subprocess.check_output(["openssl", "req", "-x509", "-key", f"{folder}/key", "-subj", "/CN=k"], text=True)
+    with http.server.HTTPServer(("127.0.0.1", 0), Kubernetes) as api:
+        threading.Thread(target=api.serve_forever, daemon=True).start()
+        config = {"Host": f"http://127.0.0.1:{api.server_port}", "CACert": ca, "ServiceAccountJWT": Kubernetes.REVIEWER}
+        ask(agent, token, "PUT", "/v1/acl/auth-method", json.dumps({"Name": "k", "Type": "kubernetes", "Config": config}))
+        ask(agent, token, "PUT", "/v1/acl/binding-rule", json.dumps(
+            {"AuthMethod": "k", "Selector": "serviceaccount.namespace == shop", "BindType": "service", "BindName": "${serviceaccount.name}"}))
+        good, bad = (ask(agent, "", "POST", "/v1/acl/login", json.dumps({"AuthMethod": "k", "BearerToken": proof}))[1]
+                     for proof in (Kubernetes.ACCOUNT, Kubernetes.FORGED))
+        api.shutdown()
+    expect(f"a service account logs in as its service: {good}", '"ServiceName":"basket"' in good)
+    expect(f"and nobody else: {bad}", "not valid" in bad)
+
+
+def check_tokens(folder, ports):
+    """The first token and the one after its loss; those that an agent is given, and keeps."""
+    agent = Server(folder, 2, ports, ["-server", "-bootstrap", '-hcl=services { name = "own" }',
+                                      '-hcl=acl { enabled = true default_policy = "deny" enable_token_persistence = true }',
+                                      f'-hcl=addresses {{ http = "{ADDRESSES[2]} unix://{folder}/http" }} unix_sockets {{ mode = "0640" }}'])
+    data = pathlib.Path(folder, "s2")
+    try:
+        eventually("the first token is made", lambda: agent.ask("PUT", "/v1/acl/bootstrap")[0] == 200)
+        expect("a socket has its mode", pathlib.Path(folder, "http").stat().st_mode & 0o777 == 0o640)
+        index = int(re.search(r"reset index: (\d+)", agent.ask("PUT", "/v1/acl/bootstrap")[2])[1])
+        (data / "acl-bootstrap-reset").write_text(str(index + 1))
+        expect("another index resets nothing", "Invalid bootstrap reset index" in agent.ask("PUT", "/v1/acl/bootstrap")[2])
+        (data / "acl-bootstrap-reset").write_text(str(index))
+        token = json.loads(agent.ask("PUT", "/v1/acl/bootstrap")[2])["SecretID"]
+        expect("the right one does, once", agent.ask("PUT", "/v1/acl/bootstrap")[0] == 403)
+        check_kubernetes(agent, token, folder)
+
+        expect("a service without a token is not registered", agent.read(f"/v1/catalog/service/own?token={token}") == [])
+        ask(agent, token, "PUT", "/v1/agent/token/config_file_service_registration", json.dumps({"Token": token}))
+        eventually("with that for files it is", lambda: agent.read(f"/v1/catalog/service/own?token={token}"))
+        expect("which is not for callers", agent.ask("GET", "/v1/agent/self")[0] == 403)
+        ask(agent, token, "PUT", "/v1/agent/token/default", json.dumps({"Token": token}))
+        agent.kill()
+        agent.start()
+        eventually("the default token outlives the process", lambda: agent.ask("GET", "/v1/agent/self")[0] == 200)
+        expect("in a file for its user alone", (data / "acl-tokens.json").stat().st_mode & 0o077 == 0)
+    finally:
+        agent.kill()
+
+
 def main():
     wrong = [f"{way} {what} is not in rights.txt" for way, what in not_in_the_table()]
     with tempfile.TemporaryDirectory(prefix="rights-") as folder:
@@ -299,6 +367,7 @@ def main():
                     if row[0] != "RPC" or agent is server:
                         visit.fill()
                         wrong += visit.check(*row)
+            check_tokens(folder, ports)
         finally:
             server.kill()
             client.kill()
