@@ -292,14 +292,7 @@ void touch_services_table(Transaction& tx, std::string_view node) {
 }  // namespace
 
 Status admit_service(std::string_view node, const ServiceInstance& service) {
-  Status status = model::validate_meta(service.meta);
-  if (!status.ok() && service.kind == "mesh-gateway") {  // which may have one of the reserved keys
-    model::Labels others;
-    for (const auto& [key, value] : service.meta)
-      others.set(key == "consul-wan-federation" ? std::string_view("wan-federation") : key.view(),
-                 value.view());
-    status = model::validate_meta(others);
-  }
+  const Status status = model::validate_meta(service.meta, service.kind);
   if (status.ok()) return status;
   return refused("Invalid Service Meta for node " + std::string(node) + " and serviceID " + service.id +
                  ": " + std::string(status.message()));

@@ -131,5 +131,56 @@ TEST_CASE_METHOD(ClosedServer, "The right to a service changes nothing of its no
   CHECK(permit(rules, model::Command(removal)).message() == "Unknown service ID 'none'");
 }
 
+TEST_CASE_METHOD(ClosedServer, "A transaction's get does not tell a hidden record from an absent one",
+                 "[acl]") {
+  using model::KvOperation;
+  using model::Verb;
+  set(model::AclPolicy{.name = "mine",
+                       .rules = R"(key "mine" { policy = "write" } service "mine" { policy = "write" })"});
+  model::Read read;
+  read.call.token = secret_of(set(model::AclToken{.policies = {{"", "mine"}}}));
+  model::RegisterCommand entity;
+  entity.node = "n";
+  entity.id = "11111111-2222-3333-4444-555555555555";
+  entity.address = "10.0.0.2";
+  entity.service.emplace().name = entity.check.emplace().name = "web";
+  entity.service->id = entity.check->check_id = entity.check->service_id = "web-1";
+  entity.check->node = "n";
+  model::NodeOperation by_name{"get", {}}, by_id{"get", {}};
+  by_name.node.name = "n";
+  by_id.node.id = entity.id;
+
+  // Alone, before a change, and before an operation that fails.
+  const auto answers = [&] {
+    std::vector<std::tuple<std::size_t, std::vector<model::TxnError>, bool>> all;
+    const auto note = [&](const model::SharedAnswer& answer) {
+      const auto& results = std::get<model::TxnResults>(answer.value());
+      all.emplace_back(results.rows.size(), results.errors, answer.filtered());
+    };
+    for (const model::TxnOperation& get : model::TxnOperations{
+             KvOperation{Verb::kGet, "hidden", ""}, KvOperation{Verb::kGetOrEmpty, "hidden", ""}, by_name,
+             by_id, model::ServiceOperation{"get", "n", *entity.service},
+             model::CheckOperation{"get", *entity.check}}) {
+      note(*wait_for(server.query(model::ReadTxn{{get}}, read)).shared);
+      for (const Verb verb : {Verb::kSet, Verb::kCas})
+        note(*wait_for(server.apply(model::TxnCommand{{get, KvOperation{verb, "mine", "v"}}}, read.call))
+                  .details);
+    }
+    return all;
+  };
+  const auto absent = answers();
+  CHECK(std::get<1>(absent.at(2)) ==
+        std::vector<model::TxnError>{{1, "failed to set key \"mine\", index is stale"}});
+  wait_for(server.apply(entity, {.token = server.access().server_token()}));
+  wait_for(server.apply(KvOperation{Verb::kSet, "hidden", "v"}, {.token = root}));
+  CHECK((answers() == absent));
+
+  model::ServiceOperation own{"set", "n", {}}, own_again{"get", "n", {}};
+  own.service.name = own_again.service.id = "mine";
+  CHECK(wait_for(server.apply(model::TxnCommand{{own, own_again}}, read.call)).result);
+  const model::Answer shown = wait_for(server.query(model::ReadTxn{{own_again}}, read));
+  CHECK(std::get<model::TxnResults>(shown.value()).rows.size() == 1);
+}
+
 }  // namespace
 }  // namespace discovery::server
