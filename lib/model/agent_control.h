@@ -31,6 +31,7 @@ struct SavedState {
   /// The next piece, one at a time; an empty one is the end. Null if there is only the first. Threads: the
   /// loop's, while the agent runs.
   std::function<Async<std::string>()> more{};
+  bool known_leader = true;  ///< to the server that made it
 };
 
 /// What to do with the keys of gossip, at all members of the agent's pools.
@@ -101,9 +102,10 @@ class AgentControl {
   virtual Coordinate coordinate() = 0;
   /// All datacenters that are known, by name. kUnavailable.
   virtual Async<std::vector<DatacenterPlaces>> datacenters() = 0;
-  /// Archives the whole state, while others go on to change it. kUnavailable ("No path to datacenter", "No
+  /// Archives the whole state, while others go on to change it: the leader's, or if it may be `stale` that of
+  /// any server, which is the way to a backup when there is none. kUnavailable ("No path to datacenter", "No
   /// cluster leader").
-  virtual Async<SavedState> save_state(Call call) = 0;
+  virtual Async<SavedState> save_state(Call call, bool stale) = 0;
   /// Replaces the whole state by that of an archive. All that watch are told; sessions get their time anew.
   /// Completes with what there was in it that is not kept here: kinds, with how many there were of each.
   /// kInvalidArgument with Consul's text if it is no good archive; kUnavailable as above, and if it cannot be

@@ -57,9 +57,9 @@ Async<std::vector<model::KeyringReport>> GuardedCalls::change_keys(model::KeyOrd
 }
 
 /// Whoever has the whole state has all secrets.
-Async<model::SavedState> GuardedCalls::save_state(Call call) {
+Async<model::SavedState> GuardedCalls::save_state(Call call, bool stale) {
   return with<model::SavedState>(call, {.resource = Resource::kAcl, .access = Access::kWrite},
-                                 [this, call] { return calls_.save_state(call); });
+                                 [this, call, stale] { return calls_.save_state(call, stale); });
 }
 
 Async<Unit> GuardedCalls::restore_state(std::string archive, Call call) {
@@ -559,11 +559,10 @@ Async<acl::Uses> ClusterMember::learn(Duration duration, bool alone, Call call) 
   return base::concatenate(std::move(lessons));
 }
 
-/// The whole state, as the leader has it.
-Async<model::SavedState> ClusterMember::save_state(Call call) {
-  const Result<rpc::Client*> other = addressee(call, true);
+Async<model::SavedState> ClusterMember::save_state(Call call, bool stale) {
+  const Result<rpc::Client*> other = addressee(call, !stale);
   if (!other.ok()) return other.status();
-  if (*other != nullptr) return at(**other).save_state(std::move(call));
+  if (*other != nullptr) return at(**other).save_state(std::move(call), stale);
   return server_->save_state(call);
 }
 

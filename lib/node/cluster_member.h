@@ -51,7 +51,7 @@ class GuardedCalls final : public rpc::ServerCalls {
   Async<Unit> transfer_leadership(std::string id, Call call) override;
   Async<Unit> fire_event(std::string name, std::string message, Call call) override;
   Async<std::vector<model::KeyringReport>> change_keys(model::KeyOrder order, Call call) override;
-  Async<model::SavedState> save_state(Call call) override;
+  Async<model::SavedState> save_state(Call call, bool stale) override;
   Async<Unit> restore_state(std::string archive, Call call) override;
 
   Async<acl::Uses> learn(Duration duration, bool alone, Call call) override;
@@ -138,7 +138,7 @@ class ClusterMember final : public server::Neighbours, public rpc::ServerCalls {
   /// @{
   Async<Unit> remove_server(std::string id, std::string address, Call call) override;
   Async<Unit> transfer_leadership(std::string id, Call call) override;
-  Async<model::SavedState> save_state(Call call) override;
+  Async<model::SavedState> save_state(Call call, bool stale) override;
   Async<state::LeftOut> restore_archive(std::string archive, Call call);
   /// @}
   const raft::Core& core() const { return log_->node().core(); }

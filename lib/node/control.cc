@@ -273,8 +273,8 @@ Async<std::vector<model::DatacenterPlaces>> Control::datacenters() {
       {parts_.config.datacenter, {{parts_.config.node_name, "", coordinate()}}}};
 }
 
-Async<model::SavedState> Control::save_state(Call call) {
-  return parts_.servers != nullptr ? parts_.servers->save_state(std::move(call))
+Async<model::SavedState> Control::save_state(Call call, bool stale) {
+  return parts_.servers != nullptr ? parts_.servers->save_state(std::move(call), stale)
                                    : parts_.server->save_state(call);
 }
 
@@ -345,7 +345,7 @@ struct Backups::Copy {
 };
 
 void Backups::save() {
-  control_.save_state({}).then([alive = self_](Result<model::SavedState> saved) {
+  control_.save_state({}, /*stale=*/false).then([alive = self_](Result<model::SavedState> saved) {
     if (*alive == nullptr) return;
     Backups& self = **alive;
     if (saved.ok() && saved->index != self.saved_) {

@@ -106,7 +106,7 @@ class Control final : public model::AgentControl {
   Async<acl::Uses> learn(Duration duration, Call call) override;
   model::Coordinate coordinate() override;
   Async<std::vector<model::DatacenterPlaces>> datacenters() override;
-  Async<model::SavedState> save_state(Call call) override;
+  Async<model::SavedState> save_state(Call call, bool stale) override;
   Async<std::map<std::string, std::size_t>> restore_state(std::string archive, Call call) override;
   model::AgentStats stats() override { return parts_.stats(); }
   std::string runtime_config() override;

@@ -518,9 +518,9 @@ Async<acl::Uses> RemoteCalls::learn(Duration duration, bool alone, Call call) {
                                    });
 }
 
-Async<model::SavedState> RemoteCalls::save_state(Call call) {
+Async<model::SavedState> RemoteCalls::save_state(Call call, bool stale) {
   if (client_.server().empty()) return nobody();
-  return fetch_snapshot(env_, client_.options().dial, client_.server(), complete(std::move(call)));
+  return fetch_snapshot(env_, client_.options().dial, client_.server(), complete(std::move(call)), stale);
 }
 
 Async<Unit> RemoteCalls::restore_state(std::string archive, Call call) {

@@ -37,7 +37,7 @@ class ClusterCalls {
   virtual Async<model::ReplicationStatus> replication(Call call) = 0;
   /// At the server that is called `alone`, or at all of its datacenter.
   virtual Async<acl::Uses> learn(Duration duration, bool alone, Call call) = 0;
-  virtual Async<model::SavedState> save_state(Call call) = 0;
+  virtual Async<model::SavedState> save_state(Call call, bool stale) = 0;
   virtual Async<Unit> restore_state(std::string archive, Call call) = 0;
   /// @}
 };
@@ -75,7 +75,7 @@ class RemoteCalls final : public ClusterCalls {
   Async<std::vector<model::DatacenterPlaces>> datacenters() override;
   Async<model::ReplicationStatus> replication(Call call) override;
   Async<acl::Uses> learn(Duration duration, bool alone, Call call) override;
-  Async<model::SavedState> save_state(Call call) override;
+  Async<model::SavedState> save_state(Call call, bool stale) override;
   Async<Unit> restore_state(std::string archive, Call call) override;
 
  private:

@@ -108,14 +108,15 @@ class Snapshots::Session : public std::enable_shared_from_this<Session> {
 
   void save() {
     timer_->cancel();
-    owner_.server_.save_state(call()).then([weak = weak_from_this()](Result<model::SavedState> saved) {
-      const auto self = weak.lock();
-      if (!self) return;
-      if (!saved.ok()) return self->answer(saved.status());
-      self->bytes_ = std::move(saved->archive);
-      self->more_ = std::move(saved->more);
-      self->answer({}, saved->index);
-    });
+    owner_.server_.save_state(call(), head_.stale)
+        .then([weak = weak_from_this()](Result<model::SavedState> saved) {
+          const auto self = weak.lock();
+          if (!self) return;
+          if (!saved.ok()) return self->answer(saved.status());
+          self->bytes_ = std::move(saved->archive);
+          self->more_ = std::move(saved->more);
+          self->answer({}, saved->index, saved->known_leader);
+        });
   }
 
   void restore() {
@@ -126,9 +127,10 @@ class Snapshots::Session : public std::enable_shared_from_this<Session> {
         });
   }
 
-  void answer(const Status& status, Index index = 0) {
+  void answer(const Status& status, Index index = 0, bool known_leader = true) {
     if (!status.ok()) bytes_.clear();
-    answer_ = codec::to_msgpack(SnapshotAnswer{status.message(), std::max<Index>(index, 1), status.ok()});
+    answer_ = codec::to_msgpack(
+        SnapshotAnswer{status.message(), std::max<Index>(index, 1), status.ok() && known_leader});
     write(answer_);
   }
 
@@ -263,13 +265,13 @@ class Transfer : public std::enable_shared_from_this<Transfer> {
     if (!answer.error.empty())
       return {model::code_of_failure(answer.error, order_ == Order::kRestore), answer.error};
     in_.erase(0, *size);
-    index_ = answer.index;
+    answer_ = std::move(answer);
     return {};
   }
 
   void hand_over(bool last) {
-    if (Status status = index_ ? Status() : take_head(); !status.ok()) return end(std::move(status));
-    model::SavedState saved{std::exchange(in_, {}), index_.value_or(0)};
+    if (Status status = answer_ ? Status() : take_head(); !status.ok()) return end(std::move(status));
+    model::SavedState saved{std::exchange(in_, {}), answer_->index, nullptr, answer_->known_leader};
     if (last) return end(std::move(saved));
     saved.more = [self = shared_from_this()] { return self->next(); };
     timer_->cancel();
@@ -299,7 +301,7 @@ class Transfer : public std::enable_shared_from_this<Transfer> {
   const std::string out_;
   const std::string archive_;
   std::string piece_, in_;
-  std::optional<Index> index_;  ///< once the head of the answer has come
+  std::optional<SnapshotAnswer> answer_;  ///< once it has come
   Done done_;
   const std::unique_ptr<env::Timer> timer_;
   const Duration timeout_;
@@ -307,8 +309,8 @@ class Transfer : public std::enable_shared_from_this<Transfer> {
 };
 
 void transfer(env::Env& env, const ServerConnection::Dial& dial, const std::string& address, Order order,
-              std::string archive, const Call& call, Transfer::Done done) {
-  const SnapshotHead head{.datacenter = call.datacenter, .token = call.token, .order = order};
+              std::string archive, const Call& call, bool stale, Transfer::Done done) {
+  const SnapshotHead head{.datacenter = call.datacenter, .token = call.token, .stale = stale, .order = order};
   const Duration timeout = call.timeout > Duration::zero() ? call.timeout : kSnapshotTimeout;
   std::make_shared<Transfer>(env, head, std::move(archive), timeout, std::move(done))->begin(dial, address);
 }
@@ -316,10 +318,10 @@ void transfer(env::Env& env, const ServerConnection::Dial& dial, const std::stri
 }  // namespace
 
 Async<model::SavedState> fetch_snapshot(env::Env& env, const ServerConnection::Dial& dial,
-                                        std::string address, const Call& call) {
+                                        std::string address, const Call& call, bool stale) {
   return Async<model::SavedState>::pending(
-      [&env, dial, address = std::move(address), call](auto done) mutable {
-        transfer(env, dial, address, Order::kSave, {}, call, std::move(done));
+      [&env, dial, address = std::move(address), call, stale](auto done) mutable {
+        transfer(env, dial, address, Order::kSave, {}, call, stale, std::move(done));
       });
 }
 
@@ -327,7 +329,7 @@ Async<Unit> send_snapshot(env::Env& env, const ServerConnection::Dial& dial, std
                           std::string archive, const Call& call) {
   return Async<Unit>::pending(
       [&env, dial, address = std::move(address), archive = std::move(archive), call](auto done) mutable {
-        transfer(env, dial, address, Order::kRestore, std::move(archive), call,
+        transfer(env, dial, address, Order::kRestore, std::move(archive), call, /*stale=*/false,
                  [done = std::move(done)](const Result<model::SavedState>& result) mutable {
                    done(result.ok() ? Result<Unit>(Unit()) : result.status());
                  });

@@ -47,10 +47,10 @@ class Snapshots {
   std::map<std::uint64_t, std::shared_ptr<Session>> sessions_;
 };
 
-/// Asks the server at an address for its state. Errors: kUnavailable, kDeadlineExceeded, and what the server
-/// says. `env` outlives the operation.
+/// Asks the server at an address for its state, which may be `stale`. Errors: kUnavailable,
+/// kDeadlineExceeded, and what the server says. `env` outlives the operation.
 Async<model::SavedState> fetch_snapshot(env::Env& env, const ServerConnection::Dial& dial,
-                                        std::string address, const Call& call);
+                                        std::string address, const Call& call, bool stale = false);
 /// Gives it another state. kUnknownOutcome: it may have taken it.
 Async<Unit> send_snapshot(env::Env& env, const ServerConnection::Dial& dial, std::string address,
                           std::string archive, const Call& call);

@@ -675,11 +675,13 @@ Async<model::SavedState> Server::save_state(const Call& call) {
     path = options_.raft_log->node().directory() + "/" + env::random_uuid(env_.random()) + ".tmp";
   const raft::WriteState write = writer_of(machine_.store().snapshot());
   return computed_by<model::SavedState>(
-      *archivist_, [this, meta, path, write, now = env_.clock().wall()]() -> Result<model::SavedState> {
+      *archivist_,
+      [this, meta, path, write, led = !log_->leader_address().empty(),
+       now = env_.clock().wall()]() -> Result<model::SavedState> {
         const auto spool = std::make_shared<Spool>();
         if (!path.empty()) {
           if (Result<std::string> first = spool->fill(env_.files(), path, meta, now, write); first.ok()) {
-            model::SavedState saved{*std::move(first), meta.index};
+            model::SavedState saved{*std::move(first), meta.index, nullptr, led};
             if (spool->empty()) return saved;
             saved.more = [this, spool] {
               return computed_by<std::string>(*archive_readers_, [spool] { return spool->next(); });
@@ -690,7 +692,7 @@ Async<model::SavedState> Server::save_state(const Call& call) {
         // Also where the disk is full or broken: then a backup is wanted most.
         Result<std::string> whole = raft::make_archive(meta, now, write);
         if (!whole.ok()) return whole.status();
-        return model::SavedState{*std::move(whole), meta.index};
+        return model::SavedState{*std::move(whole), meta.index, nullptr, led};
       });
 }
 

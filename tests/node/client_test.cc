@@ -101,7 +101,7 @@ TEST_CASE("operators see and change the cluster through a client agent", "[node]
   REQUIRE(cluster.ok());
   CHECK(cluster->failure_tolerance() == 1);
   CHECK(cluster->leader()->log.index > 0);
-  const auto saved = fleet.wait_for(control.save_state({}));
+  const auto saved = fleet.wait_for(control.save_state({}, false));
   REQUIRE(saved.ok());
   CHECK(
       fleet.wait_for(control.transfer_leadership(fleet.agent(next).facts().node_id, {})).status().message() ==
@@ -110,6 +110,25 @@ TEST_CASE("operators see and change the cluster through a client agent", "[node]
   CHECK(fleet.await_leader() == next);
   REQUIRE(fleet.wait_for(control.restore_state(saved->archive, {})).ok());
   CHECK(fleet.get(client, "a") == "saved");
+}
+
+TEST_CASE("a stale snapshot is to be had when there is no leader", "[node][client][snapshots]") {
+  Fleet fleet(4);
+  const std::size_t client = fleet.add("c1");
+  const std::size_t leader = fleet.await_leader();
+  REQUIRE(fleet.put(client, "a", "saved in time").ok());
+  fleet.world.run_for(1s);
+  fleet.crash(leader);
+  fleet.crash((leader + 1) % 3);
+  fleet.world.run_for(1min);
+  for (const std::size_t at : {(leader + 2) % 3, client}) {
+    model::AgentControl& control = fleet.agent(at).control();
+    CHECK(fleet.wait_for(control.save_state({}, false)).status().message() == "No cluster leader");
+    const auto saved = fleet.wait_for(control.save_state({}, true));
+    REQUIRE(saved.ok());
+    CHECK_FALSE(saved->known_leader);
+    CHECK(raft::read_archive(saved->archive)->state.find("saved in time") != std::string::npos);
+  }
 }
 
 /// Keys that make an archive of several pieces.
@@ -128,8 +147,9 @@ TEST_CASE("a large state passes each agent in pieces", "[node][client][snapshots
   const std::size_t leader = fleet.await_leader();
   fill_with_noise(fleet);
   for (const std::size_t at : {leader, (leader + 1) % 3, client}) {
-    REQUIRE(fleet.wait_for(fleet.agent(at).control().save_state({})).ok());  // and is not read to its end
-    const auto saved = fleet.wait_for(fleet.agent(at).control().save_state({}));
+    REQUIRE(
+        fleet.wait_for(fleet.agent(at).control().save_state({}, false)).ok());  // and is not read to its end
+    const auto saved = fleet.wait_for(fleet.agent(at).control().save_state({}, false));
     REQUIRE(saved.ok());
     REQUIRE(saved->more);
     std::string archive;
@@ -150,7 +170,7 @@ TEST_CASE("the state is saved each hour, whole or not at all", "[node][snapshots
   env::FileFaults full;
   full.capacity = 0;
   disk.set_faults(full);
-  CHECK(raft::read_archive(fleet.wait_for(fleet.agent(0).control().save_state({}))->archive).ok());
+  CHECK(raft::read_archive(fleet.wait_for(fleet.agent(0).control().save_state({}, false))->archive).ok());
   fleet.world.run_for(61min);
   CHECK(disk.list("/backups")->empty());
   disk.set_faults({});

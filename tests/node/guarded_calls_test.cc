@@ -45,7 +45,7 @@ TEST_CASE("guarded calls: nobody has a server change or tell anything without th
     CHECK(code(guarded.fire_event("deploy", "", call)) == expected);
     CHECK(code(guarded.change_keys({Verb::kList, "", 0, false}, call)) == expected);
     CHECK(code(guarded.change_keys({Verb::kRemove, "k", 0, false}, call)) == expected);
-    CHECK(code(guarded.save_state(call)) == expected);
+    CHECK(code(guarded.save_state(call, false)) == expected);
   };
   ask_for_all("", Code::kPermissionDenied);
   ask_for_all("0d4c4bd0-7d36-4f0e-8a4e-9b1a2f6f2e55", Code::kUnauthenticated);

@@ -53,7 +53,7 @@ struct Facts final : ServerCalls {
   Async<std::vector<model::DatacenterPlaces>> datacenters() override {
     return std::vector<model::DatacenterPlaces>{{"dc1", {{"one", "", {}}}}};
   }
-  Async<model::SavedState> save_state(Call call) override { return server.save_state(call); }
+  Async<model::SavedState> save_state(Call call, bool /*stale*/) override { return server.save_state(call); }
   Async<Unit> restore_state(std::string archive, Call call) override {
     return Async<Unit>::pending([this, archive = std::move(archive), call](auto done) mutable {
       server.restore_state(std::move(archive), call)

@@ -459,14 +459,14 @@ void send_more(const std::shared_ptr<Download>& download) {
 }
 
 void save(model::AgentControl& control, const Request& request, Reply reply) {
-  control.save_state(request.call())
+  control.save_state(request.call(), request.params.has("stale"))
       .then([reply = std::move(reply)](Result<model::SavedState> saved) mutable {
         if (!saved.ok()) return std::move(reply).fail(saved.status());
         http1::Response response = reply.response();
         response.headers.add("Content-Type", "application/x-gzip");
         Meta meta;
         meta.index = saved->index;
-        meta.known_leader = true;
+        meta.known_leader = saved->known_leader;
         add_meta(response.headers, meta);
         response.body = std::move(saved->archive);
         if (!saved->more) return std::move(reply).send_as_is(std::move(response));
