@@ -538,11 +538,23 @@ void put_back(Transaction& tx, const Node& node, std::shared_ptr<ServiceInstance
 
 void put_back_summaries(Transaction& tx) {
   std::map<std::string_view, ServiceSummary> summaries;
-  tx.table<InstanceTable>().scan("", [&](const InstanceTable::Leaf& leaf) {
-    const ServiceInstance& service = *leaf.value();
-    count_in(summaries[service.name.view()], service, 1);
+  // Gathered first, so that the records, which lie all over the heap, can be fetched ahead of their turn.
+  std::vector<const ServiceInstance*> services;
+  tx.table<InstanceTable>().scan(
+      "", [&](const InstanceTable::Leaf& leaf) { services.push_back(leaf.value().get()); });
+  constexpr std::size_t kAhead = 8;
+  ServiceSummary* current = nullptr;
+  for (std::size_t at = 0; at < services.size(); ++at) {
+    if (at + 2 * kAhead < services.size()) {
+      __builtin_prefetch(services[at + 2 * kAhead]);
+      __builtin_prefetch(&services[at + 2 * kAhead]->connect);
+      __builtin_prefetch(services[at + kAhead]->tags.data());
+    }
+    const ServiceInstance& service = *services[at];
+    if (current == nullptr || current->name != service.name) current = &summaries[service.name.view()];
+    count_in(*current, service, 1);
     count_usage(tx, service, 1);
-  });
+  }
   for (auto& [name, summary] : summaries)
     tx.put<ServiceNameTable>(name, std::make_shared<const ServiceSummary>(std::move(summary)));
 }
