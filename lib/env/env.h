@@ -124,6 +124,9 @@ class File {
   /// Makes the file as it is last beyond any crash. After an error nobody knows what the disk has, and
   /// another sync that succeeds says nothing about it: kUnavailable, kResourceExhausted.
   virtual Status sync() = 0;
+  /// For who writes for long and is in no hurry, to be called often: while other files are being synced it
+  /// rests for most of the time, so that they find disk and processor free.
+  virtual void give_way() {}
   /// Cuts the file, or fills it up with zeros.
   virtual Status truncate(std::uint64_t size) = 0;
   /// Makes the file longer by zeros whose space is taken, where the file system can: writes there are synced

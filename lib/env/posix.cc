@@ -24,8 +24,10 @@
 #include <cstring>
 #include <ctime>
 #include <memory>
+#include <optional>
 #include <string>
 #include <system_error>
+#include <thread>
 #include <utility>
 
 #include "lib/base/slab.h"
@@ -144,8 +146,8 @@ Status write_synced(const std::string& path, std::string_view content) {
 
 class PosixFile final : public File {
  public:
-  PosixFile(UniqueFd fd, std::string path, std::uint64_t size)
-      : fd_(std::move(fd)), path_(std::move(path)), size_(size) {}
+  PosixFile(UniqueFd fd, std::string path, std::uint64_t size, std::shared_ptr<PosixFiles::Moment> last_sync)
+      : fd_(std::move(fd)), path_(std::move(path)), size_(size), last_sync_(std::move(last_sync)) {}
 
   Status append(std::string_view bytes) override { return overwrite(size_, bytes); }
   Status overwrite(std::uint64_t offset, std::string_view bytes) override {
@@ -159,7 +161,16 @@ class PosixFile final : public File {
     }
     return {};
   }
+  void give_way() override {
+    constexpr auto kLately = std::chrono::milliseconds(100);
+    constexpr int kRestToWork = 3;
+    const auto now = std::chrono::steady_clock::now();
+    if (rested_ && now - last_sync_->load(std::memory_order_relaxed) < kLately)
+      std::this_thread::sleep_for(std::min<Duration>(kRestToWork * (now - *rested_), kLately));
+    rested_ = std::chrono::steady_clock::now();
+  }
   Status sync() override {
+    if (!rested_) last_sync_->store(std::chrono::steady_clock::now(), std::memory_order_relaxed);
     return ::fdatasync(fd_.get()) == 0 ? Status() : posix_error("cannot sync " + path_, errno);
   }
   Status truncate(std::uint64_t size) override {
@@ -201,6 +212,8 @@ class PosixFile final : public File {
   const UniqueFd fd_;
   const std::string path_;
   std::uint64_t size_;
+  const std::shared_ptr<PosixFiles::Moment> last_sync_;
+  std::optional<std::chrono::steady_clock::time_point> rested_;  ///< until when; none: it does not give way
 };
 
 }  // namespace
@@ -216,8 +229,8 @@ Result<std::unique_ptr<File>> PosixFiles::open(const std::string& path, Access a
   if (!fd.valid()) return posix_error("cannot open " + path, errno);
   struct stat about {};
   if (::fstat(fd.get(), &about) != 0) return posix_error("cannot look at " + path, errno);
-  return std::unique_ptr<File>(
-      std::make_unique<PosixFile>(std::move(fd), path, static_cast<std::uint64_t>(about.st_size)));
+  return std::unique_ptr<File>(std::make_unique<PosixFile>(
+      std::move(fd), path, static_cast<std::uint64_t>(about.st_size), last_sync_));
 }
 
 Result<std::string> PosixFiles::read(const std::string& path, std::size_t limit) {

@@ -3,6 +3,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include <atomic>
+#include <chrono>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -66,6 +68,12 @@ class PosixFiles final : public Files {
   Result<std::shared_ptr<void>> lock_directory(const std::string& path) override;
 
   static constexpr std::string_view kTemporarySuffix = ".tmp";
+
+  using Moment = std::atomic<std::chrono::steady_clock::time_point>;
+
+ private:
+  /// Of a file that does not give way. Files may outlive this.
+  const std::shared_ptr<Moment> last_sync_ = std::make_shared<Moment>();
 };
 
 // --- posix socket ------------------------------------------------------------------------------------------

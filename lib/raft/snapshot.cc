@@ -160,11 +160,11 @@ class ArchiveWriter {
     bool stored = false;
   };
 
-  /// What hardly shrinks takes the longest to compress: in haste, what follows such a stretch is stored as it
-  /// is.
+  /// What hardly shrinks takes the longest to compress: what follows such a stretch is stored as it is. In
+  /// haste that is all of which more than half is left.
   void next_stretch(bool haste) {
-    const bool store =
-        haste && !stretch_.stored && 2 * (stream_.total_out - stretch_.out) > stream_.total_in - stretch_.in;
+    const uLong percent_left = 100 * (stream_.total_out - stretch_.out) / (stream_.total_in - stretch_.in);
+    const bool store = !stretch_.stored && percent_left > (haste ? 50 : 80);
     if (store != stretch_.stored) {
       compress({}, Z_BLOCK);
       if (!status_.ok()) return;
@@ -354,6 +354,9 @@ Status incomplete() { return {Code::kCancelled, "the state was not written to it
 
 /// So much of a snapshot goes to the disk in one piece: what is synced for the log meanwhile waits behind it.
 constexpr std::size_t kSyncedAtOnce = std::size_t{64} << 10, kSyncedInHaste = std::size_t{4} << 20;
+/// A state up to this size is written in about a second, and better over soon: a restart replays what it
+/// lacks.
+constexpr std::uint64_t kWithoutRest = std::uint64_t{64} << 20;
 constexpr std::string_view kArchiveSuffix = ".tgz";
 constexpr std::string_view kUnfinished = ".tmp";
 constexpr std::size_t kIndexDigits = 20;
@@ -403,7 +406,11 @@ Status write_archive(env::File& file, SnapshotMeta meta, std::chrono::system_clo
     return file.sync();
   };
   ArchiveWriter writer(append, now);
-  const bool whole = write_state([&](std::string_view piece) { return writer.add_state(piece, haste); });
+  std::uint64_t given = 0;
+  const bool whole = write_state([&](std::string_view piece) {
+    if ((given += piece.size()) > kWithoutRest && !haste) file.give_way();
+    return writer.add_state(piece, haste);
+  });
   const Result<std::string> head = writer.finish(std::move(meta));
   if (!head.ok()) return head.status();
   if (!whole) return incomplete();

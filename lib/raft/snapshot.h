@@ -47,8 +47,8 @@ struct Snapshot {
 Result<std::string> make_archive(SnapshotMeta meta, std::chrono::system_clock::time_point now,
                                  const WriteState& write_state);
 
-/// The same into a file, whose end is not synced. It leaves the disk to others most of the time, but
-/// while `haste` is set. Errors: the file's as well.
+/// The same into a file, whose end is not synced. It leaves disk and processor to others most of the time,
+/// but while `haste` is set. Errors: the file's as well.
 Status write_archive(env::File& file, SnapshotMeta meta, std::chrono::system_clock::time_point now,
                      const WriteState& write_state, const std::atomic<bool>& haste = false);
 
