@@ -45,6 +45,7 @@ enum MessageType : std::uint8_t {
   kConfigEntry = 22,
   kFederationState = 30,
   kSystemMetadata = 31,
+  kResourceOperation = 42,
   kVirtualAddress = 43,
 };
 /// Set in the type of an entry that servers may leave out who do not know it.
@@ -683,6 +684,8 @@ Result<Command> decode_command(std::string_view bytes, std::vector<std::string>*
       return decode_federation(entry);
     case kSystemMetadata:
       return decode_metadata(entry);
+    case kResourceOperation:
+      return Status(Code::kNotFound, "a change of a resource, which is not kept here");
     case kVirtualAddress:
       return decode_addresses(entry);
     default:

@@ -269,6 +269,13 @@ void Server::lead(bool leads) {
 /// go on.
 Result<model::CommandResult> Server::apply_entry(Index index, std::string_view entry) {
   if (!unreadable_.ok()) return unreadable_;
+  constexpr char kResourceOperation = 42;
+  if (entry.starts_with(kResourceOperation)) {
+    env_.log().write(Level::kWarn, "server",
+                     "entry " + std::to_string(index) +
+                         " of the log is passed over: it is a ResourceOperation (type 42), and resources are "
+                         "not kept here");
+  }
   const std::size_t known_gaps = machine_.unknown_fields().size();
   Result<model::CommandResult> result = machine_.apply(index, entry);
   if (machine_.unknown_fields().size() > known_gaps) {

@@ -391,5 +391,23 @@ TEST_CASE("watchers end up with what is there", "[server][blocking][property]") 
   }
 }
 
+TEST_CASE("a change of a resource is passed over, and not in silence", "[server]") {
+  ReplicatedLog* log = nullptr;
+  World world({}, [&](env::Env& env) {
+    auto made = World::in_memory(env);
+    log = made.get();
+    return made;
+  });
+  for (int round = 0; round < 2; ++round) {
+    log->propose("\x2a\x08\x01", 1s).then([](const Result<model::Outcome>& outcome) { CHECK(outcome.ok()); });
+    REQUIRE_FALSE(world.machine.log_lines().empty());
+    const env::SimLogLine& line = world.machine.log_lines().back();
+    CHECK(line.level == Level::kWarn);
+    CHECK(line.message.starts_with("entry " + std::to_string(log->last_index()) + " "));
+    CHECK(line.message.find("ResourceOperation") != std::string::npos);
+    CHECK(world.put("k").ok());
+  }
+}
+
 }  // namespace
 }  // namespace discovery::server
