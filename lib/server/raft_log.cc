@@ -28,11 +28,19 @@ void describe_wire(Archive& archive, R& info) {
 /// Consul's pieces have half a mebibyte each.
 constexpr std::uint32_t kMostPieces = 4096;
 
+/// What Consul's leaders log where `raft_logstore.verification` is on. Its extensions are a checksum.
+constexpr std::string_view kCheckpoint = "\xa9\xc0";
+constexpr std::string_view kChecksumMark = "\x03\xa5\x92\x03\xd6\xf9\xd1\xaf";
+
+bool is_checkpoint(const raft::Entry& entry) {
+  return entry.data.view() == kCheckpoint && entry.extensions.view().starts_with(kChecksumMark);
+}
+
 }  // namespace
 
 Result<std::optional<base::Text>> Chunks::add(const raft::Entry& entry) {
   if (std::exchange(term_, entry.term) != entry.term) clear();
-  if (entry.extensions.empty()) return std::optional(entry.data);
+  if (entry.extensions.empty() || is_checkpoint(entry)) return std::optional(entry.data);
   ChunkInfo info;
   codec::ProtobufReader reader(entry.extensions);
   describe_wire(reader, info);

@@ -63,5 +63,14 @@ TEST_CASE("pieces that do not fit are refused", "[server][chunks]") {
   CHECK(said(chunks.add(piece("a", {.number = 1, .count = 2}))) == "error");
 }
 
+TEST_CASE("a checkpoint of Consul's log verification is no piece", "[server][chunks]") {
+  const std::string checksum(
+      "\x03\xa5\x92\x03\xd6\xf9\xd1\xaf\x01\0\0\0\0\0\0\0\xf2\x41\xa7\x2d\x20\x93\x27\x9c", 24);
+  Chunks chunks;
+  CHECK(said(chunks.add({1, 2, raft::EntryType::kCommand, "\xa9\xc0", checksum})) == "\xa9\xc0");
+  CHECK_FALSE(chunks.pending());
+  CHECK(said(chunks.add({2, 2, raft::EntryType::kCommand, "other", checksum})) == "error");
+}
+
 }  // namespace
 }  // namespace discovery::server
