@@ -152,6 +152,8 @@ Result<ConfigEntry> restore_config_entry(std::string_view kind, codec::Value bod
     return Status(Code::kDataLoss, "a configuration entry of the unknown kind " + base::go_quote(kind));
   if (Status status = fill(entry, body, unknown); !status.ok())
     return Status(Code::kDataLoss, std::string(status.message()));
+  // Consul's servers keep there what `Config` says, and work it out anew when they apply the entry.
+  if (kind == kProxyDefaults) std::erase(unknown, "Protocol");
   entry.hash = number_in(body, kHash);  // other servers make others, and all must show the same
   return entry;
 }
