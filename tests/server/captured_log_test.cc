@@ -1,11 +1,18 @@
 // What servers of Consul's have written to their log, and what it comes to here.
 
+#include <concepts>
 #include <cstddef>
 #include <cstdint>
 #include <fstream>
 #include <map>
+#include <memory>
+#include <set>
+#include <sstream>
 #include <string>
 #include <string_view>
+#include <utility>
+#include <variant>
+#include <vector>
 
 #include <catch2/catch.hpp>
 
@@ -13,6 +20,10 @@
 #include "lib/model/acl.h"
 #include "lib/model/authority.h"
 #include "lib/model/cluster.h"
+#include "lib/model/config_entry.h"
+#include "lib/model/intention.h"
+#include "lib/model/peering.h"
+#include "lib/model/prepared_query.h"
 #include "lib/server/state_machine.h"
 #include "lib/state/acl.h"
 #include "lib/state/cluster.h"
@@ -34,7 +45,7 @@ std::map<Index, std::string> captured_log(const std::string& file, std::size_t c
   std::map<Index, std::string> entries;
   std::ifstream lines("tests/server/" + file);
   for (std::string line; std::getline(lines, line);) {
-    if (line.starts_with('#')) continue;
+    if (line.starts_with('#') || line.starts_with('=')) continue;
     const std::size_t space = line.find(' ');
     entries.emplace(std::stoull(line.substr(0, space)), from_hex(std::string_view(line).substr(space + 1)));
   }
@@ -137,6 +148,150 @@ TEST_CASE("what Consul's servers log of access control is ours", "[server][acl]"
   REQUIRE(restored.restore(8, saved_image(machine)).ok());
   check(restored.store().snapshot());
   CHECK(saved_image(restored) == saved_image(machine));
+}
+
+constexpr std::size_t kEntriesOfAllTypes = 109;
+
+/// Lists of a state, in the form of the lines behind "= " in captured_types.txt.
+class Listing {
+ public:
+  explicit Listing(const state::Snapshot& state) : state_(state) {}
+
+  /// Notes the index of an answer, and returns its rows; those that are noted next belong to it.
+  template <class Rows>
+  Rows ask(std::string_view name, const model::Query& query) {
+    auto evaluation = state::evaluate(query, state_);
+    REQUIRE(evaluation.has_value());
+    name_ = name;
+    lines.insert(name_ + ": index " + std::to_string(evaluation->index.resolve(state_)));
+    return std::get<Rows>(std::move(evaluation->value));
+  }
+  template <class Record>
+  std::vector<std::shared_ptr<const Record>> ask_acl(std::string_view name) {
+    std::vector<std::shared_ptr<const Record>> records;
+    for (const auto& one :
+         ask<model::AclRecords>(name, model::ListAclRecords{.kind = model::kAclKind<Record>}))
+      records.push_back(std::get<std::shared_ptr<const Record>>(one));
+    return records;
+  }
+  template <class... Fields>
+  void row(model::RaftIndexes index, std::string_view first, const Fields&... fields) {
+    std::ostringstream line;
+    line << name_ << ": " << first;
+    ((line << '|' << printable(fields)), ...);
+    line << " @" << index.create << ',' << index.modify;
+    lines.insert(line.str());
+  }
+
+  std::multiset<std::string> lines;
+
+ private:
+  static std::string printable(std::string_view text) { return std::string(text); }
+  static std::string printable(std::integral auto number) { return std::to_string(number); }
+  static std::string printable(const std::vector<model::AclLink>& links) {
+    std::string names;
+    for (const model::AclLink& link : links) names += (names.empty() ? "" : ",") + link.name;
+    return names;
+  }
+
+  const state::Snapshot& state_;
+  std::string name_;
+};
+
+void list_keys_and_catalog(Listing& out) {
+  for (const auto& key : out.ask<model::KvEntries>("keys", model::ListKeysWithValues{})) {
+    out.row({key->create_index(), key->modify_index()}, key->key(), key->value(), key->flags(),
+            key->lock_index(), key->session());
+  }
+  for (const auto& one : out.ask<model::Sessions>("sessions", model::ListSessions{}))
+    out.row(one->index, one->id, one->name, one->node, one->behavior);
+  for (const auto& one : out.ask<model::Nodes>("nodes", model::ListNodes{}))
+    out.row(one->index, one->name, one->address, one->meta.size());
+  for (const char* node : {"n1", "n3"}) {
+    const auto found = out.ask<model::NodeServices>(node, model::GetNodeServices{node});
+    for (const auto& one : found.services) {
+      std::string addresses;
+      for (const auto& [tag, tagged] : one->tagged_addresses) addresses += std::string_view(tagged.address);
+      out.row(one->index, one->id, one->port, one->weights.passing, addresses);
+    }
+  }
+  for (const auto& one : out.ask<model::Checks>("checks", model::ListChecksInState{"any", {}}))
+    out.row(one->index, one->node, one->check_id, one->status, one->service_id);
+  for (const auto& one : out.ask<model::PreparedQueries>("queries", model::ListPreparedQueries{}))
+    out.row(one->index, one->id, one->name, one->service.service);
+}
+
+void list_mesh(Listing& out) {
+  for (const char* kind :
+       {"service-defaults", "proxy-defaults", "service-intentions", "api-gateway", "bound-api-gateway"}) {
+    for (const auto& one : out.ask<model::ConfigEntries>(kind, model::ListConfigEntries{kind})) {
+      const bool has_protocol = one->kind->name == model::kServiceDefaults;
+      out.row(one->index, one->name, has_protocol ? one->root().text("Protocol") : std::string_view());
+    }
+  }
+  for (const auto& one : out.ask<model::Intentions>("intentions", model::ListIntentions{}))
+    out.row(one->index, one->id, one->source, one->destination, one->action);
+  for (const auto& one : out.ask<model::Peerings>("peerings", model::ListPeerings{}))
+    out.row(one->index, one->id, one->name, one->peer_id, one->peer_server_name);
+}
+
+void list_acls(Listing& out) {
+  for (const auto& one : out.ask_acl<model::AclToken>("tokens"))
+    out.row(one->index, one->accessor, one->description, one->policies, one->roles);
+  for (const auto& one : out.ask_acl<model::AclPolicy>("policies"))
+    out.row(one->index, one->id, one->name, one->description);
+  for (const auto& one : out.ask_acl<model::AclRole>("roles"))
+    out.row(one->index, one->id, one->name, one->policies);
+  for (const auto& one : out.ask_acl<model::AuthMethod>("methods")) out.row(one->index, one->name, one->type);
+  for (const auto& one : out.ask_acl<model::BindingRule>("rules"))
+    out.row(one->index, one->id, one->auth_method, one->bind_name);
+}
+
+void check_as_consul_showed(const state::Snapshot& state) {
+  std::multiset<std::string> theirs;
+  std::ifstream lines("tests/server/captured_types.txt");
+  for (std::string line; std::getline(lines, line);) {
+    if (line.starts_with("= ")) theirs.insert(line.substr(2));
+  }
+  Listing ours(state);
+  list_keys_and_catalog(ours);
+  list_mesh(ours);
+  list_acls(ours);
+  CHECK(ours.lines == theirs);
+}
+
+TEST_CASE("all kinds of changes come to what they came to at a server of Consul's", "[server]") {
+  StateMachine machine([](Index, const state::Touched&, const state::Aftermath&) {});
+  const auto entries = captured_log("captured_types.txt", kEntriesOfAllTypes);
+  for (const auto& [index, entry] : entries) {
+    CAPTURE(index);
+    CHECK(machine.apply(index, entry).status().message() == "");
+  }
+  CHECK(machine.unknown_fields() == std::set<std::string>());
+  check_as_consul_showed(machine.store().snapshot());
+
+  StateMachine restored([](Index, const state::Touched&, const state::Aftermath&) {});
+  const auto left_out = restored.restore(entries.rbegin()->first, saved_image(machine));
+  REQUIRE(left_out.ok());
+  CHECK(left_out->empty());
+  check_as_consul_showed(restored.store().snapshot());
+  CHECK(saved_image(restored) == saved_image(machine));
+}
+
+TEST_CASE("each type of entry that Consul logs was captured", "[server]") {
+  std::set<int> types{
+      4,                           // of the first ACL system, which 1.16 cannot write
+      10,                          // of network areas, which only the enterprise edition has
+      14, 15, 16, 29, 32, 33, 34,  // in snapshots only
+  };
+  for (const auto& log :
+       {captured_log("captured_log.txt", 32), captured_log("captured_types.txt", kEntriesOfAllTypes)}) {
+    for (const auto& [index, entry] : log) types.insert(entry.front() & 0x7f);
+  }
+  for (int type = 0; type <= 43; ++type) {
+    CAPTURE(type);
+    CHECK(types.contains(type));
+  }
 }
 
 TEST_CASE("roots and configuration change only where they are what somebody has seen", "[server][mesh]") {
