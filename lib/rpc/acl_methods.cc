@@ -1,3 +1,4 @@
+#include "lib/base/strings.h"
 #include "lib/model/acl.h"
 #include "lib/rpc/method_forms.h"
 
@@ -493,6 +494,58 @@ Result<Question> read_own(std::string_view bytes) {
   return Question{std::move(query), to_read(std::move(options)), {}};
 }
 
+struct RightAsked {
+  std::string resource{}, segment{}, access{};
+};
+template <class Archive, codec::Described<RightAsked> R>
+void describe(Archive& archive, R& asked) {
+  archive.field("Resource", asked.resource);
+  archive.field("Segment", asked.segment);
+  archive.field("Access", asked.access);
+}
+struct AuthorizeArguments {
+  std::vector<RightAsked> rights{};
+  ReadOptions options{};
+};
+template <class Archive, codec::Described<AuthorizeArguments> R>
+void describe(Archive& archive, R& arguments) {
+  archive.field("Requests", arguments.rights);
+  describe(archive, arguments.options);
+}
+
+/// Which of some things the caller may do: that follows from who he is.
+Result<Question> read_rights_asked(std::string_view bytes) {
+  AuthorizeArguments arguments;
+  MsgpackReader reader(bytes, kMostElements);
+  if (!reader.read(arguments)) return reader.status();
+  Showing showing;
+  for (RightAsked& asked : arguments.rights) {
+    std::size_t at = 0;
+    while (at < acl::kResources && to_string(static_cast<acl::Resource>(at)) != asked.resource) ++at;
+    if (at == acl::kResources)
+      return invalid_argument("Invalid ACL resource requested: " + base::go_quote(asked.resource));
+    const acl::Access access = acl::to_access(asked.access);
+    if (access <= acl::Access::kDeny)
+      return invalid_argument("Invalid access level: " + base::go_quote(asked.access));
+    showing.rights.push_back(
+        {.resource = static_cast<acl::Resource>(at), .name = std::move(asked.segment), .access = access});
+  }
+  return Question{model::GetIdentity{}, to_read(std::move(arguments.options)), std::move(showing)};
+}
+void write_rights_held(std::string& out, const model::Answer& answer, const Showing& showing) {
+  const auto* who = std::get_if<model::Identities>(&answer.value());
+  MsgpackWriter writer = writer_of(out);
+  writer.array(showing.rights.size());
+  for (const acl::Use& right : showing.rights) {
+    writer.map(4);
+    writer.field("Access", to_string(right.access));
+    writer.field("Allow", who != nullptr && !who->empty() &&
+                              who->front()->allows(right.resource, right.access, right.name));
+    writer.field("Resource", to_string(right.resource));
+    writer.field("Segment", right.name);
+  }
+}
+
 template <class Record>
 constexpr QueryMethod get(std::string_view name, std::string_view missing = {}) {
   using Arguments = GetArguments<Record>;
@@ -530,6 +583,8 @@ constexpr QueryMethod resolve(std::string_view name) {
 constexpr QueryMethod kAclQueryMethods[] = {
     list<AuthMethod>("ACL.AuthMethodList"),
     get<AuthMethod>("ACL.AuthMethodRead"),
+    {"ACL.Authorize", kIndexOf<model::GetIdentity, model::Query>, never, read_rights_asked, nullptr,
+     write_rights_held, nullptr, "ACL support disabled"},
     list<BindingRule>("ACL.BindingRuleList"),
     get<BindingRule>("ACL.BindingRuleRead"),
     list<AclPolicy, true>("ACL.PolicyBatchRead"),

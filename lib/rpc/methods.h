@@ -32,6 +32,7 @@ struct Showing {
   std::size_t limit = 0;      ///< of instances that a prepared query shows; 0: none
   std::string source{};       ///< the service that wants to connect
   model::ServicePtr proxy{};  ///< that wants to know what configuration entries say of it
+  acl::Uses rights{};         ///< of which the caller wants to know whether he has them
   /// @}
   std::uint64_t draw = 0;     ///< a random number, for what comes in turns
   std::string datacenter{};   ///< that was asked

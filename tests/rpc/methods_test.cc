@@ -1,11 +1,15 @@
 #include "lib/rpc/methods.h"
 
+#include <map>
+#include <memory>
 #include <set>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include <catch2/catch.hpp>
 
+#include "lib/codec/msgpack.h"
 #include "lib/model/acl.h"
 #include "lib/rpc/server_connection.h"
 #include "tests/rpc/captures.h"
@@ -154,6 +158,33 @@ TEST_CASE("A login brings no token to the servers", "[rpc][methods]") {
   method_of(login)->write_arguments(arguments, login, {.token = "the default"});
   CHECK(arguments.find("Auth") != std::string::npos);
   CHECK(arguments.find("the default") == std::string::npos);
+}
+
+TEST_CASE("A caller is told which of some things he may do", "[rpc][methods]") {
+  using Asked = std::vector<std::map<std::string, std::string>>;
+  const QueryMethod* method = find_query_method("ACL.Authorize");
+  REQUIRE(method != nullptr);
+  const auto read = [&](const Asked& asked) {
+    return method->read_arguments(codec::to_msgpack(std::map<std::string, Asked>{{"Requests", asked}}));
+  };
+  const auto right = [](std::string resource, std::string access) {
+    return Asked::value_type{{"Resource", resource}, {"Segment", "k"}, {"Access", access}};
+  };
+  CHECK_FALSE(read({right("door", "read")}).ok());
+  CHECK_FALSE(read({right("key", "deny")}).ok());
+  const Result<Question> question = read({right("key", "read"), right("key", "write")});
+  REQUIRE(question.ok());
+  CHECK(std::holds_alternative<model::GetIdentity>(question->query));
+
+  const acl::Rules rules{{.name = "k", .access = acl::Access::kRead}};
+  auto who = std::make_shared<acl::Identity>();
+  who->rights = std::make_shared<const acl::Authorizer>(rules, acl::Authorizer::Default::kDeny);
+  std::string reply;
+  method->write_reply(reply, {{}, std::make_shared<const model::SharedAnswer>(model::Identities{who})},
+                      question->showing);
+  CHECK(reply ==
+        "\x92\x84\246Access\244read\245Allow\xc3\250Resource\243key\247Segment\241k"
+        "\x84\246Access\245write\245Allow\xc2\250Resource\243key\247Segment\241k");
 }
 
 }  // namespace
