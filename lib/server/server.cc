@@ -481,7 +481,7 @@ Async<model::Answer> Server::ask_itself(model::Query query) {
   return query_here(std::move(query), std::move(read));
 }
 
-Async<model::Answer> Server::query_here(model::Query query, model::Read read) {
+Async<model::Answer> Server::query_here(model::Query&& query, model::Read&& read) {
   if (!is_local(read.call.datacenter)) return no_path();
   Meta meta;
   meta.epoch = epoch_;
@@ -601,7 +601,7 @@ class Server::Watch final : public model::WatchHandle {
 
   static void ask(const std::shared_ptr<State>& state) {
     if (state->stop.stop_requested()) return;
-    state->server.query_for_caller(state->query, state->read)
+    state->server.query_for_caller(model::Query(state->query), model::Read(state->read))
         .then([state](const Result<model::Answer>& answer) { show(state, answer); });
   }
 

@@ -101,11 +101,11 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
   Async<model::Outcome> apply_as(const acl::IdentityPtr& who, model::Command command, const Call& call);
   Result<std::optional<model::Outcome>> refuse_operations(const acl::Identity& who, model::TxnCommand& txn);
   Status take_up(model::AclCommand& command, const Call& call);
-  Async<model::Answer> query_for_caller(model::Query query, model::Read read);
+  Async<model::Answer> query_for_caller(model::Query&& query, model::Read&& read);
   Async<model::Answer> ask_primary(model::Query query, model::Read read);
-  Async<model::Answer> query_if_permitted(acl::IdentityPtr who, model::Query query, model::Read read);
+  Async<model::Answer> query_if_permitted(acl::IdentityPtr who, model::Query&& query, model::Read&& read);
   Async<model::Answer> read_txn_as(acl::IdentityPtr who, model::ReadTxn txn, model::Read read);
-  Async<model::Answer> query_as(acl::IdentityPtr who, model::Query query, model::Read read);
+  Async<model::Answer> query_as(acl::IdentityPtr who, model::Query&& query, model::Read&& read);
   Async<model::Outcome> apply_here(model::Command&& command, const Call& call);
   Async<model::Outcome> apply_behind_barrier(model::Command command, const Call& call);
   Status prepare(model::Command& command);
@@ -121,7 +121,7 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
   std::string leader_address() const;
   void on_commit(Index index, const state::Touched& touched, const state::Aftermath& aftermath);
   void tidy_in(Duration pause);
-  Async<model::Answer> query_here(model::Query query, model::Read read);
+  Async<model::Answer> query_here(model::Query&& query, model::Read&& read);
   Async<model::Answer> query_behind(Async<Unit> barrier, model::Query query, model::Read read,
                                     const Meta& meta);
   Async<model::Answer> query_with_authority(model::Query query, model::Read read, const Meta& meta);

@@ -152,7 +152,7 @@ Status Server::take_up(model::AclCommand& command, const Call& call) {
 }
 
 /// Asks first whether the caller may, and then for what he may see.
-Async<model::Answer> Server::query_for_caller(model::Query query, model::Read read) {
+Async<model::Answer> Server::query_for_caller(model::Query&& query, model::Read&& read) {
   if (!access_.options().enabled) {
     if (std::holds_alternative<model::GetIdentity>(query)) return auth::as_answer(nullptr);
     return acl_kind_of(query) ? acls_disabled() : query_here(std::move(query), std::move(read));
@@ -189,7 +189,8 @@ Async<model::Answer> Server::ask_primary(model::Query query, model::Read read) {
       });
 }
 
-Async<model::Answer> Server::query_if_permitted(acl::IdentityPtr who, model::Query query, model::Read read) {
+Async<model::Answer> Server::query_if_permitted(acl::IdentityPtr who, model::Query&& query,
+                                                model::Read&& read) {
   if (std::holds_alternative<model::GetIdentity>(query)) return auth::as_answer(std::move(who));
   if (const auto* instances = std::get_if<model::ListServiceInstances>(&query);
       instances != nullptr && instances->role == model::ServiceRole::kConnect &&
@@ -233,7 +234,7 @@ Async<model::Answer> Server::read_txn_as(acl::IdentityPtr who, model::ReadTxn tx
 }
 
 /// Who waits for long may not see the same any more when there is something to see.
-Async<model::Answer> Server::query_as(acl::IdentityPtr who, model::Query query, model::Read read) {
+Async<model::Answer> Server::query_as(acl::IdentityPtr who, model::Query&& query, model::Read&& read) {
   const std::uint64_t visibility = who->visibility;
   read.viewer = std::move(who);
   if (read.min_index == 0 || read.wait == kNoWait) return query_here(std::move(query), std::move(read));
