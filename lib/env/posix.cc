@@ -78,13 +78,15 @@ Status posix_error(std::string_view what, int error) {
 
 namespace {
 
+Duration read_clock(clockid_t clock) {
+  timespec now{};
+  ::clock_gettime(clock, &now);
+  return std::chrono::seconds(now.tv_sec) + std::chrono::nanoseconds(now.tv_nsec);
+}
+
 class SystemClock final : public Clock {
  public:
-  Duration monotonic() override {
-    timespec now{};
-    ::clock_gettime(CLOCK_BOOTTIME, &now);
-    return std::chrono::seconds(now.tv_sec) + std::chrono::nanoseconds(now.tv_nsec);
-  }
+  Duration monotonic() override { return read_clock(CLOCK_BOOTTIME); }
   std::chrono::system_clock::time_point wall() override { return std::chrono::system_clock::now(); }
 };
 
@@ -164,13 +166,14 @@ class PosixFile final : public File {
   void give_way() override {
     constexpr auto kLately = std::chrono::milliseconds(100);
     constexpr int kRestToWork = 3;
-    const auto now = std::chrono::steady_clock::now();
-    if (rested_ && now - last_sync_->load(std::memory_order_relaxed) < kLately)
-      std::this_thread::sleep_for(std::min<Duration>(kRestToWork * (now - *rested_), kLately));
-    rested_ = std::chrono::steady_clock::now();
+    // Waiting for a slow disk is no work: that leaves the processor to others as it is.
+    const Duration worked = read_clock(CLOCK_THREAD_CPUTIME_ID);
+    const Duration before = std::exchange(worked_, worked).value_or(worked);
+    if (std::chrono::steady_clock::now() - last_sync_->load(std::memory_order_relaxed) < kLately)
+      std::this_thread::sleep_for(std::min<Duration>(kRestToWork * (worked - before), kLately));
   }
   Status sync() override {
-    if (!rested_) last_sync_->store(std::chrono::steady_clock::now(), std::memory_order_relaxed);
+    if (!worked_) last_sync_->store(std::chrono::steady_clock::now(), std::memory_order_relaxed);
     return ::fdatasync(fd_.get()) == 0 ? Status() : posix_error("cannot sync " + path_, errno);
   }
   Status truncate(std::uint64_t size) override {
@@ -213,7 +216,7 @@ class PosixFile final : public File {
   const std::string path_;
   std::uint64_t size_;
   const std::shared_ptr<PosixFiles::Moment> last_sync_;
-  std::optional<std::chrono::steady_clock::time_point> rested_;  ///< until when; none: it does not give way
+  std::optional<Duration> worked_;  ///< the thread's processor time when it last gave way; none: it never did
 };
 
 }  // namespace
