@@ -55,6 +55,32 @@ TEST_CASE("an archive gives back what it was made of", "[raft][snapshot]") {
   }
 }
 
+TEST_CASE("only a large state gives way to others, and none in haste", "[raft][snapshot]") {
+  struct Counting final : env::File {
+    Status append(std::string_view) override { return {}; }
+    Status overwrite(std::uint64_t, std::string_view) override { return {}; }
+    Status sync() override { return {}; }
+    void give_way() override { ++rests; }
+    Status truncate(std::uint64_t) override { return {}; }
+    Status preallocate(std::uint64_t) override { return {}; }
+    Result<std::size_t> read(std::uint64_t, std::span<char>) const override { return std::size_t{0}; }
+    std::uint64_t size() const noexcept override { return 0; }
+    int rests = 0;
+  };
+  const std::string megabyte(std::size_t{1} << 20, 'x');
+  Counting file;
+  std::atomic<bool> haste = false;
+  const WriteState state = [&](const StateSink& sink) {
+    for (int written = 0; written < 70; ++written) {
+      haste = written >= 67;
+      if (!sink(megabyte)) return false;
+    }
+    return true;
+  };
+  REQUIRE(write_archive(file, at(1), kNow, state, haste).ok());
+  CHECK(file.rests == 3);
+}
+
 TEST_CASE("a damaged archive is refused", "[raft][snapshot]") {
   const std::string good = *make_archive(at(77), kNow, text(noise(3000)));
   for (std::size_t size = 0; size < good.size(); ++size) {
