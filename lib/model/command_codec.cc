@@ -606,20 +606,47 @@ bool read_operation_as(codec::MsgpackReader& reader, TxnOperations& out) {
   }
 }
 
-/// An operation is its one member that is there, called after its kind: {KV: {...}, Node: nil, ...}.
+/// Consul's servers put an intention of before 1.9 into a table that nobody reads any more. So all that
+/// counts is whether it makes its transaction fail.
+bool read_old_intention(codec::MsgpackReader& reader, bool& fails) {
+  std::string_view op;
+  std::string_view id;
+  const bool read = reader.each_member([&](std::string_view name) {
+    if (name == "Op") return reader.read(op);
+    if (name != "Intention") return reader.skip();
+    return reader.skip_nil() || reader.each_member([&](std::string_view field) {
+      return field == "ID" ? reader.read(id) : reader.skip();
+    });
+  });
+  constexpr std::size_t kUuidSize = 36;
+  fails = id.size() != kUuidSize || (op != "create" && op != "update" && op != "delete");
+  return read;
+}
+
+/// An operation is its one member that is there, called after its kind: {KV: {...}, Node: nil, ...}. Consul's
+/// leaders also log those with none, which fail, and those with several, of which the first kind counts.
 bool read_operation(codec::MsgpackReader& reader, TxnOperations& out) {
   constexpr std::array kReaders{read_operation_as<KvOperation>, read_operation_as<NodeOperation>,
                                 read_operation_as<ServiceOperation>, read_operation_as<CheckOperation>,
                                 read_operation_as<SessionOperation>};
   static_assert(kReaders.size() == std::size(kTxnKinds));
   const std::size_t before = out.size();
+  bool fails = true;
   const bool read = reader.each_member([&](std::string_view name) {
     if (reader.skip_nil()) return true;
-    const auto* kind = std::find(std::begin(kTxnKinds), std::end(kTxnKinds), name);
-    return kind != std::end(kTxnKinds) &&
-           kReaders[static_cast<std::size_t>(kind - std::begin(kTxnKinds))](reader, out);
+    if (name == "Intention") return read_old_intention(reader, fails);
+    const auto kind = static_cast<std::size_t>(std::find(std::begin(kTxnKinds), std::end(kTxnKinds), name) -
+                                               std::begin(kTxnKinds));
+    if (kind == kReaders.size()) return false;
+    if (out.size() > before) {
+      if (out.back().index() < kind) return reader.skip();
+      out.pop_back();
+    }
+    return kReaders[kind](reader, out);
   });
-  return read && out.size() == before + 1;
+  if (fails && out.size() == before)
+    std::get<KvOperation>(out.emplace_back(std::in_place_type<KvOperation>)).verb = Verb::kUnknown;
+  return read;
 }
 
 /// Not by a list of fields: there are many operations in a transaction, and each would be asked for every

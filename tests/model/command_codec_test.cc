@@ -202,7 +202,30 @@ TEST_CASE("Transactions survive the log", "[command]") {
   CHECK(std::get<CheckOperation>(back.operations[3]).verb == "explode");
   CHECK(round_trip(TxnCommand{}).operations.empty());
   CHECK(encode(command)[0] == '\x08');
-  CHECK(decode_command("\x08\x81\xa3Ops\x91\x80"s).status().code() == Code::kDataLoss);
+  CHECK(decode_command("\x08\x81\xa3Ops\x91\x81\xa3Odd\x80"s).status().code() == Code::kDataLoss);
+}
+
+TEST_CASE("Odd operations that Consul's leaders log mean what they mean there", "[command]") {
+  const auto read = [](const std::string& operation) {
+    const std::string entry = "\x08\x81\xa3Ops\x91" + operation;
+    const auto command = decode_command(entry);
+    REQUIRE(command.ok());
+    return std::get<TxnCommand>(*command).operations;
+  };
+  const auto fails = [&](const std::string& operation) {
+    return std::get<KvOperation>(read(operation).at(0)).verb == Verb::kUnknown;
+  };
+  CHECK(fails("\x80"));
+  const std::string intention =
+      "\x81\xa9Intention\x82\xa9Intention\x81\xa2ID\xd9\x24"
+      "11111111-1111-1111-1111-111111111111\xa2Op";
+  CHECK(read(intention + "\xa6update").empty());
+  CHECK(fails(intention + "\xa6upsert"));
+  for (const char* both : {"\x82\xa4Node\x80\xa7Session\x80", "\x82\xa7Session\x80\xa4Node\x80"}) {
+    const TxnOperations operations = read(both);
+    REQUIRE(operations.size() == 1);
+    CHECK(std::holds_alternative<NodeOperation>(operations[0]));
+  }
 }
 
 TEST_CASE("The log's form is Consul's type, and MessagePack with Consul's names", "[command]") {
