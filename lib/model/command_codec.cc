@@ -154,6 +154,16 @@ void describe(Archive& archive, R& logged) {
 constexpr std::array<std::string_view, 5> kConfigVerbNames{"upsert", "upsert-cas", "upsert-with-status-cas",
                                                            "delete", "delete-cas"};
 
+/// Consul's servers hold proxy-defaults against other entries by a `Protocol` beside `Config`.
+struct LoggedDefaults {
+  const ConfigEntry& entry;
+};
+template <class Archive>
+void describe(Archive& archive, const LoggedDefaults& logged) {
+  describe(archive, logged.entry);
+  archive.field("Protocol", default_protocol(logged.entry), {.omit_empty = true});
+}
+
 /// {Datacenter, Entry, Op}; of proxy-defaults the entry is a text that holds its map.
 struct LoggedEntry {
   const ConfigEntry& entry;
@@ -163,7 +173,7 @@ template <class Archive>
 void describe(Archive& archive, const LoggedEntry& logged) {
   archive.field("Datacenter", std::string_view());
   if (logged.entry.kind->name == kProxyDefaults) {
-    archive.field("Entry", codec::to_msgpack(logged.entry));
+    archive.field("Entry", codec::to_msgpack(LoggedDefaults{logged.entry}));
   } else {
     archive.field("Entry", logged.entry);
   }
@@ -480,7 +490,16 @@ Result<ConfigEntry> take_entry(std::string_view kind, codec::Value value, std::v
   std::size_t taken = 0;
   auto inner = codec::parse_msgpack(value.text(), taken);
   if (!inner.ok()) return damaged(inner.status().message());
-  return restore_config_entry(kind, inner->root(), unknown);
+  Result<ConfigEntry> entry = restore_config_entry(kind, inner->root(), unknown);
+  if (!entry.ok() || kind != kProxyDefaults || default_protocol(*entry).empty()) return entry;
+  // A `Protocol` that was left empty stays beside the entry's fields, for who decides whether it is written.
+  codec::Value name = inner->root().first();
+  for (std::size_t left = inner->root().size(); left > 0; --left, name = name.next().next()) {
+    if (name.text() != "Protocol" || !name.next().text().empty()) continue;
+    entry->content.as_object()->push_back({"Protocol", {}});
+    break;
+  }
+  return entry;
 }
 
 Result<Command> decode_config_entry(const LogEntry& entry) {

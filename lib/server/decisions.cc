@@ -126,6 +126,9 @@ Decision complete(model::ConfigEntryCommand& command, const Deciding& known) {
   }
   if (command.verb == ConfigVerb::kSetStatus) return to_the_log();  // the leader's own words
   auto entry = std::make_shared<ConfigEntry>(*command.entry);
+  // What Consul's agents leave empty is no part of the entry, and is filled in for the log.
+  if (entry->kind->name == model::kProxyDefaults && entry->content.find("Protocol") != nullptr)
+    entry->content.as_object()->pop_back();
   if (entry->kind->name == model::kServiceIntentions) {
     entry->edit().each("Sources", [](model::Editor source) {
       for (const std::string_view field : kNotToBeSet) {

@@ -331,6 +331,17 @@ void keep_status(ConfigVerb verb, ConfigEntry& entry, const ConfigEntryPtr& befo
   entry.edit().set(kStatus, status == nullptr ? hcl::Value() : *status);
 }
 
+/// Leaders of Consul 1.16.4 log proxy-defaults with an empty `Protocol`, and all its servers then hold them
+/// against other entries as if they named none. Who shares their log must come to the same end. Takes that
+/// mark, the last member, off the entry.
+ConfigEntryPtr as_judged(const std::shared_ptr<ConfigEntry>& entry) {
+  if (entry->kind->name != model::kProxyDefaults || entry->content.find("Protocol") == nullptr) return entry;
+  entry->content.as_object()->pop_back();
+  auto judged = std::make_shared<ConfigEntry>(*entry);
+  judged->edit().set("Config", hcl::Value());
+  return judged;
+}
+
 /// Instances of a terminating gateway carry the addresses of the services behind it.
 void update_gateway_addresses(Transaction& tx, const ConfigEntry& gateway, const ConfigEntryPtr& before) {
   if (tx.table<SystemMetadataTable>().find(kGatewayAddressesKey) == nullptr) return;
@@ -382,7 +393,8 @@ Result<bool> write_config_entry(Transaction& tx, const model::ConfigEntryCommand
   auto entry = std::make_shared<ConfigEntry>(wanted);
   entry->index = {before ? before->index.create : tx.index(), tx.index()};
   keep_status(command.verb, *entry, before);
-  if (Status status = check_config_graph(tx, *entry->kind, entry->name, entry, before); !status.ok())
+  if (Status status = check_config_graph(tx, *entry->kind, entry->name, as_judged(entry), before);
+      !status.ok())
     return status;
   tx.put<ConfigEntryTable>(key, ConfigEntryPtr(entry));
   touch(tx, *entry);

@@ -120,6 +120,31 @@ TEST_CASE("What other clusters are shown leads to nowhere else", "[config]") {
       R"("other.default.default.dc1")");
 }
 
+TEST_CASE("Defaults of proxies are judged by the protocol that their leader has logged", "[config]") {
+  Mesh mesh;
+  const auto apply = [&](const std::string& logged) {
+    const auto command = model::decode_command(logged);
+    REQUIRE(command.ok());
+    Transaction tx = mesh.store.begin(++mesh.last);
+    const bool written = write_config_entry(tx, std::get<model::ConfigEntryCommand>(*command)).ok();
+    if (written) tx.commit();
+    return written;
+  };
+  const model::ConfigEntryPtr defaults =
+      test::config_entry(R"({"Kind": "proxy-defaults", "Name": "global", "Config": {"protocol": "http"}})");
+  const std::string ours = model::encode(model::ConfigEntryCommand{ConfigVerb::kSet, defaults});
+  const std::string_view named = "\xa8Protocol\xa4http";
+  REQUIRE(ours.find(named) != std::string::npos);
+  std::string theirs = ours;  // an empty text of the same size
+  theirs.replace(ours.find(named), named.size(), std::string_view("\xa8Protocol\xdb\0\0\0\0", named.size()));
+
+  CHECK(apply(theirs));
+  CHECK(find_config_entry(mesh.store.snapshot(), model::kProxyDefaults, "global")->same_content(*defaults));
+  CHECK(mesh.write(R"({"Kind": "service-splitter", "Name": "web", "Splits": [{"Weight": 100}]})").empty());
+  CHECK_FALSE(apply(theirs));
+  CHECK(apply(ours));
+}
+
 TEST_CASE("Comparing writes win only with the latest index", "[config]") {
   Mesh mesh;
   CHECK(mesh.write(kHttpWeb, ConfigVerb::kSetIfIndex, 7) == "lost");
