@@ -572,7 +572,7 @@ std::vector<std::string> linked_services(const ConfigEntry& entry) {
       for (const Part& service : listener.records("Services")) add(service, "Name");
     }
   }
-  found.erase(entry.name);
+  if (entry.kind->name != kIngressGateway) found.erase(entry.name);  // a gateway is not its namesake
   return {found.begin(), found.end()};
 }
 

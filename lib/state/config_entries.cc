@@ -26,8 +26,28 @@ using model::checks::kAnyName;
 /// Chains are tried out for what they say, not for where they lead.
 constexpr std::string_view kAnyDatacenter = "dc1";
 
-bool is_routing(std::string_view kind) {
-  return kind == model::kServiceRouter || kind == model::kServiceSplitter || kind == model::kServiceResolver;
+/// In the order in which a request passes them.
+constexpr std::string_view kKindsOnTheWay[] = {model::kServiceRouter, model::kServiceSplitter,
+                                               model::kServiceResolver};
+
+/// How a resolver leads out of this datacenter; null if it does not.
+const char* way_out(const ConfigEntry& resolver) {
+  const Part redirect = resolver.root().record("Redirect");
+  if (redirect && redirect.has("Datacenter")) return "datacenter resolver redirect";
+  if (redirect && redirect.has("Peer")) return "peer resolver redirect";
+  for (const auto& [subset, failover] : resolver.root().record_map("Failover")) {
+    bool leaves = failover.has("Datacenters");
+    for (const Part& target : failover.records("Targets")) leaves = leaves || target.has("Datacenter");
+    if (leaves) return "datacenter failover";
+  }
+  return nullptr;
+}
+
+bool is_failover(const model::DiscoveryChain& chain, const std::string& target) {
+  for (const auto& [name, node] : chain.nodes) {
+    if (std::count(node.failover.begin(), node.failover.end(), target) != 0) return true;
+  }
+  return false;
 }
 
 bool has_permissions(const ConfigEntry& intentions) {
@@ -63,6 +83,7 @@ class Graph {
 
   /// Looks at all that the entry has to do with.
   Status check() {
+    if (kind_.name == model::kExportedServices) return check_exports();
     collect();
     for (const ConfigEntryPtr& ingress : ingresses_) {
       for (std::string& service : model::linked_services(*ingress)) {
@@ -70,7 +91,8 @@ class Graph {
       }
     }
     for (const ConfigEntryPtr& intentions : intentions_) {
-      if (has_permissions(*intentions)) services_.insert(intentions->name);
+      // Other chains cannot be wrong, and there may be thousands of them.
+      if (has_permissions(*intentions) || is_routed(intentions->name)) services_.insert(intentions->name);
     }
     for (const std::string& service : services_) {
       const auto chain = compile(service, find_);
@@ -93,52 +115,71 @@ class Graph {
     return model::compile_chain({service, std::string(kAnyDatacenter), "any.consul"}, find);
   }
 
-  /// Whether another cluster is shown a service.
+  bool is_routed(std::string_view service) const {
+    return find_(model::kServiceRouter, service) || find_(model::kServiceSplitter, service) ||
+           find_(model::kServiceResolver, service);
+  }
+
+  /// Whether another cluster is shown a service. `*` stands for those with a chain of their own, and for the
+  /// name of the entry if that is written.
   bool is_exported(std::string_view service) const {
     const ConfigEntryPtr exports = find_(model::kExportedServices, "default");
     if (!exports) return false;
-    const std::vector<Part> services = exports->root().records("Services");
-    return std::any_of(services.begin(), services.end(), [&](const Part& one) {
-      const std::vector<Part> consumers = one.records("Consumers");
-      const bool to_peer = std::any_of(consumers.begin(), consumers.end(),
-                                       [](const Part& consumer) { return consumer.has("Peer"); });
-      return to_peer && (one.text("Name") == service || one.text("Name") == kAnyName);
-    });
-  }
-
-  /// Other clusters reach what is here only, and know whom they speak to by what they were told.
-  Status check_exported(const std::string& service, const model::DiscoveryChain& chain) const {
-    const std::string exported = "peer exported service " + base::go_quote(service);
-    for (const auto& [name, node] : chain.nodes) {
-      if (node.type != "resolver") continue;
-      const ConfigEntryPtr resolver = find_(model::kServiceResolver, chain.targets.at(node.target).service);
-      if (!resolver) continue;
-      for (const auto& [subset, failover] : resolver->root().record_map("Failover")) {
-        const std::vector<Part> targets = failover.records("Targets");
-        if (failover.has("Datacenters") ||
-            std::any_of(targets.begin(), targets.end(),
-                        [](const Part& target) { return target.has("Datacenter"); }))
-          return refused(exported + " contains cross-datacenter failover");
+    const bool among_all = lower(service) == name_ ? wanted_ != nullptr : is_routed(service);
+    for (const Part& one : exports->root().records("Services")) {
+      if (one.text("Name") != service && !(among_all && one.text("Name") == kAnyName)) continue;
+      for (const Part& consumer : one.records("Consumers")) {
+        if (consumer.has("Peer")) return true;
       }
     }
-    const ConfigEntryPtr own = find_(model::kServiceResolver, service);
-    const Part redirect = own ? own->root().record("Redirect") : Part();
-    if (redirect && redirect.has("Datacenter"))
-      return refused(exported + " contains cross-datacenter resolver redirect");
-    if (redirect && redirect.has("Peer")) return refused(exported + " contains cross-peer resolver redirect");
-    if (model::is_http_like(chain.protocol) || kind_.name == model::kExportedServices) return {};
+    return false;
+  }
+
+  /// Chains are not compiled for this: one that is broken does not keep its service from being shown.
+  Status check_exports() {
+    collect_routed();
+    for (const std::string& service : services_) {
+      if (!is_exported(service)) continue;
+      if (Status status = check_stays_here(service); !status.ok()) return status;
+    }
+    return {};
+  }
+
+  /// Other clusters reach what is here only. All resolvers count that entries name on the way, used or not.
+  Status check_stays_here(const std::string& service) const {
+    std::set<std::string> seen{service};
+    std::vector<std::string> names{service};
+    for (const std::string_view kind : kKindsOnTheWay) {
+      for (std::size_t at = 0; at < (kind == model::kServiceRouter ? 1 : names.size()); ++at) {
+        const ConfigEntryPtr entry = find_(kind, names[at]);
+        if (!entry) continue;
+        if (const char* const way = kind == model::kServiceResolver ? way_out(*entry) : nullptr)
+          return refused("peer exported service " + base::go_quote(service) + " contains cross-" + way);
+        for (const std::string& linked : model::linked_services(*entry)) {
+          if (seen.insert(linked).second) names.push_back(linked);
+        }
+      }
+    }
+    return {};
+  }
+
+  /// Other clusters know whom they speak to by what they were told.
+  Status check_exported(const std::string& service, const model::DiscoveryChain& chain) const {
+    if (Status status = check_stays_here(service); !status.ok()) return status;
+    if (model::is_http_like(chain.protocol)) return {};
     const auto before = compile(service, [this](std::string_view kind, std::string_view name) {
       return find_config_entry(tx_, kind, name);
     });
     if (!before.ok()) return before.status();
     for (const auto& one : chain.targets) {
       const bool known = std::any_of(before->targets.begin(), before->targets.end(), [&](const auto& old) {
-        return old.second.service == one.second.service && old.second.datacenter == one.second.datacenter;
+        return old.second.service == one.second.service && old.second.datacenter == one.second.datacenter &&
+               !is_failover(*before, old.first);
       });
-      if (!known) {
-        return refused(exported + " uses protocol=" + base::go_quote(chain.protocol) +
-                       " and cannot introduce new discovery chain targets like " + base::go_quote(one.first));
-      }
+      if (known || is_failover(chain, one.first)) continue;
+      return refused("peer exported service " + base::go_quote(service) +
+                     " uses protocol=" + base::go_quote(chain.protocol) +
+                     " and cannot introduce new discovery chain targets like " + base::go_quote(one.first));
     }
     return {};
   }
@@ -152,24 +193,23 @@ class Graph {
     return entries;
   }
 
+  void collect_routed() {
+    for (const std::string_view kind : kKindsOnTheWay) {
+      for (const ConfigEntryPtr& entry : entries_of(kind)) services_.insert(entry->name);
+    }
+  }
+
   void collect() {
-    if (kind_.name == model::kExportedServices) {
-      if (!wanted_) return;
-      for (const Part& service : wanted_->root().records("Services")) {
-        if (service.text("Name") != kAnyName) services_.emplace(service.text("Name"));
-      }
-    } else if (kind_.name == model::kServiceIntentions) {
+    if (kind_.name == model::kServiceIntentions) {
       if (wanted_) intentions_.push_back(wanted_);
     } else if (kind_.name == model::kIngressGateway) {
       if (wanted_) ingresses_.push_back(wanted_);
     } else if (kind_.name == model::kProxyDefaults) {
-      for (const std::string_view kind :
-           {model::kServiceRouter, model::kServiceSplitter, model::kServiceResolver}) {
-        for (const ConfigEntryPtr& entry : entries_of(kind)) services_.insert(entry->name);
-      }
+      collect_routed();
       ingresses_ = entries_of(model::kIngressGateway);
       intentions_ = entries_of(model::kServiceIntentions);
-    } else if (kind_.name == model::kServiceDefaults || is_routing(kind_.name)) {
+    } else if (kind_.name != model::kMesh) {
+      // Also for kinds that have no part in chains: Consul's servers refuse them beside a broken one.
       const std::string own(wanted_ ? wanted_->name : name_);
       services_.insert(own);
       intentions_ = entries_of(model::kServiceIntentions);

@@ -120,6 +120,44 @@ TEST_CASE("What other clusters are shown leads to nowhere else", "[config]") {
       R"("other.default.default.dc1")");
 }
 
+TEST_CASE("What other clusters are shown may fail over here, and is followed to its end", "[config]") {
+  Mesh mesh;
+  const std::string_view all = R"({"Kind": "exported-services", "Name": "default",
+                                   "Services": [{"Name": "*", "Consumers": [{"Peer": "east"}]}]})";
+  CHECK(mesh.write(all).empty());
+  CHECK(mesh.write(R"({"Kind": "service-resolver", "Name": "web", "Failover": {"*": {"Service": "db"}}})")
+            .empty());
+  CHECK(mesh.write(all, ConfigVerb::kDelete).empty());
+  CHECK(
+      mesh.write(R"({"Kind": "service-resolver", "Name": "db", "Redirect": {"Datacenter": "dc2"}})").empty());
+  CHECK_FALSE(mesh.write(all).empty());
+  CHECK(mesh.write(R"({"Kind": "exported-services", "Name": "default",
+                       "Services": [{"Name": "web", "Consumers": [{"Peer": "east"}]}]})") ==
+        R"(peer exported service "web" contains cross-datacenter resolver redirect)");
+}
+
+TEST_CASE("Beside a broken chain the same entries are refused as by Consul's servers", "[config]") {
+  Mesh mesh;
+  CHECK(mesh.write(R"({"Kind": "service-resolver", "Name": "web", "Failover": {"*": {"Service": "api"}}})")
+            .empty());
+  CHECK(mesh.write(R"({"Kind": "service-resolver", "Name": "api", "Redirect": {"Service": "db"}})").empty());
+  mesh.change([](Transaction& tx) { put_back(tx, test::config_entry(kHttpWeb)); });
+  CHECK_FALSE(mesh.write(R"({"Kind": "service-intentions", "Name": "web",
+                             "Sources": [{"Name": "*", "Action": "deny"}]})")
+                  .empty());
+  CHECK_FALSE(mesh.write(R"({"Kind": "terminating-gateway", "Name": "web"})").empty());
+  CHECK(mesh.write(R"({"Kind": "exported-services", "Name": "default",
+                       "Services": [{"Name": "web", "Consumers": [{"Peer": "east"}]}]})")
+            .empty());
+}
+
+TEST_CASE("An ingress gateway is held against a service of its own name", "[config]") {
+  CHECK_FALSE(Mesh()
+                  .write(R"({"Kind": "ingress-gateway", "Name": "web",
+      "Listeners": [{"Port": 80, "Protocol": "http", "Services": [{"Name": "web"}]}]})")
+                  .empty());
+}
+
 TEST_CASE("Defaults of proxies are judged by the protocol that their leader has logged", "[config]") {
   Mesh mesh;
   const auto apply = [&](const std::string& logged) {
