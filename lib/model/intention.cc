@@ -67,7 +67,8 @@ Intentions intentions_of(const ConfigEntry& entry) {
 
 void sort_by_precedence(Intentions& intentions) {
   const auto rank = [](const IntentionPtr& one) {
-    return std::tuple(-one->precedence, std::string_view(one->destination), std::string_view(one->source));
+    return std::tuple(-one->precedence, std::string_view(one->source_peer), std::string_view(one->source),
+                      std::string_view(one->destination));
   };
   std::stable_sort(intentions.begin(), intentions.end(),
                    [&](const IntentionPtr& a, const IntentionPtr& b) { return rank(a) < rank(b); });

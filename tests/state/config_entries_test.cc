@@ -311,6 +311,20 @@ TEST_CASE("An address that is set by hand belongs to one service", "[config]") {
   CHECK(find_virtual_address(mesh.store.snapshot(), "web")->manual == std::vector<std::string>{"10.77.0.1"});
 }
 
+TEST_CASE("Intentions of one precedence are listed by their sources", "[intention]") {
+  Mesh mesh;
+  CHECK(
+      mesh.write(
+              R"({"Kind": "service-intentions", "Name": "a", "Sources": [{"Name": "z", "Action": "deny"}]})")
+          .empty());
+  CHECK(
+      mesh.write(
+              R"({"Kind": "service-intentions", "Name": "b", "Sources": [{"Name": "y", "Action": "deny"}]})")
+          .empty());
+  const auto found = read(model::ListIntentions{}, mesh.store.snapshot());
+  CHECK(std::get<model::Intentions>(found.value).at(0)->source == "y");
+}
+
 TEST_CASE("The most exact intention decides", "[intention]") {
   Mesh mesh;
   CHECK(mesh.write(R"({"Kind": "service-intentions", "Name": "db",
