@@ -154,6 +154,8 @@ Result<ConfigEntry> restore_config_entry(std::string_view kind, codec::Value bod
     return Status(Code::kDataLoss, std::string(status.message()));
   // Consul's servers keep there what `Config` says, and work it out anew when they apply the entry.
   if (kind == kProxyDefaults) std::erase(unknown, "Protocol");
+  if (kind == kBoundApiGateway && !entry.root().has("Services"))  // they show none as an empty map
+    entry.edit().set("Services", hcl::Value(hcl::Value::Object()));
   entry.hash = number_in(body, kHash);  // other servers make others, and all must show the same
   return entry;
 }

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <bit>
 #include <cassert>
+#include <cmath>
 #include <concepts>
 #include <cstdint>
 #include <cstdlib>
@@ -322,6 +323,9 @@ class ContentReader {
     double real = 0;
     if (source.is_number()) {
       real = source.to_real().value_or(0);
+      // Consul's servers and agents send hundredths in 32 bits: 33.33 must not become 33.33000183105469.
+      const double meant = std::round(real * 100) / 100;
+      if (std::abs(meant) <= 100 && static_cast<double>(static_cast<float>(meant)) == real) real = meant;
     } else if (source.kind() == codec::Kind::kBool) {
       real = source.truth() ? 1 : 0;
     } else if (source.kind() != codec::Kind::kString) {

@@ -368,7 +368,9 @@ void keep_status(ConfigVerb verb, ConfigEntry& entry, const ConfigEntryPtr& befo
   constexpr std::string_view kStatus = "Status";
   if (verb == ConfigVerb::kSetStatus || entry.kind->shape->find(kStatus) == nullptr) return;
   const hcl::Value* const status = before ? before->root().find(kStatus) : nullptr;
+  const std::uint64_t hash = entry.hash != 0 ? entry.hash : model::hash_of(entry.root());
   entry.edit().set(kStatus, status == nullptr ? hcl::Value() : *status);
+  entry.hash = hash;  // that of what was written, as on Consul's servers
 }
 
 /// Leaders of Consul 1.16.4 log proxy-defaults with an empty `Protocol`, and all its servers then hold them

@@ -6,6 +6,7 @@
 #include <catch2/catch.hpp>
 
 #include "lib/codec/json_writer.h"
+#include "lib/codec/record_reader.h"
 #include "lib/model/command.h"
 #include "lib/model/intention.h"
 #include "tests/support/config_entries.h"
@@ -109,6 +110,20 @@ TEST_CASE("Configuration entries of all kinds survive the log", "[config]") {
   CHECK(codec::to_json(*command.entry) == codec::to_json(*entry));
   CHECK(command.entry->same_content(*entry));  // so that writing the same again changes nothing
   CHECK(ignored.empty());
+}
+
+TEST_CASE("Entries from Consul's log are shown as its servers show them", "[config]") {
+  const auto shown = [](std::string_view kind, std::string_view json) {
+    auto tree = codec::parse_json(json);
+    std::vector<std::string> unknown;
+    const auto entry = restore_config_entry(kind, tree->root(), unknown);
+    REQUIRE(entry.ok());
+    return codec::to_json(*entry);
+  };
+  CHECK_THAT(shown(kServiceSplitter, R"({"Name": "web", "Splits": [{"Weight": 33.330001831054688}]})"),
+             Catch::Contains(R"("Weight":33.33})"));
+  CHECK_THAT(shown(kBoundApiGateway, R"({"Name": "gw", "Services": null})"),
+             Catch::Contains(R"("Services":{})"));
 }
 
 }  // namespace

@@ -183,6 +183,14 @@ TEST_CASE("Defaults of proxies are judged by the protocol that their leader has 
   CHECK(apply(ours));
 }
 
+TEST_CASE("An entry that keeps its status has the hash of what was written", "[config]") {
+  Mesh mesh;
+  const std::string_view route = R"({"Kind": "tcp-route", "Name": "t", "Services": [{"Name": "a"}]})";
+  CHECK(mesh.write(route).empty());
+  CHECK(find_config_entry(mesh.store.snapshot(), model::kTcpRoute, "t")->hash ==
+        model::hash_of(test::config_entry(route)->root()));
+}
+
 TEST_CASE("Comparing writes win only with the latest index", "[config]") {
   Mesh mesh;
   CHECK(mesh.write(kHttpWeb, ConfigVerb::kSetIfIndex, 7) == "lost");
