@@ -441,12 +441,26 @@ std::optional<int> number(std::string_view digits) {
   return value;
 }
 
-/// ".123Z" or "Z" in nanoseconds.
+/// Takes "Z" or "+02:00" from the end of `text`: how many minutes its clocks are ahead of UTC.
+std::optional<int> take_zone_offset(std::string_view& text) {
+  constexpr std::size_t kOffsetSize = 6;
+  if (text.ends_with('Z')) {
+    text.remove_suffix(1);
+    return 0;
+  }
+  if (text.size() < kOffsetSize) return std::nullopt;
+  const std::string_view zone = text.substr(text.size() - kOffsetSize);
+  text.remove_suffix(kOffsetSize);
+  const auto hours = number(zone.substr(1, 2)), minutes = number(zone.substr(4, 2));
+  if ((zone[0] != '+' && zone[0] != '-') || zone[3] != ':' || !hours || !minutes) return std::nullopt;
+  return (zone[0] == '-' ? -1 : 1) * (*hours * 60 + *minutes);
+}
+
+/// ".123" or nothing, in nanoseconds.
 std::optional<std::uint32_t> fraction(std::string_view text) {
-  if (text == "Z") return 0;
-  if (text.size() < 3 || text.size() > kNanosecondDigits + 2 || text[0] != '.' || text.back() != 'Z')
-    return std::nullopt;
-  std::string digits(text.substr(1, text.size() - 2));
+  if (text.empty()) return 0;
+  if (text.size() < 2 || text.size() > kNanosecondDigits + 1 || text[0] != '.') return std::nullopt;
+  std::string digits(text.substr(1));
   digits.resize(kNanosecondDigits, '0');
   const auto value = number(digits);
   if (!value) return std::nullopt;
@@ -465,13 +479,15 @@ std::string to_go_time(std::string_view rfc3339) {
     const auto part = [&](std::size_t at, std::size_t size) { return number(rfc3339.substr(at, size)); };
     const auto year = part(0, 4), month = part(5, 2), day = part(8, 2);
     const auto hour = part(11, 2), minute = part(14, 2), second = part(17, 2);
-    const auto rest = fraction(rfc3339.substr(kForm.size()));
-    if (year && month && day && hour && minute && second && rest) {
+    std::string_view tail = rfc3339.substr(kForm.size());
+    const auto ahead = take_zone_offset(tail);
+    const auto rest = fraction(tail);
+    if (year && month && day && hour && minute && second && ahead && rest) {
       const std::chrono::year_month_day date(std::chrono::year(*year),
                                              std::chrono::month(static_cast<unsigned>(*month)),
                                              std::chrono::day(static_cast<unsigned>(*day)));
       const auto moment = std::chrono::sys_days(date) + std::chrono::hours(*hour) +
-                          std::chrono::minutes(*minute) + std::chrono::seconds(*second);
+                          std::chrono::minutes(*minute - *ahead) + std::chrono::seconds(*second);
       seconds =
           std::chrono::duration_cast<std::chrono::seconds>(moment.time_since_epoch()).count() + kUnixEpoch;
       nanoseconds = *rest;
@@ -547,8 +563,9 @@ std::optional<nanoseconds> parse_timestamp(std::string_view text) {
   const std::string bytes = to_go_time(text);
   const std::string_view view = bytes;
   const std::uint64_t whole = take_big_endian(view.substr(kSecondsAt, kNanosecondsAt - kSecondsAt));
-  if (whole == 0) return std::nullopt;  // the zero time
-  return seconds(static_cast<std::int64_t>(whole) - kEpoch) +
+  if (whole == 0) return std::nullopt;               // the zero time
+  constexpr std::int64_t kFarthest = 9'000'000'000;  // seconds; not many more can be counted in nanoseconds
+  return seconds(std::clamp(static_cast<std::int64_t>(whole) - kEpoch, -kFarthest, kFarthest)) +
          nanoseconds(take_big_endian(view.substr(kNanosecondsAt, kZoneAt - kNanosecondsAt)));
 }
 

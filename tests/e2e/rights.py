@@ -331,6 +331,9 @@ def check_tokens(folder, ports):
         token = json.loads(agent.ask("PUT", "/v1/acl/bootstrap")[2])["SecretID"]
         expect("the right one does, once", agent.ask("PUT", "/v1/acl/bootstrap")[0] == 403)
         check_kubernetes(agent, token, folder)
+        made = ask(agent, token, "PUT", "/v1/acl/token", '{"ExpirationTime": "2100-01-01T02:00:00+02:00"}')[1]
+        expect("a token ends in any time zone", json.loads(made).get("ExpirationTime") == "2100-01-01T00:00:00Z")
+        expect("an end that is no time is refused", ask(agent, token, "PUT", "/v1/acl/token", '{"ExpirationTime": "2100-01-01"}')[0] == 400)
 
         expect("a service without a token is not registered", agent.read(f"/v1/catalog/service/own?token={token}") == [])
         ask(agent, token, "PUT", "/v1/agent/token/config_file_service_registration", json.dumps({"Token": token}))

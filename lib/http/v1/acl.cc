@@ -233,6 +233,13 @@ void set(Request& request, Reply reply, bool creates) {
   constexpr AclKind kKind = model::kAclKind<Record>;
   auto record = std::make_shared<Record>();
   if (!read_acl_body(request, reply, std::string(wording(kKind).body) + " decoding failed", *record)) return;
+  if constexpr (kKind == AclKind::kToken) {
+    // Further on, what is no moment counts as none: the token would be good for ever.
+    const std::string& end = record->expires_at;
+    if (!end.empty() && end != "0001-01-01T00:00:00Z" && !base::parse_timestamp(end))
+      return std::move(reply).text(400,
+                                   "Token decoding failed: ExpirationTime is not as RFC 3339 writes times");
+  }
   std::string& key = key_of(*record);
   const bool names_itself = kKind == AclKind::kAuthMethod && request.tail.empty();
   if (kKind == AclKind::kPolicy && creates && !key.empty())
