@@ -156,6 +156,13 @@ Status check_mutual_tls(const Part& entry) {
                 R"(. Must be one of "", "strict", or "permissive".)");
 }
 
+/// Nobody here looks into such a field, but Consul's servers end at anything but a map in their log.
+Status require_map(const Part& record, std::string_view field) {
+  const hcl::Value* const value = record.find(field);
+  return value == nullptr || value->as_object() != nullptr ? Status()
+                                                           : refuse(std::string(field) + " must be a map");
+}
+
 Status check_extensions(const Part& entry) {
   Mistakes mistakes;
   const std::vector<Part> extensions = entry.records("EnvoyExtensions");
@@ -169,6 +176,7 @@ Status check_extensions(const Part& entry) {
       mistakes.add(where + "[" + std::string(name) + "]: name " + base::go_quote(name) +
                    " is not a built-in extension");
     }
+    mistakes.add(require_map(extensions[at], "Arguments"));
   }
   return mistakes.status();
 }
@@ -301,6 +309,7 @@ Status proxy_defaults(ConfigEntry& entry) {
     return refuse("invalid name (" + base::go_quote(entry.name) + "), only " +
                   base::go_quote(entry.kind->only_name) + " is supported");
   }
+  if (Status status = require_map(root, "Config"); !status.ok()) return status;
   return first_of([&] { return check_access_logs(root.record("AccessLogs")); },
                   [&] { return check_meta(root); }, [&] { return check_extensions(root); },
                   [&] { return check_failover_policy(root.record("FailoverPolicy")); },
@@ -542,6 +551,10 @@ Status check_load_balancer(const Part& balancer) {
   const std::string incompatible = " specified for incompatible load balancing policy " + quoted;
   if (policy != "ring_hash" && balancer.has("RingHashConfig"))
     return refuse("Bad LoadBalancer configuration. RingHashConfig" + incompatible);
+  // Consul's servers end at a negative one in their log.
+  if (const Part ring = balancer.record("RingHashConfig");
+      ring.integer("MinimumRingSize") < 0 || ring.integer("MaximumRingSize") < 0)
+    return refuse("Bad LoadBalancer configuration. The size of a ring cannot be negative");
   if (policy != "least_request" && balancer.has("LeastRequestConfig"))
     return refuse("Bad LoadBalancer configuration. LeastRequestConfig" + incompatible);
   const std::vector<Part> policies = balancer.records("HashPolicies");

@@ -164,7 +164,7 @@ Status terminating_gateway(ConfigEntry& entry) {
         count_set(service, {"CAFile", "CertFile", "KeyFile"}) < 3)
       return refuse(where + " must have a CertFile, CAFile, and KeyFile specified for TLS origination");
   }
-  return {};
+  return entry.name.empty() ? refuse("serviceName is required") : Status();
 }
 
 // --- api-gateway and its routes

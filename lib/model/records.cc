@@ -248,6 +248,14 @@ Status validate_service(const ServiceInstance& service) {
              service.kind == "ingress-gateway" || service.kind == "api-gateway") {
     check_gateway(service, proxy, errors);
   }
+  // Nobody here looks into these, but Consul's servers end at anything but a map in their log.
+  const auto is_map = [](const codec::Opaque& value) {
+    return value.empty() || value.json.starts_with('{') || value.json == "null";
+  };
+  bool all_maps = is_map(proxy.config);
+  for (const Upstream& upstream : proxy.upstreams) all_maps &= is_map(upstream.config);
+  for (const EnvoyExtension& extension : proxy.envoy_extensions) all_maps &= is_map(extension.arguments);
+  if (!all_maps) errors.emplace_back("Config and Arguments of a proxy must be maps");
   if (service.connect.native && !listens(service)) {
     errors.emplace_back("Port or SocketPath must be set for a Connect native service.");
   }
@@ -312,6 +320,12 @@ Status complete_service(ServiceInstance& service) {
 void complete_check(HealthCheck& check) {
   if (check.check_id.empty()) check.check_id = check.name;
   if (check.status.empty()) check.status = kCritical;
+  // A size that means nothing counts as not given: Consul's servers end at a negative one in their log.
+  if (check.definition != nullptr && check.definition->output_max_size < 0) {
+    auto definition = std::make_shared<CheckDefinition>(*check.definition);
+    definition->output_max_size = 0;
+    check.definition = std::move(definition);
+  }
 }
 
 Status refuse_zero_bytes(std::initializer_list<std::string_view> names) {

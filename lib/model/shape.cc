@@ -16,6 +16,7 @@
 #include "lib/base/go_format.h"
 #include "lib/base/strings.h"
 #include "lib/codec/msgpack.h"
+#include "lib/codec/record_reader.h"
 
 namespace discovery::model {
 namespace {
@@ -79,6 +80,22 @@ hcl::Value take_any(codec::Value source) {
   if (real == static_cast<double>(static_cast<std::int64_t>(std::clamp(real, -kExact, kExact))))
     return make_integer(static_cast<std::int64_t>(real));
   return hcl::Value(hcl::Value::Data(real));
+}
+
+/// As Consul takes a number for 32 bits without a sign. Its servers end at a negative one in their log.
+std::int64_t wrap_unsigned(std::int64_t number) { return static_cast<std::uint32_t>(number); }
+
+/// A list of objects, which is what HCL's blocks are in JSON, as one object. Anything else as it is.
+hcl::Value join_blocks(hcl::Value value) {
+  if (value.as_list() == nullptr) return value;
+  hcl::Value::Object joined;
+  for (const hcl::Value& block : *value.as_list()) {
+    if (block.as_object() == nullptr) return value;
+    joined.insert(joined.end(), block.as_object()->begin(), block.as_object()->end());
+  }
+  // Read anew, the members are in order, and each is there once.
+  auto tree = codec::parse_json(hcl::to_json(hcl::Value(std::move(joined))));
+  return tree.ok() ? take_any(tree->root()) : value;
 }
 
 /// The kind of a value in Go's words.
@@ -193,8 +210,10 @@ class ContentReader {
         });
       case Type::kBool:
         return hcl::Value(hcl::Value::Data(read_bool(source, path)));
-      case Type::kInteger:
-        return make_integer(read_integer(source, path));
+      case Type::kInteger: {
+        const std::int64_t number = read_integer(source, path);
+        return make_integer(field.narrow ? wrap_unsigned(number) : number);
+      }
       case Type::kReal:
         return read_real(source, path);
       case Type::kDuration:
@@ -206,9 +225,10 @@ class ContentReader {
         });
       case Type::kIntegers:
         return read_list(source, path, [this](codec::Value element, const std::string& at) {
-          return make_integer(read_integer(element, at));
+          return make_integer(wrap_unsigned(read_integer(element, at)));
         });
       case Type::kAny:
+        return field.newer ? take_any(source) : join_blocks(take_any(source));
       case Type::kByService:
         return take_any(source);
       case Type::kRecord:

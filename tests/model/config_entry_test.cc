@@ -57,6 +57,29 @@ TEST_CASE("Each kind of configuration entry is checked", "[config]") {
   CHECK(refusal(json) == wrong);
 }
 
+TEST_CASE("A configuration entry holds nothing that Consul's servers could not apply", "[config]") {
+  const auto shows = [](std::string_view json, std::string_view part) {
+    return codec::to_json(*test::config_entry(json)).find(part) != std::string::npos;
+  };
+  CHECK(shows(R"({"Kind": "service-router", "Name": "s",
+                  "Routes": [{"Destination": {"NumRetries": -1, "RetryOnStatusCodes": [-2]}}]})",
+              R"("NumRetries":4294967295,"RetryOnStatusCodes":[4294967294])"));
+  CHECK(shows(R"({"Kind": "proxy-defaults", "Config": [{"b": 1, "a": 1}, {"b": 2}]})",
+              R"("Config":{"a":1,"b":2})"));
+  const auto [json, wrong] = GENERATE(table<std::string_view, std::string_view>(
+      {{R"({"Kind": "proxy-defaults", "Config": [1]})", "Config must be a map"},
+       {R"({"Kind": "proxy-defaults", "EnvoyExtensions": [{"Name": "builtin/lua", "Arguments": 7}]})",
+        "Arguments must be a map"},
+       {R"({"Kind": "service-defaults", "Name": "s",
+            "UpstreamConfig": {"Defaults": {"PassiveHealthCheck": {"MaxEjectionPercent": -1}}}})",
+        "must be a percentage"},
+       {R"({"Kind": "service-resolver", "Name": "s",
+            "LoadBalancer": {"Policy": "ring_hash", "RingHashConfig": {"MinimumRingSize": -1}}})",
+        "cannot be negative"},
+       {R"({"Kind": "terminating-gateway"})", "serviceName is required"}}));
+  CHECK(refusal(json).find(wrong) != std::string::npos);
+}
+
 TEST_CASE("An intention with an empty list of permissions has none", "[config]") {
   Intention intention;
   intention.permissions.json = "[]";

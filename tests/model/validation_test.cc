@@ -93,6 +93,25 @@ TEST_CASE("A proxy exposes each path once, on a port of its own", "[validation]"
         "\t* expose.paths: invalid listener port: 70000\n\n");
 }
 
+TEST_CASE("A registration holds nothing that Consul's servers could not apply", "[validation]") {
+  auto proxy = to("web");
+  proxy.upstreams = {upstream("a", 1)};
+  proxy.envoy_extensions.emplace_back();
+  for (codec::Opaque* value :
+       {&proxy.config, &proxy.upstreams[0].config, &proxy.envoy_extensions[0].arguments}) {
+    value->json = "[1]";
+    CHECK_FALSE(validate_service(proxy_for(proxy)).ok());
+    value->json = R"({"a":[1]})";
+    CHECK(validate_service(proxy_for(proxy)).ok());
+  }
+  CheckDefinition definition;
+  definition.output_max_size = -1;
+  HealthCheck check;
+  check.definition = std::make_shared<const CheckDefinition>(definition);
+  complete_check(check);
+  CHECK(check.definition->output_max_size == 0);
+}
+
 TEST_CASE("A gateway stands for no single service", "[validation]") {
   auto proxy = to("web");
   proxy.local_service_port = 1;
