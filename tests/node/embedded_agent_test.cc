@@ -114,6 +114,21 @@ TEST_CASE("a node keeps its id in its data directory", "[api]") {
   REQUIRE(agent.status().message().find("node-id") != std::string_view::npos);
 }
 
+TEST_CASE("a server does not begin anew where Consul has kept its log", "[api]") {
+  const Folder folder;
+  const std::string name = GENERATE(as<std::string>{}, "raft.db", "wal/wal-meta.db");
+  const std::filesystem::path log = folder.path / "raft" / name;
+  std::filesystem::create_directories(log.parent_path());
+  std::ofstream(log) << "entries";
+  agent::Config config = config_on_any_port();
+  config.dev_mode = false;
+  config.server = true;
+  config.data_dir = folder.path.string();
+  const auto agent = EmbeddedAgent::start(config, {});
+  REQUIRE(agent.status().code() == Code::kFailedPrecondition);
+  CHECK(agent.status().message().find("the log of a Consul server") != std::string_view::npos);
+}
+
 TEST_CASE("an agent serves a Unix socket", "[api]") {
   const Folder folder;
   agent::Config config = config_on_any_port();
