@@ -131,15 +131,20 @@ class Service::Caller : public std::enable_shared_from_this<Caller> {
       read.call.stop = stop_.get_token();
     }
     std::string().swap(message_);
+    const bool has_token = !read.call.token.empty();
     service_.backend_.query(std::move(question->query), std::move(read))
-        .then([weak = weak_from_this(), method = &method,
+        .then([weak = weak_from_this(), method = &method, has_token,
                showing = std::move(showing)](const Result<model::Answer>& answered) {
           const auto self = weak.lock();
           if (!self || self->ended_) return;
           if (!answered.ok()) return self->fail(answered.status());
           if (!method->missing.empty() && model::value_rows(answered->value()) == 0)
             return self->fail({Code::kNotFound, std::string(method->missing)});
-          self->show(*method, *answered, showing);
+          if (has_token || !answered->shared->filtered()) return self->show(*method, *answered, showing);
+          // Strangers are not told that there is more, and Consul's agents pass on what they are told.
+          model::Answer masked = *answered;
+          masked.shared = std::make_shared<const model::SharedAnswer>(answered->value());
+          self->show(*method, masked, showing);
         });
   }
 

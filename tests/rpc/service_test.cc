@@ -246,6 +246,44 @@ TEST_CASE("Failures have Consul's texts, and our codes", "[rpc][service]") {
   CHECK(stats->find("LastTerm\x07") != std::string::npos);
 }
 
+TEST_CASE("Only who has shown a token is told that something is left out", "[rpc][service]") {
+  Calls calls;
+  env::SimEnv& machine = calls.world.machine;
+  server::ServerOptions options;
+  options.node.name = "closed";
+  options.node.address = "10.0.0.1";
+  options.node.datacenter = "dc1";
+  options.acl = {.enabled = true, .default_allow = false};
+  server::Server closed(machine, std::move(options), server::World::in_memory(machine));
+  REQUIRE(closed.start().ok());
+  const auto make_token = [&](model::AclChange change, const std::string& by) {
+    const auto made = calls.wait(closed.apply(
+        model::AclCommand{std::make_shared<const model::AclChange>(std::move(change))}, {.token = by}));
+    REQUIRE(made.ok());
+    return std::get<model::AclTokenPtr>(std::get<model::AclRecords>(made->details->value()).at(0))->secret;
+  };
+  const std::string root = make_token({.verb = model::AclVerb::kBootstrap}, "unknown");
+  const std::string powerless = make_token(
+      {.kind = model::AclKind::kToken, .records = {std::make_shared<const model::AclToken>()}}, root);
+  model::RegisterCommand node;
+  node.node = "hidden";
+  node.address = "10.0.0.9";
+  REQUIRE(calls.wait(closed.apply(std::move(node), {.token = root})).ok());
+
+  Service service(machine, closed, calls.facts, {});
+  Port port(machine, {});
+  port.serve(Protocol::kManyCalls, [&](auto stream) { service.accept_multiplexed(std::move(stream)); });
+  REQUIRE(port.listen({"10.0.0.1", 8310}).ok());
+  calls.client->set_servers({"10.0.0.1:8310"});
+  for (const std::string& token : {powerless, std::string()}) {
+    model::Read read;
+    read.call.token = token;
+    const auto answer = calls.ask(model::ListNodes{}, read);
+    REQUIRE(answer.ok());
+    CHECK(answer->shared->filtered() == !token.empty());
+  }
+}
+
 TEST_CASE("Configuration entries, intentions and queries over the wire", "[rpc][service]") {
   Calls calls;
   const auto entry =
