@@ -95,6 +95,16 @@ TEST_CASE("the authority is configured by its leader") {
   CHECK(kept->status() == 400);
 }
 
+TEST_CASE("an intention is not for all namespaces") {
+  World world;
+  const auto kept =
+      world.ask("/v1/connect/intentions",
+                {.method = "POST",
+                 .body = R"({"SourceNS":"*","SourceName":"*","DestinationName":"db","Action":"allow"})"});
+  CHECK(kept->status() == 400);
+  CHECK(kept->body() == "Invalid SourceNS(*): Namespaces is a Consul Enterprise feature");
+}
+
 TEST_CASE("intentions decide who may connect") {
   World world;
   const auto authorize = [&](const std::string& uri) {

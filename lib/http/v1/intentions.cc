@@ -124,7 +124,7 @@ Result<ServiceParam> read_service(std::string_view text, bool may_be_of_peer) {
 }
 
 Status check_name_space(std::string_view name, std::string_view what) {
-  if (name.empty() || name == "*" || base::to_lower(name) == "default") return {};
+  if (name.empty() || base::to_lower(name) == "default") return {};
   return invalid_argument("Invalid " + std::string(what) + " " + base::go_quote(name) + ": " +
                           std::string(kNoNamespaces));
 }
