@@ -241,7 +241,7 @@ class RaftListPeers final : public OperatorCommand {
     for (const rapidjson::Value& server : servers->GetArray()) {
       const bool leads = is_true(server, "Leader");
       const std::uint64_t index = number_of(server, "LastIndex");
-      const std::uint64_t behind = last - index;
+      const std::uint64_t behind = last > index ? last - index : 0;  // they are not asked at once
       rows.push_back({text_of(server, "Node"), text_of(server, "ID"), text_of(server, "Address"),
                       leads ? "leader" : "follower", truth_of(server, "Voter"),
                       text_of(server, "ProtocolVersion"), std::to_string(index),

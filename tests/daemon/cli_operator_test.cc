@@ -43,6 +43,9 @@ TEST_CASE("operator raft: lists and removes servers", "[cli][operator]") {
   CHECK(run_cli(agent, {"operator", "raft", "list-peers"}).out ==
         "Node  ID    Address        State   Voter  RaftProtocol  Commit Index  Trails Leader By\n"
         "n1    id-1  10.0.0.1:8300  leader  true   3             14            -\n");
+  agent.on("GET /v1/operator/raft/configuration",
+           R"({"Servers":[{"ID":"id-1","Leader":true,"LastIndex":14},{"ID":"id-2","LastIndex":15}]})");
+  CHECK(run_cli(agent, {"operator", "raft", "list-peers"}).out.ends_with(" 0 commits\n"));
   CHECK(run_cli(agent, {"operator", "raft", "remove-peer"}).err ==
         "Error removing peer: an address or id is required for the peer to remove\n");
   agent.on("DELETE /v1/operator/raft/peer", "");
