@@ -115,8 +115,11 @@ TEST_CASE("A session ends with what it lives on", "[session]") {
     world.add_check("n2", "serfHealth", model::kCritical);
     CHECK(world.ids().size() == 4);
   }
-  SECTION("a check without an id is not what a session without checks lives on") {
-    world.add_check("n1", "", model::kCritical);
+  SECTION("a check without an id, which is what a session without checks seems to live on, is refused") {
+    model::HealthCheck check;
+    check.status = model::kCritical;
+    CHECK_FALSE(
+        world.apply([&](Transaction& tx) { return ensure_check(tx, *find_node(tx, "n1"), check); }).ok());
     CHECK(world.ids().size() == 4);
   }
 }
