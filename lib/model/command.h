@@ -183,8 +183,9 @@ void describe(Archive& archive, R& command) {
   archive.field("ID", command.id);
   archive.field("Node", command.node);
   archive.field("Address", command.address);
-  archive.field("TaggedAddresses", command.tagged_addresses);
-  archive.field("NodeMeta", command.node_meta);
+  // To Consul's servers an empty map in the place of none is a change of the node.
+  archive.field("TaggedAddresses", command.tagged_addresses, {.null_if_empty = true});
+  archive.field("NodeMeta", command.node_meta, {.null_if_empty = true});
   archive.field("Locality", command.locality);
   archive.field("PeerName", command.peer);
   archive.field("Service", command.service);
