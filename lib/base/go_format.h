@@ -52,7 +52,7 @@ Result<std::chrono::nanoseconds> parse_go_duration(std::string_view text);
 /// Source: the documentation of Go's time.Duration.String.
 std::string format_go_duration(std::chrono::nanoseconds value);
 
-/// The bytes of a moment in UTC, such as "2026-12-17T16:05:09Z", with up to nine digits of a fraction. Empty
+/// The bytes of a moment, such as "2026-12-17T16:05:09Z", with up to nine digits of a fraction. Empty
 /// text, and what is no such moment, is Go's zero time. Pure and thread-safe.
 std::string to_go_time(std::string_view rfc3339);
 
@@ -60,7 +60,8 @@ std::string to_go_time(std::string_view rfc3339);
 std::optional<std::string> from_go_time(std::string_view bytes);
 
 // --- timestamp ---------------------------------------------------------------------------------------------
-// Moments as text in the form of RFC 3339, in UTC, such as "2026-12-17T16:05:09.25Z". Pure and thread-safe.
+// Moments as text in the form of RFC 3339: read in any zone, written in UTC, such as
+// "2026-12-17T16:05:09.25Z". Pure and thread-safe.
 
 /// The text of a moment, with as many digits of a fraction as it has, up to nine.
 std::string format_timestamp(std::chrono::nanoseconds since_epoch);

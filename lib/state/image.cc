@@ -47,6 +47,7 @@ enum RecordType : std::uint8_t {
   kConfigRecord = 22,
   kVirtualAddressRecord = 32,
   kFreeAddressRecord = 33,
+  kChunksRecord = 29,
   kFederationRecord = 30,
   kMetadataRecord = 31,
   kAclTokenRecord = 17,
@@ -476,7 +477,8 @@ class ImageReader {
       return;
     }
     rest_ = reader.rest();
-    ++left_out_[name_of_record(type)];
+    // Each snapshot of Consul's has that one: pieces of commands that nobody was told were made.
+    if (type != kChunksRecord) ++left_out_[name_of_record(type)];
   }
 
   /// Reads a service or a check without the node that stands in each of them. False: it is a node, a
