@@ -5,6 +5,7 @@
 #include <bit>
 #include <climits>
 #include <cstdint>
+#include <cstring>
 #include <span>
 
 namespace discovery::base {
@@ -62,6 +63,9 @@ template <class W>
 constexpr W small(const Mix& mix, W x) {
   return std::rotr(x, mix.a) ^ std::rotr(x, mix.b) ^ (x >> mix.c);
 }
+static_assert(std::endian::native == std::endian::little);
+std::uint32_t from_big_endian(std::uint32_t word) { return __builtin_bswap32(word); }
+std::uint64_t from_big_endian(std::uint64_t word) { return __builtin_bswap64(word); }
 /// The first bits of a constant.
 template <class W>
 constexpr W first_bits(std::uint64_t constant) {
@@ -106,16 +110,13 @@ class Sha2 {
 
  private:
   void take(std::string_view block) {
-    std::array<W, Rules<W>::kRounds> w{};
-    for (std::size_t i = 0; i < kBlock; ++i) {
-      W& word = w[i / sizeof(W)];
-      word = static_cast<W>(word << CHAR_BIT) | static_cast<unsigned char>(block[i]);
-    }
-    for (std::size_t t = 16; t < w.size(); ++t) {
-      w[t] = small(Rules<W>::kSmall1, w[t - 2]) + w[t - 7] + small(Rules<W>::kSmall0, w[t - 15]) + w[t - 16];
-    }
+    std::array<W, Rules<W>::kRounds + 16> w;  // NOLINT(cppcoreguidelines-pro-type-member-init)
+    std::memcpy(w.data(), block.data(), kBlock);
+    for (std::size_t t = 0; t < 16; ++t) w[t] = from_big_endian(w[t]);
     auto [a, b, c, d, e, f, g, h] = hash_;
-    for (std::size_t t = 0; t < w.size(); ++t) {
+    // The schedule is made beside the rounds, each of which has to wait for the one before.
+    for (std::size_t t = 0; t < Rules<W>::kRounds; ++t) {
+      w[t + 16] = small(Rules<W>::kSmall1, w[t + 14]) + w[t + 9] + small(Rules<W>::kSmall0, w[t + 1]) + w[t];
       const W choice = (e & f) ^ (~e & g);
       const W majority = (a & b) ^ (a & c) ^ (b & c);
       const W t1 = h + big(Rules<W>::kBig1, e) + choice + first_bits<W>(kRoundConstants[t]) + w[t];
