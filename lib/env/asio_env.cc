@@ -1,7 +1,9 @@
 #include "lib/env/asio_env.h"
 
+#include <sched.h>
 #include <sys/random.h>
 #include <sys/resource.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -30,6 +32,19 @@ std::size_t usual_threads() { return std::max(base::usable_processors(), 2U) - 1
 
 /// On Linux the priority is each thread's own. Where it can't be lowered, work goes on as it is.
 void yield_to_others() { (void)::setpriority(PRIO_PROCESS, static_cast<id_t>(::gettid()), kNiceness); }
+
+/// Who wakes up waits for the end of a running thread's slice, a millisecond or more, unless his own is
+/// shorter (Linux 6.12; earlier ones go by the priority alone). See sched_setattr(2).
+void ask_for_long_slices() {
+  struct Attributes {
+    std::uint32_t size = sizeof(Attributes), policy = SCHED_OTHER;
+    std::uint64_t flags = 0;
+    std::int32_t nice = kNiceness;
+    std::uint32_t priority = 0;
+    std::uint64_t slice_ns = 100'000'000, deadline = 0, period = 0;
+  } attributes;
+  (void)::syscall(SYS_sched_setattr, 0, &attributes, 0);
+}
 
 class PoolWorkers final : public Workers {
  public:
@@ -122,7 +137,8 @@ void WorkerPool::retire(const void* owner) {
 }
 
 void WorkerPool::serve() {
-  if (priority_ == Priority::kLower) yield_to_others();
+  if (priority_ != Priority::kUsual) yield_to_others();
+  if (priority_ == Priority::kBackground) ask_for_long_slices();
   std::unique_lock lock(mutex_);
   while (true) {
     ++idle_;
@@ -213,7 +229,7 @@ struct AsioEnv::Parts {
     resolver.emplace(*loop);
     pool.emplace(host.worker_threads);
     waiting_pool.emplace(kMaxWaitingThreads, WorkerPool::Priority::kUsual);
-    background_pool.emplace(kMaxBackgroundThreads);
+    background_pool.emplace(kMaxBackgroundThreads, WorkerPool::Priority::kBackground);
     if (host.io_context == nullptr) work.emplace(loop->io.get_executor());
   }
   Parts(const Parts&) = delete;

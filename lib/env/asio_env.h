@@ -28,7 +28,8 @@ namespace discovery::env {
 /// come first. Threads: any; but for the destructor, which joins them.
 class WorkerPool {
  public:
-  enum class Priority : std::uint8_t { kLower, kUsual };
+  /// kBackground is as low as kLower, and is interrupted at once by whoever wakes up.
+  enum class Priority : std::uint8_t { kBackground, kLower, kUsual };
   /// `threads` is the most that there will be; 0 stands for the machine's cores but one, or one.
   explicit WorkerPool(unsigned threads, Priority priority = Priority::kLower);
   /// Drops what has not begun. Blocks until what is running has ended.
