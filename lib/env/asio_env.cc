@@ -140,8 +140,8 @@ void WorkerPool::serve() {
   if (priority_ != Priority::kUsual) yield_to_others();
   if (priority_ == Priority::kBackground) ask_for_long_slices();
   std::unique_lock lock(mutex_);
+  ++idle_;
   while (true) {
-    ++idle_;
     wanted_.wait(lock, [this] { return stopping_ || !waiting_.empty(); });
     --idle_;
     if (stopping_) return;
@@ -151,6 +151,11 @@ void WorkerPool::serve() {
     lock.unlock();
     job.work();
     job.work = nullptr;
+    // From here on it counts as free: the next job often follows from this one's end, and needs no other
+    // thread.
+    lock.lock();
+    ++idle_;
+    lock.unlock();
     job.completed();
     job.completed = nullptr;
     lock.lock();
