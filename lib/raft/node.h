@@ -103,7 +103,7 @@ struct NodeOptions {
   /// Bytes a second at which a state goes to a server of our own kind; 0: as fast as it can.
   std::uint64_t snapshot_rate = std::uint64_t{64} << 20;
   /// So many bytes of entries make a snapshot, or half as many as the last one's state had if that is more.
-  std::uint64_t snapshot_bytes = std::uint64_t{16} << 20;
+  std::uint64_t snapshot_bytes = std::uint64_t{8} << 20;
   Duration timeout = std::chrono::seconds(30);  ///< for whoever names none
   /// Told once why this server takes no part any more: its disk, or a command that it cannot read.
   std::function<void(Status)> on_fatal{};

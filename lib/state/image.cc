@@ -10,6 +10,7 @@
 #include <variant>
 #include <vector>
 
+#include "lib/base/process.h"
 #include "lib/base/read_ahead.h"
 #include "lib/codec/msgpack.h"
 #include "lib/model/acl.h"
@@ -355,8 +356,9 @@ class ImageReader {
 
   /// Puts the next ones in the place of `rows`; false at the end, and after a failure.
   bool next(Rows& rows) {
-    constexpr std::size_t kMany = 512;
+    constexpr std::size_t kMany = 128;
     rows.clear();
+    base::make_room_on_heap();
     rows.reserve(std::min(kMany, rest_.size() / kLeastRecord));
     while (status_.ok() && !rest_.empty() && rows.size() < kMany) {
       const auto type = static_cast<std::uint8_t>(rest_[0]);
@@ -503,6 +505,8 @@ class ImageReader {
   void read_registration(Rows& rows) {
     std::string peer;
     if (NodePart part; read_part(part, peer)) {
+      if (part.service) texts_.share(*part.service);
+      if (part.check) texts_.share(*part.check);
       rows.emplace_back(std::move(part));
       return;
     }
@@ -518,6 +522,8 @@ class ImageReader {
   ImageHeader header_;
   Status status_;
   LeftOut left_out_;
+  /// The store's own pool would free the doubles on its thread, and wait for this one's heap each time.
+  TextPool texts_;
 };
 
 /// Puts rows back into a state that has been cleared.
@@ -717,6 +723,7 @@ Result<LeftOut> read_image(Transaction& transaction, std::string_view image) {
   constexpr std::size_t kLargeImage = std::size_t{64} << 10;
   base::ReadAhead<ImageReader, Rows> ahead(reader, image.size() > kLargeImage);
   for (Rows rows; ahead.next(rows);) {
+    base::make_room_on_heap();
     for (Row& row : rows) std::visit(restorer, row);
   }
   if (!reader.status().ok()) return reader.status();

@@ -2,9 +2,9 @@
 
 #include <algorithm>
 #include <cstring>
-#include <new>
 #include <utility>
 
+#include "lib/base/process.h"
 #include "lib/base/strings.h"
 
 namespace discovery::state {
@@ -191,12 +191,6 @@ constexpr auto kAllTables = std::make_index_sequence<kTableCount>();
 /// How many branches and leaves are freed at once; each takes up to 400 ns, most of it for getting to it.
 constexpr std::size_t kFreedAtOnce = 400;
 
-/// glibc lengthens the heap of any thread but the first by just the page that is missing, which is a system
-/// call for every third registration. A large block that is given back at once leaves room for many.
-void make_room_on_heap() {
-  void* volatile block = ::operator new (std::size_t{96} << 10, std::nothrow);
-  ::operator delete(block);
-}
 constexpr std::uint64_t kCommitsWithRoom = 32;
 
 }  // namespace
@@ -283,7 +277,7 @@ Snapshot Store::snapshot() const {
 
 void Store::publish(std::unique_ptr<const Version> next, Garbage garbage) {
   const std::size_t made = garbage.branches.size() + garbage.subtrees.size();
-  if (next->number % kCommitsWithRoom == 0) make_room_on_heap();
+  if (next->number % kCommitsWithRoom == 0) base::make_room_on_heap();
   const Version* previous = current_.exchange(next.release(), std::memory_order_acq_rel);
   retired_.push_back({epochs_.current(), std::move(garbage), std::unique_ptr<const Version>(previous)});
   epochs_.advance();
