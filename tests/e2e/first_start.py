@@ -29,7 +29,7 @@ def protocol(agent):
 def check_intentions(agent):
     expect("an intention is made", command(agent, "create", "-deny", "web", "db") == (0, "Created: web => db (deny)"))
     expect("only once", command(agent, "create", "web", "db")[0] == 1)
-    expect("it denies", command(agent, "check", "web", "db") == (2, "Denied"))
+    expect("it denies", command(agent, "check", "web", "db") == (1, "Denied"))
     expect("nobody else", command(agent, "check", "api", "db") == (0, "Allowed"))
     expect("it is matched", command(agent, "match", "db") == (0, "web => db (deny)"))
     expect("and replaced", command(agent, "create", "-replace", "web", "db")[0] == 0 and "allow" in command(agent, "get", "web", "db")[1])
