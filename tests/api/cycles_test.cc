@@ -1,10 +1,12 @@
 // Agents that start and stop again and again leave nothing behind. DISCOVERY_CYCLES says how often (200).
 
-#include <dirent.h>
 #include <malloc.h>
 
+#include <algorithm>
 #include <cstdlib>
+#include <filesystem>
 #include <fstream>
+#include <iterator>
 #include <string>
 
 #include <catch2/catch.hpp>
@@ -19,13 +21,22 @@ int cycles() {
   return wanted == nullptr ? 200 : std::atoi(wanted);
 }
 
-std::size_t entries(const char* directory) {
-  std::size_t count = 0;
-  DIR* const open = ::opendir(directory);
-  while (::readdir(open) != nullptr) ++count;
-  ::closedir(open);
-  return count;
+using Entries = std::filesystem::directory_iterator;
+
+std::ptrdiff_t open_descriptors() { return std::distance(Entries("/proc/self/fd"), Entries()); }
+
+/// A thread that has been joined is listed until the kernel has cleared it away, but is marked before that.
+bool lives(const std::filesystem::directory_entry& thread) {
+  constexpr unsigned kExiting = 0x4;  // PF_EXITING in the ninth field: proc(5)
+  std::ifstream stat(thread.path() / "stat");
+  std::string skipped;
+  std::getline(stat, skipped, ')');
+  for (int field = 3; field < 9; ++field) stat >> skipped;
+  unsigned flags = 0;
+  return stat >> flags && (flags & kExiting) == 0;
 }
+
+std::ptrdiff_t living_threads() { return std::count_if(Entries("/proc/self/task"), Entries(), lives); }
 
 void cycle(const AgentOptions& options) {
   auto agent = Agent::start(options);
@@ -40,12 +51,13 @@ void cycle(const AgentOptions& options) {
 
 void run_cycles(int count, const AgentOptions& options) {
   for (int i = 0; i < 20; ++i) cycle(options);
-  const std::size_t descriptors = entries("/proc/self/fd");
-  const std::size_t threads = entries("/proc/self/task");
+  const std::ptrdiff_t descriptors = open_descriptors();
+  const std::ptrdiff_t threads = living_threads();
+  REQUIRE(threads > 0);
   const std::size_t heap = ::mallinfo2().uordblks;
   for (int i = 0; i < count; ++i) cycle(options);
-  REQUIRE(entries("/proc/self/fd") == descriptors);
-  REQUIRE(entries("/proc/self/task") == threads);
+  REQUIRE(open_descriptors() == descriptors);
+  REQUIRE(living_threads() == threads);
   const std::size_t grown = ::mallinfo2().uordblks - heap;
   INFO("the heap grew from " << heap << " by " << static_cast<std::ptrdiff_t>(grown) << " bytes");
   // What the C library keeps for itself moves by some kilobytes; a byte lost in each cycle of ten thousand

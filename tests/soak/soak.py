@@ -5,10 +5,13 @@
 
 Services come and go, checks flap, watchers come, wait and vanish, keys, sessions and transactions are written, names
 are asked for by DNS, and connections break off in the middle of a request, all at once and without a pause. Meanwhile
-a polite client reads a key, and memory, descriptors and threads of the agent are looked at. The time is cut into ten
-windows, of which the first two are for warming up: the last two may not be worse than the third and the fourth. In the
-end everything that was made is taken away, and the agent must be as empty as it began. Exits with 1, and says what
-went wrong, otherwise. Loopback only.
+a polite client reads a key, and memory, descriptors, threads and processor time of the agent are looked at. The time is
+cut into ten windows, of which the first two are for warming up: the last two may not be worse than the third and the
+fourth. In the end everything that was made is taken away, and the agent must be as empty as it began. Exits with 1, and
+says what went wrong, otherwise. Loopback only.
+
+A machine that is shared has slow seconds. So the agent's processor time is held against that of the actors, whom these
+slow down alike; and latency, which has no such measure, is judged only in runs of ten minutes and more.
 """
 
 import argparse
@@ -40,13 +43,21 @@ def figures_of(process):
             "threads": len(os.listdir(f"{folder}/task"))}
 
 
+def ticks_of(pid):
+    """The processor time of a process so far, with that of threads that have ended."""
+    with open(f"/proc/{pid}/stat", encoding="ascii") as stat:
+        user, system = stat.read().rpartition(")")[2].split()[11:13]
+    return int(user) + int(system)
+
+
 class Soak:
     def __init__(self, options):
         self.options = options
         self.failures = multiprocessing.Queue()
         self.latencies = multiprocessing.Queue()
         self.stop = multiprocessing.Event()
-        self.windows = [{"resident": [], "descriptors": [], "threads": [], "latency": []} for _ in range(WINDOWS)]
+        self.windows = [{"resident": [], "descriptors": [], "threads": [], "latency": [], "share": []}
+                        for _ in range(WINDOWS)]
         self.wrong = []
 
     def start_actors(self, agent):
@@ -61,10 +72,14 @@ class Soak:
             actor.start()
         return actors
 
-    def watch(self, agent):
+    def watch(self, agent, actors):
+        def ticks():
+            return ticks_of(agent.process.pid), sum(ticks_of(actor.pid) for actor in actors)
+
         began = time.monotonic()
         length = self.options.minutes * 60 / WINDOWS
         for number, window in enumerate(self.windows):
+            before = ticks()
             while time.monotonic() < began + (number + 1) * length and not self.wrong:
                 time.sleep(min(1.0, length / 10))
                 if agent.process.poll() is not None:
@@ -78,13 +93,16 @@ class Soak:
                     self.wrong.append(self.failures.get())
             if self.wrong:
                 return
+            ours, theirs = (now - then for now, then in zip(ticks(), before))
+            window["share"].append(ours / max(theirs, 1))
             self.report(number, window)
 
     @staticmethod
     def report(number, window):
         latency = sorted(window["latency"]) or [0]
         print(f"window {number + 1:2}: {statistics.median(window['resident']) / 2**20:7.1f} MiB, "
-              f"{statistics.median(window['descriptors']):5.0f} descriptors, {max(window['threads'])} threads; "
+              f"{statistics.median(window['descriptors']):5.0f} descriptors, {max(window['threads'])} threads, "
+              f"{window['share'][0]:.0%} of the actors' processor time; "
               f"a key in {latency[len(latency) // 2] * 1e6:5.0f} us (p50), {percentile(latency, 99) * 1e6:6.0f} us (p99)",
               flush=True)
 
@@ -101,12 +119,15 @@ class Soak:
 
         resident = median(WARM, "resident")
         # In a short run the histories of checks, and what is kept for later, still fill.
-        slack = (2 << 20) if self.options.minutes >= 10 else (8 << 20)
+        long_run = self.options.minutes >= 10
+        slack = (2 << 20) if long_run else (8 << 20)
         hold("resident memory", resident, median(LATE, "resident"), resident * 1.05 + slack)
         hold("descriptors", median(WARM, "descriptors"), median(LATE, "descriptors"),
              median(WARM, "descriptors") * 1.1 + 10)
         hold("threads", median(WARM, "threads"), median(LATE, "threads"), median(WARM, "threads"))
-        hold("the latency of a key (p99)", p99(WARM), p99(LATE), p99(WARM) * 2 + 0.001)
+        hold("processor time beside the actors'", median(WARM, "share"), median(LATE, "share"), median(WARM, "share") * 2)
+        if long_run:
+            hold("the latency of a key (p99)", p99(WARM), p99(LATE), p99(WARM) * 2 + 0.001)
 
     def check_emptiness(self, agent, descriptors):
         """The actors have taken away what they had made."""
@@ -134,7 +155,7 @@ class Soak:
             descriptors = figures_of(agent.process)["descriptors"]
             actors = self.start_actors(agent)
             try:
-                self.watch(agent)
+                self.watch(agent, actors)
             finally:
                 self.stop.set()
                 for actor in actors:
