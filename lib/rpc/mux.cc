@@ -135,6 +135,7 @@ class Mux::Impl : public std::enable_shared_from_this<Impl> {
     connection_->read_some(input_, [this](const Result<std::size_t>& size) {
       const auto self = shared_from_this();  // what is called may let go of this
       if (!size.ok() || *size == 0) return fail(size.ok() ? broken() : size.status());
+      heard_ = env_.clock().monotonic();
       const Status status = yamux_.receive(std::string_view(input_).substr(0, *size), events_);
       handle_events();
       if (over()) return;
@@ -238,8 +239,11 @@ class Mux::Impl : public std::enable_shared_from_this<Impl> {
     handle_events();
   }
 
-  void ping_later() {
-    pinging_->start(options_.ping_interval, [this] {
+  /// Whoever speaks, and takes what he is told, need not be asked whether he lives.
+  void ping_later(Duration silent = {}) {
+    pinging_->start(options_.ping_interval - silent, [this] {
+      const Duration since = env_.clock().monotonic() - heard_;
+      if (since < options_.ping_interval && !writing_) return ping_later(since);
       yamux_.ping(++pings_);
       flush_soon();
       pinging_->start(options_.ping_timeout, [this] { fail({Code::kUnavailable, "keepalive timeout"}); });
@@ -269,6 +273,7 @@ class Mux::Impl : public std::enable_shared_from_this<Impl> {
   std::unique_ptr<env::Stream> connection_;  ///< null: it is over
   const env::Endpoint remote_ = connection_->remote();
   const std::unique_ptr<env::Timer> pinging_;
+  Duration heard_ = env_.clock().monotonic();
   std::uint32_t pings_ = 0;
   std::map<std::uint32_t, Channel> channels_;
   std::vector<YamuxEvent> events_;

@@ -28,7 +28,8 @@ class Ledger {
   std::size_t bytes_ = 0;
 };
 
-/// Streams on a connection: a Yamux with a socket and a clock. Both sides ask each other for signs of life.
+/// Streams on a connection: a Yamux with a socket and a clock. A side that has long been silent is asked for
+/// a sign of life.
 ///
 /// Threads: the loop's. Blocks: never. It may be destroyed at any time, also by its own callbacks; streams
 /// may outlive it, and are broken then.

@@ -1,6 +1,7 @@
 #include "lib/rpc/service.h"
 
 #include <algorithm>
+#include <chrono>
 #include <optional>
 #include <stop_token>
 #include <string>
@@ -20,6 +21,9 @@ constexpr std::size_t kMostAhead = std::size_t{64} << 10;
 /// Longer answers are written by a worker.
 constexpr std::size_t kLongAnswer = 512;
 constexpr std::size_t kMaxWriters = 64;
+
+/// Longer than that of callers, whose own pings then do for both.
+constexpr Duration kPingInterval = std::chrono::seconds(45);
 
 constexpr char kNoReply = '\x80';  // an empty map
 
@@ -289,8 +293,10 @@ void Service::accept(std::unique_ptr<env::Stream> stream) {
 
 void Service::accept_multiplexed(std::unique_ptr<env::Stream> connection) {
   const std::uint64_t number = ++last_number_;
-  const Mux::Options options{
-      .side = Yamux::Side::kListener, .max_streams = options_.max_streams, .unread = incoming_};
+  const Mux::Options options{.side = Yamux::Side::kListener,
+                             .max_streams = options_.max_streams,
+                             .unread = incoming_,
+                             .ping_interval = kPingInterval};
   connections_.emplace(number, std::make_unique<Mux>(
                                    env_, std::move(connection), options,
                                    [this](std::unique_ptr<env::Stream> stream) { accept(std::move(stream)); },

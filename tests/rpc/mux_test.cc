@@ -132,6 +132,19 @@ TEST_CASE("An idle connection lives, and a dead one is noticed", "[rpc][mux]") {
   CHECK(link.client->open() == nullptr);
 }
 
+TEST_CASE("Who has just spoken is asked for no sign of life", "[rpc][mux]") {
+  Link link;
+  link.simulation.run_for(25s);
+  Sender speaks{link.client->open(), "x"};
+  speaks.begin();
+  link.simulation.run_for(1s);
+  link.simulation.pause(link.there, 1min);
+  link.simulation.run_for(38s);
+  CHECK(link.client_ended.ok());
+  link.simulation.run_for(2s);
+  CHECK(link.client_ended.message() == "keepalive timeout");
+}
+
 TEST_CASE("Streams may outlive their connection", "[rpc][mux]") {
   Link link;
   Sender sender{link.client->open(), std::string(1'000'000, 'x')};
