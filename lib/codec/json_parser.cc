@@ -134,10 +134,10 @@ std::string without_lone_surrogates(std::string_view text) {
 bool is_valid_utf8(std::string_view text) {
   constexpr std::uint64_t kTops = 0x8080808080808080U;
   for (std::size_t at = 0; at < text.size();) {
-    if (std::uint64_t word = 0; text.size() - at >= sizeof word) {  // mostly ASCII: a word at a time
-      std::memcpy(&word, text.data() + at, sizeof word);
-      if ((word & kTops) == 0) {
-        at += sizeof word;
+    if (std::uint64_t words[4]; text.size() - at >= sizeof words) {  // mostly ASCII: some words at a time
+      std::memcpy(words, text.data() + at, sizeof words);
+      if (((words[0] | words[1] | words[2] | words[3]) & kTops) == 0) {
+        at += sizeof words;
         continue;
       }
     }

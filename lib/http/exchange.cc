@@ -105,7 +105,7 @@ http1::ResponseStream Reply::stream(http1::Response head) && {
   return std::move(responder_).start_stream(std::move(head));
 }
 
-void Reply::send(http1::Response response) && {
+void Reply::send(http1::Response&& response) && {
   if (!takes_gzip_ || response.body.size() < kMinGzipSize)
     return std::move(*this).send_as_is(std::move(response));
   if (response.body.size() > kLongGzip && context_->env.on_loop()) {
@@ -126,7 +126,7 @@ void Reply::send(http1::Response response) && {
   std::move(*this).send_as_is(std::move(response));
 }
 
-void Reply::send_as_is(http1::Response response) && {
+void Reply::send_as_is(http1::Response&& response) && {
   note_time();
   if (context_->env.on_loop()) return std::move(responder_).send(std::move(response));
   context_->env.post([responder = std::move(responder_), response = std::move(response)]() mutable {

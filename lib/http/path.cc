@@ -167,6 +167,13 @@ Params::Problem Params::parse(std::string_view query) {
   return Problem::kNone;
 }
 
+const Params::Param* Params::search(std::string_view name) const noexcept {
+  for (const Param& param : *this) {
+    if (base::equal_names(param.name, name)) return &param;
+  }
+  return nullptr;
+}
+
 void Params::add(Param param) {
   if (size_ < kInline) {
     inline_[size_] = param;

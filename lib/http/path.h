@@ -85,12 +85,9 @@ class Params {
   std::string encode() const;
 
  private:
-  const Param* find(std::string_view name) const noexcept {
-    for (const Param& param : *this) {
-      if (param.name == name) return &param;
-    }
-    return nullptr;
-  }
+  /// A request is asked for some twenty, and mostly has none.
+  const Param* find(std::string_view name) const noexcept { return empty() ? nullptr : search(name); }
+  const Param* search(std::string_view name) const noexcept;
   void add(Param param);
   /// `text`, or its decoded form in decoded_.
   std::optional<std::string_view> decode(std::string_view text);

@@ -8,6 +8,7 @@
 #include <string_view>
 #include <utility>
 
+#include "lib/base/strings.h"
 #include "lib/model/records.h"
 
 namespace discovery::model {
@@ -53,7 +54,8 @@ void note(std::vector<TxnError>& errors, std::size_t at, const Status& status) {
 }  // namespace
 
 Verb parse_verb(std::string_view name) noexcept {
-  const auto* found = std::find(kVerbs.begin(), kVerbs.end(), name);
+  const auto* found = std::find_if(kVerbs.begin(), kVerbs.end(),
+                                   [&](std::string_view verb) { return base::equal_names(verb, name); });
   return found == kVerbs.end() ? Verb::kUnknown : static_cast<Verb>(found - kVerbs.begin());
 }
 

@@ -68,5 +68,19 @@ TEST_CASE("base64 says where the text is wrong, as Go does") {
   }
 }
 
+TEST_CASE("base64 tells letters from all other bytes, wherever they stand in a long text") {
+  constexpr std::string_view kLetters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+  for (std::size_t at = 0; at < 40; ++at) {
+    for (int byte = 0; byte < 256; ++byte) {
+      std::string text(kLetters.substr(10, 48));
+      text[at] = static_cast<char>(byte);
+      const auto decoded = decode_base64(text);
+      INFO("byte " << byte << " at " << at);
+      REQUIRE(decoded.ok() == (kLetters.find(text[at]) != std::string_view::npos));
+      if (decoded.ok()) REQUIRE(encode_base64(*decoded) == text);
+    }
+  }
+}
+
 }  // namespace
 }  // namespace discovery::base

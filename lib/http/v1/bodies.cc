@@ -147,31 +147,38 @@ void describe(Archive& archive, KvBody& body) {
   archive.field("Session", body.operation.session);
 }
 
-/// One operation: an object with one member, called after its kind, as {"KV": {...}}.
+/// One operation: an object with one member, called after its kind, as {"KV": {...}}. The rare ones are
+/// large.
 struct OperationBody {
-  std::optional<model::TxnOperation> operation;  ///< empty where no kind was named
-};
+  std::optional<KvBody> kv;
+  std::shared_ptr<const model::NodeOperation> node;
+  std::shared_ptr<const model::ServiceOperation> service;
+  std::shared_ptr<const model::CheckOperation> check;
 
-/// Reads the member called `kind`. Of several the first counts, as Consul has it.
-template <class Form, class Archive>
-void read_kind(Archive& archive, std::string_view kind, std::optional<model::TxnOperation>& out) {
-  std::optional<Form> form;
-  archive.field(kind, form);
-  if (!form || out) return;
-  if constexpr (std::same_as<Form, KvBody>) {
-    out.emplace(std::move(form->operation));
-  } else {
-    out.emplace(*std::move(form));
+  /// Of several the first counts, as Consul has it.
+  void append_to(model::TxnOperations& operations) && {
+    if (kv) {
+      operations.emplace_back(std::move(kv->operation));
+    } else if (node) {
+      operations.emplace_back(*node);
+    } else if (service) {
+      operations.emplace_back(*service);
+    } else if (check) {
+      operations.emplace_back(*check);
+    }
   }
-}
+};
 
 template <class Archive>
 void describe(Archive& archive, OperationBody& body) {
-  body.operation.reset();
-  read_kind<KvBody>(archive, model::kTxnKinds[0], body.operation);
-  read_kind<model::NodeOperation>(archive, model::kTxnKinds[1], body.operation);
-  read_kind<model::ServiceOperation>(archive, model::kTxnKinds[2], body.operation);
-  read_kind<model::CheckOperation>(archive, model::kTxnKinds[3], body.operation);
+  const auto read_anew = [&](std::string_view kind, auto& form) {
+    form.reset();
+    archive.field(kind, form);
+  };
+  read_anew(model::kTxnKinds[0], body.kv);
+  read_anew(model::kTxnKinds[1], body.node);
+  read_anew(model::kTxnKinds[2], body.service);
+  read_anew(model::kTxnKinds[3], body.check);
 }
 
 Status too_large(std::string message) { return {Code::kResourceExhausted, std::move(message)}; }
@@ -256,7 +263,7 @@ Result<model::TxnOperations> read_operations(std::string_view body, const TxnLim
   for (std::size_t left = count; left > 0; --left, element = element.next()) {
     OperationBody one;
     if (Status status = codec::read_json(element, one); !status.ok()) return undecodable(status);
-    if (!too_many && one.operation) operations.push_back(*std::move(one.operation));
+    if (!too_many) std::move(one).append_to(operations);
   }
   if (too_many) {
     return too_large("Transaction contains too many operations (" + std::to_string(count) + " > " +
