@@ -126,6 +126,17 @@ std::size_t SessionTimers::look_at(std::uint32_t slot, const model::SessionKey& 
   return kEnd;
 }
 
+void CoordinateBatch::add(model::NodeCoordinate update) {
+  if (gathered_.updates.empty()) timer_->start(kLongestWait, [this] { write(); });
+  gathered_.updates.push_back(std::move(update));
+  if (gathered_.updates.size() == kFull) write();
+}
+
+void CoordinateBatch::write() {
+  timer_->cancel();
+  log_.propose({model::encode(std::exchange(gathered_, {}))}, {}).then([](const Result<model::Outcome>&) {});
+}
+
 Leader::Leader(env::Env& env, const state::Store& state, Options options, Propose propose)
     : env_(env),
       state_(state),
@@ -151,6 +162,7 @@ Leader::Leader(env::Env& env, const state::Store& state, Options options, Propos
   if (options_.primary)
     replication_.emplace(env_, state_, *options_.primary, std::bind_front(&Leader::propose, this));
   if (options_.cluster) {
+    coordinates_.emplace(env_, options_.cluster->log);
     membership_.emplace(env_, state_, *options_.cluster, options_.self.datacenter, options_.self.node,
                         [this](model::Command command) { return this->propose(std::move(command)); });
   }

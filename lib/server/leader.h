@@ -25,6 +25,7 @@
 #include "lib/model/session.h"
 #include "lib/server/access_control.h"
 #include "lib/server/autopilot.h"
+#include "lib/server/replicated_log.h"
 #include "lib/server/replication.h"
 #include "lib/server/upkeep.h"
 #include "lib/state/store.h"
@@ -109,6 +110,27 @@ class SessionTimers {
   std::unique_ptr<env::Timer> timer_;
 };
 
+/// A leader's duty: a large pool tells dozens of coordinates a second, and none is worth a sync on every
+/// server. They wait for each other, and are lost with the leadership, as in Consul: their nodes tell them
+/// again. Threads: the loop's.
+class CoordinateBatch {
+ public:
+  static constexpr Duration kLongestWait = std::chrono::seconds(2);
+  /// So many are written at once, without waiting any longer.
+  static constexpr std::size_t kFull = 128;
+
+  /// `log` outlives it.
+  CoordinateBatch(env::Env& env, ReplicatedLog& log) : log_(log), timer_(env.make_timer()) {}
+  void add(model::NodeCoordinate update);
+
+ private:
+  void write();
+
+  ReplicatedLog& log_;
+  model::UpdateCoordinatesCommand gathered_;
+  const std::unique_ptr<env::Timer> timer_;
+};
+
 /// What a server does while it leads, and nobody else may. The object exists exactly as long, so that no duty
 /// can run on a follower. Threads: the loop's.
 class Leader {
@@ -147,6 +169,8 @@ class Leader {
   /// What a commit left to do.
   void on_commit(Index index, const state::Touched& touched, const state::Aftermath& aftermath);
 
+  /// Null: it is alone, and writes them one by one.
+  CoordinateBatch* coordinates() noexcept { return coordinates_ ? &*coordinates_ : nullptr; }
   /// Counts a session's time anew; false if it is about to end.
   bool renew(const model::SessionKey& session) { return timers_.renew(session); }
   std::size_t sessions_with_ttl() const noexcept { return timers_.size(); }
@@ -192,6 +216,7 @@ class Leader {
   mesh::CertificateAuthority authority_;
   Upkeep upkeep_;
   std::optional<Membership> membership_;
+  std::optional<CoordinateBatch> coordinates_;
   std::optional<Replication> replication_;
 };
 

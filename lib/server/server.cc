@@ -31,6 +31,8 @@ constexpr Duration kReaderPause = std::chrono::milliseconds(50);
 
 /// What is in the log must be applied: whether that can be is asked before, where it may take much.
 constexpr std::size_t kLargeEntry = std::size_t{256} << 10;
+/// Larger ones are mostly values, which take no time to decode, and would wait in memory twice.
+constexpr std::size_t kMostKeptDecoded = std::size_t{32} << 10;
 
 bool has_memory_for(std::size_t entry_size) {
   constexpr std::size_t kTimesItsSize = 16;  // as records of the state, and while it is read
@@ -115,6 +117,17 @@ void note_own_health(const ServerOptions& options, Chronicle& chronicle, Chronic
   state::Aftermath began;
   began.moved.push_back({nullptr, std::make_shared<const model::HealthCheck>(*self.check)});
   chronicle.note(began, now);
+}
+
+/// Such commands are most of all, and so plain that decoding their entries gives just them again. Of others
+/// this server must not know more than those that have only the entry.
+bool is_about_keys(const model::Command& command) {
+  if (const auto* kv = std::get_if<model::KvOperation>(&command)) return model::writes(kv->verb);
+  const auto* txn = std::get_if<model::TxnCommand>(&command);
+  return txn != nullptr && std::all_of(txn->operations.begin(), txn->operations.end(),
+                                       [](const model::TxnOperation& operation) {
+                                         return std::holds_alternative<model::KvOperation>(operation);
+                                       });
 }
 
 bool is_lock(const model::TxnOperation& operation) {
@@ -267,8 +280,10 @@ void Server::lead(bool leads) {
 
 /// What cannot be read is never skipped: the state would differ from the others'. Reads that need no leader
 /// go on.
-Result<model::CommandResult> Server::apply_entry(Index index, std::string_view entry) {
+Result<model::CommandResult> Server::apply_entry(Index index, std::string_view entry,
+                                                 std::unique_ptr<model::Command> decoded) {
   if (!unreadable_.ok()) return unreadable_;
+  if (decoded) return machine_.apply(index, std::move(*decoded));
   constexpr char kResourceOperation = 42;
   if (entry.starts_with(kResourceOperation)) {
     env_.log().write(Level::kWarn, "server",
@@ -351,8 +366,12 @@ Async<model::Outcome> Server::apply_here(model::Command&& command, const Call& c
     ++refused_for_memory_;
     return Status(Code::kResourceExhausted, "there is no memory for such a large change");
   }
-  Async<model::Outcome> proposal = log_->propose(std::move(entry), call.timeout);
-  if (!proposal.ready() && may_end_sessions(command)) leader_->note_ending();
+  const bool ends_sessions = may_end_sessions(command);
+  auto decoded = entry.size() <= kMostKeptDecoded && is_about_keys(command)
+                     ? std::make_unique<model::Command>(std::move(command))
+                     : nullptr;
+  Async<model::Outcome> proposal = log_->propose({std::move(entry), std::move(decoded)}, call.timeout);
+  if (!proposal.ready() && ends_sessions) leader_->note_ending();
   return proposal;
 }
 
@@ -390,7 +409,7 @@ Status Server::prepare(model::Command& command) {
   return {};
 }
 
-/// What is known before it comes to the log: what loses, and what changes nothing.
+/// What is known before it comes to the log: what loses, what changes nothing, and what waits for its like.
 Decision Server::decide(model::Command& command) {
   if (const auto* kv = std::get_if<model::KvOperation>(&command)) {  // most writes: no snapshot for them
     const bool delayed = kv->verb == model::Verb::kLock && leader_->delays().holds(kv->key);
@@ -398,6 +417,11 @@ Decision Server::decide(model::Command& command) {
   }
   if (auto* txn = std::get_if<model::TxnCommand>(&command))
     return complete(*txn, options_.datacenter, leader_->delays());
+  if (auto* places = std::get_if<model::UpdateCoordinatesCommand>(&command);
+      places && leader_->coordinates()) {
+    for (model::NodeCoordinate& update : places->updates) leader_->coordinates()->add(std::move(update));
+    return std::optional(model::Outcome());
+  }
   const state::Snapshot state = machine_.store().snapshot();
   const Deciding known{state, env_.clock().wall(), env_.random()};
   if (auto* entry = std::get_if<model::ConfigEntryCommand>(&command)) return complete(*entry, known);

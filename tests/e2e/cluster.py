@@ -209,6 +209,24 @@ def check_client(client, far, lead):
     expect(f"a peering would be lost: {checked}", checked.returncode == 1 and "exchanged with other" in checked.stdout)
 
 
+def check_coordinates(client):
+    """They share entries of the log: the last one told counts."""
+    def tell(error):
+        place = {"Node": "s0", "Segment": "told", "Coord": {"Vec": [0] * 8, "Error": error, "Height": 0}}
+        expect("a coordinate is taken", client.ask("PUT", "/v1/coordinate/update", json.dumps(place))[0] == 200)
+
+    def shown(error):
+        _, headers, text = client.ask("GET", "/v1/coordinate/nodes?segment=told")
+        return [row["Coord"]["Error"] for row in json.loads(text)] == [error] and int(headers["X-Consul-Index"])
+
+    tell(1000)
+    before = eventually("a single coordinate is written", lambda: shown(1000))
+    for error in range(300):
+        tell(error)
+    entries = eventually("the last of many is", lambda: shown(299)) - before
+    expect(f"300 coordinates took {entries} entries", entries < 100)
+
+
 def check_rolling_restart(servers, client):
     writer = Writer([client])
     missed = []
@@ -262,6 +280,7 @@ def main():
             others.append(Server(folder, 3, ports, [f"-retry-join={ADDRESSES[0]}:{ports[3]}", "-hcl=translate_wan_addrs = true"]))
             others.append(Server(folder, 4, ports, ["-server", "-bootstrap", "-datacenter=dc2", f"-retry-join-wan={ADDRESSES[0]}:{ports[4]}"]))
             check_client(*others, leader(servers))
+            check_coordinates(others[0])
             check_rolling_restart(servers, others[0])
             check_leaving(servers)
         except (Failure, TimeoutError) as failure:
