@@ -210,8 +210,8 @@ class Secure final : public Command {
     for (const std::string& server : servers_)
       config += (config.ends_with('[') ? "" : ", ") + base::go_quote(server);
     config += "]\nencrypt = \"" + gossip_key_ + "\"\nports { https = 8501 }\n";
-    config += "acl {\n  enabled = true\n  default_policy = \"deny\"\n  enable_token_persistence = true\n" +
-              tokens + "}\n";
+    config += "acl {\n  enabled = true\n  default_policy = \"deny\"\n  conceal = true\n";
+    config += "  enable_token_persistence = true\n" + tokens + "}\n";
     config += "http_config {\n  refuse_browser_writes = true\n}\n";
     config += "tls {\n  defaults {\n    ca_file = " + base::go_quote(folder + "/ca.pem");
     config += "\n    cert_file = " + base::go_quote(folder + "/agent.pem");

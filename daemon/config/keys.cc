@@ -285,6 +285,7 @@ constexpr AgentKey kKeys[] = {
     later("acl.role_ttl", Type::kDuration, kNothingKept),
     later("acl.disabled_ttl", Type::kDuration, kNothingKept),
     at<&C::acl, &AclConfig::enable_key_list_policy>("acl.enable_key_list_policy"),
+    at<&C::acl, &AclConfig::conceal>("acl.conceal"),
     at<&C::acl, &AclConfig::enable_token_replication>("acl.enable_token_replication"),
     enterprise("acl.msp_disable_bootstrap", Type::kBool),
     enterprise("acl.tokens.managed_service_provider", Type::kAnyList),

@@ -141,6 +141,7 @@ struct AclConfig {
   bool enable_token_replication =
       false;  ///< whether a secondary datacenter has copies of global tokens, and local ones
   bool enable_key_list_policy = false;  ///< whether listing keys takes more than reading them
+  bool conceal = false;  ///< ours: what a caller may not read is answered for as if it were absent
   AclTokensConfig tokens{};
 };
 

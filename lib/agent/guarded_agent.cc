@@ -6,6 +6,7 @@
 #include <utility>
 #include <variant>
 
+#include "lib/agent/local_state.h"
 #include "lib/agent/sidecar.h"
 #include "lib/base/and_then.h"
 
@@ -31,6 +32,11 @@ bool sees_service(const Identity& who, std::string_view name) {
 bool sees_check(const Identity& who, std::string_view node, const model::HealthCheck& check) {
   return check.service_name.empty() ? who.allows(Resource::kNode, Access::kRead, node)
                                     : sees_service(who, check.service_name);
+}
+
+bool sees_all(const Identity& who, std::string_view node) {
+  return who.rights->allows_all(Resource::kService, Access::kRead) &&
+         who.rights->allows(Resource::kNode, Access::kRead, node);
 }
 
 /// Who has a right to no service at all is refused as if the one that he names were there. Others have to
@@ -73,33 +79,50 @@ Async<T> as_caller(model::Backend& backend, const Call& call, Next next) {
 
 }  // namespace
 
-GuardedAgent::GuardedAgent(model::LocalAgent& agent, model::Backend& backend, std::string node)
-    : agent_(agent), backend_(backend), node_(std::move(node)) {}
+GuardedAgent::GuardedAgent(model::LocalAgent& agent, model::Backend& backend, std::string node, bool conceal)
+    : agent_(agent), backend_(backend), node_(std::move(node)), conceal_(conceal) {}
 
-Status GuardedAgent::may_register(const Identity& who, const model::ServiceInstance& service) {
+bool GuardedAgent::conceals(const Identity& who, std::string_view service) const {
+  return conceal_ && !who.rights->allows(Resource::kService, Access::kRead, service);
+}
+
+Status GuardedAgent::may_register(const Identity& who, const model::ServiceSpec& spec) {
+  const model::ServiceInstance& service = spec.service;
   if (Status status = who.require(Resource::kService, Access::kWrite, service.name); !status.ok())
     return status;
   const std::string id = service.id.empty() ? service.name.str() : service.id.str();
   if (const auto replaced = now(agent_.service(id, {}, {}, {})); replaced.ok()) {
+    if (conceals(who, replaced->service->name)) return acl::permission_denied();
     Status status = who.require(Resource::kService, Access::kWrite, replaced->service->name);
     if (!status.ok()) return status;
+  }
+  // A check that takes the ID of a hidden one would show its status and output.
+  for (std::size_t at = 0; conceal_ && at < spec.checks.size() && !sees_all(who, node_); ++at) {
+    if (Status status = may_change_check(who, check_id_of(spec, at), true); !status.ok()) return status;
   }
   if (service.kind != model::kConnectProxy || !service.proxy) return {};
   return who.require(Resource::kService, Access::kWrite, service.proxy->destination_service_name);
 }
 
-Status GuardedAgent::may_change_service(const Identity& who, const std::string& id) {
+Status GuardedAgent::may_use_service(const Identity& who, Access wanted, const std::string& id,
+                                     Status (*unknown)(std::string_view id)) {
   const auto there = now(agent_.service(id, {}, {}, {}));
-  return there.ok() ? who.require(Resource::kService, Access::kWrite, there->service->name)
-                    : may_miss_service(who, Access::kWrite, id);
+  if (there.ok() && !conceals(who, there->service->name))
+    return who.require(Resource::kService, wanted, there->service->name);
+  if (Status status = may_miss_service(who, wanted, id); !status.ok()) return status;
+  return conceal_ && !who.rights->allows_all(Resource::kService, Access::kRead) ? unknown(id) : Status();
 }
 
-Status GuardedAgent::may_change_check(const Identity& who, const std::string& id) {
+/// Who `registers` needs no check to be there, and has to learn that its ID is taken.
+Status GuardedAgent::may_change_check(const Identity& who, const std::string& id, bool registers) {
   const auto all = now(agent_.checks({}, {}));
   if (!all.ok()) return all.status();
   const auto check =
       std::find_if(all->begin(), all->end(), [&](const auto& one) { return one->check_id == id; });
-  if (check == all->end()) return {};
+  if (check == all->end())
+    return conceal_ && !registers && !sees_all(who, node_) ? unknown_check(id) : Status();
+  if (conceal_ && !sees_check(who, node_, **check))
+    return registers ? acl::permission_denied() : unknown_check(id);
   return (*check)->service_name.empty()
              ? who.require(Resource::kNode, Access::kWrite, node_)
              : who.require(Resource::kService, Access::kWrite, (*check)->service_name);
@@ -109,18 +132,18 @@ Status GuardedAgent::may_change_check(const Identity& who, const std::string& id
 Async<Unit> GuardedAgent::may_register_sidecar(model::ServiceSpec parent, Call call) {
   if (parent.service.id.empty()) parent.service.id = parent.service.name;
   if (!parent.sidecar->token.empty()) call.token = parent.sidecar->token;
-  return as_caller<Unit>(
-      backend_, call, [this, sidecar = expand_sidecar(parent).service](const Identity& who) -> Async<Unit> {
-        const Status status = may_register(who, sidecar);
-        return status.ok() ? Result<Unit>(Unit{}) : Result<Unit>(status);
-      });
+  return as_caller<Unit>(backend_, call,
+                         [this, sidecar = expand_sidecar(parent)](const Identity& who) -> Async<Unit> {
+                           const Status status = may_register(who, sidecar);
+                           return status.ok() ? Result<Unit>(Unit{}) : Result<Unit>(status);
+                         });
 }
 
 Async<Unit> GuardedAgent::register_service(model::ServiceSpec spec, Call call) {
   if (spec.token.empty()) spec.token = call.token;  // the catalog is told in the caller's name
   return as_caller<Unit>(backend_, call,
                          [this, spec = std::move(spec), call](const Identity& who) mutable -> Async<Unit> {
-                           if (Status status = may_register(who, spec.service); !status.ok()) return status;
+                           if (Status status = may_register(who, spec); !status.ok()) return status;
                            if (!spec.sidecar) return agent_.register_service(std::move(spec), call);
                            Async<Unit> permitted = may_register_sidecar(spec, call);
                            return base::and_then_at_once<Unit>(
@@ -132,7 +155,7 @@ Async<Unit> GuardedAgent::register_service(model::ServiceSpec spec, Call call) {
 
 Async<Unit> GuardedAgent::deregister_service(std::string id, Call call) {
   return as_caller<Unit>(backend_, call, [this, id, call](const Identity& who) -> Async<Unit> {
-    const Status status = may_change_service(who, id);
+    const Status status = may_use_service(who, Access::kWrite, id, unknown_service);
     return status.ok() ? agent_.deregister_service(id, call) : Async<Unit>(status);
   });
 }
@@ -141,9 +164,10 @@ Async<Unit> GuardedAgent::register_check(model::CheckSpec spec, Call call) {
   if (spec.token.empty()) spec.token = call.token;
   return as_caller<Unit>(
       backend_, call, [this, spec = std::move(spec), call](const Identity& who) mutable -> Async<Unit> {
-        Status status = spec.service_id.empty() ? who.require(Resource::kNode, Access::kWrite, node_)
-                                                : may_change_service(who, spec.service_id);
-        if (status.ok()) status = may_change_check(who, spec.id.empty() ? spec.name : spec.id);
+        Status status = spec.service_id.empty()
+                            ? who.require(Resource::kNode, Access::kWrite, node_)
+                            : may_use_service(who, Access::kWrite, spec.service_id, unknown_service_of_check);
+        if (status.ok()) status = may_change_check(who, spec.id.empty() ? spec.name : spec.id, true);
         return status.ok() ? agent_.register_check(std::move(spec), call) : Async<Unit>(status);
       });
 }
@@ -175,14 +199,13 @@ Async<std::vector<model::AgentService>> GuardedAgent::services(std::string filte
 Async<model::AgentService> GuardedAgent::service(std::string id, std::string hash, Duration wait, Call call) {
   return as_caller<model::AgentService>(
       backend_, call, [this, id, hash, wait, call](const Identity& who) -> Async<model::AgentService> {
-        const auto there = now(agent_.service(id, {}, {}, {}));
-        Status status = there.ok() ? who.require(Resource::kService, Access::kRead, there->service->name)
-                                   : may_miss_service(who, Access::kRead, id);
-        if (!status.ok()) return status;
+        if (Status status = may_use_service(who, Access::kRead, id, no_service_to_show); !status.ok())
+          return status;
         // While he waits, another service may take the ID.
         return base::and_then_at_once<model::AgentService>(
             agent_.service(id, hash, wait, call),
-            [who](model::AgentService found) -> Result<model::AgentService> {
+            [this, id, who](model::AgentService found) -> Result<model::AgentService> {
+              if (conceals(who, found.service->name)) return no_service_to_show(id);
               Status shown = who.require(Resource::kService, Access::kRead, found.service->name);
               if (!shown.ok()) return shown;
               return found;
@@ -203,7 +226,7 @@ Async<Unit> GuardedAgent::set_service_maintenance(std::string id, bool enable, s
                                                   Call call) {
   return as_caller<Unit>(
       backend_, call, [this, id, enable, reason, call](const Identity& who) -> Async<Unit> {
-        const Status status = may_change_service(who, id);
+        const Status status = may_use_service(who, Access::kWrite, id, unknown_service);
         return status.ok() ? agent_.set_service_maintenance(id, enable, reason, call) : Async<Unit>(status);
       });
 }
@@ -228,6 +251,7 @@ Async<std::vector<model::ServiceHealth>> GuardedAgent::service_health_by_id(std:
   return as_caller<Health>(backend_, call, [this, id, call](const Identity& who) -> Async<Health> {
     Result<Health> found = now(agent_.service_health_by_id(id, call));
     if (!found.ok()) return found;
+    if (!found->empty() && conceals(who, found->front().service->name)) found->clear();
     const Status status = found->empty()
                               ? may_miss_service(who, Access::kRead, id)
                               : who.require(Resource::kService, Access::kRead, found->front().service->name);

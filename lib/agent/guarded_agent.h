@@ -19,8 +19,9 @@ namespace discovery::agent {
 /// Backend. Threads and errors: as model::LocalAgent, and kPermissionDenied.
 class GuardedAgent final : public model::LocalAgent {
  public:
-  /// Both outlive it. `node` is the agent's.
-  GuardedAgent(model::LocalAgent& agent, model::Backend& backend, std::string node);
+  /// Both outlive it. `node` is the agent's. With `conceal`, services and checks that a caller may not read
+  /// are answered for as if they were absent.
+  GuardedAgent(model::LocalAgent& agent, model::Backend& backend, std::string node, bool conceal);
 
   Async<Unit> register_service(model::ServiceSpec spec, Call call) override;
   Async<Unit> deregister_service(std::string id, Call call) override;
@@ -40,16 +41,19 @@ class GuardedAgent final : public model::LocalAgent {
   Async<bool> hides_some(Listing listing, const std::string& filter, const Call& call) override;
 
  private:
-  /// The right to change a service or a check that is there; of others the agent mostly says that they are
-  /// not.
-  Status may_change_service(const acl::Identity& who, const std::string& id);
-  Status may_change_check(const acl::Identity& who, const std::string& id);
-  Status may_register(const acl::Identity& who, const model::ServiceInstance& service);
+  /// The right to a service or a check that is there; of others the agent mostly says that they are not.
+  /// Where something may be concealed that is said here, by `unknown`, so that both get the same words.
+  Status may_use_service(const acl::Identity& who, acl::Access wanted, const std::string& id,
+                         Status (*unknown)(std::string_view id));
+  Status may_change_check(const acl::Identity& who, const std::string& id, bool registers = false);
+  bool conceals(const acl::Identity& who, std::string_view service) const;
+  Status may_register(const acl::Identity& who, const model::ServiceSpec& spec);
   Async<Unit> may_register_sidecar(model::ServiceSpec parent, Call call);
 
   model::LocalAgent& agent_;
   model::Backend& backend_;
   const std::string node_;
+  const bool conceal_;
 };
 
 /// Events for those only who may fire or see them. Likewise.

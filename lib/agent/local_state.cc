@@ -253,9 +253,24 @@ Status unknown_service(std::string_view id) {
                                ". Ensure that the service ID is passed, not the service name."};
 }
 
+Status unknown_service_of_check(std::string_view id) {
+  return {Code::kNotFound, "ServiceID " + base::go_quote(id) + " does not exist"};
+}
+
+Status no_service_to_show(std::string_view id) {
+  return {Code::kNotFound, "unknown service ID: " + std::string(id)};
+}
+
 Status unknown_check(std::string_view id) {
   return {Code::kNotFound, "Unknown check ID " + base::go_quote(id) +
                                ". Ensure that the check ID is passed, not the check name."};
+}
+
+std::string check_id_of(const ServiceSpec& spec, std::size_t place) {
+  if (!spec.checks[place].id.empty()) return spec.checks[place].id;
+  std::string id = "service:" + (spec.service.id.empty() ? spec.service.name : spec.service.id);
+  if (spec.checks.size() > 1) id += ":" + std::to_string(place + 1);
+  return id;
 }
 
 LocalState::LocalState(const AgentIdentity& identity, Options options)
@@ -298,10 +313,7 @@ Status LocalState::complete(ServiceSpec& spec) const {
     }
     if (check.token.empty()) check.token = spec.token;
     if (check.name.empty()) check.name = "Service '" + service.name + "' check";
-    if (check.id.empty()) {
-      check.id = "service:" + service.id;
-      if (spec.checks.size() > 1) check.id += ":" + std::to_string(i + 1);
-    }
+    if (check.id.empty()) check.id = check_id_of(spec, i);
     check.service_id = service.id;
     check.origin = spec.origin;
   }
@@ -320,9 +332,8 @@ Status LocalState::complete(CheckSpec& spec) const {
   }
   if (spec.id.empty()) spec.id = spec.name;
   const auto found = units_.find(spec.service_id);
-  if (!spec.service_id.empty() && (found == units_.end() || !found->second.service)) {
-    return {Code::kNotFound, "ServiceID " + base::go_quote(spec.service_id) + " does not exist"};
-  }
+  if (!spec.service_id.empty() && (found == units_.end() || !found->second.service))
+    return unknown_service_of_check(spec.service_id);
   return {};
 }
 
@@ -447,9 +458,7 @@ Result<SyncUnit*> LocalState::update_check(std::string_view id, std::string_view
 
 Result<model::AgentService> LocalState::service(std::string_view id) {
   const auto found = units_.find(id);
-  if (found == units_.end() || !found->second.service) {
-    return Status(Code::kNotFound, "unknown service ID: " + std::string(id));
-  }
+  if (found == units_.end() || !found->second.service) return no_service_to_show(id);
   SyncUnit& unit = found->second;
   if (unit.hash.empty()) unit.hash = content_hash(*unit.service);
   return model::AgentService{unit.service, unit.hash};

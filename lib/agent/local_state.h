@@ -39,7 +39,12 @@ std::string content_hash(const model::ServiceInstance& service);
 
 /// kNotFound in Consul's words.
 Status unknown_service(std::string_view id);
+Status unknown_service_of_check(std::string_view id);
+Status no_service_to_show(std::string_view id);
 Status unknown_check(std::string_view id);
+
+/// The ID that one of the checks of a service has, or is given.
+std::string check_id_of(const model::ServiceSpec& spec, std::size_t place);
 
 /// One of the agent's checks.
 struct OwnCheck {

@@ -137,7 +137,9 @@ Async<Unit> OpenSession::close() {
         auto operation = parts.backend->apply(std::move(command), {.token = token});
         keeper->end();
         std::move(operation).then([done = std::move(done)](const Result<model::Outcome>& outcome) mutable {
-          outcome.ok() ? done(Unit{}) : done(outcome.status());
+          // Servers that conceal say so of a session that has ended before.
+          const bool ended = outcome.ok() || outcome.status().code() == Code::kNotFound;
+          ended ? done(Unit{}) : done(outcome.status());
         });
       });
 }

@@ -151,7 +151,7 @@ class WholeAgent final : public AgentStack {
         agent_options_(agent_options(config_)),
         own_(state_, config_.acl.tokens),
         agent_(std::make_unique<agent::NodeAgent>(env, own_, identity_, agent_options_)),
-        guarded_(*agent_, state_, config_.node_name),
+        guarded_(*agent_, state_, config_.node_name, config_.acl.conceal),
         events_(std::make_unique<agent::NodeEvents>(agent::NodeEvents::Parts{
             env, config_.node_name, config_.datacenter,
             [this](const auto& fits) { return agent_->any_service(fits); }, send_event(),

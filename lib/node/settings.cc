@@ -215,6 +215,7 @@ server::ServerOptions server_options(const Config& config, const agent::AgentIde
   options.acl = {.enabled = config.acl.enabled,
                  .default_allow = config.acl.default_policy != "deny",
                  .key_list_policy = config.acl.enable_key_list_policy,
+                 .conceal = config.acl.conceal,
                  .initial_management = config.acl.tokens.initial_management,
                  .agent_recovery = config.acl.tokens.agent_recovery,
                  .reset_file = config.data_dir.empty() ? "" : config.data_dir + "/acl-bootstrap-reset",

@@ -13,6 +13,7 @@
 #include "lib/model/peering.h"
 #include "lib/model/prepared_query.h"
 #include "lib/query/evaluation.h"
+#include "lib/server/decisions.h"
 #include "lib/server/upkeep.h"
 #include "lib/state/acl.h"
 #include "lib/state/catalog.h"
@@ -40,6 +41,12 @@ Status permit_query(const Identity& who, const model::PreparedQuery& query, Acce
   return named ? who.require(Resource::kQuery, wanted, query.name) : Status();
 }
 
+Status permit_session(const Identity& who, const model::Session& session, std::string_view id, bool conceal) {
+  if (conceal && !who.rights->allows(Resource::kSession, Access::kRead, session.node))
+    return session_not_found(id);
+  return who.require(Resource::kSession, Access::kWrite, session.node);
+}
+
 /// What the catalog has of somebody who is about to be changed.
 template <class Table>
 const typename Table::Leaf* find_row(const Snapshot& state, std::string_view node, std::string_view id) {
@@ -58,10 +65,12 @@ bool changes_node(const model::RegisterCommand& command, const model::Node& node
          !model::same_locality(command.locality, node.locality);
 }
 
-/// Whether somebody may have a command carried out.
+/// Whether somebody may have a command carried out. With `conceal`, a refusal over what he may not read is
+/// the answer for what is absent; where that would be "done", what is absent is refused too.
 class Permit {
  public:
-  Permit(const Identity& who, const Snapshot& state) : who_(who), state_(state) {}
+  Permit(const Identity& who, const Snapshot& state, bool conceal)
+      : who_(who), state_(state), conceal_(conceal) {}
 
   Status operator()(const model::RegisterCommand& command) const {
     const model::NodePtr node = find_node(state_, command.node);
@@ -71,15 +80,12 @@ class Permit {
     if (!node || changes_node(command, *node)) {
       if (Status status = write(Resource::kNode, command.node); !status.ok()) return status;
     }
-    if (command.service) {
-      if (Status status = write(Resource::kService, command.service->name); !status.ok()) return status;
-      const model::Text& id = command.service->id.empty() ? command.service->name : command.service->id;
-      if (!owns_service(command.node, id).ok()) return acl::permission_denied();
-    }
-    for (const model::HealthCheck& check : command.checks) {
-      if (Status status = check_of(command, check); !status.ok()) return status;
-    }
-    return command.check ? check_of(command, *command.check) : Status();
+    Status status = contents_of(command);
+    // Only who registers something of his own on a hidden node learns that it is there.
+    const bool brings_some = command.service || command.check || !command.checks.empty();
+    if (hides(Resource::kNode, command.node) && !(status.ok() && brings_some))
+      return write(Resource::kNode, command.node);
+    return status;
   }
 
   Status operator()(const model::DeregisterCommand& command) const {
@@ -87,12 +93,14 @@ class Permit {
     if (by_node.ok()) return {};
     if (!command.service_id.empty()) {
       const auto* row = find_row<state::ServiceTable>(state_, command.node, command.service_id);
-      if (row == nullptr) return unknown("service", command.service_id);
+      if (row == nullptr || hides_on(command.node, row->value()->name))
+        return unknown("service", command.service_id);
       return write(Resource::kService, row->value()->name);
     }
     if (!command.check_id.empty()) {
       const auto* row = find_row<state::CheckTable>(state_, command.node, command.check_id);
-      if (row == nullptr) return unknown("check", command.check_id);
+      if (row == nullptr || hides_on(command.node, row->value()->service_name))
+        return unknown("check", command.check_id);
       const model::HealthCheck& check = *row->value();
       return check.service_id.empty() ? by_node : write(Resource::kService, check.service_name);
     }
@@ -132,7 +140,9 @@ class Permit {
     if (operation.verb == kGet) return {};
     Status status = owner_of(check);
     if (status.ok()) status = owns_service(check.node, check.service_id);
-    return status.ok() ? owns_check(check.node, check.check_id) : status;
+    // Who takes over a hidden check by its name learns of it.
+    const bool by_name = conceal_ && check.check_id.empty();
+    return status.ok() ? owns_check(check.node, by_name ? check.name : check.check_id) : status;
   }
   Status operator()(const model::SessionOperation& operation) const { return session(operation.session.id); }
 
@@ -158,6 +168,8 @@ class Permit {
     // An ID decides which one is changed, whatever destination is named beside it.
     const bool by_id = !change.id.empty() && change.verb != model::IntentionVerb::kCreate;
     const std::string destination = by_id ? destination_of(change.id) : change.destination;
+    // He may write to the empty name, which stands for one that is absent, and yet not to all.
+    if (by_id && destination.empty() && hides_some(Resource::kIntention)) return acl::permission_denied();
     return write(Resource::kIntention, destination).ok() ? Status() : acl::permission_denied();
   }
   Status operator()(const model::PreparedQueryCommand& command) const {
@@ -166,7 +178,10 @@ class Permit {
     }
     if (command.query->id.empty()) return {};
     const auto before = state::find_prepared_query(state_, command.query->id);
-    return before.ok() && *before ? permit_query(who_, **before, Access::kWrite) : Status();
+    if (!before.ok() || !*before) return {};
+    Status status = permit_query(who_, **before, Access::kWrite);
+    return !status.ok() && hides(Resource::kQuery, (*before)->name) ? no_such_query(command.query->id)
+                                                                    : status;
   }
   Status operator()(const model::VirtualAddressCommand&) const { return write(Resource::kMesh); }
   Status operator()(const model::PeeringCommand&) const { return write(Resource::kPeering); }
@@ -194,13 +209,32 @@ class Permit {
   Status write(Resource resource, std::string_view name = {}) const {
     return who_.require(resource, Access::kWrite, name);
   }
+
+  /// \name What is to be concealed from him
+  /// @{
+  bool hides(Resource resource, std::string_view name) const {
+    return conceal_ && !who_.rights->allows(resource, Access::kRead, name);
+  }
+  bool hides_some(Resource resource) const {
+    return conceal_ && !who_.rights->allows_all(resource, Access::kRead);
+  }
+  /// An instance or a check is seen with its node; but who may change it is not kept from that.
+  bool hides_on(std::string_view node, std::string_view service) const {
+    if (service.empty()) return hides(Resource::kNode, node);
+    return hides(Resource::kService, service) ||
+           (hides(Resource::kNode, node) &&
+            !who_.rights->allows(Resource::kService, Access::kWrite, service));
+  }
+  /// @}
+
   /// Agents take this for a deregistration that is done.
   static Status unknown(const std::string& what, const std::string& id) {
     return invalid_argument("Unknown " + what + " ID '" + id + "'");
   }
-  /// Servers register themselves. A proxy speaks for its destination.
+  /// Servers register themselves; but under their name anybody could try out nodes and IDs. A proxy speaks
+  /// for its destination.
   Status service(const model::ServiceInstance& instance) const {
-    if (instance.name != model::kConsulService) {
+    if (instance.name != model::kConsulService || conceal_) {
       if (Status status = write(Resource::kService, instance.name); !status.ok()) return status;
     }
     if (instance.kind != model::kConnectProxy || !instance.proxy) return {};
@@ -227,25 +261,37 @@ class Permit {
   }
   /// @}
 
+  Status contents_of(const model::RegisterCommand& command) const {
+    if (command.service) {
+      if (Status status = write(Resource::kService, command.service->name); !status.ok()) return status;
+      const model::Text& id = command.service->id.empty() ? command.service->name : command.service->id;
+      if (!owns_service(command.node, id).ok()) return acl::permission_denied();
+    }
+    for (const model::HealthCheck& check : command.checks) {
+      if (Status status = check_of(command, check); !status.ok()) return status;
+    }
+    return command.check ? check_of(command, *command.check) : Status();
+  }
   Status check_of(const model::RegisterCommand& command, const model::HealthCheck& check) const {
     if (check.service_id.empty()) return write(Resource::kNode, command.node);
-    if (Status status = owns_check(command.node, check.check_id.empty() ? check.name : check.check_id);
-        !status.ok())
-      return status;
+    const Status owned = owns_check(command.node, check.check_id.empty() ? check.name : check.check_id);
+    if (!owned.ok() && !conceal_) return owned;  // else only who may register learns that the ID is taken
     if (command.service) {
       const model::Text& id = command.service->id;
-      if ((id.empty() ? command.service->name : id) == check.service_id) return {};
+      if ((id.empty() ? command.service->name : id) == check.service_id) return owned;
     }
     const auto* other = find_row<state::ServiceTable>(state_, command.node, check.service_id);
-    if (other == nullptr)
+    if (other == nullptr || hides_on(command.node, other->value()->name))
       return invalid_argument("Unknown service ID '" + check.service_id + "' for check ID '" +
                               check.check_id + "'");
-    return write(Resource::kService, other->value()->name);
+    const Status status = write(Resource::kService, other->value()->name);
+    return status.ok() ? owned : status;
   }
   Status session(std::string_view id) const {
     const auto key = model::SessionKey::parse(id);
     const model::SessionPtr known = key ? state::find_session(state_, *key) : nullptr;
-    return known ? write(Resource::kSession, known->node) : Status();
+    if (known) return permit_session(who_, *known, id, conceal_);
+    return hides_some(Resource::kSession) ? session_not_found(id) : Status();
   }
   std::string destination_of(const std::string& intention) const {
     const auto found = state::evaluate(model::ListIntentions{.id = intention}, state_);
@@ -255,6 +301,7 @@ class Permit {
 
   const Identity& who_;
   const Snapshot& state_;
+  const bool conceal_;
 };
 
 /// \name Which record of the catalog an operation is about; empty: it is known by its name, not by an ID
@@ -269,6 +316,9 @@ std::string record_of(const model::CheckOperation& operation) {
   return state::table_key({check.node, check.check_id.empty() ? check.name : check.check_id});
 }
 /// @}
+
+Index index_of(const model::ServiceOperation& operation) { return operation.service.index.modify; }
+Index index_of(const model::CheckOperation& operation) { return operation.check.index.modify; }
 
 /// A `get` by ID of what its caller may not see fails like one of what is not there. An ID does not tell
 /// whose record it is, so both are decided here, unless the transaction itself writes the record before.
@@ -290,11 +340,53 @@ Status permit_get(const Identity& who, const Snapshot& state, std::span<const mo
   return rows.empty() ? Status(Code::kNotFound, state::absence(*get)) : Status();
 }
 
+/// Whether one of the operations makes a record, unless it is there.
+template <class Operation>
+bool makes(std::span<const model::TxnOperation> operations, const std::string& record) {
+  for (const model::TxnOperation& operation : operations) {
+    const auto* const one = std::get_if<Operation>(&operation);
+    if (one == nullptr || record_of(*one) != record) continue;
+    const model::Verb verb = model::parse_verb(one->verb);
+    if (verb == model::Verb::kSet || (verb == model::Verb::kCas && index_of(*one) == 0)) return true;
+  }
+  return false;
+}
+
+/// A change that counts on a hidden service or check is refused, and so is one that counts on an absent one,
+/// if something on its node might be hidden.
+Status permit_absent(const Identity& who, const Snapshot& state,
+                     std::span<const model::TxnOperation> so_far) {
+  if (model::only_reads(so_far.back())) return {};
+  const auto has_service = [&](const std::string& record) {
+    return who.rights->allows_all(Resource::kService, Access::kWrite) ||
+           state.table<state::ServiceTable>().find(record) != nullptr ||
+           makes<model::ServiceOperation>(so_far, record);
+  };
+  std::string_view node;
+  if (const auto* service = std::get_if<model::ServiceOperation>(&so_far.back())) {
+    node = service->node;
+    if (has_service(record_of(*service))) return {};
+  } else if (const auto* check = std::get_if<model::CheckOperation>(&so_far.back())) {
+    node = check->check.node;
+    const std::string record = record_of(*check);
+    const bool has_check = who.rights->allows(Resource::kNode, Access::kWrite, node) ||
+                           state.table<state::CheckTable>().find(record) != nullptr ||
+                           makes<model::CheckOperation>(so_far, record);
+    const model::Text& owner = check->check.service_id;
+    if (has_check && (owner.empty() || has_service(state::table_key({node, owner})))) return {};
+  } else {
+    return {};
+  }
+  const bool sees_all = who.rights->allows(Resource::kNode, Access::kRead, node) &&
+                        who.rights->allows_all(Resource::kService, Access::kRead);
+  return sees_all ? Status() : acl::permission_denied();
+}
+
 /// Whether somebody may ask.
 class PermitQuery {
  public:
-  PermitQuery(const Identity& who, const state::Store& state, bool key_list_policy)
-      : who_(who), state_(state), key_list_policy_(key_list_policy) {}
+  PermitQuery(const Identity& who, const state::Store& state, const AclOptions& options)
+      : who_(who), state_(state), key_list_policy_(options.key_list_policy), conceal_(options.conceal) {}
 
   Status operator()(const model::GetKey& query) const { return read(Resource::kKey, query.key); }
   Status operator()(const model::ListKeysWithValues& query) const { return list(query.prefix); }
@@ -329,18 +421,20 @@ class PermitQuery {
     return shown ? Status() : acl::permission_denied();
   }
   /// \name One record
-  /// A list leaves out what is hidden; who asks for it by its ID is refused. Names can be guessed: there,
-  /// what is hidden and what is absent get one answer.
+  /// A list leaves out what is hidden; who asks for it by its ID is refused, unless it is concealed: then it
+  /// is left out too. Names can be guessed: there, what is hidden and what is absent always get one answer.
   /// @{
   Status operator()(const model::ListIntentions& query) const {
-    return query.id.empty() ? Status() : if_shown<model::Intentions>(query);
+    return query.id.empty() || conceal_ ? Status() : if_shown<model::Intentions>(query);
   }
   Status operator()(const model::GetPreparedQuery& query) const {
-    return if_shown<model::PreparedQueries>(query);
+    return conceal_ ? Status() : if_shown<model::PreparedQueries>(query);
   }
   Status operator()(const model::ExplainPreparedQuery& query) const {
     const auto found = state::resolve_prepared_query(state_.snapshot(), query.id_or_name);
-    if (found.ok() && *found) return if_shown<model::PreparedQueries>(query);
+    if (found.ok() && *found) {
+      if (Status status = if_shown<model::PreparedQueries>(query); status.ok() || !conceal_) return status;
+    }
     const bool may_know = base::is_uuid(query.id_or_name) ||
                           who_.rights->allows(Resource::kAcl, Access::kWrite) ||
                           who_.allows(Resource::kQuery, Access::kRead, query.id_or_name);
@@ -390,10 +484,14 @@ class PermitQuery {
 
   const Identity& who_;
   const state::Store& state_;
-  const bool key_list_policy_;
+  const bool key_list_policy_, conceal_;
 };
 
 }  // namespace
+
+Status session_not_found(std::string_view id) {
+  return {Code::kNotFound, "Session id '" + std::string(id) + "' not found"};
+}
 
 AccessControl::AccessControl(env::Env& env, const state::Store& state, model::Backend& server,
                              AclOptions options, std::string datacenter, std::string node)
@@ -519,7 +617,11 @@ Status AccessControl::permit(const Identity& who, const model::Command& command)
       kv != nullptr && kv->verb != model::Verb::kDeleteTree)
     return who.require(Resource::kKey, Access::kWrite, kv->key);  // most writes: no snapshot for them
   const Snapshot state = state_.snapshot();
-  return std::visit(Permit(who, state), command);
+  return std::visit(Permit(who, state, options_.conceal), command);
+}
+
+Status AccessControl::permit(const Identity& who, const model::Session& session, std::string_view id) const {
+  return permit_session(who, session, id, options_.conceal);
 }
 
 std::vector<model::TxnError> AccessControl::refuse(const Identity& who,
@@ -529,7 +631,9 @@ std::vector<model::TxnError> AccessControl::refuse(const Identity& who,
   const bool sees_catalog = who.rights->allows_all(Resource::kNode, Access::kRead) &&
                             who.rights->allows_all(Resource::kService, Access::kRead);
   for (std::size_t at = 0; at < operations.size(); ++at) {
-    Status status = std::visit(Permit(who, state), operations[at]);
+    Status status = std::visit(Permit(who, state, options_.conceal), operations[at]);
+    if (status.ok() && options_.conceal)
+      status = permit_absent(who, state, std::span(operations).first(at + 1));
     for (const auto permit : {permit_get<model::NodeOperation>, permit_get<model::ServiceOperation>,
                               permit_get<model::CheckOperation>}) {
       if (status.ok() && !sees_catalog) status = permit(who, state, std::span(operations).first(at + 1));
@@ -551,8 +655,12 @@ HiddenGets::HiddenGets(const Identity& who, model::TxnOperations& operations) {
   for (std::size_t at = 0; at < operations.size(); ++at) {
     if (is_hidden(operations[at])) places_.push_back(at);
   }
-  for (auto place = places_.rbegin(); place != places_.rend(); ++place)
-    operations.erase(operations.begin() + static_cast<std::ptrdiff_t>(*place));
+  if (places_.empty()) return;
+  model::TxnOperations left;  // erasing would take kilobytes of code, to assign each kind to each other
+  for (std::size_t at = 0; at < operations.size(); ++at) {
+    if (!std::binary_search(places_.begin(), places_.end(), at)) left.push_back(std::move(operations[at]));
+  }
+  operations.swap(left);
 }
 
 void HiddenGets::renumber(std::vector<model::TxnError>& errors) const {
@@ -562,7 +670,7 @@ void HiddenGets::renumber(std::vector<model::TxnError>& errors) const {
 }
 
 Status AccessControl::permit(const Identity& who, const model::Query& query) const {
-  return std::visit(PermitQuery(who, state_, options_.key_list_policy), query);
+  return std::visit(PermitQuery(who, state_, options_), query);
 }
 
 }  // namespace discovery::server

@@ -27,6 +27,7 @@ struct AclOptions {
   bool enabled = false;
   bool default_allow = true;         ///< what counts where no rule speaks of something
   bool key_list_policy = false;      ///< listing keys takes the right to list them
+  bool conceal = false;              ///< what a caller may not read is answered for as if it were absent
   std::string initial_management{};  ///< the secret of a first token that may do everything; empty: none
   std::string agent_recovery{};      ///< a secret that always lets its holder into this agent; empty: none
   std::string
@@ -40,6 +41,9 @@ struct AclOptions {
   Duration token_ttl = std::chrono::seconds(30);
   /// @}
 };
+
+/// kNotFound in Consul's words.
+Status session_not_found(std::string_view id);
 
 /// The `get`s of a transaction that name a key or a node which their caller may not read. They would show
 /// nothing, but fail where it is absent, and so tell where it is not. Threads: a value.
@@ -93,6 +97,8 @@ class AccessControl {
   /// Whether somebody may have a command carried out. kPermissionDenied, with Consul's text. Of a transaction
   /// each operation is looked at by itself: see refuse().
   Status permit(const acl::Identity& who, const model::Command& command) const;
+  /// Whether somebody may renew or end a session, which he has named by `id`.
+  Status permit(const acl::Identity& who, const model::Session& session, std::string_view id) const;
   /// Which operations of a transaction somebody may not have.
   std::vector<model::TxnError> refuse(const acl::Identity& who, const model::TxnOperations& operations) const;
   /// Whether somebody may ask at all; what he may not see of the answer is left out of it.

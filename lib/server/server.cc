@@ -164,10 +164,6 @@ bool is_about_mesh(const model::Query& query) {
 
 Status no_mesh() { return {Code::kInternal, "Connect must be enabled in order to use this endpoint"}; }
 
-Status session_not_found(const std::string& id) {
-  return {Code::kNotFound, "Session id '" + id + "' not found"};
-}
-
 /// Which operations want a lock that is delayed.
 void note_delayed(const model::TxnCommand& txn, LockDelays& delays, std::vector<model::TxnError>& errors) {
   for (std::size_t at = 0; at < txn.operations.size(); ++at) {
@@ -650,16 +646,15 @@ Async<model::SessionPtr> Server::renew_here(const std::string& id, const Call& c
         [id, call](model::Backend& leader) { return leader.renew_session(id, call); });
   }
   const auto key = model::SessionKey::parse(id);
-  if (!key) return session_not_found(id);
-  model::SessionPtr session = state::find_session(machine_.store().snapshot(), *key);
-  if (!session) return session_not_found(id);
+  model::SessionPtr session = key ? state::find_session(machine_.store().snapshot(), *key) : nullptr;
+  // Where this is said before the token is looked at, one that is unknown tells which sessions there are.
+  if (!session && !options_.acl.conceal) return session_not_found(id);
   return base::and_then_at_once<model::SessionPtr>(
       identify(call.token),
-      [this, key, session = std::move(session)](const acl::IdentityPtr& who) -> Result<model::SessionPtr> {
-        if (Status status =
-                who ? who->require(acl::Resource::kSession, acl::Access::kWrite, session->node) : Status();
-            !status.ok())
-          return status;
+      [this, id, key,
+       session = std::move(session)](const acl::IdentityPtr& who) -> Result<model::SessionPtr> {
+        if (!session) return session_not_found(id);
+        if (Status status = who ? access_.permit(*who, *session, id) : Status(); !status.ok()) return status;
         if (!leader_) return no_leader();
         if (!leader_->renew(*key)) return session_not_found(session->id.str());
         return session;

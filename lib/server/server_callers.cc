@@ -35,6 +35,51 @@ bool names_secret(const model::Query& query) {
   return record != nullptr && !record->secret.empty();
 }
 
+bool may_read(const acl::Identity& who, const model::PreparedQuery& query) {
+  return (!query.name.empty() || query.is_template()) &&
+         who.rights->allows(acl::Resource::kQuery, acl::Access::kRead, query.name);
+}
+
+/// That a template cannot be asked for by its ID tells that it is there: an ID that nothing has takes its
+/// place.
+void conceal_template(const acl::Identity& who, const state::Store& store, model::Query& query) {
+  std::string* id = nullptr;
+  if (auto* execute = std::get_if<model::ExecutePreparedQuery>(&query)) id = &execute->id_or_name;
+  if (auto* explain = std::get_if<model::ExplainPreparedQuery>(&query)) id = &explain->id_or_name;
+  if (id == nullptr || !base::is_uuid(*id)) return;
+  const auto found = state::find_prepared_query(store.snapshot(), *id);
+  if (found.ok() && *found && (*found)->is_template() && !may_read(who, **found))
+    *id = "00000000-0000-0000-0000-000000000000";
+}
+
+/// An execution that shows nothing but the name of a hidden service becomes that of no query. The answer is
+/// looked at, not the question: the query may be made or changed while somebody waits.
+Async<model::Answer> conceal_execution(Async<model::Answer> executed, acl::IdentityPtr viewer) {
+  return base::and_then_at_once<model::Answer>(
+      std::move(executed), [viewer = std::move(viewer)](model::Answer answer) {
+        const auto& found = std::get<model::QueryExecutions>(answer.value());
+        if (found.empty() || !found.front()->nodes.empty() ||
+            viewer->rights->allows(acl::Resource::kService, acl::Access::kRead, found.front()->service))
+          return answer;
+        answer.shared = std::make_shared<const model::SharedAnswer>(model::QueryExecutions());
+        answer.shared->supersede();  // nobody would tell who keeps it
+        return answer;
+      });
+}
+
+/// Who is identified; `otherwise` if that is nobody.
+Async<acl::IdentityPtr> or_else(Async<acl::IdentityPtr> identified, acl::IdentityPtr otherwise) {
+  return Async<acl::IdentityPtr>::pending(
+      [first = std::make_unique<Async<acl::IdentityPtr>>(std::move(identified)),
+       otherwise = std::move(otherwise)](auto done) mutable {
+        first->then(
+            [otherwise = std::move(otherwise), done = std::move(done)](Result<acl::IdentityPtr> who) mutable {
+              if (who.status().code() == Code::kUnauthenticated) who = std::move(otherwise);
+              done(std::move(who));
+            });
+      });
+}
+
 }  // namespace
 
 /// Asks first whether the caller may.
@@ -196,6 +241,7 @@ Async<model::Answer> Server::query_if_permitted(acl::IdentityPtr who, model::Que
       instances != nullptr && instances->role == model::ServiceRole::kConnect &&
       !who->allows(acl::Resource::kService, acl::Access::kRead, instances->service))
     return model::Answer{{}, std::make_shared<const model::SharedAnswer>(model::ServiceNodes())};
+  if (options_.acl.conceal) conceal_template(*who, machine_.store(), query);
   if (Status status = access_.permit(*who, query); !status.ok()) return status;
   if (auto* txn = std::get_if<model::ReadTxn>(&query))
     return read_txn_as(std::move(who), std::move(*txn), std::move(read));
@@ -204,11 +250,18 @@ Async<model::Answer> Server::query_if_permitted(acl::IdentityPtr who, model::Que
     const Result<model::PreparedQueryPtr> found =
         prepared->given ? prepared->given
                         : state::resolve_prepared_query(machine_.store().snapshot(), prepared->id_or_name);
-    if (found.ok() && *found && !(*found)->token.empty()) {
+    const model::PreparedQueryPtr there = found.ok() ? *found : nullptr;
+    const bool has_token = there && !there->token.empty();
+    const bool conceals = options_.acl.conceal && !prepared->given && !(there && may_read(*who, *there));
+    if (has_token || conceals) {
+      Async<acl::IdentityPtr> viewer = has_token ? identify(there->token) : Async<acl::IdentityPtr>(who);
       return base::and_then_at_once<model::Answer>(
-          identify((*found)->token),
-          [this, query = std::move(query), read = std::move(read)](acl::IdentityPtr its) mutable {
-            return query_as(std::move(its), std::move(query), std::move(read));
+          // That its token is gone would tell that it is there.
+          has_token && conceals ? or_else(std::move(viewer), who) : std::move(viewer),
+          [this, conceals, query = std::move(query),
+           read = std::move(read)](const acl::IdentityPtr& its) mutable {
+            Async<model::Answer> executed = query_as(its, std::move(query), std::move(read));
+            return conceals ? conceal_execution(std::move(executed), its) : std::move(executed);
           });
     }
   }
