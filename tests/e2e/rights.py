@@ -24,6 +24,7 @@ import subprocess
 import sys
 import tempfile
 import threading
+import uuid
 
 from agent import DAEMON, PATIENCE, eventually, free_ports
 from closed_doors import ROOT, STRANGER, routes
@@ -194,8 +195,7 @@ def check_filtered(visit):
             yield f"GET /v1/{path} at {visit.names['AGENT']} says that it is filtered: {said}"
 
 
-# What is asked about the name "ghost", before and after there is something of each kind under it. docs/security.md names
-# what is missing here.
+# What is asked about the name "ghost", before and after there is something of each kind under it.
 GHOSTS = [*(("GET", path, "") for path in """
     kv/ghost kv/ghost?recurse kv/ghost?keys kv/ghost?raw catalog/node/ghost catalog/node-services/ghost catalog/service/ghost
     catalog/connect/ghost catalog/gateway-services/ghost catalog/nodes catalog/services health/node/ghost health/checks/ghost
@@ -215,22 +215,95 @@ GHOSTS = [*(("GET", path, "") for path in """
     *(("DNS", f"ghost.{kind}.consul", "") for kind in ("node", "service", "connect", "virtual", "query"))]
 
 
-def check_ghosts(visit):
+def txn(kind, verb, **record):
+    operation = {"Node": "host", kind: record} if kind == "Service" else {kind: {"Node": "host", "Status": "passing", **record}}
+    return "PUT", "txn", json.dumps([{kind: {"Verb": verb, **operation}}])
+
+
+def entity(verb, node="host", **members):
+    return "PUT", f"catalog/{verb}", json.dumps({"Node": node, "SkipNodeUpdate": True, **members} if verb == "register" else {"Node": node, **members})
+
+
+# And what only `acl.conceal` hides. "ghost-id" is an instance of "ghost" and its check, and "ghost-node" a check of a node:
+# at the agent, and on the nodes "host" and "ghost" of the catalog. The query "ghost-stale" has a token that is gone.
+CONCEALED = [*(("GET", path, "") for path in """
+    session/info/$SESSION query/$QUERY query/$QUERY/explain query/$QUERY/execute query/ghost/execute query/ghost-stale/execute
+    query/$TEMPLATE/execute query/$TEMPLATE/explain query/ghost-like-this/execute query/ghost-like-this/explain connect/intentions/$INTENTION
+    agent/service/ghost-id agent/health/service/id/ghost-id agent/health/service/id/ghost-id?format=text
+    agent/check/ghost-id/history agent/check/ghost-node/history""".split()),
+    *(("PUT", path, "") for path in """
+    session/renew/$SESSION session/destroy/$SESSION agent/service/deregister/ghost-id agent/service/maintenance/ghost-id?enable=true""".split()),
+    *(("PUT", f"agent/check/{verb}/ghost-{which}", '{"Status": "passing"}')
+      for verb in ("pass", "warn", "fail", "update", "deregister") for which in ("id", "node")),
+    ("PUT", "agent/check/register", '{"Name": "c", "ServiceID": "ghost-id", "TTL": "1h"}'),
+    ("PUT", "query/$QUERY", '{"Name": "other", "Service": {"Service": "other"}}'), ("DELETE", "query/$QUERY", ""),
+    ("PUT", "connect/intentions/$INTENTION", '{"SourceName": "a", "DestinationName": "other", "Action": "deny"}'),
+    ("DELETE", "connect/intentions/$INTENTION", ""),
+    *(request for node in ("host", "ghost") for request in (
+        entity("deregister", node, ServiceID="ghost-id"), entity("deregister", node, CheckID="ghost-id"),
+        entity("register", node, Check={"CheckID": "c", "ServiceID": "ghost-id"}),
+        entity("register", node, Check={"CheckID": "ghost-id", "ServiceID": "none"}))),
+    entity("deregister", "ghost", CheckID="ghost-node"), entity("register", "ghost"),
+    *(txn("Service", verb, ID="ghost-id", Service=name, ModifyIndex=1) for verb in ("get", "cas", "delete", "delete-cas") for name in ("other", "consul")),
+    *(txn("Check", verb, CheckID="ghost-id", ServiceID="other", ServiceName="other", ModifyIndex=1) for verb in ("get", "cas", "delete", "delete-cas")),
+    txn("Check", "set", CheckID="c", ServiceID="ghost-id", ServiceName="other"),
+    ("RPC", "Txn.Apply", '{"Ops": [{"Session": {"Verb": "delete", "Session": {"ID": "$SESSION"}}}]}'),
+    ("RPC", "Session.Renew", '{"SessionID": "$SESSION"}'), ("RPC", "Session.Apply", '{"Op": "destroy", "Session": {"ID": "$SESSION"}}'),
+    ("RPC", "PreparedQuery.Get", '{"QueryID": "$QUERY"}'), ("RPC", "PreparedQuery.Execute", '{"QueryIDOrName": "ghost"}'),
+    ("RPC", "PreparedQuery.Apply", '{"Op": "delete", "Query": {"ID": "$QUERY"}}'), ("RPC", "Intention.Get", '{"IntentionID": "$INTENTION"}'),
+    ("RPC", "Catalog.Deregister", '{"Node": "host", "ServiceID": "ghost-id"}'), ("DNS", "ghost-stale.query.consul", "")]
+
+
+def haunt(visit, name):
+    """Makes what CONCEALED asks about, and returns the IDs."""
+    put, post = functools.partial(visit.root, "PUT"), functools.partial(visit.root, "POST")
+    instance, check = {"ID": f"{name}-id", "Service": name}, {"CheckID": f"{name}-id", "Name": "c"}
+    for node in ("host", name):
+        expect("an instance is there", put("/v1/catalog/register", {"Node": node, "SkipNodeUpdate": True, "Service": instance, "Check": {**check, "ServiceID": instance["ID"]}}))
+    expect("and a check", put("/v1/catalog/register", {"Node": name, "SkipNodeUpdate": True, "Check": {"CheckID": f"{name}-node", "Name": "c", "Status": "passing"}}))
+    put("/v1/agent/service/register", {"ID": instance["ID"], "Name": name, "Check": {**check, "TTL": "1h"}})
+    put("/v1/agent/check/register", {"Name": f"{name}-node", "TTL": "1h", "Status": "passing"})
+    expect("at the agent too", {f"{name}-id", f"{name}-node"} <= visit.root("GET", "/v1/agent/checks").keys())
+    wanted, gone = {"Service": {"Service": name}}, put("/v1/acl/token", {})
+    expect("a token is gone", post("/v1/query", {"Name": f"{name}-stale", "Token": gone["SecretID"], **wanted})
+           and visit.root("DELETE", "/v1/acl/token/" + gone["AccessorID"]))
+    return {"TEMPLATE": post("/v1/query", {"Name": f"{name}-like", "Template": {"Type": "name_prefix_match"}, **wanted})["ID"],
+            "INTENTION": post("/v1/connect/intentions", {"SourceName": f"{name}-from", "DestinationName": f"{name}-to", "Action": "deny"})["ID"]}
+
+
+def check_ghosts(visit, conceals=False):
     """Who has no right cannot tell what is hidden from what is absent."""
     name, put = f"ghost{visit.agent.number}", functools.partial(visit.root, "PUT")
+    callers = [("no token", "", GHOSTS), ("another right", visit.token("key:read:other"), GHOSTS)]
+    if conceals:
+        put("/v1/catalog/register", {"Node": "host", "Address": "10.0.0.7", "Service": {"Service": "other"}})
+        writer = visit.token("intention:write:other", "service:write:other", "session:write:other", "query:write:other", "node:read:host")
+        rules = "".join(f'{kind}_prefix "" {{ policy = "write" {more} }}\n{kind}_prefix "ghost" {{ policy = "deny" }}\n'
+                        for kind, more in (("service", 'intentions = "write"'), ("session", ""), ("query", "")))
+        most = put("/v1/acl/token", {"Policies": [{"ID": put("/v1/acl/policy", {"Name": f"most{visit.agent.number}", "Rules": rules})["ID"]}]})
+        callers = [(who, token, GHOSTS + CONCEALED) for who, token, _ in (*callers, ("the right to others", writer, None))]
+        callers += [("the right to all others", most["SecretID"], CONCEALED), ("an unknown token", STRANGER, CONCEALED)]
 
     def answer(token, way, what, body):
+        if way == "RPC":
+            return re.sub(r"'(Index|ResultsFilteredByACLs)': \w+", "", str(visit.call(token, what, body)))
         if way != "DNS":
-            return ask(visit.agent, token, way, "/v1/" + what, body)[:2]
+            # X-Discovery-Denied-By follows from these, and is left out when many are refused.
+            status, text, headers = ask(visit.agent, token, way, "/v1/" + what, body)
+            return str((status, text, headers["X-Discovery-Would-Allow"], headers["X-Consul-Reason"]))
         put("/v1/agent/token/dns", {"Token": token})
         said = subprocess.check_output(["dig", "+tcp", f"@{visit.agent.address}", "-p", str(visit.agent.dns), what], text=True)
-        return re.findall(r"status: \w+|ANSWER: \d+", said)
+        return str(re.findall(r"status: \w+|ANSWER: \d+", said))
 
-    def answers():
-        return {(who, way, what): answer(token, way, what.replace("ghost", name), body.replace("ghost", name))
-                for who, token in (("no token", ""), ("another right", visit.token("key:read:other"))) for way, what, body in GHOSTS}
+    def answers(ids):
+        """Nobody chooses the IDs: others stand for them before, and all are taken out of what is said."""
+        def fill(text):
+            return string.Template(text.replace("ghost", name)).substitute(ids)
 
-    absent = answers()
+        return {(who, way, what, body): re.sub("|".join(ids.values()), "ID", answer(token, way, fill(what), fill(body)))
+                for who, token, requests in callers for way, what, body in requests if way != "RPC" or "-server" in visit.agent.command}
+
+    absent = answers({kind: str(uuid.uuid4()) for kind in ("SESSION", "QUERY", "TEMPLATE", "INTENTION")})
     check = {"CheckID": name, "Name": name, "Status": "passing"}
     made = [put(path, body) for path, body in (
         ("/v1/catalog/register", {"Node": name, "Address": "10.0.0.9", "Service": {"Service": name, "Port": 1, "Connect": {"Native": True}}, "Check": check}),
@@ -239,9 +312,59 @@ def check_ghosts(visit):
     made.append(visit.root("POST", "/v1/query", {"Name": name, "Service": {"Service": name}}))
     put("/v1/agent/service/register", {"Name": name, "Check": {**check, "TTL": "1h"}})
     expect(f"all is there: {made}", all(made) and visit.root("GET", f"/v1/agent/service/{name}"))
-    for asked, hidden in answers().items():
+    ids = {"SESSION": made[2]["ID"], "QUERY": made[-1]["ID"], **(haunt(visit, name) if conceals else {})}
+    for asked, hidden in answers(ids).items():
         if hidden != absent[asked]:
             yield f"{asked} at {visit.names['AGENT']}: absent {absent[asked]}, hidden {hidden}"
+    if conceals:
+        yield from check_unconcealed(visit, name, ids)
+
+
+def check_unconcealed(visit, name, ids):
+    """Who may read is still taught, who may write is served, and an ID that is taken does not say by whom."""
+    reader, owner = (visit.token(*(f"{kind}:{access}:{name}" for kind in ("service", "session", "query")), f"node:read:{name}") for access in ("read", "write"))
+    other = visit.token("service:write:other")
+    visit.root("POST", "/v1/query", {"Name": f"lent-{name}", "Token": reader, "Service": {"Service": name}})
+    destroy, deregister = ("PUT", f"session/destroy/{ids['SESSION']}", ""), ("PUT", f"agent/service/deregister/{name}-id", "")
+    together = [{"Service": {"Verb": "set", "Node": "host", "Service": {"ID": f"new-{name}", "Service": "other"}}},
+                {"Check": {"Verb": "set", "Check": {"Node": "host", "CheckID": f"new-{name}", "Status": "passing", "ServiceID": f"new-{name}", "ServiceName": "other"}}}]
+    renew, report = ("PUT", f"session/renew/{ids['SESSION']}", ""), ("PUT", f"agent/check/pass/{name}-id", "")
+    changes = (renew, report, ("DELETE", f"query/{ids['QUERY']}", ""), entity("deregister", name, ServiceID=f"{name}-id"), destroy, deregister)
+    for token, request, status, said in (
+            ("", ("GET", f"query/lent-{name}/execute", ""), 200, "10.0.0.9"),
+            (visit.token(f"query:read:{name}"), ("GET", f"query/{name}/execute", ""), 200, r'"Nodes":\[\]'),
+            (other, ("PUT", "agent/service/register", json.dumps({"ID": f"{name}-id", "Name": "other"})), 403, "^Permission denied$"),
+            (visit.token("service:write:other", "node:read:host"), entity("register", Service={"ID": f"{name}-id", "Service": "other"}), 403, "Permission denied$"),
+            (other, ("PUT", "agent/service/register", json.dumps({"Name": "other", "Check": {"CheckID": f"{name}-id", "TTL": "1h"}})), 403, "^Permission denied$"),
+            (other, txn("Check", "set", Name=f"{name}-id", ServiceID="other", ServiceName="other"), 409, '"Permission denied"'),
+            (other, ("PUT", "txn", json.dumps(together)), 200, ""),
+            *((reader, change, 403, f":write' on \"{name}\"") for change in changes), *((owner, change, 200, "") for change in changes),
+            (owner, deregister, 404, "Unknown service ID"), (owner, destroy, 404, "not found"), (ROOT, destroy, 200, "true")):
+        answer = ask(visit.agent, token, request[0], "/v1/" + request[1], request[2])[:2]
+        if answer[0] != status or not re.search(said, answer[1]):
+            yield f"{request} at {visit.names['AGENT']}: {answer}, not {status} {said}"
+
+    def listed():
+        return visit.names["AGENT"] in (row["Node"]["Node"] for row in visit.root("GET", "/v1/health/service/other?passing"))
+
+    ask(visit.agent, other, "PUT", "/v1/agent/service/register", '{"Name": "other", "Check": {"TTL": "1h"}}')
+    ask(visit.agent, other, "PUT", "/v1/agent/check/pass/service:other")
+    eventually("the catalog follows a token that sees no node", listed)
+    ask(visit.agent, other, "PUT", "/v1/agent/service/deregister/other")
+    eventually("to the end", lambda: not listed())
+
+
+def check_concealing(folder, ports, closed):
+    flags = [closed, "-hcl=acl { conceal = true }"]
+    server = Server(folder, 3, ports, ["-server", "-bootstrap", "-node=hidden-3", *flags])
+    client = Server(folder, 4, ports, [f"-retry-join={ADDRESSES[3]}", "-node=hidden-4", *flags])
+    try:
+        eventually("both are in the catalog", lambda: len(client.read(f"/v1/catalog/nodes?token={ROOT}") or []) == 2)
+        for agent in (client, server):
+            yield from check_ghosts(Visit(agent, ports[2], ""), conceals=True)
+    finally:
+        server.kill()
+        client.kill()
 
 
 def check_attacks(visit):
@@ -370,6 +493,7 @@ def main():
                     if row[0] != "RPC" or agent is server:
                         visit.fill()
                         wrong += visit.check(*row)
+            wrong += check_concealing(folder, ports, closed)
             check_tokens(folder, ports)
         finally:
             server.kill()

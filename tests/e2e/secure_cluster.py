@@ -106,6 +106,9 @@ def check(root, agents, ports, https):
     web = json.loads(made[2])["SecretID"]
     for name, status in (("web", 200), ("db", 403)):
         expect(f"web's token registers {name}", client.ask("PUT", f"/v1/agent/service/register?token={web}", json.dumps({"Name": name}))[0] == status)
+    for agent in agents:
+        expect(f"s{agent.number} conceals", agent.ask("PUT", "/v1/agent/check/register?token=" + token, '{"Name": "c", "TTL": "1h"}')[0] == 200
+               and agent.ask("PUT", "/v1/agent/check/pass/c")[0] == 404)
     for verb in ["save"] * 20 + ["restore"]:  # the client's farewell comes with its request or behind it, as it happens
         run(root, "snapshot", verb, f"-http-addr={client.address}:{client.http}", "-token-file=management.token", "state.snap")
     check_port(root, agents[0], ports[2])
