@@ -96,8 +96,10 @@ Status GuardedAgent::may_register(const Identity& who, const model::ServiceSpec&
     Status status = who.require(Resource::kService, Access::kWrite, replaced->service->name);
     if (!status.ok()) return status;
   }
-  // A check that takes the ID of a hidden one would show its status and output.
-  for (std::size_t at = 0; conceal_ && at < spec.checks.size() && !sees_all(who, node_); ++at) {
+  // A check takes the place of the one that has its ID. Looking for that takes time, which most are spared.
+  const bool owns_all = who.rights->allows_all(Resource::kService, Access::kWrite) &&
+                        who.rights->allows(Resource::kNode, Access::kWrite, node_);
+  for (std::size_t at = 0; !owns_all && at < spec.checks.size(); ++at) {
     if (Status status = may_change_check(who, check_id_of(spec, at), true); !status.ok()) return status;
   }
   if (service.kind != model::kConnectProxy || !service.proxy) return {};

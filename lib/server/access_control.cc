@@ -140,9 +140,8 @@ class Permit {
     if (operation.verb == kGet) return {};
     Status status = owner_of(check);
     if (status.ok()) status = owns_service(check.node, check.service_id);
-    // Who takes over a hidden check by its name learns of it.
-    const bool by_name = conceal_ && check.check_id.empty();
-    return status.ok() ? owns_check(check.node, by_name ? check.name : check.check_id) : status;
+    return status.ok() ? owns_check(check.node, check.check_id.empty() ? check.name : check.check_id)
+                       : status;
   }
   Status operator()(const model::SessionOperation& operation) const { return session(operation.session.id); }
 
@@ -231,12 +230,10 @@ class Permit {
   static Status unknown(const std::string& what, const std::string& id) {
     return invalid_argument("Unknown " + what + " ID '" + id + "'");
   }
-  /// Servers register themselves; but under their name anybody could try out nodes and IDs. A proxy speaks
-  /// for its destination.
+  /// Also for the name "consul", under which Consul's transactions let anybody pass for a server. A proxy
+  /// speaks for its destination.
   Status service(const model::ServiceInstance& instance) const {
-    if (instance.name != model::kConsulService || conceal_) {
-      if (Status status = write(Resource::kService, instance.name); !status.ok()) return status;
-    }
+    if (Status status = write(Resource::kService, instance.name); !status.ok()) return status;
     if (instance.kind != model::kConnectProxy || !instance.proxy) return {};
     return write(Resource::kService, instance.proxy->destination_service_name);
   }
