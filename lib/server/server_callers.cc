@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "lib/base/and_then.h"
+#include "lib/base/encoding.h"
 #include "lib/base/go_format.h"
 #include "lib/base/strings.h"
 #include "lib/model/acl.h"
