@@ -73,7 +73,7 @@ set(lean_beginnings
     "model/(local_agent|peering|prepared_query|session|shape|topology)"
     "raft/(host_parts|router|snapshot)"
     "rpc/([a-z_]*method|enrolment|grpc|port|sharing|snapshots)"
-    "server/(access_control|autopilot|decisions|logins|replication|upkeep)"
+    "server/(access_control|autopilot|decisions|leader|logins|replication|upkeep)"
     "state/(acl|cluster|config|gateways|mesh_reads|prepared_queries)")
 foreach(beginning IN LISTS lean_beginnings)
   set(matching ${library_sources})

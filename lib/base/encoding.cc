@@ -89,47 +89,11 @@ Status expect_padding(Letters& letters, std::size_t digits, std::size_t size) {
   return letters.done() ? Status() : illegal(letters.position());
 }
 
-/// Decodes sixteen letters to twelve bytes, and writes two more; false if there is something else among them.
-/// GCC and Clang make vector instructions of it.
-bool decode_block(const char* from, char* to) {
-  using Bytes = std::uint8_t __attribute__((vector_size(16)));
-  using Pairs = std::uint16_t __attribute__((vector_size(16)));
-  using Groups = std::uint32_t __attribute__((vector_size(16)));
-  using Halves = std::uint64_t __attribute__((vector_size(16)));
-  Bytes letters;
-  std::memcpy(&letters, from, sizeof letters);
-  Bytes known{};
-  Bytes digits{};
-  const auto take = [&](std::uint8_t first, std::uint8_t count, std::uint8_t value) {
-    const Bytes place = letters - first;
-    const auto within = std::bit_cast<Bytes>(place < count);
-    known |= within;
-    digits |= within & (place + value);
-  };
-  take('A', 26, 0);
-  take('a', 26, 26);
-  take('0', 10, 52);
-  take('+', 1, 62);
-  take('/', 1, 63);
-  if (const auto all = std::bit_cast<Halves>(known); ~(all[0] & all[1]) != 0) return false;
-  const auto pairs = std::bit_cast<Pairs>(digits);
-  const auto groups = std::bit_cast<Groups>((pairs & 0x3F) << 6 | pairs >> 8);
-  const auto halves = std::bit_cast<Halves>((groups & 0xFFF) << 12 | groups >> 16);
-  const Halves bits = halves << 40 | halves >> 32 << 16;
-  store_little_endian(to, __builtin_bswap64(bits[0]));
-  store_little_endian(to + 6, __builtin_bswap64(bits[1]));
-  return true;
-}
-
 /// Decodes the groups at the head of `text` that are four letters each; gives how much of the text they are.
 std::size_t decode_plain_groups(std::string_view text, std::string& out) {
   out.resize(text.size() / 4 * 3);
   std::size_t at = 0;
   char* to = out.data();
-  if constexpr (std::endian::native == std::endian::little) {
-    // The group behind a block makes room for what is written too much.
-    for (; at + 16 + 4 <= text.size() && decode_block(text.data() + at, to); at += 16) to += 12;
-  }
   for (; at + 4 <= text.size(); at += 4, to += 3) {
     const std::uint32_t a = digit_of(text[at]);
     const std::uint32_t b = digit_of(text[at + 1]);

@@ -80,10 +80,7 @@ raft::WriteState writer_of(state::Snapshot snapshot) {
 /// Somebody who waits for a command.
 class RaftLog::Pending final : public raft::Proposal {
  public:
-  Pending(std::unique_ptr<model::Command> decoded, Async<model::Outcome>::Callback done)
-      : decoded_(std::move(decoded)), done_(std::move(done)) {}
-  /// Once: applying uses it up, also where that fails and is tried again.
-  std::unique_ptr<model::Command> take_decoded() { return std::move(decoded_); }
+  explicit Pending(Async<model::Outcome>::Callback done) : done_(std::move(done)) {}
   void fail(Status why) override { done_(std::move(why)); }
   void end(Index index, Result<model::CommandResult> result) {
     if (!result.ok()) return done_(result.status());
@@ -92,7 +89,6 @@ class RaftLog::Pending final : public raft::Proposal {
   }
 
  private:
-  std::unique_ptr<model::Command> decoded_;
   Async<model::Outcome>::Callback done_;
 };
 
@@ -125,12 +121,11 @@ Status RaftLog::bootstrap(std::vector<raft::Server> servers) {
   return node_->start();
 }
 
-Async<model::Outcome> RaftLog::propose(Proposal proposal, Duration timeout) {
-  return Async<model::Outcome>::pending([this, timeout, entry = base::Text(proposal.entry),
-                                         decoded = std::move(proposal.decoded)](
-                                            Async<model::Outcome>::Callback done) mutable {
-    node_->propose(std::move(entry), timeout, std::make_unique<Pending>(std::move(decoded), std::move(done)));
-  });
+Async<model::Outcome> RaftLog::propose(std::string entry, Duration timeout) {
+  return Async<model::Outcome>::pending(
+      [this, timeout, entry = base::Text(entry)](Async<model::Outcome>::Callback done) mutable {
+        node_->propose(std::move(entry), timeout, std::make_unique<Pending>(std::move(done)));
+      });
 }
 
 Async<Unit> RaftLog::read_barrier() {
@@ -181,18 +176,18 @@ std::vector<std::string> RaftLog::peer_addresses() const {
 Status RaftLog::apply(std::span<const raft::Accepted>& commands) {
   for (; !commands.empty(); commands = commands.subspan(1)) {
     const raft::Entry& entry = *commands.front().entry;
-    auto* const own = static_cast<Pending*>(commands.front().own);
     std::optional<Result<model::CommandResult>> result;
     try {
       const Result<std::optional<base::Text>> command = chunks_.add(entry);
       if (!command.ok()) return command.status();
       if (!*command) continue;
-      result = consumer_->apply_entry(entry.index, **command, own != nullptr ? own->take_decoded() : nullptr);
+      result = consumer_->apply_entry(entry.index, **command);
     } catch (const std::bad_alloc&) {
       return {Code::kResourceExhausted, "there is no memory for a command"};
     }
     if (!result->ok() && result->status().code() == Code::kDataLoss) return result->status();
-    if (own != nullptr) own->end(entry.index, *std::move(result));
+    if (commands.front().own != nullptr)
+      static_cast<Pending*>(commands.front().own)->end(entry.index, *std::move(result));
   }
   return {};
 }

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <cstdint>
-#include <memory>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -28,9 +27,7 @@ class ReplicatedLog {
    public:
     /// Applies an accepted entry. They come in order, each once. A failure is a result too: it is the same on
     /// every server. kDataLoss: this server cannot read it, and must neither go on nor lead.
-    /// `decoded` is null, or came with the proposal of this very entry.
-    virtual Result<model::CommandResult> apply_entry(Index index, std::string_view entry,
-                                                     std::unique_ptr<model::Command> decoded) = 0;
+    virtual Result<model::CommandResult> apply_entry(Index index, std::string_view entry) = 0;
     /// The state with all that was applied so far. It is written while others go on to change it, and on any
     /// thread.
     virtual state::Snapshot snapshot() const = 0;
@@ -47,12 +44,6 @@ class ReplicatedLog {
     ~Consumer() = default;
   };
 
-  struct Proposal {
-    std::string entry;
-    /// What decoding the entry would give, if that is at hand: it spares this server the work.
-    std::unique_ptr<model::Command> decoded{};
-  };
-
   virtual ~ReplicatedLog() = default;
 
   /// Takes up its work for `consumer`, which outlives it. Once, and before all else. The message of a failure
@@ -62,7 +53,7 @@ class ReplicatedLog {
   /// Puts an entry into the order and completes when it was applied here, or after `timeout` (0: the log's
   /// own). kNotLeader, kUnavailable, kResourceExhausted; kUnknownOutcome: it may be accepted yet; else what
   /// applying it returned.
-  virtual Async<model::Outcome> propose(Proposal proposal, Duration timeout) = 0;
+  virtual Async<model::Outcome> propose(std::string entry, Duration timeout) = 0;
 
   /// Completes when all that was accepted before the call can be read here, by a leader that a quorum
   /// confirmed.
@@ -99,10 +90,9 @@ class MemoryLog final : public ReplicatedLog {
     consumer.lead(true);
     return {};
   }
-  Async<model::Outcome> propose(Proposal proposal, Duration /*timeout*/) override {
+  Async<model::Outcome> propose(std::string entry, Duration /*timeout*/) override {
     const Index index = ++last_index_;
-    Result<model::CommandResult> result =
-        consumer_->apply_entry(index, proposal.entry, std::move(proposal.decoded));
+    Result<model::CommandResult> result = consumer_->apply_entry(index, entry);
     if (!result.ok()) return result.status();
     return model::Outcome{index, result->won, std::move(result->details), std::move(result->id),
                           result->number};

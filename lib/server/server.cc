@@ -31,8 +31,6 @@ constexpr Duration kReaderPause = std::chrono::milliseconds(50);
 
 /// What is in the log must be applied: whether that can be is asked before, where it may take much.
 constexpr std::size_t kLargeEntry = std::size_t{256} << 10;
-/// Larger ones are mostly values, which take no time to decode, and would wait in memory twice.
-constexpr std::size_t kMostKeptDecoded = std::size_t{32} << 10;
 
 bool has_memory_for(std::size_t entry_size) {
   constexpr std::size_t kTimesItsSize = 16;  // as records of the state, and while it is read
@@ -117,17 +115,6 @@ void note_own_health(const ServerOptions& options, Chronicle& chronicle, Chronic
   state::Aftermath began;
   began.moved.push_back({nullptr, std::make_shared<const model::HealthCheck>(*self.check)});
   chronicle.note(began, now);
-}
-
-/// Such commands are most of all, and so plain that decoding their entries gives just them again. Of others
-/// this server must not know more than those that have only the entry.
-bool is_about_keys(const model::Command& command) {
-  if (const auto* kv = std::get_if<model::KvOperation>(&command)) return model::writes(kv->verb);
-  const auto* txn = std::get_if<model::TxnCommand>(&command);
-  return txn != nullptr && std::all_of(txn->operations.begin(), txn->operations.end(),
-                                       [](const model::TxnOperation& operation) {
-                                         return std::holds_alternative<model::KvOperation>(operation);
-                                       });
 }
 
 bool is_lock(const model::TxnOperation& operation) {
@@ -276,10 +263,8 @@ void Server::lead(bool leads) {
 
 /// What cannot be read is never skipped: the state would differ from the others'. Reads that need no leader
 /// go on.
-Result<model::CommandResult> Server::apply_entry(Index index, std::string_view entry,
-                                                 std::unique_ptr<model::Command> decoded) {
+Result<model::CommandResult> Server::apply_entry(Index index, std::string_view entry) {
   if (!unreadable_.ok()) return unreadable_;
-  if (decoded) return machine_.apply(index, std::move(*decoded));
   constexpr char kResourceOperation = 42;
   if (entry.starts_with(kResourceOperation)) {
     env_.log().write(Level::kWarn, "server",
@@ -362,12 +347,8 @@ Async<model::Outcome> Server::apply_here(model::Command&& command, const Call& c
     ++refused_for_memory_;
     return Status(Code::kResourceExhausted, "there is no memory for such a large change");
   }
-  const bool ends_sessions = may_end_sessions(command);
-  auto decoded = entry.size() <= kMostKeptDecoded && is_about_keys(command)
-                     ? std::make_unique<model::Command>(std::move(command))
-                     : nullptr;
-  Async<model::Outcome> proposal = log_->propose({std::move(entry), std::move(decoded)}, call.timeout);
-  if (!proposal.ready() && ends_sessions) leader_->note_ending();
+  Async<model::Outcome> proposal = log_->propose(std::move(entry), call.timeout);
+  if (!proposal.ready() && may_end_sessions(command)) leader_->note_ending();
   return proposal;
 }
 

@@ -20,6 +20,7 @@ import re
 import select
 import socket
 import string
+import struct
 import subprocess
 import sys
 import tempfile
@@ -126,7 +127,7 @@ class Visit:
                 try:
                     head, at = unpack(data)
                     return 500 if head["Error"] else 200, head["Error"] or repr(unpack(data, at)[0])
-                except IndexError:
+                except (IndexError, struct.error):  # more is to come
                     continue
         return 0, "no answer"
 
