@@ -101,6 +101,11 @@ class Visit:
             names[name] = row.get("ID") or row["AccessorID"]
         eventually("the key is locked", lambda: put(f"/v1/kv/hidden?acquire={names['SESSION']}", "v"))
 
+    def place(self):
+        """Coordinates take seconds to show, so there is one only where it is asked for."""
+        self.root("PUT", "/v1/coordinate/update", {"Node": "hidden", "Coord": {"Vec": [0] * 8}})
+        eventually("the node has a coordinate", lambda: self.root("GET", "/v1/coordinate/node/hidden"))
+
     @functools.cache
     def token(self, *rights):
         rules = ""
@@ -139,6 +144,8 @@ class Visit:
     def check(self, way, what, rights, body):
         """Yields what is wrong."""
         what, rights, body = (string.Template(text).substitute(self.names) for text in (what, rights, body))
+        if re.search(r"coordinate/node|Coordinate\.(List)?Node", what):
+            self.place()
         words = rights.split()
         needed = [word for word in words if ":" in word]
         lacking = [needed[:at] + [right.replace(":read", ":deny").replace(":write", ":read")] + needed[at + 1:] for at, right in enumerate(needed)]
