@@ -1,5 +1,6 @@
 // A program that is a client agent itself, over real sockets.
 
+#include <httplib.h>
 #include <unistd.h>
 
 #include <filesystem>
@@ -49,6 +50,36 @@ TEST_CASE("programs join a cluster as client agents, find each other, and leave 
   server->reset();
   std::filesystem::remove_all(config.data_dir);
   CHECK_THAT(Agent::start({.mode = Mode::kClient}).status().message(), Catch::Contains("AgentOptions::join"));
+}
+
+TEST_CASE("a session that has ended is closed, also where servers conceal that", "[api][acl]") {
+  agent::Config config;
+  config.node_name = "server";
+  config.dev_mode = true;
+  config.bind_addr = "127.0.0.1";
+  config.ports.http = 0;
+  config.ports.dns = agent::kPortOff;
+  config.acl = {
+      .enabled = true, .default_policy = "deny", .conceal = true, .tokens = {.initial_management = "root"}};
+  const auto server = node::EmbeddedAgent::start(config, {}, {});
+  REQUIRE(server.status().message() == "");
+  const std::string url = "http://" + (*server)->facts().http.at(0).to_string();
+  httplib::Client http(url);
+  const auto put = [&](const std::string& path, const std::string& body) {
+    const auto answer = http.Put("/v1/" + path + "?token=root", body, "text/json");
+    REQUIRE(answer);
+    REQUIRE(answer->status == 200);
+  };
+  put("acl/policy",
+      R"({"Name": "p", "Rules": "session \"server\" { policy = \"write\" } agent \"server\" { policy = \"read\" }"})");
+  put("acl/token/00000000-0000-0000-0000-000000000002", R"({"Policies": [{"Name": "p"}]})");
+
+  const auto remote = Agent::start({.mode = Mode::kRemote, .remote_urls = {url}});
+  REQUIRE(remote.ok());
+  auto session = (*remote)->open_session().get();
+  REQUIRE(session.status().message() == "");
+  put("session/destroy/" + session->id(), "");
+  CHECK(session->close().get().status().message() == "");
 }
 
 }  // namespace
