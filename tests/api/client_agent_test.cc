@@ -59,8 +59,9 @@ TEST_CASE("a session that has ended is closed, also where servers conceal that",
   config.bind_addr = "127.0.0.1";
   config.ports.http = 0;
   config.ports.dns = agent::kPortOff;
-  config.acl = {
-      .enabled = true, .default_policy = "deny", .conceal = true, .tokens = {.initial_management = "root"}};
+  config.acl.enabled = config.acl.conceal = true;
+  config.acl.default_policy = "deny";
+  config.acl.tokens.initial_management = "root";
   const auto server = node::EmbeddedAgent::start(config, {}, {});
   REQUIRE(server.status().message() == "");
   const std::string url = "http://" + (*server)->facts().http.at(0).to_string();
