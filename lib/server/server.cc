@@ -31,6 +31,9 @@ constexpr Duration kReaderPause = std::chrono::milliseconds(50);
 
 /// What is in the log must be applied: whether that can be is asked before, where it may take much.
 constexpr std::size_t kLargeEntry = std::size_t{256} << 10;
+/// Coordinates with longer names are not batched: the size of an entry is checked here, and that of a batch
+/// is not.
+constexpr std::size_t kMostBatched = 1024;
 
 bool has_memory_for(std::size_t entry_size) {
   constexpr std::size_t kTimesItsSize = 16;  // as records of the state, and while it is read
@@ -395,7 +398,7 @@ Decision Server::decide(model::Command& command) {
   if (auto* txn = std::get_if<model::TxnCommand>(&command))
     return complete(*txn, options_.datacenter, leader_->delays());
   if (auto* places = std::get_if<model::UpdateCoordinatesCommand>(&command);
-      places && leader_->coordinates()) {
+      places && leader_->coordinates() && model::encode(command).size() <= kMostBatched) {
     for (model::NodeCoordinate& update : places->updates) leader_->coordinates()->add(std::move(update));
     return std::optional(model::Outcome());
   }

@@ -226,6 +226,11 @@ def check_coordinates(client):
     entries = eventually("the last of many is", lambda: shown(299)) - before
     expect(f"300 coordinates took {entries} entries", entries < 100)
 
+    # A batch of such could be larger than any server reads.
+    large = {"Node": "s0", "Segment": "x" * 2000, "Coord": {"Vec": [0] * 8}}
+    client.ask("PUT", "/v1/coordinate/update", json.dumps(large))
+    expect("a large one waits for no others", client.read(f"/v1/coordinate/nodes?segment={large['Segment']}"))
+
 
 def check_rolling_restart(servers, client):
     writer = Writer([client])
