@@ -174,8 +174,8 @@ namespace {
 
 /// For work that waits; threads are started as they are needed.
 constexpr unsigned kMaxWaitingThreads = 16;
-/// For the log's own snapshot, and one that somebody has asked for.
-constexpr unsigned kMaxBackgroundThreads = 2;
+/// For the log's own snapshot, its chores, and a snapshot that somebody has asked for.
+constexpr unsigned kMaxBackgroundThreads = 3;
 
 class DiscardingLog final : public LogSink {
  public:

@@ -46,7 +46,7 @@ struct Entry {
 ///
 /// kResourceExhausted (no space): nothing was done, and the call may be made again. After any other failure
 /// of a write nobody knows what the disk has: all further writes fail with the same status.
-/// Threads: one at a time. Blocking: all calls but the first two.
+/// Threads: one at a time, but for chores. Blocking: all calls that are not noexcept.
 class LogStore {
  public:
   virtual ~LogStore() = default;
@@ -64,6 +64,11 @@ class LogStore {
   virtual Status drop_until(Index index) = 0;
   /// Takes back the entries behind an index.
   virtual Status cut_behind(Index index) = 0;
+
+  /// Work for which no append should wait, such as giving back the space of what was dropped. The store is
+  /// right whether it is done or not. Threads: one may do it, and any may ask, beside all other calls.
+  virtual bool has_chores() const noexcept { return false; }
+  virtual void do_chores() {}
 };
 
 /// A store with what was noticed when it was opened and somebody should know; empty if nothing was.

@@ -64,7 +64,8 @@ Node::Node(env::Env& env, NodeOptions options, Consumer& consumer, Transport* tr
       again_(env.make_timer()),
       later_(env),
       disk_(env.make_waiting_workers(1)),
-      snapshot_worker_(env.make_background_workers(1)) {}
+      snapshot_worker_(env.make_background_workers(1)),
+      chores_(env.make_background_workers(1)) {}
 
 Node::~Node() {
   ending_ = true;
@@ -384,7 +385,13 @@ void Node::land(Job& job) {
   job.loaded.resize(job.loads.size());
   for (std::size_t i = 0; i < job.loads.size(); ++i)
     core_->loaded(now(), job.loads[i].to, std::move(job.loaded[i]));
+  begin_chores();
   settle();
+}
+
+/// The worker refuses while it is busy, and looks again at its end.
+void Node::begin_chores() {
+  if (store_->has_chores()) (void)chores_->run([this] { store_->do_chores(); }, [this] { begin_chores(); });
 }
 
 // --- the state ------------------------------------------------------------------------------------------

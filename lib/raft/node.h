@@ -223,6 +223,7 @@ class Node {
   Status make_room(const Write& write);
   void keep_reserve();
   void land(Job& job);
+  void begin_chores();
 
   void apply();
   Status restore_next();
@@ -295,7 +296,7 @@ class Node {
   env::DelayedTasks later_;
   // Their work uses what is above.
   const std::unique_ptr<env::Workers> disk_;
-  const std::unique_ptr<env::Workers> snapshot_worker_;
+  const std::unique_ptr<env::Workers> snapshot_worker_, chores_;
 };
 
 }  // namespace discovery::raft
