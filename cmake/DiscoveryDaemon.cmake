@@ -1,12 +1,13 @@
-# discoveryd: everything but main() lies in a library of its own, so that tests can call it.
+# discoveryd: everything but main() and its heap lies in a library of its own, so that tests can call it.
 
 file(GLOB_RECURSE daemon_sources CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/daemon/*.cc" "${PROJECT_SOURCE_DIR}/daemon/*.h")
-list(REMOVE_ITEM daemon_sources "${PROJECT_SOURCE_DIR}/daemon/main.cc")
+set(program_sources "${PROJECT_SOURCE_DIR}/daemon/main.cc" "${PROJECT_SOURCE_DIR}/daemon/heap.cc")
+list(REMOVE_ITEM daemon_sources ${program_sources})
 
 include(DiscoveryUi)
 
 # Of the copies of an inline function the linker keeps the first: that must be one which was optimised for speed.
-add_executable(discoveryd "${PROJECT_SOURCE_DIR}/daemon/main.cc" $<TARGET_OBJECTS:discovery_objects>)
+add_executable(discoveryd ${program_sources} $<TARGET_OBJECTS:discovery_objects>)
 discovery_own_code(discoveryd)
 set_target_properties(discoveryd PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}")
 
