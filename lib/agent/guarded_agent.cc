@@ -6,6 +6,7 @@
 #include <utility>
 #include <variant>
 
+#include "lib/agent/local_agent.h"
 #include "lib/agent/local_state.h"
 #include "lib/agent/sidecar.h"
 #include "lib/base/and_then.h"
@@ -79,8 +80,10 @@ Async<T> as_caller(model::Backend& backend, const Call& call, Next next) {
 
 }  // namespace
 
-GuardedAgent::GuardedAgent(model::LocalAgent& agent, model::Backend& backend, std::string node, bool conceal)
+GuardedAgent::GuardedAgent(NodeAgent& agent, model::Backend& backend, std::string node, bool conceal)
     : agent_(agent), backend_(backend), node_(std::move(node)), conceal_(conceal) {}
+
+model::AgentSelf GuardedAgent::self() const { return agent_.self(); }
 
 bool GuardedAgent::conceals(const Identity& who, std::string_view service) const {
   return conceal_ && !who.rights->allows(Resource::kService, Access::kRead, service);
@@ -96,10 +99,7 @@ Status GuardedAgent::may_register(const Identity& who, const model::ServiceSpec&
     Status status = who.require(Resource::kService, Access::kWrite, replaced->service->name);
     if (!status.ok()) return status;
   }
-  // A check takes the place of the one that has its ID. Looking for that takes time, which most are spared.
-  const bool owns_all = who.rights->allows_all(Resource::kService, Access::kWrite) &&
-                        who.rights->allows(Resource::kNode, Access::kWrite, node_);
-  for (std::size_t at = 0; !owns_all && at < spec.checks.size(); ++at) {
+  for (std::size_t at = 0; at < spec.checks.size(); ++at) {  // each takes the place of the one with its ID
     if (Status status = may_change_check(who, check_id_of(spec, at), true); !status.ok()) return status;
   }
   if (service.kind != model::kConnectProxy || !service.proxy) return {};
@@ -117,17 +117,14 @@ Status GuardedAgent::may_use_service(const Identity& who, Access wanted, const s
 
 /// Who `registers` needs no check to be there, and has to learn that its ID is taken.
 Status GuardedAgent::may_change_check(const Identity& who, const std::string& id, bool registers) {
-  const auto all = now(agent_.checks({}, {}));
-  if (!all.ok()) return all.status();
-  const auto check =
-      std::find_if(all->begin(), all->end(), [&](const auto& one) { return one->check_id == id; });
-  if (check == all->end())
-    return conceal_ && !registers && !sees_all(who, node_) ? unknown_check(id) : Status();
-  if (conceal_ && !sees_check(who, node_, **check))
+  const Result<model::CheckPtr> found = now(agent_.find_check(id));
+  if (!found.ok()) return found.status();
+  const model::CheckPtr& check = *found;
+  if (!check) return conceal_ && !registers && !sees_all(who, node_) ? unknown_check(id) : Status();
+  if (conceal_ && !sees_check(who, node_, *check))
     return registers ? acl::permission_denied() : unknown_check(id);
-  return (*check)->service_name.empty()
-             ? who.require(Resource::kNode, Access::kWrite, node_)
-             : who.require(Resource::kService, Access::kWrite, (*check)->service_name);
+  return check->service_name.empty() ? who.require(Resource::kNode, Access::kWrite, node_)
+                                     : who.require(Resource::kService, Access::kWrite, check->service_name);
 }
 
 /// A sidecar is a service like any other, but may bring a token of its own.

@@ -14,6 +14,8 @@
 
 namespace discovery::agent {
 
+class NodeAgent;
+
 /// An agent as callers from outside may use it: who has the right to register a service may register it, and
 /// see it (https://developer.hashicorp.com/consul/docs/security/acl/acl-rules). Who they are is asked of a
 /// Backend. Threads and errors: as model::LocalAgent, and kPermissionDenied.
@@ -21,7 +23,7 @@ class GuardedAgent final : public model::LocalAgent {
  public:
   /// Both outlive it. `node` is the agent's. With `conceal`, services and checks that a caller may not read
   /// are answered for as if they were absent.
-  GuardedAgent(model::LocalAgent& agent, model::Backend& backend, std::string node, bool conceal);
+  GuardedAgent(NodeAgent& agent, model::Backend& backend, std::string node, bool conceal);
 
   Async<Unit> register_service(model::ServiceSpec spec, Call call) override;
   Async<Unit> deregister_service(std::string id, Call call) override;
@@ -36,7 +38,7 @@ class GuardedAgent final : public model::LocalAgent {
   Async<model::CheckHistory> check_history(std::string id, Call call) override;
   Async<std::vector<model::ServiceHealth>> service_health_by_id(std::string id, Call call) override;
   Async<std::vector<model::ServiceHealth>> service_health_by_name(std::string name, Call call) override;
-  model::AgentSelf self() const override { return agent_.self(); }
+  model::AgentSelf self() const override;
   Async<std::vector<model::Member>> members(bool wan, std::string filter, Call call) override;
   Async<bool> hides_some(Listing listing, const std::string& filter, const Call& call) override;
 
@@ -50,7 +52,7 @@ class GuardedAgent final : public model::LocalAgent {
   Status may_register(const acl::Identity& who, const model::ServiceSpec& spec);
   Async<Unit> may_register_sidecar(model::ServiceSpec parent, Call call);
 
-  model::LocalAgent& agent_;
+  NodeAgent& agent_;
   model::Backend& backend_;
   const std::string node_;
   const bool conceal_;

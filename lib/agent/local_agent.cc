@@ -294,6 +294,13 @@ Async<std::vector<CheckPtr>> NodeAgent::checks(std::string filter, Call) {
   });
 }
 
+Async<CheckPtr> NodeAgent::find_check(std::string id) {
+  return on_loop<CheckPtr>([this, id = std::move(id)](auto done) {
+    const auto found = state_.checks().find(id);
+    done(found == state_.checks().end() ? CheckPtr() : found->second.record);
+  });
+}
+
 Async<AgentService> NodeAgent::service(std::string id, std::string hash, Duration wait, Call call) {
   return on_loop<AgentService>([this, id = std::move(id), hash = std::move(hash), wait,
                                 stop = std::move(call.stop)](Async<AgentService>::Callback done) mutable {

@@ -126,6 +126,8 @@ class NodeAgent final : public model::LocalAgent {
 
   /// Whether one of its own services fits. Threads: the loop.
   bool any_service(const std::function<bool(const model::ServiceInstance&)>& fits);
+  /// Its own check with this ID, or null.
+  Async<model::CheckPtr> find_check(std::string id);
 
   Async<Unit> register_service(model::ServiceSpec spec, Call call) override;
   Async<Unit> register_services(std::vector<model::ServiceSpec> specs, Call call) override;
