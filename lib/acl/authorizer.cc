@@ -102,6 +102,24 @@ bool Authorizer::allows_keys_below(Access wanted, std::string_view prefix) const
   return true;
 }
 
+bool Authorizer::reads_some_key_below(std::string_view prefix) const {
+  const Table& keys = table(Resource::kKey);
+  const auto shows = [prefix](const Entry& entry) {
+    return entry.name.starts_with(prefix) &&
+           (grants(entry.exact, Access::kRead) || grants(entry.prefix, Access::kRead));
+  };
+  return decide(find(keys, prefix, false), Access::kRead) || std::any_of(keys.begin(), keys.end(), shows);
+}
+
+bool Authorizer::reads_some_spelling(Resource resource, std::string_view name) const {
+  const auto shows = [&](const Entry& entry) {
+    return base::equal_ignoring_case(entry.name, name.substr(0, entry.name.size())) &&
+           allows(resource, Access::kRead, entry.name + std::string(name.substr(entry.name.size())));
+  };
+  const Table& rules = table(resource);
+  return allows(resource, Access::kRead, name) || std::any_of(rules.begin(), rules.end(), shows);
+}
+
 bool Authorizer::allows_any(Resource resource, Access wanted) const {
   const Table& rules = table(resource);
   const auto allows = [wanted](const Entry& entry) {

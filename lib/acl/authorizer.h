@@ -28,6 +28,10 @@ class Authorizer {
   bool allows(Resource resource, Access wanted, std::string_view name = {}) const;
   /// Whether all keys that begin so may be accessed so: no rule for any of them says otherwise.
   bool allows_keys_below(Access wanted, std::string_view prefix) const;
+  /// Whether some key that begins with `prefix` may be read.
+  bool reads_some_key_below(std::string_view prefix) const;
+  /// Whether a name may be read as it is spelled, or as a rule spells it: the catalog knows no case.
+  bool reads_some_spelling(Resource resource, std::string_view name) const;
   /// Whether some name of a resource, by its rules, may be accessed so.
   bool allows_any(Resource resource, Access wanted) const;
   /// Whether all names of a resource may.

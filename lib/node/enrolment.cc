@@ -201,6 +201,7 @@ rpc::AgentSettings Admissions::settings(const std::string& node) const {
   settings.acl = {config.acl.enabled, config.acl.enable_key_list_policy,
                   base::format_go_duration(config.acl.token_ttl), config.acl.down_policy,
                   config.acl.default_policy};
+  settings.acl.conceal = config.acl.conceal;
   settings.tls = {true, *tls.verify_server_hostname, tls.tls_cipher_suites,
                   tls.tls_min_version.ends_with('3') ? "tls13" : "tls12"};
   if (parts_.pools.encrypted())
@@ -315,6 +316,7 @@ std::string as_file(const rpc::AgentSettings& settings) {
   writer.field("down_policy", settings.acl.down_policy, kIfSaid);
   writer.field("token_ttl", settings.acl.token_ttl, kIfSaid);
   writer.field("enable_key_list_policy", settings.acl.enable_key_list_policy);
+  writer.field("conceal", settings.acl.conceal);
   writer.field("tokens", base::Labels{{"agent", settings.acl.tokens.agent}});
   writer.end_object();
   stanza("tls");

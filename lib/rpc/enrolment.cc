@@ -31,6 +31,7 @@ void describe_wire(Archive& archive, R& acl) {
   archive.field(6, acl.default_policy);
   archive.field(7, acl.enable_key_list_policy);
   archive.field(8, acl.tokens);
+  archive.field(1000, acl.conceal);  // ours; Consul's agents pass it over
 }
 template <class Archive, codec::Described<AgentSettings::Encryption> R>
 void describe_wire(Archive& archive, R& encryption) {

@@ -35,6 +35,7 @@ struct AgentSettings {
     bool enabled = false, enable_key_list_policy = false;
     std::string token_ttl{}, down_policy{}, default_policy{};
     Tokens tokens{};
+    bool conceal = false;
   };
   struct Encryption {
     std::string key;

@@ -104,6 +104,10 @@ class AccessControl {
   /// Whether somebody may ask at all; what he may not see of the answer is left out of it.
   Status permit(const acl::Identity& who, const model::Query& query) const;
 
+  /// A name that nothing has, and that nobody can guess in order to give it to something. Only with
+  /// `conceal`.
+  const std::string& absent_name() const noexcept { return absent_name_; }
+
   /// So many tokens are remembered.
   static constexpr std::size_t kMostKnown = 16'384;
 
@@ -122,6 +126,7 @@ class AccessControl {
   AclOptions options_;
   const std::string datacenter_;
   const std::string node_;
+  const std::string absent_name_ = options_.conceal ? "absent-" + env::random_uuid(env_.random()) : "";
   absl::flat_hash_map<std::string, Known> known_;
   auth::Identities identities_{env_};
   auth::Tokens leaders_, primarys_;

@@ -37,18 +37,6 @@ bool may_be_id(std::string_view name) {
   return name.size() > 1 && name.find_first_not_of("0123456789abcdefABCDEF-") == std::string_view::npos;
 }
 
-/// The only node whose ID begins like this; null if there is none, or another one.
-NodePtr find_node_by_id(const Snapshot& snapshot, std::string_view beginning) {
-  NodePtr found;
-  bool ambiguous = false;
-  snapshot.table<NodeIdTable>().scan(lower(beginning), [&](const NodeIdTable::Leaf& leaf) {
-    ambiguous = found != nullptr;
-    found = leaf.value();
-    return !ambiguous;
-  });
-  return ambiguous ? nullptr : found;
-}
-
 /// The node part of a table key, "node\0...": keys carry it in lower case already.
 std::string_view node_part(std::string_view key) { return key.substr(0, key.find('\0')); }
 
@@ -582,6 +570,17 @@ std::optional<Evaluation> evaluate(const model::Query& query, const Snapshot& sn
         }
       },
       query);
+}
+
+NodePtr find_node_by_id(const Snapshot& snapshot, std::string_view beginning) {
+  NodePtr found;
+  bool ambiguous = false;
+  snapshot.table<NodeIdTable>().scan(lower(beginning), [&](const NodeIdTable::Leaf& leaf) {
+    ambiguous = found != nullptr;
+    found = leaf.value();
+    return !ambiguous;
+  });
+  return ambiguous ? nullptr : found;
 }
 
 model::CoordinatePtr find_coordinate(const Snapshot& snapshot, std::string_view node) {

@@ -66,6 +66,26 @@ TEST_CASE("authorizer: a tree of keys is written by whoever may write each of th
   CHECK_FALSE(authorizer.allows_keys_below(Access::kWrite, ""));
 }
 
+TEST_CASE("authorizer: where nothing at all can be seen") {
+  const Authorizer some = authorizer(R"(
+    key_prefix "a/" { policy = "read" }
+    key_prefix "a/b/" { policy = "deny" }
+    key "a/b/c/shown" { policy = "write" }
+    key "lone" { policy = "deny" }
+    service "Web" { policy = "read" }
+    service_prefix "Db-" { policy = "read" }
+    node_prefix "" { policy = "read" }
+    node "secret" { policy = "deny" })");
+  for (const char* prefix : {"", "a", "a/x", "a/b/", "a/b/c/shown"}) CHECK(some.reads_some_key_below(prefix));
+  for (const char* prefix : {"b", "l", "a/b/d", "a/b/c/shown/"})
+    CHECK_FALSE(some.reads_some_key_below(prefix));
+  for (const char* name : {"Web", "web", "db-1"}) CHECK(some.reads_some_spelling(Resource::kService, name));
+  for (const char* name : {"", "we", "web2", "db"})
+    CHECK_FALSE(some.reads_some_spelling(Resource::kService, name));
+  CHECK(some.reads_some_spelling(Resource::kNode, "other"));
+  CHECK_FALSE(some.reads_some_spelling(Resource::kNode, "secret"));
+}
+
 TEST_CASE("authorizer: intentions of all services") {
   const Authorizer some = authorizer(R"(service "a" { policy = "read" intentions = "write" })");
   CHECK(some.allows(Resource::kIntention, Access::kRead, "*"));

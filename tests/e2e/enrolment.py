@@ -147,6 +147,8 @@ def check(root, agents, ports, https, provider):
     eventually("a leader", lambda: leader(agents[:3]))
     writes(configured)
     expect("it has been told of ACLs", configured.ask("GET", "/v1/agent/self")[0] == 403)
+    expect("it takes a check", configured.ask("PUT", f"/v1/agent/check/register?token={token}", '{"Name": "c", "TTL": "1h"}')[0] == 200)
+    expect("and has been told to conceal that", configured.ask("PUT", "/v1/agent/check/pass/c")[0] == 404)
     eventually("and has a token of its own", lambda: ((server.read(f"/v1/catalog/node/s3?token={token}") or {}).get("Node") or {}).get("TaggedAddresses"))
     kept = root.parent / "s3/auto-config"
     expect("only the owner reads it", all(path.stat().st_mode & 0o077 == 0 for path in kept.iterdir()))

@@ -325,7 +325,29 @@ def check_ghosts(visit, conceals=False):
         if hidden != absent[asked]:
             yield f"{asked} at {visit.names['AGENT']}: absent {absent[asked]}, hidden {hidden}"
     if conceals:
+        yield from check_unread(visit, name)
         yield from check_unconcealed(visit, name, ids)
+
+
+def check_unread(visit, name):
+    """What is asked for by a hidden name is not looked at: index and headers are those of a name that nothing has."""
+    def seen(token, path):
+        status, text, headers = ask(visit.agent, token, "GET", "/v1/" + path)
+        return status, text, headers["X-Consul-Index"], headers["X-Consul-Results-Filtered-By-ACLs"]
+
+    stranger = visit.token("key:read:other")
+    for path in """kv/{}?recurse kv/{}?keys catalog/node/{} catalog/node-services/{} catalog/service/{} health/node/{} health/checks/{}
+                   health/service/{} session/node/{} internal/ui/node/{}""".split():
+        # Others write meanwhile, which moves the index of what is absent.
+        eventually(f"{path} is the same for what is hidden as for what is absent",
+                   lambda path=path: seen(stranger, path.format(name)) == seen(stranger, path.format("nothing")))
+
+    node = {"Node": f"Spelled-{name}", "ID": str(uuid.uuid4()), "Address": "10.0.0.6", "Service": {"Service": f"Spelled-{name}"}}
+    visit.root("PUT", "/v1/catalog/register", node)
+    reader = visit.token(f"node:read:Spelled-{name}", f"service:read:Spelled-{name}")
+    for path in (f"health/service/spelled-{name}", f"catalog/node/{node['ID']}"):
+        if node["Address"] not in seen(reader, path)[1]:
+            yield f"{path} at {visit.names['AGENT']} hides what may be read under another name"
 
 
 def check_unconcealed(visit, name, ids):
