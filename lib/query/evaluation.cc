@@ -265,6 +265,7 @@ state::Touched interests(const Question& question) {
     touched.add(state::Topic::kNodes);
     touched.add(state::Topic::kServices);
     touched.add(state::Topic::kChecks);
+    touched.add(state::Topic::kGateway);
   }
   // Entries lead to others, and say something of instances.
   const bool is_merged = std::visit(

@@ -348,11 +348,8 @@ void delete_service(Transaction& tx, std::string_view node, const ServiceInstanc
   }
   tx.bump(kChecksRow);  // always, whether there were checks or not
   erase_service(tx, node, service);
-  if (find_virtual_address(tx, service.name) != nullptr) {
-    // To Consul a gateway that leads to `*` still leads to a service whose last plain instance has just gone.
-    const bool is_plain = service.kind.empty() && !service.connect.native;
-    if (!is_plain || !is_behind_gateway(tx, "*")) release_address(tx, service.name);
-  }
+  release_address(tx, service.name);  // first: a gateway that leads to it by `*` keeps the address
+  if (has_gateway_rows(tx)) unlink_instance(tx, service);
   count_usage(tx, service, -1);
   touch_services_table(tx, node);
 }
@@ -447,13 +444,16 @@ std::string_view mesh_destination(const ServiceInstance& service) {
 
 namespace {
 
+bool is_known(const Transaction& tx, const Node& node, const ServiceInstance& service) {
+  const auto* leaf = tx.table<ServiceTable>().find(table_key({node.name, service.id}));
+  return leaf != nullptr && leaf->value()->same_content(service);
+}
+
 /// Agents repeat an instance, with the address that it was given, whenever one of its checks changes. That
 /// gives out no address, even if its own has been given back since.
 bool is_known_proxy(const Transaction& tx, const Node& node, const ServiceInstance& service) {
-  if (service.kind != model::kConnectProxy) return false;
-  const auto* leaf = tx.table<ServiceTable>().find(table_key({node.name, service.id}));
-  return leaf != nullptr && service.tagged_addresses.contains(std::string(model::kVirtualTag)) &&
-         leaf->value()->same_content(service);
+  return service.kind == model::kConnectProxy &&
+         service.tagged_addresses.contains(std::string(model::kVirtualTag)) && is_known(tx, node, service);
 }
 
 Status register_check(Transaction& tx, const Node& node, HealthCheck&& check) {
@@ -488,6 +488,7 @@ Status register_entity(Transaction& tx, model::RegisterCommand command) {
   if (command.service && !is_known_proxy(tx, *node, *command.service)) {
     if (const Status status = admit_service(command.node, *command.service); !status.ok())
       return refused("failed inserting service: " + std::string(status.message()));
+    if (has_gateway_rows(tx) && !is_known(tx, *node, *command.service)) link_instance(tx, *command.service);
     ensure_service(tx, *node, *std::move(command.service));
   }
   if (command.check) {

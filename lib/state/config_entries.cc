@@ -335,8 +335,6 @@ using model::ConfigVerb;
 
 void touch(Transaction& tx, const ConfigEntry& entry) {
   tx.bump(kConfigRow);
-  if (entry.kind->name == model::kIngressGateway || entry.kind->name == model::kTerminatingGateway)
-    tx.bump(kGatewayRow);
   tx.touched().add(Topic::kConfig);
   tx.touched().add(Topic::kConfig, config_subject(entry.kind->name));
   tx.touched().add(Topic::kConfig, config_subject(entry.kind->name, entry.name));
@@ -427,6 +425,7 @@ Result<bool> write_config_entry(Transaction& tx, const model::ConfigEntryCommand
     if (!before) return true;
     if (Status status = check_config_graph(tx, *wanted.kind, wanted.name, nullptr, before); !status.ok())
       return status;
+    link_entry(tx, before, nullptr);
     tx.erase<ConfigEntryTable>(key);
     touch(tx, *before);
     if (gives_address(*before)) release_address(tx, before->name);
@@ -438,6 +437,7 @@ Result<bool> write_config_entry(Transaction& tx, const model::ConfigEntryCommand
   if (Status status = check_config_graph(tx, *entry->kind, entry->name, as_judged(entry), before);
       !status.ok())
     return status;
+  link_entry(tx, before, entry);
   tx.put<ConfigEntryTable>(key, ConfigEntryPtr(entry));
   touch(tx, *entry);
   if (gives_address(*entry)) assign_address(tx, entry->name);

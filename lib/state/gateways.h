@@ -17,10 +17,32 @@
 
 namespace discovery::state {
 
-/// The services that an ingress or terminating gateway leads to, by name and port. `*` in its entry stands
-/// for each that can be reached so: through the mesh, or only without it. `only`: no other service than this.
-model::GatewayServices services_behind(const Snapshot& snapshot, const model::ConfigEntry& gateway,
-                                       std::string_view only = {});
+// --- services behind gateways ------------------------------------------------------------------------------
+// A row for each service, and port, that an ingress or terminating gateway leads to. `*` has a row too, which
+// is the pattern for those of the services that it stands for. As on Consul's servers, rows are written when
+// something happens to the gateway or the service, so what they say depends on the order of these events.
+// Unlike there, `*` never takes the place of a service that the entry names. Deterministic.
+
+/// The rows of a gateway, or of all (""), by gateway, service and port.
+model::GatewayServices rows_of_gateway(const Snapshot& snapshot, std::string_view gateway);
+/// The rows that lead to a service, which may be `*`, by gateway and port.
+model::GatewayServices rows_to_service(const Snapshot& snapshot, std::string_view service);
+
+/// Whether any gateway leads anywhere: if not, no instance is of concern here.
+inline bool has_gateway_rows(const Transaction& transaction) {
+  return !transaction.table<GatewayTable>().empty();
+}
+
+/// An entry of any kind is about to be written, or deleted (`after` is null).
+void link_entry(Transaction& transaction, const model::ConfigEntryPtr& before,
+                const model::ConfigEntryPtr& after);
+/// An instance is about to be written.
+void link_instance(Transaction& transaction, const model::ServiceInstance& instance);
+/// An instance has gone.
+void unlink_instance(Transaction& transaction, const model::ServiceInstance& instance);
+
+/// The rows of an image, when all else is there. Consul's images have none: then they are made anew.
+void put_back_gateway_rows(Transaction& transaction, const model::GatewayServices& rows);
 
 /// Whether a gateway's entry names a service; that may be `*`.
 bool names_service(const model::ConfigEntry& gateway, std::string_view service);
@@ -45,9 +67,6 @@ std::string to_address(std::uint32_t number);
 std::optional<std::string> assign_address(Transaction& transaction, std::string_view service);
 /// Takes a service's address back if nothing needs it any more. `gateway`: one that no longer leads to it.
 void release_address(Transaction& transaction, std::string_view service, std::string_view gateway = {});
-/// Whether a terminating gateway names a service, or `*`. `except`: one that does not count.
-bool is_behind_gateway(const Transaction& transaction, std::string_view service,
-                       std::string_view except = {});
 /// Gives an instance of a terminating gateway the addresses of the services behind it.
 void add_gateway_addresses(Transaction& transaction, model::ServiceInstance& gateway);
 /// Takes them away, so that others can be given.

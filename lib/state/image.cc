@@ -19,6 +19,7 @@
 #include "lib/model/command.h"
 #include "lib/model/peering.h"
 #include "lib/model/prepared_query.h"
+#include "lib/model/topology.h"
 #include "lib/state/acl.h"
 #include "lib/state/catalog.h"
 #include "lib/state/cluster.h"
@@ -134,11 +135,14 @@ void describe(Archive& archive, R& row) {
 struct SavedIndex {
   std::string key;
   Index value = 0;
+  /// With kGatewayRow (ours). Consul's servers pass over a field that they do not know, but not a record.
+  model::GatewayServices gateways{};
 };
 template <class Archive, codec::Described<SavedIndex> R>
 void describe(Archive& archive, R& row) {
   archive.field("Key", row.key);
   archive.field("Value", row.value);
+  archive.field("Gateways", row.gateways, {.omit_empty = true});
 }
 
 struct SavedMetadata {
@@ -579,7 +583,8 @@ class Restorer {
   void operator()(model::StoredSecrets& row) { put_back(tx_, std::move(row)); }
   void operator()(const model::AclRecord& record) { put_back(tx_, record); }
   /// Older versions have the rows of the catalog without its owner, newer ones have both.
-  void operator()(const SavedIndex& row) {
+  void operator()(SavedIndex& row) {
+    if (row.key == kGatewayRow) gateways_ = std::move(row.gateways);
     if (row.key.starts_with(kOwnRows)) {
       indexes_[row.key.substr(kOwnRows.size())] = row.value;
     } else if (!row.key.starts_with("peer.")) {
@@ -592,6 +597,7 @@ class Restorer {
     if (!status_.ok()) return status_;
     put_back_summaries(tx_);
     put_back(tx_, std::move(authority_));
+    put_back_gateway_rows(tx_, gateways_);
     // What is here said that it was made; the rows say when it was.
     for (const auto& [row, index] : indexes_) tx_.set(row, index);
     return {};
@@ -603,6 +609,7 @@ class Restorer {
   model::NodePtr node_;  ///< whose parts came last
   std::map<std::string, Index> indexes_;
   model::Authority authority_;
+  model::GatewayServices gateways_;
 };
 
 void write_before_keys(const Snapshot& snapshot, ImageWriter& out) {
@@ -655,6 +662,8 @@ void write_behind_keys(const Snapshot& snapshot, ImageWriter& out) {
   const auto write_row = [&](std::string_view name, Index value) {
     std::string row(name);
     if (row.starts_with(kUsageRows)) return out.wanted();
+    if (row == kGatewayRow)
+      return out.record(kIndexRecord, SavedIndex{row, value, rows_of_gateway(snapshot, {})});
     if (is_of_catalog(row)) row.insert(0, kOwnRows);
     return out.record(kIndexRecord, SavedIndex{std::move(row), value});
   };

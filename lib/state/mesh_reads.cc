@@ -57,7 +57,6 @@ Evaluation read_behind_gateway(const std::string& gateway, const Snapshot& snaps
     }
   }
   result.value = std::move(found);
-  result.touched.add(Topic::kServices);
   result.touched.add(Topic::kConfig, config_subject(model::kServiceIntentions));
   return result;
 }
@@ -133,24 +132,16 @@ Evaluation read(const model::MatchIntentions& query, const Snapshot& snapshot) {
 
 Evaluation read(const model::ListGatewayServices& query, const Snapshot& snapshot) {
   Evaluation result{model::GatewayServices{}, {0, IndexRule::kGateways}, {}};
-  for (const std::string_view kind : {model::kIngressGateway, model::kTerminatingGateway}) {
-    result.touched.add(Topic::kConfig, config_subject(kind, query.gateway));
-    const ConfigEntryPtr entry = find_config_entry(snapshot, kind, query.gateway);
-    if (!entry) continue;
-    model::GatewayServices rows = services_behind(snapshot, *entry);
-    // Of all that `*` stands for, only what speaks as the listener does is shown.
-    std::erase_if(rows, [&](const model::GatewayServicePtr& row) {
-      return row->from_wildcard && kind == model::kIngressGateway &&
-             protocol_of(snapshot, row->service) != row->protocol;
-    });
-    result.value = std::move(rows);
-    // Which kind a service is of may change with any instance.
-    if (kind == model::kTerminatingGateway || names_service(*entry, kAnyName))
-      result.index.rows |= IndexRule::kServices | IndexRule::kConfig;
+  result.touched.add(Topic::kGateway, lower(query.gateway));
+  if (query.gateway.empty()) return result;
+  for (model::GatewayServicePtr& row : rows_of_gateway(snapshot, query.gateway)) {
+    if (row->from_wildcard && row->gateway_kind == model::kIngressGateway) {
+      // Of all that `*` stands for, only what speaks as the listener does is shown.
+      result.index.rows |= IndexRule::kConfig;
+      if (protocol_of(snapshot, row->service) != row->protocol) continue;
+    }
+    if (row->service != kAnyName) std::get<model::GatewayServices>(result.value).push_back(std::move(row));
   }
-  result.touched.add(Topic::kServices);
-  for (const std::string_view defaults : {model::kServiceDefaults, model::kProxyDefaults})
-    result.touched.add(Topic::kConfig, config_subject(defaults));
   return result;
 }
 
@@ -160,10 +151,10 @@ Evaluation read(const model::ListGatewayInstances& query, const Snapshot& snapsh
   for (const model::GatewayServicePtr& row : std::get<model::GatewayServices>(result.value)) {
     model::ListServiceHealth health;
     health.service = row->service;
-    found.push_back({row, std::get<model::CheckServiceNodes>(evaluate(health, snapshot)->value)});
+    Evaluation instances = *evaluate(health, snapshot);
+    result.index.fixed = std::max(result.index.fixed, instances.index.resolve(snapshot));
+    found.push_back({row, std::get<model::CheckServiceNodes>(std::move(instances.value))});
   }
-  if (!found.empty())
-    result.index.rows |= IndexRule::kNodes | IndexRule::kServices | IndexRule::kChecks | IndexRule::kConfig;
   result.value = std::move(found);
   for (const Topic topic : {Topic::kNodes, Topic::kServices, Topic::kChecks}) result.touched.add(topic);
   return result;
@@ -288,8 +279,8 @@ class TopologyReader {
           calls_.emplace_back(service.proxy->destination_service_name, upstream.destination_name);
       }
     });
-    for (const auto& entry : config_entries_of(snapshot_, model::kIngressGateway)) {
-      for (const auto& row : services_behind(snapshot_, *entry))
+    for (const model::GatewayServicePtr& row : rows_of_gateway(snapshot_, {})) {
+      if (row->gateway_kind == model::kIngressGateway && row->service != kAnyName)
         calls_.emplace_back(row->gateway, row->service);
     }
     for (const auto& entry : config_entries_of(snapshot_, model::kBoundApiGateway)) {
@@ -379,7 +370,10 @@ class TopologyReader {
       if (query_.kind == model::kApiGateway && gateway == query_.service)
         found.by_name[service].source = kRegistration;
     }
-    const model::Intentions about = intentions(true);
+    model::Intentions about = intentions(true);
+    // Consul keeps those towards destinations outside of the mesh apart.
+    std::erase_if(about,
+                  [&](const model::IntentionPtr& one) { return is_only_destination(one->destination); });
     if (meets_anybody_) {
       std::set<std::string> names = services_;
       snapshot_.table<VirtualAddressTable>().scan(
@@ -395,6 +389,12 @@ class TopologyReader {
       if (!with_instances.contains(name) && leads_on(name)) neighbour.source = model::kRoutingSource;
     }
     return found;
+  }
+
+  bool is_only_destination(const std::string& name) const {
+    const ConfigEntryPtr defaults = find_config_entry(snapshot_, model::kServiceDefaults, name);
+    return defaults && defaults->root().has("Destination") &&
+           !snapshot_.table<InstanceTable>().any(table_key({name, ""}));
   }
 
   bool leads_on(const std::string& name) const {

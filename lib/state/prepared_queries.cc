@@ -236,8 +236,8 @@ std::optional<model::ListServiceHealth> instances_of(const model::ExecutePrepare
 
 Evaluation execute_prepared_query(const model::ExecutePreparedQuery& query, std::string_view near,
                                   const Snapshot& snapshot) {
-  constexpr std::uint16_t kRows =
-      IndexRule::kQueries | IndexRule::kNodes | IndexRule::kServices | IndexRule::kChecks;
+  constexpr std::uint16_t kRows = IndexRule::kQueries | IndexRule::kNodes | IndexRule::kServices |
+                                  IndexRule::kChecks | IndexRule::kGateways;
   Evaluation result{model::QueryExecutions{}, {0, kRows}, {}};
   const PreparedQueryPtr prepared = query.given ? query.given : resolve_or_null(snapshot, query.id_or_name);
   if (!prepared) {

@@ -8,6 +8,7 @@
 
 #include "lib/model/cluster.h"
 #include "lib/model/config_entry.h"
+#include "lib/model/topology.h"
 #include "lib/state/acl.h"
 #include "lib/state/catalog.h"
 #include "lib/state/cluster.h"
@@ -83,24 +84,23 @@ Selection select_instances(const Query& query, const Snapshot& snapshot, std::ui
 
   /// Takes the gateways that lead to the service.
   const auto take_gateways = [&](std::string_view kind) {
-    selection.touched.add(Topic::kConfig, config_subject(kind));
+    selection.touched.add(Topic::kGatewaysTo);
+    selection.touched.add(Topic::kGatewaysTo, service);
     Index& index = selection.index.fixed;
-    index = std::max(index, snapshot.index(kGatewayRow));
-    for (const model::ConfigEntryPtr& entry : config_entries_of(snapshot, kind)) {
-      if (names_service(*entry, "*")) {  // any instance may change what that stands for
-        selection.touched.add(Topic::kServices);
-        index = std::max(index, snapshot.index(kServicesRow));
-      }
-      const std::string gateway = lower(entry->name);
+    index = std::max(index, snapshot.index(kGatewayExtinctionRow));
+    std::string last;
+    for (const model::GatewayServicePtr& row : rows_to_service(snapshot, service)) {
+      if (row->gateway_kind != kind) continue;
+      index = std::max(index, row->index.modify);
+      const std::string gateway = lower(row->gateway);
+      if (std::exchange(last, gateway) == gateway) continue;  // on another port
       const std::string prefix = table_key({gateway, ""});
-      for (std::size_t ways = services_behind(snapshot, *entry, service).size(); ways > 0; --ways) {
-        snapshot.table<InstanceTable>().scan(prefix, [&](const InstanceTable::Leaf& leaf) {
-          take(node_part(leaf.key().substr(prefix.size())), leaf.value());
-        });
-        selection.touched.add(Topic::kService, gateway);
-        const Index own = snapshot.index(service_row(gateway));
-        index = std::max(index, own == 0 ? snapshot.index(kExtinctionRow) : own);
-      }
+      snapshot.table<InstanceTable>().scan(prefix, [&](const InstanceTable::Leaf& leaf) {
+        take(node_part(leaf.key().substr(prefix.size())), leaf.value());
+      });
+      selection.touched.add(Topic::kService, gateway);
+      const Index own = snapshot.index(service_row(gateway));
+      index = std::max(index, own == 0 ? snapshot.index(kExtinctionRow) : own);
     }
   };
 
@@ -131,14 +131,19 @@ Selection select_instances(const Query& query, const Snapshot& snapshot, std::ui
       break;
     }
     case model::ServiceRole::kIngress:
-      selection.index = {0, IndexRule::kGateways};
+      selection.index = {};
       take_gateways(model::kIngressGateway);
       break;
     case model::ServiceRole::kAny:
       snapshot.table<ServiceTable>().scan(
           "", [&](const ServiceTable::Leaf& leaf) { take(node_part(leaf.key()), leaf.value()); });
       selection.index.name.clear();
-      for (const Topic topic : {Topic::kNodes, Topic::kServices, Topic::kChecks})
+      // Who lists all services tells which are behind gateways; for `*` that depends on what they speak.
+      selection.index.rows |= IndexRule::kGateways;
+      for (const model::GatewayServicePtr& any : rows_to_service(snapshot, "*")) {
+        if (any->gateway_kind == model::kIngressGateway) selection.index.rows |= IndexRule::kConfig;
+      }
+      for (const Topic topic : {Topic::kNodes, Topic::kServices, Topic::kChecks, Topic::kGateway})
         selection.touched.add(topic);
       break;
   }

@@ -225,7 +225,10 @@ struct AclTable : Table<27, Box<model::AclRecord>> {};
 /// kind, name, or of a token its secret: the ID. Of tokens that expire also their end, ID
 struct AclNameTable : Table<28, Box<std::string>> {};
 
-inline constexpr std::size_t kTableCount = 29;
+/// "g", gateway, service, port; and once more as "s", service, gateway, port: what gateways lead to
+struct GatewayTable : Table<29, Box<model::GatewayServicePtr>> {};
+
+inline constexpr std::size_t kTableCount = 30;
 
 /// An editor for each table, in the order of their numbers.
 using Editors = std::tuple<
@@ -239,7 +242,7 @@ using Editors = std::tuple<
     TreeEditor<PreparedQueryTable::Leaf>, TreeEditor<SystemMetadataTable::Leaf>,
     TreeEditor<VirtualAddressTable::Leaf>, TreeEditor<FreeAddressTable::Leaf>,
     TreeEditor<AutopilotTable::Leaf>, TreeEditor<FederationTable::Leaf>, TreeEditor<PeeringTable::Leaf>,
-    TreeEditor<AclTable::Leaf>, TreeEditor<AclNameTable::Leaf>>;
+    TreeEditor<AclTable::Leaf>, TreeEditor<AclNameTable::Leaf>, TreeEditor<GatewayTable::Leaf>>;
 static_assert(std::tuple_size_v<Editors> == kTableCount);
 
 /// ASCII letters in lower case.
@@ -266,6 +269,8 @@ inline constexpr std::string_view kAutopilotRow = "autopilot-config";
 inline constexpr std::string_view kFederationRow = "federation-states";
 inline constexpr std::string_view kPeeringRow = "peering";
 inline constexpr std::string_view kGatewayRow = "gateway-services";
+/// When a gateway last ceased to lead to a service (ours).
+inline constexpr std::string_view kGatewayExtinctionRow = "gateway_last_extinction";
 inline constexpr std::string_view kVirtualAddressRow = "service-virtual-ips";
 inline constexpr std::string_view kExtinctionRow = "service_last_extinction";
 inline constexpr std::string_view kNodeExtinctionRow = "node_last_extinction";

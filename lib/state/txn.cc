@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "lib/state/catalog.h"
+#include "lib/state/gateways.h"
 #include "lib/state/kv.h"
 
 namespace discovery::state {
@@ -120,6 +121,7 @@ TxnFailure Writer::set(const std::string& node, const model::ServiceInstance& se
   const auto on = reader_.node(node);
   if (!on) return kNoNode;
   if (const Status status = admit_service(node, service); !status.ok()) return failure_of(status);
+  if (has_gateway_rows(tx_)) link_instance(tx_, service);
   ensure_service(tx_, *on, service);
   return reader_.show(reader_.service(node, service.id));
 }

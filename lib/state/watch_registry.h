@@ -39,6 +39,8 @@ enum class Topic : std::uint8_t {
   kAuthority,       ///< whom the mesh trusts
   kConfig,          ///< configuration entries: all ("") , those of a kind, or one; see config_subject()
   kVirtualAddress,  ///< the address that stands for one service in the mesh
+  kGateway,         ///< what one gateway leads to, or any ("")
+  kGatewaysTo,      ///< the gateways that lead to one service; "": one has ceased to lead to any service
   kQueries,         ///< any prepared query
   kAutopilot,       ///< how the servers are looked after
   kFederation,      ///< what datacenters say of their gateways

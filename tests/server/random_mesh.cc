@@ -15,7 +15,7 @@ namespace discovery::server {
 namespace {
 
 /// Some contradict others, and some need others.
-constexpr std::array<std::string_view, 16> kEntries{
+constexpr std::array<std::string_view, 17> kEntries{
     R"({"Kind": "proxy-defaults", "Name": "global", "Config": {"protocol": "http"}, "Mode": "transparent"})",
     R"({"Kind": "service-defaults", "Name": "web", "Protocol": "http"})",
     R"({"Kind": "service-defaults", "Name": "web", "Protocol": "tcp", "MeshGateway": {"Mode": "local"}})",
@@ -29,6 +29,7 @@ constexpr std::array<std::string_view, 16> kEntries{
     R"({"Kind": "service-intentions", "Name": "*", "Sources": [{"Name": "*", "Action": "deny"}]})",
     R"({"Kind": "ingress-gateway", "Name": "side", "Listeners": [{"Port": 80, "Protocol": "http", "Services": [{"Name": "web", "Hosts": ["w"]}]}]})",
     R"({"Kind": "ingress-gateway", "Name": "side", "Listeners": [{"Port": 81, "Protocol": "tcp", "Services": [{"Name": "api"}]}]})",
+    R"({"Kind": "ingress-gateway", "Name": "side", "Listeners": [{"Port": 82, "Protocol": "http", "Services": [{"Name": "*"}]}]})",
     R"({"Kind": "terminating-gateway", "Name": "side", "Services": [{"Name": "api"}, {"Name": "*"}]})",
     R"({"Kind": "exported-services", "Name": "default", "Services": [{"Name": "*", "Consumers": [{"Peer": "east"}]}]})",
     R"({"Kind": "mesh", "TransparentProxy": {"MeshDestinationsOnly": true}})"};

@@ -13,6 +13,7 @@
 #include "lib/state/catalog.h"
 #include "lib/state/cluster.h"
 #include "lib/state/gateways.h"
+#include "lib/state/image.h"
 #include "lib/state/reads.h"
 #include "tests/support/config_entries.h"
 
@@ -266,6 +267,54 @@ TEST_CASE("What has no proxy is reached through a terminating gateway", "[gatewa
   CHECK(endpoints("db") == "gw ");
   CHECK(endpoints("web") == "web-px ");
   CHECK(endpoints("nothing").empty());
+}
+
+/// Each as "service:kind:SNI@created-modified", with a `*` before it if it is there by one.
+std::string rows_behind(const Mesh& mesh, const std::string& gateway) {
+  const Evaluation found = read(model::ListGatewayServices{gateway}, mesh.store.snapshot());
+  std::string text;
+  for (const model::GatewayServicePtr& row : std::get<model::GatewayServices>(found.value)) {
+    text += (row->from_wildcard ? "*" : "") + row->service + ":" + row->service_kind + ":" + row->sni + "@" +
+            std::to_string(row->index.create) + "-" + std::to_string(row->index.modify) + " ";
+  }
+  return text;
+}
+
+TEST_CASE("What a gateway says of a service by its name stays, though it leads to * as well", "[gateway]") {
+  Mesh mesh;
+  CHECK(mesh.write(R"({"Kind": "terminating-gateway", "Name": "gw",
+                       "Services": [{"Name": "db", "SNI": "own"}, {"Name": "*", "SNI": "any"}]})")
+            .empty());
+  mesh.add("db");
+  mesh.add("web");
+  CHECK(rows_behind(mesh, "gw") == "db:service:own@2-3 *web:service:any@4-4 ");
+  mesh.deregister("db");
+  mesh.deregister("web");
+  CHECK(rows_behind(mesh, "gw") == "db::own@2-5 ");
+}
+
+TEST_CASE("What gateways lead to comes back from an image", "[gateway]") {
+  Mesh mesh;
+  mesh.add("early");
+  CHECK(mesh.write(R"({"Kind": "terminating-gateway", "Name": "gw", "Services": [{"Name": "*"}]})").empty());
+  mesh.add("late");
+  std::string image;
+  REQUIRE(Image(mesh.store.snapshot()).write([&](std::string_view piece) {
+    image += piece;
+    return true;
+  }));
+  std::string expected = "*early::@3-3 *late:service:@4-4 ";
+  SECTION("of ours as it was") { CHECK(rows_behind(mesh, "gw") == expected); }
+  SECTION("of Consul's, which has no such rows, as if the entry had been written last") {
+    const std::size_t field = image.find("Gateways");
+    REQUIRE(field != std::string::npos);
+    image[field] = 'X';
+    expected = "*early::@3-3 *late::@3-3 ";
+  }
+  mesh.change([&](Transaction& tx) { REQUIRE(read_image(tx, image).ok()); });
+  CHECK(rows_behind(mesh, "gw") == expected);
+  mesh.add("next");
+  CHECK(rows_behind(mesh, "gw") == expected + "*next:service:@6-6 ");
 }
 
 TEST_CASE("Who speaks to whom follows from proxies, intentions and chains", "[topology]") {
