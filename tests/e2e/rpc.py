@@ -120,6 +120,10 @@ def test_by_hand(address, port):
     check("leader", caller.call("Status.Leader"), "%s:%d" % (address, port))
     service = {"ID": "p1", "Service": "web", "Port": 80}
     passing = {"Node": "n", "CheckID": "c", "Name": "c", "Status": "passing", "ServiceID": "p1"}
+    for part in ({"Service": {**service, "PeerName": "east"}}, {"Check": {**passing, "PeerName": "east"}},
+                 {"Checks": [passing, {**passing, "PeerName": "east"}]}):
+        check("a peer's " + next(iter(part)), caller.call("Catalog.Register", Node="n", Address="192.0.2.1", **part),
+              "cannot register requests with PeerName in them")
     check("registered", caller.call("Catalog.Register", Node="n", Address="192.0.2.1", Service=service, Checks=[passing]), {})
     health = caller.call("Health.ServiceNodes", ServiceName="web")
     check("healthy", [row["Checks"][0]["Status"] for row in health["Nodes"]], ["passing"])
