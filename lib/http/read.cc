@@ -84,6 +84,11 @@ struct Showing {
     model::Read read;
     Duration max_stale;
   };
+  /// What is asked besides.
+  struct Besides {
+    Supplement supplement;
+    model::Read read;
+  };
 
   Context& context;
   const View& view;
@@ -91,13 +96,15 @@ struct Showing {
   bool streaming;
   bool has_token = false;  ///< only who names one is told that something is hidden from him
   std::optional<bool> cache_hit{};
-  std::string refusal;
+  std::string refusal{};
   std::unique_ptr<Again> again{};
+  std::unique_ptr<Besides> besides{};
   bool filtered = false;
 
   std::string_view backend() const { return streaming ? "streaming" : kBlockingQuery; }
   void fail(Reply reply, const Status& failure) const;
   void answer(Reply reply, const model::Answer& answer) &&;
+  void supplement(Reply reply, const model::Answer& first) &&;
   void send(Reply reply, const Meta& meta, const Rendered* body) const;
 };
 
@@ -110,6 +117,7 @@ void Showing::fail(Reply reply, const Status& failure) const {
 }
 
 void Showing::answer(Reply reply, const model::Answer& answer) && {
+  if (besides) return std::move(*this).supplement(std::move(reply), answer);
   filtered = has_token && answer.shared->filtered();
   const bool missing = view.is_missing == nullptr ? !refusal.empty() : view.is_missing(answer.value());
   if (missing && view.missing_fails) return fail(std::move(reply), {Code::kNotFound, refusal});
@@ -129,6 +137,19 @@ void Showing::answer(Reply reply, const model::Answer& answer) && {
                      if (!rendered.ok()) return showing.fail(std::move(reply), rendered.status());
                      showing.send(std::move(reply), meta, &*rendered);
                    });
+}
+
+void Showing::supplement(Reply reply, const model::Answer& first) && {
+  const auto asked = std::move(besides);
+  asked->read.consistency = consistency;
+  const Format format{reply.pretty(), reply.takes_gzip()};
+  Context& where = context;
+  asked->supplement(
+      where, asked->read, format, first,
+      [showing = std::move(*this), reply = std::move(reply)](Result<model::Answer> whole) mutable {
+        if (!whole.ok()) return showing.fail(std::move(reply), whole.status());
+        std::move(showing).answer(std::move(reply), *whole);
+      });
 }
 
 /// Without a body there is a refusal, or nothing to be shown.
@@ -152,6 +173,22 @@ void Showing::send(Reply reply, const Meta& meta, const Rendered* body) const {
     if (body->compressed) response.headers.add("Content-Encoding", "gzip");
   }
   std::move(reply).send_as_is(std::move(response));
+}
+
+Showing begin_showing(Request& request, const model::Query& query, const ReadParams& params,
+                      const View& view) {
+  const model::Read& read = params.read;
+  Showing showing{.context = request.context,
+                  .view = view,
+                  .consistency = read.consistency,
+                  .streaming = view.streams && request.context.options.use_streaming_backend &&
+                               read.near.empty() && (params.cached || read.min_index > 0),
+                  .has_token = !read.call.token.empty()};
+  showing.cache_hit = note_caching(request.context, query, params, view.caching);
+  if (params.max_stale > Duration::zero() && read.consistency == Consistency::kStale) {
+    showing.again = std::make_unique<Showing::Again>(Showing::Again{query, read, params.max_stale});
+  }
+  return showing;
 }
 
 /// Asks, and once more of the leader if the answer is staler than the caller bears.
@@ -264,19 +301,19 @@ model::Labels parse_node_meta(const Request& request) {
 
 void show(Request& request, Reply reply, model::Query query, ReadParams params, const View& view,
           std::string_view refusal) {
-  model::Read& read = params.read;
-  Showing showing{.context = request.context,
-                  .view = view,
-                  .consistency = read.consistency,
-                  .streaming = view.streams && request.context.options.use_streaming_backend &&
-                               read.near.empty() && (params.cached || read.min_index > 0),
-                  .has_token = !read.call.token.empty(),
-                  .refusal = std::string(refusal)};
-  showing.cache_hit = note_caching(request.context, query, params, view.caching);
-  if (params.max_stale > Duration::zero() && read.consistency == Consistency::kStale) {
-    showing.again = std::make_unique<Showing::Again>(Showing::Again{query, read, params.max_stale});
-  }
-  ask_and_show(std::move(reply), std::move(query), std::move(read), std::move(showing));
+  Showing showing = begin_showing(request, query, params, view);
+  showing.refusal = refusal;
+  ask_and_show(std::move(reply), std::move(query), std::move(params.read), std::move(showing));
+}
+
+void show(Request& request, Reply reply, model::Query query, ReadParams params,
+          const SupplementedView& view) {
+  Showing showing = begin_showing(request, query, params, view.view);
+  model::Read besides;
+  besides.accept_last_known = params.read.accept_last_known;
+  besides.call = params.read.call;
+  showing.besides = std::make_unique<Showing::Besides>(Showing::Besides{view.supplement, std::move(besides)});
+  ask_and_show(std::move(reply), std::move(query), std::move(params.read), std::move(showing));
 }
 
 bool may_last(const model::Query& query, const model::Read& read) {

@@ -47,6 +47,18 @@ model::Labels parse_node_meta(const Request& request);
 void show(Request& request, Reply reply, model::Query query, ReadParams params, const View& view,
           std::string_view refusal = {});
 
+/// Asks what else an answer is to be shown with, and calls `done` once with one that has the bytes of all
+/// that for `format`, or with the same. `read` neither waits nor filters.
+using Supplement = void (*)(Context& context, const model::Read& read, Format format, model::Answer answer,
+                            UniqueFunction<void(Result<model::Answer>)> done);
+
+/// A view, and what adds to its answers.
+struct SupplementedView {
+  View view;
+  Supplement supplement;
+};
+void show(Request& request, Reply reply, model::Query query, ReadParams params, const SupplementedView& view);
+
 /// A token whose stop is requested when the client goes.
 std::stop_token stop_on_disconnect(Reply& reply);
 

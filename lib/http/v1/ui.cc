@@ -1,7 +1,9 @@
 #include <algorithm>
+#include <atomic>
 #include <charconv>
 #include <cstddef>
 #include <map>
+#include <memory>
 #include <set>
 #include <string>
 #include <string_view>
@@ -27,7 +29,7 @@ namespace discovery::http::v1 {
 struct ServiceSummary {
   std::string kind{};
   std::string datacenter{};
-  std::multiset<std::string> nodes{};
+  std::set<std::string> nodes{};
   std::set<std::string> tags{};
   std::set<std::string> external_sources{};
   std::size_t instances = 0;
@@ -36,6 +38,8 @@ struct ServiceSummary {
   std::size_t transparent_proxies = 0;
   bool connect_native = false;
   std::vector<std::string> addresses{};  ///< where an ingress gateway offers it
+  std::size_t services_behind = 0;       ///< of a gateway: each once for each port
+  bool behind_gateway = false;           ///< one that has instances
 
   model::HealthCounts count_checks() const;
 };
@@ -143,7 +147,7 @@ ServiceSummaries summarize(const model::CheckServiceNodes& instances) {
     summary.datacenter = row.node->datacenter;
     summary.nodes.insert(std::string(row.node->name));
     ++summary.instances;
-    summary.connect_native = service.connect.native;
+    summary.connect_native |= service.connect.native;
     for (const model::Text& tag : service.tags) summary.tags.insert(std::string(tag));
     if (const model::Text* source = service.meta.find("external-source");
         source != nullptr && !source->empty())
@@ -177,6 +181,7 @@ void write_summary(codec::JsonWriter& writer, const std::string& name, const Ser
   writer.field("ChecksCritical", std::uint64_t{checks.critical});
   writer.key("GatewayConfig");
   writer.begin_object();
+  writer.field("AssociatedServiceCount", std::uint64_t{summary.services_behind}, {.omit_empty = true});
   writer.field("Addresses", summary.addresses, {.omit_empty = true});
   writer.end_object();
   writer.field("TransparentProxy", summary.proxies > 0 && summary.proxies == summary.transparent_proxies);
@@ -244,6 +249,13 @@ void render_overview(std::string& out, const model::Value& value, codec::JsonSty
 
 namespace {
 
+/// Elsewhere than on the loop nobody is kept waiting, and the work is done at once.
+void off_the_loop(Context& context, UniqueFunction<void()> work, UniqueFunction<void(Status)> done) {
+  if (context.env.on_loop()) return context.renderings->run(std::move(work), std::move(done));
+  work();
+  done({});
+}
+
 void write_node(codec::JsonWriter& writer, const model::NodeDetail& row) {
   writer.begin_object();
   writer.field("ID", row.node->id);
@@ -294,20 +306,100 @@ void write_listed(codec::JsonWriter& writer, const std::string& name, const Serv
   writer.begin_object();
   write_summary(writer, name, summary);
   writer.field("ConnectedWithProxy", summary.proxies > 0);
-  writer.field("ConnectedWithGateway", false);
+  writer.field("ConnectedWithGateway", summary.behind_gateway);
   writer.end_object();
+}
+
+void write_services(codec::JsonWriter& writer, const model::Value& value,
+                    const model::GatewayServices& links) {
+  const auto* instances = std::get_if<model::CheckServiceNodes>(&value);
+  ServiceSummaries summaries = instances == nullptr ? ServiceSummaries() : summarize(*instances);
+  for (const model::GatewayServicePtr& link : links) {
+    ++summaries[link->gateway].services_behind;
+    if (const auto found = summaries.find(link->service); found != summaries.end())
+      found->second.behind_gateway = found->second.instances > 0;
+  }
+  writer.begin_array();
+  for (const auto& [name, summary] : summaries) {
+    writer.element();
+    write_listed(writer, name, summary);
+  }
+  writer.end_array();
 }
 
 void render_services(std::string& out, const model::Value& value, codec::JsonStyle style) {
   codec::JsonWriter writer(out, style);
-  writer.begin_array();
-  if (const auto* instances = std::get_if<model::CheckServiceNodes>(&value)) {
-    for (const auto& [name, summary] : summarize(*instances)) {
-      writer.element();
-      write_listed(writer, name, summary);
+  write_services(writer, value, {});
+}
+
+/// A list of services whose gateways are being asked what they lead to.
+struct GatewayListing {
+  using Form = model::SharedAnswer::Form;
+
+  Context& context;
+  model::Answer answer;
+  Form form;
+  UniqueFunction<void(Result<model::Answer>)> done;
+  std::map<std::string, Result<model::Answer>> gateways{};
+  std::atomic<std::size_t> awaited{0};
+
+  /// Puts an answer that has nothing but its bytes in the place of the first. Any thread.
+  void render() {
+    model::GatewayServices links;
+    bool filtered = answer.shared->filtered();
+    for (const auto& [name, said] : gateways) {
+      filtered |= said->shared->filtered();
+      for (const model::GatewayServicePtr& link : std::get<model::GatewayServices>(said->value())) {
+        if (link->gateway == name) links.push_back(link);
+      }
     }
+    auto whole = std::make_shared<const model::SharedAnswer>(model::CheckServiceNodes(), nullptr, filtered);
+    whole->bytes(form, [&](const model::Value&) {
+      const bool pretty = form == Form::kJsonPretty;
+      std::string json;
+      codec::JsonWriter writer(json, pretty ? codec::JsonStyle::kPretty : codec::JsonStyle::kCompact);
+      write_services(writer, answer.value(), links);
+      if (pretty) json += '\n';
+      return json;
+    });
+    answer.shared = std::move(whole);
   }
-  writer.end_array();
+};
+
+void finish_listing(const std::shared_ptr<GatewayListing>& listing) {
+  for (const auto& [name, said] : listing->gateways) {
+    if (!said.ok()) return listing->done(said.status());
+  }
+  off_the_loop(
+      listing->context, [listing] { listing->render(); },
+      [listing](const Status& status) {
+        listing->done(status.ok() ? Result<model::Answer>(listing->answer) : status);
+      });
+}
+
+/// Asks nothing where no gateway is listed.
+void add_gateways(Context& context, const model::Read& read, Format format, model::Answer answer,
+                  UniqueFunction<void(Result<model::Answer>)> done) {
+  const auto form = format.pretty ? GatewayListing::Form::kJsonPretty : GatewayListing::Form::kJson;
+  const auto* instances = std::get_if<model::CheckServiceNodes>(&answer.value());
+  // Only an answer without gateways is ever rendered by itself.
+  if (instances == nullptr || answer.shared->find(form)) return done(std::move(answer));
+  std::map<std::string, Result<model::Answer>> gateways;
+  for (const model::CheckServiceNode& row : *instances) {
+    if (row.service->kind == model::kIngressGateway || row.service->kind == model::kTerminatingGateway)
+      gateways.try_emplace(row.service->name.str(), model::Answer());
+  }
+  if (gateways.empty()) return done(std::move(answer));
+  const std::size_t count = gateways.size();
+  const std::shared_ptr<GatewayListing> listing(
+      new GatewayListing{context, std::move(answer), form, std::move(done), std::move(gateways), count});
+  for (auto& gateway : listing->gateways) {
+    context.backend.query(model::ListGatewayServices{gateway.first}, read)
+        .then([listing, &said = gateway.second](Result<model::Answer> result) {
+          said = std::move(result);
+          if (--listing->awaited == 0) finish_listing(listing);
+        });
+  }
 }
 
 void render_none(std::string& out, const model::Value&, codec::JsonStyle) { out += "[]"; }
@@ -315,7 +407,8 @@ void render_none(std::string& out, const model::Value&, codec::JsonStyle) { out 
 constexpr View kNodeDetails{.render = render_nodes, .shows_consistency = false};
 constexpr View kOneNodeDetails{
     .render = render_node, .is_missing = has_no_node, .meta_when_missing = false, .shows_consistency = false};
-constexpr View kServiceSummaries{.render = render_services, .shows_consistency = false};
+constexpr SupplementedView kServiceSummaries{{.render = render_services, .shows_consistency = false},
+                                             add_gateways};
 constexpr View kNothing{.render = render_none, .shows_consistency = false, .shares_bytes = false};
 constexpr View kOverview{.render = render_overview,
                          .shows_meta = false,
@@ -353,10 +446,7 @@ void show_with(Request& request, Reply reply, model::Query query, ReadParams par
           if (!status.ok()) return std::move(job->reply).fail(status);
           send_json(std::move(job->reply), job->answer.meta, std::move(job->json));
         };
-        // Elsewhere than on the loop nobody is kept waiting.
-        if (context.env.on_loop()) return context.renderings->run(std::move(work), std::move(done));
-        work();
-        done({});
+        off_the_loop(context, std::move(work), std::move(done));
       });
 }
 
@@ -380,8 +470,9 @@ void ui_services(Request& request, Reply reply) {
   ReadParams params;
   if (!parse_common_read(request, reply, params)) return;
   // Nothing is imported from peers yet.
-  const bool of_peer = !request.params.get("peer").empty();
-  show(request, std::move(reply), all_instances(), std::move(params), of_peer ? kNothing : kServiceSummaries);
+  if (!request.params.get("peer").empty())
+    return show(request, std::move(reply), all_instances(), std::move(params), kNothing);
+  show(request, std::move(reply), all_instances(), std::move(params), kServiceSummaries);
 }
 
 void ui_catalog_overview(Request& request, Reply reply) {
