@@ -25,6 +25,9 @@ target_compile_options(discovery_flags INTERFACE -ffunction-sections -fdata-sect
 
 # Small code, but without the string instructions of x86, which take dozens of cycles to begin.
 set(discovery_for_size $<$<CONFIG:Release>:-Os>)
+if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 12)
+  set(discovery_for_size $<$<CONFIG:Release>:-Oz>)
+endif()
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
   list(APPEND discovery_for_size $<$<CONFIG:Release>:-mstringop-strategy=libcall>)
   # Fast code likewise, and without the padding and the second unwind tables that make it a twentieth larger.

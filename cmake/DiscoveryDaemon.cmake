@@ -17,7 +17,7 @@ if(daemon_sources MATCHES "\\.cc")
   discovery_batches(daemon_sources discovery_daemon_archive ${daemon_sources})
   add_library(discovery_daemon_archive STATIC ${daemon_sources} "${DISCOVERY_UI_SOURCE}")
   discovery_own_code(discovery_daemon_archive)
-  target_compile_options(discovery_daemon_archive PRIVATE $<$<CONFIG:Release>:-Os>) # no request waits for it
+  target_compile_options(discovery_daemon_archive PRIVATE ${discovery_for_size}) # no request waits for it
   target_link_libraries(discovery_daemon_archive PRIVATE discovery_internal)
   target_link_libraries(discovery_daemon INTERFACE discovery_daemon_archive)
 endif()

@@ -1,6 +1,6 @@
 #include <array>
-#include <charconv>
 #include <chrono>
+#include <cstdio>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -55,9 +55,8 @@ void find_places(const rapidjson::Value* entries, const std::string& node, const
 std::string in_milliseconds(Duration rtt) {
   std::array<char, 64> text{};
   const double value = std::chrono::duration<double, std::milli>(rtt).count();
-  const auto end =
-      std::to_chars(text.data(), text.data() + text.size(), value, std::chars_format::fixed, 3).ptr;
-  return {text.data(), end};
+  std::snprintf(text.data(), text.size(), "%.3f", value);
+  return text.data();
 }
 
 class Rtt final : public Command {
