@@ -89,21 +89,31 @@ Status expect_padding(Letters& letters, std::size_t digits, std::size_t size) {
   return letters.done() ? Status() : illegal(letters.position());
 }
 
+/// What a letter adds to the three bytes of its group, at each of the four places; the first byte is the low
+/// one. What is no letter sets the byte above them.
+constexpr std::uint32_t kNoGroup = 0xFF000000;
+constexpr auto kParts = [] {
+  std::array<std::array<std::uint32_t, 256>, 4> parts{};
+  for (std::size_t place = 0; place < parts.size(); ++place) {
+    for (std::size_t c = 0; c < kDigits.size(); ++c) {
+      const std::uint32_t bits = std::uint32_t{kDigits[c]} << (26 - 6 * place);
+      parts[place][c] = kDigits[c] == kNoDigit ? kNoGroup : __builtin_bswap32(bits);
+    }
+  }
+  return parts;
+}();
+
 /// Decodes the groups at the head of `text` that are four letters each; gives how much of the text they are.
 std::size_t decode_plain_groups(std::string_view text, std::string& out) {
-  out.resize(text.size() / 4 * 3);
+  out.resize(text.size() / 4 * 3 + 1);  // each group is written with a byte too many
   std::size_t at = 0;
-  char* to = out.data();
-  for (; at + 4 <= text.size(); at += 4, to += 3) {
-    const std::uint32_t a = digit_of(text[at]);
-    const std::uint32_t b = digit_of(text[at + 1]);
-    const std::uint32_t c = digit_of(text[at + 2]);
-    const std::uint32_t d = digit_of(text[at + 3]);
-    if (((a | b | c | d) & 0xC0) != 0) break;
-    const std::uint32_t bits = a << 18 | b << 12 | c << 6 | d;
-    to[0] = static_cast<char>(bits >> 16);
-    to[1] = static_cast<char>(bits >> 8 & 0xFF);
-    to[2] = static_cast<char>(bits & 0xFF);
+  for (char* to = out.data(); at + 4 <= text.size(); at += 4, to += 3) {
+    const char* const from = text.data() + at;
+    std::uint32_t bytes = kParts[0][byte_at(from)] | kParts[1][byte_at(from + 1)] |
+                          kParts[2][byte_at(from + 2)] | kParts[3][byte_at(from + 3)];
+    if ((bytes & kNoGroup) != 0) break;
+    if (std::endian::native == std::endian::big) bytes = __builtin_bswap32(bytes);
+    std::memcpy(to, &bytes, sizeof bytes);
   }
   out.resize(at / 4 * 3);
   return at;
