@@ -10,6 +10,7 @@
 #endif
 
 #include <algorithm>
+#include <bit>
 #include <cstdint>
 #include <cstring>
 #include <string>
@@ -20,6 +21,28 @@
 
 #include "lib/base/strings.h"
 #include "lib/codec/record_reader.h"
+
+#if defined(RAPIDJSON_SSE2)
+/// RapidJSON's own lets the control characters from 0x1A on pass, and goes letter by letter up to an aligned
+/// address, which is behind the end of most names. With kPadding no load has to be aligned.
+template <>
+inline void codec_rapidjson::Reader::ScanCopyUnescapedString(InsituStringStream& stream,
+                                                             InsituStringStream&) {
+  char* end = stream.src_;
+  unsigned found = 0;
+  for (;; end += sizeof(__m128i)) {
+    const __m128i letters = _mm_loadu_si128(reinterpret_cast<const __m128i*>(end));
+    const __m128i controls = _mm_cmpeq_epi8(_mm_min_epu8(letters, _mm_set1_epi8(' ' - 1)), letters);
+    const __m128i quotes = _mm_cmpeq_epi8(letters, _mm_set1_epi8('"'));
+    const __m128i escapes = _mm_cmpeq_epi8(letters, _mm_set1_epi8('\\'));
+    found = static_cast<unsigned>(_mm_movemask_epi8(_mm_or_si128(controls, _mm_or_si128(quotes, escapes))));
+    if (found != 0) break;
+  }
+  end += std::countr_zero(found);
+  stream.dst_ = stream.dst_ == stream.src_ ? end : std::copy(stream.src_, end, stream.dst_);
+  stream.src_ = end;
+}
+#endif
 
 namespace discovery::codec {
 

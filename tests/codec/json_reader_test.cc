@@ -266,6 +266,16 @@ TEST_CASE("wrong syntax is reported as Go reports it") {
   for (const Case& c : cases) CHECK(error(c.text) == c.error);
 }
 
+TEST_CASE("a control character in a string is refused wherever it stands") {
+  for (const std::string begin : {"\"", "\"\\n"}) {
+    for (std::size_t before = 0; before < 40; ++before) {
+      CAPTURE(begin, before);
+      CHECK(error(begin + std::string(before, 'a') + "\x1F\"") ==
+            "invalid character '\\x1f' in string literal");
+    }
+  }
+}
+
 TEST_CASE("what follows the value is ignored, or refused") {
   CHECK(read("{\"Number\":4} trailing").number == 4);
   CHECK(read("{\"Number\":4}{").number == 4);
