@@ -137,6 +137,11 @@ class Speller {
     text(query.datacenter);
     number(query.default_allow ? 1 : 0);
   }
+  void operator()(const ListUpstreams& query) {
+    text(query.service);
+    number(static_cast<std::uint64_t>(query.among));
+    number(query.default_allow ? 1 : 0);
+  }
   void operator()(const GetVirtualAddress& query) { text(base::to_lower(query.service)); }
   void operator()(const ListExportedServices& query) { text(query.peer); }
   void operator()(const GetPreparedQuery& query) { text(query.id); }

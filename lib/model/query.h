@@ -200,6 +200,18 @@ struct GetTopology {
   std::string datacenter;
   bool default_allow = true;  ///< what counts where no intention says otherwise
 };
+/// What intentions let a service connect to, be it registered to do so or not: what a transparent proxy must
+/// know the way to. Answer: Names.
+struct ListUpstreams {
+  enum class Among : std::uint8_t {
+    kServices,
+    kDestinations,  ///< outside of the mesh, behind terminating gateways
+    kImported,      ///< all that peers show, whichever service is named; nothing is imported yet
+  };
+  std::string service{};
+  Among among = Among::kServices;
+  bool default_allow = true;  ///< what counts where no intention says otherwise
+};
 /// The address that stands for a service in the mesh. Answer: Names with at most one.
 struct GetVirtualAddress {
   std::string service;
@@ -274,7 +286,7 @@ using Query =
                  CompileChain, ListIntentions, MatchIntentions, ListGatewayServices, ListGatewayInstances,
                  GetTopology, GetVirtualAddress, ListExportedServices, GetPreparedQuery, ListPreparedQueries,
                  ExecutePreparedQuery, ExplainPreparedQuery, GetAutopilotConfig, ListFederationStates,
-                 ListPeerings, GetAclRecord, ListAclRecords, GetIdentity>;
+                 ListPeerings, GetAclRecord, ListAclRecords, GetIdentity, ListUpstreams>;
 
 using KvEntries = std::vector<KvEntryRef>;
 using Names = std::vector<std::string>;

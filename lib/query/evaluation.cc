@@ -152,6 +152,9 @@ struct CostOf {
   Cost operator()(const model::GetTopology&) const {
     return {count<state::ServiceTable>(snapshot), kInstance};
   }
+  Cost operator()(const model::ListUpstreams&) const {
+    return {count<state::ServiceTable>(snapshot), kInstance};
+  }
   Cost operator()(const model::ListGatewayInstances&) const {
     return {count<state::ServiceTable>(snapshot), kInstance};
   }
@@ -565,8 +568,11 @@ bool keep_visible(model::AclRecords& records, const Reader& reader) {
 
 bool hide(const model::Query& query, model::Value& value, const acl::Identity& who) {
   const Reader reader(who);
-  if (auto* names = std::get_if<model::Names>(&value))
-    return std::holds_alternative<model::ListExportedServices>(query) && keep_names(*names, reader);
+  if (auto* names = std::get_if<model::Names>(&value)) {
+    const bool of_services = std::holds_alternative<model::ListExportedServices>(query) ||
+                             std::holds_alternative<model::ListUpstreams>(query);
+    return of_services && keep_names(*names, reader);
+  }
   if (auto* queries = std::get_if<model::PreparedQueries>(&value))
     return keep_visible(*queries, std::holds_alternative<model::GetPreparedQuery>(query), reader);
   // Who knows a secret may see what it is good for.

@@ -245,10 +245,9 @@ template <class Archive, class R>
 requires codec::Described<R, model::ListGatewayServices> || codec::Described<R, model::ListGatewayInstances>
 void describe_question(Archive& archive, R& query) { archive.field("ServiceName", query.gateway); }
 
-template <class Archive, codec::Described<model::GetVirtualAddress> R>
-void describe_question(Archive& archive, R& query) {
-  archive.field("ServiceName", query.service);
-}
+template <class Archive, class R>
+requires codec::Described<R, model::GetVirtualAddress> || codec::Described<R, model::ListUpstreams>
+void describe_question(Archive& archive, R& query) { archive.field("ServiceName", query.service); }
 
 template <class Archive, codec::Described<model::ListFederationStates> R>
 void describe_question(Archive& archive, R& query) {

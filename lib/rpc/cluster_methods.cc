@@ -181,10 +181,12 @@ struct CatalogOverview {
   }
 };
 
+constexpr std::string_view kNoService = "Must provide a service name";
+
 Result<Question> read_topology(std::string_view bytes) {
   Result<Question> question = read_question<model::GetTopology>(bytes);
   if (question.ok() && std::get<model::GetTopology>(question->query).service.empty())
-    return invalid_argument("Must provide a service name");
+    return invalid_argument(std::string(kNoService));
   return question;
 }
 
@@ -333,7 +335,8 @@ void write_peering_change(std::string& out, const model::Command& command, const
       out, std::map<std::string, std::string>{{"Entry", model::encode(command)}, {"Token", call.token}});
 }
 
-struct ExportedServices {
+/// {Services: their names}
+struct NamedServices {
   static void write(std::string& out, const model::Answer& answer, const Showing&) {
     std::vector<model::ServiceKey> services;
     for (const std::string& name : std::get<model::Names>(answer.value())) services.push_back({name});
@@ -351,6 +354,38 @@ struct ExportedServices {
     return make_answer(meta, std::move(names));
   }
 };
+
+/// {Services: names by peer}, which mesh gateways open ways for: none, since no peer ever connects.
+struct NoExports {
+  static void write(std::string& out, const model::Answer& answer, const Showing&) {
+    MsgpackWriter writer = writer_of(out);
+    writer.map(1 + kMetaMembers);
+    writer.raw("Services");
+    writer.map(0);
+    write_meta(writer, answer.meta);
+  }
+};
+
+// What transparent proxies may be asked to connect to. The method says among what.
+
+using Among = model::ListUpstreams::Among;
+
+Result<Question> read_upstreams(std::string_view bytes, Among among) {
+  Result<Question> question = read_question<model::ListUpstreams>(bytes);
+  if (!question.ok()) return question;
+  auto& query = std::get<model::ListUpstreams>(question->query);
+  if (among != Among::kImported && query.service.empty()) return invalid_argument(std::string(kNoService));
+  query.among = among;
+  return question;
+}
+
+template <Among kAmong>
+constexpr QueryMethod upstreams(std::string_view name) {
+  QueryMethod method = question<model::ListUpstreams, NamedServices>(
+      name, [](const model::Query& query) { return std::get<model::ListUpstreams>(query).among == kAmong; });
+  method.read_arguments = [](std::string_view bytes) { return read_upstreams(bytes, kAmong); };
+  return method;
+}
 
 // The cluster.
 
@@ -455,7 +490,11 @@ constexpr QueryMethod kClusterQueries[] = {
     {"ConfigEntry.ResolveServiceConfig", kIndexOf<model::ListConfigEntries, model::Query>, never,
      &CentralConfig::read, write_question<model::ListConfigEntries>, &CentralConfig::write,
      &ShownOnly<CentralConfig>::read},
-    question<model::ListExportedServices, ExportedServices>("Internal.ExportedServicesForPeer"),
+    question<model::ListExportedServices, NamedServices>("Internal.ExportedServicesForPeer"),
+    question<model::ListExportedServices, ShownOnly<NoExports>>("Internal.ExportedPeeredServices", never),
+    upstreams<Among::kServices>("Internal.IntentionUpstreams"),
+    upstreams<Among::kDestinations>("Internal.IntentionUpstreamsDestination"),
+    upstreams<Among::kImported>("Internal.PeeredUpstreams"),
     question<model::ListPeerings, PeeringRows>("Peering.List"),
 };
 

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "lib/base/strings.h"
+#include "lib/model/config_entry.h"
 #include "lib/model/records.h"
 #include "lib/rpc/method_forms.h"
 
@@ -366,6 +367,22 @@ Result<Question> read_dump(std::string_view bytes) {
   return question;
 }
 
+/// The gateways of a kind that lead to a service. Terminating ones are among those who speak for it.
+Result<Question> read_gateway_search(std::string_view bytes) {
+  Result<Question> question = read_question<model::ListServiceHealth>(bytes);
+  if (!question.ok()) return question;
+  KindFilter filter;
+  if (MsgpackReader reader(bytes, kMostElements); !reader.read(filter)) return reader.status();
+  model::ListServiceHealth query;
+  query.service = std::get<model::ListServiceHealth>(question->query).service;
+  if (query.service.empty()) return invalid_argument("Must provide gateway name");
+  query.role =
+      filter.kind == model::kTerminatingGateway ? model::ServiceRole::kConnect : model::ServiceRole::kIngress;
+  std::get<model::ListServiceHealth>(question->query) = std::move(query);
+  question->read.filter = "Service.Kind == " + base::go_quote(filter.kind);
+  return question;
+}
+
 /// Who looks for an address gets what has it: a node by a filter, an instance by a method's own argument.
 void write_node_search(std::string& out, const model::Query& query, const model::Read& read) {
   model::Read search = read;
@@ -417,6 +434,8 @@ constexpr QueryMethod kQueryMethods[] = {
     question<model::ListNodeDetails, DumpRows>("Internal.NodeDump", names_no_node),
     question<model::ListNodeDetails, DumpRows>("Internal.NodeInfo"),
     {"Internal.ServiceDump", kIndexOf<model::ListServiceHealth, model::Query>, asks_for_all, read_dump,
+     write_question<model::ListServiceHealth>, &HealthRows::write, &HealthRows::read},
+    {"Internal.ServiceGateways", kIndexOf<model::ListServiceHealth, model::Query>, never, read_gateway_search,
      write_question<model::ListServiceHealth>, &HealthRows::write, &HealthRows::read},
     question<model::GetKey, KeyRows>("KVS.Get"),
     question<model::ListKeysWithValues, KeyRows>("KVS.List"),

@@ -130,6 +130,8 @@ class Service::Caller : public std::enable_shared_from_this<Caller> {
       topology->datacenter = showing.datacenter;
       topology->default_allow = showing.default_allow;
     }
+    if (auto* upstreams = std::get_if<model::ListUpstreams>(&question->query))
+      upstreams->default_allow = showing.default_allow;
     if (read.min_index > 0) {
       stop_ = std::stop_source();
       read.call.stop = stop_.get_token();

@@ -445,6 +445,12 @@ class PermitQuery {
     return read(Resource::kService, query.gateway);
   }
   Status operator()(const model::GetTopology& query) const { return read(Resource::kService, query.service); }
+  /// What is imported is told to whoever could run a proxy.
+  Status operator()(const model::ListUpstreams& query) const {
+    const bool may = query.among != model::ListUpstreams::Among::kImported ||
+                     who_.rights->allows_any(Resource::kService, Access::kWrite);
+    return may ? Status() : who_.denied(Resource::kService, Access::kWrite, "any service");
+  }
   Status operator()(const model::GetVirtualAddress& query) const {
     return read(Resource::kService, query.service);
   }

@@ -45,6 +45,29 @@ model::Intentions intentions_about(const Snapshot& snapshot, bool by_source, con
   return found;
 }
 
+/// Whether service-defaults say that the name stands for something outside of the mesh.
+bool is_destination(const Snapshot& snapshot, const std::string& name) {
+  const ConfigEntryPtr defaults = find_config_entry(snapshot, model::kServiceDefaults, name);
+  return defaults && defaults->root().has("Destination");
+}
+
+/// With an instance it is a service all the same.
+bool is_only_destination(const Snapshot& snapshot, const std::string& name) {
+  return is_destination(snapshot, name) && !snapshot.table<InstanceTable>().any(table_key({name, ""}));
+}
+
+/// The names that can be called in the mesh: of plain services, and all that have a virtual address.
+std::set<std::string> callable_names(const Snapshot& snapshot) {
+  std::set<std::string> names;
+  snapshot.table<ServiceTable>().scan("", [&](const ServiceTable::Leaf& leaf) {
+    if (leaf.value()->kind.empty()) names.insert(leaf.value()->name.str());
+  });
+  snapshot.table<VirtualAddressTable>().scan(
+      "", [&](const VirtualAddressTable::Leaf& leaf) { names.insert(leaf.value().service); });
+  names.erase(std::string(model::kConsulService));
+  return names;
+}
+
 /// All that came without an ID share the empty one, so that only the first of them is shown, as Consul does.
 Evaluation read_behind_gateway(const std::string& gateway, const Snapshot& snapshot) {
   Evaluation result = read(model::ListGatewayServices{gateway}, snapshot);
@@ -123,10 +146,50 @@ Evaluation read(const model::ListIntentions& query, const Snapshot& snapshot) {
 Evaluation read(const model::MatchIntentions& query, const Snapshot& snapshot) {
   Evaluation result = about_config(model::IntentionLists{});
   for (const std::string& name : query.names) {
-    std::get<model::IntentionLists>(result.value)
-        .emplace_back(name, intentions_about(snapshot, query.by_source, name));
+    model::Intentions found = intentions_about(snapshot, query.by_source, name);
+    // Consul keeps those towards destinations apart.
+    std::erase_if(found, [&](const model::IntentionPtr& one) {
+      if (!query.by_source || !is_destination(snapshot, one->destination)) return false;
+      result.index.rows |= IndexRule::kServices;
+      return is_only_destination(snapshot, one->destination);
+    });
+    std::get<model::IntentionLists>(result.value).emplace_back(name, std::move(found));
   }
   result.touched.add(Topic::kConfig, config_subject(model::kServiceIntentions));
+  if (query.by_source) {
+    result.touched.add(Topic::kConfig, config_subject(model::kServiceDefaults));
+    result.touched.add(Topic::kServices);
+  }
+  return result;
+}
+
+Evaluation read(const model::ListUpstreams& query, const Snapshot& snapshot) {
+  using Among = model::ListUpstreams::Among;
+  Evaluation result{model::Names{}, {}, {}};
+  if (query.among == Among::kImported) return result;
+  result.index.rows = IndexRule::kServices | IndexRule::kConfig;
+  result.touched.add(Topic::kServices);
+  result.touched.add(Topic::kConfig);
+
+  const bool outside = query.among == Among::kDestinations;
+  std::set<std::string> names;
+  if (outside) {
+    for (const ConfigEntryPtr& entry : config_entries_of(snapshot, model::kServiceDefaults)) {
+      if (is_destination(snapshot, entry->name)) names.insert(entry->name);
+    }
+  } else {
+    names = callable_names(snapshot);
+  }
+  model::Intentions about = intentions_about(snapshot, true, query.service);
+  std::erase_if(about, [&](const model::IntentionPtr& one) {
+    return one->destination != kAnyName && is_only_destination(snapshot, one->destination) != outside;
+  });
+  for (const std::string& name : names) {
+    // Where permissions decide, some requests may pass.
+    const model::Intention* const decisive = model::find_decisive_towards(about, name);
+    const bool allowed = decisive == nullptr ? query.default_allow : decisive->action != model::kDeny;
+    if (allowed && name != query.service) std::get<model::Names>(result.value).push_back(name);
+  }
   return result;
 }
 
@@ -370,16 +433,8 @@ class TopologyReader {
       if (query_.kind == model::kApiGateway && gateway == query_.service)
         found.by_name[service].source = kRegistration;
     }
-    model::Intentions about = intentions(true);
-    // Consul keeps those towards destinations outside of the mesh apart.
-    std::erase_if(about,
-                  [&](const model::IntentionPtr& one) { return is_only_destination(one->destination); });
-    if (meets_anybody_) {
-      std::set<std::string> names = services_;
-      snapshot_.table<VirtualAddressTable>().scan(
-          "", [&](const VirtualAddressTable::Leaf& leaf) { names.insert(leaf.value().service); });
-      add_allowed(found, names, about, false);
-    }
+    const model::Intentions about = intentions(true);
+    if (meets_anybody_) add_allowed(found, callable_names(snapshot_), about, false);
     complete(found, about, false);
     std::erase_if(found.instances,
                   [&](const auto& row) { return !meets_anybody_ && !is_registered(found, row); });
@@ -389,12 +444,6 @@ class TopologyReader {
       if (!with_instances.contains(name) && leads_on(name)) neighbour.source = model::kRoutingSource;
     }
     return found;
-  }
-
-  bool is_only_destination(const std::string& name) const {
-    const ConfigEntryPtr defaults = find_config_entry(snapshot_, model::kServiceDefaults, name);
-    return defaults && defaults->root().has("Destination") &&
-           !snapshot_.table<InstanceTable>().any(table_key({name, ""}));
   }
 
   bool leads_on(const std::string& name) const {

@@ -95,6 +95,7 @@ Evaluation read(const model::MatchIntentions& query, const Snapshot& snapshot);
 Evaluation read(const model::ListGatewayServices& query, const Snapshot& snapshot);
 Evaluation read(const model::ListGatewayInstances& query, const Snapshot& snapshot);
 Evaluation read(const model::GetTopology& query, const Snapshot& snapshot);
+Evaluation read(const model::ListUpstreams& query, const Snapshot& snapshot);
 Evaluation read(const model::GetVirtualAddress& query, const Snapshot& snapshot);
 Evaluation read(const model::ListExportedServices& query, const Snapshot& snapshot);
 

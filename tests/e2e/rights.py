@@ -89,6 +89,8 @@ class Visit:
         put("/v1/config", {"Kind": "ingress-gateway", "Name": "hidden-gate", "Listeners": [{"Port": 3, "Services": [{"Name": "hidden"}]}]})
         put("/v1/config", {"Kind": "exported-services", "Name": "default", "Services": [{"Name": "hidden", "Consumers": [{"Peer": "p"}]}]})
         put("/v1/connect/intentions/exact?source=a&destination=hidden", {"Action": "allow"})
+        put("/v1/config", {"Kind": "service-defaults", "Name": "hidden-far", "Destination": {"Addresses": ["far.example"], "Port": 4}})
+        put("/v1/connect/intentions/exact?source=b&destination=hidden-far", {"Action": "allow"})
         for name, listed, method, path, body in (
                 ("POLICY", "acl/policies", "PUT", "acl/policy", {"Name": "hidden"}), ("ROLE", "acl/roles", "PUT", "acl/role", {"Name": "hidden"}),
                 ("TOKEN", "acl/tokens", "PUT", "acl/token", {"Description": "hidden"}),

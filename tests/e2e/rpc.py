@@ -140,6 +140,60 @@ def test_by_hand(address, port):
     check("the connection goes on", caller.call("Status.Ping"), {})
 
 
+def test_what_proxies_ask(agent, address, port):
+    caller = Caller(address, port)
+
+    def register(name, **more):
+        agent.put("/v1/catalog/register", {"Node": "m", "Address": "192.0.2.2", "Service": {"Service": name, "Port": 1, **more}})
+
+    def intend(destination, **source):
+        agent.put("/v1/config", {"Kind": "service-intentions", "Name": destination, "Sources": [{"Name": "web", **source}]})
+
+    def upstreams(among=""):
+        return sorted(row["Name"] for row in caller.call("Internal.IntentionUpstreams" + among, ServiceName="web")["Services"])
+
+    def matches():
+        found = caller.call("Intention.Match", Match={"Type": "source", "Entries": [{"Namespace": "default", "Name": "web"}]})
+        return [row["DestinationName"] for row in found["Matches"][0]]
+
+    def gateways(service, kind):
+        found = caller.call("Internal.ServiceGateways", ServiceName=service, ServiceKind=kind + "-gateway")
+        return [row["Service"]["Service"] for row in found["Nodes"] or []]
+
+    for name in ("web", "api", "db"):
+        register(name)
+    register("side", Kind="connect-proxy", Proxy={"DestinationServiceName": "db"})
+    register("out", Kind="terminating-gateway")
+    register("in", Kind="ingress-gateway")
+    for name in ("bank", "mail"):
+        agent.put("/v1/config", {"Kind": "service-defaults", "Name": name, "Destination": {"Addresses": [name + ".example"], "Port": 443}})
+    agent.put("/v1/config", {"Kind": "service-defaults", "Name": "api", "Protocol": "http"})
+    agent.put("/v1/config", {"Kind": "terminating-gateway", "Name": "out", "Services": [{"Name": "bank"}, {"Name": "db"}]})
+    agent.put("/v1/config", {"Kind": "ingress-gateway", "Name": "in", "Listeners": [{"Port": 2, "Services": [{"Name": "db"}]}]})
+    check("all destinations are allowed by default", upstreams("Destination"), ["bank", "mail"])
+    intend("*", Action="deny")
+    check("until an intention denies them", (upstreams(), upstreams("Destination")), ([], []))
+    intend("api", Permissions=[{"Action": "deny", "HTTP": {"PathPrefix": "/admin"}}])
+    intend("bank", Action="allow")
+    check("services and destinations are kept apart", (upstreams(), upstreams("Destination")), (["api"], ["bank"]))
+    check("also in matches by source", matches(), ["api", "*"])
+    index = caller.call("Internal.IntentionUpstreams", ServiceName="web")["Index"]
+    threading.Timer(0.2, register, ["bank"]).start()
+    woken = caller.call("Internal.IntentionUpstreams", ServiceName="web", MinQueryIndex=index, MaxQueryTime=10**11)
+    check("an instance makes a service of a destination", (len(woken["Services"]), matches()), (2, ["api", "bank", "*"]))
+    check("upstreams of nobody", caller.call("Internal.IntentionUpstreams"), "Must provide a service name")
+    check("gateways by kind, without proxies", [gateways("db", kind) for kind in ("terminating", "ingress", "mesh")], [["out"], ["in"], []])
+    check("no gateway", gateways("mail", "terminating"), [])
+    check("nothing is imported", caller.call("Internal.PeeredUpstreams")["Services"], [])
+    check("nothing is exported", caller.call("Internal.ExportedPeeredServices")["Services"], {})
+    for method in ("IntentionUpstreams", "IntentionUpstreamsDestination", "ServiceGateways", "PeeredUpstreams", "ExportedPeeredServices"):
+        arguments = {"ServiceName": "bank", "ServiceKind": "terminating-gateway", "MaxQueryTime": 2 * 10**8}
+        index = caller.call("Internal." + method, **arguments)["Index"]
+        began = time.monotonic()
+        caller.call("Internal." + method, MinQueryIndex=index, **arguments)
+        check(method + " waits", time.monotonic() - began >= 0.2, True)
+
+
 def test_calls_ahead_of_their_turn(address, port):
     with socket.create_connection((address, port), PATIENCE) as connection:
         connection.sendall(b"\x00")
@@ -159,6 +213,7 @@ def main():
         agent = Agent(["-server", "-bootstrap", f"-data-dir={folder}/data"], log, server=port)
         try:
             test_by_hand("127.0.0.1", port)
+            test_what_proxies_ask(agent, "127.0.0.1", port)
             test_calls_ahead_of_their_turn("127.0.0.1", port)
         finally:
             agent.end(signal.SIGKILL)

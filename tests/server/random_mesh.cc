@@ -83,6 +83,8 @@ void ask_about_mesh(std::vector<query::Question>& out) {
     out.push_back({model::ListGatewayInstances{name}});
     out.push_back({model::ListIntentions{.gateway = name}});
     out.push_back({model::GetTopology{name, "", "dc1"}});
+    out.push_back({model::ListUpstreams{name}});
+    out.push_back({model::ListUpstreams{name, model::ListUpstreams::Among::kDestinations, false}});
     out.push_back({model::GetVirtualAddress{name}});
     model::ListServiceHealth merged;
     merged.service = name;
