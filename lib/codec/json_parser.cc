@@ -26,6 +26,7 @@
 /// RapidJSON's own lets the control characters from 0x1A on pass, and goes letter by letter up to an aligned
 /// address, which is behind the end of most names. With kPadding no load has to be aligned.
 template <>
+// NOLINTNEXTLINE(readability-identifier-naming): RapidJSON's name
 inline void codec_rapidjson::Reader::ScanCopyUnescapedString(InsituStringStream& stream,
                                                              InsituStringStream&) {
   char* end = stream.src_;
@@ -101,7 +102,7 @@ Status invalid_escape(std::string_view text, std::size_t at) {
 }
 
 Status syntax_error(std::string_view text, rapidjson::ParseErrorCode code, std::size_t at) {
-  using namespace rapidjson;
+  using enum rapidjson::ParseErrorCode;
   switch (code) {
     case kParseErrorDocumentEmpty:
       return at >= text.size() ? invalid_argument("EOF") : invalid_value(text, at);

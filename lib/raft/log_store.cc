@@ -416,8 +416,9 @@ class FileLog final : public LogStore {
 
   Status open_last(const Part& part) {
     auto file = files_.open(path(part), env::Files::Access::kWrite);
-    if (file.ok()) end_ = *std::move(file);
-    return file.status();
+    if (!file.ok()) return file.status();
+    end_ = *std::move(file);
+    return {};
   }
 
   /// Sees to it that there is a file to write the buffer to, which may be a new one.

@@ -89,7 +89,7 @@ class Permit {
   }
 
   Status operator()(const model::DeregisterCommand& command) const {
-    const Status by_node = write(Resource::kNode, command.node);
+    Status by_node = write(Resource::kNode, command.node);
     if (by_node.ok()) return {};
     if (!command.service_id.empty()) {
       const auto* row = find_row<state::ServiceTable>(state_, command.node, command.service_id);
@@ -271,7 +271,7 @@ class Permit {
   }
   Status check_of(const model::RegisterCommand& command, const model::HealthCheck& check) const {
     if (check.service_id.empty()) return write(Resource::kNode, command.node);
-    const Status owned = owns_check(command.node, check.check_id.empty() ? check.name : check.check_id);
+    Status owned = owns_check(command.node, check.check_id.empty() ? check.name : check.check_id);
     if (!owned.ok() && !conceal_) return owned;  // else only who may register learns that the ID is taken
     if (command.service) {
       const model::Text& id = command.service->id;

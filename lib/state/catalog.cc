@@ -292,7 +292,7 @@ void touch_services_table(Transaction& tx, std::string_view node) {
 }  // namespace
 
 Status admit_service(std::string_view node, const ServiceInstance& service) {
-  const Status status = model::validate_meta(service.meta, service.kind);
+  Status status = model::validate_meta(service.meta, service.kind);
   if (status.ok()) return status;
   return refused("Invalid Service Meta for node " + std::string(node) + " and serviceID " + service.id +
                  ": " + std::string(status.message()));
