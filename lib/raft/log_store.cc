@@ -88,16 +88,13 @@ Status save_hard_state(env::Files& files, const std::string& path, const HardSta
 
 namespace {
 
-/// A file that would grow beyond this is followed by another. Whole files are dropped.
+/// A file that has grown to this is followed by another. Whole files are dropped.
 constexpr std::uint64_t kFileSize = std::uint64_t{8} << 20;
 /// Files grow by such portions of zeros, which are then written over: a sync is cheaper so, and a write that
 /// begins does not run out of space.
 constexpr std::uint64_t kPortion = std::uint64_t{1} << 20;
 constexpr std::string_view kLogSuffix = ".log";
-/// Zeros and removals hold up a busy log a fifth of its time, so they are chores: the next file is filled
-/// ahead, in pieces between which the log has the disk, and dropped ones only get another name at first.
-constexpr std::string_view kNextName = "next";
-constexpr std::uint64_t kNextPiece = std::uint64_t{256} << 10;
+/// Removing a file takes milliseconds, so it is a chore: one that is dropped only gets another name.
 constexpr std::string_view kDroppedSuffix = ".dropped";
 constexpr std::size_t kNameDigits = 20;
 
@@ -210,12 +207,17 @@ class FileLog final : public LogStore {
     const auto names = files_.list(directory_);
     if (!names.ok()) return names.status();
     for (const std::string& name : *names) {
-      if (const auto first = first_of(name)) parts_.push_back({*first, kFileSize});
-      if (name == kNextName || name.ends_with(kDroppedSuffix)) (void)files_.remove(path(name));
+      if (const auto first = first_of(name)) parts_.push_back({*first, 0});
+      if (name.ends_with(kDroppedSuffix)) has_chores_ = true;
       if (name == "CURRENT") {
         return {Code::kFailedPrecondition,
                 "the log in " + directory_ + " is a LevelDB: set raft_logstore.backend to \"leveldb\""};
       }
+    }
+    for (Part& part : parts_) {
+      const auto file = files_.open(path(part), env::Files::Access::kRead);
+      if (!file.ok()) return file.status();
+      part.size = (*file)->size();
     }
     return parts_.empty() ? Status() : recover_end(notice);
   }
@@ -225,19 +227,15 @@ class FileLog final : public LogStore {
 
   Status append(std::span<const Entry> entries) override {
     if (!broken_.ok() || entries.empty()) return broken_;
+    if (Status status = open_end(entries.front().index); !status.ok()) return note(std::move(status));
     buffer_.clear();
     for (std::size_t place = 0; place < entries.size(); ++place)
       append_record(buffer_, entries[place], place);
-    if (Status status = open_end(entries.front().index); !status.ok()) return note(std::move(status));
     if (Status status = write_buffer(); !status.ok()) return note(std::move(status));
     // What the disk has after this nobody can find out, space or not.
     if (Status status = end_->sync(); !status.ok()) return broken_ = std::move(status);
     parts_.back().size += buffer_.size();
     last_ = entries.back().index;
-    if (parts_.back().size > kFileSize / 2 && next_ == Next::kNone) {
-      next_ = Next::kWanted;
-      has_chores_ = true;
-    }
     if (buffer_.capacity() > kPortion) std::string().swap(buffer_);
     return {};
   }
@@ -303,31 +301,24 @@ class FileLog final : public LogStore {
 
   bool has_chores() const noexcept override { return has_chores_; }
 
-  /// What fails here is left to the next time, or to append().
+  /// What fails here is left to the next time.
   void do_chores() override {
     has_chores_ = false;
-    if (const auto names = files_.list(directory_); names.ok()) {
-      for (const std::string& name : *names)
-        if (name.ends_with(kDroppedSuffix)) (void)files_.remove(path(name));
-    }
-    if (next_ != Next::kWanted) return;
-    const bool filled = fill_next().ok();
-    if (!filled) (void)files_.remove(path(kNextName));
-    next_ = filled ? Next::kReady : Next::kFailed;
+    const auto names = files_.list(directory_);
+    if (!names.ok()) return;
+    for (const std::string& name : *names)
+      if (name.ends_with(kDroppedSuffix)) (void)files_.remove(directory_ + "/" + name);
   }
 
  private:
-  /// How far the next file is. While it is wanted it belongs to the chores, else to the other calls.
-  enum class Next : std::uint8_t { kNone, kWanted, kReady, kFailed };
   static constexpr std::size_t kNoLimit = std::numeric_limits<std::size_t>::max();
   /// One of the files.
   struct Part {
     Index first = 0;
-    std::uint64_t size = 0;  ///< of its entries; one that was not read counts as full, and takes no more
+    std::uint64_t size = 0;
   };
 
-  std::string path(std::string_view name) const { return directory_ + "/" + std::string(name); }
-  std::string path(const Part& part) const { return path(log_name(part.first)); }
+  std::string path(const Part& part) const { return directory_ + "/" + log_name(part.first); }
   Index last_of(std::size_t part) const {
     return part + 1 < parts_.size() ? parts_[part + 1].first - 1 : last_;
   }
@@ -389,51 +380,27 @@ class FileLog final : public LogStore {
     return {};
   }
 
-  Status fill_next() {
-    const auto file = files_.open(path(kNextName), env::Files::Access::kWrite);
-    Status status = file.status();
-    for (std::uint64_t size = kNextPiece; status.ok() && size <= kFileSize; size += kNextPiece) {
-      status = (*file)->preallocate(size);
-      if (status.ok()) status = (*file)->sync();
-    }
-    return status;
-  }
-
-  /// Takes the file that was filled ahead, or makes one.
-  Status begin_part(const Part& part) {
-    const bool ready = next_ != Next::kWanted && next_.exchange(Next::kNone) == Next::kReady;
-    Status status = ready ? files_.rename(path(kNextName), path(part)) : Status();
-    if (status.ok()) status = open_last(part);
-    if (status.ok()) {
-      parts_.push_back(part);
-      return {};
-    }
-    // Its name may be on the disk or not: it is made anew, and the file before takes nothing more.
-    (void)files_.remove(path(part));
-    if (!parts_.empty()) parts_.back().size = kFileSize;
-    return status;
-  }
-
-  Status open_last(const Part& part) {
-    auto file = files_.open(path(part), env::Files::Access::kWrite);
-    if (!file.ok()) return file.status();
-    end_ = *std::move(file);
-    return {};
-  }
-
-  /// Sees to it that there is a file to write the buffer to, which may be a new one.
+  /// Sees to it that there is a file to write to, which may be a new one.
   Status open_end(Index next) {
-    const std::uint64_t size = parts_.empty() ? 0 : parts_.back().size;
-    const bool full = size > 0 && size + buffer_.size() > kFileSize;
-    const bool unused = !parts_.empty() && size == 0 && parts_.back().first != next;
-    if (!parts_.empty() && !full && !unused) return end_ ? Status() : open_last(parts_.back());
-    if (end_ && full && end_->size() > size + kPortion) (void)end_->truncate(size);  // taken ahead in vain
-    end_.reset();
-    if (unused) {
-      if (Status status = files_.remove(path(parts_.back())); !status.ok()) return status;
-      parts_.pop_back();
+    const bool full = !parts_.empty() && parts_.back().size >= kFileSize;
+    const bool unused = !parts_.empty() && parts_.back().size == 0 && parts_.back().first != next;
+    if (parts_.empty() || full || unused) {
+      if (end_ && full) (void)end_->truncate(parts_.back().size);  // gives back what was taken ahead
+      end_.reset();
+      if (unused) {
+        if (Status status = files_.remove(path(parts_.back())); !status.ok()) return status;
+        parts_.pop_back();
+      }
+      auto file = files_.open(path({next, 0}), env::Files::Access::kWrite);
+      if (!file.ok()) return file.status();
+      end_ = *std::move(file);
+      parts_.push_back({next, 0});
+    } else if (!end_) {
+      auto file = files_.open(path(parts_.back()), env::Files::Access::kWrite);
+      if (!file.ok()) return file.status();
+      end_ = *std::move(file);
     }
-    return begin_part({next, 0});
+    return {};
   }
 
   Status write_buffer() {
@@ -458,7 +425,6 @@ class FileLog final : public LogStore {
   std::string buffer_;
   Status broken_;
   std::atomic<bool> has_chores_ = false;
-  std::atomic<Next> next_ = Next::kNone;
 };
 
 }  // namespace

@@ -222,93 +222,18 @@ TEST_CASE("what was confirmed outlives a loss of power at any moment", "[raft][l
   CHECK(kept_more > 20);
 }
 
-/// A machine whose log gets entries so large that two fill most of a file, and a third does not fit.
-struct Bulk {
-  static constexpr std::size_t kSize = (std::size_t{3} << 20) + 1000;
-  using Names = std::vector<std::string>;
-
-  explicit Bulk(std::uint64_t seed) : world(seed) {
-    REQUIRE(machine.files().make_directory("/log").ok());
-    open();
-  }
-  void open() {
-    auto opened = open_file_log(machine.files(), "/log");
-    REQUIRE(opened.ok());
-    store = std::move(opened->store);
-  }
-  void crash() {
-    world.crash(machine);
-    world.restart(machine);
-    open();
-  }
-  Status append(std::size_t size = kSize) {
-    const Entry one = entry(store->last_index() + 1, std::string(size, 'x'));
-    return store->append({&one, 1});
-  }
-  Status read() {
-    return store->read(store->first_index(), store->last_index(), [](const Entry&) { return true; });
-  }
-  Names names() { return *machine.files().list("/log"); }
-
-  env::Simulation world;
-  env::SimEnv& machine = world.add_env("a");
-  std::unique_ptr<LogStore> store;
-};
-
-TEST_CASE("chores fill the next file ahead, and remove those that were dropped", "[raft][log]") {
-  Bulk log(1);
-  REQUIRE(log.append().ok());
-  CHECK_FALSE(log.store->has_chores());
-  REQUIRE(log.append().ok());
-  REQUIRE(log.store->has_chores());
-  log.store->do_chores();
-  CHECK_FALSE(log.store->has_chores());
-  CHECK(log.names() == Bulk::Names{"00000000000000000001.log", "next"});
-  REQUIRE(log.append().ok());
-  REQUIRE(log.store->drop_until(2).ok());
-  CHECK(log.store->first_index() == 3);
-  REQUIRE(log.store->has_chores());
-  log.store->do_chores();
-  CHECK(log.names() == Bulk::Names{"00000000000000000003.log"});
-  CHECK(log.read().ok());
-}
-
-TEST_CASE("the log goes on without a next file that found no room", "[raft][log]") {
-  Bulk log(1);
-  env::FileFaults tight;
-  tight.capacity = 4 * Bulk::kSize;
-  log.machine.sim_files().set_faults(tight);
-  REQUIRE(log.append().ok());
-  REQUIRE(log.append().ok());
-  log.store->do_chores();
-  CHECK(log.names() == Bulk::Names{"00000000000000000001.log"});
-  REQUIRE(log.append(1).ok());
-  CHECK_FALSE(log.store->has_chores());  // or each write would try again
-  REQUIRE(log.append().ok());
-  CHECK(log.read().ok());
-}
-
-TEST_CASE("the power may go at each step from one file to the next", "[raft][log]") {
-  const bool ahead = GENERATE(false, true);
-  for (std::uint64_t steps = 0;; ++steps) {
-    CAPTURE(ahead, steps);
-    Bulk log(steps + 1);
-    REQUIRE(log.append().ok());
-    REQUIRE(log.append().ok());
-    if (ahead) log.store->do_chores();
-    log.machine.sim_files().lose_power_after(steps);
-    const bool confirmed = log.append().ok();
-    if (confirmed && log.store->drop_until(2).ok()) log.store->do_chores();
-    if (log.machine.sim_files().has_power()) break;
-    log.crash();
-    const Index last = log.store->last_index();
-    CHECK(last >= (confirmed ? 3 : 2));
-    for (const std::string& name : log.names()) CHECK(name.ends_with(".log"));
-    REQUIRE(log.append(1).ok());  // would fit behind the zeros that end the first file
-    log.crash();
-    CHECK(log.store->last_index() == last + 1);
-    CHECK(log.read().ok());
-  }
+TEST_CASE("dropped files are removed as a chore, also after a restart", "[raft][log]") {
+  InFiles world;
+  auto opened = world.open();
+  REQUIRE(opened->store->append(entries(1, 3)).ok());
+  CHECK_FALSE(opened->store->has_chores());
+  REQUIRE(opened->store->drop_until(3).ok());
+  CHECK(opened->store->has_chores());
+  opened = world.open();
+  CHECK(opened->store->last_index() == 0);
+  REQUIRE(opened->store->has_chores());
+  opened->store->do_chores();
+  CHECK(world.files.list(world.directory.path())->empty());
 }
 
 TEST_CASE("a bit that flips anywhere is noticed", "[raft][log]") {

@@ -264,10 +264,8 @@ TEST_CASE("the log of a burst goes though nothing is written behind it", "[serve
     world.propose(KvOperation{.key = std::to_string(n % 25), .value = noise + std::to_string(n)});
   world.simulation.run_for(10s);
   std::size_t bytes = 0;
-  for (const std::string& name : world.files("log")) {
-    if (name == "next") continue;  // zeros for what is to come
+  for (const std::string& name : world.files("log"))
     bytes += world.machine.files().read("/data/raft/log/" + name, 1U << 30)->size();
-  }
   CHECK(bytes < 25 * noise.size());
   CHECK(world.files("snapshots").size() == 2);
   const std::string image = world.image();
