@@ -7,9 +7,17 @@
 #include "lib/gossip/consul_pool.h"
 
 namespace discovery::client {
+namespace {
+
+rpc::Client::Options asking_leader(rpc::Client::Options options) {
+  options.asks_leader = true;
+  return options;
+}
+
+}  // namespace
 
 ServerList::ServerList(env::Env& env, rpc::Client::Options options)
-    : env_(env), timer_(env.make_timer()), rpc_(env, std::move(options)) {
+    : env_(env), timer_(env.make_timer()), rpc_(env, asking_leader(std::move(options))) {
   rebalance_later();
 }
 

@@ -25,6 +25,9 @@ constexpr Duration kFirstPause = std::chrono::milliseconds(50);
 constexpr Duration kLongestPause = std::chrono::seconds(2);
 /// So long a server that is gone from the list may still answer a change.
 constexpr Duration kLastWord = std::chrono::seconds(2);
+/// So long it is believed who leads, and so long he may take before he is asked through another server.
+constexpr Duration kLeaderKnown = std::chrono::minutes(1);
+constexpr Duration kLeaderPatience = std::chrono::seconds(1);
 
 bool says(const std::string& text, std::string_view phrase) { return text.find(phrase) != std::string::npos; }
 
@@ -64,8 +67,10 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
     std::string arguments{};
     bool writes = false;
     Duration waits{};  ///< for how long the server may wait before it answers
-    /// The arguments for a wait of so much less; null: it does not wait.
-    std::function<std::string(Duration passed)> shorten{};
+    /// The arguments for a wait of so much less, and beyond a later index, if any; null: it does not wait.
+    std::function<std::string(Duration passed, Index again)> shorten{};
+    bool repeats = false;     ///< see RequestHead
+    bool for_leader = false;  ///< see Options::asks_leader
   };
 
   Impl(env::Env& env, Options options) : env_(env), options_(std::move(options)) {
@@ -99,6 +104,7 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
     const auto is_server = [&](const std::string& address) {
       return std::find(servers_.begin(), servers_.end(), address) != servers_.end();
     };
+    if (!is_server(leader_)) leader_.clear();
     for (auto& [number, calling] : calls_) {
       const bool astray = calling.ticket && !is_server(calling.server);
       if (astray && calling.request.writes) {
@@ -121,11 +127,8 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
                       : calling.request.waits > Duration::zero()
                           ? calling.request.waits + calling.request.waits / 16 + kGrace
                           : options_.timeout;
-    const Duration now = env_.clock().monotonic();
-    calling.until = now + calling.timeout;
-    calling.asked = now;
-    calling.hold_until = now + options_.hold;
-    calling.done = std::move(done);
+    start_clock(calling);
+    calling.done = std::make_shared<Done>(std::move(done));
     calling.timer = env_.make_timer();
     if (how.stop.stop_possible()) {
       calling.stop.emplace(how.stop, [weak = weak_from_this(), env = &env_, number] {
@@ -156,54 +159,63 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
          });
   }
 
-  void query(model::Query query, model::Read read, Async<model::Answer>::Callback done) {
+  void query(bool repeats, model::Query query, model::Read read, SharedWaits::Answered done) {
     const QueryMethod* method = method_of(query);
-    if (method == nullptr) return done(invalid_argument("there is no RPC method for this question"));
+    if (method == nullptr) return done(invalid_argument("there is no RPC method for this question"), false);
+    const auto* authority = std::get_if<model::GetAuthority>(&query);
+    const bool has_second_part = authority != nullptr && authority->with_configuration;
     complete(read.call);
     if (read.min_index > 0 && read.wait <= Duration::zero()) read.wait = kDefaultWait;
     Request request{.method = std::string(method->name),
                     .waits = read.min_index > 0 ? read.wait : Duration::zero()};
+    request.for_leader = options_.asks_leader && read.min_index == 0 &&
+                         read.consistency != Consistency::kStale &&
+                         read.call.datacenter == options_.datacenter;
     method->write_arguments(request.arguments, query, read);
     if (read.min_index > 0) {
-      request.shorten = [method, query, rest = read, wait = read.wait](Duration passed) mutable {
+      request.shorten = [method, query, rest = read, wait = read.wait](Duration passed, Index again) mutable {
         std::string arguments;
+        rest.min_index = std::max(rest.min_index, again);
         rest.wait = std::max(wait - passed, Duration(1));
         method->write_arguments(arguments, query, rest);
         return arguments;
       };
+      request.repeats = repeats && !has_second_part && read.consistency != Consistency::kConsistent;
     }
     call(std::move(request), read.call,
-         [this, method, query = std::move(query), call_as = read.call,
+         [this, method, query = std::move(query), call_as = read.call, has_second_part,
           done = std::move(done)](Ending ending) mutable {
-           if (!ending.reply.ok()) return done(nothing_or_failure(*method, query, ending));
+           if (!ending.reply.ok()) return done(nothing_or_failure(*method, query, ending), false);
            Result<model::Answer> answer = method->read_reply(*ending.reply, query);
-           if (!answer.ok()) return done(std::move(answer));
+           if (!answer.ok()) return done(std::move(answer), ending.again != 0);
            answer->meta.epoch = 1;
            answer->shared->supersede();  // nobody will say when it is
-           const auto* authority = std::get_if<model::GetAuthority>(&query);
-           if (authority == nullptr || !authority->with_configuration) return done(std::move(answer));
+           if (!has_second_part) return done(std::move(answer), ending.again != 0);
            add_configuration(*std::move(answer), call_as, std::move(done));
          });
   }
 
   /// The same, by one call for all who wait alike.
   void share(model::Query asked, model::Read read, Async<model::Answer>::Callback done) {
-    if (read.min_index == 0 || read.call.timeout > Duration::zero())
-      return query(std::move(asked), std::move(read), std::move(done));
+    if (read.min_index == 0 || read.call.timeout > Duration::zero()) {
+      return query(
+          false, std::move(asked), std::move(read),
+          [done = std::move(done)](Result<model::Answer> answer, bool) mutable { done(std::move(answer)); });
+    }
     if (read.wait <= Duration::zero()) read.wait = kDefaultWait;
     waits_.wait(asked, read, std::move(done));
   }
 
   /// It has a method of its own, which takes another right.
-  void add_configuration(model::Answer authority, const Call& call_as, Async<model::Answer>::Callback done) {
+  void add_configuration(model::Answer authority, const Call& call_as, SharedWaits::Answered done) {
     Request request{.method = std::string(kAuthorityConfiguration)};
     model::Read read;
     read.call = call_as;
     method_of(model::GetAuthority{})->write_arguments(request.arguments, model::GetAuthority{}, read);
     call(std::move(request), call_as,
          [authority = std::move(authority), done = std::move(done)](const Ending& ending) mutable {
-           if (!ending.reply.ok()) return done(ending.reply.status());
-           done(with_configuration(authority, *ending.reply));
+           if (!ending.reply.ok()) return done(ending.reply.status(), false);
+           done(with_configuration(authority, *ending.reply), false);
          });
   }
 
@@ -253,8 +265,10 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
     Duration timeout{}, until{}, hold_until{};
     Duration asked{};  ///< when it went to `server`
     std::string server{};
+    bool shortcut = false;  ///< `server` is asked because he leads
     Duration pause = kFirstPause;
-    Done done{};
+    Index again = 0;  ///< where the server has asked again
+    std::shared_ptr<Done> done{};
     std::unique_ptr<env::Timer> timer{};
     std::optional<std::stop_callback<std::function<void()>>> stop{};
     std::unique_ptr<ServerConnection::Ticket> ticket{};
@@ -264,36 +278,66 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
     if (call_as.datacenter.empty()) call_as.datacenter = options_.datacenter;
   }
 
+  void start_clock(Calling& calling) const {
+    calling.asked = env_.clock().monotonic();
+    calling.until = calling.asked + calling.timeout;
+    calling.hold_until = calling.asked + options_.hold;
+  }
+
   void begin(std::uint64_t number) {
     Calling& calling = calls_.at(number);
     const Duration now = env_.clock().monotonic();
-    if (!calling.server.empty() && calling.request.shorten)
-      calling.request.arguments = calling.request.shorten(calling.timeout - (calling.until - now));
+    if (!calling.server.empty() && calling.request.shorten) {
+      calling.request.arguments =
+          calling.request.shorten(calling.timeout - (calling.until - now), calling.again);
+      calling.request.repeats = false;  // it would repeat the shorter wait
+    }
     if (servers_.empty()) {  // set_servers() begins anew
       calling.timer->start(std::max(std::min(calling.hold_until, calling.until) - now, Duration::zero()),
                            [this, number] { finish(number, {Status(Code::kUnavailable, options_.nobody)}); });
       return;
     }
     calling.timer->cancel();
-    const std::string server = calling.server = servers_.front();
+    const RequestHead head{.method = calling.request.method,
+                           .repeats = calling.request.repeats,
+                           .wants_leader = calling.request.for_leader && now >= leader_until_};
+    calling.shortcut = calling.request.for_leader && !head.wants_leader && calling.server.empty() &&
+                       !leader_.empty() && leader_ != servers_.front() &&
+                       calling.until - now > 2 * kLeaderPatience;
+    const std::string& server = calling.server = calling.shortcut ? leader_ : servers_.front();
     calling.asked = now;
     auto& connection = connections_[server];
     if (!connection) {
       connection = std::make_unique<ServerConnection>(env_, options_.dial, server, options_.connection);
     }
-    calling.ticket = connection->call(
-        calling.request.method, calling.request.arguments, std::max(calling.until - now, Duration::zero()),
-        [this, number, server](Ending ending) { on_ending(number, server, std::move(ending)); });
+    const Duration timeout =
+        calling.shortcut ? kLeaderPatience : std::max(calling.until - now, Duration::zero());
+    calling.ticket =
+        connection->call(head, calling.request.arguments, timeout,
+                         [this, number](Ending ending) { on_ending(number, std::move(ending)); });
   }
 
-  void on_ending(std::uint64_t number, const std::string& server, Ending ending) {
+  /// Empty, or who is none of the servers: nobody is asked as the leader for a while.
+  void note_leader(const std::string& address) {
+    leader_ = std::ranges::count(servers_, address) > 0 ? address : std::string();
+    leader_until_ = env_.clock().monotonic() + kLeaderKnown;
+  }
+
+  void on_ending(std::uint64_t number, Ending ending) {
     Calling& calling = calls_.at(number);
+    if (ending.again != 0 && calling.request.repeats) return go_on(calling, std::move(ending));
+    if (!ending.leader.empty()) note_leader(ending.leader);
     const Code code = ending.reply.status().code();
     const bool lost = !ending.answered && !(calling.request.writes && ending.sent) &&
                       (code == Code::kUnavailable || code == Code::kDeadlineExceeded);
     if (ending.reply.ok() || !(lost || was_not_begun(ending))) return finish(number, std::move(ending));
+    if (calling.shortcut) {
+      note_leader({});
+      calling.ticket.reset();
+      return begin(number);
+    }
     // Somebody else may do better.
-    if (!servers_.empty() && servers_.front() == server)
+    if (!servers_.empty() && servers_.front() == calling.server)
       std::rotate(servers_.begin(), servers_.begin() + 1, servers_.end());
     const Duration now = env_.clock().monotonic();
     // The time for which a blocking query was with a server is no time without one.
@@ -308,22 +352,33 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
     calling.timer->start(pause, [this, number] { begin(number); });
   }
 
+  /// From here on it is as a call that was just made.
+  void go_on(Calling& calling, Ending ending) {
+    start_clock(calling);
+    calling.again = ending.again;
+    const std::shared_ptr<Done> done = calling.done;  // it may end the call
+    (*done)(std::move(ending));
+  }
+
   void finish(std::uint64_t number, Ending ending) {
+    ending.again = 0;
     const auto at = calls_.find(number);
     auto ended = calls_.extract(at);
     ended.mapped().stop.reset();
-    ended.mapped().done(std::move(ending));
+    (*ended.mapped().done)(std::move(ending));
   }
 
   env::Env& env_;
   Options options_;
   bool over_ = false;
   std::vector<std::string> servers_;  ///< the first is asked
+  std::string leader_;                ///< one of them, or empty
+  Duration leader_until_{};
   std::map<std::string, std::unique_ptr<ServerConnection>> connections_;
   std::uint64_t last_number_ = 0;
   std::map<std::uint64_t, Calling> calls_;
-  SharedWaits waits_{env_, std::bind_front(&Impl::query, this)};
-  std::optional<SharedWatches> watches_{std::in_place, env_, std::bind_front(&Impl::query, this)};
+  SharedWaits waits_{env_, std::bind_front(&Impl::query, this, true)};
+  std::optional<SharedWatches> watches_{std::in_place, env_, std::bind_front(&Impl::share, this)};
 };
 
 Client::Client(env::Env& env, Options options) : impl_(std::make_shared<Impl>(env, std::move(options))) {}

@@ -40,6 +40,10 @@ class Client final : public model::Backend {
     Duration hold = std::chrono::seconds(7);
     std::string nobody = "No known Consul servers";  ///< what is said when there was none for so long
     ServerConnection::Limits connection{};
+    /// Reads that only the leader answers, and that do not wait, go to him without a server between, where
+    /// servers tell who he is. If he fails or takes more than a second they go the usual way, and for a
+    /// minute all others do.
+    bool asks_leader = false;
   };
 
   Client(env::Env& env, Options options);

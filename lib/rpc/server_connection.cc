@@ -19,17 +19,21 @@ constexpr std::size_t kMostRoom = std::size_t{64} << 10;
 
 template <class Archive, codec::Described<RequestHead> R>
 void describe(Archive& archive, R& head) {
+  archive.field("Repeats", head.repeats, {.omit_empty = true});
   archive.field("Seq", head.number);
   archive.field("ServiceMethod", head.method);
   archive.field("WantsDetails", head.wants_details, {.omit_empty = true});
+  archive.field("WantsLeader", head.wants_leader, {.omit_empty = true});
 }
 
 template <class Archive, codec::Described<ResponseHead> R>
 void describe(Archive& archive, R& head) {
   auto code = static_cast<std::uint8_t>(head.code);
+  archive.field("Again", head.again, {.omit_empty = true});
   archive.field("Code", code, {.omit_empty = true});
   archive.field("EntryIndex", head.index, {.omit_empty = true});
   archive.field("Error", head.error);
+  archive.field("Leader", head.leader, {.omit_empty = true});
   archive.field("Seq", head.number);
   archive.field("ServiceMethod", head.method);
   if constexpr (!std::is_const_v<R>) {
@@ -78,9 +82,10 @@ class ServerConnection::Call final : public Ticket {
         at_(owner.calls_.insert(owner.calls_.end(), this)),
         request_(std::move(request)),
         reader_(owner.limits_.max_reply_bytes),
+        timeout_(timeout),
         done_(std::move(done)),
         timer_(owner.env_.make_timer()) {
-    timer_->start(timeout, [this] { end({Status(Code::kDeadlineExceeded, "i/o timeout"), sent()}); });
+    await();
   }
   ~Call() override {
     if (!done_) return;
@@ -112,6 +117,10 @@ class ServerConnection::Call final : public Ticket {
 
   bool sent() const noexcept { return stream_ != nullptr; }
 
+  void await() {
+    timer_->start(timeout_, [this] { fail({Code::kDeadlineExceeded, "i/o timeout"}); });
+  }
+
   void read() {
     stream_->read_some(reader_.room(), [this](const Result<std::size_t>& size) {
       if (!size.ok()) return fail(size.status());
@@ -128,14 +137,10 @@ class ServerConnection::Call final : public Ticket {
     ResponseHead head;
     std::string_view reply = message;
     if (Status status = take(reply, head); !status.ok()) return fail({Code::kUnavailable, status.message()});
-    // After a failure the server may have closed it.
-    const bool is_clean = head.error.empty() && reader_.size() == 0 && connection_ == owner_.connections_;
-    if (is_clean && owner_.spare_.size() < kMostSpare) {
-      owner_.spare_.push_back(std::move(stream_));
-    } else {
-      stream_->shutdown_send();
-    }
     Ending ending{std::string(), true, true, head.index};
+    ending.leader = std::move(head.leader);
+    // After a failure the server may have closed the stream.
+    const bool is_clean = head.error.empty() && reader_.size() == 0 && connection_ == owner_.connections_;
     if (head.error.empty()) {
       message.erase(0, message.size() - reply.size());
       ending.reply = std::move(message);
@@ -143,6 +148,17 @@ class ServerConnection::Call final : public Ticket {
       // Of others than ours the text alone says what it is about; see code_of_failure().
       ending.reply = Status(head.code == Code::kOk ? Code::kInternal : head.code, std::move(head.error));
       ending.has_code = head.code != Code::kOk;
+    }
+    if (is_clean && head.again != 0) {
+      ending.again = head.again;
+      await();
+      read();
+      return Done(done_)(std::move(ending));  // a copy, as it may destroy this
+    }
+    if (is_clean && owner_.spare_.size() < kMostSpare) {
+      owner_.spare_.push_back(std::move(stream_));
+    } else {
+      stream_->shutdown_send();
     }
     end(std::move(ending));
   }
@@ -163,6 +179,7 @@ class ServerConnection::Call final : public Ticket {
   const std::list<Call*>::iterator at_;
   const std::string request_;
   MessageReader reader_;
+  const Duration timeout_;
   Done done_;
   const std::unique_ptr<env::Timer> timer_;
   std::unique_ptr<env::Stream> stream_;  ///< null: there is no connection yet
@@ -174,11 +191,13 @@ ServerConnection::ServerConnection(env::Env& env, const Dial& dial, std::string 
 
 ServerConnection::~ServerConnection() = default;
 
-std::unique_ptr<ServerConnection::Ticket> ServerConnection::call(std::string method,
+std::unique_ptr<ServerConnection::Ticket> ServerConnection::call(RequestHead head,
                                                                  const std::string& arguments,
                                                                  Duration timeout, Done done) {
+  head.number = ++last_number_;
+  head.wants_details = true;
   std::string request;
-  append(request, RequestHead{.method = std::move(method), .number = ++last_number_, .wants_details = true});
+  append(request, head);
   request += arguments;
   auto call = std::make_unique<Call>(*this, last_number_, std::move(request), timeout, std::move(done));
   idle_->cancel();

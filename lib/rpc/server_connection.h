@@ -31,6 +31,10 @@ struct RequestHead {
   std::string method{};
   std::uint64_t number = 0;
   bool wants_details = false;  ///< ours: the caller knows what ResponseHead::code and index are
+  /// Ours, of a blocking query: the caller will most likely ask it again beyond the index of its answer. The
+  /// server may then do so for him, and answers once more for each time that it does.
+  bool repeats = false;
+  bool wants_leader = false;  ///< ours, of a query: see ResponseHead::leader
 };
 
 struct ResponseHead {
@@ -41,6 +45,8 @@ struct ResponseHead {
   /// @{
   Code code = Code::kOk;  ///< of the error
   Index index = 0;        ///< of the log entry that made a change
+  Index again = 0;        ///< the query was asked again, beyond this index
+  std::string leader{};   ///< his address, as far as the server knows it
   /// @}
 };
 
@@ -85,6 +91,8 @@ struct Ending {
   bool answered = false;      ///< the server has answered, if only that it failed
   Index index = 0;            ///< ResponseHead::index
   bool has_code = false;      ///< the failure's code is the server's; else it has sent but a text
+  Index again = 0;            ///< ResponseHead::again: the call goes on, and will end once more
+  std::string leader{};       ///< ResponseHead::leader
 };
 
 /// Calls to one server, each on a stream that it has to itself meanwhile, of one connection, which is opened
@@ -96,7 +104,7 @@ class ServerConnection {
   /// Opens a connection to a server's port, where a first byte says what it is for.
   using Opened = UniqueFunction<void(Result<std::unique_ptr<env::Stream>>)>;
   using Dial = std::function<void(const std::string& address, Opened done)>;
-  using Done = UniqueFunction<void(Ending)>;
+  using Done = std::function<void(Ending)>;
 
   struct Limits {
     std::size_t max_reply_bytes = std::size_t{64} << 20;
@@ -114,10 +122,11 @@ class ServerConnection {
   ServerConnection(const ServerConnection&) = delete;
   ServerConnection& operator=(const ServerConnection&) = delete;
 
-  /// Calls a method. `done` comes from the loop, never inside this call. Failures are kUnavailable and
-  /// kDeadlineExceeded, or what the server says.
-  [[nodiscard]] std::unique_ptr<Ticket> call(std::string method, const std::string& arguments,
-                                             Duration timeout, Done done);
+  /// Calls a method, under a number of its own. `done` comes from the loop, never inside this call. Failures
+  /// are kUnavailable and kDeadlineExceeded, or what the server says. `timeout` is for each answer; see
+  /// RequestHead::repeats.
+  [[nodiscard]] std::unique_ptr<Ticket> call(RequestHead head, const std::string& arguments, Duration timeout,
+                                             Done done);
   /// How many calls are under way.
   std::size_t calls() const noexcept { return calls_.size(); }
 

@@ -25,6 +25,9 @@ constexpr std::size_t kMaxWriters = 64;
 /// Longer than that of callers, whose own pings then do for both.
 constexpr Duration kPingInterval = std::chrono::seconds(45);
 
+/// A query is asked again only if it has waited so long. What changes more often goes at its caller's pace.
+constexpr Duration kCalm = std::chrono::milliseconds(100);
+
 constexpr char kNoReply = '\x80';  // an empty map
 
 /// A stream of which a method cannot be found, or its arguments not be read, is closed behind the answer.
@@ -98,6 +101,7 @@ class Service::Caller : public std::enable_shared_from_this<Caller> {
     message_ = **std::move(message);
     std::string_view arguments = message_;
     head_ = {};
+    again_ = 0;
     if (!take(arguments, head_).ok()) return end();
     busy_ = true;
     dispatch(arguments);
@@ -135,6 +139,12 @@ class Service::Caller : public std::enable_shared_from_this<Caller> {
     if (read.min_index > 0) {
       stop_ = std::stop_source();
       read.call.stop = stop_.get_token();
+      if (again_ != 0) read.min_index = again_;
+    }
+    if (head_.repeats && read.min_index > 0) {
+      if (again_ == 0) arguments_ = arguments;
+      again_ = read.min_index;
+      asked_ = service_.env_.clock().monotonic();
     }
     std::string().swap(message_);
     const bool has_token = !read.call.token.empty();
@@ -155,19 +165,22 @@ class Service::Caller : public std::enable_shared_from_this<Caller> {
   }
 
   void show(const QueryMethod& method, const model::Answer& answered, const Showing& showing) {
+    const Index index = answered.meta.index;
+    const bool goes_on = again_ != 0 && index > again_ && service_.env_.clock().monotonic() - asked_ >= kCalm;
+    const Index again = goes_on ? index : 0;
     if (model::value_rows(answered.value()) > kLongAnswer) {
       const auto reply = std::make_shared<std::string>();
       const Status begun = service_.workers_->run(
           [reply, method = &method, answered, showing] { method->write_reply(*reply, answered, showing); },
-          [weak = weak_from_this(), reply] {
+          [weak = weak_from_this(), reply, again] {
             const auto self = weak.lock();
-            if (self && !self->ended_) self->answer({}, std::move(*reply));
+            if (self && !self->ended_) self->answer({.again = again}, std::move(*reply));
           });
       if (begun.ok()) return;
     }
     std::string reply;
     method.write_reply(reply, answered, showing);
-    answer({}, std::move(reply));
+    answer({.again = again}, std::move(reply));
   }
 
   void change(const ChangeMethod& method, std::string_view arguments) {
@@ -225,8 +238,11 @@ class Service::Caller : public std::enable_shared_from_this<Caller> {
   }
 
   void answer(ResponseHead head, std::string reply, Then then = Then::kGoOn) {
-    head.method = std::move(head_.method);
+    again_ = head.again;
+    if (again_ == 0) std::string().swap(arguments_);
+    head.method = again_ == 0 ? std::move(head_.method) : head_.method;
     head.number = head_.number;
+    if (head_.wants_leader) head.leader = service_.leader();
     if (!head_.wants_details) {
       head.code = Code::kOk;
       head.index = 0;
@@ -243,6 +259,7 @@ class Service::Caller : public std::enable_shared_from_this<Caller> {
       service_.outgoing_.remove(std::exchange(outgoing_, 0));
       std::string().swap(message_);
       std::string().swap(reply_);
+      if (again_ != 0) return dispatch(arguments_);
       busy_ = false;
       if (then == Then::kClose) {
         closing_ = true;
@@ -261,6 +278,12 @@ class Service::Caller : public std::enable_shared_from_this<Caller> {
   RequestHead head_;
   std::string message_;  ///< the call, then the head of its answer
   std::string reply_;
+  /// \name Of a query that repeats
+  /// @{
+  std::string arguments_;
+  Index again_ = 0;  ///< the index that it waits beyond
+  Duration asked_{};
+  /// @}
   std::size_t incoming_ = 0;  ///< what counts in the ledgers
   std::size_t outgoing_ = 0;
   std::stop_source stop_{std::nostopstate};
@@ -284,6 +307,16 @@ Service::~Service() {
   connections_.clear();
   const auto callers = std::exchange(callers_, {});
   for (const auto& [number, caller] : callers) caller->end();
+}
+
+std::string Service::leader() {
+  std::string address;
+  Async<model::Answer> known = backend_.query(model::GetLeader{}, {});
+  if (!known.ready()) return address;
+  known.then([&](const Result<model::Answer>& answer) {
+    if (answer.ok()) address = std::get<model::Names>(answer->value()).front();
+  });
+  return address;
 }
 
 void Service::accept(std::unique_ptr<env::Stream> stream) {

@@ -49,6 +49,9 @@ class Service {
  private:
   class Caller;
 
+  /// His address; empty: nobody is known.
+  std::string leader();
+
   env::Env& env_;
   model::Backend& backend_;
   ServerCalls& server_;

@@ -18,6 +18,13 @@ constexpr Duration kLongestRetry = std::chrono::seconds(10);
 constexpr Duration kNothingNew = std::chrono::milliseconds(100);
 constexpr Duration kPolling = std::chrono::seconds(1);
 
+/// By so much the other side may have begun a wait before its word of that is here.
+constexpr Duration kHeadStart = std::chrono::milliseconds(100);
+
+std::string flight_key(const model::Query& query, const model::Read& read) {
+  return std::to_string(read.min_index) + ' ' + sharing_key(query, read);
+}
+
 /// What a prepared query has found, whatever the order.
 std::set<std::string> findings(const model::Answer& answer) {
   std::set<std::string> rows;
@@ -225,7 +232,7 @@ void SharedWaits::wait(const model::Query& query, const model::Read& read,
       if (!life.expired()) give_up(number);
     });
   });
-  board(number, std::to_string(read.min_index) + ' ' + sharing_key(query, read), query, read);
+  board(number, flight_key(query, read), query, read);
 }
 
 void SharedWaits::board(std::uint64_t number, const std::string& key, const model::Query& query,
@@ -236,26 +243,39 @@ void SharedWaits::board(std::uint64_t number, const std::string& key, const mode
   if (begins) open = std::make_shared<Flight>(Flight{key, query, read, waiter.due});
   const std::shared_ptr<Flight> flight = waiter.flight = open;
   flight->waiters.insert(number);
+  flight->lingering.reset();
   if (!begins) return;
   flight->read.wait = std::max(flight->due - env_.clock().monotonic(), Duration(1));
   flight->read.call.stop = flight->stop.get_token();
   ask_(flight->query, flight->read,
-       [this, flight](const Result<model::Answer>& answer) { land(*flight, answer); });
+       [this, flight](const Result<model::Answer>& answer, bool goes_on) { land(flight, answer, goes_on); });
 }
 
-void SharedWaits::land(Flight& flight, const Result<model::Answer>& answer) {
-  close(flight);
+void SharedWaits::land(const std::shared_ptr<Flight>& flight, const Result<model::Answer>& answer,
+                       bool goes_on) {
+  close(*flight);
+  flight->lingering.reset();
   const Duration now = env_.clock().monotonic();
-  const bool nothing_new = answer.ok() && answer->meta.index == flight.read.min_index && now >= flight.due;
+  const bool nothing_new = answer.ok() && answer->meta.index == flight->read.min_index && now >= flight->due;
   std::vector<Async<model::Answer>::Callback> answered;
-  for (const std::uint64_t number : std::exchange(flight.waiters, {})) {
+  for (const std::uint64_t number : std::exchange(flight->waiters, {})) {
     if (nothing_new && waiters_.at(number).due > now) {
-      board(number, flight.key, flight.query, flight.read);
+      board(number, flight->key, flight->query, flight->read);
     } else {
       answered.push_back(std::move(waiters_.extract(number).mapped().done));
     }
   }
+  if (goes_on) answer.ok() && !answered.empty() ? go_on(flight, answer->meta.index) : abandon(*flight);
   for (auto& done : answered) done(answer);  // may end all of this
+}
+
+void SharedWaits::go_on(const std::shared_ptr<Flight>& flight, Index index) {
+  flight->read.min_index = index;
+  flight->key = flight_key(flight->query, flight->read);
+  flight->due = env_.clock().monotonic() + flight->read.wait - kHeadStart;
+  if (!open_.try_emplace(flight->key, flight).second) return abandon(*flight);
+  flight->lingering = env_.make_timer();
+  flight->lingering->start(kLinger, [this, &unwanted = *flight] { abandon(unwanted); });
 }
 
 void SharedWaits::give_up(std::uint64_t number) {
@@ -263,11 +283,13 @@ void SharedWaits::give_up(std::uint64_t number) {
   if (waiter.empty()) return;
   Flight& flight = *waiter.mapped().flight;
   flight.waiters.erase(number);
-  if (flight.waiters.empty()) {
-    close(flight);
-    flight.stop.request_stop();
-  }
+  if (flight.waiters.empty()) abandon(flight);
   waiter.mapped().done(Status(Code::kCancelled, "the call was given up"));
+}
+
+void SharedWaits::abandon(Flight& flight) {
+  close(flight);
+  flight.stop.request_stop();
 }
 
 void SharedWaits::close(const Flight& flight) {

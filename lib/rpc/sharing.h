@@ -1,5 +1,6 @@
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -39,11 +40,18 @@ class SharedWatches {
 };
 
 /// Blocking queries of a state that is elsewhere. Who waits beyond the same index for the same answer shares
-/// one call, and waits no longer and no shorter for that.
+/// one call, and waits no longer and no shorter for that. A call may go on beyond the index of its answer:
+/// who asks for that in time finds it under way, and the other side is not woken by him.
 ///
 /// Threads: the loop's. Blocks: never. All calls of `ask` have ended before it goes.
 class SharedWaits {
  public:
+  /// `goes_on`: the same is asked again beyond the answer's index, and this will be called once more.
+  using Answered = UniqueFunction<void(Result<model::Answer> answer, bool goes_on)>;
+  using Ask = std::function<void(model::Query query, model::Read read, Answered answered)>;
+  /// So long a call goes on for nobody.
+  static constexpr Duration kLinger = std::chrono::seconds(5);
+
   SharedWaits(env::Env& env, Ask ask) : env_(env), ask_(std::move(ask)) {}
   /// REQUIRES: `read` has an index and a wait.
   void wait(const model::Query& query, const model::Read& read, Async<model::Answer>::Callback done);
@@ -56,6 +64,7 @@ class SharedWaits {
     Duration due{};
     std::stop_source stop{};
     std::set<std::uint64_t> waiters{};
+    std::unique_ptr<env::Timer> lingering{};
   };
   struct Waiter {
     Duration due{};
@@ -66,8 +75,10 @@ class SharedWaits {
 
   void board(std::uint64_t number, const std::string& key, const model::Query& query,
              const model::Read& read);
-  void land(Flight& flight, const Result<model::Answer>& answer);
+  void land(const std::shared_ptr<Flight>& flight, const Result<model::Answer>& answer, bool goes_on);
+  void go_on(const std::shared_ptr<Flight>& flight, Index index);
   void give_up(std::uint64_t number);
+  void abandon(Flight& flight);
   void close(const Flight& flight);
 
   env::Env& env_;

@@ -14,6 +14,7 @@
 #include "lib/model/intention.h"
 #include "lib/model/prepared_query.h"
 #include "lib/rpc/server_connection.h"
+#include "lib/rpc/sharing.h"
 #include "tests/rpc/calls.h"
 
 namespace discovery::rpc {
@@ -170,6 +171,96 @@ TEST_CASE("A blocking query is answered by its change, and ends with its caller"
   CHECK(calls.world.simulation.now() - before <= 65s);
 }
 
+/// Asks for a key again and again, as most callers of blocking queries do.
+struct Loop : Calls {
+  void ask_beyond(Duration wait = 1min, Consistency consistency = Consistency::kDefault) {
+    model::Read read;
+    read.min_index = index;
+    read.wait = wait;
+    read.consistency = consistency;
+    client->query(model::GetKey{"k"}, read).then([this](const Result<model::Answer>& answer) {
+      REQUIRE(answer.ok());
+      index = answer->meta.index;
+      ++answers;
+    });
+  }
+  /// After a while; returns the key's new index.
+  Index change(Duration calm = 1s) {
+    world.simulation.run_for(calm);
+    const auto outcome = world.put("k", std::to_string(++changes));
+    REQUIRE(outcome.ok());
+    world.simulation.run_for(500ms);
+    return outcome->index;
+  }
+  std::size_t parked() { return world.server->query_statistics().waiting; }
+
+  int changes = 0, answers = 0;
+  Index index = change();
+};
+
+TEST_CASE("A server asks again for who is about to, and for a short while only", "[rpc][sharing]") {
+  Loop loop;
+  for (int round = 1; round <= 3; ++round) {
+    loop.ask_beyond();
+    loop.world.simulation.run_for(20s);
+    CHECK(loop.parked() == 1);
+    const Index changed = loop.change(20s);
+    CHECK(loop.index == changed);
+    CHECK(loop.answers == round);
+    CHECK(loop.parked() == 1);
+  }
+
+  SECTION("nobody asks") {
+    loop.world.simulation.run_for(SharedWaits::kLinger);
+    CHECK(loop.parked() == 0);
+  }
+  SECTION("what came for nobody is not kept: who comes late gets the latest") {
+    loop.change();
+    CHECK(loop.parked() == 0);
+    const Index latest = loop.change();
+    loop.ask_beyond();
+    loop.world.simulation.run_for(1s);
+    CHECK(loop.index == latest);
+    CHECK(loop.parked() == 0);  // he was answered at once, and goes at his own pace
+  }
+  SECTION("each keeps his own time") {
+    const Duration wait = GENERATE(Duration(10s), Duration(1min), Duration(3min));
+    loop.world.simulation.run_for(4s);
+    loop.ask_beyond(wait);
+    loop.world.simulation.run_for(wait - 1ms);
+    CHECK(loop.answers == 3);
+    loop.world.simulation.run_for(wait / 16 + 1s);
+    CHECK(loop.answers == 4);
+  }
+  SECTION("another server is asked beyond the latest index") {
+    loop.ask_beyond();
+    loop.world.simulation.run_for(1s);
+    loop.client->set_servers({});
+    loop.client->set_servers({"10.0.0.1:8300"});
+    loop.world.simulation.run_for(10s);
+    CHECK(loop.answers == 3);
+    const Index changed = loop.change();
+    CHECK(loop.index == changed);
+  }
+  SECTION("the client ends inside an answer") {
+    model::Read read;
+    read.min_index = loop.index;
+    read.wait = 1min;
+    loop.client->query(model::GetKey{"k"}, read).then([&](const auto&) { loop.client.reset(); });
+    loop.change();
+    CHECK_FALSE(loop.client.has_value());
+    CHECK(loop.parked() == 0);
+  }
+}
+
+TEST_CASE("A consistent query is never asked ahead", "[rpc][sharing]") {
+  Loop loop;
+  loop.ask_beyond(1min, Consistency::kConsistent);
+  loop.change();
+  CHECK(loop.answers == 1);
+  CHECK(loop.parked() == 0);
+}
+
 struct Seen final : model::Sink {
   std::vector<std::size_t> sizes{};
   std::vector<Status> errors{};
@@ -226,6 +317,54 @@ TEST_CASE("Another server is asked when the first cannot be reached", "[rpc][cli
   CHECK(calls.ask(model::ListNodes{}).ok());
   CHECK(calls.client->server() == "10.0.0.1:8300");
   CHECK(calls.apply(model::KvOperation{.verb = model::Verb::kSet, .key = "a", .value = "b"}).ok());
+}
+
+/// A second address of the one server, which takes it for a follower's: it tells that the first one leads.
+struct WithFollower : Calls {
+  WithFollower() : Calls({.asks_leader = true}) {
+    follower.serve(Protocol::kManyCalls,
+                   [this](auto stream) { relayed.accept_multiplexed(std::move(stream)); });
+    REQUIRE(follower.listen({"10.0.0.1", 8400}).ok());
+    client->set_servers({"10.0.0.1:8400", "10.0.0.1:8300"});
+    REQUIRE(ask(model::ListNodes{}).ok());
+  }
+
+  Service relayed{world.machine, *world.server, facts, {}};
+  Port follower{world.machine, {}};
+};
+
+TEST_CASE("What only the leader answers is asked of him, once he is known", "[rpc][client]") {
+  WithFollower calls;
+  model::Read stale, blocking;
+  stale.consistency = Consistency::kStale;
+  blocking.min_index = 1'000'000;
+  blocking.wait = 1s;
+  CHECK(calls.ask(model::ListNodes{}, stale).ok());
+  CHECK(calls.ask(model::ListNodes{}, blocking).ok());
+  CHECK(calls.apply(model::KvOperation{.key = "a", .value = "b"}).ok());
+  CHECK(calls.service.callers() == 0);
+  calls.relayed.drain();
+  CHECK(calls.ask(model::ListNodes{}).ok());
+  CHECK(calls.service.callers() == 1);
+  CHECK(calls.client->server() == "10.0.0.1:8400");
+}
+
+TEST_CASE("A leader who is silent costs one read a second, and is tried again later", "[rpc][client]") {
+  WithFollower calls;
+  std::vector<std::unique_ptr<env::Stream>> ignored;
+  calls.port.serve(Protocol::kManyCalls, [&](auto stream) { ignored.push_back(std::move(stream)); });
+  const auto time_of_read = [&] {
+    const Duration before = calls.world.simulation.now();
+    CHECK(calls.ask(model::ListNodes{}).ok());
+    return std::chrono::round<std::chrono::seconds>(calls.world.simulation.now() - before);
+  };
+  CHECK(time_of_read() == 1s);
+  CHECK(time_of_read() == 0s);
+  CHECK(time_of_read() == 0s);
+  calls.world.simulation.run_for(1min);
+  CHECK(time_of_read() == 0s);
+  CHECK(time_of_read() == 1s);
+  CHECK(calls.client->server() == "10.0.0.1:8400");
 }
 
 TEST_CASE("Failures have Consul's texts, and our codes", "[rpc][service]") {

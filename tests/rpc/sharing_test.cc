@@ -13,7 +13,7 @@ using namespace std::chrono_literals;
 
 TEST_CASE("Who waits alike shares a call, and keeps his own time", "[rpc][sharing]") {
   env::Simulation world(1);
-  std::deque<std::pair<model::Read, Async<model::Answer>::Callback>> calls;
+  std::deque<std::pair<model::Read, SharedWaits::Answered>> calls;
   SharedWaits waits(world.add_env("one"), [&](const model::Query&, model::Read read, auto done) {
     calls.emplace_back(std::move(read), std::move(done));
   });
@@ -26,7 +26,7 @@ TEST_CASE("Who waits alike shares a call, and keeps his own time", "[rpc][sharin
     waits.wait(model::GetKey{"k"}, read, [&ended, who](const auto&) { ended += who; });
   };
   const auto answer = [&](std::size_t call, Index index) {
-    calls.at(call).second(model::Answer{{.index = index}, {}});
+    calls.at(call).second(model::Answer{{.index = index}, {}}, false);
   };
   std::stop_source stop;
   Call impatient;
