@@ -146,6 +146,14 @@ std::string service_key(std::string_view id) { return "service " + std::string(i
 std::string check_key(std::string_view id) { return "check " + std::string(id); }
 /// @}
 
+/// A directory is made with its first file: each takes a sync, for which no start should wait.
+Status store(env::Files& files, const std::string& path, std::string_view content) {
+  Status status = files.replace(path, content);
+  if (status.code() != Code::kNotFound) return status;
+  status = files.make_directory(path.substr(0, path.rfind('/')));
+  return status.ok() ? files.replace(path, content) : status;
+}
+
 }  // namespace
 
 DefinitionStore::DefinitionStore(env::Env& env, const std::string& data_dir,
@@ -183,8 +191,8 @@ template <class Kept>
 Status DefinitionStore::load_directory(Kind kind, std::vector<Kept>& kept,
                                        std::vector<std::string>& problems) {
   const std::string folder = path_of(kind, {});
-  if (Status made = env_.files().make_directory(folder); !made.ok()) return made;
-  if (Status swept = env_.files().remove_leftovers(folder); !swept.ok()) return swept;
+  if (Status swept = env_.files().remove_leftovers(folder); !swept.ok())
+    return swept.code() == Code::kNotFound ? Status() : swept;
   const auto names = env_.files().list(folder);
   if (!names.ok()) return names.status();
   for (const auto& name : *names) {
@@ -519,9 +527,7 @@ void DefinitionStore::write(env::Files& files, Change& change) {
       if (former.text) status = former.text->status();
       if (status.ok()) before.push_back(std::move(former));
     }
-    if (status.ok()) {
-      status = files.replace(write.path, *write.content);
-    }
+    if (status.ok()) status = store(files, write.path, *write.content);
     if (status.ok()) continue;
     change.status = std::move(status);
     if (change.nature == Nature::kRepair) {

@@ -106,9 +106,9 @@ class DefinitionStore {
     std::vector<StoredState> states;
     std::vector<std::string> problems;  ///< for the log: what could not be read, and where it is now
   };
-  /// Reads everything, makes the directories where they are missing, and removes what a crash has left of
-  /// files that were being written. A file that makes no sense is put aside under another name.
-  /// kUnavailable, kPermissionDenied if the directories cannot be used.
+  /// Reads everything, and removes what a crash has left of files that were being written. A file that makes
+  /// no sense is put aside under another name. kUnavailable, kPermissionDenied if the directories cannot be
+  /// used.
   Result<Content> load();
 
   /// \name What belongs to the next change

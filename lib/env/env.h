@@ -129,9 +129,10 @@ class File {
   virtual void give_way() {}
   /// Cuts the file, or fills it up with zeros.
   virtual Status truncate(std::uint64_t size) = 0;
-  /// Makes the file longer by zeros whose space is taken, where the file system can: writes there are synced
-  /// faster, and do not run out of it. kResourceExhausted.
-  virtual Status preallocate(std::uint64_t size) = 0;
+  /// Makes the file longer by zeros whose space is taken, where the file system can: writes there do not run
+  /// out of it. kWritten takes longer, and they are synced faster then. kResourceExhausted.
+  enum class Zeros : std::uint8_t { kPromised, kWritten };
+  virtual Status preallocate(std::uint64_t size, Zeros zeros) = 0;
   /// Fills `buffer` from `offset` on, and returns how much there was.
   virtual Result<std::size_t> read(std::uint64_t offset, std::span<char> buffer) const = 0;
   /// Threads: as append().

@@ -182,15 +182,15 @@ class PosixFile final : public File {
     size_ = size;
     return {};
   }
-  Status preallocate(std::uint64_t size) override {
+  Status preallocate(std::uint64_t size, Zeros how) override {
     if (size <= size_) return {};
     if (::fallocate(fd_.get(), 0, 0, static_cast<off_t>(size)) != 0)
       return errno == EOPNOTSUPP ? Status() : posix_error("cannot take space for " + path_, errno);
     // Space that was never written has to be marked as written by each sync, which is a second trip to the
     // disk.
-    constexpr std::size_t kPiece = std::size_t{64} << 10, kMostFilled = std::size_t{1} << 20;
+    constexpr std::size_t kPiece = std::size_t{64} << 10;
     const std::string zeros(kPiece, '\0');
-    for (std::uint64_t at = size_; at < size && size - size_ <= kMostFilled; at += kPiece) {
+    for (std::uint64_t at = size_; how == Zeros::kWritten && at < size; at += kPiece) {
       if (::pwrite(fd_.get(), zeros.data(), std::min<std::uint64_t>(kPiece, size - at),
                    static_cast<off_t>(at)) < 0)
         break;

@@ -86,7 +86,7 @@ class SimFile final : public File {
     return {};
   }
 
-  Status preallocate(std::uint64_t size) override {
+  Status preallocate(std::uint64_t size, Zeros /*zeros*/) override {
     if (!disk_.powered_) return disk_.powerless(path_);
     if (size <= file_->content.size()) return {};
     if (size - file_->content.size() > disk_.free_space())

@@ -91,8 +91,9 @@ namespace {
 /// A file that has grown to this is followed by another. Whole files are dropped.
 constexpr std::uint64_t kFileSize = std::uint64_t{8} << 20;
 /// Files grow by such portions of zeros, which are then written over: a sync is cheaper so, and a write that
-/// begins does not run out of space.
-constexpr std::uint64_t kPortion = std::uint64_t{1} << 20;
+/// begins does not run out of space. One takes about as long as the loop needs for the next batch.
+constexpr std::uint64_t kPortion = std::uint64_t{256} << 10;
+constexpr std::size_t kKeptBuffer = std::size_t{1} << 20;
 constexpr std::string_view kLogSuffix = ".log";
 /// Removing a file takes milliseconds, so it is a chore: one that is dropped only gets another name.
 constexpr std::string_view kDroppedSuffix = ".dropped";
@@ -236,7 +237,7 @@ class FileLog final : public LogStore {
     if (Status status = end_->sync(); !status.ok()) return broken_ = std::move(status);
     parts_.back().size += buffer_.size();
     last_ = entries.back().index;
-    if (buffer_.capacity() > kPortion) std::string().swap(buffer_);
+    if (buffer_.capacity() > kKeptBuffer) std::string().swap(buffer_);
     return {};
   }
 
@@ -385,7 +386,6 @@ class FileLog final : public LogStore {
     const bool full = !parts_.empty() && parts_.back().size >= kFileSize;
     const bool unused = !parts_.empty() && parts_.back().size == 0 && parts_.back().first != next;
     if (parts_.empty() || full || unused) {
-      if (end_ && full) (void)end_->truncate(parts_.back().size);  // gives back what was taken ahead
       end_.reset();
       if (unused) {
         if (Status status = files_.remove(path(parts_.back())); !status.ok()) return status;
@@ -407,8 +407,10 @@ class FileLog final : public LogStore {
     const std::uint64_t before = parts_.back().size;
     const std::uint64_t wanted = before + buffer_.size();
     if (wanted > end_->size()) {
-      Status status = end_->preallocate((wanted / kPortion + 1) * kPortion);
-      if (!status.ok()) status = end_->preallocate(wanted);
+      using Zeros = env::File::Zeros;
+      const std::uint64_t size = wanted < kFileSize ? (wanted / kPortion + 1) * kPortion : wanted;
+      Status status = end_->preallocate(size, buffer_.size() < kPortion ? Zeros::kWritten : Zeros::kPromised);
+      if (!status.ok()) status = end_->preallocate(wanted, Zeros::kPromised);
       if (!status.ok()) return status;
     }
     Status written = end_->overwrite(before, buffer_);

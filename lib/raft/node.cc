@@ -18,6 +18,8 @@ constexpr std::size_t kReserveBytes = std::size_t{1} << 20;
 constexpr std::size_t kStepBytes = std::size_t{1} << 20;
 constexpr std::size_t kEntryCost = 1024;
 constexpr Duration kMemoryPause = std::chrono::milliseconds(50);
+/// From the beginning of one snapshot to that of the next: what is applied in such a time is soon replayed.
+constexpr Duration kSnapshotSpacing = std::chrono::milliseconds(250);
 constexpr Duration kSnapshotPause = std::chrono::minutes(1);
 constexpr Duration kWatchInterval = std::chrono::milliseconds(100);
 /// How often somebody new must have had the whole log, as it was then, to be taken for somebody who keeps up.
@@ -359,11 +361,15 @@ Status Node::make_room(const Write& write) {
                   : env_.files().remove(path(kReserve));
 }
 
-/// Blocking: writes a small file, if it is not there.
+/// Blocking: makes a small file, if it is not there. One that a crash has cut short is made up.
 void Node::keep_reserve() {
-  env::Files& files = env_.files();
-  if (!files.open(path(kReserve), env::Files::Access::kRead).ok())
-    (void)files.replace(path(kReserve), std::string(kReserveBytes, '\0'));
+  const auto opened = env_.files().open(path(kReserve), env::Files::Access::kWrite);
+  if (!opened.ok()) return;
+  env::File& file = **opened;
+  Status status = file.preallocate(kReserveBytes, env::File::Zeros::kPromised);
+  if (status.ok() && file.size() < kReserveBytes)
+    status = file.append(std::string(kReserveBytes - file.size(), '\0'));
+  if (!status.ok()) (void)env_.files().remove(path(kReserve));
 }
 
 void Node::land(Job& job) {
@@ -636,6 +642,8 @@ void Node::take_snapshot() {
   const SnapshotMark mark = core_->log().mark(applied_);
   auto taken = std::make_shared<Taken>(Taken{consumer_.snapshot()});
   if (!taken->write) return;
+  no_snapshot_before_ = now() + kSnapshotSpacing;
+  later_.run_after(kSnapshotSpacing, [this] { settle_soon(); });
   auto work = [this, taken, mark, wall = env_.clock().wall()] {
     const auto counted = [&](const StateSink& sink) {
       return taken->write([&](std::string_view piece) {

@@ -102,7 +102,8 @@ struct NodeOptions {
   std::shared_ptr<SnapshotStore> snapshots{};  ///< null: files in `directory`
   /// Bytes a second at which a state goes to a server of our own kind; 0: as fast as it can.
   std::uint64_t snapshot_rate = std::uint64_t{64} << 20;
-  /// So many bytes of entries make a snapshot, or half as many as the last one's state had if that is more.
+  /// So many bytes of entries make a snapshot, or half as many as the last one's state had if that is more;
+  /// four a second at most.
   std::uint64_t snapshot_bytes = std::uint64_t{8} << 20;
   Duration timeout = std::chrono::seconds(30);  ///< for whoever names none
   /// Told once why this server takes no part any more: its disk, or a command that it cannot read.
@@ -287,7 +288,7 @@ class Node {
   std::uint64_t bytes_between_snapshots_ = 0;  ///< of entries that are kept for the older one
   std::uint64_t state_bytes_ = 0;              ///< of the last snapshot
   bool snapshotting_ = false;                  ///< snapshots are being written or read
-  Time no_snapshot_before_{};                  ///< after one that failed
+  Time no_snapshot_before_{};                  ///< after the last one
   std::atomic<bool> ending_ = false;           ///< a snapshot that is being written is of no use any more
 
   Time armed_ = kNever;

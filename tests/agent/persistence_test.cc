@@ -58,7 +58,15 @@ struct Machine {
     }
     return nullptr;
   }
-  std::size_t files(const std::string& directory) { return env.files().list("/data" + directory)->size(); }
+  std::size_t files(const std::string& directory) {
+    const auto names = env.files().list("/data" + directory);
+    return names.status().code() == Code::kNotFound ? 0 : names->size();
+  }
+  /// Puts a file there as somebody else might have.
+  Status plant(const std::string& path, std::string_view content) {
+    REQUIRE(env.files().make_directory(path.substr(0, path.rfind('/'))).ok());
+    return env.files().replace(path, content);
+  }
   bool logged(std::string_view text) const {
     for (const auto& line : env.log_lines()) {
       if (line.message.find(text) != std::string::npos) return true;
@@ -194,13 +202,11 @@ TEST_CASE("Sidecars come back, and still go with their parent", "[persistence]")
 TEST_CASE("A sidecar whose parent's removal was cut short goes at the start", "[persistence]") {
   Machine m;
   m.agent.reset();
-  REQUIRE(
-      m.env.files()
-          .replace("/data/services/s",
-                   R"({"Token":"","Service":{"Kind":"connect-proxy","ID":"web-sidecar-proxy",)"
-                   R"("Service":"web-sidecar-proxy","Port":21000,"Proxy":{"DestinationServiceName":"web"}},)"
-                   R"("Source":"remote","LocallyRegisteredAsSidecar":true})")
-          .ok());
+  REQUIRE(m.plant("/data/services/s",
+                  R"({"Token":"","Service":{"Kind":"connect-proxy","ID":"web-sidecar-proxy",)"
+                  R"("Service":"web-sidecar-proxy","Port":21000,"Proxy":{"DestinationServiceName":"web"}},)"
+                  R"("Source":"remote","LocallyRegisteredAsSidecar":true})")
+              .ok());
   m.restart();
   CHECK(m.services().empty());
 }
@@ -211,9 +217,9 @@ TEST_CASE("Files that make no sense are put aside and reported", "[persistence]"
   m.agent.reset();
   for (const char* text : {"", "{", "[]", "{}", R"({"Service":{"ID":"x"}})", R"({"Service":{"Port":"x"}})"}) {
     CAPTURE(text);
-    REQUIRE(m.env.files().replace("/data/services/bad", text).ok());
-    REQUIRE(m.env.files().replace("/data/checks/bad", text).ok());
-    REQUIRE(m.env.files().replace("/data/checks/state/bad", text).ok());
+    REQUIRE(m.plant("/data/services/bad", text).ok());
+    REQUIRE(m.plant("/data/checks/bad", text).ok());
+    REQUIRE(m.plant("/data/checks/state/bad", text).ok());
     m.restart();
     CHECK(m.services().size() == 1);
     CHECK(*m.env.files().read("/data/services/bad.unreadable", 1000) == text);
@@ -227,20 +233,17 @@ TEST_CASE("Consul's own files are read", "[persistence]") {
   Machine m;
   m.agent.reset();
   REQUIRE(
-      m.env.files()
-          .replace(
-              "/data/services/s",
+      m.plant("/data/services/s",
               R"({"Token":"t","Service":{"ID":"web1","Service":"web","Tags":["a"],"Meta":null,"Port":80,)"
               R"("Weights":{"Passing":1,"Warning":1},"EnableTagOverride":false,"Proxy":{"Mode":""},)"
               R"("Connect":{},"EnterpriseMeta":{}},"Source":"remote","LocallyRegisteredAsSidecar":false})")
           .ok());
   REQUIRE(
-      m.env.files()
-          .replace(
-              "/data/checks/c",
-              R"({"Check":{"Node":"n","CheckID":"c","Name":"check","Status":"passing","ServiceID":"web1",)"
-              R"("Type":"tcp","Interval":"10s","Timeout":"0s","Definition":{}},"ChkType":{"CheckID":"c",)"
-              R"("TCP":"127.0.0.1:1","Interval":"10s","ScriptArgs":null,"Header":null},"Token":"","Source":"remote"})")
+      m.plant(
+           "/data/checks/c",
+           R"({"Check":{"Node":"n","CheckID":"c","Name":"check","Status":"passing","ServiceID":"web1",)"
+           R"("Type":"tcp","Interval":"10s","Timeout":"0s","Definition":{}},"ChkType":{"CheckID":"c",)"
+           R"("TCP":"127.0.0.1:1","Interval":"10s","ScriptArgs":null,"Header":null},"Token":"","Source":"remote"})")
           .ok());
   m.restart();
   REQUIRE(m.services().size() == 1);
@@ -397,7 +400,7 @@ TEST_CASE("Files that a crash left unfinished are removed", "[persistence]") {
   m.ok(m.agent->register_service(service_of("web", 1), {}));
   m.agent.reset();
   for (const char* path : {"/data/services/x.tmp", "/data/checks/x.tmp", "/data/checks/state/x.tmp"}) {
-    REQUIRE(m.env.files().replace(path, "{").ok());
+    REQUIRE(m.plant(path, "{").ok());
   }
   m.start();
   CHECK(m.services().size() == 1);
@@ -410,7 +413,7 @@ TEST_CASE("A file that is too large is put aside, one that cannot be read now st
   Machine m;
   m.ok(m.agent->register_service(service_of("web", 1), {}));
   m.agent.reset();
-  REQUIRE(m.env.files().replace("/data/services/huge", std::string(5U << 20, ' ')).ok());
+  REQUIRE(m.plant("/data/services/huge", std::string(5U << 20, ' ')).ok());
   env::FileFaults faults;
   faults.fail_read = 1;
   m.env.sim_files().set_faults(faults);

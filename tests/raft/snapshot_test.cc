@@ -62,7 +62,7 @@ TEST_CASE("only a large state gives way to others, and none in haste", "[raft][s
     Status sync() override { return {}; }
     void give_way() override { ++rests; }
     Status truncate(std::uint64_t) override { return {}; }
-    Status preallocate(std::uint64_t) override { return {}; }
+    Status preallocate(std::uint64_t, Zeros) override { return {}; }
     Result<std::size_t> read(std::uint64_t, std::span<char>) const override { return std::size_t{0}; }
     std::uint64_t size() const noexcept override { return 0; }
     int rests = 0;

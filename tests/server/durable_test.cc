@@ -5,6 +5,7 @@
 #include <memory>
 #include <optional>
 #include <random>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -271,6 +272,25 @@ TEST_CASE("the log of a burst goes though nothing is written behind it", "[serve
   const std::string image = world.image();
   world.restart();
   CHECK(difference(world.image(), image) == "");
+}
+
+TEST_CASE("snapshots keep their distance, and one that was put off is made up for", "[server][durable]") {
+  DurableWorld world(5, 1000);
+  REQUIRE(world.start().ok());
+  world.simulation.run_for(1s);
+  std::set<std::string> seen;
+  const Duration begin = world.simulation.now();
+  Index last = 0;
+  while (world.simulation.now() - begin < 1s) {
+    last = world.put("k", std::string(20'000, 'v'))->index;
+    world.simulation.run_for(10ms);
+    for (const std::string& name : world.files("snapshots"))
+      if (name.ends_with(".tgz")) seen.insert(name);
+  }
+  CHECK(seen.size() >= 3);
+  CHECK(seen.size() <= 6);
+  world.simulation.run_for(1s);
+  CHECK(std::stoull(world.files("snapshots").back()) >= last);
 }
 
 TEST_CASE("a full disk refuses changes with a clear word until it has space", "[server][durable]") {
