@@ -162,7 +162,7 @@ class Connection final : public Outgoing {
 
   /// A long text is worth a wake-up of its own, and should not wait for others.
   bool is_short() const {
-    constexpr std::size_t kShort = 4096;
+    constexpr std::size_t kShort = 8192;
     std::size_t size = 0;
     for (std::size_t i = 0; i < piece_count_; ++i) size += pieces_[i].size();
     return size <= kShort;

@@ -146,6 +146,15 @@ bool may_end_sessions(const model::Command& command) {
   return std::holds_alternative<model::DeregisterCommand>(command);
 }
 
+/// Only where the log holds every field as it is (tests/fuzz/txn_body_fuzz.cc), and decoding is worth saving:
+/// it is an eighth of a transaction on keys.
+ReplicatedLog::Decoded keep_decoded(model::Command&& command) {
+  const auto is_on_key = [](const auto& kind) { return std::holds_alternative<model::KvOperation>(kind); };
+  const auto* txn = std::get_if<model::TxnCommand>(&command);
+  if (txn == nullptr || !std::ranges::all_of(txn->operations, is_on_key)) return nullptr;
+  return std::make_unique<model::Command>(std::move(command));
+}
+
 template <class Command>
 Status check(Command& command) {
   if constexpr (requires { model::validate(command); }) {
@@ -266,8 +275,10 @@ void Server::lead(bool leads) {
 
 /// What cannot be read is never skipped: the state would differ from the others'. Reads that need no leader
 /// go on.
-Result<model::CommandResult> Server::apply_entry(Index index, std::string_view entry) {
+Result<model::CommandResult> Server::apply_entry(Index index, std::string_view entry,
+                                                 ReplicatedLog::Decoded decoded) {
   if (!unreadable_.ok()) return unreadable_;
+  if (decoded) return machine_.apply(index, std::move(*decoded));
   constexpr char kResourceOperation = 42;
   if (entry.starts_with(kResourceOperation)) {
     env_.log().write(Level::kWarn, "server",
@@ -350,8 +361,10 @@ Async<model::Outcome> Server::apply_here(model::Command&& command, const Call& c
     ++refused_for_memory_;
     return Status(Code::kResourceExhausted, "there is no memory for such a large change");
   }
-  Async<model::Outcome> proposal = log_->propose(std::move(entry), call.timeout);
-  if (!proposal.ready() && may_end_sessions(command)) leader_->note_ending();
+  const bool ends_sessions = may_end_sessions(command);
+  Async<model::Outcome> proposal =
+      log_->propose(std::move(entry), call.timeout, keep_decoded(std::move(command)));
+  if (!proposal.ready() && ends_sessions) leader_->note_ending();
   return proposal;
 }
 

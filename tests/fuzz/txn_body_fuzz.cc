@@ -31,6 +31,17 @@ void check_log(const model::TxnCommand& command) {
   const auto back = model::decode_command(logged);
   require(back.ok());
   require(model::encode(*back) == logged);
+  // A leader applies operations on keys as he has them, the others as they read them.
+  const model::TxnOperations& read = std::get<model::TxnCommand>(*back).operations;
+  require(read.size() == command.operations.size());
+  for (std::size_t at = 0; at < read.size(); ++at) {
+    if (const auto* had = std::get_if<model::KvOperation>(&command.operations[at])) {
+      const auto& [verb, key, value, flags, index, session, unknown_verb] =
+          std::get<model::KvOperation>(read[at]);
+      require(verb == had->verb && key == had->key && value == had->value && flags == had->flags &&
+              index == had->index && session == had->session && unknown_verb == had->unknown_verb);
+    }
+  }
 }
 
 void check_shown(const model::TxnResults& results) {
@@ -46,8 +57,13 @@ void check_shown(const model::TxnResults& results) {
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   const std::string_view input(reinterpret_cast<const char*>(data), size);
-  const auto operations = http::v1::read_operations(input, {.max_operations = 16, .max_value_size = 256});
+  constexpr http::v1::TxnLimits kLimits{.max_operations = 16, .max_value_size = 256};
+  const auto operations = http::v1::read_operations(input, kLimits);
   if (!operations.ok()) return 0;
+  // What follows a value is not looked at, but keeps it from being read as a usual one.
+  const auto generally = http::v1::read_operations(std::string(input) + " x", kLimits);
+  require(generally.ok() &&
+          model::encode(model::TxnCommand{*generally}) == model::encode(model::TxnCommand{*operations}));
   require(operations->size() <= 16);
   const model::ReadTxn read{*operations};
   model::TxnCommand command{*operations};

@@ -5,6 +5,7 @@
 
 #include <catch2/catch.hpp>
 
+#include "lib/http/v1/bodies.h"
 #include "tests/http/fakes.h"
 
 using namespace discovery;
@@ -229,4 +230,26 @@ TEST_CASE("a long transaction is rendered by a worker") {
   CHECK(kept->body().ends_with(kReadMeta));
   world.env.workers_busy = true;
   CHECK(world.put("/v1/txn", R"([{"KV":{"Verb":"get-tree","Key":"a"}}])")->status() == 200);
+}
+
+TEST_CASE("usual transactions are read as all others, and so is each that differs by a byte") {
+  const std::string usual =
+      R"([{"KV":{"Verb":"cas","Key":"a","Value":"YWJjZA==","Flags":18446744073709551615,"Index":10,"Session":"s"},)"
+      R"("Node":null,"Service":null,"Check":null}, {"KV": {"Verb": "get", "Value": null, "Flags": 0}}])";
+  const auto read = [](const std::string& body) {
+    const auto operations = http::v1::read_operations(body, {.max_operations = 2, .max_value_size = 4});
+    return operations.ok() ? model::encode(model::TxnCommand{*operations}) : std::string();
+  };
+  REQUIRE_FALSE(read(usual).empty());
+  std::size_t differing = 0;
+  for (std::size_t at = 0; at < usual.size(); ++at) {
+    for (const char byte : std::string_view("\0\n\x1f \"\\,:{}[]=-.09eAk\x7f\xc3", 22)) {
+      for (const std::size_t replaced : {0U, 1U}) {
+        const std::string body = std::string(usual).replace(at, replaced, 1, byte);
+        // What follows a value is not looked at, but keeps it from being read as a usual one.
+        differing += read(body) != read(body + " x") ? 1 : 0;
+      }
+    }
+  }
+  CHECK(differing == 0);
 }
