@@ -27,6 +27,8 @@ constexpr Duration kPingInterval = std::chrono::seconds(45);
 
 /// A query is asked again only if it has waited so long. What changes more often goes at its caller's pace.
 constexpr Duration kCalm = std::chrono::milliseconds(100);
+/// And only if its arguments, which are kept meanwhile and count in no ledger, are no longer than this.
+constexpr std::size_t kMostRepeated = 4096;
 
 constexpr char kNoReply = '\x80';  // an empty map
 
@@ -141,7 +143,7 @@ class Service::Caller : public std::enable_shared_from_this<Caller> {
       read.call.stop = stop_.get_token();
       if (again_ != 0) read.min_index = again_;
     }
-    if (head_.repeats && read.min_index > 0) {
+    if (head_.repeats && read.min_index > 0 && arguments.size() <= kMostRepeated) {
       if (again_ == 0) arguments_ = arguments;
       again_ = read.min_index;
       asked_ = service_.env_.clock().monotonic();

@@ -265,7 +265,11 @@ void SharedWaits::land(const std::shared_ptr<Flight>& flight, const Result<model
       answered.push_back(std::move(waiters_.extract(number).mapped().done));
     }
   }
-  if (goes_on) answer.ok() && !answered.empty() ? go_on(flight, answer->meta.index) : abandon(*flight);
+  if (goes_on && answer.ok() && !answered.empty()) {
+    go_on(flight, answer->meta.index);
+  } else if (goes_on) {
+    abandon(*flight);
+  }
   for (auto& done : answered) done(answer);  // may end all of this
 }
 

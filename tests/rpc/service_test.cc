@@ -173,11 +173,9 @@ TEST_CASE("A blocking query is answered by its change, and ends with its caller"
 
 /// Asks for a key again and again, as most callers of blocking queries do.
 struct Loop : Calls {
-  void ask_beyond(Duration wait = 1min, Consistency consistency = Consistency::kDefault) {
-    model::Read read;
+  void ask_beyond(Duration wait = 1min, model::Read read = {}) {
     read.min_index = index;
     read.wait = wait;
-    read.consistency = consistency;
     client->query(model::GetKey{"k"}, read).then([this](const Result<model::Answer>& answer) {
       REQUIRE(answer.ok());
       index = answer->meta.index;
@@ -253,9 +251,12 @@ TEST_CASE("A server asks again for who is about to, and for a short while only",
   }
 }
 
-TEST_CASE("A consistent query is never asked ahead", "[rpc][sharing]") {
+TEST_CASE("A consistent query is never asked ahead, nor a very long one", "[rpc][sharing]") {
   Loop loop;
-  loop.ask_beyond(1min, Consistency::kConsistent);
+  model::Read read;
+  SECTION("consistent") { read.consistency = Consistency::kConsistent; }
+  SECTION("long") { read.call.token.assign(5000, 't'); }
+  loop.ask_beyond(1min, read);
   loop.change();
   CHECK(loop.answers == 1);
   CHECK(loop.parked() == 0);
