@@ -133,7 +133,7 @@ def on_full_disk(folder, data, mounted):
         services = world.agent.get("/v1/agent/services")
         require(set(services) == promised, f"the agent has {sorted(services)}")
         require(services["early0"]["Port"] == 80, "what was refused has changed something")
-        status, body = world.ask("PUT", "/v1/kv/a", b"x" * 200_000)
+        status, body = world.ask("PUT", "/v1/kv/a", b"x" * 300_000)  # more than the log has taken ahead
         require(status == 500 and b"nothing was changed" in body, f"a key on a full disk: {status} {body!r}")
         require(world.ask("GET", "/v1/catalog/services")[0] == 200, "what needs no disk is served")
         give_room_back()
