@@ -98,6 +98,7 @@ void describe_verb(Archive& archive, std::string_view name, KvOperation& operati
   std::string text;
   archive.field(name, text);
   operation.verb = parse_verb(text);
+  operation.unknown_verb.clear();  // of an earlier member of that name
   if (operation.verb == Verb::kUnknown) operation.unknown_verb = std::move(text);
 }
 

@@ -48,11 +48,11 @@ class SharedWaits {
  public:
   /// `goes_on`: the same is asked again beyond the answer's index, and this will be called once more.
   using Answered = UniqueFunction<void(Result<model::Answer> answer, bool goes_on)>;
-  using Ask = std::function<void(model::Query query, model::Read read, Answered answered)>;
+  using Wait = std::function<void(model::Query query, model::Read read, Answered answered)>;
   /// So long a call goes on for nobody.
   static constexpr Duration kLinger = std::chrono::seconds(5);
 
-  SharedWaits(env::Env& env, Ask ask) : env_(env), ask_(std::move(ask)) {}
+  SharedWaits(env::Env& env, Wait ask) : env_(env), ask_(std::move(ask)) {}
   /// REQUIRES: `read` has an index and a wait.
   void wait(const model::Query& query, const model::Read& read, Async<model::Answer>::Callback done);
 
@@ -82,7 +82,7 @@ class SharedWaits {
   void close(const Flight& flight);
 
   env::Env& env_;
-  const Ask ask_;
+  const Wait ask_;
   std::uint64_t last_number_ = 0;
   std::map<std::uint64_t, Waiter> waiters_;
   std::map<std::string, std::shared_ptr<Flight>> open_;  ///< that others may join

@@ -142,8 +142,6 @@ struct KvBody {
 template <class Archive>
 void describe(Archive& archive, KvBody& body) {
   model::describe_verb(archive, "Verb", body.operation);
-  if (body.operation.verb != model::Verb::kUnknown)
-    body.operation.unknown_verb.clear();  // of an earlier "Verb"
   archive.field("Key", body.operation.key);
   std::string value;
   archive.bytes("Value", value);
