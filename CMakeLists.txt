@@ -61,19 +61,21 @@ set(lean_sources "")
 set(lean_beginnings
     "(api|auth|client|hcl|http2|http/live|mesh|node|remote|tls)/"
     "acl/rules"
-    "agent/(anti_entropy|config|definition_store|guarded_agent|local_checks|local_sync|node_events|sidecar)"
+    "agent/(anti_entropy|config|definition_store|guarded_agent|local_agent|local_checks|local_sync|node_events|sidecar)"
+    "base/(go_format|process)"
     "filter/expression"
     "gossip/"
     "health/"
     "dns/(forwarder|tcp_server)"
     "env/(asio_process|env|log_tap|posix)"
     "metrics/"
-    "http/(feeds|site|v1/(acl|agent|connect|debug|intentions|mesh|operator|peering|query|ui))"
+    "http1/client"
+    "http/(feeds|request_log|site|v1/(acl|agent|connect|debug|intentions|mesh|operator|peering|query|ui))"
     "model/(acl|api_gateway|authority|config|discovery_chain|event|gateway|intention)"
     "model/(local_agent|peering|prepared_query|session|shape|topology)"
-    "raft/(host_parts|leveldb_log|router|snapshot)"
+    "raft/(host_parts|leveldb_log|router|snapshot|tcp_transport)"
     "rpc/([a-z_]*method|enrolment|grpc|port|sharing|snapshots)"
-    "server/(access_control|autopilot|decisions|leader|logins|replication|upkeep)"
+    "server/(access_control|autopilot|decisions|leader|logins|replication|request_limits|upkeep)"
     "state/(acl|cluster|config|gateways|mesh_reads|prepared_queries)")
 foreach(beginning IN LISTS lean_beginnings)
   set(matching ${library_sources})

@@ -45,8 +45,8 @@ endif()
 # the linker's command line, so that those are not needed.
 if(DISCOVERY_STATIC_RUNTIME AND CMAKE_BUILD_TYPE STREQUAL "Release" AND NOT DISCOVERY_SANITIZE AND NOT DISCOVERY_COVERAGE)
   set(static_runtime "")
-  foreach(library leveldb snappy re2 absl_hash absl_city absl_low_level_hash absl_raw_hash_set absl_strings absl_strings_internal
-                  absl_int128 absl_raw_logging_internal absl_throw_delegate)
+  foreach(library deflate leveldb snappy re2 absl_hash absl_city absl_low_level_hash absl_raw_hash_set absl_strings
+                  absl_strings_internal absl_int128 absl_raw_logging_internal absl_throw_delegate)
     find_library(DISCOVERY_STATIC_${library} "lib${library}.a")
     mark_as_advanced(DISCOVERY_STATIC_${library})
     list(APPEND static_runtime "${DISCOVERY_STATIC_${library}}")

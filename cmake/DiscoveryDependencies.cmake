@@ -6,6 +6,7 @@ find_package(OpenSSL 3.0 REQUIRED) # its headers; tests link it, the library loa
 find_package(ZLIB REQUIRED)
 find_package(absl REQUIRED)
 find_package(LevelDB REQUIRED)
+find_package(Libdeflate REQUIRED)
 find_package(RE2 REQUIRED)
 
 # Header-only, or loaded when it is needed (nghttp2, lib/http2/nghttp2.h; Nettle, lib/tls/aes_gcm.cc): they lie in the compiler's own search path, so it is
@@ -38,6 +39,7 @@ set(DISCOVERY_DEPENDENCIES
     absl::synchronization
     absl::time
     LevelDB::LevelDB
+    Libdeflate::Libdeflate
     RE2::RE2
     ZLIB::ZLIB
     ${CMAKE_DL_LIBS}

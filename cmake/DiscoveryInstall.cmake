@@ -58,7 +58,8 @@ install(
 if(NOT DISCOVERY_SHARED)
   # A static library leaves its own dependencies to whoever links it.
   install(
-    FILES "${PROJECT_SOURCE_DIR}/cmake/FindLevelDB.cmake" "${PROJECT_SOURCE_DIR}/cmake/FindRE2.cmake"
+    FILES "${PROJECT_SOURCE_DIR}/cmake/FindLevelDB.cmake" "${PROJECT_SOURCE_DIR}/cmake/FindLibdeflate.cmake"
+          "${PROJECT_SOURCE_DIR}/cmake/FindRE2.cmake"
     DESTINATION "${package_dir}"
     COMPONENT dev)
 endif()
@@ -69,7 +70,7 @@ if(DISCOVERY_SHARED)
   set(pc_libs "")
   set(pc_cflags "")
 else()
-  set(pc_requires re2 zlib)
+  set(pc_requires libdeflate re2 zlib)
   foreach(dependency ${DISCOVERY_DEPENDENCIES})
     if(dependency MATCHES "^absl::(.+)$")
       list(APPEND pc_requires "absl_${CMAKE_MATCH_1}")

@@ -1,5 +1,12 @@
 #include "lib/base/digest.h"
 
+#include <libdeflate.h>
+
+#if defined(__x86_64__)
+#include <cpuid.h>
+#include <immintrin.h>
+#endif
+
 #include <algorithm>
 #include <array>
 #include <bit>
@@ -72,6 +79,55 @@ constexpr W first_bits(std::uint64_t constant) {
   return static_cast<W>(constant >> (64 - CHAR_BIT * sizeof(W)));
 }
 
+#if defined(__x86_64__)
+
+bool has_sha_instructions() {
+  static const bool has = [] {
+    unsigned eax = 0, ebx = 0, ecx = 0, edx = 0;
+    return __get_cpuid_count(7, 0, &eax, &ebx, &ecx, &edx) != 0 && (ebx & bit_SHA) != 0;
+  }();
+  return has;
+}
+
+constexpr auto kShortConstants = [] {
+  std::array<std::uint32_t, Rules<std::uint32_t>::kRounds> constants{};
+  for (std::size_t t = 0; t < constants.size(); ++t)
+    constants[t] = first_bits<std::uint32_t>(kRoundConstants[t]);
+  return constants;
+}();
+
+/// A block of SHA-256 by the processor's own instructions, five times as fast. They take the working
+/// variables as (a, b, e, f) and (c, d, g, h), the first of each in the highest lane.
+[[gnu::target("sha,ssse3")]] void take_by_instructions(std::array<std::uint32_t, 8>& hash,
+                                                       const char* block) {
+  const auto lane = [&hash](std::size_t at) { return static_cast<int>(hash[at]); };
+  const auto load = [](const void* from) { return _mm_loadu_si128(static_cast<const __m128i*>(from)); };
+  const __m128i big_endian = _mm_set_epi8(12, 13, 14, 15, 8, 9, 10, 11, 4, 5, 6, 7, 0, 1, 2, 3);
+  __m128i abef = _mm_set_epi32(lane(0), lane(1), lane(4), lane(5));
+  __m128i cdgh = _mm_set_epi32(lane(2), lane(3), lane(6), lane(7));
+  // Sixteen words of the schedule, the oldest first.
+  __m128i w0 = _mm_shuffle_epi8(load(block), big_endian);
+  __m128i w1 = _mm_shuffle_epi8(load(block + 16), big_endian);
+  __m128i w2 = _mm_shuffle_epi8(load(block + 32), big_endian);
+  __m128i w3 = _mm_shuffle_epi8(load(block + 48), big_endian);
+  for (std::size_t t = 0; t < kShortConstants.size(); t += 4) {
+    const __m128i input = _mm_add_epi32(w0, load(&kShortConstants[t]));
+    cdgh = _mm_sha256rnds2_epu32(cdgh, abef, input);
+    abef = _mm_sha256rnds2_epu32(abef, cdgh, _mm_unpackhi_epi64(input, input));
+    const __m128i partial = _mm_add_epi32(_mm_sha256msg1_epu32(w0, w1), _mm_alignr_epi8(w3, w2, 4));
+    w0 = w1;
+    w1 = w2;
+    w2 = w3;
+    w3 = _mm_sha256msg2_epu32(partial, w3);
+  }
+  const auto [f, e, b, a] = std::bit_cast<std::array<std::uint32_t, 4>>(abef);
+  const auto [h, g, d, c] = std::bit_cast<std::array<std::uint32_t, 4>>(cdgh);
+  hash = {hash[0] + a, hash[1] + b, hash[2] + c, hash[3] + d,
+          hash[4] + e, hash[5] + f, hash[6] + g, hash[7] + h};
+}
+
+#endif
+
 /// SHA-2 of words of 32 or 64 bits, with the names of FIPS 180-4, section 6.
 template <class W>
 class Sha2 {
@@ -110,6 +166,11 @@ class Sha2 {
 
  private:
   void take(std::string_view block) {
+#if defined(__x86_64__)
+    if constexpr (sizeof(W) == sizeof(std::uint32_t)) {
+      if (has_sha_instructions()) return take_by_instructions(hash_, block.data());
+    }
+#endif
     std::array<W, Rules<W>::kRounds + 16> w;  // NOLINT(cppcoreguidelines-pro-type-member-init)
     std::memcpy(w.data(), block.data(), kBlock);
     for (std::size_t t = 0; t < 16; ++t) w[t] = from_big_endian(w[t]);
@@ -157,6 +218,10 @@ std::string hex_of(std::string_view text) {
 }
 
 }  // namespace
+
+std::uint32_t crc32(std::string_view bytes, std::uint32_t before) noexcept {
+  return bytes.empty() ? before : ::libdeflate_crc32(before, bytes.data(), bytes.size());
+}
 
 std::string sha256_hex(std::string_view text) { return hex_of<std::uint32_t>(text); }
 

@@ -1,14 +1,18 @@
 #pragma once
 
 /// \file
-/// SHA-2 (FIPS 180-4) for names of files, ids and checksums. It is written out here rather than taken from
-/// OpenSSL, which is loaded for TLS only: an agent that keeps files would hold three megabytes more of it.
+/// Digests for names of files, ids and checksums. SHA-2 (FIPS 180-4) is written out here rather than taken
+/// from OpenSSL, which is loaded for TLS only: an agent that keeps files would hold three megabytes more.
 
+#include <cstdint>
 #include <memory>
 #include <string>
 #include <string_view>
 
 namespace discovery::base {
+
+/// CRC-32 as of gzip (RFC 1952), of bytes that follow others whose sum is `before`. Pure and thread-safe.
+std::uint32_t crc32(std::string_view bytes, std::uint32_t before = 0) noexcept;
 
 /// The SHA-256 digest of `text` as 64 hexadecimal digits. Pure and thread-safe.
 std::string sha256_hex(std::string_view text);

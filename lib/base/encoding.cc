@@ -1,11 +1,18 @@
 #include "lib/base/encoding.h"
 
+#include <libdeflate.h>
+#include <zlib.h>
+
 #include <algorithm>
 #include <array>
 #include <bit>
 #include <cstddef>
 #include <cstdint>
 #include <cstring>
+#include <limits>
+#include <memory>
+
+#include "lib/base/digest.h"
 
 namespace discovery::base {
 namespace {
@@ -214,6 +221,56 @@ std::string percent_decode(std::string_view text) {
     }
   }
   return decoded;
+}
+
+// --- gzip --------------------------------------------------------------------------------------------------
+
+std::string gzip(std::string_view bytes, Packing packing) {
+  const std::unique_ptr<libdeflate_compressor, void (*)(libdeflate_compressor*)> compressor(
+      ::libdeflate_alloc_compressor(packing == Packing::kStored ? 0 : 1), ::libdeflate_free_compressor);
+  if (!compressor) return {};
+  std::string out(::libdeflate_gzip_compress_bound(compressor.get(), bytes.size()), '\0');
+  out.resize(
+      ::libdeflate_gzip_compress(compressor.get(), bytes.data(), bytes.size(), out.data(), out.size()));
+  return out;
+}
+
+/// By zlib: libdeflate has to know beforehand how much comes out.
+Status gunzip(std::string_view packed, const std::function<Status(std::string_view)>& take) {
+  constexpr int kGzipFormat = 16 + MAX_WBITS;
+  constexpr std::size_t kPiece = std::size_t{128} << 10;
+  z_stream stream{};
+  if (::inflateInit2(&stream, kGzipFormat) != Z_OK)
+    return {Code::kResourceExhausted, "there is no memory for unpacking"};
+  const std::unique_ptr<z_stream, int (*)(z_stream*)> ended_at_last(&stream, ::inflateEnd);
+  ::inflateValidate(&stream, 0);  // its sums take as long as all else; they are made here
+  const auto damaged = [](const char* why) { return Status(Code::kDataLoss, why); };
+  struct Trailer {
+    std::uint32_t sum = 0, size = 0;
+  } seen;
+  static_assert(std::endian::native == std::endian::little);
+  std::string out(kPiece, '\0');
+  while (true) {
+    const auto offered =
+        static_cast<uInt>(std::min<std::size_t>(packed.size(), std::numeric_limits<uInt>::max()));
+    stream.next_in = reinterpret_cast<Bytef*>(const_cast<char*>(packed.data()));  // zlib only reads it
+    stream.avail_in = offered;
+    stream.next_out = reinterpret_cast<Bytef*>(out.data());
+    stream.avail_out = kPiece;
+    const int result = ::inflate(&stream, Z_NO_FLUSH);
+    if (result != Z_OK && result != Z_STREAM_END)
+      return damaged(result == Z_BUF_ERROR ? "unexpected EOF" : "gzip: invalid checksum");
+    packed.remove_prefix(offered - stream.avail_in);
+    const std::string_view piece(out.data(), kPiece - stream.avail_out);
+    seen = {crc32(piece, seen.sum), seen.size + static_cast<std::uint32_t>(piece.size())};
+    if (result == Z_STREAM_END && std::memcmp(packed.data() - sizeof seen, &seen, sizeof seen) != 0)
+      return damaged("gzip: invalid checksum");
+    if (Status status = take(piece); !status.ok()) return status;
+    if (result != Z_STREAM_END) continue;
+    if (packed.empty()) return {};
+    ::inflateReset(&stream);
+    seen = {};
+  }
 }
 
 // --- UUIDs -------------------------------------------------------------------------------------------------

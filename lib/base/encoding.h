@@ -1,12 +1,13 @@
 #pragma once
 
 /// \file
-/// Bytes as text: base64 with padding and the standard alphabet (RFC 4648, section 4), as Go's
-/// base64.StdEncoding, and the percent-encoding of URLs.
+/// Bytes in other forms: base64 with padding and the standard alphabet (RFC 4648, section 4), as Go's
+/// base64.StdEncoding, the percent-encoding of URLs, and gzip.
 
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <string>
 #include <string_view>
 
@@ -36,6 +37,18 @@ std::string percent_encode(std::string_view text, std::string_view also_plain = 
 
 /// The other way round; escapes that are none stay as they are. Pure and thread-safe.
 std::string percent_decode(std::string_view text);
+
+// --- gzip --------------------------------------------------------------------------------------------------
+
+enum class Packing : bool { kStored, kCompressed };
+
+/// `bytes` as one member of gzip's format (RFC 1952), compressed at the fastest level. Members may follow
+/// each other. Empty if there is no memory for the compressor. Pure and thread-safe.
+std::string gzip(std::string_view bytes, Packing packing = Packing::kCompressed);
+
+/// Gives what all members of `packed` hold to `take`, piece by piece, and before their sums are known to be
+/// right. Errors: those of `take`; kDataLoss with Go's text; kResourceExhausted. Pure and thread-safe.
+Status gunzip(std::string_view packed, const std::function<Status(std::string_view)>& take);
 
 // --- UUIDs -------------------------------------------------------------------------------------------------
 

@@ -1,10 +1,10 @@
 #include "lib/gossip/envelope.h"
 
-#include <zlib.h>
-
 #include <algorithm>
 #include <array>
 #include <cstring>
+
+#include "lib/base/digest.h"
 
 namespace discovery::gossip {
 namespace {
@@ -22,11 +22,6 @@ constexpr std::size_t kWorthCompressing = 96;
 constexpr std::size_t kMaxNodeState = 4096;
 
 char type(MessageType message) { return static_cast<char>(message); }
-
-std::uint32_t checksum(std::string_view bytes) {
-  return static_cast<std::uint32_t>(
-      ::crc32(0, reinterpret_cast<const Bytef*>(bytes.data()), static_cast<uInt>(bytes.size())));
-}
 
 void append_number(std::string& out, std::uint32_t number) {
   for (int shift = 24; shift >= 0; shift -= 8) out += static_cast<char>(number >> shift & 0xFF);
@@ -105,7 +100,7 @@ std::string Envelope::seal_packet(std::string_view message, bool with_checksum) 
   std::string checked;
   if (with_checksum) {
     checked += type(MessageType::kHasCrc);
-    append_number(checked, checksum(message));
+    append_number(checked, base::crc32(message));
     checked += message;
     message = checked;
   }
@@ -131,7 +126,7 @@ std::optional<std::string_view> Envelope::open_packet(std::string_view packet) {
   if (packet.size() >= kChecksumHeader && packet.front() == type(MessageType::kHasCrc)) {
     const std::uint32_t expected = read_number(packet.substr(1));
     packet.remove_prefix(kChecksumHeader);
-    if (checksum(packet) != expected) return std::nullopt;
+    if (base::crc32(packet) != expected) return std::nullopt;
   }
   if (packet.empty()) return std::nullopt;
   if (packet.front() != type(MessageType::kCompress)) return packet;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <chrono>
 
+#include "lib/base/encoding.h"
 #include "lib/base/strings.h"
 #include "lib/http/rendering.h"
 #include "lib/model/backend.h"
@@ -119,7 +120,7 @@ void Reply::send(http1::Response&& response) && {
     });
     return;
   }
-  if (std::string compressed = gzip(response.body.view()); !compressed.empty()) {
+  if (std::string compressed = base::gzip(response.body.view()); !compressed.empty()) {
     response.body = std::move(compressed);
     response.headers.add("Content-Encoding", "gzip");
   }

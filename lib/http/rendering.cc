@@ -1,7 +1,5 @@
 #include "lib/http/rendering.h"
 
-#include <zlib.h>
-
 #include <algorithm>
 #include <limits>
 #include <memory>
@@ -12,6 +10,7 @@
 #include <variant>
 #include <vector>
 
+#include "lib/base/encoding.h"
 #include "lib/base/go_format.h"
 #include "lib/base/strings.h"
 #include "lib/model/authority.h"
@@ -20,9 +19,6 @@
 
 namespace discovery::http {
 namespace {
-
-constexpr int kGzipFormat = 16 + MAX_WBITS;
-constexpr int kDefaultMemoryLevel = 8;
 
 /// The weight among the parameters of a coding; 1 where none is given, 0 where it cannot be read.
 double weight(std::string_view parameters) {
@@ -49,46 +45,6 @@ bool accepts_gzip(std::string_view accept_encoding) {
     return name_end == coding.size() || weight(coding.substr(name_end + 1)) > 0;
   }
   return false;
-}
-
-std::string gzip(std::string_view bytes) {
-  if (bytes.size() > std::numeric_limits<uInt>::max()) return {};
-  z_stream stream{};
-  if (deflateInit2(&stream, Z_BEST_SPEED, Z_DEFLATED, kGzipFormat, kDefaultMemoryLevel, Z_DEFAULT_STRATEGY) !=
-      Z_OK) {
-    return {};
-  }
-  const std::unique_ptr<z_stream, int (*)(z_stream*)> ended_at_last(&stream, deflateEnd);
-  std::string out(deflateBound(&stream, bytes.size()), '\0');
-  stream.next_in = reinterpret_cast<Bytef*>(const_cast<char*>(bytes.data()));  // zlib only reads it
-  stream.avail_in = static_cast<uInt>(bytes.size());
-  stream.next_out = reinterpret_cast<Bytef*>(out.data());
-  stream.avail_out = static_cast<uInt>(out.size());
-  const bool done =
-      out.size() <= std::numeric_limits<uInt>::max() && deflate(&stream, Z_FINISH) == Z_STREAM_END;
-  out.resize(done ? stream.total_out : 0);
-  return out;
-}
-
-std::string gunzip(std::string_view compressed) {
-  if (compressed.size() > std::numeric_limits<uInt>::max()) return {};
-  z_stream stream{};
-  if (inflateInit2(&stream, kGzipFormat) != Z_OK) return {};
-  const std::unique_ptr<z_stream, int (*)(z_stream*)> ended_at_last(&stream, inflateEnd);
-  stream.next_in = reinterpret_cast<Bytef*>(const_cast<char*>(compressed.data()));  // zlib only reads it
-  stream.avail_in = static_cast<uInt>(compressed.size());
-  std::string out;
-  constexpr std::size_t kPiece = 64U << 10;
-  int result = Z_OK;
-  while (result == Z_OK) {
-    const std::size_t size = out.size();
-    out.resize(size + kPiece);
-    stream.next_out = reinterpret_cast<Bytef*>(out.data() + size);
-    stream.avail_out = kPiece;
-    result = inflate(&stream, Z_NO_FLUSH);
-    out.resize(size + kPiece - stream.avail_out);
-  }
-  return result == Z_STREAM_END ? out : std::string();
 }
 
 // --- JSON size ---------------------------------------------------------------------------------------------
@@ -259,7 +215,7 @@ Rendered render_with_memory(const model::SharedAnswer& answer, const View& view,
   if (!view.shares_bytes) {
     std::string json = to_json(answer.value(), view, format);
     if (format.gzip && json.size() >= kMinGzipSize) {
-      if (std::string compressed = gzip(json); !compressed.empty())
+      if (std::string compressed = base::gzip(json); !compressed.empty())
         return {std::make_shared<const std::string>(std::move(compressed)), true};
     }
     return {std::make_shared<const std::string>(std::move(json)), false};
@@ -268,7 +224,7 @@ Rendered render_with_memory(const model::SharedAnswer& answer, const View& view,
                                   [&](const model::Value& value) { return to_json(value, view, format); });
   if (!format.gzip || bytes->size() < kMinGzipSize) return {bytes, false};
   const auto compressed =
-      answer.bytes(gzip_form(format), [&bytes](const model::Value&) { return gzip(*bytes); });
+      answer.bytes(gzip_form(format), [&bytes](const model::Value&) { return base::gzip(*bytes); });
   if (compressed->empty()) return {bytes, false};
   return {compressed, true};
 }
@@ -339,7 +295,7 @@ void Renderings::compress(http1::Body body, Compressed ready) {
   job->ready = std::move(ready);
   const auto work = [raw = job.get()] {
     try {
-      std::string smaller = gzip(raw->body.view());
+      std::string smaller = base::gzip(raw->body.view());
       if (smaller.empty()) return;
       raw->body = std::move(smaller);
       raw->compressed = true;

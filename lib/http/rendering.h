@@ -32,14 +32,6 @@ inline constexpr std::size_t kMinGzipSize = 1400;
 /// (RFC 9110, section 12.5.3). Pure and thread-safe.
 bool accepts_gzip(std::string_view accept_encoding);
 
-/// `bytes` in gzip's format (RFC 1952), at the fastest level; empty if there is no memory for it. Pure and
-/// thread-safe.
-std::string gzip(std::string_view bytes);
-
-/// The bytes that were compressed in gzip's format; empty if it is none, or there is no memory. For what is
-/// our own: nothing bounds its size. Pure and thread-safe.
-std::string gunzip(std::string_view compressed);
-
 // --- JSON size ---------------------------------------------------------------------------------------------
 // How long JSON will be, about, before it is written: who writes much does it off the loop.
 

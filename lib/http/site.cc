@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "lib/base/encoding.h"
 #include "lib/http/path.h"
 #include "lib/http/rendering.h"
 
@@ -40,6 +41,16 @@ std::string_view type_of(std::string_view name) {
 void replace(std::string& text, std::string_view mark, std::string_view with) {
   for (std::size_t at = 0; (at = text.find(mark, at)) != std::string::npos; at += with.size())
     text.replace(at, mark.size(), with);
+}
+
+/// Of our own files: nothing bounds its size. Empty if there is no memory.
+std::string unpacked(std::string_view packed) {
+  std::string bytes;
+  const Status status = base::gunzip(packed, [&bytes](std::string_view piece) {
+    bytes += piece;
+    return Status();
+  });
+  return status.ok() ? bytes : std::string();
 }
 
 }  // namespace
@@ -101,7 +112,7 @@ http1::Response Site::find(std::string_view name, bool takes_gzip) const {
   }
   response.headers.add("Cache-Control", "public, max-age=31536000, immutable");
   if (found->compressed && takes_gzip) response.headers.add("Content-Encoding", "gzip");
-  response.body = found->compressed && !takes_gzip ? gunzip(found->bytes) : std::string(found->bytes);
+  response.body = found->compressed && !takes_gzip ? unpacked(found->bytes) : std::string(found->bytes);
   return response;
 }
 

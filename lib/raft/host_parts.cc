@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "lib/base/digest.h"
 #include "lib/codec/msgpack.h"
 #include "lib/raft/log_store.h"
 #include "lib/raft/snapshot_transfer.h"
@@ -40,7 +41,7 @@ class HostLog final : public LogStore {
     for (const Entry& entry : entries) {
       const std::string body = pack_values(entry.index, entry.term, static_cast<std::uint8_t>(entry.type),
                                            entry.data, entry.extensions);
-      packed.push_back(pack_values(checksum(body)) + body);
+      packed.push_back(pack_values(base::crc32(body)) + body);
     }
     return entries.empty() ? Status() : write([&] { return store_->append(entries.front().index, packed); });
   }
@@ -52,7 +53,7 @@ class HostLog final : public LogStore {
       std::uint32_t sum = 0;
       std::uint8_t type = 0;
       Entry entry;
-      if (!take_values(bytes, sum) || sum != checksum(bytes) ||
+      if (!take_values(bytes, sum) || sum != base::crc32(bytes) ||
           !take_values(bytes, entry.index, entry.term, type, entry.data, entry.extensions) ||
           entry.index != index)
         return {Code::kDataLoss, "entry " + std::to_string(index) + " of " + kName + " is damaged"};

@@ -7,6 +7,7 @@
 #include <leveldb/db.h>
 #include <leveldb/write_batch.h>
 
+#include "lib/base/digest.h"
 #include "lib/env/posix.h"
 #include "lib/raft/log_store.h"
 
@@ -46,7 +47,7 @@ std::string value_of(const Entry& entry) {
   rest += entry.extensions;
   rest += entry.data;
   std::string value;
-  put_number(value, checksum(rest), 4);
+  put_number(value, base::crc32(rest), 4);
   return value.append(rest, kKeySize);
 }
 
@@ -110,7 +111,7 @@ class LevelDbLog final : public LogStore {
         return {Code::kDataLoss, "entry " + std::to_string(from) + " is not in the log in " + directory_};
       const std::string_view value(at->value().data(), at->value().size());
       if (value.size() < kValueHeader ||
-          get_number(value.substr(0, 4)) != checksum(key_of(from).append(value.substr(4))))
+          get_number(value.substr(0, 4)) != base::crc32(key_of(from).append(value.substr(4))))
         return {Code::kDataLoss,
                 "entry " + std::to_string(from) + " of the log in " + directory_ + " is damaged"};
       if (!take(entry_of(from, value))) return {};

@@ -14,6 +14,9 @@
 #include <utility>
 #include <vector>
 
+#include "lib/base/digest.h"
+#include "lib/base/process.h"
+
 namespace discovery::raft {
 namespace {
 
@@ -25,7 +28,7 @@ constexpr std::string_view kSumName = "checksum ";
 
 std::string sum_of(std::string_view text) {
   std::array<char, 9> digits{};
-  std::snprintf(digits.data(), digits.size(), "%08x", checksum(text));
+  std::snprintf(digits.data(), digits.size(), "%08x", base::crc32(text));
   return digits.data();
 }
 
@@ -121,14 +124,14 @@ std::string_view bytes_of(const Header& header) {
 
 void append_record(std::string& out, const Entry& entry, std::size_t place) {
   Header header;
-  header.data_sum = checksum(entry.data, checksum(entry.extensions));
+  header.data_sum = base::crc32(entry.data, base::crc32(entry.extensions));
   header.size = static_cast<std::uint32_t>(entry.extensions.size() + entry.data.size());
   header.place = static_cast<std::uint32_t>(place);
   header.index = entry.index;
   header.term = entry.term;
   header.type = static_cast<std::uint8_t>(entry.type);
   header.extensions = static_cast<std::uint32_t>(entry.extensions.size());
-  header.header_sum = checksum(bytes_of(header).substr(sizeof header.header_sum));
+  header.header_sum = base::crc32(bytes_of(header).substr(sizeof header.header_sum));
   out += bytes_of(header);
   out += entry.extensions;
   out += entry.data;
@@ -148,39 +151,40 @@ std::optional<Header> read_header(std::string_view bytes) {
   Header header;
   std::memcpy(&header, bytes.data(), kRecordHeader);
   if (header.header_sum !=
-      checksum(bytes.substr(sizeof header.header_sum, kRecordHeader - sizeof header.header_sum)))
+      base::crc32(bytes.substr(sizeof header.header_sum, kRecordHeader - sizeof header.header_sum)))
     return std::nullopt;
   return header;
 }
 
 bool is_whole(const Header& header, std::string_view bytes) {
-  return bytes.size() - kRecordHeader >= header.size &&
-         checksum(bytes.substr(kRecordHeader, header.size)) == header.data_sum;
+  return bytes.size() >= kRecordHeader + header.size &&
+         base::crc32(bytes.substr(kRecordHeader, header.size)) == header.data_sum;
 }
 
 /// Whether bytes may be what is left of a write that was under way when the power went: something of it never
-/// came to the disk, which shows as an early end of the file, or as a sector of zeros. `at` is where `file`
-/// goes wrong.
-bool may_be_torn(std::string_view file, std::size_t at) {
+/// came to the disk, which shows as an early end of the file, or as a sector of zeros. `rest` is the file
+/// from where it goes wrong, which is at `offset`.
+bool may_be_torn(std::string_view rest, std::size_t offset) {
   constexpr std::size_t kSector = 512;
-  const std::optional<Header> header = read_header(file.substr(at));
-  const std::size_t end = header ? at + kRecordHeader + header->size : at + kRecordHeader;
-  if (end > file.size()) return true;
-  for (std::size_t from = at; from < end; from = (from / kSector + 1) * kSector) {
-    const std::string_view sector = file.substr(from, std::min((from / kSector + 1) * kSector, end) - from);
+  const std::optional<Header> header = read_header(rest);
+  const std::size_t size = kRecordHeader + (header ? header->size : 0);
+  if (size > rest.size()) return true;
+  for (std::size_t at = 0; at < size;) {
+    const std::string_view sector = rest.substr(at, std::min(kSector - (offset + at) % kSector, size - at));
     if (sector.find_first_not_of('\0') == std::string_view::npos) return true;
+    at += sector.size();
   }
   return false;
 }
 
-/// Whether something was written behind `at` in a later go than the entry `index`, which belongs there: then
-/// all that is at `at` was safe once.
-bool is_followed(std::string_view file, std::size_t at, Index index) {
-  for (++at; at + kRecordHeader <= file.size(); ++at) {
+/// Whether something was written into the `rest` of a file in a later go than the entry `index`, which
+/// belongs at its beginning: then that was safe once.
+bool is_followed(std::string_view rest, Index index, std::size_t file_size) {
+  for (std::size_t at = 1; at + kRecordHeader <= rest.size(); ++at) {
     std::uint64_t candidate = 0;
-    std::memcpy(&candidate, file.data() + at + offsetof(Header, index), sizeof candidate);
-    if (candidate <= index || candidate > index + file.size()) continue;
-    const auto header = read_header(file.substr(at));
+    std::memcpy(&candidate, rest.data() + at + offsetof(Header, index), sizeof candidate);
+    if (candidate <= index || candidate > index + file_size) continue;
+    const auto header = read_header(rest.substr(at));
     if (header && header->index - header->place > index) return true;
   }
   return false;
@@ -198,6 +202,33 @@ std::optional<Index> first_of(std::string_view name) {
   if (error != std::errc() || end != name.data() + kNameDigits) return std::nullopt;
   return first;
 }
+
+/// Reads a file from its beginning through a buffer that stays in the processor's cache.
+class Window {
+ public:
+  explicit Window(const env::File& file) : file_(file) {}
+
+  /// The bytes from an offset on, which is none before the last: `size` at least, unless the file ends
+  /// earlier. Valid until the next call.
+  Result<std::string_view> at(std::uint64_t offset, std::size_t size) {
+    constexpr std::uint64_t kLeast = std::uint64_t{64} << 10;
+    if (offset + size > begin_ + buffer_.size()) {
+      base::make_room_on_heap();  // for the entries that are made of it
+      const std::uint64_t left = file_.size() - std::min(offset, file_.size());
+      buffer_.resize(std::min(std::max<std::uint64_t>(size, kLeast), left));
+      const Result<std::size_t> got = file_.read(offset, buffer_);
+      if (!got.ok()) return got.status();
+      buffer_.resize(*got);
+      begin_ = offset;
+    }
+    return std::string_view(buffer_).substr(offset - begin_);
+  }
+
+ private:
+  const env::File& file_;
+  std::string buffer_;
+  std::uint64_t begin_ = 0;  ///< where the buffer is from
+};
 
 class FileLog final : public LogStore {
  public:
@@ -246,19 +277,10 @@ class FileLog final : public LogStore {
       const Index last = last_of(at);
       if (last < from) continue;
       if (parts_[at].first > from) return missing(from);
-      Index expected = parts_[at].first;
-      const auto file = files_.read(path(parts_[at]), kNoLimit);
-      if (!file.ok()) return file.status();
-      for (std::string_view rest = *file; expected <= std::min(last, to); ++expected) {
-        const auto header = read_header(rest);
-        if (!header || header->index != expected || (expected >= from && !is_whole(*header, rest)))
-          return damaged(parts_[at], file->size() - rest.size(), expected);
-        if (expected >= from) {
-          if (!take(read_record(*header, rest))) return {};
-        }
-        rest.remove_prefix(std::min<std::size_t>(kRecordHeader + header->size, rest.size()));
-      }
-      from = expected;
+      const Result<Place> end = walk(parts_[at], from, std::min(last, to), take);
+      if (!end.ok() || end->is_enough) return end.status();
+      if (end->index <= std::min(last, to)) return damaged(parts_[at], end->offset, end->index);
+      from = end->index;
     }
     return from <= to ? missing(from) : Status();
   }
@@ -289,15 +311,10 @@ class FileLog final : public LogStore {
     }
     last_ = parts_.empty() ? 0 : index;
     if (parts_.empty()) return {};
-    const auto file = files_.read(path(parts_.back()), kNoLimit);
-    if (!file.ok()) return broken_ = file.status();
-    std::size_t size = 0;
-    for (Index next = parts_.back().first; next <= index; ++next) {
-      const auto header = read_header(std::string_view(*file).substr(size));
-      if (!header || header->index != next) return damaged(parts_.back(), size, next);
-      size += kRecordHeader + header->size;
-    }
-    return cut_end(size);
+    const Result<Place> end = walk(parts_.back(), index + 1, index, nullptr);
+    if (!end.ok()) return broken_ = end.status();
+    if (end->index <= index) return damaged(parts_.back(), end->offset, end->index);
+    return cut_end(end->offset);
   }
 
   bool has_chores() const noexcept override { return has_chores_; }
@@ -312,12 +329,41 @@ class FileLog final : public LogStore {
   }
 
  private:
-  static constexpr std::size_t kNoLimit = std::numeric_limits<std::size_t>::max();
   /// One of the files.
   struct Part {
     Index first = 0;
     std::uint64_t size = 0;
   };
+
+  /// Where an entry begins in its file, or would.
+  struct Place {
+    Index index = 0;
+    std::uint64_t offset = 0;
+    bool is_enough = false;  ///< nothing behind it was wanted
+  };
+
+  /// Goes through a file until `to` is behind it, or an entry is not as it should be. Those from `from` on
+  /// are checked as a whole, and shown to `take` if there is one.
+  Result<Place> walk(const Part& part, Index from, Index to, const std::function<bool(Entry)>& take) {
+    const auto file = files_.open(path(part), env::Files::Access::kRead);
+    if (!file.ok()) return file.status();
+    Window window(**file);
+    Place place{part.first};
+    for (; place.index <= to && !place.is_enough; ++place.index) {
+      Result<std::string_view> bytes = window.at(place.offset, kRecordHeader);
+      if (!bytes.ok()) return bytes.status();
+      const auto header = read_header(*bytes);
+      if (!header || header->index != place.index) break;
+      if (place.index >= from) {
+        bytes = window.at(place.offset, kRecordHeader + header->size);
+        if (!bytes.ok()) return bytes.status();
+        if (!is_whole(*header, *bytes)) break;
+        place.is_enough = take && !take(read_record(*header, *bytes));
+      }
+      place.offset += kRecordHeader + header->size;
+    }
+    return place;
+  }
 
   std::string path(const Part& part) const { return directory_ + "/" + log_name(part.first); }
   Index last_of(std::size_t part) const {
@@ -343,23 +389,21 @@ class FileLog final : public LogStore {
   /// Reads the last file, whose end may be that of a write that was cut off.
   Status recover_end(std::string& notice) {
     const Part part = parts_.back();
-    const auto file = files_.read(path(part), kNoLimit);
+    const Result<Place> end = walk(part, part.first, std::numeric_limits<Index>::max(), nullptr);
+    if (!end.ok()) return end.status();
+    last_ = end->index - 1;
+    const std::size_t size = end->offset;
+    const auto file = files_.open(path(part), env::Files::Access::kRead);
     if (!file.ok()) return file.status();
-    last_ = part.first - 1;
-    std::string_view rest = *file;
-    while (!rest.empty()) {
-      const auto header = read_header(rest);
-      if (!header || header->index != last_ + 1 || !is_whole(*header, rest)) break;
-      rest.remove_prefix(kRecordHeader + header->size);
-      ++last_;
-    }
-    const std::size_t size = file->size() - rest.size();
-    const bool whole = rest.find_first_not_of('\0') == std::string_view::npos;
+    Window window(**file);
+    const Result<std::string_view> rest = window.at(size, part.size);
+    if (!rest.ok()) return rest.status();
+    const bool whole = rest->find_first_not_of('\0') == std::string_view::npos;
     if (!whole) {
-      if (!may_be_torn(*file, size) || is_followed(*file, size, last_ + 1))
+      if (!may_be_torn(*rest, size) || is_followed(*rest, last_ + 1, part.size))
         return damaged(part, size, last_ + 1);
       notice = "the last write to " + path(part) + " was cut off by a crash; its " +
-               std::to_string(rest.size()) + " bytes are taken back";
+               std::to_string(rest->size()) + " bytes are taken back";
     }
     if (size == 0) {  // made, and never written to
       if (Status status = files_.remove(path(part)); !status.ok()) return status;

@@ -1,7 +1,5 @@
 #pragma once
 
-#include <zlib.h>
-
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -16,13 +14,6 @@
 #include "lib/env/env.h"
 
 namespace discovery::raft {
-
-/// CRC-32 (as of gzip), which guards what is kept; of bytes that follow others, whose sum is `before`. Pure.
-inline std::uint32_t checksum(std::string_view bytes, std::uint32_t before = 0) {
-  if (bytes.empty()) return before;
-  return static_cast<std::uint32_t>(
-      ::crc32_z(before, reinterpret_cast<const Bytef*>(bytes.data()), bytes.size()));
-}
 
 // --- log store ---------------------------------------------------------------------------------------------
 // Where the entries of the replicated log are kept, and what a server must remember of its votes. The log is

@@ -1,7 +1,5 @@
 #include "lib/raft/snapshot.h"
 
-#include <zlib.h>
-
 #include <algorithm>
 #include <array>
 #include <charconv>
@@ -14,6 +12,7 @@
 #include <utility>
 
 #include "lib/base/digest.h"
+#include "lib/base/encoding.h"
 #include "lib/base/go_format.h"
 #include "lib/base/slab.h"
 #include "lib/base/strings.h"
@@ -28,7 +27,6 @@ constexpr std::string_view kMetaName = "meta.json";
 constexpr std::string_view kStateName = "state.bin";
 constexpr std::string_view kSumsName = "SHA256SUMS";
 constexpr std::size_t kTarBlock = 512;
-constexpr std::size_t kPiece = std::size_t{128} << 10;
 /// What a state may grow to in memory when an archive is unpacked: it may come from anywhere.
 constexpr std::size_t kMaxState = std::size_t{8} << 30;
 constexpr std::size_t kMaxSmallFile = std::size_t{1} << 20;
@@ -82,52 +80,29 @@ std::string tar_header(std::string_view name, std::uint64_t size, std::int64_t u
   return header;
 }
 
-/// A block as a gzip member of its own (RFC 1952), which is not compressed and so has always the same size.
-std::string stored_member(std::string_view block) {
-  std::string member("\x1f\x8b\x08\x00\x00\x00\x00\x00\x00\xff", 10);
-  member += '\x01';  // the last part, stored
-  const auto little_endian = [&](std::uint32_t value, int bytes) {
-    for (int i = 0; i < bytes; ++i) member += static_cast<char>(value >> (8 * i) & 0xFF);
-  };
-  little_endian(static_cast<std::uint32_t>(block.size()), 2);
-  little_endian(~static_cast<std::uint32_t>(block.size()), 2);
-  member += block;
-  little_endian(
-      static_cast<std::uint32_t>(::crc32_z(0, reinterpret_cast<const Bytef*>(block.data()), block.size())),
-      4);
-  little_endian(static_cast<std::uint32_t>(block.size()), 4);
-  return member;
-}
-
-/// Writes an archive whose state's size is known at its end only. A tar says it before: the archive begins
-/// with a gzip member of a known size that is filled in last.
+/// Writes an archive as a row of gzip members. A tar says the size of a file before it, and that of the state
+/// is known at its end only: the first member is stored, so always of the same size, and filled in last.
 class ArchiveWriter {
  public:
   using Sink = std::function<Status(std::string_view)>;
-  static constexpr std::size_t kHeadSize = kTarBlock + 23;
 
   ArchiveWriter(Sink sink, std::chrono::system_clock::time_point now)
       : sink_(std::move(sink)),
         now_ms_(std::chrono::duration_cast<std::chrono::milliseconds>(now.time_since_epoch()).count()) {
-    constexpr int kGzipFormat = 16 + MAX_WBITS;
-    constexpr int kDefaultMemoryLevel = 8;
-    if (::deflateInit2(&stream_, Z_BEST_SPEED, Z_DEFLATED, kGzipFormat, kDefaultMemoryLevel,
-                       Z_DEFAULT_STRATEGY) != Z_OK) {
-      status_ = Status(Code::kResourceExhausted, "no memory for a snapshot");
-    }
-    emit(std::string(kHeadSize, '\0'));
+    emit(head());
   }
-  ~ArchiveWriter() { ::deflateEnd(&stream_); }
-  ArchiveWriter(const ArchiveWriter&) = delete;
-  ArchiveWriter& operator=(const ArchiveWriter&) = delete;
 
   /// False after a failure.
   bool add_state(std::string_view piece, bool haste = false) {
     digest_.add(piece);
     size_ += piece.size();
-    compress(piece, Z_NO_FLUSH);
-    if (stream_.total_in - stretch_.in >= (stretch_.stored ? kStoredStretch : kPackedStretch))
-      next_stretch(haste);
+    while (status_.ok() && gathered_.size() + piece.size() >= kMember) {
+      const std::size_t missing = kMember - gathered_.size();
+      gathered_ += piece.substr(0, missing);
+      piece.remove_prefix(missing);
+      end_member(haste);
+    }
+    if (status_.ok()) gathered_ += piece;
     return status_.ok();
   }
 
@@ -143,56 +118,47 @@ class ArchiveWriter {
     const std::string about = codec::to_json(file) + "\n";
     const std::string sums = base::sha256_hex(about) + "  " + std::string(kMetaName) + "\n" +
                              digest_.finish() + "  " + std::string(kStateName) + "\n";
-    compress(padding(size_), Z_NO_FLUSH);
+    gathered_ += padding(size_);
     for (const auto& [name, content] : {std::pair(kMetaName, &about), std::pair(kSumsName, &sums)})
-      compress(tar_header(name, content->size(), now_ms_ / 1000) + *content + padding(content->size()),
-               Z_NO_FLUSH);
-    compress(std::string(2 * kTarBlock, '\0'), Z_FINISH);
+      gathered_ += tar_header(name, content->size(), now_ms_ / 1000) + *content + padding(content->size());
+    gathered_.append(2 * kTarBlock, '\0');
+    end_member(/*haste=*/false);
+    std::string first = head();
     if (!status_.ok()) return status_;
-    return stored_member(tar_header(kStateName, size_, now_ms_ / 1000));
+    return first;
   }
 
  private:
-  static constexpr uLong kPackedStretch = 256U << 10, kStoredStretch = 8U << 20;
-  /// A part of the stream that is treated alike, and where it began.
-  struct Stretch {
-    uLong in = 0, out = 0;
-    bool stored = false;
-  };
+  static constexpr std::size_t kMember = std::size_t{256} << 10;
+  static constexpr int kStoredInARow = 32;
 
-  /// What hardly shrinks takes the longest to compress: what follows such a stretch is stored as it is. In
-  /// haste that is all of which more than half is left.
-  void next_stretch(bool haste) {
-    const uLong percent_left = 100 * (stream_.total_out - stretch_.out) / (stream_.total_in - stretch_.in);
-    const bool store = !stretch_.stored && percent_left > (haste ? 50 : 80);
-    if (store != stretch_.stored) {
-      compress({}, Z_BLOCK);
-      if (!status_.ok()) return;
-      // Nothing is pending, so this puts nothing out.
-      ::deflateParams(&stream_, store ? Z_NO_COMPRESSION : Z_BEST_SPEED, Z_DEFAULT_STRATEGY);
+  /// What hardly shrinks takes the longest to compress: members that follow such a one are stored as they
+  /// are. In haste that is all of which more than half is left.
+  void end_member(bool haste) {
+    const std::string member =
+        pack(gathered_, to_store_ > 0 ? base::Packing::kStored : base::Packing::kCompressed);
+    if (to_store_ > 0) {
+      --to_store_;
+    } else if (100 * member.size() > (haste ? 50 : 80) * gathered_.size()) {
+      to_store_ = kStoredInARow;
     }
-    stretch_ = {stream_.total_in, stream_.total_out, store};
+    gathered_.clear();
+    emit(member);
+  }
+  std::string head() { return pack(tar_header(kStateName, size_, now_ms_ / 1000), base::Packing::kStored); }
+  std::string pack(std::string_view bytes, base::Packing packing) {
+    std::string member = base::gzip(bytes, packing);
+    if (member.empty()) status_ = Status(Code::kResourceExhausted, "no memory for a snapshot");
+    return member;
   }
   void emit(std::string_view bytes) {
     if (status_.ok()) status_ = sink_(bytes);
   }
-  void compress(std::string_view bytes, int flush) {
-    if (!status_.ok()) return;
-    stream_.next_in = reinterpret_cast<Bytef*>(const_cast<char*>(bytes.data()));  // zlib only reads it
-    stream_.avail_in = static_cast<uInt>(bytes.size());
-    do {
-      stream_.next_out = reinterpret_cast<Bytef*>(out_.data());
-      stream_.avail_out = static_cast<uInt>(out_.size());
-      ::deflate(&stream_, flush);
-      emit({out_.data(), out_.size() - stream_.avail_out});
-    } while (status_.ok() && stream_.avail_out == 0);
-  }
 
   const Sink sink_;
   const std::int64_t now_ms_;
-  z_stream stream_{};
-  Stretch stretch_;
-  std::string out_ = std::string(kPiece, '\0');
+  std::string gathered_;  ///< for the next member
+  int to_store_ = 0;
   base::Sha256 digest_;
   std::uint64_t size_ = 0;
   Status status_;
@@ -323,33 +289,6 @@ Status check_magic(std::string_view archive) {
   return why == nullptr ? Status() : invalid_argument(std::string("failed to decompress snapshot: ") + why);
 }
 
-/// Unpacks all members of a gzip file.
-Status unpack(std::string_view archive, TarReader& tar) {
-  constexpr int kGzipFormat = 16 + MAX_WBITS;
-  z_stream stream{};
-  if (::inflateInit2(&stream, kGzipFormat) != Z_OK)
-    return {Code::kResourceExhausted, "no memory for unpacking a snapshot"};
-  const std::unique_ptr<z_stream, int (*)(z_stream*)> ended_at_last(&stream, ::inflateEnd);
-  std::string out(kPiece, '\0');
-  while (true) {
-    if (stream.avail_in == 0) {
-      const std::size_t size = std::min<std::size_t>(archive.size(), std::numeric_limits<uInt>::max());
-      stream.next_in = reinterpret_cast<Bytef*>(const_cast<char*>(archive.data()));
-      stream.avail_in = static_cast<uInt>(size);
-      archive.remove_prefix(size);
-    }
-    stream.next_out = reinterpret_cast<Bytef*>(out.data());
-    stream.avail_out = static_cast<uInt>(out.size());
-    const int result = ::inflate(&stream, Z_NO_FLUSH);
-    if (result != Z_OK && result != Z_STREAM_END)
-      return unreadable(result == Z_BUF_ERROR ? "unexpected EOF" : "gzip: invalid checksum");
-    if (Status status = tar.add({out.data(), out.size() - stream.avail_out}); !status.ok()) return status;
-    if (result != Z_STREAM_END) continue;
-    if (stream.avail_in == 0 && archive.empty()) return {};
-    if (::inflateReset(&stream) != Z_OK) return unreadable("gzip: invalid header");
-  }
-}
-
 Status incomplete() { return {Code::kCancelled, "the state was not written to its end"}; }
 
 /// So much of a snapshot goes to the disk in one piece: what is synced for the log meanwhile waits behind it.
@@ -400,10 +339,15 @@ Status write_archive(env::File& file, SnapshotMeta meta, std::chrono::system_clo
   if (Status status = file.truncate(0); !status.ok()) return status;
   std::size_t unsynced = 0;
   const auto append = [&](std::string_view bytes) {
-    Status status = file.append(bytes);
-    if (!status.ok() || (unsynced += bytes.size()) < (haste ? kSyncedInHaste : kSyncedAtOnce)) return status;
-    unsynced = 0;
-    return file.sync();
+    Status status;
+    for (std::size_t at = 0; status.ok() && at < bytes.size(); at += kSyncedAtOnce) {
+      const std::string_view piece = bytes.substr(at, kSyncedAtOnce);
+      status = file.append(piece);
+      if (!status.ok() || (unsynced += piece.size()) < (haste ? kSyncedInHaste : kSyncedAtOnce)) continue;
+      unsynced = 0;
+      status = file.sync();
+    }
+    return status;
   };
   ArchiveWriter writer(append, now);
   std::uint64_t given = 0;
@@ -420,7 +364,8 @@ Status write_archive(env::File& file, SnapshotMeta meta, std::chrono::system_clo
 Result<Snapshot> read_archive(std::string_view archive, bool check_sums) {
   if (Status status = check_magic(archive); !status.ok()) return status;
   TarReader tar(archive.size());
-  if (Status status = unpack(archive, tar); !status.ok()) return status;
+  const Status unpacked = base::gunzip(archive, [&tar](std::string_view bytes) { return tar.add(bytes); });
+  if (!unpacked.ok()) return unpacked.code() == Code::kDataLoss ? unreadable(unpacked.message()) : unpacked;
   return tar.finish(check_sums);
 }
 

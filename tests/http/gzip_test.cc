@@ -4,9 +4,11 @@
 
 #include <catch2/catch.hpp>
 
+#include "lib/base/encoding.h"
 #include "lib/http/rendering.h"
 
-using namespace discovery::http;
+using discovery::base::gzip;
+using discovery::http::accepts_gzip;
 
 namespace {
 

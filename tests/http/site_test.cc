@@ -2,7 +2,7 @@
 
 #include <catch2/catch.hpp>
 
-#include "lib/http/rendering.h"
+#include "lib/base/encoding.h"
 #include "tests/http/fakes.h"
 
 namespace discovery::http {
@@ -17,7 +17,7 @@ Options with_ui(std::string path = "/ui/") {
 
 /// An API with an interface of two files.
 struct SiteWorld {
-  const std::string script = gzip("let a = 1;");
+  const std::string script = base::gzip("let a = 1;");
   const SiteBundle::File files[2] = {
       {"index.html", "text/html", "<a href='{{path}}{{version}}'>{{datacenter}}</a>", false},
       {"app.js", "text/javascript", script, true}};
@@ -88,13 +88,6 @@ TEST_CASE("a program without the interface says so") {
   const auto page = world.ask("/ui/");
   CHECK(page->status() == 404);
   CHECK(page->body().find("built without the web interface") != std::string::npos);
-}
-
-TEST_CASE("gunzip undoes gzip, and takes nothing else") {
-  const std::string text(200'000, 'x');
-  CHECK(gunzip(gzip(text)) == text);
-  CHECK(gunzip("nonsense").empty());
-  CHECK(gunzip(gzip(text).substr(0, 20)).empty());
 }
 
 }  // namespace discovery::http

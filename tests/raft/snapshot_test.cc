@@ -1,6 +1,7 @@
 #include "lib/raft/snapshot.h"
 
 #include <chrono>
+#include <random>
 #include <string>
 #include <vector>
 
@@ -53,6 +54,25 @@ TEST_CASE("an archive gives back what it was made of", "[raft][snapshot]") {
     REQUIRE(read->meta.servers.size() == 1);
     CHECK(read->meta.servers[0].address == "10.0.0.1:8300");
   }
+}
+
+TEST_CASE("a state is whole wherever the members of its archive end, stored or not", "[raft][snapshot]") {
+  constexpr std::size_t kMember = std::size_t{256} << 10;
+  std::mt19937 random(1);
+  std::string state(kMember, '\0');  // does not shrink, so that what follows is stored for a while
+  for (char& byte : state) byte = static_cast<char>(random());
+  state.append(40 * kMember, 'x');
+  for (const std::size_t size : {kMember - 1, kMember, kMember + 1, 2 * kMember, state.size()}) {
+    CAPTURE(size);
+    const std::string part = state.substr(0, size);
+    for (const WriteState& write :
+         {text(part), WriteState([&](const StateSink& sink) { return sink(part); })}) {
+      const auto read = read_archive(*make_archive(at(1), kNow, write));
+      REQUIRE(read.ok());
+      CHECK((read->state == part));
+    }
+  }
+  CHECK(make_archive(at(1), kNow, text(state))->size() / kMember == 33);
 }
 
 TEST_CASE("only a large state gives way to others, and none in haste", "[raft][snapshot]") {

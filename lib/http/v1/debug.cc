@@ -5,11 +5,11 @@
 #include <string>
 #include <utility>
 
+#include "lib/base/encoding.h"
 #include "lib/base/go_format.h"
 #include "lib/base/process.h"
 #include "lib/codec/json_writer.h"
 #include "lib/codec/protobuf.h"
-#include "lib/http/rendering.h"
 #include "lib/http/v1/endpoints.h"
 
 namespace discovery::http::v1 {
@@ -48,7 +48,7 @@ void send_profile(Reply reply, std::string_view type, std::string_view unit, con
   }
   http1::Response response = reply.response();
   response.headers.add("Content-Type", "application/octet-stream");
-  response.body = gzip(profile);
+  response.body = base::gzip(profile);
   std::move(reply).send_as_is(std::move(response));
 }
 

@@ -1,0 +1,35 @@
+// Archives of snapshots, as a client or a disk may bring them. The input is taken for an archive, for the tar
+// within one, and for a state. What was read can be written, and reads back as the same.
+
+#include <cstddef>
+#include <cstdint>
+#include <cstdlib>
+#include <string>
+#include <string_view>
+
+#include "lib/base/encoding.h"
+#include "lib/raft/snapshot.h"
+
+namespace {
+
+using namespace discovery;  // NOLINT: a program of its own
+
+void write_and_read(const raft::SnapshotMeta& meta, std::string_view state) {
+  const auto archive = raft::make_archive(meta, {}, [&](const raft::StateSink& sink) { return sink(state); });
+  if (!archive.ok()) std::abort();
+  const auto back = raft::read_archive(*archive);
+  if (!back.ok() || back->state != state || back->meta.index != meta.index) std::abort();
+}
+
+}  // namespace
+
+extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+  const std::string_view input(reinterpret_cast<const char*>(data), size);
+  for (const std::string& archive : {std::string(input), base::gzip(input, base::Packing::kStored)}) {
+    (void)raft::read_archive(archive);
+    const auto read = raft::read_archive(archive, /*check_sums=*/false);
+    if (read.ok()) write_and_read(read->meta, read->state);
+  }
+  write_and_read({}, input);
+  return 0;
+}
