@@ -87,8 +87,8 @@ struct RaftOptions {
   /// A leader that is not heard for so long, and up to as long again, is replaced. Alike on all servers; well
   /// above what the network and a busy processor may take.
   Duration election_timeout = std::chrono::milliseconds(500);
-  /// So many bytes of commands make a snapshot, or half of what the last one had if that is more; four
-  /// a second at most.
+  /// So many bytes of commands make a snapshot, four a second at most. A large state waits for more: until
+  /// the commands, each counted as 512 bytes longer than it is, are half as large as the last snapshot.
   std::uint64_t snapshot_bytes = std::uint64_t{16} << 20;
   /// Bytes a second at which the state goes to a server that lacks it; 0: as fast as it can.
   std::uint64_t snapshot_rate = std::uint64_t{64} << 20;

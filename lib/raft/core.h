@@ -199,6 +199,8 @@ class Core {
   void not_written(Time now);
   /// All entries up to here were applied.
   void applied(Index index);
+  /// The last entry in the latest snapshot.
+  Index snapshot_index() const noexcept { return snapshot_.last.index; }
   /// A snapshot of the state is safe on the disk.
   void snapshot_saved(SnapshotMark mark) {
     if (mark.last > snapshot_.last) snapshot_ = std::move(mark);

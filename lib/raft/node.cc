@@ -625,10 +625,18 @@ bool Node::log_piles_up() const {
          std::max(4 * options_.snapshot_bytes, state_bytes_);
 }
 
+/// Whether a restart would spend longer on the log than on the snapshot. Many small entries take far longer
+/// than their bytes say.
+bool Node::replay_is_long() const {
+  const Index entries = applied_ - std::min(applied_, core_->snapshot_index());
+  return 2 * bytes_since_snapshot_ + entries * kEntryCost >= state_bytes_;
+}
+
 void Node::snapshot_if_due() {
-  const std::uint64_t due = std::max(options_.snapshot_bytes, state_bytes_ / 2);
-  snapshots_->hurry(std::max(bytes_since_snapshot_, bytes_between_snapshots_) > due + due / 4);
-  if (bytes_since_snapshot_ >= due || (bytes_since_snapshot_ > 0 && log_piles_up())) take_snapshot();
+  const std::uint64_t most = std::max(options_.snapshot_bytes, state_bytes_ / 2);
+  snapshots_->hurry(std::max(bytes_since_snapshot_, bytes_between_snapshots_) > most + most / 4);
+  const bool due = bytes_since_snapshot_ >= options_.snapshot_bytes && replay_is_long();
+  if (due || (bytes_since_snapshot_ > 0 && log_piles_up())) take_snapshot();
 }
 
 void Node::take_snapshot() {

@@ -102,9 +102,9 @@ struct NodeOptions {
   std::shared_ptr<SnapshotStore> snapshots{};  ///< null: files in `directory`
   /// Bytes a second at which a state goes to a server of our own kind; 0: as fast as it can.
   std::uint64_t snapshot_rate = std::uint64_t{64} << 20;
-  /// So many bytes of entries make a snapshot, or half as many as the last one's state had if that is more;
-  /// four a second at most.
-  std::uint64_t snapshot_bytes = std::uint64_t{8} << 20;
+  /// So many bytes of entries make a snapshot, once they take about as long to replay as the last one takes
+  /// to restore; four a second at most.
+  std::uint64_t snapshot_bytes = std::uint64_t{4} << 20;
   Duration timeout = std::chrono::seconds(30);  ///< for whoever names none
   /// Told once why this server takes no part any more: its disk, or a command that it cannot read.
   std::function<void(Status)> on_fatal{};
@@ -246,6 +246,7 @@ class Node {
   void watch();
   void end_late();
   bool log_piles_up() const;
+  bool replay_is_long() const;
   void snapshot_if_due();
   void take_snapshot();
   void break_down(const Status& why);
