@@ -1,7 +1,7 @@
 #include "lib/state/catalog.h"
 
 #include <algorithm>
-#include <map>
+#include <array>
 #include <memory>
 #include <optional>
 #include <string>
@@ -256,8 +256,8 @@ void touch_mesh(Transaction& tx, const ServiceInstance& service) {
   }
 }
 
-void insert_service(Transaction& tx, std::string_view node, const ServicePtr& service) {
-  tx.put<ServiceTable>(table_key({node, service->id}), service);
+void insert_service(Transaction& tx, std::string_view key, std::string_view node, const ServicePtr& service) {
+  tx.put<ServiceTable>(key, service);
   tx.put<InstanceTable>(table_key({service->name, node, service->id}), service);
   const std::string_view destination = mesh_destination(*service);
   if (!destination.empty()) tx.put<ConnectTable>(table_key({destination, node, service->id}), service);
@@ -308,7 +308,8 @@ void ensure_service(Transaction& tx, const Node& node, ServiceInstance service) 
   if (service.kind == model::kTerminatingGateway) add_gateway_addresses(tx, service);
   service.index = {tx.index(), tx.index()};
   ServicePtr before;
-  if (const auto* leaf = tx.table<ServiceTable>().find(table_key({node.name, service.id})); leaf != nullptr) {
+  const std::string key = table_key({node.name, service.id});
+  if (const auto* leaf = tx.table<ServiceTable>().find(key); leaf != nullptr) {
     before = leaf->value();
     if (before->same_content(service)) return;
     service.index.create = before->index.create;
@@ -331,7 +332,7 @@ void ensure_service(Transaction& tx, const Node& node, ServiceInstance service) 
   }
   if (before) count_usage(tx, *before, -1);
   count_usage(tx, *stored, 1);
-  insert_service(tx, node.name, stored);
+  insert_service(tx, key, node.name, stored);
   if (same_service) touch_mesh(tx, *before);  // it may have spoken for another until now
   touch_services_table(tx, node.name);
   touch_service(tx, *stored);  // last: its checks touch it next, which costs nothing then
@@ -465,9 +466,28 @@ Status register_check(Transaction& tx, const Node& node, HealthCheck&& check) {
   return refused("failed inserting check on node \"" + node.name + "\": " + std::string(status.message()));
 }
 
+/// In a large catalog half of a registration is waiting for memory, in one table after the other.
+[[gnu::flatten]] void prefetch_rows(const Transaction& tx, const model::RegisterCommand& command) {
+  if (!command.service || command.checks.empty()) return;
+  const std::string_view node = command.node, id = command.service->id, check_id = command.checks[0].check_id;
+  const auto* const leaf = tx.table<NodeTable>().find(lower(node));
+  if (leaf == nullptr) return;
+  const Node& known = *leaf->value();
+  __builtin_prefetch(&known);
+  __builtin_prefetch(&known.index);
+  const std::string row = node_row(node), check = table_key({node, check_id});
+  const std::string long_key = table_key({node, id, check_id});
+  const std::string_view service = std::string_view(long_key).substr(0, node.size() + 1 + id.size());
+  __builtin_prefetch(known.address.view().data());
+  std::array paths{tx.table<ServiceTable>().path(service), tx.table<CheckTable>().path(check),
+                   tx.table<ServiceCheckTable>().path(long_key), tx.table<IndexTable>().path(row)};
+  prefetch(paths);
+}
+
 }  // namespace
 
 Status register_entity(Transaction& tx, model::RegisterCommand command) {
+  prefetch_rows(tx, command);
   if (!command.peer.empty()) return {};  // a leader of Consul's imports it; it is not our node of that name
   NodePtr node = find_node(tx, command.node);
   if (!node || !command.skip_node_update) {
@@ -532,30 +552,17 @@ void put_back(Transaction& tx, Node node) {
   tx.put<NodeTable>(lower(stored->name), stored);
 }
 
-void put_back(Transaction& tx, const Node& node, std::shared_ptr<ServiceInstance> service) {
+void put_back(Transaction& tx, const Node& node, std::shared_ptr<ServiceInstance> service,
+              Summaries& summaries) {
+  const std::string key = table_key({node.name, service->id});
+  if (tx.table<ServiceTable>().find(key) != nullptr) return;
   tx.share_texts(*service);
-  insert_service(tx, node.name, std::move(service));
+  count_in(summaries[service->name], *service, 1);
+  count_usage(tx, *service, 1);
+  insert_service(tx, key, node.name, std::move(service));
 }
 
-void put_back_summaries(Transaction& tx) {
-  std::map<std::string_view, ServiceSummary> summaries;
-  // Gathered first, so that the records, which lie all over the heap, can be fetched ahead of their turn.
-  std::vector<const ServiceInstance*> services;
-  tx.table<InstanceTable>().scan(
-      "", [&](const InstanceTable::Leaf& leaf) { services.push_back(leaf.value().get()); });
-  constexpr std::size_t kAhead = 8;
-  ServiceSummary* current = nullptr;
-  for (std::size_t at = 0; at < services.size(); ++at) {
-    if (at + 2 * kAhead < services.size()) {
-      __builtin_prefetch(services[at + 2 * kAhead]);
-      __builtin_prefetch(&services[at + 2 * kAhead]->connect);
-      __builtin_prefetch(services[at + kAhead]->tags.data());
-    }
-    const ServiceInstance& service = *services[at];
-    if (current == nullptr || current->name != service.name) current = &summaries[service.name.view()];
-    count_in(*current, service, 1);
-    count_usage(tx, service, 1);
-  }
+void put_back(Transaction& tx, Summaries&& summaries) {
   for (auto& [name, summary] : summaries)
     tx.put<ServiceNameTable>(name, std::make_shared<const ServiceSummary>(std::move(summary)));
 }

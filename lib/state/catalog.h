@@ -4,6 +4,7 @@
 #include <functional>
 #include <memory>
 #include <string_view>
+#include <unordered_map>
 
 #include <discovery/status.h>
 
@@ -76,11 +77,13 @@ void delete_check(Transaction& transaction, std::string_view node, std::string_v
 /// As they were, with their indexes. A node comes before its services, and these before its checks.
 /// @{
 void put_back(Transaction& transaction, model::Node node);
+/// What the instances of each service have in common, by its name: gathered with them, and put back last.
+using Summaries = std::unordered_map<model::Text, ServiceSummary>;
+/// Of two with the same id the first one counts.
 void put_back(Transaction& transaction, const model::Node& node,
-              std::shared_ptr<model::ServiceInstance> service);
+              std::shared_ptr<model::ServiceInstance> service, Summaries& summaries);
 void put_back(Transaction& transaction, std::shared_ptr<model::HealthCheck> check);
-/// What the instances of a service have in common: once, when all are there.
-void put_back_summaries(Transaction& transaction);
+void put_back(Transaction& transaction, Summaries&& summaries);
 /// @}
 
 }  // namespace discovery::state

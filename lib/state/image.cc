@@ -90,7 +90,7 @@ void describe(Archive& archive, R& header) {
   archive.field("LastIndex", header.last_index);
 }
 
-/// A node; or one of its services, or checks, behind it.
+/// A node.
 struct SavedEntity {
   model::RegisterCommand entity;
   model::RaftIndexes index;  ///< the node's
@@ -100,6 +100,21 @@ void describe(Archive& archive, R& row) {
   describe(archive, row.entity);
   archive.field("CreateIndex", row.index.create);
   archive.field("ModifyIndex", row.index.modify);
+}
+
+/// One of a node's services or checks, behind it. Consul repeats the whole node in each, which may be half of
+/// a snapshot; but it restores them as registrations, and those can leave the node as it is.
+template <class Record>
+struct SavedPart {
+  std::string_view node;
+  std::string_view kind;  ///< "Service" or "Check"
+  const Record& record;
+};
+template <class Record>
+void describe(codec::MsgpackWriter& archive, const SavedPart<Record>& row) {
+  archive.field("Node", row.node);
+  archive.field(row.kind, row.record);
+  archive.field("SkipNodeUpdate", true);
 }
 
 /// A key, or the tombstone of one.
@@ -240,7 +255,8 @@ class ImageWriter {
     buffer_ += static_cast<char>(type);
     return this->value(value);
   }
-  bool entity(const SavedEntity& row) {
+  template <class Row>
+  bool entity(const Row& row) {
     buffer_ += static_cast<char>(kEntityRecord);
     return value(row, Zeros::kLeftOut);
   }
@@ -275,13 +291,10 @@ void write_node(const Snapshot& snapshot, const model::Node& node, ImageWriter& 
   out.entity(row);
   const std::string prefix = table_key({node.name, ""});
   snapshot.table<ServiceTable>().scan(prefix, [&](const ServiceTable::Leaf& leaf) {
-    row.entity.service = *leaf.value();
-    return out.entity(row);
+    return out.entity(SavedPart<model::ServiceInstance>{node.name, "Service", *leaf.value()});
   });
-  row.entity.service.reset();
   snapshot.table<CheckTable>().scan(prefix, [&](const CheckTable::Leaf& leaf) {
-    row.entity.check = *leaf.value();
-    return out.entity(row);
+    return out.entity(SavedPart<model::HealthCheck>{node.name, "Check", *leaf.value()});
   });
 }
 
@@ -487,7 +500,7 @@ class ImageReader {
     if (type != kChunksRecord) ++left_out_[name_of_record(type)];
   }
 
-  /// Reads a service or a check without the node that stands in each of them. False: it is a node, a
+  /// Reads a service or a check without the node that may stand in it. False: it is a node, a
   /// peer's, or damaged.
   bool read_part(NodePart& part, std::string& peer) {
     codec::MsgpackReader reader(rest_);
@@ -541,7 +554,7 @@ class Restorer {
       status_ = {Code::kDataLoss, "damaged snapshot: the node " + part.node + " comes behind what it has"};
       return;
     }
-    if (part.service) put_back(tx_, *node_, std::move(part.service));
+    if (part.service) put_back(tx_, *node_, std::move(part.service), summaries_);
     if (part.check) put_back(tx_, std::move(part.check));
   }
   void operator()(model::Node& node) { put_back(tx_, std::move(node)); }
@@ -595,7 +608,7 @@ class Restorer {
   /// What can be said only when all rows are there.
   Status finish() {
     if (!status_.ok()) return status_;
-    put_back_summaries(tx_);
+    put_back(tx_, std::move(summaries_));
     put_back(tx_, std::move(authority_));
     put_back_gateway_rows(tx_, gateways_);
     // What is here said that it was made; the rows say when it was.
@@ -607,6 +620,7 @@ class Restorer {
   Transaction& tx_;
   Status status_;
   model::NodePtr node_;  ///< whose parts came last
+  Summaries summaries_;
   std::map<std::string, Index> indexes_;
   model::Authority authority_;
   model::GatewayServices gateways_;

@@ -181,6 +181,20 @@ Child subtree(const Root& root, const LeafTraits& traits, std::string_view prefi
   return traits.key(any_leaf(child)).starts_with(prefix) ? child : Child();
 }
 
+void prefetch(std::span<Path> paths) noexcept {
+  for (bool goes_on = true; std::exchange(goes_on, false);) {
+    for (auto& [at, key] : paths) {
+      if (!at || at.is_leaf()) continue;
+      Branch& branch = *at.branch();
+      const Child* next = step(branch, key);
+      at = next != nullptr ? *next : branch.end ? branch.end : branch.children()[0];  // as insert() does
+      __builtin_prefetch(at.leaf());
+      __builtin_prefetch(static_cast<const char*>(at.leaf()) + 64);
+      goes_on = true;
+    }
+  }
+}
+
 LeafCursor::LeafCursor(Child top) : pending_(top) {}
 
 const void* LeafCursor::descend(Child child) {

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <cstring>
 #include <new>
+#include <span>
 #include <string_view>
 #include <utility>
 #include <vector>
@@ -169,6 +170,15 @@ const void* find_leaf(const Root& root, const LeafTraits& traits, std::string_vi
 /// The part of the tree whose keys start with `prefix`; empty if there is none.
 Child subtree(const Root& root, const LeafTraits& traits, std::string_view prefix) noexcept;
 
+/// The way down a tree to where a key is, or would be.
+struct Path {
+  Child at;
+  std::string_view key;
+};
+/// Fetches paths that are about to be walked into the processor's cache: a step of each in turn, so that it
+/// waits for the memory of all at once.
+void prefetch(std::span<Path> paths) noexcept;
+
 /// Walks leaves in key order, with an explicit stack, so that depth costs no call stack. O(1) amortised a
 /// step.
 class LeafCursor {
@@ -277,6 +287,8 @@ class TreeView {
   const Leaf* find(std::string_view key) const noexcept {
     return static_cast<const Leaf*>(find_leaf(root_, kLeafTraits<Leaf>, key));
   }
+  /// For prefetch(); `key` outlives it.
+  Path path(std::string_view key) const noexcept { return {root_.top, key}; }
   /// Whether any key starts with `prefix`.
   bool any(std::string_view prefix) const noexcept {
     return static_cast<bool>(subtree(root_, kLeafTraits<Leaf>, prefix));

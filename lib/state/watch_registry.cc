@@ -76,6 +76,7 @@ void WatchRegistry::collect_below(const Ordered& lists, std::string_view prefix,
 }
 
 void WatchRegistry::notify(const Touched& touched) {
+  if (size() == 0) return;
   for (const Subject& subject : touched) {
     if (subject.topic == Topic::kKey) {
       if (const auto at = keys_.find(subject.name); at != keys_.end()) collect(*at, notifying_);

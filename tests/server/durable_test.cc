@@ -293,6 +293,67 @@ TEST_CASE("snapshots keep their distance, and one that was put off is made up fo
   CHECK(std::stoull(world.files("snapshots").back()) >= last);
 }
 
+TEST_CASE("small changes make a snapshot of a large state long before their bytes would",
+          "[server][durable]") {
+  DurableWorld world(5, 1000);
+  REQUIRE(world.start().ok());
+  const Index large = world.put("large", std::string(400'000, 'v'))->index;
+  const auto latest_after = [&](int changes) {
+    for (int n = 0; n < changes; ++n) REQUIRE(world.put("k", "v").ok());
+    world.simulation.run_for(1s);
+    return std::stoull(world.files("snapshots").back());
+  };
+  const Index first = latest_after(50);  // behind the one that lets the large entry go
+  REQUIRE(first >= large);
+  CHECK(latest_after(200) == first);
+  CHECK(latest_after(300) > first + 200);
+}
+
+TEST_CASE("the reserve of space is made up if a crash has cut it short", "[server][durable]") {
+  DurableWorld world(5);
+  REQUIRE(world.start().ok());
+  const auto reserve = [&] {
+    return *world.machine.files().open("/data/raft/reserve", env::Files::Access::kWrite);
+  };
+  const std::uint64_t size = reserve()->size();
+  REQUIRE(size > 100);
+  REQUIRE(reserve()->truncate(100).ok());
+  world.restart();
+  CHECK(reserve()->size() == size);
+}
+
+TEST_CASE("a snapshot has a node once, and its services come back with what they have in common",
+          "[server][durable]") {
+  DurableWorld world(5);
+  REQUIRE(world.start().ok());
+  for (const char* id : {"web-1", "web-2", "web-3"}) {
+    model::RegisterCommand entity;
+    entity.node = "n";
+    entity.address = "10.9.9.9";
+    entity.service.emplace().id = id;
+    entity.service->name = "web";
+    entity.service->tags = {"all", id};
+    REQUIRE(world.apply(std::move(entity)).ok());
+  }
+  std::string image = world.image();
+  CHECK(image.find("10.9.9.9") == image.rfind("10.9.9.9"));
+  std::size_t instances = 3;
+  SECTION("as it was written") {}
+  SECTION("of two with the same id, which no server writes, the first") {
+    for (std::size_t at = 0; (at = image.find("web-3")) != std::string::npos;) image.replace(at, 5, "web-1");
+    instances = 2;
+  }
+  StateMachine machine(nullptr);
+  REQUIRE(machine.restore(1000, image).ok());
+  const state::Snapshot state = machine.store().snapshot();
+  const state::ServiceSummary& summary = *state.table<state::ServiceNameTable>().find("web")->value();
+  CHECK(summary.instances == instances);
+  CHECK(state.table<state::InstanceTable>().count("web") == instances);
+  REQUIRE(summary.tags.size() == 1 + instances);
+  CHECK(summary.tags[0].second == instances);
+  CHECK(summary.tags[1].second == 1);
+}
+
 TEST_CASE("a full disk refuses changes with a clear word until it has space", "[server][durable]") {
   DurableWorld world(3);
   REQUIRE(world.start().ok());

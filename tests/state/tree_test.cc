@@ -1,5 +1,6 @@
 #include "lib/state/tree.h"
 
+#include <array>
 #include <map>
 #include <random>
 #include <string>
@@ -115,6 +116,9 @@ TEST_CASE("a tree behaves as an ordered map, and old versions stay as they were"
       REQUIRE((leaf != nullptr) == (expected != state.end()));
       if (leaf != nullptr) REQUIRE(leaf->value() == expected->second);
       require_equal(tree, state, key);
+      std::array paths{tree.path(key), tree.path({})};
+      prefetch(paths);
+      if (leaf != nullptr) REQUIRE(paths[0].at == Child(leaf));
     }
   }
 }
