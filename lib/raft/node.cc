@@ -619,10 +619,11 @@ void Node::finish_transfer() {
 
 // --- snapshots, and the end -----------------------------------------------------------------------------
 
-/// After many changes at once the older snapshot may need more of the log than the state itself takes.
+/// After many changes at once the older snapshot may need more of the log than the state itself takes. With
+/// the two snapshots it is to stay below three times the state, though files go only as a whole.
 bool Node::log_piles_up() const {
   return bytes_between_snapshots_ + bytes_since_snapshot_ >
-         std::max(4 * options_.snapshot_bytes, state_bytes_);
+         std::max(4 * options_.snapshot_bytes, state_bytes_ - state_bytes_ / 8);
 }
 
 /// Whether a restart would spend longer on the log than on the snapshot. Many small entries take far longer

@@ -309,6 +309,22 @@ TEST_CASE("small changes make a snapshot of a large state long before their byte
   CHECK(latest_after(300) > first + 200);
 }
 
+TEST_CASE("a log that is nearly as large as the state does not stay", "[server][durable]") {
+  DurableWorld world(5, 1000);
+  REQUIRE(world.start().ok());
+  const auto put = [&](const char* key, std::size_t size) {
+    const Index index = world.put(key, std::string(size, 'v'))->index;
+    world.simulation.run_for(1s);
+    return index;
+  };
+  put("large", 400'000);
+  put("k", 10'000);  // behind it the large entry is not needed any more
+  for (int n = 0; n < 30; ++n) {
+    const Index last = put("k", 42'000);
+    CHECK(last - std::stoull(world.files("snapshots").front()) < 10);
+  }
+}
+
 TEST_CASE("the reserve of space is made up if a crash has cut it short", "[server][durable]") {
   DurableWorld world(5);
   REQUIRE(world.start().ok());
