@@ -96,7 +96,7 @@ constexpr auto kShortConstants = [] {
   return constants;
 }();
 
-/// A block of SHA-256 by the processor's own instructions, five times as fast. They take the working
+/// A block of SHA-256 by the processor's own instructions, which are much faster. They take the working
 /// variables as (a, b, e, f) and (c, d, g, h), the first of each in the highest lane.
 [[gnu::target("sha,ssse3")]] void take_by_instructions(std::array<std::uint32_t, 8>& hash,
                                                        const char* block) {

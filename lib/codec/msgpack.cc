@@ -126,7 +126,7 @@ std::uint64_t MsgpackReader::big_endian(std::size_t size) {
 }
 
 // https://github.com/msgpack/msgpack/blob/master/spec.md, without extensions, which nobody sends here.
-[[gnu::flatten]] MsgpackReader::Token MsgpackReader::next_long(unsigned char head) {
+MsgpackReader::Token MsgpackReader::next_long(unsigned char head) {
   if (head < 0x90) return {.kind = Kind::kObject, .number = head & 0x0FU};
   if (head < 0xA0) return {.kind = Kind::kArray, .number = head & 0x0FU};
   if (head >= 0xE0) return {.kind = Kind::kSigned, .number = ~std::uint64_t{0xFF} | head};
@@ -177,7 +177,7 @@ std::uint64_t MsgpackReader::big_endian(std::size_t size) {
 }
 
 // Without recursion: containers add what they hold to what is to be passed over. Each turn takes a byte.
-[[gnu::flatten]] bool MsgpackReader::skip() {
+bool MsgpackReader::skip() {
   for (std::uint64_t left = 1; ok() && left > 0; --left) {
     if (short_text().data() != nullptr) continue;
     const Token token = next();
@@ -210,7 +210,7 @@ std::string_view MsgpackReader::any_text() {
   return token.text;
 }
 
-[[gnu::flatten]] bool MsgpackReader::go_to(std::string_view name, std::size_t& looked) {
+bool MsgpackReader::go_to(std::string_view name, std::size_t& looked) {
   if (!ok()) {
     if (looked > 0 && wrong_.empty()) wrong_ = name;
     return false;
