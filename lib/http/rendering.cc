@@ -1,7 +1,6 @@
 #include "lib/http/rendering.h"
 
 #include <algorithm>
-#include <limits>
 #include <memory>
 #include <new>
 #include <string_view>

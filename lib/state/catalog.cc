@@ -466,7 +466,7 @@ Status register_check(Transaction& tx, const Node& node, HealthCheck&& check) {
   return refused("failed inserting check on node \"" + node.name + "\": " + std::string(status.message()));
 }
 
-/// In a large catalog half of a registration is waiting for memory, in one table after the other.
+/// In a large catalog much of a registration is waiting for memory, in one table after the other.
 [[gnu::flatten]] void prefetch_rows(const Transaction& tx, const model::RegisterCommand& command) {
   if (!command.service || command.checks.empty()) return;
   const std::string_view node = command.node, id = command.service->id, check_id = command.checks[0].check_id;

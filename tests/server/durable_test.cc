@@ -352,11 +352,12 @@ TEST_CASE("a snapshot has a node once, and its services come back with what they
     REQUIRE(world.apply(std::move(entity)).ok());
   }
   std::string image = world.image();
+  REQUIRE(image.find("10.9.9.9") != std::string::npos);
   CHECK(image.find("10.9.9.9") == image.rfind("10.9.9.9"));
   std::size_t instances = 3;
   SECTION("as it was written") {}
   SECTION("of two with the same id, which no server writes, the first") {
-    for (std::size_t at = 0; (at = image.find("web-3")) != std::string::npos;) image.replace(at, 5, "web-1");
+    image.replace(image.find("web-3"), 5, "web-1");  // its id; its tag stays
     instances = 2;
   }
   StateMachine machine(nullptr);
@@ -367,6 +368,7 @@ TEST_CASE("a snapshot has a node once, and its services come back with what they
   CHECK(state.table<state::InstanceTable>().count("web") == instances);
   REQUIRE(summary.tags.size() == 1 + instances);
   CHECK(summary.tags[0].second == instances);
+  CHECK(summary.tags[1].first == "web-1");
   CHECK(summary.tags[1].second == 1);
 }
 
