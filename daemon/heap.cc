@@ -1,5 +1,6 @@
 #include "daemon/heap.h"
 
+#include <cstdint>
 #include <new>
 #include <utility>
 
@@ -45,22 +46,29 @@ struct Keeper {
   spare = new (std::nothrow) discovery::SpareBlocks;
 }
 
+void give_back(void* block) noexcept {
+  std::free(block);
+  if (++given_back == kBusy) begin_to_keep();
+}
+
 }  // namespace
 
 // The forms for arrays and without exceptions call these.
 void* operator new(std::size_t size) {
   void* block = spare != nullptr ? spare->take(size) : nullptr;
-  if (block == nullptr) block = std::malloc(size == 0 ? 1 : size);
+  if (block == nullptr) block = std::malloc(discovery::SpareBlocks::room_for(size));
   if (block == nullptr) throw std::bad_alloc();
   return block;
 }
 
 void operator delete(void* block) noexcept {
-  if (spare != nullptr && spare->keep(block, ::malloc_usable_size(block))) return;
-  std::free(block);
-  if (++given_back == kBusy) begin_to_keep();
+  if (spare == nullptr || !spare->keep(block, ::malloc_usable_size(block))) give_back(block);
 }
 
-void operator delete(void* block, std::size_t) noexcept { ::operator delete(block); }
+// Spares asking malloc(), which looks at the next block for its answer.
+void operator delete(void* block, std::size_t size) noexcept {
+  if (block == nullptr) return;
+  if (spare == nullptr || !spare->keep(block, discovery::SpareBlocks::room_for(size))) give_back(block);
+}
 
 #endif

@@ -11,7 +11,7 @@ namespace {
 
 TEST_CASE("a spare block goes only to who has room in it", "[daemon][heap]") {
   SpareBlocks spare;
-  char block = 0;
+  void* block = nullptr;  // no more of it is written
   for (std::size_t room = 0; room < 2 * SpareBlocks::kLargest; ++room) {
     CAPTURE(room);
     const bool kept = spare.keep(&block, room);
@@ -23,12 +23,33 @@ TEST_CASE("a spare block goes only to who has room in it", "[daemon][heap]") {
   }
 }
 
-TEST_CASE("only so many blocks are kept, and they go with their keeper", "[daemon][heap]") {
-  constexpr std::size_t kSize = 104;
+TEST_CASE("a block that was made for a size serves all who get it later", "[daemon][heap]") {
   SpareBlocks spare;
-  for (std::size_t i = 0; i < SpareBlocks::kMost; ++i) REQUIRE(spare.keep(std::malloc(kSize), kSize));
-  char more = 0;
-  CHECK_FALSE(spare.keep(&more, kSize));
+  void* block = nullptr;
+  for (std::size_t size = 0; size <= SpareBlocks::kLargest; ++size) {
+    CAPTURE(size);
+    const std::size_t room = SpareBlocks::room_for(size);
+    REQUIRE(room >= size);
+    REQUIRE(spare.keep(&block, room));
+    REQUIRE(spare.take(room + 1) == nullptr);
+    REQUIRE(spare.take(size) == &block);
+  }
+  CHECK(SpareBlocks::room_for(SpareBlocks::kLargest + 1) == SpareBlocks::kLargest + 1);
+}
+
+TEST_CASE("only so many blocks are kept, and they go with their keeper", "[daemon][heap]") {
+  SpareBlocks spare;
+  const auto fill = [&spare](std::size_t room) {
+    for (std::size_t kept = 0;; ++kept) {
+      void* const block = std::malloc(room);
+      if (!spare.keep(block, room)) return std::free(block), kept;
+    }
+  };
+  constexpr std::size_t kSize = 104;
+  CHECK(fill(kSize) == SpareBlocks::kBytes / kSize + 1);
+  std::free(spare.take(kSize));
+  CHECK(fill(kSize) == 1);
+  CHECK(fill(kSize + SpareBlocks::kStep) == SpareBlocks::kOfEach);
 }
 
 }  // namespace
