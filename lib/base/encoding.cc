@@ -11,8 +11,11 @@
 #include <cstring>
 #include <limits>
 #include <memory>
+#include <span>
 
-#include "lib/base/digest.h"
+#if defined(__x86_64__)
+#include <immintrin.h>
+#endif
 
 namespace discovery::base {
 namespace {
@@ -110,11 +113,40 @@ constexpr auto kParts = [] {
   return parts;
 }();
 
+#if defined(__x86_64__)
+
+/// Decodes blocks of 32 letters at the head of `text`; gives how much of the text they are. Writes four bytes
+/// too many.
+[[gnu::target("avx2")]] std::size_t decode_blocks(std::string_view text, char* to) {
+  using Block = unsigned char __attribute__((vector_size(32)));
+  const __m256i in_order =
+      _mm256_broadcastsi128_si256(_mm_setr_epi8(2, 1, 0, 6, 5, 4, 10, 9, 8, 14, 13, 12, -1, -1, -1, -1));
+  std::size_t at = 0;
+  for (Block block; at + sizeof block <= text.size(); at += sizeof block, to += sizeof block / 4 * 3) {
+    std::memcpy(&block, text.data() + at, sizeof block);
+    const Block upper = block - 'A', lower = block - 'a', number = block - '0';
+    Block digits = block == '+' ? 62 : block == '/' ? 63 : ~Block{};
+    digits = upper < 26 ? upper : lower < 26 ? lower + 26 : number < 10 ? number + 52 : digits;
+    if (_mm256_movemask_epi8(reinterpret_cast<__m256i>(digits)) != 0) break;
+    // Neighbours are joined: digits to 12 bits, those to 24.
+    const __m256i pairs = _mm256_maddubs_epi16(reinterpret_cast<__m256i>(digits), _mm256_set1_epi16(0x0140));
+    const __m256i bytes = _mm256_shuffle_epi8(_mm256_madd_epi16(pairs, _mm256_set1_epi32(0x11000)), in_order);
+    _mm_storeu_si128(reinterpret_cast<__m128i*>(to), _mm256_castsi256_si128(bytes));
+    _mm_storeu_si128(reinterpret_cast<__m128i*>(to + 12), _mm256_extracti128_si256(bytes, 1));
+  }
+  return at;
+}
+
+#endif
+
 /// Decodes the groups at the head of `text` that are four letters each; gives how much of the text they are.
 std::size_t decode_plain_groups(std::string_view text, std::string& out) {
-  out.resize(text.size() / 4 * 3 + 1);  // each group is written with a byte too many
+  out.resize(text.size() / 4 * 3 + 4);  // they are written with some bytes too many
   std::size_t at = 0;
-  for (char* to = out.data(); at + 4 <= text.size(); at += 4, to += 3) {
+#if defined(__x86_64__)
+  if (__builtin_cpu_supports("avx2")) at = decode_blocks(text, out.data());
+#endif
+  for (char* to = out.data() + at / 4 * 3; at + 4 <= text.size(); at += 4, to += 3) {
     const char* const from = text.data() + at;
     std::uint32_t bytes = kParts[0][byte_at(from)] | kParts[1][byte_at(from + 1)] |
                           kParts[2][byte_at(from + 2)] | kParts[3][byte_at(from + 3)];
@@ -235,42 +267,55 @@ std::string gzip(std::string_view bytes, Packing packing) {
   return out;
 }
 
-/// By zlib: libdeflate has to know beforehand how much comes out.
-Status gunzip(std::string_view packed, const std::function<Status(std::string_view)>& take) {
+namespace {
+
+using TakePiece = std::function<Status(std::string_view)>;
+
+Status no_memory_to_unpack() { return {Code::kResourceExhausted, "there is no memory for unpacking"}; }
+
+/// Takes the first member from `packed`, whatever it holds, and says what is wrong with it.
+Status unpack_in_pieces(std::string_view& packed, std::span<char> room, const TakePiece& take) {
   constexpr int kGzipFormat = 16 + MAX_WBITS;
-  constexpr std::size_t kPiece = std::size_t{128} << 10;
   z_stream stream{};
-  if (::inflateInit2(&stream, kGzipFormat) != Z_OK)
-    return {Code::kResourceExhausted, "there is no memory for unpacking"};
+  if (::inflateInit2(&stream, kGzipFormat) != Z_OK) return no_memory_to_unpack();
   const std::unique_ptr<z_stream, int (*)(z_stream*)> ended_at_last(&stream, ::inflateEnd);
-  ::inflateValidate(&stream, 0);  // its sums take as long as all else; they are made here
-  const auto damaged = [](const char* why) { return Status(Code::kDataLoss, why); };
-  struct Trailer {
-    std::uint32_t sum = 0, size = 0;
-  } seen;
-  static_assert(std::endian::native == std::endian::little);
-  std::string out(kPiece, '\0');
-  while (true) {
+  for (int result = Z_OK; result != Z_STREAM_END;) {
     const auto offered =
         static_cast<uInt>(std::min<std::size_t>(packed.size(), std::numeric_limits<uInt>::max()));
     stream.next_in = reinterpret_cast<Bytef*>(const_cast<char*>(packed.data()));  // zlib only reads it
     stream.avail_in = offered;
-    stream.next_out = reinterpret_cast<Bytef*>(out.data());
-    stream.avail_out = kPiece;
-    const int result = ::inflate(&stream, Z_NO_FLUSH);
+    stream.next_out = reinterpret_cast<Bytef*>(room.data());
+    stream.avail_out = static_cast<uInt>(room.size());
+    result = ::inflate(&stream, Z_NO_FLUSH);
     if (result != Z_OK && result != Z_STREAM_END)
-      return damaged(result == Z_BUF_ERROR ? "unexpected EOF" : "gzip: invalid checksum");
+      return {Code::kDataLoss, result == Z_BUF_ERROR ? "unexpected EOF" : "gzip: invalid checksum"};
     packed.remove_prefix(offered - stream.avail_in);
-    const std::string_view piece(out.data(), kPiece - stream.avail_out);
-    seen = {crc32(piece, seen.sum), seen.size + static_cast<std::uint32_t>(piece.size())};
-    if (result == Z_STREAM_END && std::memcmp(packed.data() - sizeof seen, &seen, sizeof seen) != 0)
-      return damaged("gzip: invalid checksum");
-    if (Status status = take(piece); !status.ok()) return status;
-    if (result != Z_STREAM_END) continue;
-    if (packed.empty()) return {};
-    ::inflateReset(&stream);
-    seen = {};
+    if (Status status = take({room.data(), room.size() - stream.avail_out}); !status.ok()) return status;
   }
+  return {};
+}
+
+}  // namespace
+
+/// libdeflate is several times as fast as zlib, but needs room for a whole member. Ours are small enough.
+Status gunzip(std::string_view packed, const TakePiece& take) {
+  constexpr std::size_t kRoom = std::size_t{512} << 10;
+  const std::unique_ptr<libdeflate_decompressor, void (*)(libdeflate_decompressor*)> decompressor(
+      ::libdeflate_alloc_decompressor(), ::libdeflate_free_decompressor);
+  if (!decompressor) return no_memory_to_unpack();
+  const auto room = std::make_unique_for_overwrite<char[]>(kRoom);
+  Status status;
+  do {
+    std::size_t taken = 0, size = 0;
+    if (::libdeflate_gzip_decompress_ex(decompressor.get(), packed.data(), packed.size(), room.get(), kRoom,
+                                        &taken, &size) == LIBDEFLATE_SUCCESS) {
+      packed.remove_prefix(taken);
+      status = take({room.get(), size});
+    } else {
+      status = unpack_in_pieces(packed, {room.get(), kRoom}, take);
+    }
+  } while (status.ok() && !packed.empty());
+  return status;
 }
 
 // --- UUIDs -------------------------------------------------------------------------------------------------

@@ -65,6 +65,18 @@ TEST_CASE("gunzip notices an early end, and a wrong sum or size in any member") 
   CHECK(unpacked(good + "nonsense").status().code() == Code::kDataLoss);
 }
 
+TEST_CASE("gunzip takes a member too large for one piece among small ones, and notices its damage") {
+  const std::string text = lines(100'000), large = gzip(text);
+  REQUIRE(text.size() > 1'000'000);
+  CHECK(*unpacked(gzip("a") + large + gzip("b") + large) == "a" + text + "b" + text);
+  CHECK(unpacked(large.substr(0, large.size() - 1)).status().message() == "unexpected EOF");
+  for (const std::size_t from_end : {1U, 8U}) {  // the size and the sum
+    std::string bad = large;
+    bad[bad.size() - from_end] ^= 1;
+    CHECK(unpacked(bad).status() == Status(Code::kDataLoss, "gzip: invalid checksum"));
+  }
+}
+
 TEST_CASE("gunzip ends where nothing more is wanted") {
   int pieces = 0;
   const Status enough(Code::kCancelled, "enough");
