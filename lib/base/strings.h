@@ -40,6 +40,28 @@ inline bool equal_names(std::string_view a, std::string_view b) noexcept {
   return same_at(size - 4);
 }
 
+/// Copies `text` to `to`, and gives the end of it there. For texts that mostly have a few bytes, where the
+/// call of memcpy takes longer than two words that may overlap.
+[[gnu::always_inline]] inline char* copy_short(std::string_view text, char* to) noexcept {
+  const std::size_t size = text.size();
+  const auto copy_ends = [from = text.data(), to, size](auto word) {
+    std::memcpy(to, from, sizeof word);
+    std::memcpy(to + size - sizeof word, from + size - sizeof word, sizeof word);
+  };
+  if (size > 16) {
+    std::memcpy(to, text.data(), size);
+  } else if (size >= 8) {
+    copy_ends(std::uint64_t{});
+  } else if (size >= 4) {
+    copy_ends(std::uint32_t{});
+  } else if (size > 0) {
+    to[0] = text[0];
+    to[size / 2] = text[size / 2];
+    to[size - 1] = text[size - 1];
+  }
+  return to + size;
+}
+
 /// Equal without regard to the case of ASCII letters.
 bool equal_ignoring_case(std::string_view a, std::string_view b);
 

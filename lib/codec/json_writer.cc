@@ -114,11 +114,6 @@ Escape escape(std::string_view text) {
 
 constexpr std::string_view kIndent = "    ";
 
-char* write_new_line(char* to, std::size_t depth) {
-  *to++ = '\n';
-  return std::fill_n(to, kIndent.size() * depth, ' ');
-}
-
 }  // namespace
 
 void JsonWriter::grow(std::size_t size) {
@@ -137,24 +132,29 @@ void JsonWriter::trim() {
 
 void JsonWriter::new_line() {
   room(1 + kIndent.size() * depth_);
-  at_ = write_new_line(at_, depth_);
+  *at_++ = '\n';
+  at_ = std::fill_n(at_, kIndent.size() * depth_, ' ');
 }
 
 // Through a pointer of its own: after each byte that is written through a member all members are read anew.
 void JsonWriter::field_name(std::string_view name) {
-  const bool pretty = pretty_;
-  const bool first = std::exchange(first_, false);
-  const std::size_t depth = depth_;
-  room(name.size() + (first ? 3 : 4) + (pretty ? 2 + kIndent.size() * depth : 0));
+  if (pretty_ || static_cast<std::size_t>(end_ - at_) < name.size() + 4) return any_field_name(name);
   char* to = at_;
-  if (!first) *to++ = ',';
-  if (pretty) to = write_new_line(to, depth);
+  if (!std::exchange(first_, false)) *to++ = ',';
   *to++ = '"';
-  to = std::copy(name.begin(), name.end(), to);
-  *to++ = '"';
-  *to++ = ':';
-  if (pretty) *to++ = ' ';
-  at_ = to;
+  at_ = to + name.size() + 2;
+  to[name.size()] = '"';
+  to[name.size() + 1] = ':';
+  base::copy_short(name, to);
+}
+
+[[gnu::noinline]] void JsonWriter::any_field_name(std::string_view name) {
+  separate();
+  room(name.size() + 2);
+  *at_++ = '"';
+  at_ = base::copy_short(name, at_);
+  *at_++ = '"';
+  colon();
 }
 
 void JsonWriter::integer(std::int64_t value) {
@@ -181,8 +181,19 @@ void JsonWriter::number(double value) {
 void JsonWriter::string(std::string_view text) {
   room(text.size() + 2);
   *at_++ = '"';
+  if (const std::size_t special = find_special(text, 0); special < text.size()) {
+    escaped(text, special);
+  } else {
+    char* const to = base::copy_short(text, at_);
+    *to = '"';
+    at_ = to + 1;
+  }
+  complete();
+}
+
+[[gnu::noinline]] void JsonWriter::escaped(std::string_view text, std::size_t at) {
   std::size_t copied = 0;
-  for (std::size_t at = 0; (at = find_escape(text, at)) < text.size(); copied = at) {
+  for (; (at = find_escape(text, at)) < text.size(); copied = at) {
     put(text.substr(copied, at - copied));
     const Escape replacement = escape(text.substr(at));
     put({replacement.text.data(), replacement.size});
@@ -190,7 +201,6 @@ void JsonWriter::string(std::string_view text) {
   }
   put(text.substr(copied));
   put('"');
-  complete();
 }
 
 void JsonWriter::base64(std::string_view bytes) {

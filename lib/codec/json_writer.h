@@ -109,6 +109,9 @@ class JsonWriter {
   }
   /// Names of fields hold nothing that needs an escape.
   void field_name(std::string_view name);
+  void any_field_name(std::string_view name);
+  /// A string behind its first quote; what is before `at` needs no escape.
+  void escaped(std::string_view text, std::size_t at);
 
   /// \name The end of the text
   /// Text goes to room that was made ahead, since appending piece by piece would cost more than making the

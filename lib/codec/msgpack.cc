@@ -13,16 +13,6 @@
 namespace discovery::codec {
 namespace {
 
-/// What msgpack-cxx writes to.
-struct Output {
-  std::string& out;
-  void write(const char* bytes, std::size_t size) {
-    size == 1 ? out.push_back(*bytes) : void(out.append(bytes, size));
-  }
-};
-
-using Packer = msgpack::packer<Output>;
-
 constexpr std::size_t kFixText = 0xA0, kLongestFixText = 31;
 constexpr std::size_t kMaxLength = std::numeric_limits<std::uint32_t>::max();
 
@@ -51,64 +41,98 @@ void write_value(MsgpackWriter& writer, Value value) {
 
 }  // namespace
 
+/// What msgpack-cxx writes to.
+struct MsgpackWriter::Output {
+  MsgpackWriter& writer;
+  void write(const char* bytes, std::size_t size) { writer.put({bytes, size}); }
+  msgpack::packer<Output> packer() & { return *this; }
+};
+
+void MsgpackWriter::put(std::string_view bytes) {
+  if (depth_ > 0 && bytes.size() <= gathered_.size() - gathered_size_) {
+    base::copy_short(bytes, gathered_.data() + std::exchange(gathered_size_, gathered_size_ + bytes.size()));
+    return;
+  }
+  flush();
+  out_.append(bytes);
+}
+
+[[gnu::noinline]] void MsgpackWriter::flush() {
+  if (gathered_size_ > 0) out_.append(gathered_.data(), std::exchange(gathered_size_, 0));
+}
+
 void MsgpackWriter::map(std::size_t size) {
-  Output output{out_};
-  Packer(output).pack_map(clamp_length(size));
+  Output output{*this};
+  output.packer().pack_map(clamp_length(size));
+}
+
+std::size_t MsgpackWriter::begin_record() {
+  if (gathered_size_ == gathered_.size()) flush();
+  ++depth_;
+  gathered_[gathered_size_] = '\0';
+  return out_.size() + gathered_size_++;
 }
 
 void MsgpackWriter::end_record(std::size_t head) {
   constexpr std::size_t kFixMap = 0x80, kMostFixed = 15;
   if (members_ <= kMostFixed) {
-    out_[head] = static_cast<char>(kFixMap | members_);
-    return;
+    (head < out_.size() ? out_[head] : gathered_[head - out_.size()]) = static_cast<char>(kFixMap | members_);
+  } else {
+    std::string size;
+    MsgpackWriter(size).map(members_);
+    flush();
+    out_.replace(head, 1, size);
   }
-  std::string size;
-  MsgpackWriter(size).map(members_);
-  out_.replace(head, 1, size);
+  if (--depth_ == 0) flush();
 }
 
 void MsgpackWriter::array(std::size_t size) {
-  Output output{out_};
-  Packer(output).pack_array(clamp_length(size));
+  Output output{*this};
+  output.packer().pack_array(clamp_length(size));
 }
 
 void MsgpackWriter::null() {
-  Output output{out_};
-  Packer(output).pack_nil();
+  Output output{*this};
+  output.packer().pack_nil();
 }
 
 void MsgpackWriter::boolean(bool value) {
-  Output output{out_};
-  value ? Packer(output).pack_true() : Packer(output).pack_false();
+  Output output{*this};
+  value ? output.packer().pack_true() : output.packer().pack_false();
 }
 
 void MsgpackWriter::integer(std::int64_t value) {
-  Output output{out_};
-  Packer(output).pack_int64(value);
+  Output output{*this};
+  output.packer().pack_int64(value);
 }
 
 void MsgpackWriter::integer(std::uint64_t value) {
-  Output output{out_};
-  Packer(output).pack_uint64(value);
+  Output output{*this};
+  output.packer().pack_uint64(value);
 }
 
 void MsgpackWriter::number(double value) {
   // The library would write whole numbers as integers.
   constexpr char kFloat64 = '\xCB';
   const auto bits = std::bit_cast<std::uint64_t>(value);
-  out_ += kFloat64;
-  for (int shift = 56; shift >= 0; shift -= 8) out_ += static_cast<char>(bits >> shift & 0xFF);
+  std::array<char, 1 + sizeof bits> bytes{kFloat64};
+  for (std::size_t at = 1; at < bytes.size(); ++at)
+    bytes[at] = static_cast<char>(bits >> (64 - 8 * at) & 0xFF);
+  put({bytes.data(), bytes.size()});
 }
 
 void MsgpackWriter::raw(std::string_view bytes) {
-  if (bytes.size() <= kLongestFixText) {
-    out_.push_back(static_cast<char>(kFixText | bytes.size()));
-    out_.append(bytes);
-    return;
-  }
-  Output output{out_};
+  if (depth_ == 0 || bytes.size() > kLongestFixText || bytes.size() >= gathered_.size() - gathered_size_)
+    return any_raw(bytes);
+  char* const to = gathered_.data() + std::exchange(gathered_size_, gathered_size_ + 1 + bytes.size());
+  *to = static_cast<char>(kFixText | bytes.size());
+  base::copy_short(bytes, to + 1);
+}
+
+[[gnu::noinline]] void MsgpackWriter::any_raw(std::string_view bytes) {
+  Output output{*this};
   const std::uint32_t length = clamp_length(bytes.size());
-  Packer(output).pack_v4raw(length).pack_v4raw_body(bytes.data(), length);
+  output.packer().pack_v4raw(length).pack_v4raw_body(bytes.data(), length);
 }
 
 void MsgpackWriter::json(std::string_view text) {
@@ -203,21 +227,28 @@ inline std::string_view MsgpackReader::short_text() {
   return text;
 }
 
+// These run for each member. What is rare is kept out of them, so that they have no registers to save.
 std::string_view MsgpackReader::any_text() {
-  if (const std::string_view text = short_text(); text.data() != nullptr) return text;
+  const std::string_view text = short_text();
+  return text.data() != nullptr ? text : long_text();
+}
+
+[[gnu::noinline]] std::string_view MsgpackReader::long_text() {
   const Token token = next();
   if (token.kind != Kind::kString && token.kind != Kind::kNull) fail("a value of another type");
   return token.text;
 }
 
-bool MsgpackReader::go_to(std::string_view name, std::size_t& looked) {
+[[gnu::flatten]] bool MsgpackReader::go_to(std::string_view name, std::size_t& looked) {
+  if (!ok() || members_.all != nullptr) return look_up(name, looked);
+  if (looked++ == 0) return members_.named && base::equal_names(members_.name, name);
+  next_name();
+  return false;
+}
+
+[[gnu::noinline]] bool MsgpackReader::look_up(std::string_view name, std::size_t& looked) {
   if (!ok()) {
     if (looked > 0 && wrong_.empty()) wrong_ = name;
-    return false;
-  }
-  if (members_.all == nullptr) {
-    if (looked++ == 0) return members_.named && base::equal_names(members_.name, name);
-    next_name();
     return false;
   }
   while (looked < members_.all->size()) {
@@ -231,7 +262,11 @@ bool MsgpackReader::go_to(std::string_view name, std::size_t& looked) {
 }
 
 std::string_view MsgpackReader::name_token() {
-  if (const std::string_view text = short_text(); text.data() != nullptr) return text;
+  const std::string_view text = short_text();
+  return text.data() != nullptr ? text : long_name();
+}
+
+[[gnu::noinline]] std::string_view MsgpackReader::long_name() {
   const Token name = next();
   if (ok() && name.kind != Kind::kString) fail("a map key is not a string");
   return name.text;

@@ -6,6 +6,7 @@
 /// the specification before 2013 (no str8, no bin). The reader takes the newer forms as well.
 /// https://github.com/msgpack/msgpack/blob/master/spec-old.md
 
+#include <array>
 #include <bit>
 #include <concepts>
 #include <cstddef>
@@ -112,12 +113,25 @@ class MsgpackWriter {
     ++members_;
     raw(name);
   }
-  /// A record's size is known behind its members; until then one byte stands for it, at `head`.
+  /// A record's size is known behind its members; until then one byte stands for it, at the place returned.
+  std::size_t begin_record();
   void end_record(std::size_t head);
+
+  /// \name The end of the message
+  /// The parts of a record are gathered, since appending them one by one costs more than making them.
+  /// @{
+  struct Output;
+  void put(std::string_view bytes);
+  void any_raw(std::string_view bytes);
+  void flush();
+  /// @}
 
   std::string& out_;
   Zeros zeros_;
   std::size_t members_ = 0;  ///< of the record that is being written
+  std::size_t depth_ = 0;    ///< in how many records that is; outside of them nothing is gathered
+  std::size_t gathered_size_ = 0;
+  std::array<char, 1024> gathered_;
 };
 
 /// Fills records straight from MessagePack, and needs no memory but for what it fills and for records whose
@@ -163,7 +177,9 @@ class MsgpackReader {
   /// \name What describe() calls
   /// @{
   template <class T>
-  void field(std::string_view name, T& out, const FieldOptions& options = {});
+  void field(std::string_view name, T& out, const FieldOptions& options = {}) {
+    if (members_.all != nullptr || members_.name.size() == name.size()) take_member(name, out, options);
+  }
   template <class T>
   void bytes(std::string_view name, T& out, const FieldOptions& = {}) {
     field(name, out);
@@ -213,8 +229,11 @@ class MsgpackReader {
   std::string_view any_text();
   /// Goes to the value of the next member that has this name, if there is one. `looked` begins as 0.
   bool go_to(std::string_view name, std::size_t& looked);
+  bool look_up(std::string_view name, std::size_t& looked);
   void next_name();
   std::string_view name_token();
+  std::string_view long_name();
+  std::string_view long_text();
   std::vector<Member> take_members(std::uint64_t size);
   void note_unknown(const std::vector<Member>& members);
   bool read_opaque(Opaque& out);
@@ -222,6 +241,8 @@ class MsgpackReader {
   bool take(const Token& token, T& out);
   template <class T>
   void take_record(std::uint64_t size, T& out);
+  template <class T>
+  void take_member(std::string_view name, T& out, const FieldOptions& options);
   template <class T>
   void take_map(std::uint64_t size, T& out);
   template <class T>
@@ -315,8 +336,7 @@ void MsgpackWriter::value(const T& value) {
     this->value(*value);
   } else {
     const std::size_t outer = std::exchange(members_, 0);
-    const std::size_t head = out_.size();
-    out_.push_back('\0');
+    const std::size_t head = begin_record();
     describe(*this, value);
     end_record(head);
     members_ = outer;
@@ -449,8 +469,7 @@ void MsgpackReader::take_record(std::uint64_t size, T& out) {
 }
 
 template <class T>
-void MsgpackReader::field(std::string_view name, T& out, const FieldOptions& options) {
-  if (members_.all == nullptr && members_.name.size() != name.size()) return;
+void MsgpackReader::take_member(std::string_view name, T& out, const FieldOptions& options) {
   std::size_t looked = 0;
   if (!go_to(name, looked)) return;
   do {

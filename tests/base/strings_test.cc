@@ -84,6 +84,14 @@ TEST_CASE("text is quoted as Go quotes it") {
   CHECK(go_quote("\xF3\xA0\x80\x81") == R"("\U000e0001")");
 }
 
+TEST_CASE("a text of any length is copied, and nothing beside it", "[base][strings]") {
+  for (std::string text; text.size() < 26; text += static_cast<char>('a' + text.size())) {
+    std::string room(text.size() + 2, '.');
+    CHECK(copy_short(text, room.data() + 1) == &room.back());
+    CHECK(room == "." + text + ".");
+  }
+}
+
 TEST_CASE("names differ wherever one of their bytes does", "[base][strings]") {
   for (std::string name; name.size() < 20; name += 'a') {
     CHECK(equal_names(name, std::string(name)));

@@ -100,6 +100,37 @@ TEST_CASE("a record is a map of those of its fields that it must name") {
         "Data\xA2\0\xFF\xA4Wait\5\xA6Opaque\xC0\xA5Maybe\xC0"s);
 }
 
+/// A text, and behind it a record of so many members.
+struct Padded {
+  struct Wide {
+    std::size_t members = 0;
+  };
+  std::string padding;
+  Wide wide;
+};
+void describe(MsgpackWriter& archive, const Padded::Wide& wide) {
+  for (std::size_t i = 0; i < wide.members; ++i) archive.field("member", 1.0);
+}
+void describe(MsgpackWriter& archive, const Padded& padded) {
+  archive.field("P", padded.padding);
+  archive.field("W", padded.wide);
+}
+
+TEST_CASE("a record is written alike wherever in a message it stands") {
+  for (const std::size_t members : {0U, 15U, 16U, 200U}) {
+    for (std::size_t size = 0; size < 2100; ++size) {
+      const Padded padded{std::string(size, 'x'), {members}};
+      std::string expected = "before\x82\xA1P" + to_msgpack(padded.padding) + "\xA1W";
+      MsgpackWriter(expected).map(members);
+      for (std::size_t i = 0; i < members; ++i) expected += "\xA6member" + to_msgpack(1.0);
+      std::string written = "before";
+      append_msgpack(written, padded);
+      CAPTURE(members, size);
+      REQUIRE(written == expected);
+    }
+  }
+}
+
 TEST_CASE("records read back") {
   Packed sample;
   sample.data = std::string("\0\xFF\xC3", 3);

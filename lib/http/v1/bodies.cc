@@ -239,28 +239,29 @@ class UsualOperations {
     return false;
   }
 
-  std::optional<std::string_view> quoted() {
-    const std::size_t end = take("\"") ? rest_.find('"') : std::string_view::npos;
-    if (end == std::string_view::npos) return std::nullopt;
-    return std::exchange(rest_, rest_.substr(end + 1)).substr(0, end);
+  // Not inlined: behind so many conditions the compiler would take them for cold, and make them slow.
+  [[gnu::noinline]] bool plain_text(std::string_view& out) {
+    const auto is_plain = [](char c) { return c >= ' ' && c <= '~' && c != '\\' && c != '"'; };
+    const auto end = std::ranges::find_if_not(rest_, is_plain);
+    out = {rest_.begin(), end};
+    rest_.remove_prefix(out.size());
+    return end != rest_.end() && *end == '"';
   }
-  template <class Text>
-  bool text(Text& out) {
-    const auto inside = quoted();
-    if (!inside || !std::ranges::all_of(*inside, [](char c) { return c >= ' ' && c <= '~' && c != '\\'; }))
-      return false;
-    out = *inside;
-    return true;
-  }
-  bool bytes(model::Payload& out) {
-    const auto inside = quoted();
-    if (!inside) return false;
-    Result<std::string> value = base::decode_base64(*inside);
+  [[gnu::noinline]] bool base64(model::Payload& out) {
+    const std::string_view inside = rest_.substr(0, rest_.find('"'));
+    rest_.remove_prefix(inside.size());
+    Result<std::string> value = base::decode_base64(inside);
     // It passes over the ends of lines, which JSON does not allow here.
-    if (!value.ok() || base::encoded_base64_size(value->size()) != inside->size()) return false;
+    if (!value.ok() || base::encoded_base64_size(value->size()) != inside.size()) return false;
     out = *std::move(value);
     return true;
   }
+  bool text(std::string_view& out) { return take("\"") && plain_text(out) && take("\""); }
+  bool text(std::string& out) {
+    std::string_view inside;
+    return text(inside) && (out.append(inside), true);
+  }
+  bool bytes(model::Payload& out) { return take("\"") && base64(out) && take("\""); }
   bool number(std::uint64_t& out) {
     if (take("0")) return true;  // JSON allows no digit behind it
     const auto [end, error] = std::from_chars(rest_.data(), rest_.data() + rest_.size(), out);
@@ -296,14 +297,16 @@ struct RowWriter {
   void operator()(const model::CheckPtr& check) const { writer.field("Check", CheckRow{*check}); }
 };
 
-/// About how much room a row takes, in any layout, beside its key and value.
-constexpr std::size_t kRowOverhead = 320;
+/// About how much room a row takes beside its key, value and session; and what its parts take more on lines
+/// of their own. All that is reserved is cleared first.
+constexpr std::size_t kRowOverhead = 128, kRowLayout = 192;
 
-std::size_t size_of(const model::TxnRow& row) {
+std::size_t size_of(const model::TxnRow& row, codec::JsonStyle style) {
+  const std::size_t overhead = kRowOverhead + (style == codec::JsonStyle::kPretty ? kRowLayout : 0);
   const auto* key = std::get_if<model::TxnKey>(&row);
-  if (key == nullptr) return 2 * kRowOverhead;
+  if (key == nullptr) return 4 * overhead;
   const std::size_t value = key->shows_value ? key->entry->value().size() / 3 * 4 : 0;
-  return kRowOverhead + key->entry->key().size() + value;
+  return overhead + key->entry->key().size() + key->entry->session().size() + value;
 }
 
 void write_rows(codec::JsonWriter& writer, const model::TxnResults& results) {
@@ -378,7 +381,7 @@ void render_txn(std::string& out, const model::Value& value, codec::JsonStyle st
   const auto* results = std::get_if<model::TxnResults>(&value);
   if (results == nullptr) return writer.null();
   std::size_t size = kRowOverhead;
-  for (const model::TxnRow& row : results->rows) size += size_of(row);
+  for (const model::TxnRow& row : results->rows) size += size_of(row, style);
   out.reserve(size);
   writer.begin_object();
   writer.key("Results");
