@@ -46,6 +46,7 @@ void* Slab::allocate(std::size_t size) {
   const std::size_t kind = size / kGranularity;
   if (FreeCell* cell = free_[kind]; cell != nullptr) {
     free_[kind] = cell->next;
+    __builtin_prefetch(cell->next, /*for writing*/ 1);  // behind a long read many were freed long ago
     return cell;
   }
   Run& run = runs_[kind];

@@ -556,7 +556,6 @@ void put_back(Transaction& tx, const Node& node, std::shared_ptr<ServiceInstance
               Summaries& summaries) {
   const std::string key = table_key({node.name, service->id});
   if (tx.table<ServiceTable>().find(key) != nullptr) return;
-  tx.share_texts(*service);
   count_in(summaries[service->name], *service, 1);
   count_usage(tx, *service, 1);
   insert_service(tx, key, node.name, std::move(service));
@@ -568,7 +567,6 @@ void put_back(Transaction& tx, Summaries&& summaries) {
 }
 
 void put_back(Transaction& tx, std::shared_ptr<HealthCheck> check) {
-  tx.share_texts(*check);
   const std::string key = table_key({check->node, check->check_id});
   insert_check(tx, key, std::move(check), check_under(tx, key));
 }

@@ -75,6 +75,7 @@ void delete_check(Transaction& transaction, std::string_view node, std::string_v
 
 /// \name Records of an image
 /// As they were, with their indexes. A node comes before its services, and these before its checks.
+/// Services and checks share their texts already; see TextPool.
 /// @{
 void put_back(Transaction& transaction, model::Node node);
 /// What the instances of each service have in common, by its name: gathered with them, and put back last.

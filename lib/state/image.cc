@@ -6,6 +6,7 @@
 #include <map>
 #include <memory>
 #include <string>
+#include <type_traits>
 #include <utility>
 #include <variant>
 #include <vector>
@@ -119,9 +120,9 @@ void describe(codec::MsgpackWriter& archive, const SavedPart<Record>& row) {
 
 /// A key, or the tombstone of one.
 struct SavedKey {
-  std::string key;
-  std::string value;
-  std::string session;
+  std::string_view key;
+  std::string_view value;
+  std::string_view session;
   std::uint64_t flags = 0;
   Index lock_index = 0;
   model::RaftIndexes index;
@@ -278,6 +279,39 @@ class ImageWriter {
   bool wanted_ = true;
 };
 
+// Always inlined: GCC drops the call of a function that does nothing but prefetch.
+[[gnu::always_inline]] inline void prefetch_inside(const model::ServiceInstance& service) {
+  __builtin_prefetch(service.id.view().data());
+  __builtin_prefetch(service.tags.data());
+  __builtin_prefetch(std::to_address(service.meta.begin()));
+}
+[[gnu::always_inline]] inline void prefetch_inside(const model::HealthCheck& check) {
+  __builtin_prefetch(check.check_id.view().data());
+  __builtin_prefetch(check.service_id.view().data());
+  __builtin_prefetch(check.service_tags.data());
+}
+
+/// The records lie all over the heap, and waiting for each in its turn takes longer than writing it: leaves,
+/// records and what is inside of those are asked for some turns ahead.
+template <class Table>
+void write_parts(const Snapshot& snapshot, const model::Node& node, std::string_view kind, ImageWriter& out) {
+  constexpr std::size_t kCacheLine = 64;
+  std::vector<const typename Table::Leaf*> leaves;
+  snapshot.table<Table>().scan(table_key({node.name, ""}), [&](const typename Table::Leaf& leaf) {
+    __builtin_prefetch(&leaf);
+    leaves.push_back(&leaf);
+  });
+  for (std::size_t at = 0; at < leaves.size() && out.wanted(); ++at) {
+    const auto ahead = [&](std::size_t by) -> const auto& {
+      return *leaves[std::min(at + by, leaves.size() - 1)]->value();
+    };
+    for (std::size_t byte = 0; byte < sizeof ahead(0); byte += kCacheLine)
+      __builtin_prefetch(reinterpret_cast<const char*>(&ahead(4)) + byte);
+    prefetch_inside(ahead(2));
+    out.entity(SavedPart<std::remove_cvref_t<decltype(ahead(0))>>{node.name, kind, ahead(0)});
+  }
+}
+
 void write_node(const Snapshot& snapshot, const model::Node& node, ImageWriter& out) {
   SavedEntity row;
   row.index = node.index;
@@ -289,13 +323,8 @@ void write_node(const Snapshot& snapshot, const model::Node& node, ImageWriter& 
   row.entity.node_meta = node.meta;
   row.entity.locality = node.locality;
   out.entity(row);
-  const std::string prefix = table_key({node.name, ""});
-  snapshot.table<ServiceTable>().scan(prefix, [&](const ServiceTable::Leaf& leaf) {
-    return out.entity(SavedPart<model::ServiceInstance>{node.name, "Service", *leaf.value()});
-  });
-  snapshot.table<CheckTable>().scan(prefix, [&](const CheckTable::Leaf& leaf) {
-    return out.entity(SavedPart<model::HealthCheck>{node.name, "Check", *leaf.value()});
-  });
+  write_parts<ServiceTable>(snapshot, node, "Service", out);
+  write_parts<CheckTable>(snapshot, node, "Check", out);
 }
 
 /// What the log holds about the cluster itself.
@@ -355,13 +384,17 @@ struct Tombstone {
   Index index = 0;
 };
 
-/// A record that was read, and can be put back.
-using Row = std::variant<NodePart, model::Node, model::KvEntryRef, SavedSession, Tombstone,
-                         std::vector<model::NodeCoordinate>, model::StoredCaRoot, model::CaKey,
-                         model::StoredCaConfig, SavedIndex, model::Command, SavedAddress, SavedFreeAddress,
-                         model::PreparedQueryPtr, model::AutopilotConfig, SavedFederation, SavedMetadata,
-                         model::Peering, model::TrustBundle, model::StoredSecrets, model::AclRecord>;
+/// A record that was read, and can be put back. Those of which there are few are large, and lie apart: rows
+/// pass from one processor to another.
+using RareRow =
+    std::variant<model::Node, SavedSession, std::vector<model::NodeCoordinate>, model::StoredCaRoot,
+                 model::CaKey, model::StoredCaConfig, SavedIndex, model::Command, SavedAddress,
+                 SavedFreeAddress, model::PreparedQueryPtr, model::AutopilotConfig, SavedFederation,
+                 SavedMetadata, model::Peering, model::TrustBundle, model::StoredSecrets, model::AclRecord>;
+using Row = std::variant<NodePart, model::KvEntryRef, Tombstone, std::unique_ptr<RareRow>>;
 using Rows = std::vector<Row>;
+
+void add_rare(Rows& rows, RareRow&& row) { rows.emplace_back(std::make_unique<RareRow>(std::move(row))); }
 
 /// Reads the records one after the other.
 class ImageReader {
@@ -370,6 +403,8 @@ class ImageReader {
 
   const Status& status() const noexcept { return status_; }
   LeftOut& left_out() noexcept { return left_out_; }
+  /// What the services and checks have in common.
+  const TextPool& texts() const noexcept { return texts_; }
 
   /// Puts the next ones in the place of `rows`; false at the end, and after a failure.
   bool next(Rows& rows) {
@@ -401,13 +436,13 @@ class ImageReader {
   /// Reads a record that is put back as it is.
   template <class Value>
   void read_as(Rows& rows) {
-    if (Value value; take(value)) rows.emplace_back(std::move(value));
+    if (Value value; take(value)) add_rare(rows, std::move(value));
   }
 
   template <class Record>
   void read_acl(Rows& rows) {
     if (Record record; take(record))
-      rows.emplace_back(model::AclRecord(std::make_shared<const Record>(std::move(record))));
+      add_rare(rows, model::AclRecord(std::make_shared<const Record>(std::move(record))));
   }
 
   void read_record(std::uint8_t type, Rows& rows) {
@@ -428,13 +463,13 @@ class ImageReader {
       case kSessionRecord:
         return read_as<SavedSession>(rows);
       case kTombstoneRecord:
-        if (SavedKey row; take(row)) rows.emplace_back(Tombstone{std::move(row.key), row.index.modify});
+        if (SavedKey row; take(row)) rows.emplace_back(Tombstone{std::string(row.key), row.index.modify});
         return;
       case kCoordinatesRecord:
         return read_as<std::vector<model::NodeCoordinate>>(rows);
       case kPreparedQueryRecord:
         if (model::PreparedQuery query; take(query))
-          rows.emplace_back(std::make_shared<const model::PreparedQuery>(std::move(query)));
+          add_rare(rows, std::make_shared<const model::PreparedQuery>(std::move(query)));
         return;
       case kCaRootRecord:
         return read_as<model::StoredCaRoot>(rows);
@@ -486,7 +521,7 @@ class ImageReader {
     rest_ = reader.rest();
     Result<model::Command> command = model::decode_command(entry);
     if (!command.ok()) return void(fail(command.status()));
-    rows.emplace_back(*std::move(command));
+    add_rare(rows, *std::move(command));
   }
 
   void leave_out(std::uint8_t type) {
@@ -531,15 +566,15 @@ class ImageReader {
     SavedEntity row;
     if (!take(row)) return;
     const model::RegisterCommand& entity = row.entity;
-    rows.emplace_back(model::Node{entity.id, entity.node, entity.address, entity.datacenter,
-                                  entity.tagged_addresses, entity.node_meta, entity.locality, row.index});
+    add_rare(rows, model::Node{entity.id, entity.node, entity.address, entity.datacenter,
+                               entity.tagged_addresses, entity.node_meta, entity.locality, row.index});
   }
 
   std::string_view rest_;
   ImageHeader header_;
   Status status_;
   LeftOut left_out_;
-  /// The store's own pool would free the doubles on its thread, and wait for this one's heap each time.
+  /// The store's own pool is the other thread's.
   TextPool texts_;
 };
 
@@ -557,6 +592,7 @@ class Restorer {
     if (part.service) put_back(tx_, *node_, std::move(part.service), summaries_);
     if (part.check) put_back(tx_, std::move(part.check));
   }
+  void operator()(const std::unique_ptr<RareRow>& row) { std::visit(*this, *row); }
   void operator()(model::Node& node) { put_back(tx_, std::move(node)); }
   void operator()(model::KvEntryRef& entry) { put_back(tx_, std::move(entry)); }
   void operator()(SavedSession& row) { put_back(tx_, std::move(row.session), row.ended); }
@@ -644,9 +680,9 @@ void write_before_keys(const Snapshot& snapshot, ImageWriter& out) {
 }
 
 bool write_key(const KvEntry& entry, ImageWriter& out) {
-  return out.record(kKeyRecord, SavedKey{std::string(entry.key()),
-                                         std::string(entry.value()),
-                                         std::string(entry.session()),
+  return out.record(kKeyRecord, SavedKey{entry.key(),
+                                         entry.value(),
+                                         entry.session(),
                                          entry.flags(),
                                          entry.lock_index(),
                                          {entry.create_index(), entry.modify_index()}});
@@ -654,7 +690,7 @@ bool write_key(const KvEntry& entry, ImageWriter& out) {
 
 void write_behind_keys(const Snapshot& snapshot, ImageWriter& out) {
   snapshot.table<TombstoneTable>().scan("", [&](const TombstoneTable::Leaf& leaf) {
-    return out.record(kTombstoneRecord, SavedKey{std::string(leaf.key()), {}, {}, 0, 0, {0, leaf.value()}});
+    return out.record(kTombstoneRecord, SavedKey{leaf.key(), {}, {}, 0, 0, {0, leaf.value()}});
   });
   for (const model::PreparedQueryPtr& query : prepared_queries_of(snapshot))
     out.record(kPreparedQueryRecord, *query);
@@ -750,6 +786,7 @@ Result<LeftOut> read_image(Transaction& transaction, std::string_view image) {
     for (Row& row : rows) std::visit(restorer, row);
   }
   if (!reader.status().ok()) return reader.status();
+  transaction.share_texts(reader.texts());
   if (Status status = restorer.finish(); !status.ok()) return status;
   return std::move(reader.left_out());
 }

@@ -39,7 +39,9 @@ void set_holder(Transaction& tx, std::string_view key, std::string_view session)
   tx.put<HolderTable>(key, *holder);
 }
 
-void put(Transaction& tx, const model::KvOperation& write, const KvEntry* before, const Lock& lock) {
+/// Gives what is under the key now.
+const KvEntry& put(Transaction& tx, const model::KvOperation& write, const KvEntry* before,
+                   const Lock& lock) {
   KvEntry::Attributes attributes;
   attributes.flags = write.flags;
   attributes.create_index = tx.index();
@@ -51,7 +53,7 @@ void put(Transaction& tx, const model::KvOperation& write, const KvEntry* before
     holder = before->session();
     const bool same = before->value() == write.value && before->flags() == write.flags &&
                       before->lock_index() == lock.index && holder == lock.session;
-    if (same) return;
+    if (same) return *before;
     attributes.create_index = before->create_index();
   }
   const model::KvEntryRef entry = KvEntry::make(write.key, write.value, attributes);
@@ -59,11 +61,12 @@ void put(Transaction& tx, const model::KvOperation& write, const KvEntry* before
   tx.touched().add(Topic::kKey, write.key);
   tx.insert<KvTable>(entry);
   tx.bump(kKvRow);
+  return *entry;
 }
 
 /// A plain write leaves the lock with its holder, but forgets how often it was taken, as Consul's does.
-void set(Transaction& tx, const model::KvOperation& write, const KvEntry* before) {
-  put(tx, write, before, {.session = before == nullptr ? std::string_view() : before->session()});
+const KvEntry& set(Transaction& tx, const model::KvOperation& write, const KvEntry* before) {
+  return put(tx, write, before, {.session = before == nullptr ? std::string_view() : before->session()});
 }
 
 Result<bool> lock(Transaction& tx, const model::KvOperation& write, const KvEntry* before) {
@@ -110,6 +113,10 @@ void erase_tree(Transaction& tx, const model::KvOperation& write) {
 }
 
 }  // namespace
+
+const KvEntry& set_key(Transaction& tx, const model::KvOperation& write) {
+  return set(tx, write, tx.table<KvTable>().find(write.key));
+}
 
 Result<bool> write_key(Transaction& tx, const model::KvOperation& write) {
   const KvEntry* before = tx.table<KvTable>().find(write.key);

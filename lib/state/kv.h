@@ -22,6 +22,8 @@ namespace discovery::state {
 /// was changed. kFailedPrecondition with Consul's text: there is no such session. (That a lock-delay is over
 /// is seen to before the log, by the leader's clock.) kInvalidArgument: the operation only reads.
 Result<bool> write_key(Transaction& transaction, const model::KvOperation& write);
+/// The same for Verb::kSet, which cannot fail. Gives what is under the key now.
+const model::KvEntry& set_key(Transaction& transaction, const model::KvOperation& write);
 
 /// Puts back a key of an image, as it was.
 void put_back(Transaction& transaction, model::KvEntryRef entry);

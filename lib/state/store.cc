@@ -26,10 +26,10 @@ std::atomic<std::uint64_t>& Epochs::claim() {
         return slot.version;
       }
     }
-    Block* next = block->next.load(std::memory_order_acquire);
+    Block* next = block->next.load(std::memory_order_seq_cst);
     if (next == nullptr) {
       auto fresh = std::make_unique<Block>();
-      if (block->next.compare_exchange_strong(next, fresh.get(), std::memory_order_acq_rel))
+      if (block->next.compare_exchange_strong(next, fresh.get(), std::memory_order_seq_cst))
         next = fresh.release();
     }
     block = next;
@@ -49,7 +49,7 @@ Epochs::Pin Epochs::pin() {
 
 std::uint64_t Epochs::oldest() const noexcept {
   std::uint64_t oldest = current_.load(std::memory_order_seq_cst);
-  for (const Block* block = &first_; block != nullptr; block = block->next.load(std::memory_order_acquire)) {
+  for (const Block* block = &first_; block != nullptr; block = block->next.load(std::memory_order_seq_cst)) {
     for (const Slot& slot : block->slots) {
       oldest = std::min(oldest, slot.version.load(std::memory_order_seq_cst));
     }
@@ -77,6 +77,10 @@ void TextPool::sweep() {
 
 void TextPool::share(base::Labels& labels) {
   labels.for_each([this](base::Text& text) { share(text); });
+}
+
+void TextPool::share(const TextPool& other) {
+  for (base::Text text : other.texts_) share(text);
 }
 
 void TextPool::share(model::Node& node) {
@@ -114,17 +118,30 @@ void TextPool::share(model::Session& session) {
 
 namespace {
 
+template <class Word>
+void copy_lower_word(const char* from, char* to) {
+  constexpr Word kOnes = ~Word{0} / 0xFF;
+  Word word = 0;
+  std::memcpy(&word, from, sizeof word);
+  // The top bit of each byte that is 'A' or more, but neither beyond 'Z' nor beyond ASCII.
+  const Word ascii = word & 0x7F * kOnes;
+  const Word upper = (ascii + (0x80 - 'A') * kOnes) & ~(ascii + (0x7F - 'Z') * kOnes) & ~word;
+  word |= (upper & 0x80 * kOnes) >> 2;
+  std::memcpy(to, &word, sizeof word);
+}
+
+/// Word by word; the last one may overlap the one before it. REQUIRES: the text has at least one.
+template <class Word>
+char* copy_lower_words(std::string_view text, char* to) {
+  const std::size_t last = text.size() - sizeof(Word);
+  for (std::size_t at = 0; at < last; at += sizeof(Word)) copy_lower_word<Word>(text.data() + at, to + at);
+  copy_lower_word<Word>(text.data() + last, to + last);
+  return to + text.size();
+}
+
 char* copy_lower(std::string_view text, char* to) {
-  constexpr std::uint64_t kOnes = 0x0101010101010101U;
-  for (std::uint64_t word = 0; text.size() >= sizeof word;
-       text.remove_prefix(sizeof word), to += sizeof word) {
-    std::memcpy(&word, text.data(), sizeof word);
-    // The top bit of each byte that is 'A' or more, but neither beyond 'Z' nor beyond ASCII.
-    const std::uint64_t ascii = word & 0x7F * kOnes;
-    const std::uint64_t upper = (ascii + (0x80 - 'A') * kOnes) & ~(ascii + (0x7F - 'Z') * kOnes) & ~word;
-    word |= (upper & 0x80 * kOnes) >> 2;
-    std::memcpy(to, &word, sizeof word);
-  }
+  if (text.size() >= sizeof(std::uint64_t)) return copy_lower_words<std::uint64_t>(text, to);
+  if (text.size() >= sizeof(std::uint32_t)) return copy_lower_words<std::uint32_t>(text, to);
   return std::transform(text.begin(), text.end(), to, [](char c) { return base::to_lower(c); });
 }
 

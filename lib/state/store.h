@@ -73,7 +73,7 @@ class Epochs {
 
  private:
   static constexpr std::uint64_t kIdle = ~std::uint64_t{0};
-  static constexpr std::size_t kSlotsPerBlock = 32;
+  static constexpr std::size_t kSlotsPerBlock = 8;  // each commit looks at all
   struct alignas(64) Slot {
     std::atomic<std::uint64_t> version{kIdle};
   };
@@ -105,6 +105,8 @@ class TextPool {
   void share(model::ServiceInstance& service);
   void share(model::HealthCheck& check);
   void share(model::Session& session);
+  /// Takes up the strings of another pool that it has not got.
+  void share(const TextPool& other);
 
   /// How many strings it keeps.
   std::size_t size() const noexcept { return texts_.size(); }

@@ -230,9 +230,8 @@ void RadixEditor::discard(Branch* branch) {
   }
 }
 
-Branch* RadixEditor::own(Child* slot) {
+Branch* RadixEditor::own_copy(Child* slot) {
   Branch* branch = slot->branch();
-  if (branch->owner == owner_) return branch;
   Branch* mine = branch->copy(slab_, owner_, branch->count());
   garbage_.branches.push_back(branch);
   *slot = Child(mine);

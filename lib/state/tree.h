@@ -11,6 +11,10 @@
 #include <utility>
 #include <vector>
 
+#if defined(__SSE2__)
+#include <emmintrin.h>
+#endif
+
 #include "lib/base/ref.h"
 #include "lib/base/slab.h"
 
@@ -121,9 +125,14 @@ class Branch {
   const Bitmap& wide() const noexcept { return *reinterpret_cast<const Bitmap*>(tail()); }
   std::size_t rank(std::uint8_t byte) const noexcept;
 
-  /// Where a small branch has `byte`; count_ or more if nowhere. Looks at all sixteen bytes at once, as two
-  /// words (a zero byte in `word ^ pattern` is a hit; the lowest hit found so is a true one).
+  /// Where a small branch has `byte`; count_ or more if nowhere. Looks at all sixteen bytes at once.
   std::size_t small_position(std::uint8_t byte) const noexcept {
+#if defined(__SSE2__)
+    const __m128i all = _mm_loadu_si128(reinterpret_cast<const __m128i*>(tail()));
+    const int hits = _mm_movemask_epi8(_mm_cmpeq_epi8(all, _mm_set1_epi8(static_cast<char>(byte))));
+    return static_cast<unsigned>(__builtin_ctz(static_cast<unsigned>(hits) | 1U << kSmall));
+#else
+    // As two words: a zero byte in `word ^ pattern` is a hit; the lowest hit found so is a true one.
     constexpr std::uint64_t kOnes = 0x0101010101010101U;
     constexpr std::uint64_t kTops = 0x8080808080808080U;
     std::uint64_t words[2];
@@ -135,6 +144,7 @@ class Branch {
     if (low_hits != 0) return static_cast<std::size_t>(__builtin_ctzll(low_hits)) / 8;
     const std::uint64_t high_hits = (high - kOnes) & ~high & kTops;
     return high_hits != 0 ? 8 + static_cast<std::size_t>(__builtin_ctzll(high_hits)) / 8 : kSmall;
+#endif
   }
 
   std::uint16_t count_;
@@ -219,7 +229,8 @@ class RadixEditor {
   void rollback(const Root& base);
 
  private:
-  Branch* own(Child* slot);
+  Branch* own(Child* slot) { return slot->branch()->owner == owner_ ? slot->branch() : own_copy(slot); }
+  Branch* own_copy(Child* slot);
   Branch* with_room(Child* slot);
   void add_child(Child* slot, std::uint8_t byte, Child child);
   void remove_child(Child* slot, std::uint8_t byte);

@@ -79,11 +79,14 @@ bool deletes(model::Verb verb) {
 }
 
 TxnFailure Writer::write(const model::KvOperation& operation) {
+  const auto show = [this](const model::KvEntry* entry) {
+    return reader_.show(model::TxnKey{model::KvEntryRef::share(entry), false});
+  };
+  if (operation.verb == Verb::kSet) return show(&set_key(tx_, operation));
   const Result<bool> won = write_key(tx_, operation);
   if (!won.ok()) return failure_of(won.status());
   if (!*won) return lost(operation.verb, operation.key);
-  if (deletes(operation.verb)) return {};
-  return reader_.show(model::TxnKey{model::KvEntryRef::share(reader_.key(operation.key)), false});
+  return deletes(operation.verb) ? TxnFailure() : show(reader_.key(operation.key));
 }
 
 TxnFailure Writer::set(const model::Node& node) {

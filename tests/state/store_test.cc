@@ -181,6 +181,10 @@ TEST_CASE("keys have ASCII letters in lower case, and all other bytes as they ar
   for (int byte = 0; byte < 256; ++byte) bytes += static_cast<char>(byte);
   for (std::size_t from = 0; from < 8; ++from)
     CHECK(lower(bytes.substr(from)) == base::to_lower(bytes.substr(from)));
+  for (std::size_t from = 0; from < bytes.size(); ++from) {
+    for (std::size_t size = 0; size < 18; ++size)
+      REQUIRE(lower(bytes.substr(from, size)) == base::to_lower(bytes.substr(from, size)));
+  }
 }
 
 }  // namespace

@@ -1,8 +1,12 @@
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include <catch2/catch.hpp>
 
+#include "lib/model/command.h"
+#include "lib/state/catalog.h"
+#include "lib/state/image.h"
 #include "lib/state/store.h"
 
 namespace discovery::state {
@@ -29,6 +33,32 @@ TEST_CASE("what records have in common is kept once", "[state][text]") {
   CHECK(second.same_content(instance("2")));
   CHECK(first.id.sharers() == 1);
   CHECK(pool.size() == 4);
+}
+
+TEST_CASE("records of an image share their strings with each other, and with later ones", "[state][text]") {
+  Store saved;
+  {
+    Transaction tx = saved.begin(1);
+    model::RegisterCommand command;
+    command.node = "node";
+    for (const char* number : {"1", "2"}) {
+      command.service = instance(number);
+      REQUIRE(register_entity(tx, command).ok());
+    }
+    tx.commit();
+  }
+  std::string image;
+  REQUIRE(Image(saved.snapshot()).write([&](std::string_view piece) { return image += piece, true; }));
+
+  Store restored;
+  Transaction tx = restored.begin(1);
+  REQUIRE(read_image(tx, image).ok());
+  model::ServiceInstance later = instance("3");
+  tx.share_texts(later);
+  CHECK(tx.table<ServiceTable>().count() == 2);
+  tx.table<ServiceTable>().scan("", [&](const ServiceTable::Leaf& leaf) {
+    CHECK(leaf.value()->tags[0].view().data() == later.tags[0].view().data());
+  });
 }
 
 TEST_CASE("strings that no record has any more are let go", "[state][text]") {
