@@ -121,7 +121,7 @@ void Registry::set_filter(std::vector<std::string> prefix_filter, bool filter_de
 void Registry::touch(Series& series) {
   roll();
   series.ever_set = true;
-  series.touched = clock_.monotonic();
+  if (has_prometheus()) series.touched = clock_.monotonic();
 }
 
 void Registry::roll() {
@@ -337,7 +337,7 @@ std::string Registry::to_prometheus() {
   std::string out;
   std::string previous;
   for (const auto& [key, series] : series_) {
-    const bool is_old = series->ever_set && now - series->touched > options_.retention;
+    const bool is_old = has_prometheus() && series->ever_set && now - series->touched > options_.retention;
     if (!series->allowed || is_old) continue;
     const std::string name = prometheus_name(full_name(*series));
     if (name != previous) {

@@ -441,10 +441,11 @@ Status Node::restore_next() {
 /// is the node's own.
 Status Node::apply_commands(std::size_t& room) {
   std::vector<Accepted> commands;
+  auto waiting = waiting_.cbegin();
   for (const Step& step : steps_) {
     if (room == 0 || step.restore || step.entry.type != EntryType::kCommand) break;
     room -= std::min(room, step.entry.data.size() + kEntryCost);
-    commands.push_back({&step.entry, own(step.entry)});
+    commands.push_back({&step.entry, own(step.entry, waiting)});
   }
   std::span<const Accepted> left = commands;
   Status status;
@@ -474,17 +475,15 @@ void Node::finish(const Entry& entry) {
 }
 
 /// Who has led before may still wait for entries that others have replaced since.
-void Node::wait(Index index, Duration timeout, std::unique_ptr<Proposal> own) {
-  const Time due = now() + (timeout > Duration::zero() ? timeout : options_.timeout);
+void Node::wait(Index index, Time due, std::unique_ptr<Proposal> own) {
   auto behind = waiting_.end();
   while (behind != waiting_.begin() && std::prev(behind)->index > index) --behind;
   waiting_.insert(behind, {index, core_->term(), due, std::move(own)});
 }
 
-Proposal* Node::own(const Entry& entry) const {
-  auto each = std::lower_bound(waiting_.begin(), waiting_.end(), entry.index,
-                               [](const Waiting& waiting, Index index) { return waiting.index < index; });
-  for (; each != waiting_.end() && each->index == entry.index; ++each)
+Proposal* Node::own(const Entry& entry, std::deque<Waiting>::const_iterator& from) const {
+  while (from != waiting_.end() && from->index < entry.index) ++from;
+  for (auto each = from; each != waiting_.end() && each->index == entry.index; ++each)
     if (each->term == entry.term) return each->own.get();
   return nullptr;
 }
@@ -702,9 +701,10 @@ void Node::propose(base::Text data, Duration timeout, std::unique_ptr<Proposal> 
   if (!broken_.ok()) return own->fail(broken_);
   if (replacement_)
     return own->fail({Code::kUnavailable, "the state is being replaced by another; nothing was changed"});
-  const Result<Index> index = core_->propose(now(), EntryType::kCommand, std::move(data));
+  const Time moment = now();
+  const Result<Index> index = core_->propose(moment, EntryType::kCommand, std::move(data));
   if (!index.ok()) return own->fail(index.status());
-  wait(*index, timeout, std::move(own));
+  wait(*index, moment + (timeout > Duration::zero() ? timeout : options_.timeout), std::move(own));
   settle_soon();
 }
 
@@ -734,7 +734,7 @@ void Node::change(const Change& change, UniqueFunction<void(Status)> done) {
   const Index last = core_->last().index;
   const Result<Index> index = core_->change(now(), first);
   if (!index.ok() || *index <= last) return done(index.status());
-  wait(*index, {}, std::make_unique<OwnProposal>(std::move(done)));
+  wait(*index, now() + options_.timeout, std::make_unique<OwnProposal>(std::move(done)));
   settle_soon();
 }
 
@@ -754,7 +754,7 @@ void Node::replace_now() {
   UniqueFunction<void(Status)> done = std::move(replacement_->done);
   replacement_.reset();
   if (!behind.ok()) return done(behind.status());
-  wait(*behind, {}, std::make_unique<OwnProposal>(std::move(done)));
+  wait(*behind, now() + options_.timeout, std::make_unique<OwnProposal>(std::move(done)));
   settle_soon();
 }
 

@@ -230,8 +230,9 @@ class Node {
   Status restore_next();
   Status apply_commands(std::size_t& room);
   void finish(const Entry& entry);
-  void wait(Index index, Duration timeout, std::unique_ptr<Proposal> own);
-  Proposal* own(const Entry& entry) const;
+  void wait(Index index, Time due, std::unique_ptr<Proposal> own);
+  /// Who waits for an entry, or null; `from` goes on to where those for later ones begin at the earliest.
+  Proposal* own(const Entry& entry, std::deque<Waiting>::const_iterator& from) const;
   template <class Which>
   void fail_waiting(Which&& which, const Status& why);
   void take_answers(const std::vector<ReadAnswer>& answers);
