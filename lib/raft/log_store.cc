@@ -290,11 +290,7 @@ class FileLog final : public LogStore {
     if (!broken_.ok()) return broken_;
     while (!parts_.empty() && last_of(0) <= index) {
       if (parts_.size() == 1) end_.reset();
-      const std::string dropped = path(parts_.front());
-      Status status = files_.rename(dropped, dropped + std::string(kDroppedSuffix));
-      if (status.code() == Code::kResourceExhausted) status = files_.remove(dropped);
-      has_chores_ = true;
-      if (!status.ok()) return status;
+      if (Status status = drop(parts_.front()); !status.ok()) return status;
       parts_.erase(parts_.begin());
     }
     if (parts_.empty()) last_ = 0;
@@ -305,8 +301,7 @@ class FileLog final : public LogStore {
     if (!broken_.ok() || index >= last_) return broken_;
     end_.reset();
     while (!parts_.empty() && parts_.back().first > index) {
-      if (Status status = files_.remove(path(parts_.back())); !status.ok())
-        return broken_ = std::move(status);
+      if (Status status = drop(parts_.back()); !status.ok()) return broken_ = std::move(status);
       parts_.pop_back();
     }
     last_ = parts_.empty() ? 0 : index;
@@ -368,6 +363,14 @@ class FileLog final : public LogStore {
   std::string path(const Part& part) const { return directory_ + "/" + log_name(part.first); }
   Index last_of(std::size_t part) const {
     return part + 1 < parts_.size() ? parts_[part + 1].first - 1 : last_;
+  }
+
+  /// Giving back a file's space takes long, and is left to the chores.
+  Status drop(const Part& part) {
+    const Status status = files_.rename(path(part), path(part) + std::string(kDroppedSuffix));
+    const bool full = status.code() == Code::kResourceExhausted;
+    has_chores_ = true;
+    return full ? files_.remove(path(part)) : status;
   }
 
   Status note(Status status) {
