@@ -124,8 +124,9 @@ class File {
   /// Makes the file as it is last beyond any crash. After an error nobody knows what the disk has, and
   /// another sync that succeeds says nothing about it: kUnavailable, kResourceExhausted.
   virtual Status sync() = 0;
-  /// For who writes for long and is in no hurry, to be called often: while other files are being synced it
-  /// rests for most of the time, so that they find disk and processor free.
+  /// For who writes or reads for long and is in no hurry, to be called after each 64 KiB or so: what was
+  /// written goes to the disk now and not all at once later, and while other files are being synced it rests
+  /// for most of the time, so that they find disk and processor free. The next write or sync has its error.
   virtual void give_way() {}
   /// Cuts the file, or fills it up with zeros.
   virtual Status truncate(std::uint64_t size) = 0;

@@ -4,12 +4,14 @@
 #include <dirent.h>
 #include <fcntl.h>
 #include <grp.h>
+#include <linux/magic.h>
 #include <net/if.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <pwd.h>
 #include <sys/file.h>
 #include <sys/stat.h>
+#include <sys/statfs.h>
 #include <sys/un.h>
 #include <unistd.h>
 
@@ -18,6 +20,7 @@
 #include <cerrno>
 #include <charconv>
 #include <chrono>
+#include <csignal>
 #include <cstddef>
 #include <cstdio>
 #include <cstdlib>
@@ -146,13 +149,64 @@ Status write_synced(const std::string& path, std::string_view content) {
   return {};
 }
 
+using Foreground = PosixFiles::Foreground;
+
+/// Rests for most of the time if the foreground is busy, and says whether it is.
+bool rest_after(Duration work, const Foreground& foreground) {
+  constexpr Duration kLately = std::chrono::milliseconds(100), kLeastRest = std::chrono::microseconds(800);
+  constexpr int kRestToWork = 3;
+  if (std::chrono::steady_clock::now() - foreground.last_sync.load(std::memory_order_relaxed) >= kLately)
+    return false;
+  std::this_thread::sleep_for(std::clamp(kRestToWork * work, kLeastRest, kLately));
+  return true;
+}
+
+/// Whether an open file ends when it is closed. A backup may have linked it, or be reading it still.
+bool is_last_hold(int fd) {
+  struct stat about {};
+  if (::fstat(fd, &about) != 0 || about.st_nlink != 0) return false;
+  // A lease is given only to the one who has a file open alone. If another came meanwhile, the usual signal
+  // would end the process; this one is ignored.
+  return ::fcntl(fd, F_SETSIG, SIGURG) == 0 && ::fcntl(fd, F_SETLEASE, F_WRLCK) == 0 &&
+         ::fcntl(fd, F_SETLEASE, F_UNLCK) == 0;
+}
+
+constexpr std::uint64_t kLeastFreed = std::uint64_t{256} << 10, kFreedAtLeisure = std::uint64_t{8} << 20;
+
+/// Cuts down a file that is about to end. A gigabyte that is freed at once keeps every sync waiting for
+/// tenths of a second, where the disk is told of free space. Steps grow with what is written meanwhile, so
+/// that this never falls behind.
+void free_gradually(int fd, std::uint64_t size, const Foreground& foreground) {
+  constexpr std::uint64_t kFreedToWritten = 16;
+  if (size <= kLeastFreed || !is_last_hold(fd)) return;
+  for (std::uint64_t step = kLeastFreed; size > step;) {
+    const std::uint64_t before = foreground.bytes_written.load(std::memory_order_relaxed);
+    const auto began = std::chrono::steady_clock::now();
+    size -= step;
+    if (::ftruncate(fd, static_cast<off_t>(size)) != 0) return;
+    const bool busy = rest_after(std::chrono::steady_clock::now() - began, foreground);
+    const std::uint64_t written = foreground.bytes_written.load(std::memory_order_relaxed) - before;
+    step = busy ? std::max(kLeastFreed, kFreedToWritten * written) : kFreedAtLeisure;
+  }
+}
+
+/// Whether sync_file_range(2) is known to write. On overlayfs and ZFS it does nothing, and says so to nobody.
+bool writes_ranges(int fd) {
+  struct statfs about {};
+  return ::fstatfs(fd, &about) == 0 && (about.f_type == EXT4_SUPER_MAGIC || about.f_type == XFS_SUPER_MAGIC);
+}
+
 class PosixFile final : public File {
  public:
-  PosixFile(UniqueFd fd, std::string path, std::uint64_t size, std::shared_ptr<PosixFiles::Moment> last_sync)
-      : fd_(std::move(fd)), path_(std::move(path)), size_(size), last_sync_(std::move(last_sync)) {}
+  PosixFile(UniqueFd fd, std::string path, std::uint64_t size, std::shared_ptr<Foreground> foreground)
+      : fd_(std::move(fd)), path_(std::move(path)), size_(size), foreground_(std::move(foreground)) {}
+  ~PosixFile() override { free_gradually(fd_.get(), size_, *foreground_); }
 
   Status append(std::string_view bytes) override { return overwrite(size_, bytes); }
   Status overwrite(std::uint64_t offset, std::string_view bytes) override {
+    if (!lost_.ok()) return lost_;
+    if (!gives_way()) foreground_->bytes_written.fetch_add(bytes.size(), std::memory_order_relaxed);
+    unsynced_ += bytes.size();
     while (!bytes.empty()) {
       const ssize_t written = ::pwrite(fd_.get(), bytes.data(), bytes.size(), static_cast<off_t>(offset));
       if (written < 0 && errno != EINTR) return posix_error("cannot write " + path_, errno);
@@ -164,16 +218,17 @@ class PosixFile final : public File {
     return {};
   }
   void give_way() override {
-    constexpr auto kLately = std::chrono::milliseconds(100);
-    constexpr int kRestToWork = 3;
     // Waiting for a slow disk is no work: that leaves the processor to others as it is.
-    const Duration worked = read_clock(CLOCK_THREAD_CPUTIME_ID);
-    const Duration before = std::exchange(worked_, worked).value_or(worked);
-    if (std::chrono::steady_clock::now() - last_sync_->load(std::memory_order_relaxed) < kLately)
-      std::this_thread::sleep_for(std::min<Duration>(kRestToWork * (worked - before), kLately));
+    const bool same = std::exchange(worker_, std::this_thread::get_id()) == std::this_thread::get_id();
+    if (lost_.ok()) lost_ = write_behind();
+    const Duration before = std::exchange(worked_, read_clock(CLOCK_THREAD_CPUTIME_ID));
+    rest_after(same ? worked_ - before : Duration::zero(), *foreground_);
   }
   Status sync() override {
-    if (!worked_) last_sync_->store(std::chrono::steady_clock::now(), std::memory_order_relaxed);
+    if (!lost_.ok()) return lost_;
+    if (!gives_way())
+      foreground_->last_sync.store(std::chrono::steady_clock::now(), std::memory_order_relaxed);
+    unsynced_ = written_behind_ = 0;
     return ::fdatasync(fd_.get()) == 0 ? Status() : posix_error("cannot sync " + path_, errno);
   }
   Status truncate(std::uint64_t size) override {
@@ -212,11 +267,27 @@ class PosixFile final : public File {
   std::uint64_t size() const noexcept override { return size_; }
 
  private:
+  bool gives_way() const noexcept { return worker_ != std::thread::id(); }
+
+  /// Hands the disk what has gathered. Without a sync's metadata and flush that keeps it busy half as long.
+  Status write_behind() {
+    constexpr std::uint64_t kLeast = std::uint64_t{32} << 10, kMostUnsynced = std::uint64_t{4} << 20;
+    constexpr unsigned kAndWait = SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER;
+    if (unsynced_ - written_behind_ < kLeast) return {};
+    if (unsynced_ >= kMostUnsynced || !writes_ranges(fd_.get())) return sync();
+    written_behind_ = unsynced_;
+    if (::sync_file_range(fd_.get(), 0, 0, kAndWait) == 0) return {};
+    return errno == ENOSYS || errno == EPERM ? sync() : posix_error("cannot write " + path_, errno);
+  }
+
   const UniqueFd fd_;
   const std::string path_;
   std::uint64_t size_;
-  const std::shared_ptr<PosixFiles::Moment> last_sync_;
-  std::optional<Duration> worked_;  ///< the thread's processor time when it last gave way; none: it never did
+  std::uint64_t unsynced_ = 0, written_behind_ = 0;  ///< bytes since the last sync
+  Status lost_;  ///< the failure of a write behind, of which the system tells only once
+  const std::shared_ptr<Foreground> foreground_;
+  std::thread::id worker_;  ///< who last gave way, if anybody
+  Duration worked_{};       ///< that thread's processor time then
 };
 
 }  // namespace
@@ -233,7 +304,7 @@ Result<std::unique_ptr<File>> PosixFiles::open(const std::string& path, Access a
   struct stat about {};
   if (::fstat(fd.get(), &about) != 0) return posix_error("cannot look at " + path, errno);
   return std::unique_ptr<File>(std::make_unique<PosixFile>(
-      std::move(fd), path, static_cast<std::uint64_t>(about.st_size), last_sync_));
+      std::move(fd), path, static_cast<std::uint64_t>(about.st_size), foreground_));
 }
 
 Result<std::string> PosixFiles::read(const std::string& path, std::size_t limit) {
@@ -284,8 +355,15 @@ Status PosixFiles::replace(const std::string& path, std::string_view content) {
 }
 
 Status PosixFiles::remove(const std::string& path) {
+  struct stat about {};
+  const bool large = ::lstat(path.c_str(), &about) == 0 && S_ISREG(about.st_mode) &&
+                     static_cast<std::uint64_t>(about.st_size) > kLeastFreed;
+  const UniqueFd held(large ? ::open(path.c_str(), O_WRONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC) : -1);
   if (::unlink(path.c_str()) != 0) return posix_error("cannot remove " + path, errno);
-  return sync_directory_of(path);
+  // Only what no crash brings back may be cut.
+  if (Status synced = sync_directory_of(path); !synced.ok()) return synced;
+  if (held.valid()) free_gradually(held.get(), static_cast<std::uint64_t>(about.st_size), *foreground_);
+  return {};
 }
 
 Status PosixFiles::rename(const std::string& from, const std::string& to) {

@@ -59,6 +59,8 @@ class PosixFiles final : public Files {
   /// The temporary file is `path` with kTemporarySuffix; its mode is 0600. After an error the old content
   /// counts, unless the message says that the new one may be lost at a crash.
   Status replace(const std::string& path, std::string_view content) override;
+  /// The space of a large file goes back in small steps, which takes seconds a gigabyte while others write.
+  /// That of one which is open here goes back likewise when it is closed.
   Status remove(const std::string& path) override;
   Status rename(const std::string& from, const std::string& to) override;
   Status remove_leftovers(const std::string& directory) override;
@@ -69,11 +71,14 @@ class PosixFiles final : public Files {
 
   static constexpr std::string_view kTemporarySuffix = ".tmp";
 
-  using Moment = std::atomic<std::chrono::steady_clock::time_point>;
+  /// What is done to the files that do not give way.
+  struct Foreground {
+    std::atomic<std::chrono::steady_clock::time_point> last_sync;
+    std::atomic<std::uint64_t> bytes_written;
+  };
 
  private:
-  /// Of a file that does not give way. Files may outlive this.
-  const std::shared_ptr<Moment> last_sync_ = std::make_shared<Moment>();
+  const std::shared_ptr<Foreground> foreground_ = std::make_shared<Foreground>();  ///< files may outlive this
 };
 
 // --- posix socket ------------------------------------------------------------------------------------------

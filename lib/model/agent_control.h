@@ -23,7 +23,7 @@ using AgentStats = std::map<std::string, std::map<std::string, std::string>>;
 
 /// A state as an archive in Consul's form (https://developer.hashicorp.com/consul/api-docs/snapshot).
 struct SavedState {
-  /// A large one comes in pieces of about this size, so that nobody on its way holds all of it.
+  /// A large one comes in pieces up to about this size, so that nobody on its way holds all of it.
   static constexpr std::size_t kPieceBytes = std::size_t{512} << 10;
 
   std::string archive;  ///< all of it, or the first piece

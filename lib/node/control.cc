@@ -380,8 +380,11 @@ Status Backups::write_piece(Copy& copy) {
     status = copy.file->truncate(0);
   }
   if (status.ok()) status = copy.file->append(copy.saved.archive);
+  if (status.ok() && copy.saved.more) {
+    copy.file->give_way();
+    return {};
+  }
   if (status.ok()) status = copy.file->sync();
-  if (status.ok() && copy.saved.more) return {};
   if (status.ok()) status = files.rename(unfinished, copy.path);
   status.ok() ? remove_old(files, directory_, prefix_) : void(files.remove(unfinished));
   copy.file.reset();

@@ -292,7 +292,7 @@ Status check_magic(std::string_view archive) {
 Status incomplete() { return {Code::kCancelled, "the state was not written to its end"}; }
 
 /// So much of a snapshot goes to the disk in one piece: what is synced for the log meanwhile waits behind it.
-constexpr std::size_t kSyncedAtOnce = std::size_t{64} << 10, kSyncedInHaste = std::size_t{4} << 20;
+constexpr std::size_t kWrittenAtOnce = std::size_t{64} << 10, kSyncedInHaste = std::size_t{4} << 20;
 /// A state up to this size is written in about a second, and better over soon: a restart replays what it
 /// lacks.
 constexpr std::uint64_t kWithoutRest = std::uint64_t{64} << 20;
@@ -335,26 +335,35 @@ Result<std::string> make_archive(SnapshotMeta meta, std::chrono::system_clock::t
 }
 
 Status write_archive(env::File& file, SnapshotMeta meta, std::chrono::system_clock::time_point now,
-                     const WriteState& write_state, const std::atomic<bool>& haste) {
+                     const WriteState& write_state, Pace* pace) {
   if (Status status = file.truncate(0); !status.ok()) return status;
-  std::size_t unsynced = 0;
+  const auto haste = [pace] { return pace != nullptr && pace->haste.load(std::memory_order_relaxed); };
+  const bool was_small = pace != nullptr && pace->last_size <= kWithoutRest;
+  std::uint64_t given = 0, unsynced = 0;
+  const auto go_on = [&](std::size_t written) {
+    if (!haste() && (!was_small || given > kWithoutRest)) {
+      file.give_way();
+    } else if ((unsynced += written) >= (haste() ? kSyncedInHaste : kWrittenAtOnce)) {
+      unsynced = 0;
+      return file.sync();
+    }
+    return Status();
+  };
   const auto append = [&](std::string_view bytes) {
     Status status;
-    for (std::size_t at = 0; status.ok() && at < bytes.size(); at += kSyncedAtOnce) {
-      const std::string_view piece = bytes.substr(at, kSyncedAtOnce);
+    for (std::size_t at = 0; status.ok() && at < bytes.size(); at += kWrittenAtOnce) {
+      const std::string_view piece = bytes.substr(at, kWrittenAtOnce);
       status = file.append(piece);
-      if (!status.ok() || (unsynced += piece.size()) < (haste ? kSyncedInHaste : kSyncedAtOnce)) continue;
-      unsynced = 0;
-      status = file.sync();
+      if (status.ok()) status = go_on(piece.size());
     }
     return status;
   };
   ArchiveWriter writer(append, now);
-  std::uint64_t given = 0;
   const bool whole = write_state([&](std::string_view piece) {
-    if ((given += piece.size()) > kWithoutRest && !haste) file.give_way();
-    return writer.add_state(piece, haste);
+    given += piece.size();
+    return writer.add_state(piece, haste());
   });
+  if (pace != nullptr) pace->last_size = given;
   const Result<std::string> head = writer.finish(std::move(meta));
   if (!head.ok()) return head.status();
   if (!whole) return incomplete();
@@ -383,7 +392,10 @@ Result<std::optional<Snapshot>> SnapshotFiles::load(std::vector<std::string>& da
     const Result<std::string> archive = files_.read(path, std::numeric_limits<std::size_t>::max());
     if (!archive.ok()) return archive.status();
     Result<Snapshot> snapshot = read_archive(*archive, /*check_sums=*/false);
-    if (snapshot.ok()) return std::optional(*std::move(snapshot));
+    if (snapshot.ok()) {
+      pace_.last_size = snapshot->state.size();
+      return std::optional(*std::move(snapshot));
+    }
     damaged.push_back("the snapshot " + path + " is damaged: " + std::string(snapshot.status().message()));
   }
   return std::optional<Snapshot>();
@@ -397,7 +409,7 @@ Result<Index> SnapshotFiles::save(SnapshotMeta meta, std::chrono::system_clock::
   auto file = files_.open(unfinished, env::Files::Access::kWrite);
   if (!file.ok()) return file.status();
   const auto write = [&]() -> Status {
-    if (Status status = write_archive(**file, std::move(meta), now, write_state, haste_); !status.ok())
+    if (Status status = write_archive(**file, std::move(meta), now, write_state, &pace_); !status.ok())
       return status;
     if (Status status = (*file)->sync(); !status.ok()) return status;
     return files_.rename(unfinished, path);

@@ -47,10 +47,16 @@ struct Snapshot {
 Result<std::string> make_archive(SnapshotMeta meta, std::chrono::system_clock::time_point now,
                                  const WriteState& write_state);
 
+/// What makes a server's own snapshots hurry.
+struct Pace {
+  std::atomic<bool> haste = false;
+  std::atomic<std::uint64_t> last_size = 0;  ///< of the state before: a small one is better over soon
+};
+
 /// The same into a file, whose end is not synced. It leaves disk and processor to others most of the time,
-/// but while `haste` is set. Errors: the file's as well.
+/// unless `pace` says otherwise, which is told the size. Errors: the file's as well.
 Status write_archive(env::File& file, SnapshotMeta meta, std::chrono::system_clock::time_point now,
-                     const WriteState& write_state, const std::atomic<bool>& haste = false);
+                     const WriteState& write_state, Pace* pace = nullptr);
 
 /// What an archive holds. kInvalidArgument with Consul's text: it is none, or damaged. `check_sums`: whether
 /// the digests in it are looked at, as who brings it may mean; damage shows without them.
@@ -85,12 +91,12 @@ class SnapshotFiles final : public SnapshotStore {
   Result<std::optional<Snapshot>> load(std::vector<std::string>& damaged) override;
   Result<Index> save(SnapshotMeta meta, std::chrono::system_clock::time_point now,
                      const WriteState& write_state, std::size_t kept) override;
-  void hurry(bool wanted) noexcept override { haste_.store(wanted, std::memory_order_relaxed); }
+  void hurry(bool wanted) noexcept override { pace_.haste.store(wanted, std::memory_order_relaxed); }
 
  private:
   env::Files& files_;
   const std::string directory_;
-  std::atomic<bool> haste_ = false;
+  Pace pace_;
 };
 
 }  // namespace discovery::raft

@@ -56,7 +56,7 @@ Async<T> computed_by(env::Workers& workers, std::function<Result<T>()> work) {
   });
 }
 
-/// An archive that waits for its reader in a file without a name. Blocking: all calls.
+/// An archive that waits for its reader in a file without a name. Blocking: all calls, and its end.
 class Spool {
  public:
   /// Returns the first piece.
@@ -67,25 +67,40 @@ class Spool {
     if (Status status = files.remove(path); !status.ok()) return status;
     if (Status status = raft::write_archive(**file, meta, now, write); !status.ok()) return status;
     file_ = *std::move(file);
-    return next();
+    return take(model::SavedState::kPieceBytes);
   }
 
-  bool empty() const noexcept { return file_ == nullptr; }
+  bool empty() const noexcept { return file_ == nullptr || taken_ == file_->size(); }
 
+  /// Little at a time and with rests: writers wait while the loop sends a piece.
   Result<std::string> next() {
     if (empty()) return std::string();
-    std::string piece(model::SavedState::kPieceBytes, '\0');
+    file_->give_way();
+    return take(std::size_t{64} << 10);
+  }
+
+ private:
+  Result<std::string> take(std::size_t most) {
+    std::string piece(most, '\0');
     const Result<std::size_t> size = file_->read(taken_, piece);
     if (!size.ok()) return size.status();
     piece.resize(*size);
     taken_ += *size;
-    if (taken_ == file_->size()) file_.reset();  // here, since giving back its space takes long
     return piece;
   }
 
- private:
   std::unique_ptr<env::File> file_;
   std::uint64_t taken_ = 0;
+};
+
+/// The loop's hold on a spool. It has `enders` end it, also when the reader leaves early.
+struct HeldSpool {
+  ~HeldSpool() {
+    if (const auto workers = enders.lock()) (void)workers->run([ending = std::move(spool)] {}, nullptr);
+  }
+
+  std::shared_ptr<Spool> spool;
+  const std::weak_ptr<env::Workers> enders;
 };
 
 /// The server itself in the catalog.
@@ -229,6 +244,7 @@ Server::Server(env::Env& env, ServerOptions options, std::unique_ptr<ReplicatedL
       tidying_(env.make_timer()),
       archivist_(env.make_background_workers(kMaxArchives)),
       archive_readers_(env.make_waiting_workers(kMaxArchiveReaders)),
+      archive_enders_(env.make_background_workers(kMaxArchiveReaders)),
       stepping_down_(env.make_timer()),
       route_(env, *this, options_.dial),
       log_(std::move(log)) {}
@@ -697,25 +713,33 @@ Async<model::SavedState> Server::save_state(const Call& call) {
   if (options_.raft_log != nullptr)
     path = options_.raft_log->node().directory() + "/" + env::random_uuid(env_.random()) + ".tmp";
   const raft::WriteState write = writer_of(machine_.store().snapshot());
-  return computed_by<model::SavedState>(
-      *archivist_,
-      [this, meta, path, write, led = !log_->leader_address().empty(),
-       now = env_.clock().wall()]() -> Result<model::SavedState> {
-        const auto spool = std::make_shared<Spool>();
-        if (!path.empty()) {
-          if (Result<std::string> first = spool->fill(env_.files(), path, meta, now, write); first.ok()) {
-            model::SavedState saved{*std::move(first), meta.index, nullptr, led};
-            if (spool->empty()) return saved;
-            saved.more = [this, spool] {
-              return computed_by<std::string>(*archive_readers_, [spool] { return spool->next(); });
-            };
-            return saved;
-          }
+  struct Made {
+    std::string first;
+    std::shared_ptr<Spool> rest;  ///< null: there is no more
+  };
+  auto make = [this, meta, path, write, now = env_.clock().wall()]() -> Result<Made> {
+    if (!path.empty()) {
+      const auto spool = std::make_shared<Spool>();
+      if (Result<std::string> first = spool->fill(env_.files(), path, meta, now, write); first.ok())
+        return Made{*std::move(first), spool->empty() ? nullptr : spool};
+    }
+    // Also where the disk is full or broken: then a backup is wanted most.
+    Result<std::string> whole = raft::make_archive(meta, now, write);
+    if (!whole.ok()) return whole.status();
+    return Made{*std::move(whole), nullptr};
+  };
+  return base::and_then<model::SavedState>(
+      computed_by<Made>(*archivist_, std::move(make)),
+      [this, index = meta.index, led = !log_->leader_address().empty()](Made made) {
+        model::SavedState saved{std::move(made.first), index, nullptr, led};
+        if (made.rest) {
+          const std::shared_ptr<HeldSpool> held(new HeldSpool{std::move(made.rest), archive_enders_});
+          saved.more = [this, held] {
+            return computed_by<std::string>(*archive_readers_,
+                                            [spool = held->spool] { return spool->next(); });
+          };
         }
-        // Also where the disk is full or broken: then a backup is wanted most.
-        Result<std::string> whole = raft::make_archive(meta, now, write);
-        if (!whole.ok()) return whole.status();
-        return model::SavedState{*std::move(whole), meta.index, nullptr, led};
+        return saved;
       });
 }
 

@@ -141,6 +141,7 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
   bool tidying_due_ = false;
   const std::unique_ptr<env::Workers> archivist_;
   const std::unique_ptr<env::Workers> archive_readers_;
+  const std::shared_ptr<env::Workers> archive_enders_;  ///< shared: a download may outlive this
   bool live_ = false;        ///< what is applied happens now, and is not read back from the log
   std::uint64_t epoch_ = 1;  ///< changes when the state is replaced
   std::uint64_t refused_for_memory_ = 0;

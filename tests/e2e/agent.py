@@ -53,6 +53,13 @@ def eventually(what, condition, limit=PATIENCE):
         time.sleep(0.02)
 
 
+def is_nameless(descriptor):
+    try:
+        return os.readlink(descriptor).endswith(" (deleted)")
+    except FileNotFoundError:
+        return False
+
+
 class Agent:
     """One life of an agent. Ports that are not given are free ones."""
 
@@ -102,6 +109,10 @@ class Agent:
 
     def resident_mb(self):
         return int(pathlib.Path(f"/proc/{self.process.pid}/statm").read_text().split()[1]) * os.sysconf("SC_PAGE_SIZE") / 1e6
+
+    def nameless_files(self):
+        """Its descriptors of files that are in no directory any more."""
+        return list(filter(is_nameless, pathlib.Path(f"/proc/{self.process.pid}/fd").iterdir()))
 
     def end(self, sig):
         self.process.send_signal(sig)

@@ -9,6 +9,7 @@ Exits with 1 and says what was lost, or not said clearly. Loopback only; the ful
 
 import argparse
 import base64
+import contextlib
 import glob
 import http.client
 import json
@@ -23,7 +24,7 @@ import tempfile
 import threading
 import time
 
-from agent import Agent
+from agent import Agent, eventually
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 WRITERS = 4
@@ -262,6 +263,11 @@ def large_snapshot(folder, log, chance, _rounds):
         archive = answer.read()
         download.request("PUT", "/v1/snapshot", archive)
         assert download.getresponse().status == 200, "it cannot be restored"
+        with contextlib.closing(agent.connect()) as download:
+            download.request("GET", "/v1/snapshot")
+            assert download.getresponse().status == 200
+            assert agent.nameless_files(), "a snapshot must wait for its reader on the disk"
+        eventually("the space of a snapshot whose reader has left is given back", lambda: not agent.nameless_files())
     finally:
         agent.end(signal.SIGKILL)
     return f"a snapshot of {len(archive) >> 20} MB keeps nobody waiting"

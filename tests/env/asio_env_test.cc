@@ -277,6 +277,60 @@ TEST_CASE("replaced files are private, and leftovers are not listed") {
   CHECK_FALSE(std::filesystem::exists(path + ".tmp"));
 }
 
+TEST_CASE("a large file is cut down before it ends, unless somebody still has it") {
+  RealWorld world;
+  Files& files = world.server().files();
+  const std::string path = world.directory() + "/large", content(std::size_t{3} << 20, 'x');
+  REQUIRE(files.replace(path, content).ok());
+  const UniqueFd onlooker(::open(path.c_str(), O_PATH | O_CLOEXEC));  // which does not count as having it
+  const auto size = [&] {
+    struct stat about {};
+    REQUIRE(::fstat(onlooker.get(), &about) == 0);
+    return static_cast<std::size_t>(about.st_size);
+  };
+  SECTION("nobody has it") {
+    REQUIRE(files.remove(path).ok());
+    CHECK(size() < content.size());
+  }
+  SECTION("it is open here") {
+    auto file = *files.open(path, Files::Access::kWrite);
+    REQUIRE(files.remove(path).ok());
+    CHECK(size() == content.size());
+    file.reset();
+    CHECK(size() < content.size());
+  }
+  SECTION("it keeps its name") {
+    REQUIRE(files.open(path, Files::Access::kWrite).ok());
+    CHECK(size() == content.size());
+  }
+  SECTION("a backup reads it") {
+    const std::ifstream backup(path);
+    REQUIRE(files.remove(path).ok());
+    CHECK(size() == content.size());
+  }
+  SECTION("a backup has linked it") {
+    std::filesystem::create_hard_link(path, path + ".kept");
+    REQUIRE(files.remove(path).ok());
+    CHECK(size() == content.size());
+  }
+  SECTION("a symbolic link to it goes") {
+    std::filesystem::create_symlink(path, path + ".link");
+    REQUIRE(files.remove(path + ".link").ok());
+    CHECK(size() == content.size());
+  }
+}
+
+TEST_CASE("what could not be written while a file gave way is told of") {
+  RealWorld world;
+  const std::string path = world.directory() + "/unsyncable", piece(std::size_t{64} << 10, 'x');
+  std::filesystem::create_symlink("/dev/null", path);
+  const auto file = world.server().files().open(path, Files::Access::kWrite);
+  REQUIRE(file.ok());
+  REQUIRE((*file)->append(piece).ok());
+  (*file)->give_way();
+  CHECK_FALSE((*file)->append(piece).ok());
+}
+
 TEST_CASE("what is no file is not read, and what is in the way is not replaced") {
   RealWorld world;
   Files& files = world.server().files();

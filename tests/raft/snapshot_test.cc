@@ -75,7 +75,8 @@ TEST_CASE("a state is whole wherever the members of its archive end, stored or n
   CHECK(make_archive(at(1), kNow, text(state))->size() / kMember == 33);
 }
 
-TEST_CASE("only a large state gives way to others, and none in haste", "[raft][snapshot]") {
+TEST_CASE("a snapshot gives way to others, but for a server's own that is small or in haste",
+          "[raft][snapshot]") {
   struct Counting final : env::File {
     Status append(std::string_view) override { return {}; }
     Status overwrite(std::uint64_t, std::string_view) override { return {}; }
@@ -88,17 +89,26 @@ TEST_CASE("only a large state gives way to others, and none in haste", "[raft][s
     int rests = 0;
   };
   const std::string megabyte(std::size_t{1} << 20, 'x');
-  Counting file;
-  std::atomic<bool> haste = false;
-  const WriteState state = [&](const StateSink& sink) {
-    for (int written = 0; written < 70; ++written) {
-      haste = written >= 67;
-      if (!sink(megabyte)) return false;
-    }
-    return true;
+  constexpr int kMembersOfOne = 4;
+  Pace own;
+  const auto rests = [&](Pace* pace, int megabytes, int haste_from) {
+    Counting file;
+    own.haste = haste_from == 0;
+    const WriteState state = [&](const StateSink& sink) {
+      for (int written = 0; written < megabytes; ++written) {
+        own.haste = written >= haste_from;
+        if (!sink(megabyte)) return false;
+      }
+      return true;
+    };
+    REQUIRE(write_archive(file, at(1), kNow, state, pace).ok());
+    return file.rests / kMembersOfOne;
   };
-  REQUIRE(write_archive(file, at(1), kNow, state, haste).ok());
-  CHECK(file.rests == 3);
+  CHECK(rests(&own, 10, 100) == 0);
+  CHECK(rests(&own, 70, 67) == 3);
+  CHECK(rests(&own, 70, 67) == 67);  // now it is known to be large
+  CHECK(rests(&own, 10, 0) == 0);
+  CHECK(rests(nullptr, 10, 100) == 10);
 }
 
 TEST_CASE("a damaged archive is refused", "[raft][snapshot]") {
