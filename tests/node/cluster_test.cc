@@ -50,6 +50,25 @@ TEST_CASE("three servers begin a cluster, and outlive the loss of their leader",
   CHECK(fleet.world.run_until([&] { return fleet.all_alike(); }, 1min));
 }
 
+TEST_CASE("an idle server writes nothing to its disk", "[node][durable]") {
+  Fleet fleet(5, 1, [](agent::Config& config) { config.lan.retry_join.clear(); });
+  (void)fleet.await_leader();
+  REQUIRE(fleet.put(0, "a", "1").ok());
+  REQUIRE(fleet.wait_for(fleet.offer(0, "web")).ok());
+  fleet.world.run_for(2min);  // the first coordinate is news
+
+  env::SimFiles& disk = fleet.machine(0).sim_files();
+  disk.lose_power_after(1);
+  for (int minute = 0; minute < 180; ++minute) {
+    fleet.world.run_for(1min);
+    REQUIRE(fleet.get(0, "a", Consistency::kConsistent) == "1");
+    INFO("minute " << minute);
+    REQUIRE(disk.has_power());
+  }
+  CHECK_FALSE(fleet.put(0, "a", "2").ok());
+  CHECK_FALSE(disk.has_power());
+}
+
 TEST_CASE("the catalog says of each server how it is", "[node][cluster]") {
   Fleet fleet(4);
   const std::size_t leader = fleet.await_leader();
