@@ -8,6 +8,7 @@ and the median of the ratios to the first program within each turn. Name one pro
 """
 
 import argparse
+import concurrent.futures
 import json
 import os
 import re
@@ -57,6 +58,17 @@ def send(agent, path, connections):
     done = tool("httpload", "--port", agent.port, "--conns", connections, "--requests", path, "--once", "--duration", 60)
     assert done["requests"] and not done["non2xx"], done
     return done["requests"]
+
+
+def load_while(work, *arguments):
+    """What `httpload` says of a run that lasts as long as `work()`."""
+    reading, writing = os.pipe()
+    with open(reading, "rb") as lasts, concurrent.futures.ThreadPoolExecutor(1) as other, open(writing, "wb"):
+        load = other.submit(tool, "httpload", *arguments, "--until-eof", stdin=lasts)
+        work()
+    done = load.result()
+    assert done["requests"] and not done["non2xx"] and not done["unanswered"], done
+    return done
 
 
 def look_up(kind):
