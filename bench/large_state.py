@@ -5,7 +5,7 @@
 
 The state is values of 64 KiB that do not shrink, written `burst` times. Then come 2,000 small puts a second in an open loop, in turns
 without and during `GET /v1/snapshot`, which is written to the disk as the server's own snapshots are. The percentiles of a turn are
-those of all its puts: while the snapshot is written, while it is downloaded at full speed, and while its space is given back.
+those of all its puts: while the snapshot is written, while it is downloaded, and while its space is given back.
 """
 
 import argparse
