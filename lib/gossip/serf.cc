@@ -111,11 +111,15 @@ void Serf::set_gone(Member& member, Member::Status status) {
   tell(status == Member::Status::kLeft ? MemberEvent::Kind::kLeave : MemberEvent::Kind::kFailed, member);
 }
 
+/// Who says itself that it is gone has left, even if its intent never counted: a state that overtakes the
+/// intent brings its time as that of a join. HashiCorp's Serf takes such a member for failed.
 void Serf::take(const NodeGone& event) {
-  const auto member = members_.find(event.node.name);
-  if (member == members_.end()) return;
-  if (member->second.status == Member::Status::kLeaving) set_gone(member->second, Member::Status::kLeft);
-  if (member->second.status == Member::Status::kAlive) set_gone(member->second, Member::Status::kFailed);
+  const auto known = members_.find(event.node.name);
+  if (known == members_.end()) return;
+  Member& member = known->second;
+  if (member.status != Member::Status::kAlive && member.status != Member::Status::kLeaving) return;
+  const bool left = member.status == Member::Status::kLeaving || event.node.state == Node::State::kLeft;
+  set_gone(member, left ? Member::Status::kLeft : Member::Status::kFailed);
 }
 
 void Serf::take(const NodeUpdated& event) {

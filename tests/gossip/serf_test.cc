@@ -126,6 +126,16 @@ TEST_CASE("Who leaves is told from who fails, and both may come back", "[gossip]
   CHECK(pool.all_see(5, Seen::kAlive));
 }
 
+TEST_CASE("Who leaves has not failed, though an exchange of states overtakes its intent", "[gossip][serf]") {
+  SerfPool pool(3);
+  pool.simulator.with(2, [&](Serf& serf) { serf.leave(pool.simulator.now()); });
+  for (const std::size_t other : {0U, 1U})
+    pool.simulator.with(other, [&](Serf& serf) { serf.join(pool.simulator.address(2), "", false); });
+  REQUIRE(pool.simulator.run_until([&] { return !pool.all<HasLeft>(2).empty(); }, 12s));
+  CHECK(pool.all_see(2, Seen::kLeft));
+  CHECK(pool.heard(0, Kind::kFailed, 2) + pool.heard(1, Kind::kFailed, 2) == 0);
+}
+
 TEST_CASE("A failed member can be said to have left, and be forgotten", "[gossip][serf]") {
   SerfPool pool(6);
   pool.simulator.kill(4);
