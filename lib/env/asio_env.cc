@@ -9,6 +9,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <system_error>
 #include <unordered_map>
@@ -46,16 +47,19 @@ void ask_for_long_slices() {
   (void)::syscall(SYS_sched_setattr, 0, &attributes, 0);
 }
 
+/// Workers whose computations run in a pool, and whose `done`s on the loop of `env`. Both outlive them. They
+/// take no more than their `share` of the pool's threads.
 class PoolWorkers final : public Workers {
  public:
-  PoolWorkers(Env& env, WorkerPool& pool, std::size_t limit)
-      : env_(env), pool_(pool), limit_(limit), alive_(std::make_shared<PoolWorkers*>(this)) {}
+  PoolWorkers(Env& env, WorkerPool& pool, std::size_t limit, std::size_t share)
+      : env_(env), pool_(pool), limit_(limit), share_(share), alive_(std::make_shared<PoolWorkers*>(this)) {}
   PoolWorkers(const PoolWorkers&) = delete;
   PoolWorkers& operator=(const PoolWorkers&) = delete;
   ~PoolWorkers() override {
     *alive_ = nullptr;
     pool_.retire(this);
     // What goes now may end other things of its owner, but finds nothing of this any more.
+    const auto never_begun = std::exchange(held_back_, {});
     const auto dropped = std::exchange(pending_, {});
   }
 
@@ -64,18 +68,29 @@ class PoolWorkers final : public Workers {
     // `done` stays here: it belongs to the loop, and must not be destroyed elsewhere.
     const std::uint64_t number = ++last_number_;
     pending_.emplace(number, std::move(done));
-    auto completed = [&env = env_, alive = alive_, number] {
-      env.post([alive, number] {
-        if (*alive != nullptr) (*alive)->finish(number);
-      });
-    };
-    if (pool_.submit(this, std::move(work), std::move(completed))) return {};
+    if (pending_.size() > share_) {
+      held_back_.emplace(number, std::move(work));
+      return {};
+    }
+    if (submit(number, std::move(work))) return {};
     pending_.erase(number);
     return {Code::kResourceExhausted, "the system gives no thread for a long computation"};
   }
 
  private:
+  bool submit(std::uint64_t number, UniqueFunction<void()> work) {
+    return pool_.submit(this, std::move(work), [&env = env_, alive = alive_, number] {
+      env.post([alive, number] {
+        if (*alive != nullptr) (*alive)->finish(number);
+      });
+    });
+  }
+
   void finish(std::uint64_t number) {
+    if (!held_back_.empty()) {
+      auto next = held_back_.extract(held_back_.begin());
+      (void)submit(next.key(), std::move(next.mapped()));  // the pool has a thread by now
+    }
     const auto found = pending_.find(number);
     UniqueFunction<void()> done = std::move(found->second);
     pending_.erase(found);
@@ -85,9 +100,11 @@ class PoolWorkers final : public Workers {
   Env& env_;
   WorkerPool& pool_;
   const std::size_t limit_;
+  const std::size_t share_;
   std::shared_ptr<PoolWorkers*> alive_;  ///< what it points at is read and written on the loop only
   std::uint64_t last_number_ = 0;
-  std::unordered_map<std::uint64_t, UniqueFunction<void()>> pending_;
+  std::unordered_map<std::uint64_t, UniqueFunction<void()>> pending_;  ///< the `done` of each
+  std::map<std::uint64_t, UniqueFunction<void()>> held_back_;          ///< the work of those beyond the share
 };
 
 }  // namespace
@@ -164,18 +181,14 @@ void WorkerPool::serve() {
   }
 }
 
-std::unique_ptr<Workers> make_pool_workers(Env& env, WorkerPool& pool, std::size_t limit) {
-  return std::make_unique<PoolWorkers>(env, pool, limit);
-}
-
 // --- asio env ----------------------------------------------------------------------------------------------
 
 namespace {
 
-/// For work that waits; threads are started as they are needed.
-constexpr unsigned kMaxWaitingThreads = 16;
-/// For the log's own snapshot, its chores, and a snapshot that somebody has asked for.
-constexpr unsigned kMaxBackgroundThreads = 3;
+/// The most threads of one owner, and of all; they are started as they are needed. An agent's owners together
+/// take fewer than there are: neither checks that hang nor downloads keep its log or its snapshot waiting.
+constexpr unsigned kWaitingShare = 16, kMaxWaitingThreads = 64;
+constexpr unsigned kBackgroundShare = 2, kMaxBackgroundThreads = 8;
 
 class DiscardingLog final : public LogSink {
  public:
@@ -307,15 +320,15 @@ LogSink& AsioEnv::log() { return *parts_->log; }
 std::unique_ptr<Timer> AsioEnv::make_timer() { return std::make_unique<AsioTimer>(*parts_->loop); }
 
 std::unique_ptr<Workers> AsioEnv::make_workers(std::size_t limit) {
-  return make_pool_workers(*this, *parts_->pool, limit);
+  return std::make_unique<PoolWorkers>(*this, *parts_->pool, limit, limit);
 }
 
 std::unique_ptr<Workers> AsioEnv::make_waiting_workers(std::size_t limit) {
-  return make_pool_workers(*this, *parts_->waiting_pool, limit);
+  return std::make_unique<PoolWorkers>(*this, *parts_->waiting_pool, limit, kWaitingShare);
 }
 
 std::unique_ptr<Workers> AsioEnv::make_background_workers(std::size_t limit) {
-  return make_pool_workers(*this, *parts_->background_pool, limit);
+  return std::make_unique<PoolWorkers>(*this, *parts_->background_pool, limit, kBackgroundShare);
 }
 
 Result<std::unique_ptr<Listener>> AsioEnv::listen(const Endpoint& at, const ListenOptions& options) {

@@ -64,9 +64,6 @@ class WorkerPool {
   std::vector<std::thread> threads_;
 };
 
-/// Workers whose computations run in a pool, and whose `done`s on the loop of `env`. Both outlive them.
-std::unique_ptr<Workers> make_pool_workers(Env& env, WorkerPool& pool, std::size_t limit);
-
 // --- asio env ----------------------------------------------------------------------------------------------
 
 /// The real world: Asio's loop, run by one thread, and POSIX. The loop is its own, or a host's io_context

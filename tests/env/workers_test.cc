@@ -44,6 +44,21 @@ TEST_CASE("work that waits for others does not keep computations waiting") {
   CHECK(world.run_until([&] { return done == 40; }));
 }
 
+TEST_CASE("an owner whose work hangs leaves threads to the others") {  // a host's checks, and the log
+  RealWorld world;
+  const auto make = GENERATE(&Env::make_waiting_workers, &Env::make_background_workers);
+  const auto hanging = (world.server().*make)(100);
+  const auto other = (world.server().*make)(1);
+  std::latch released(1);
+  int done = 0;
+  for (int i = 0; i < 100; ++i) REQUIRE(hanging->run([&] { released.wait(); }, [&] { ++done; }).ok());
+  CHECK(hanging->run([] {}, nullptr).code() == Code::kResourceExhausted);
+  REQUIRE(other->run([] {}, [&] { ++done; }).ok());
+  CHECK(world.run_until([&] { return done == 1; }));
+  released.count_down();
+  CHECK(world.run_until([&] { return done == 101; }));
+}
+
 TEMPLATE_TEST_CASE("work needs nobody who hears that it is done", "", RealWorld, SimWorld) {
   TestType world;
   const auto workers = world.server().make_workers(1);
