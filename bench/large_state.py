@@ -1,24 +1,32 @@
 #!/usr/bin/env python3
 """A durable server with much state: what a burst of writes leaves on its disk, and what writers feel of a snapshot.
 
-    make -C bench/side_by_side && bench/large_state.py [--mb 1024] [--burst 5] [--rounds 3]
+    make -C bench/side_by_side && bench/large_state.py [--mb 1024] [--burst 5] [--rounds 3] [--paused]
 
-The state is values of 64 KiB that do not shrink, written `burst` times. Then come 2,000 small puts a second in an open loop, in turns
-without and during `GET /v1/snapshot`, which is written to the disk as the server's own snapshots are. The percentiles of a turn are
-those of all its puts: while the snapshot is written, while it is downloaded, and while its space is given back.
+The state is values of 64 KiB that do not shrink, written `burst` times. Then come 2,000 small puts a second in an open loop, in turns:
+without a snapshot, during one that is asked for by `GET /v1/snapshot`, and during one of the server's own. A snapshot lasts while it is
+written, downloaded, and while the space is given back. The last percentiles are those of all puts of all rounds. In the end the
+state is saved and restored by the commands.
+
+Where the machine's own tail changes from minute to minute, turns say little. With --paused a snapshot stands still in every other tenth
+of a second (pause_shim.c), and the puts of those tenths are the ones "without". That misses what a disk suffers from for longer.
 """
 
 import argparse
+import collections
 import concurrent.futures
+import functools
 import os
 import pathlib
 import re
-import statistics
+import subprocess
 import tempfile
 import time
 
-from in_turns import Agent, load_while, put, write_requests
+from in_turns import HERE, Agent, load_while, put, send, write_requests
 from agent import DAEMON, eventually, is_nameless  # isort: skip (in_turns says where it is)
+
+TENTH = 100_000  # microseconds
 
 
 def fill(agent, megabytes, times):
@@ -51,12 +59,50 @@ def download(agent):
     eventually("the snapshot's space is given back", lambda: not any(map(is_nameless, spools)), limit=120)
 
 
+def provoke_own(agent, raft, requests):
+    """Writes until the log is so long that the server begins a snapshot. Returns what waits for its end."""
+    def newest():
+        return agent.get("/v1/agent/self")["Stats"]["raft"]["last_snapshot_index"]
+    before = newest()
+    while not any(raft.rglob("*.tmp")):
+        send(agent, requests, 64)
+
+    def await_end():
+        while newest() == before or any(raft.rglob("*.dropped")):
+            time.sleep(1)
+    return await_end
+
+
 def put_while(agent, requests, work):
-    """What the load generator says of all puts that were due during `work()`, with the most resident memory meanwhile."""
+    """When each put was due during `work()` and how long it took, in microseconds; and the most resident megabytes meanwhile."""
     process = pathlib.Path(f"/proc/{agent.process.pid}")
     (process / "clear_refs").write_text("5")  # forgets the peak
-    done = load_while(work, "--port", agent.port, "--conns", 64, "--requests", requests, "--rate", 2000)
-    return done | {"mb": int(re.search(r"VmHWM:\s*(\d+)", (process / "status").read_text())[1]) * 1024 / 1e6}
+    with tempfile.NamedTemporaryFile("r") as trace:
+        load_while(work, "--port", agent.port, "--conns", 64, "--requests", requests, "--rate", 2000, "--trace", trace.name)
+        puts = [tuple(map(int, line.split())) for line in trace]
+    return puts, int(re.search(r"VmHWM:\s*(\d+)", (process / "status").read_text())[1]) * 1024 / 1e6
+
+
+def round_trip(agent, path):
+    for command in ("save", "restore"):
+        began = time.monotonic()
+        subprocess.run([agent.process.args[0], "snapshot", command, f"-http-addr=127.0.0.1:{agent.port}", path],
+                       check=True, stdout=subprocess.DEVNULL)
+        print(f"snapshot {command}: {os.path.getsize(path) / 1e6:.0f} MB in {time.monotonic() - began:.0f} s", flush=True)
+
+
+def percentile(puts, part):
+    return sorted(took for _, took in puts)[int(part * (len(puts) - 1))]
+
+
+def describe(puts):
+    parts = {"p50": 0.5, "p90": 0.9, "p99": 0.99, "p99.9": 0.999, "at most": 1}
+    return ", ".join(f"{name} {percentile(puts, part)}" for name, part in parts.items()) + " us"
+
+
+def in_tenths(puts, odd):
+    """But for those at the edges, where a step may be under way."""
+    return [(due, took) for due, took in puts if due // TENTH % 2 == odd and 0.1 < due % TENTH / TENTH < 0.97]
 
 
 def main():
@@ -65,28 +111,41 @@ def main():
     parser.add_argument("--burst", type=int, default=5)
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--seconds", type=float, default=30, help="of each turn without a snapshot")
+    parser.add_argument("--paused", action="store_true")
     parser.add_argument("--program", default=DAEMON)
     options = parser.parse_args()
-    turns = {"without": [], "during": []}
+    puts = collections.defaultdict(list)
     with tempfile.TemporaryDirectory() as folder, open(f"{folder}/log", "wb") as log:
-        agent = Agent(["-server", "-bootstrap", f"-data-dir={folder}/data"], log, options.program)
-        requests = write_requests(folder, map(put(100), range(1000)))
+        if options.paused:
+            subprocess.run(["cc", "-shared", "-fPIC", "-O1", "-o", f"{folder}/shim.so", f"{HERE}/pause_shim.c"], check=True)
+            os.environ["LD_PRELOAD"] = f"{folder}/shim.so"
+        data = pathlib.Path(folder, "data")
+        agent = Agent(["-server", "-bootstrap", f"-data-dir={data}"], log, options.program)
+        os.environ.pop("LD_PRELOAD", None)
+        requests = write_requests(folder, map(put(100), range(5000)))
+        # each prepares a turn, and returns what lasts as long as it
+        turns = {} if options.paused else {"without": lambda: functools.partial(time.sleep, options.seconds)}
+        turns["asked for"] = lambda: functools.partial(download, agent)
+        turns["its own"] = lambda: provoke_own(agent, data / "raft", requests)
         try:
             fill(agent, options.mb, options.burst)
             ended = time.monotonic()
             await_rest(agent)
-            disk = sum(path.stat().st_blocks for path in pathlib.Path(folder, "data").rglob("*")) / 2048
+            disk = sum(path.stat().st_blocks for path in data.rglob("*")) / 2048
             print(f"at rest {time.monotonic() - ended:.0f} s after the burst, with {disk / options.mb:.1f} times the state on the disk", flush=True)
             for _ in range(options.rounds):
-                for name, work in (("without", lambda: time.sleep(options.seconds)), ("during", lambda: download(agent))):
+                for name, prepare in turns.items():
                     time.sleep(5)  # a disk takes a while to get over what came before
-                    turns[name].append(put_while(agent, requests, work))
-                    print("{:7} a snapshot, {seconds:.0f} s: p50 {p50_us:.0f}, p90 {p90_us:.0f}, p99 {p99_us:.0f}, p99.9 {p999_us:.0f}, "
-                          "at most {max_us:.0f} us; {mb:.0f} MB".format(name, **turns[name][-1]), flush=True)
+                    turn, megabytes = put_while(agent, requests, prepare())
+                    puts[name] += turn
+                    print(f"{name:9} {len(turn) / 2000:3.0f} s: {describe(turn)}; {megabytes:.0f} MB", flush=True)
+            round_trip(agent, f"{folder}/saved.snap")
         finally:
             agent.process.kill()
-    without, during = (statistics.median(turn["p99_us"] for turn in turns[name]) for name in turns)
-    print(f"the median p99 is {during / without:.2f} times as long during a snapshot")
+    for name in ("asked for", "its own"):
+        during, without = (in_tenths(puts[name], 0), in_tenths(puts[name], 1)) if options.paused else (puts[name], puts["without"])
+        print(f"{name}: p99 {percentile(during, 0.99) / percentile(without, 0.99):.2f} times as long")
+        print(f"  during:  {describe(during)}\n  without: {describe(without)}")
 
 
 if __name__ == "__main__":
