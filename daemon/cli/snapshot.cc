@@ -58,12 +58,16 @@ class SnapshotSave final : public Command {
     if (!client.ok()) return fail(context, client.status().message());
     const Result<std::string> path = append_.empty() ? args[0] : extended(*client, args[0]);
     if (!path.ok()) return fail(context, "Error fetching version and datacenter: ", path.status());
-    const Result<ApiResponse> saved = client->send({.path = "/v1/snapshot"});
+    std::string archive;  // may be larger than any other answer
+    const Result<ApiResponse> saved = client->stream({.path = "/v1/snapshot"}, [&](std::string_view piece) {
+      archive += piece;
+      return true;
+    });
     if (!saved.ok()) return fail(context, "Error saving snapshot: ", saved.status());
     if (saved->status != kOk) return fail(context, "Error saving snapshot: ", unexpected_response(*saved));
-    if (const auto read = raft::read_archive(saved->body); !read.ok())
+    if (const auto read = raft::read_archive(archive); !read.ok())
       return fail(context, "Error verifying snapshot file: ", read.status());
-    if (Status written = env::PosixFiles().replace(*path, saved->body); !written.ok())
+    if (Status written = env::PosixFiles().replace(*path, archive); !written.ok())
       return fail(context, "Error writing snapshot file: ", written);
     context.out << "Saved and verified snapshot to index " << saved->index << '\n';
     return kExitSuccess;

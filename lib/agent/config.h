@@ -66,7 +66,8 @@ struct LimitsConfig {
   std::uint64_t kv_max_value_size = 512 << 10;  ///< bytes
   std::uint64_t txn_max_req_len = 512 << 10;    ///< bytes of a transaction's body
   std::uint64_t txn_max_operations = 128;       ///< of one transaction
-  int rpc_max_conns_per_client = 100;  ///< to the servers' port from one IP address; 0 or less: no limit
+  std::uint64_t snapshot_max_size = 0;  ///< bytes of an archive that is restored; see snapshot_limit()
+  int rpc_max_conns_per_client = 100;   ///< to the servers' port from one IP address; 0 or less: no limit
 };
 
 struct HttpConfig {
@@ -315,6 +316,10 @@ int ip_version(const std::string& address);
 
 /// Whether `name` may be that of a datacenter: lower-case letters, digits, '-' and '_', at least one. Pure.
 bool is_valid_datacenter(std::string_view name);
+
+/// The most bytes of an archive that is restored. It is taken into memory before its token is looked at, so
+/// unless the limit is set it is lower where not everybody is trusted. Pure.
+std::uint64_t snapshot_limit(const Config& config);
 
 /// Checks what no single key can tell: names, addresses, ranges, and what contradicts what. Returns warnings
 /// about what is allowed but hardly meant. Pure: files and the network are not looked at. Errors:

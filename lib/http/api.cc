@@ -189,12 +189,12 @@ Status permit(const Result<model::Answer>& who, const Needs& needs, acl::Access 
 
 /// A request that outlives the call that it came with.
 struct HeldRequest {
-  explicit HeldRequest(const Request& request)
+  explicit HeldRequest(Request& request)
       : method(request.message.method),
         target(request.message.target),
         path(request.path),
         address(request.message.remote_address),
-        message(request.message) {
+        message(std::move(request.message)) {
     texts.reserve(2 * message.headers.size());
     for (const http1::Header& header : message.headers) {
       texts.emplace_back(header.name);

@@ -235,7 +235,7 @@ ClusterMember::Answering::Answering(env::Env& env, server::Server& server, Clust
       calls(env, *member.datacenters_, guarded,
             {.datacenter = member.parts_.config.datacenter,
              .default_allow = member.parts_.config.acl.default_policy != "deny"}),
-      snapshots(env, guarded, {}),
+      snapshots(env, guarded, {.max_archive_bytes = agent::snapshot_limit(member.parts_.config)}),
       subscriptions(env, *member.datacenters_, guarded) {}
 
 model::Backend& ClusterMember::attach(server::Server& server) {

@@ -85,6 +85,8 @@ Group raft_group(const agent::AgentIdentity& identity, const server::ReplicatedL
                                                   : "never";
   group["last_log_index"] = std::to_string(standing.index);
   group["last_log_term"] = std::to_string(standing.term);
+  group["last_snapshot_index"] = std::to_string(core.snapshot_index());
+  group["last_snapshot_term"] = std::to_string(core.log().term(core.snapshot_index()).value_or(0));
   group["latest_configuration"] = configuration_text(servers);
   group["latest_configuration_index"] = std::to_string(core.log().configuration_index());
   group["num_peers"] = std::to_string(others);

@@ -287,6 +287,7 @@ http::Options http_options(const Config& config) {
   options.kv_max_value_size = config.limits.kv_max_value_size;
   options.txn_max_req_len = config.limits.txn_max_req_len;
   options.txn_max_operations = config.limits.txn_max_operations;
+  options.max_snapshot_size = agent::snapshot_limit(config);
   return options;
 }
 

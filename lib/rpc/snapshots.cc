@@ -77,8 +77,10 @@ class Snapshots::Session : public std::enable_shared_from_this<Session> {
       if (*size == 0) return has_head_ ? restore() : end();
       bytes_.append(piece_, 0, *size);
       if (!has_head_ && !take_head()) return;
-      if (bytes_.size() > owner_.limits_.max_archive_bytes)
-        return answer(Status(Code::kResourceExhausted, "the snapshot is too large"));
+      if (bytes_.size() > owner_.limits_.max_archive_bytes) {
+        return answer(Status(Code::kResourceExhausted,
+                             "the snapshot is too large: raise limits.snapshot_max_size at the servers"));
+      }
       read();
     });
   }

@@ -58,6 +58,15 @@ TEST_CASE("a configuration made by hand is checked like one from files") {
   CHECK(error_of(config) == "dns_config.service_ttl[\"web\"] cannot be negative");
 }
 
+TEST_CASE("a snapshot may be larger where everybody is trusted, or as large as is said") {
+  Config config;
+  CHECK(snapshot_limit(config) == std::uint64_t{8} << 30);
+  config.acl.enabled = true;
+  CHECK(snapshot_limit(config) == std::uint64_t{1} << 30);
+  config.limits.snapshot_max_size = 5;
+  CHECK(snapshot_limit(config) == 5);
+}
+
 TEST_CASE("names of datacenters") {
   for (const char* name : {"dc1", "a", "east_1-b", "0"}) CHECK(is_valid_datacenter(name));
   for (const char* name : {"", "DC1", "a.b", "a b", "\xC3\xA9"}) CHECK_FALSE(is_valid_datacenter(name));

@@ -24,7 +24,7 @@ import tempfile
 import threading
 import time
 
-from agent import Agent, eventually
+from agent import Agent, eventually, free_ports
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 WRITERS = 4
@@ -251,6 +251,8 @@ def large_snapshot(folder, log, chance, _rounds):
     try:
         for key in range(128):
             agent.put(f"/v1/kv/{key}", base64.b85encode(chance.randbytes(32_000)).decode() * 12)
+        eventually("it tells of a snapshot of its own",
+                   lambda: all(agent.get("/v1/agent/self")["Stats"]["raft"][f"last_snapshot_{what}"] != "0" for what in ("index", "term")))
         before, download = agent.resident_mb(), agent.connect()
         download.request("GET", "/v1/snapshot")
         served = 0
@@ -273,6 +275,27 @@ def large_snapshot(folder, log, chance, _rounds):
     return f"a snapshot of {len(archive) >> 20} MB keeps nobody waiting"
 
 
+def snapshot_limit(folder, log, chance, _rounds):
+    """An archive that is too large is not called damaged, and the answer says what to do: also where it is passed on."""
+    serf_lan, = free_ports(1)
+    server = Agent(["-server", "-bootstrap", "-node=n1", f"-data-dir={folder}/data", "-hcl=limits { snapshot_max_size = 20000 }"], log,
+                   serf_lan=serf_lan)
+    with contextlib.ExitStack() as agents:
+        agents.callback(server.end, signal.SIGKILL)
+        client = Agent(["-node=n2", f"-data-dir={folder}/client", f"-retry-join=127.0.0.1:{serf_lan}"], log)
+        agents.callback(client.end, signal.SIGKILL)
+        eventually("the client knows its server", lambda: client.request(client.connect(), "GET", "/v1/catalog/nodes")[0] == 200)
+        server.put("/v1/kv/large", chance.randbytes(30_000).hex())
+        archive = server.request(server.connect(), "GET", "/v1/snapshot")[1]
+        for agent in (server, client):
+            upload = agent.connect()
+            upload.request("PUT", "/v1/snapshot", archive)
+            answer = upload.getresponse()
+            text = answer.read().decode()
+            assert answer.status != 200 and "too large" in text and "limits.snapshot_max_size" in text, f"{answer.status} {text}"
+    return "a snapshot over the limit is refused in words"
+
+
 def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--rounds", type=int, default=10)
@@ -280,7 +303,7 @@ def main():
     parser.add_argument("--only", default="")
     options = parser.parse_args()
     print(f"durable: seed {options.seed}", flush=True)
-    for scenario in (kills, copies, disks, full_disk, damage, large_snapshot):
+    for scenario in (kills, copies, disks, full_disk, damage, large_snapshot, snapshot_limit):
         if options.only not in scenario.__name__:
             continue
         with tempfile.TemporaryDirectory() as folder, open(os.path.join(folder, "log"), "ab") as log:

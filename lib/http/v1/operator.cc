@@ -475,9 +475,12 @@ void save(model::AgentControl& control, const Request& request, Reply reply) {
       });
 }
 
-void restore(model::AgentControl& control, const Request& request, Reply reply) {
+void restore(model::AgentControl& control, Request& request, Reply reply) {
   if (request.params.has("stale")) return std::move(reply).text(500, "stale not allowed for restore");
-  control.restore_state(std::string(request.message.body), request.call())
+  if (refuse_large_body(request, reply, request.context.options.max_snapshot_size,
+                        " Raise limits.snapshot_max_size to restore this snapshot."))
+    return;
+  control.restore_state(std::move(request.message.body), request.call())
       .then([reply = std::move(reply)](const Result<std::map<std::string, std::size_t>>& left_out) mutable {
         if (!left_out.ok()) return std::move(reply).fail(left_out.status());
         http1::Response response = reply.response();
