@@ -196,6 +196,17 @@ bool writes_ranges(int fd) {
   return ::fstatfs(fd, &about) == 0 && (about.f_type == EXT4_SUPER_MAGIC || about.f_type == XFS_SUPER_MAGIC);
 }
 
+constexpr std::uint64_t kMostCached = std::uint64_t{64} << 20, kUncachedAtOnce = std::uint64_t{2} << 20;
+
+/// Keeps the bulk of a large file out of the system's cache. There it would push out what others need, and
+/// count as a container's memory; and a virtual machine that gives a gigabyte back to its host stalls its
+/// disk.
+void uncache_before(int fd, std::uint64_t offset) {
+  const std::uint64_t end = offset - offset % kUncachedAtOnce;
+  if (end <= kMostCached) return;
+  (void)::posix_fadvise(fd, kMostCached, static_cast<off_t>(end - kMostCached), POSIX_FADV_DONTNEED);
+}
+
 class PosixFile final : public File {
  public:
   PosixFile(UniqueFd fd, std::string path, std::uint64_t size, std::shared_ptr<Foreground> foreground)
@@ -229,7 +240,9 @@ class PosixFile final : public File {
     if (!gives_way())
       foreground_->last_sync.store(std::chrono::steady_clock::now(), std::memory_order_relaxed);
     unsynced_ = written_behind_ = 0;
-    return ::fdatasync(fd_.get()) == 0 ? Status() : posix_error("cannot sync " + path_, errno);
+    if (::fdatasync(fd_.get()) != 0) return posix_error("cannot sync " + path_, errno);
+    uncache_before(fd_.get(), size_);
+    return {};
   }
   Status truncate(std::uint64_t size) override {
     if (::ftruncate(fd_.get(), static_cast<off_t>(size)) != 0)
@@ -262,6 +275,8 @@ class PosixFile final : public File {
       if (got == 0) break;
       if (got > 0) filled += static_cast<std::size_t>(got);
     }
+    if (offset / kUncachedAtOnce != (offset + filled) / kUncachedAtOnce)
+      uncache_before(fd_.get(), offset + filled);
     return filled;
   }
   std::uint64_t size() const noexcept override { return size_; }
