@@ -151,13 +151,13 @@ Status write_synced(const std::string& path, std::string_view content) {
 
 using Foreground = PosixFiles::Foreground;
 
-/// Rests for most of the time if the foreground is busy, and says whether it is.
-bool rest_after(Duration work, const Foreground& foreground) {
-  constexpr Duration kLately = std::chrono::milliseconds(100), kLeastRest = std::chrono::microseconds(800);
-  constexpr int kRestToWork = 3;
+/// Rests so many times as long as it has worked if the foreground is busy, and says whether it is. Work
+/// counts as a quarter of a millisecond at least, which is about what it takes of the disk.
+bool rest_after(Duration work, int times, const Foreground& foreground) {
+  constexpr Duration kLately = std::chrono::milliseconds(100), kLeastWork = std::chrono::microseconds(250);
   if (std::chrono::steady_clock::now() - foreground.last_sync.load(std::memory_order_relaxed) >= kLately)
     return false;
-  std::this_thread::sleep_for(std::clamp(kRestToWork * work, kLeastRest, kLately));
+  std::this_thread::sleep_for(std::min(times * std::max(work, kLeastWork), kLately));
   return true;
 }
 
@@ -178,13 +178,14 @@ constexpr std::uint64_t kLeastFreed = std::uint64_t{256} << 10, kFreedAtLeisure 
 /// that this never falls behind.
 void free_gradually(int fd, std::uint64_t size, const Foreground& foreground) {
   constexpr std::uint64_t kFreedToWritten = 16;
+  constexpr int kRestToWork = 4;
   if (size <= kLeastFreed || !is_last_hold(fd)) return;
   for (std::uint64_t step = kLeastFreed; size > step;) {
     const std::uint64_t before = foreground.bytes_written.load(std::memory_order_relaxed);
     const auto began = std::chrono::steady_clock::now();
     size -= step;
     if (::ftruncate(fd, static_cast<off_t>(size)) != 0) return;
-    const bool busy = rest_after(std::chrono::steady_clock::now() - began, foreground);
+    const bool busy = rest_after(std::chrono::steady_clock::now() - began, kRestToWork, foreground);
     const std::uint64_t written = foreground.bytes_written.load(std::memory_order_relaxed) - before;
     step = busy ? std::max(kLeastFreed, kFreedToWritten * written) : kFreedAtLeisure;
   }
@@ -229,11 +230,12 @@ class PosixFile final : public File {
     return {};
   }
   void give_way() override {
+    constexpr int kRestToWork = 8;
     // Waiting for a slow disk is no work: that leaves the processor to others as it is.
     const bool same = std::exchange(worker_, std::this_thread::get_id()) == std::this_thread::get_id();
     if (lost_.ok()) lost_ = write_behind();
     const Duration before = std::exchange(worked_, read_clock(CLOCK_THREAD_CPUTIME_ID));
-    rest_after(same ? worked_ - before : Duration::zero(), *foreground_);
+    rest_after(same ? worked_ - before : Duration::zero(), kRestToWork, *foreground_);
   }
   Status sync() override {
     if (!lost_.ok()) return lost_;

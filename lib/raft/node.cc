@@ -21,6 +21,8 @@ constexpr Duration kMemoryPause = std::chrono::milliseconds(50);
 /// From the beginning of one snapshot to that of the next: what is applied in such a time is soon replayed.
 constexpr Duration kSnapshotSpacing = std::chrono::milliseconds(250);
 constexpr Duration kSnapshotPause = std::chrono::minutes(1);
+/// For so long after a snapshot the writes that came before it make the next one hurry.
+constexpr Duration kBurstCounts = std::chrono::minutes(1);
 constexpr Duration kWatchInterval = std::chrono::milliseconds(100);
 /// How often somebody new must have had the whole log, as it was then, to be taken for somebody who keeps up.
 constexpr int kStagingRounds = 2;
@@ -634,7 +636,8 @@ bool Node::replay_is_long() const {
 
 void Node::snapshot_if_due() {
   const std::uint64_t most = std::max(options_.snapshot_bytes, state_bytes_ / 2);
-  snapshots_->hurry(std::max(bytes_since_snapshot_, bytes_between_snapshots_) > most + most / 4);
+  const std::uint64_t lately = now() < burst_counts_until_ ? bytes_between_snapshots_ : 0;
+  snapshots_->hurry(std::max(bytes_since_snapshot_, lately) > most + most / 4);
   const bool due = bytes_since_snapshot_ >= options_.snapshot_bytes && replay_is_long();
   if (due || (bytes_since_snapshot_ > 0 && log_piles_up())) take_snapshot();
 }
@@ -668,6 +671,7 @@ void Node::take_snapshot() {
     if (taken->oldest.ok()) {
       bytes_since_snapshot_ -= std::min(covered, bytes_since_snapshot_);
       bytes_between_snapshots_ = covered;
+      burst_counts_until_ = now() + kBurstCounts;
       state_bytes_ = taken->bytes;
       core_->snapshot_saved(mark);
       drop_until_ = *taken->oldest;  // from the older one as well all can be brought back

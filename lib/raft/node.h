@@ -290,8 +290,9 @@ class Node {
   std::uint64_t bytes_between_snapshots_ = 0;  ///< of entries that are kept for the older one
   std::uint64_t state_bytes_ = 0;              ///< of the last snapshot
   bool snapshotting_ = false;                  ///< snapshots are being written or read
-  Time no_snapshot_before_{};                  ///< after the last one
-  std::atomic<bool> ending_ = false;           ///< a snapshot that is being written is of no use any more
+  Time burst_counts_until_{};
+  Time no_snapshot_before_{};         ///< after the last one
+  std::atomic<bool> ending_ = false;  ///< a snapshot that is being written is of no use any more
 
   Time armed_ = kNever;
   const std::shared_ptr<bool> life_ = std::make_shared<bool>();  ///< for what comes later

@@ -69,6 +69,7 @@ struct Place {
   std::unique_ptr<TcpTransport> transport{};
   std::unique_ptr<Node> node{};
   Status fatal{};
+  std::shared_ptr<SnapshotStore> snapshots{};  ///< null: files
 };
 
 class World {
@@ -100,6 +101,7 @@ class World {
     options.directory = "/data/raft";
     if (at < members_.size()) options.bootstrap = members_;
     options.snapshot_bytes = snapshot_bytes_;
+    options.snapshots = place.snapshots;
     options.on_fatal = [&place](const Status& why) { place.fatal = why; };
     place.node =
         std::make_unique<Node>(*place.machine, std::move(options), *place.words, place.transport.get());
@@ -169,6 +171,35 @@ TEST_CASE("A server that is alone leads at once, and keeps what it has confirmed
   REQUIRE(world.start(0).ok());
   CHECK(world.places[0].words->leads);
   CHECK(world.places[0].words->text == "one two ");
+}
+
+TEST_CASE("Snapshots hurry after a burst of writes, but not long after", "[raft][node]") {
+  struct Noting final : SnapshotStore {
+    Status open() override { return {}; }
+    Result<std::optional<Snapshot>> load(std::vector<std::string>&) override {
+      return std::optional<Snapshot>();
+    }
+    Result<Index> save(SnapshotMeta, std::chrono::system_clock::time_point, const WriteState&,
+                       std::size_t) override {
+      hurried.push_back(haste);
+      return Index{0};
+    }
+    void hurry(bool wanted) noexcept override { haste = wanted; }
+
+    bool haste = false;
+    std::vector<bool> hurried;
+  };
+  World world(1, /*seed=*/1, /*snapshot_bytes=*/10'000);
+  const auto store = std::make_shared<Noting>();
+  world.stop(0);
+  world.places[0].snapshots = store;
+  REQUIRE(world.start(0).ok());
+  world.propose(world.await_leader(), std::string(15'000, 'x'));
+  const bool soon = GENERATE(true, false);
+  world.simulation.run_for(soon ? 5s : 120s);
+  world.propose(0, std::string(10'500, 'x'));
+  world.simulation.run_for(5s);
+  CHECK(store->hurried == std::vector<bool>{true, soon});
 }
 
 TEST_CASE("Three servers agree, and go on without one", "[raft][node]") {
