@@ -21,8 +21,8 @@ constexpr Duration kSnapshotTimeout = std::chrono::minutes(10);
 enum class Order : std::uint8_t { kSave = 0, kRestore = 1 };
 
 struct SnapshotHead {
-  std::string datacenter;
-  std::string token;
+  std::string datacenter{};
+  std::string token{};
   bool stale = false;
   Order order = Order::kSave;
 };
@@ -310,9 +310,10 @@ class Transfer : public std::enable_shared_from_this<Transfer> {
   std::unique_ptr<env::Stream> stream_;
 };
 
-void transfer(env::Env& env, const ServerConnection::Dial& dial, const std::string& address, Order order,
-              std::string archive, const Call& call, bool stale, Transfer::Done done) {
-  const SnapshotHead head{.datacenter = call.datacenter, .token = call.token, .stale = stale, .order = order};
+void transfer(env::Env& env, const ServerConnection::Dial& dial, const std::string& address,
+              SnapshotHead head, std::string archive, const Call& call, Transfer::Done done) {
+  head.datacenter = call.datacenter;
+  head.token = call.token;
   const Duration timeout = call.timeout > Duration::zero() ? call.timeout : kSnapshotTimeout;
   std::make_shared<Transfer>(env, head, std::move(archive), timeout, std::move(done))->begin(dial, address);
 }
@@ -323,7 +324,7 @@ Async<model::SavedState> fetch_snapshot(env::Env& env, const ServerConnection::D
                                         std::string address, const Call& call, bool stale) {
   return Async<model::SavedState>::pending(
       [&env, dial, address = std::move(address), call, stale](auto done) mutable {
-        transfer(env, dial, address, Order::kSave, {}, call, stale, std::move(done));
+        transfer(env, dial, address, {.stale = stale, .order = Order::kSave}, {}, call, std::move(done));
       });
 }
 
@@ -331,7 +332,7 @@ Async<Unit> send_snapshot(env::Env& env, const ServerConnection::Dial& dial, std
                           std::string archive, const Call& call) {
   return Async<Unit>::pending(
       [&env, dial, address = std::move(address), archive = std::move(archive), call](auto done) mutable {
-        transfer(env, dial, address, Order::kRestore, std::move(archive), call, /*stale=*/false,
+        transfer(env, dial, address, {.order = Order::kRestore}, std::move(archive), call,
                  [done = std::move(done)](const Result<model::SavedState>& result) mutable {
                    done(result.ok() ? Result<Unit>(Unit()) : result.status());
                  });
