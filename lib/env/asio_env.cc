@@ -185,8 +185,8 @@ void WorkerPool::serve() {
 
 namespace {
 
-/// The most threads of one owner, and of all; they are started as they are needed. An agent's owners together
-/// take fewer than there are: neither checks that hang nor downloads keep its log or its snapshot waiting.
+/// The most threads of one owner, and of all; they are started as they are needed. The owners that may wait
+/// for long take fewer than there are: neither hanging checks nor downloads hold up a log or a snapshot.
 constexpr unsigned kWaitingShare = 16, kMaxWaitingThreads = 64;
 constexpr unsigned kBackgroundShare = 2, kMaxBackgroundThreads = 8;
 

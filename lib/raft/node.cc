@@ -636,8 +636,9 @@ bool Node::replay_is_long() const {
 
 void Node::snapshot_if_due() {
   const std::uint64_t most = std::max(options_.snapshot_bytes, state_bytes_ / 2);
-  const std::uint64_t lately = now() < burst_counts_until_ ? bytes_between_snapshots_ : 0;
-  snapshots_->hurry(std::max(bytes_since_snapshot_, lately) > most + most / 4);
+  const std::uint64_t behind = most + most / 4;
+  const bool after_burst = bytes_between_snapshots_ > behind && now() < burst_counts_until_;
+  snapshots_->hurry(bytes_since_snapshot_ > behind || after_burst);
   const bool due = bytes_since_snapshot_ >= options_.snapshot_bytes && replay_is_long();
   if (due || (bytes_since_snapshot_ > 0 && log_piles_up())) take_snapshot();
 }

@@ -16,7 +16,8 @@ namespace {
 
 constexpr std::size_t kPieceBytes = std::size_t{256} << 10;
 constexpr std::size_t kMostHead = std::size_t{64} << 10;
-constexpr Duration kSnapshotTimeout = std::chrono::minutes(10);
+/// A server says nothing until its archive is written, which takes minutes a gigabyte while it gives way.
+constexpr Duration kSnapshotTimeout = std::chrono::hours(1);
 
 enum class Order : std::uint8_t { kSave = 0, kRestore = 1 };
 

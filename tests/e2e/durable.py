@@ -287,12 +287,12 @@ def snapshot_limit(folder, log, chance, _rounds):
         eventually("the client knows its server", lambda: client.request(client.connect(), "GET", "/v1/catalog/nodes")[0] == 200)
         server.put("/v1/kv/large", chance.randbytes(30_000).hex())
         archive = server.request(server.connect(), "GET", "/v1/snapshot")[1]
-        for agent in (server, client):
+        for agent, status in ((server, 413), (client, 500)):
             upload = agent.connect()
             upload.request("PUT", "/v1/snapshot", archive)
             answer = upload.getresponse()
             text = answer.read().decode()
-            assert answer.status != 200 and "too large" in text and "limits.snapshot_max_size" in text, f"{answer.status} {text}"
+            assert answer.status == status and "too large" in text and "limits.snapshot_max_size" in text, f"{answer.status} {text}"
     return "a snapshot over the limit is refused in words"
 
 
