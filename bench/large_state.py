@@ -6,7 +6,7 @@
 The state is values of 64 KiB that do not shrink, written `burst` times. Then come 2,000 small puts a second in an open loop, in turns:
 without a snapshot, during one that is asked for by `GET /v1/snapshot`, and during one of the server's own. A snapshot lasts while it is
 written, downloaded, and while the space is given back. The last percentiles are those of all puts of all rounds. In the end the
-state is saved and restored by the commands.
+state is saved and restored by the commands, and one more turn follows a burst at once, when a snapshot does not rest.
 
 Where the machine's own tail changes from minute to minute, turns say little. With --paused a snapshot stands still in every other tenth
 of a second (pause_shim.c), and the puts of those tenths are the ones "without". That misses what a disk suffers from for longer.
@@ -59,13 +59,14 @@ def download(agent):
     eventually("the snapshot's space is given back", lambda: not any(map(is_nameless, spools)), limit=120)
 
 
-def provoke_own(agent, raft, requests):
-    """Writes until the log is so long that the server begins a snapshot. Returns what waits for its end."""
+def provoke_own(agent, raft, write):
+    """Writes until the log is so long that the server is at a snapshot. Returns what waits for its end."""
     def newest():
         return agent.get("/v1/agent/self")["Stats"]["raft"]["last_snapshot_index"]
     before = newest()
     while not any(raft.rglob("*.tmp")):
-        send(agent, requests, 64)
+        write()
+        before = newest()
 
     def await_end():
         while newest() == before or any(raft.rglob("*.dropped")):
@@ -126,7 +127,7 @@ def main():
         # each prepares a turn, and returns what lasts as long as it
         turns = {} if options.paused else {"without": lambda: functools.partial(time.sleep, options.seconds)}
         turns["asked for"] = lambda: functools.partial(download, agent)
-        turns["its own"] = lambda: provoke_own(agent, data / "raft", requests)
+        turns["its own"] = lambda: provoke_own(agent, data / "raft", lambda: send(agent, requests, 64))
         try:
             fill(agent, options.mb, options.burst)
             ended = time.monotonic()
@@ -140,6 +141,9 @@ def main():
                     puts[name] += turn
                     print(f"{name:9} {len(turn) / 2000:3.0f} s: {describe(turn)}; {megabytes:.0f} MB", flush=True)
             round_trip(agent, f"{folder}/saved.snap")
+            await_rest(agent)
+            turn, _ = put_while(agent, requests, provoke_own(agent, data / "raft", lambda: fill(agent, options.mb, 1)))
+            print(f"in haste  {len(turn) / 2000:3.0f} s: {describe(turn)}", flush=True)
         finally:
             agent.process.kill()
     for name in ("asked for", "its own"):

@@ -292,7 +292,7 @@ Status check_magic(std::string_view archive) {
 Status incomplete() { return {Code::kCancelled, "the state was not written to its end"}; }
 
 /// So much of a snapshot goes to the disk in one piece: what is synced for the log meanwhile waits behind it.
-constexpr std::size_t kWrittenAtOnce = std::size_t{64} << 10, kSyncedInHaste = std::size_t{4} << 20;
+constexpr std::size_t kWrittenAtOnce = std::size_t{64} << 10, kSyncedInHaste = std::size_t{1} << 20;
 /// A state up to this size is written in about a second, and better over soon: a restart replays what it
 /// lacks.
 constexpr std::uint64_t kWithoutRest = std::uint64_t{64} << 20;
