@@ -46,6 +46,10 @@ def await_rest(agent):
         time.sleep(1)
 
 
+def await_freed(descriptors):
+    eventually("the snapshot's space is given back", lambda: not any(map(is_nameless, descriptors)), limit=120)
+
+
 def download(agent):
     """Until the agent has nothing more to do for it."""
     connection = agent.connect()
@@ -56,7 +60,7 @@ def download(agent):
     spools = agent.nameless_files()  # once: looking at all descriptors again and again would show in the figures
     while answer.readinto(piece):
         pass
-    eventually("the snapshot's space is given back", lambda: not any(map(is_nameless, spools)), limit=120)
+    await_freed(spools)
 
 
 def provoke_own(agent, raft, write):
@@ -69,6 +73,11 @@ def provoke_own(agent, raft, write):
         before = newest()
 
     def await_end():
+        # Asking the agent and listing directories takes milliseconds of a processor, so that is left to the end.
+        for written in list(raft.rglob("*.tmp")):
+            eventually("the snapshot is written", lambda path=written: not path.exists(), limit=1200)
+        time.sleep(0.5)
+        await_freed(agent.nameless_files())
         while newest() == before or any(raft.rglob("*.dropped")):
             time.sleep(1)
     return await_end
