@@ -128,6 +128,8 @@ class File {
   /// written goes to the disk now and not all at once later, and while other files are being synced it rests
   /// for most of the time, so that they find disk and processor free. The next write or sync has its error.
   virtual void give_way() {}
+  /// Says that what is synced will hardly be read soon, so that the system need not keep it in memory.
+  virtual void uncache() {}
   /// Cuts the file, or fills it up with zeros.
   virtual Status truncate(std::uint64_t size) = 0;
   /// Makes the file longer by zeros whose space is taken, where the file system can: writes there do not run

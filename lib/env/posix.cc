@@ -237,6 +237,7 @@ class PosixFile final : public File {
     const Duration before = std::exchange(worked_, read_clock(CLOCK_THREAD_CPUTIME_ID));
     rest_after(same ? worked_ - before : Duration::zero(), kRestToWork, *foreground_);
   }
+  void uncache() override { (void)::posix_fadvise(fd_.get(), 0, 0, POSIX_FADV_DONTNEED); }
   Status sync() override {
     if (!lost_.ok()) return lost_;
     if (!gives_way())

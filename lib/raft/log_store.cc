@@ -428,6 +428,15 @@ class FileLog final : public LogStore {
     return {};
   }
 
+  /// Restarts and followers read the log's end. All of a long one would be freed at once after a snapshot,
+  /// which stalls the disk of a virtual machine that gives memory back to its host.
+  void uncache_old_part() {
+    constexpr std::size_t kCachedParts = 8;
+    if (parts_.size() <= kCachedParts) return;
+    const auto file = files_.open(path(parts_[parts_.size() - 1 - kCachedParts]), env::Files::Access::kRead);
+    if (file.ok()) (*file)->uncache();
+  }
+
   /// Sees to it that there is a file to write to, which may be a new one.
   Status open_end(Index next) {
     const bool full = !parts_.empty() && parts_.back().size >= kFileSize;
@@ -442,6 +451,7 @@ class FileLog final : public LogStore {
       if (!file.ok()) return file.status();
       end_ = *std::move(file);
       parts_.push_back({next, 0});
+      uncache_old_part();
     } else if (!end_) {
       auto file = files_.open(path(parts_.back()), env::Files::Access::kWrite);
       if (!file.ok()) return file.status();

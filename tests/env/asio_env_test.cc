@@ -1,10 +1,8 @@
 #include <fcntl.h>
-#include <sys/mman.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include <algorithm>
 #include <array>
 #include <atomic>
 #include <filesystem>
@@ -17,6 +15,7 @@
 
 #include "lib/env/posix.h"
 #include "tests/env/world.h"
+#include "tests/support/page_cache.h"
 
 namespace discovery::env {
 namespace {
@@ -322,33 +321,18 @@ TEST_CASE("a large file is cut down before it ends, unless somebody still has it
   }
 }
 
-/// How many mebibytes of a file are in the system's cache.
-std::size_t cached(const UniqueFd& file, std::size_t size) {
-  const auto page = static_cast<std::size_t>(::sysconf(_SC_PAGESIZE));
-  std::vector<unsigned char> pages(size / page);
-  void* const mapped = ::mmap(nullptr, size, PROT_READ, MAP_SHARED, file.get(), 0);
-  REQUIRE(::mincore(mapped, size, pages.data()) == 0);
-  ::munmap(mapped, size);
-  return static_cast<std::size_t>(std::ranges::count(pages, 1)) * page >> 20;
-}
-
 TEST_CASE("the bulk of a large file does not stay in the system's cache") {
   constexpr std::size_t kPiece = std::size_t{64} << 10, kSize = std::size_t{128} << 20;
   RealWorld world;
   const std::string path = world.directory() + "/large";
   const auto file = *world.server().files().open(path, Files::Access::kWrite);
-  const UniqueFd onlooker(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
   std::string piece(kPiece, 'x');
   while (file->size() < kSize) REQUIRE(file->append(piece).ok());
   REQUIRE(file->sync().ok());
-  const std::size_t written = cached(onlooker, kSize);
+  const std::size_t written = cached_mebibytes(path);
   for (std::size_t at = 0; at < kSize; at += kPiece) REQUIRE(*file->read(at, piece) == kPiece);
-  const std::size_t read = cached(onlooker, kSize);
-  REQUIRE(::posix_fadvise(onlooker.get(), 0, 0, POSIX_FADV_DONTNEED) == 0);
-  if (cached(onlooker, kSize) > 0) {
-    WARN("not tried: this file system keeps all in memory");
-    return;
-  }
+  const std::size_t read = cached_mebibytes(path);
+  if (!leaves_cache(path)) return;
   CHECK(written < 96);
   CHECK(read < 96);
 }

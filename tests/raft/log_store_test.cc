@@ -12,6 +12,7 @@
 
 #include "lib/env/posix.h"
 #include "lib/env/sim_env.h"
+#include "tests/support/page_cache.h"
 
 namespace discovery::raft {
 namespace {
@@ -234,6 +235,19 @@ TEST_CASE("dropped files are removed as a chore, also after a restart", "[raft][
   REQUIRE(opened->store->has_chores());
   opened->store->do_chores();
   CHECK(world.files.list(world.directory.path())->empty());
+}
+
+TEST_CASE("only the end of a long log stays in the system's cache", "[raft][log]") {
+  InFiles disk;
+  const auto store = std::move(disk.open()->store);
+  for (Index index = 1; index <= 128; ++index)
+    REQUIRE(store->append(std::vector{entry(index, std::string(std::size_t{1} << 20, 'x'))}).ok());
+  std::size_t cached = 0;
+  for (const auto& file : std::filesystem::directory_iterator(disk.directory.path())) {
+    cached += env::cached_mebibytes(file);
+    if (!env::leaves_cache(file)) return;
+  }
+  CHECK(cached < 96);
 }
 
 TEST_CASE("a bit that flips anywhere is noticed", "[raft][log]") {
