@@ -323,8 +323,7 @@ void append(std::string& out, AclMessage type, const Logged& logged) {
 }
 
 template <class Record>
-void append_records(std::string& out, AclMessage type, const AclChange& change,
-                    const std::shared_ptr<const Record>&) {
+void append_records(std::string& out, AclMessage type, const AclChange& change) {
   LoggedAcl<Record> logged{
       {}, change.if_index, change.allow_missing_links, change.prohibit_unprivileged, change.from_replication};
   for (const AclRecord& record : change.records)
@@ -337,10 +336,10 @@ Result<Command> decode_acl_set(const LogEntry& entry) {
   LoggedAcl<Record> logged;
   if (Status status = entry.read(logged); !status.ok()) return status;
   auto change = std::make_shared<AclChange>();
+  change->kind = kAclKind<Record>;
   for (std::shared_ptr<const Record>& record : logged.records) {
     if (!record) return damaged("an ACL record is missing");
     change->records.emplace_back(std::move(record));
-    change->kind = kind_of(change->records.back());
   }
   change->if_index = logged.if_index;
   change->allow_missing_links = logged.allow_missing_links;
@@ -373,15 +372,17 @@ Result<Command> decode_acl_bootstrap(const LogEntry& entry) {
 }  // namespace
 
 void append_acl_change(std::string& out, const AclChange& change) {
-  const AclForm& form = kAclForms.at(static_cast<std::size_t>(change.kind));
+  const auto kind = static_cast<std::size_t>(change.kind);
+  const AclForm& form = kAclForms.at(kind);
   if (change.verb == AclVerb::kDelete) return append(out, form.deletes, LoggedIds{form.ids, change.ids});
-  if (change.records.empty()) return;
   if (change.verb == AclVerb::kBootstrap) {
-    return append(out, kAclBootstrap,
-                  LoggedBootstrap{change.reset_index, std::get<AclTokenPtr>(change.records.front())});
+    const AclTokenPtr token =
+        change.records.empty() ? nullptr : std::get<AclTokenPtr>(change.records.front());
+    return append(out, kAclBootstrap, LoggedBootstrap{change.reset_index, token});
   }
-  std::visit([&](const auto& first) { append_records(out, form.set, change, first); },
-             change.records.front());
+  constexpr std::array kByKind{append_records<AclToken>, append_records<AclPolicy>, append_records<AclRole>,
+                               append_records<AuthMethod>, append_records<BindingRule>};
+  kByKind.at(kind)(out, form.set, change);
 }
 
 bool is_acl_change(std::uint8_t type) {

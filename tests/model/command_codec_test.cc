@@ -4,6 +4,7 @@
 #include <catch2/catch.hpp>
 
 #include "lib/codec/json_writer.h"
+#include "lib/model/acl.h"
 #include "lib/model/authority.h"
 #include "lib/model/cluster.h"
 #include "lib/model/command.h"
@@ -438,6 +439,15 @@ TEST_CASE("What datacenters say of their gateways survives the log", "[command]"
 TEST_CASE("What Consul's servers log and then pass over ends no server here", "[command]") {
   CHECK(decode_command(encode(KvOperation{Verb::kGet, "k", "", 0, 0})).status().code() == Code::kNotFound);
   CHECK(decode_command("\x04\x80").status().code() == Code::kNotFound);
+}
+
+TEST_CASE("A change of access control that sets no record is an entry of its kind", "[command]") {
+  const auto kind = GENERATE(AclKind::kToken, AclKind::kPolicy, AclKind::kRole, AclKind::kAuthMethod,
+                             AclKind::kBindingRule);
+  const AclCommand read = round_trip(AclCommand{std::make_shared<const AclChange>(AclChange{.kind = kind})});
+  CHECK(read.change->verb == AclVerb::kSet);
+  CHECK(read.change->kind == kind);
+  CHECK(read.change->records.empty());
 }
 
 }  // namespace
