@@ -418,6 +418,13 @@ constexpr std::size_t kSize = 15;
 constexpr std::int64_t kUnixEpoch = 62'135'596'800;
 constexpr std::size_t kNanosecondDigits = 9;
 
+/// A zone can put a moment beyond the years 1 to 9999, and Go writes it. The nearest second within them, but
+/// not the zero time: that is no moment, and what was to end at it would never end.
+std::int64_t within_years(std::int64_t seconds) {
+  constexpr std::int64_t kYear10000 = 315'537'897'600;
+  return seconds < 0 ? 1 : std::min(seconds, kYear10000 - 1);
+}
+
 template <class T>
 void append_big_endian(std::string& out, T value) {
   for (int shift = 8 * (sizeof(T) - 1); shift >= 0; shift -= 8)
@@ -494,7 +501,7 @@ std::string to_go_time(std::string_view rfc3339) {
     }
   }
   std::string bytes(1, kVersion);
-  append_big_endian(bytes, static_cast<std::uint64_t>(seconds));
+  append_big_endian(bytes, static_cast<std::uint64_t>(within_years(seconds)));
   append_big_endian(bytes, nanoseconds);
   append_big_endian(bytes, std::uint16_t{0xFFFF});  // UTC
   return bytes;
@@ -502,11 +509,11 @@ std::string to_go_time(std::string_view rfc3339) {
 
 std::optional<std::string> from_go_time(std::string_view bytes) {
   if (bytes.size() != kSize || bytes[0] != kVersion) return std::nullopt;
-  const auto seconds = static_cast<std::int64_t>(read_big_endian<std::uint64_t>(bytes.substr(1)));
+  const auto seconds =
+      within_years(static_cast<std::int64_t>(read_big_endian<std::uint64_t>(bytes.substr(1))));
   const auto nanoseconds = read_big_endian<std::uint32_t>(bytes.substr(9));
   if (seconds == 0 && nanoseconds == 0) return std::string();
-  constexpr std::int64_t kYear10000 = 315'537'897'600;  // RFC 3339 ends there
-  if (seconds < 0 || seconds >= kYear10000 || nanoseconds >= 1'000'000'000) return std::nullopt;
+  if (nanoseconds >= 1'000'000'000) return std::nullopt;
   const std::chrono::sys_seconds moment{std::chrono::seconds(seconds - kUnixEpoch)};
   const auto day = std::chrono::floor<std::chrono::days>(moment);
   const std::chrono::year_month_day date(day);

@@ -222,8 +222,9 @@ std::optional<WireTime> to_wire_time(const std::string& rfc3339) {
 }
 
 std::string from_wire_time(const WireTime& time) {
-  return base::format_timestamp(std::chrono::seconds(time.seconds) +
-                                std::chrono::nanoseconds(time.nanoseconds));
+  constexpr std::int64_t kFarthest = 9'000'000'000, kSecond = 1'000'000'000;  // as base::parse_timestamp()
+  return base::format_timestamp(std::chrono::seconds(std::clamp(time.seconds, -kFarthest, kFarthest)) +
+                                std::chrono::nanoseconds(time.nanoseconds % kSecond));
 }
 
 std::string encode_peering_change(const PeeringChange& change) {

@@ -197,8 +197,8 @@ class ContentReader {
         return make_text(read_text(source, path));
       case Type::kTime: {  // of a log entry it is Go's bytes
         std::string text = read_text(source, path);
-        if (auto from_bytes = base::from_go_time(text)) text = *std::move(from_bytes);
-        return make_text(std::move(text));
+        if (auto from_bytes = base::from_go_time(text)) return make_text(*std::move(from_bytes));
+        return base::parse_timestamp(text) ? make_text(std::move(text)) : hcl::Value();
       }
       case Type::kLower:
         return make_text(base::to_lower(read_text(source, path)));

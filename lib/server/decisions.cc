@@ -347,7 +347,7 @@ Status settle_lifetime(AclToken& token, const Deciding& known) {
   if (token.ttl > Duration::zero()) {
     if (!token.expires_at.empty())
       return invalid_argument("Token Expiration TTL and Expiration Time cannot both be set");
-    token.expires_at = base::format_timestamp(now + token.ttl);
+    token.expires_at = base::format_timestamp(now + std::min(token.ttl, nanoseconds::max() - now));
     token.ttl = {};
   }
   const auto end = base::parse_timestamp(token.expires_at);

@@ -19,6 +19,16 @@ TEST_CASE("moments have the bytes that Go gives them", "[time]") {
     CHECK(from_go_time(to_go_time(text)) == text);
 }
 
+TEST_CASE("a moment beyond the years of RFC 3339 is the nearest within them, and never none", "[time]") {
+  CHECK(to_go_time("9999-12-31T23:59:59-05:00") == to_go_time("9999-12-31T23:59:59Z"));
+  CHECK(to_go_time("0000-06-01T00:00:00Z") == to_go_time("0001-01-01T00:00:01Z"));
+  // As Go writes the same two.
+  CHECK(from_go_time("\x01\x00\x00\x00\x49\x77\x86\x7e\xcf\x00\x00\x00\x00\xfe\xd4"s) ==
+        "9999-12-31T23:59:59Z");
+  CHECK(from_go_time("\x01\xff\xff\xff\xff\xfe\xe5\xdf\x00\x00\x00\x00\x00\xff\xff"s) ==
+        "0001-01-01T00:00:01Z");
+}
+
 TEST_CASE("other bytes are no moment", "[time]") {
   const std::string good = to_go_time("2026-12-17T16:05:09Z");
   CHECK_FALSE(from_go_time(""));

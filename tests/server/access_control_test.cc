@@ -111,6 +111,16 @@ TEST_CASE_METHOD(ClosedServer, "An intention is its destination's, whatever is n
     CHECK(permit(thief, command(intention, verb)).code() == Code::kPermissionDenied);
 }
 
+TEST_CASE_METHOD(ClosedServer, "A token that is to end in the farthest future is made, and is good",
+                 "[acl]") {
+  const model::AclToken asked = GENERATE(model::AclToken{.expires_at = "9999-12-31T23:59:59-05:00"},
+                                         model::AclToken{.ttl = Duration::max()});
+  model::AclToken token = asked;
+  token.policies = {{std::string(model::kGlobalManagement), ""}};
+  root = secret_of(set(token));
+  set(model::AclPolicy{.name = "next"});
+}
+
 TEST_CASE_METHOD(ClosedServer, "The right to a service changes nothing of its node", "[acl]") {
   model::RegisterCommand entity;
   entity.id = "40e4a748-2192-161a-0510-9bf59fe950b5";
