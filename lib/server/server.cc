@@ -170,6 +170,19 @@ ReplicatedLog::Decoded keep_decoded(model::Command&& command) {
   return std::make_unique<model::Command>(std::move(command));
 }
 
+/// Each server would stop at an entry that it cannot read, and at each start again. So it is read here first,
+/// unless it is of the kinds that come by the thousand, for which fuzz targets hold the same.
+Status check_readable(const model::Command& command, std::string_view entry) {
+  if (std::holds_alternative<model::KvOperation>(command) ||
+      std::holds_alternative<model::TxnCommand>(command) ||
+      std::holds_alternative<model::RegisterCommand>(command))
+    return {};
+  const Status status = model::decode_command(entry).status();
+  if (status.code() != Code::kDataLoss) return {};
+  return invalid_argument("this change is refused, as it could not be read from the log: " +
+                          status.message());
+}
+
 template <class Command>
 Status check(Command& command) {
   if constexpr (requires { model::validate(command); }) {
@@ -377,6 +390,7 @@ Async<model::Outcome> Server::apply_here(model::Command&& command, const Call& c
     ++refused_for_memory_;
     return Status(Code::kResourceExhausted, "there is no memory for such a large change");
   }
+  if (Status status = check_readable(command, entry); !status.ok()) return status;
   const bool ends_sessions = may_end_sessions(command);
   Async<model::Outcome> proposal =
       log_->propose(std::move(entry), call.timeout, keep_decoded(std::move(command)));

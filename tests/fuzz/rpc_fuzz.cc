@@ -5,6 +5,7 @@
 #include <cstdlib>
 #include <string>
 #include <string_view>
+#include <variant>
 #include <vector>
 
 #include "lib/rpc/methods.h"
@@ -42,6 +43,13 @@ void speak_yamux(std::string_view bytes) {
   whole.take_output(out, std::size_t{1} << 20, ignored);
 }
 
+/// Whether a leader logs such a command without trying to read it.
+bool goes_unread(const model::Command& command) {
+  const auto* key = std::get_if<model::KvOperation>(&command);
+  return (key != nullptr && !key->key.empty()) || std::holds_alternative<model::TxnCommand>(command) ||
+         std::holds_alternative<model::RegisterCommand>(command);
+}
+
 void call(std::string_view bytes) {
   RequestHead head;
   if (!take(bytes, head).ok()) return;
@@ -61,6 +69,8 @@ void call(std::string_view bytes) {
     std::string again;
     method->write_arguments(again, change->command, change->call);
     (void)method->read_reply(bytes, losing_of(change->command));
+    if (goes_unread(change->command))
+      require(model::decode_command(model::encode(change->command)).status().code() != Code::kDataLoss);
   }
 }
 

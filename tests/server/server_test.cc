@@ -7,6 +7,8 @@
 
 #include <catch2/catch.hpp>
 
+#include "lib/codec/record_reader.h"
+#include "lib/model/config_entry.h"
 #include "tests/server/server_world.h"
 
 namespace discovery::server {
@@ -389,6 +391,24 @@ TEST_CASE("watchers end up with what is there", "[server][blocking][property]") 
       REQUIRE(recorders[at]->answers[n].meta.index > recorders[at]->answers[n - 1].meta.index);
     }
   }
+}
+
+TEST_CASE("a change that no server could read does not come to the log", "[server]") {
+  const std::size_t lists = codec::kMaxMessageDepth - 1;  // can be written, but not read within its entry
+  const std::string text =
+      R"({"Name":"global","Config":{"a":)" + std::string(lists, '[') + std::string(lists, ']') + "}}";
+  auto tree = codec::parse_json(text, {.max_depth = 2 * lists});
+  REQUIRE(tree.ok());
+  std::vector<std::string> unknown;
+  const auto entry = model::restore_config_entry(model::kProxyDefaults, tree->root(), unknown);
+  REQUIRE(entry.ok());
+
+  World world;
+  const Status refusal =
+      world.apply(model::ConfigEntryCommand{.entry = std::make_shared<const model::ConfigEntry>(*entry)})
+          .status();
+  CHECK(refusal.code() == Code::kInvalidArgument);
+  CHECK(world.put("k").ok());
 }
 
 TEST_CASE("a change of a resource is passed over, and not in silence", "[server]") {
