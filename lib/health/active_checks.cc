@@ -171,8 +171,7 @@ class ScriptProbe final : public Probe {
 
 std::unique_ptr<Probe> make_script_probe(ProbeWorld& world, const model::CheckSpec& spec,
                                          std::size_t max_output) {
-  return std::make_unique<ScriptProbe>(
-      world.env, spec.args, spec.timeout > Duration::zero() ? spec.timeout : kProgramTimeout, max_output);
+  return std::make_unique<ScriptProbe>(world.env, spec.args, timeout_of(spec, kProgramTimeout), max_output);
 }
 
 // --- docker check ------------------------------------------------------------------------------------------

@@ -113,7 +113,7 @@ void Checker::insert(const std::string& id, std::unique_ptr<Probe> probe, Durati
   Entry& entry = added->second;
   entry.id = &added->first;
   entry.probe = std::move(probe);
-  entry.interval = std::max(interval, min_interval_);
+  entry.interval = std::max(std::min(interval, kCentury), min_interval_);
   entry.counts = counts;
   entry.is_heavy = is_heavy;
   const Duration first = now() + env_.random().below(entry.interval);

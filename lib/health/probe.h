@@ -87,9 +87,11 @@ std::unique_ptr<Probe> make_docker_probe(ProbeWorld& world, const model::CheckSp
 
 /// How long checks that ask a server wait unless their definition says otherwise.
 inline constexpr Duration kDefaultTimeout = std::chrono::seconds(10);
+/// Longer timeouts and intervals count as this, which can be added to the time of any clock.
+inline constexpr Duration kCentury = std::chrono::hours(24 * 365 * 100);
 
 inline Duration timeout_of(const model::CheckSpec& spec, Duration otherwise = kDefaultTimeout) {
-  return spec.timeout > Duration::zero() ? spec.timeout : otherwise;
+  return spec.timeout > Duration::zero() ? std::min(spec.timeout, kCentury) : otherwise;
 }
 
 /// A probe whose runs end after some time, whatever their target does.

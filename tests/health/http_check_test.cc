@@ -144,6 +144,16 @@ TEST_CASE("A probe that is destroyed calls nobody", "[http_check]") {
   }
 }
 
+TEST_CASE("The longest timeout has not passed at once", "[tcp_check]") {
+  ProbeFixture f;
+  Target target(f.server);
+  model::CheckSpec spec;
+  spec.interval = 1s;
+  spec.timeout = Duration::max();
+  spec.tcp = "server:80";
+  CHECK(f.run(spec).output == "TCP connect server:80: Success");
+}
+
 TEST_CASE("TCP checks", "[tcp_check]") {
   ProbeFixture f;
   Target target(f.server);
