@@ -115,7 +115,9 @@ Status check_headers(const Part& http, const std::string& where, std::string_vie
   for (std::size_t at = 0; at < headers.size(); ++at) {
     const std::string header = where + std::string(separator) + element("Header", at);
     if (!headers[at].has("Name")) return invalid_argument(header + " missing required Name field");
-    if (count_set(headers[at], {"Present", "Exact", "Regex", "Prefix", "Suffix", "Contains"}) != 1) {
+    // Only the headers of permissions have that field.
+    const bool contains = headers[at].shape()->find("Contains") != nullptr && headers[at].has("Contains");
+    if (count_set(headers[at], {"Present", "Exact", "Regex", "Prefix", "Suffix"}) != (contains ? 0 : 1)) {
       return invalid_argument(header +
                               " should only contain one of Present, Exact, Prefix, Suffix, or Regex");
     }

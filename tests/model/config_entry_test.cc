@@ -57,6 +57,23 @@ TEST_CASE("Each kind of configuration entry is checked", "[config]") {
   CHECK(refusal(json) == wrong);
 }
 
+TEST_CASE("A header is matched in one way, of those that a route or a permission has", "[config]") {
+  const auto route = [](const std::string& ways) {
+    return refusal(
+        R"({"Kind": "service-router", "Name": "s", "Routes": [{"Match": {"HTTP": {"Header": [{"Name": "x", )" +
+        ways + "}]}}}]}");
+  };
+  const auto permission = [](const std::string& ways) {
+    return refusal(R"({"Kind": "service-intentions", "Name": "s", "Sources": [{"Name": "a", "Permissions": [
+                       {"Action": "allow", "HTTP": {"Header": [{"Name": "x", )" +
+                   ways + "}]}}]}]}");
+  };
+  CHECK(route(R"("Exact": "1")") == "");
+  CHECK_THAT(route(R"("Exact": "1", "Regex": "2")"), Catch::Contains("only contain one of"));
+  CHECK(permission(R"("Contains": "1")") == "");
+  CHECK_THAT(permission(R"("Contains": "1", "Regex": "2")"), Catch::Contains("only contain one of"));
+}
+
 TEST_CASE("A configuration entry holds nothing that Consul's servers could not apply", "[config]") {
   const auto shows = [](std::string_view json, std::string_view part) {
     return codec::to_json(*test::config_entry(json)).find(part) != std::string::npos;
