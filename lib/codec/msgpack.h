@@ -480,6 +480,8 @@ void MsgpackReader::take_member(std::string_view name, T& out, const FieldOption
     if constexpr (std::equality_comparable<Record>) {
       if (options.default_if_null && out && *out == Record{}) out = nullptr;
     }
+  } else if constexpr (std::same_as<T, Opaque>) {
+    if (detail::left_out(out, options)) out = {};  // as it will be when it has been written and read again
   }
 }
 

@@ -2,6 +2,7 @@
 
 #include <cmath>
 #include <cstdint>
+#include <limits>
 
 #include "lib/base/encoding.h"
 #include "lib/base/go_format.h"
@@ -71,7 +72,14 @@ Opaque to_opaque(Value value) {
   Opaque out;
   JsonWriter writer(out.json);
   write_canonical(writer, value);
-  return out;
+  if (out.json.find("\\ufffd") == std::string::npos) return out;
+  // MessagePack had bytes that are not UTF-8: with what replaced them, names are in another order, or equal.
+  Result<Tree> replaced = parse_json(out.json, {.max_depth = std::numeric_limits<std::size_t>::max()});
+  if (!replaced.ok()) return out;
+  Opaque again;
+  JsonWriter rewriter(again.json);
+  write_canonical(rewriter, replaced->root());
+  return again;
 }
 
 void RecordReader::bytes(std::string_view name, std::string& out, const FieldOptions& options) {

@@ -77,9 +77,16 @@ hcl::Value take_any(codec::Value source) {
   if (const auto integer = source.to_signed()) return make_integer(*integer);
   const double real = source.to_real().value_or(0);
   constexpr double kExact = 9007199254740992.0;  // 2^53
-  if (real == static_cast<double>(static_cast<std::int64_t>(std::clamp(real, -kExact, kExact))))
+  if (std::abs(real) <= kExact && real == std::trunc(real))
     return make_integer(static_cast<std::int64_t>(real));
   return hcl::Value(hcl::Value::Data(real));
+}
+
+/// Likewise, as it will be when it has gone through the log, which it does as JSON.
+hcl::Value take_as_json(codec::Value source) {
+  const codec::Opaque text = codec::to_opaque(source);
+  auto tree = codec::parse_json(text.json, {.max_depth = codec::kMaxMessageDepth});
+  return take_any(tree.ok() ? tree->root() : source);
 }
 
 /// As Consul takes a number for 32 bits without a sign. Its servers end at a negative one in their log.
@@ -228,9 +235,9 @@ class ContentReader {
           return make_integer(wrap_unsigned(read_integer(element, at)));
         });
       case Type::kAny:
-        return field.newer ? take_any(source) : join_blocks(take_any(source));
+        return field.newer ? take_as_json(source) : join_blocks(take_as_json(source));
       case Type::kByService:
-        return take_any(source);
+        return take_as_json(source);
       case Type::kRecord:
       case Type::kOptional:
         return read_record(source, *field.shape, path);
@@ -369,7 +376,7 @@ class ContentReader {
 
   static std::int64_t whole(double number) {
     constexpr double kLimit = 9.2e18;
-    return static_cast<std::int64_t>(std::clamp(number, -kLimit, kLimit));
+    return std::isnan(number) ? 0 : static_cast<std::int64_t>(std::clamp(number, -kLimit, kLimit));
   }
 
   std::vector<std::string>& unknown_;

@@ -245,6 +245,12 @@ TEST_CASE("a record of one text may be a key, and stands for the text") {
   CHECK_FALSE(error<Opaque>("\x81\x81\x81\xA1x\xA1y\xA1z\x01"s).empty());
 }
 
+TEST_CASE("an opaque value with bytes that are not UTF-8 is what it will be when it was written") {
+  const auto first = read<Opaque>("\x83\xA2\x80z\x01\xA2\xFFy\x02\xA2\x81z\x03"s);
+  CHECK(first.json == "{\"\uFFFDy\":2,\"\uFFFDz\":3}");
+  CHECK(read<Opaque>(to_msgpack(first)) == first);
+}
+
 TEST_CASE("opaque text that is no JSON is nil") {
   CHECK(to_msgpack(Opaque{}) == "\xC0"s);
   CHECK(to_msgpack(Opaque{"{"}) == "\xC0"s);

@@ -441,6 +441,36 @@ TEST_CASE("What Consul's servers log and then pass over ends no server here", "[
   CHECK(decode_command("\x04\x80").status().code() == Code::kNotFound);
 }
 
+TEST_CASE("An empty configuration of a proxy is none, as it will be after a snapshot", "[command]") {
+  const auto command = decode_command(
+      "\x00\x81\xa7Service\x81\xa5Proxy\x81\xa6"
+      "Config\x80"s);
+  REQUIRE(command.ok());
+  const auto& first = std::get<RegisterCommand>(*command);
+  CHECK(round_trip(first).service->same_content(*first.service));
+}
+
+TEST_CASE("Names that are not UTF-8 keep their order in a configuration entry", "[command]") {
+  const std::string request =
+      "\xaeproxy-defaults\x81\xa5"
+      "Entry\x81\xa6"
+      "Config\x82\xa2\x80z\x01\xa2\xffy\x02";
+  const auto command = decode_command("\x16" + codec::to_msgpack(request));
+  REQUIRE(command.ok());
+  CHECK(encode(round_trip(std::get<ConfigEntryCommand>(*command))) == encode(*command));
+}
+
+TEST_CASE("What is not a number is cast to no integer in a configuration entry", "[command]") {
+  const std::string none = "\xcb\x7f\xf8"s + std::string(6, '\0');
+  const std::string request =
+      "\xb0service-defaults\x81\xa5"
+      "Entry\x82\xa4Name" +
+      none + "\xb5MaxInboundConnections" + none;
+  const auto command = decode_command("\x16" + codec::to_msgpack(request));
+  REQUIRE(command.ok());
+  CHECK(std::get<ConfigEntryCommand>(*command).entry->root().integer("MaxInboundConnections") == 0);
+}
+
 TEST_CASE("A change of access control that sets no record is an entry of its kind", "[command]") {
   const auto kind = GENERATE(AclKind::kToken, AclKind::kPolicy, AclKind::kRole, AclKind::kAuthMethod,
                              AclKind::kBindingRule);
