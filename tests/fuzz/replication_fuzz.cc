@@ -1,6 +1,7 @@
 // What other servers send, or a disk has kept: entries of the log and snapshots of the state. Whatever is
 // taken must be applied without harm, and must read as the same again when it is written.
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <cstdlib>
@@ -27,6 +28,14 @@ std::string image_of(const server::StateMachine& machine) {
   return image;
 }
 
+void require_same_after_snapshot(const server::StateMachine& machine) {
+  const Index changed = machine.store().snapshot().last_index();
+  const std::string image = image_of(machine);
+  server::StateMachine other(nobody());
+  if (!other.restore(std::max<Index>(changed, 1), image).ok()) std::abort();
+  if (changed != 0 && image_of(other) != image) std::abort();
+}
+
 /// Entries, each behind its length in two bytes.
 void apply_log(std::string_view log) {
   server::StateMachine machine(nobody());
@@ -42,17 +51,12 @@ void apply_log(std::string_view log) {
     const auto again = model::decode_command(written);
     if (!again.ok() || model::encode(*again) != written) std::abort();
   }
-  const std::string image = image_of(machine);
-  server::StateMachine other(nobody());
-  if (!other.restore(1, image).ok()) std::abort();
+  require_same_after_snapshot(machine);
 }
 
 void restore(std::string_view image) {
   server::StateMachine machine(nobody());
-  if (!machine.restore(1, image).ok()) return;
-  const std::string written = image_of(machine);
-  server::StateMachine other(nobody());
-  if (!other.restore(1, written).ok() || image_of(other) != written) std::abort();
+  if (machine.restore(1, image).ok()) require_same_after_snapshot(machine);
 }
 
 }  // namespace
