@@ -385,9 +385,9 @@ class ContentReader {
 
 }  // namespace
 
-const ShapeField* Shape::find(std::string_view name) const noexcept {
-  const auto field =
-      std::find_if(fields.begin(), fields.end(), [name](const ShapeField& one) { return one.name == name; });
+const ShapeField* Shape::find(std::string_view wanted) const noexcept {
+  const auto field = std::find_if(fields.begin(), fields.end(),
+                                  [wanted](const ShapeField& one) { return one.name == wanted; });
   return field == fields.end() ? nullptr : &*field;
 }
 
