@@ -44,7 +44,7 @@ file(GLOB_RECURSE public_headers CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/includ
 
 set(face_sources ${library_sources})
 list(FILTER face_sources INCLUDE REGEX
-     "/lib/(api/(agent|channel|events|health_checker|instances|kv_store|lock|open_session|raft_node|registry|resolver|simulation|version)|balance/[a-z_]+|base/status)[.]cc$")
+     "/lib/(api/(agent|channel|events|health_checker|instances|kv_store|lock|open_session|raft_node|registry|resolver|simulation)|balance/[a-z_]+|base/(status|version))[.]cc$")
 list(REMOVE_ITEM library_sources ${face_sources})
 
 function(discovery_library_objects target)

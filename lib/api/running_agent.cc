@@ -9,9 +9,9 @@
 #include <asio/version.hpp>
 
 #include "lib/agent/config.h"
+#include "lib/api/remote_stack.h"
 #include "lib/env/log_tap.h"
 #include "lib/node/agent_stack.h"
-#include "lib/node/remote_stack.h"
 
 namespace discovery::api {
 namespace {

@@ -12,11 +12,11 @@
 #include <catch2/catch.hpp>
 
 #include "lib/agent/node_events.h"
+#include "lib/api/remote_stack.h"
 #include "lib/env/sim_env.h"
 #include "lib/gossip/consul_pool.h"
 #include "lib/gossip/pool.h"
 #include "lib/node/agent_stack.h"
-#include "lib/node/remote_stack.h"
 
 namespace discovery::node {
 namespace {

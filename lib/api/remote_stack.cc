@@ -1,4 +1,4 @@
-#include "lib/node/remote_stack.h"
+#include "lib/api/remote_stack.h"
 
 #include <utility>
 
