@@ -1,8 +1,6 @@
 #include "daemon/heap.h"
 
-#include <cstdint>
-#include <new>
-#include <utility>
+#include <cstdlib>
 
 #if defined(__GLIBC__)
 #include <malloc.h>
@@ -24,51 +22,3 @@ void tune_heap() {
 }
 
 }  // namespace discovery
-
-// Builds that look for mistakes must see each block come and go.
-#if defined(__GLIBC__) && defined(NDEBUG) && !defined(DISCOVERY_SANITIZED)
-
-namespace {
-
-/// A thread gets them when it has given back so many blocks: most never do.
-constexpr std::uint64_t kBusy = 50'000;
-
-thread_local discovery::SpareBlocks* spare = nullptr;
-thread_local std::uint64_t given_back = 0;
-
-/// Lets them go with the thread, which may give back more behind that.
-struct Keeper {
-  ~Keeper() { delete std::exchange(spare, nullptr); }
-};
-
-[[gnu::cold]] void begin_to_keep() {
-  thread_local const Keeper keeper;
-  spare = new (std::nothrow) discovery::SpareBlocks;
-}
-
-void give_back(void* block) noexcept {
-  std::free(block);
-  if (++given_back == kBusy) begin_to_keep();
-}
-
-}  // namespace
-
-// The forms for arrays and without exceptions call these.
-void* operator new(std::size_t size) {
-  void* block = spare != nullptr ? spare->take(size) : nullptr;
-  if (block == nullptr) block = std::malloc(discovery::SpareBlocks::room_for(size));
-  if (block == nullptr) throw std::bad_alloc();
-  return block;
-}
-
-void operator delete(void* block) noexcept {
-  if (spare == nullptr || !spare->keep(block, ::malloc_usable_size(block))) give_back(block);
-}
-
-// Spares asking malloc(), which looks at the next block for its answer.
-void operator delete(void* block, std::size_t size) noexcept {
-  if (block == nullptr) return;
-  if (spare == nullptr || !spare->keep(block, discovery::SpareBlocks::room_for(size))) give_back(block);
-}
-
-#endif

@@ -2,33 +2,16 @@
 /// The program `discoveryd`: the agent, and the commands that talk to one.
 
 #include <csignal>
-#include <cstdio>
 #include <cstdlib>
-#include <exception>
 #include <iostream>
 #include <optional>
 #include <span>
 #include <string>
-#include <typeinfo>
 #include <vector>
 
 #include "daemon/agent/run_agent.h"
 #include "daemon/cli/cli.h"
 #include "daemon/heap.h"
-
-#if defined(__GLIBCXX__)
-/// In the place of the library's own, which brings 40 KB of code for spelling the name of a type.
-void __gnu_cxx::__verbose_terminate_handler() {
-  try {
-    if (const std::exception_ptr thrown = std::current_exception()) std::rethrow_exception(thrown);
-  } catch (const std::exception& error) {
-    std::fprintf(stderr, "discoveryd: uncaught exception %s: %s\n", typeid(error).name(), error.what());
-  } catch (...) {  // nothing is known of it
-  }
-  std::fputs("discoveryd: ending after an internal error\n", stderr);
-  std::abort();
-}
-#endif
 
 int main(int argc, char** argv) {
   discovery::tune_heap();

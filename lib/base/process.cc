@@ -88,10 +88,4 @@ HeapUse heap_use() {
   return {heap.uordblks + heap.hblkhd, heap.fordblks};
 }
 
-/// A large block that is given back at once leaves room for many.
-void make_room_on_heap() noexcept {
-  void* volatile block = ::operator new (std::size_t{96} << 10, std::nothrow);
-  ::operator delete(block);
-}
-
 }  // namespace discovery::base

@@ -72,11 +72,4 @@ struct HeapUse {
 };
 HeapUse heap_use();
 
-// --- heap --------------------------------------------------------------------------------------------------
-
-/// For who is about to keep many small blocks, some tens of kilobytes in all. glibc lengthens the heap of any
-/// thread but the first by just the page that is missing, which is a system call for every third
-/// registration. Threads: safe.
-void make_room_on_heap() noexcept;
-
 }  // namespace discovery::base

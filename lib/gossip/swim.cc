@@ -2,8 +2,8 @@
 
 #include <algorithm>
 #include <bit>
+#include <cmath>
 #include <limits>
-#include <numbers>
 #include <numeric>
 
 namespace discovery::gossip {
@@ -19,21 +19,9 @@ constexpr std::size_t kMaxQueued = 4096;
 /// Nobody could refute what is said of this incarnation.
 constexpr std::uint32_t kLastIncarnation = std::numeric_limits<std::uint32_t>::max();
 
-/// The natural logarithm of what is at least 1. The C library's cannot be linked into programs that bring
-/// only what they use of its mathematics, as discoveryd does.
-double logarithm(double x) {
-  int doublings = 0;
-  for (; x >= 2; x /= 2) ++doublings;
-  const double ratio = (x - 1) / (x + 1);  // at most a third
-  double sum = 0;
-  double power = ratio;
-  for (int k = 1; k < 36; k += 2, power *= ratio * ratio) sum += power / k;
-  return 2 * sum + doublings * std::numbers::ln2;
-}
-
 /// The least time from a suspicion to a death: longer in large pools, where news takes longer.
 Duration least_suspicion(const SwimOptions& options, std::size_t nodes) {
-  const double digits = logarithm(static_cast<double>(std::max<std::size_t>(nodes, 10))) / std::numbers::ln10;
+  const double digits = std::log10(static_cast<double>(std::max<std::size_t>(nodes, 10)));
   constexpr double kRounding = 1e-6;  // 1000 members have three
   return options.suspicion_mult * static_cast<std::int64_t>(digits * 1000 + kRounding) *
          options.probe_interval / 1000;
@@ -383,7 +371,7 @@ bool Swim::confirm(const base::Text& node, Suspicion& suspicion, std::string_vie
   if (std::find(accusers.begin(), accusers.end(), from) != accusers.end()) return false;
   accusers.emplace_back(from);
   const double progress =
-      logarithm(static_cast<double>(accusers.size())) / logarithm(static_cast<double>(suspicion.wanted + 1));
+      std::log(static_cast<double>(accusers.size())) / std::log(static_cast<double>(suspicion.wanted + 1));
   const auto spared = Duration(
       static_cast<std::int64_t>(progress * static_cast<double>((suspicion.max - suspicion.min).count())));
   const Duration lasts = std::chrono::floor<milliseconds>(suspicion.max - spared);

@@ -15,7 +15,6 @@
 #include <vector>
 
 #include "lib/base/digest.h"
-#include "lib/base/process.h"
 
 namespace discovery::raft {
 namespace {
@@ -213,7 +212,6 @@ class Window {
   Result<std::string_view> at(std::uint64_t offset, std::size_t size) {
     constexpr std::uint64_t kLeast = std::uint64_t{64} << 10;
     if (offset + size > begin_ + buffer_.size()) {
-      base::make_room_on_heap();  // for the entries that are made of it
       const std::uint64_t left = file_.size() - std::min(offset, file_.size());
       buffer_.resize(std::min(std::max<std::uint64_t>(size, kLeast), left));
       const Result<std::size_t> got = file_.read(offset, buffer_);

@@ -11,7 +11,6 @@
 #include <variant>
 #include <vector>
 
-#include "lib/base/process.h"
 #include "lib/base/read_ahead.h"
 #include "lib/codec/msgpack.h"
 #include "lib/model/acl.h"
@@ -410,7 +409,6 @@ class ImageReader {
   bool next(Rows& rows) {
     constexpr std::size_t kMany = 128;
     rows.clear();
-    base::make_room_on_heap();
     rows.reserve(std::min(kMany, rest_.size() / kLeastRecord));
     while (status_.ok() && !rest_.empty() && rows.size() < kMany) {
       const auto type = static_cast<std::uint8_t>(rest_[0]);
@@ -782,7 +780,6 @@ Result<LeftOut> read_image(Transaction& transaction, std::string_view image) {
   constexpr std::size_t kLargeImage = std::size_t{64} << 10;
   base::ReadAhead<ImageReader, Rows> ahead(reader, image.size() > kLargeImage);
   for (Rows rows; ahead.next(rows);) {
-    base::make_room_on_heap();
     for (Row& row : rows) std::visit(restorer, row);
   }
   if (!reader.status().ok()) return reader.status();

@@ -4,7 +4,6 @@
 #include <cstring>
 #include <utility>
 
-#include "lib/base/process.h"
 #include "lib/base/strings.h"
 
 namespace discovery::state {
@@ -208,8 +207,6 @@ constexpr auto kAllTables = std::make_index_sequence<kTableCount>();
 /// How many branches and leaves are freed at once; each takes up to 400 ns, most of it for getting to it.
 constexpr std::size_t kFreedAtOnce = 400;
 
-constexpr std::uint64_t kCommitsWithRoom = 32;
-
 }  // namespace
 
 Index Snapshot::index(std::string_view row) const noexcept {
@@ -294,7 +291,6 @@ Snapshot Store::snapshot() const {
 
 void Store::publish(std::unique_ptr<const Version> next, Garbage garbage) {
   const std::size_t made = garbage.branches.size() + garbage.subtrees.size();
-  if (next->number % kCommitsWithRoom == 0) base::make_room_on_heap();
   const Version* previous = current_.exchange(next.release(), std::memory_order_acq_rel);
   retired_.push_back({epochs_.current(), std::move(garbage), std::unique_ptr<const Version>(previous)});
   epochs_.advance();
