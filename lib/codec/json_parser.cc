@@ -5,12 +5,8 @@
 #define RAPIDJSON_NAMESPACE codec_rapidjson
 #define RAPIDJSON_NAMESPACE_BEGIN namespace codec_rapidjson {
 #define RAPIDJSON_NAMESPACE_END }
-#if defined(__SSE2__)
-#define RAPIDJSON_SSE2  // strings are looked through sixteen bytes at a time; see kPadding
-#endif
 
 #include <algorithm>
-#include <bit>
 #include <cstdint>
 #include <cstring>
 #include <string>
@@ -22,29 +18,6 @@
 #include "lib/base/strings.h"
 #include "lib/codec/record_reader.h"
 
-#if defined(RAPIDJSON_SSE2)
-/// RapidJSON's own lets the control characters from 0x1A on pass, and goes letter by letter up to an aligned
-/// address, which is behind the end of most names. With kPadding no load has to be aligned.
-template <>
-// NOLINTNEXTLINE(readability-identifier-naming): RapidJSON's name
-inline void codec_rapidjson::Reader::ScanCopyUnescapedString(InsituStringStream& stream,
-                                                             InsituStringStream&) {
-  char* end = stream.src_;
-  unsigned found = 0;
-  for (;; end += sizeof(__m128i)) {
-    const __m128i letters = _mm_loadu_si128(reinterpret_cast<const __m128i*>(end));
-    const __m128i controls = _mm_cmpeq_epi8(_mm_min_epu8(letters, _mm_set1_epi8(' ' - 1)), letters);
-    const __m128i quotes = _mm_cmpeq_epi8(letters, _mm_set1_epi8('"'));
-    const __m128i escapes = _mm_cmpeq_epi8(letters, _mm_set1_epi8('\\'));
-    found = static_cast<unsigned>(_mm_movemask_epi8(_mm_or_si128(controls, _mm_or_si128(quotes, escapes))));
-    if (found != 0) break;
-  }
-  end += std::countr_zero(found);
-  stream.dst_ = stream.dst_ == stream.src_ ? end : std::copy(stream.src_, end, stream.dst_);
-  stream.src_ = end;
-}
-#endif
-
 namespace discovery::codec {
 
 namespace rapidjson = codec_rapidjson;
@@ -53,9 +26,6 @@ namespace {
 
 constexpr unsigned kParseFlags =
     rapidjson::kParseInsituFlag | rapidjson::kParseNumbersAsStringsFlag | rapidjson::kParseStopWhenDoneFlag;
-
-/// Zeros behind the text, of which one ends it: the parser loads sixteen bytes where one is left.
-constexpr std::size_t kPadding = 16;
 
 bool is_hex(char c) { return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'f') || (c >= 'A' && c <= 'F'); }
 
@@ -234,9 +204,9 @@ Result<Tree> parse_json(std::string_view text, const JsonReadOptions& options) {
   }
   if (!is_valid_utf8(text)) return parse_json(to_valid_utf8(text), options);
   std::vector<char> buffer;
-  buffer.reserve(text.size() + kPadding);
+  buffer.reserve(text.size() + 1);
   buffer.assign(text.begin(), text.end());
-  buffer.resize(text.size() + kPadding);
+  buffer.push_back('\0');
 
   TreeBuilder builder({buffer.data(), text.size()}, options.max_depth);
   Events events(builder, buffer.data(), text.find('\\') != std::string_view::npos);

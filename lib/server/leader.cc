@@ -134,8 +134,7 @@ void CoordinateBatch::add(model::NodeCoordinate update) {
 
 void CoordinateBatch::write() {
   timer_->cancel();
-  log_.propose(model::encode(std::exchange(gathered_, {})), {}, nullptr)
-      .then([](const Result<model::Outcome>&) {});
+  log_.propose(model::encode(std::exchange(gathered_, {})), {}).then([](const Result<model::Outcome>&) {});
 }
 
 Leader::Leader(env::Env& env, const state::Store& state, Options options, Propose propose)

@@ -80,9 +80,7 @@ raft::WriteState writer_of(state::Snapshot snapshot) {
 /// Somebody who waits for a command.
 class RaftLog::Pending final : public raft::Proposal {
  public:
-  Pending(Async<model::Outcome>::Callback done, Decoded decoded)
-      : done_(std::move(done)), decoded_(std::move(decoded)) {}
-  Decoded take_decoded() { return std::move(decoded_); }
+  explicit Pending(Async<model::Outcome>::Callback done) : done_(std::move(done)) {}
   void fail(Status why) override { done_(std::move(why)); }
   void end(Index index, Result<model::CommandResult> result) {
     if (!result.ok()) return done_(result.status());
@@ -92,7 +90,6 @@ class RaftLog::Pending final : public raft::Proposal {
 
  private:
   Async<model::Outcome>::Callback done_;
-  Decoded decoded_;
 };
 
 RaftLog::RaftLog(env::Env& env, raft::NodeOptions options, raft::Transport* transport)
@@ -124,12 +121,11 @@ Status RaftLog::bootstrap(std::vector<raft::Server> servers) {
   return node_->start();
 }
 
-Async<model::Outcome> RaftLog::propose(std::string entry, Duration timeout, Decoded decoded) {
-  return Async<model::Outcome>::pending([this, timeout, entry = base::Text(entry),
-                                         decoded = std::move(decoded)](
-                                            Async<model::Outcome>::Callback done) mutable {
-    node_->propose(std::move(entry), timeout, std::make_unique<Pending>(std::move(done), std::move(decoded)));
-  });
+Async<model::Outcome> RaftLog::propose(std::string entry, Duration timeout) {
+  return Async<model::Outcome>::pending(
+      [this, timeout, entry = base::Text(entry)](Async<model::Outcome>::Callback done) mutable {
+        node_->propose(std::move(entry), timeout, std::make_unique<Pending>(std::move(done)));
+      });
 }
 
 Async<Unit> RaftLog::read_barrier() {
@@ -186,7 +182,7 @@ Status RaftLog::apply(std::span<const raft::Accepted>& commands) {
       const Result<std::optional<base::Text>> command = chunks_.add(entry);
       if (!command.ok()) return command.status();
       if (!*command) continue;
-      result = consumer_->apply_entry(entry.index, **command, own != nullptr ? own->take_decoded() : nullptr);
+      result = consumer_->apply_entry(entry.index, **command);
     } catch (const std::bad_alloc&) {
       return {Code::kResourceExhausted, "there is no memory for a command"};
     }

@@ -72,7 +72,7 @@ class RaftLog final : public ReplicatedLog, private raft::Consumer {
 
   /// Errors: as raft::Node::start().
   Status start(ReplicatedLog::Consumer& consumer) override;
-  Async<model::Outcome> propose(std::string entry, Duration timeout, Decoded decoded) override;
+  Async<model::Outcome> propose(std::string entry, Duration timeout) override;
   Async<Unit> read_barrier() override;
   Async<state::LeftOut> replace_state(std::string image, Index from) override;
   std::string leader_address() const override;

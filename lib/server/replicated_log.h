@@ -22,18 +22,13 @@ namespace discovery::server {
 /// the same index. Threads: the loop's.
 class ReplicatedLog {
  public:
-  /// Exactly what decoding an entry gives, for a server that has made it and need not do that.
-  using Decoded = std::unique_ptr<model::Command>;
-
   /// Whose log it is. While it calls the log it is called for two things only: apply_entry() by propose(),
   /// lead() by start().
   class Consumer {
    public:
     /// Applies an accepted entry. They come in order, each once. A failure is a result too: it is the same on
-    /// every server. kDataLoss: this server cannot read it, and must neither go on nor lead. `decoded` is
-    /// what was proposed with it here, or null.
-    virtual Result<model::CommandResult> apply_entry(Index index, std::string_view entry,
-                                                     Decoded decoded) = 0;
+    /// every server. kDataLoss: this server cannot read it, and must neither go on nor lead.
+    virtual Result<model::CommandResult> apply_entry(Index index, std::string_view entry) = 0;
     /// The state with all that was applied so far. It is written while others go on to change it, and on any
     /// thread.
     virtual state::Snapshot snapshot() const = 0;
@@ -58,8 +53,8 @@ class ReplicatedLog {
 
   /// Puts an entry into the order and completes when it was applied here, or after `timeout` (0: the log's
   /// own). kNotLeader, kUnavailable, kResourceExhausted; kUnknownOutcome: it may be accepted yet; else what
-  /// applying it returned. `decoded` may be null.
-  virtual Async<model::Outcome> propose(std::string entry, Duration timeout, Decoded decoded) = 0;
+  /// applying it returned.
+  virtual Async<model::Outcome> propose(std::string entry, Duration timeout) = 0;
 
   /// Completes when all that was accepted before the call can be read here, by a leader that a quorum
   /// confirmed.
@@ -96,9 +91,9 @@ class MemoryLog final : public ReplicatedLog {
     consumer.lead(true);
     return {};
   }
-  Async<model::Outcome> propose(std::string entry, Duration /*timeout*/, Decoded decoded) override {
+  Async<model::Outcome> propose(std::string entry, Duration /*timeout*/) override {
     const Index index = ++last_index_;
-    Result<model::CommandResult> result = consumer_->apply_entry(index, entry, std::move(decoded));
+    Result<model::CommandResult> result = consumer_->apply_entry(index, entry);
     if (!result.ok()) return result.status();
     return model::Outcome{index, result->won, std::move(result->details), std::move(result->id),
                           result->number};

@@ -161,15 +161,6 @@ bool may_end_sessions(const model::Command& command) {
   return std::holds_alternative<model::DeregisterCommand>(command);
 }
 
-/// Only where the log holds every field as it is (tests/fuzz/txn_body_fuzz.cc), and decoding is worth saving:
-/// it is an eighth of a transaction on keys.
-ReplicatedLog::Decoded keep_decoded(model::Command&& command) {
-  const auto is_on_key = [](const auto& kind) { return std::holds_alternative<model::KvOperation>(kind); };
-  const auto* txn = std::get_if<model::TxnCommand>(&command);
-  if (txn == nullptr || !std::ranges::all_of(txn->operations, is_on_key)) return nullptr;
-  return std::make_unique<model::Command>(std::move(command));
-}
-
 /// Each server would stop at an entry that it cannot read, and at each start again. So it is read here first,
 /// unless it is of the kinds that come by the thousand, for which fuzz targets hold the same.
 Status check_readable(const model::Command& command, std::string_view entry) {
@@ -304,10 +295,8 @@ void Server::lead(bool leads) {
 
 /// What cannot be read is never skipped: the state would differ from the others'. Reads that need no leader
 /// go on.
-Result<model::CommandResult> Server::apply_entry(Index index, std::string_view entry,
-                                                 ReplicatedLog::Decoded decoded) {
+Result<model::CommandResult> Server::apply_entry(Index index, std::string_view entry) {
   if (!unreadable_.ok()) return unreadable_;
-  if (decoded) return machine_.apply(index, std::move(*decoded));
   constexpr char kResourceOperation = 42;
   if (entry.starts_with(kResourceOperation)) {
     env_.log().write(Level::kWarn, "server",
@@ -392,8 +381,7 @@ Async<model::Outcome> Server::apply_here(model::Command&& command, const Call& c
   }
   if (Status status = check_readable(command, entry); !status.ok()) return status;
   const bool ends_sessions = may_end_sessions(command);
-  Async<model::Outcome> proposal =
-      log_->propose(std::move(entry), call.timeout, keep_decoded(std::move(command)));
+  Async<model::Outcome> proposal = log_->propose(std::move(entry), call.timeout);
   if (!proposal.ready() && ends_sessions) leader_->note_ending();
   return proposal;
 }

@@ -113,8 +113,7 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
   Status check_feature_level(const model::Command& command);
   model::Text new_session_id();
   Async<model::SessionPtr> renew_here(const std::string& id, const Call& call);
-  Result<model::CommandResult> apply_entry(Index index, std::string_view entry,
-                                           ReplicatedLog::Decoded decoded) override;
+  Result<model::CommandResult> apply_entry(Index index, std::string_view entry) override;
   state::Snapshot snapshot() const override { return machine_.store().snapshot(); }
   Result<state::LeftOut> restore(Index last_index, std::string_view image) override;
   void lead(bool leads) override;

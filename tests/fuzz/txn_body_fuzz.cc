@@ -31,7 +31,7 @@ void check_log(const model::TxnCommand& command) {
   const auto back = model::decode_command(logged);
   require(back.ok());
   require(model::encode(*back) == logged);
-  // A leader applies operations on keys as he has them, the others as they read them.
+  // The log keeps every field of an operation on a key.
   const model::TxnOperations& read = std::get<model::TxnCommand>(*back).operations;
   require(read.size() == command.operations.size());
   for (std::size_t at = 0; at < read.size(); ++at) {
@@ -60,7 +60,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   constexpr http::v1::TxnLimits kLimits{.max_operations = 16, .max_value_size = 256};
   const auto operations = http::v1::read_operations(input, kLimits);
   if (!operations.ok()) return 0;
-  // What follows a value is not looked at, but keeps it from being read as a usual one.
+  // Data after the first JSON value is ignored.
   const auto generally = http::v1::read_operations(std::string(input) + " x", kLimits);
   require(generally.ok() &&
           model::encode(model::TxnCommand{*generally}) == model::encode(model::TxnCommand{*operations}));

@@ -232,7 +232,7 @@ TEST_CASE("a long transaction is rendered by a worker") {
   CHECK(world.put("/v1/txn", R"([{"KV":{"Verb":"get-tree","Key":"a"}}])")->status() == 200);
 }
 
-TEST_CASE("usual transactions are read as all others, and so is each that differs by a byte") {
+TEST_CASE("trailing data does not change how a transaction is read, whichever byte of it is altered") {
   const std::string usual =
       R"([{"KV":{"Verb":"cas","Key":"a","Value":"YWJjZA==","Flags":18446744073709551615,"Index":10,"Session":"s"},)"
       R"("Node":null,"Service":null,"Check":null}, {"KV": {"Verb": "get", "Value": null, "Flags": 0}}])";
@@ -246,7 +246,7 @@ TEST_CASE("usual transactions are read as all others, and so is each that differ
     for (const char byte : std::string_view("\0\n\x1f \"\\,:{}[]=-.09eAk\x7f\xc3", 22)) {
       for (const std::size_t replaced : {0U, 1U}) {
         const std::string body = std::string(usual).replace(at, replaced, 1, byte);
-        // What follows a value is not looked at, but keeps it from being read as a usual one.
+        // Data after the first JSON value is ignored.
         differing += read(body) != read(body + " x") ? 1 : 0;
       }
     }

@@ -419,9 +419,7 @@ TEST_CASE("a change of a resource is passed over, and not in silence", "[server]
     return made;
   });
   for (int round = 0; round < 2; ++round) {
-    log->propose("\x2a\x08\x01", 1s, nullptr).then([](const Result<model::Outcome>& outcome) {
-      CHECK(outcome.ok());
-    });
+    log->propose("\x2a\x08\x01", 1s).then([](const Result<model::Outcome>& outcome) { CHECK(outcome.ok()); });
     REQUIRE_FALSE(world.machine.log_lines().empty());
     const env::SimLogLine& line = world.machine.log_lines().back();
     CHECK(line.level == Level::kWarn);

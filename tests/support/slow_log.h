@@ -61,7 +61,7 @@ class SlowLog final : public ReplicatedLog {
     consumer.lead(true);
     return {};
   }
-  Async<model::Outcome> propose(std::string entry, Duration /*timeout*/, Decoded /*decoded*/) override {
+  Async<model::Outcome> propose(std::string entry, Duration /*timeout*/) override {
     return Async<model::Outcome>::pending([this, entry = std::move(entry)](auto done) mutable {
       if (!leads_) return done(Status(Code::kNotLeader, "this server does not lead"));
       add({std::move(entry), std::move(done)});
@@ -112,7 +112,7 @@ class SlowLog final : public ReplicatedLog {
     Entry entry = std::move(under_way_.front());
     under_way_.pop_front();
     const Index index = ++applied_;
-    Result<model::CommandResult> result = consumer_->apply_entry(index, entry.bytes, nullptr);
+    Result<model::CommandResult> result = consumer_->apply_entry(index, entry.bytes);
     if (!entry.done) return;
     if (!result.ok()) return entry.done(result.status());
     entry.done(model::Outcome{index, result->won, std::move(result->details), std::move(result->id),

@@ -1,10 +1,8 @@
 #include "lib/http/v1/bodies.h"
 
 #include <algorithm>
-#include <charconv>
 #include <cmath>
 #include <concepts>
-#include <cstring>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -185,93 +183,6 @@ void describe(Archive& archive, OperationBody& body) {
   read_anew(model::kTxnKinds[3], body.check);
 }
 
-/// Reads the usual transaction in one pass, which takes a third of the time: operations on keys, their
-/// members in the order of Consul's documentation and client, texts of plain ASCII. It knows no errors: what
-/// it does not take is left to the general reader, and what it takes that one reads alike.
-class UsualOperations {
- public:
-  explicit UsualOperations(std::string_view body) : rest_(body) {}
-
-  bool read(model::TxnOperations& operations, std::size_t most) {
-    if (!take("[")) return false;
-    operations.reserve(std::min(most, rest_.size() / kShortOperation + 1));
-    do {
-      if (operations.size() == most) return false;
-      if (!operation(std::get<model::KvOperation>(operations.emplace_back()))) return false;
-    } while (take(","));
-    if (!take("]")) return false;
-    skip_space();
-    return rest_.empty();
-  }
-
- private:
-  static constexpr std::size_t kShortOperation = 64;
-
-  /// Where all is inlined a token is compared as a number or two.
-  [[gnu::flatten]] bool operation(model::KvOperation& kv) {
-    std::string_view verb;
-    if (!(take("{") && name(R"("KV")") && take("{") && name(R"("Verb")") && text(verb))) return false;
-    kv.verb = model::parse_verb(verb);
-    return kv.verb != model::Verb::kUnknown && (!has(R"("Key")") || text(kv.key)) &&
-           (!has(R"("Value")") || take("null") || bytes(kv.value)) &&
-           (!has(R"("Flags")") || number(kv.flags)) && (!has(R"("Index")") || number(kv.index)) &&
-           (!has(R"("Session")") || text(kv.session)) && take("}") && (!has(R"("Node")") || take("null")) &&
-           (!has(R"("Service")") || take("null")) && (!has(R"("Check")") || take("null")) && take("}");
-  }
-
-  void skip_space() {
-    while (!rest_.empty() && (rest_[0] == ' ' || rest_[0] == '\n' || rest_[0] == '\t' || rest_[0] == '\r'))
-      rest_.remove_prefix(1);
-  }
-  bool take(std::string_view token) {
-    if (!rest_.empty() && rest_[0] <= ' ') skip_space();
-    if (rest_.size() < token.size() || std::memcmp(rest_.data(), token.data(), token.size()) != 0)
-      return false;
-    rest_.remove_prefix(token.size());
-    return true;
-  }
-  bool name(std::string_view quoted) { return take(quoted) && take(":"); }
-  /// Goes to the value of the next member, if it has this name.
-  bool has(std::string_view quoted) {
-    const std::string_view before = rest_;
-    if (take(",") && name(quoted)) return true;
-    rest_ = before;
-    return false;
-  }
-
-  // Not inlined: behind so many conditions the compiler would take them for cold, and make them slow.
-  [[gnu::noinline]] bool plain_text(std::string_view& out) {
-    const auto is_plain = [](char c) { return c >= ' ' && c <= '~' && c != '\\' && c != '"'; };
-    const auto end = std::ranges::find_if_not(rest_, is_plain);
-    out = {rest_.begin(), end};
-    rest_.remove_prefix(out.size());
-    return end != rest_.end() && *end == '"';
-  }
-  [[gnu::noinline]] bool base64(model::Payload& out) {
-    const std::string_view inside = rest_.substr(0, rest_.find('"'));
-    rest_.remove_prefix(inside.size());
-    Result<std::string> value = base::decode_base64(inside);
-    // It passes over the ends of lines, which JSON does not allow here.
-    if (!value.ok() || base::encoded_base64_size(value->size()) != inside.size()) return false;
-    out = *std::move(value);
-    return true;
-  }
-  bool text(std::string_view& out) { return take("\"") && plain_text(out) && take("\""); }
-  bool text(std::string& out) {
-    std::string_view inside;
-    return text(inside) && (out.append(inside), true);
-  }
-  bool bytes(model::Payload& out) { return take("\"") && base64(out) && take("\""); }
-  bool number(std::uint64_t& out) {
-    if (take("0")) return true;  // JSON allows no digit behind it
-    const auto [end, error] = std::from_chars(rest_.data(), rest_.data() + rest_.size(), out);
-    rest_.remove_prefix(static_cast<std::size_t>(end - rest_.data()));
-    return error == std::errc();
-  }
-
-  std::string_view rest_;
-};
-
 Status too_large(std::string message) { return {Code::kResourceExhausted, std::move(message)}; }
 
 /// Why an operation cannot be taken.
@@ -334,7 +245,7 @@ void write_errors(codec::JsonWriter& writer, const model::TxnResults& results) {
   writer.end_array();
 }
 
-Result<model::TxnOperations> read_any_operations(std::string_view body, const TxnLimits& limits) {
+Result<model::TxnOperations> parse_operations(std::string_view body, const TxnLimits& limits) {
   const auto undecodable = [](const Status& status) {
     return invalid_argument("Failed to parse body: " + std::string(status.message()));
   };
@@ -366,9 +277,7 @@ Result<model::TxnOperations> read_any_operations(std::string_view body, const Tx
 }  // namespace
 
 Result<model::TxnOperations> read_operations(std::string_view body, const TxnLimits& limits) {
-  Result<model::TxnOperations> operations = model::TxnOperations();
-  if (!UsualOperations(body).read(*operations, limits.max_operations))
-    operations = read_any_operations(body, limits);
+  Result<model::TxnOperations> operations = parse_operations(body, limits);
   if (!operations.ok()) return operations;
   for (const model::TxnOperation& operation : *operations) {
     if (Status status = refuse(operation, limits); !status.ok()) return status;
