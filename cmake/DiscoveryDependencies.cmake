@@ -7,12 +7,12 @@ find_package(ZLIB REQUIRED)
 find_package(absl REQUIRED)
 find_package(LevelDB REQUIRED)
 find_package(Libdeflate REQUIRED)
+find_package(Nettle REQUIRED)
+find_package(Nghttp2 REQUIRED)
 find_package(RE2 REQUIRED)
 
-# Header-only, or loaded when it is needed (nghttp2, lib/http2/nghttp2.h; Nettle, lib/tls/aes_gcm.cc): they lie in the compiler's own search path, so it is
-# enough to see that they are there.
-foreach(header asio.hpp rapidjson/document.h msgpack.hpp boost/beast/http/basic_parser.hpp
-               nghttp2/nghttp2.h nettle/gcm.h)
+# Header-only libraries, expected in the compiler's default search path.
+foreach(header asio.hpp rapidjson/document.h msgpack.hpp boost/beast/http/basic_parser.hpp)
   string(MAKE_C_IDENTIFIER "DISCOVERY_HEADER_${header}" found)
   find_path(${found} ${header})
   mark_as_advanced(${found})
@@ -40,6 +40,8 @@ set(DISCOVERY_DEPENDENCIES
     absl::time
     LevelDB::LevelDB
     Libdeflate::Libdeflate
+    Nettle::Nettle
+    Nghttp2::Nghttp2
     RE2::RE2
     ZLIB::ZLIB
     ${CMAKE_DL_LIBS}
@@ -50,5 +52,4 @@ set(DISCOVERY_DEPENDENCIES
 if(DISCOVERY_BUILD_TESTS OR DISCOVERY_BUILD_EXAMPLES)
   find_package(PkgConfig REQUIRED)
   pkg_check_modules(HTTPLIB REQUIRED IMPORTED_TARGET cpp-httplib)
-  pkg_check_modules(NGHTTP2 REQUIRED IMPORTED_TARGET libnghttp2) # a server, for tests
 endif()

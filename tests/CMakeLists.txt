@@ -70,7 +70,7 @@ function(discovery_test_code target)
   discovery_own_code(${target})
   target_compile_options(${target} PRIVATE -O0)
   set_target_properties(${target} PROPERTIES POSITION_INDEPENDENT_CODE OFF) # alike for all: they share a header
-  target_link_libraries(${target} PRIVATE discovery_internal Catch2::Catch2 PkgConfig::HTTPLIB PkgConfig::NGHTTP2
+  target_link_libraries(${target} PRIVATE discovery_internal Catch2::Catch2 PkgConfig::HTTPLIB
                                           OpenSSL::SSL OpenSSL::Crypto)
   if(TARGET discovery_daemon)
     target_link_libraries(${target} PRIVATE discovery_daemon)

@@ -170,17 +170,15 @@ class Directions final : public Step<std::string> {
              UniqueFunction<void(Result<std::string>)> done)
       : Step(env, std::move(done)), questions_(env, dialer, config.discovery_ca) {
     config.scopes.insert(config.scopes.begin(), "openid");
-    std::string form =
-        form_of({{"response_type", "code"},
-                 {"client_id", config.client_id},
-                 {"redirect_uri", flow.redirect_uri},
-                 {"scope", absl::StrJoin(config.scopes, " ")},
-                 {"acr_values", absl::StrJoin(config.acr_values, " ")},
-                 {"state", flow.state},
-                 {"nonce", flow.nonce},
-                 {"code_challenge",
-                  absl::WebSafeBase64Escape(absl::HexStringToBytes(base::sha256_hex(flow.verifier)))},
-                 {"code_challenge_method", "S256"}});
+    std::string form = form_of({{"response_type", "code"},
+                                {"client_id", config.client_id},
+                                {"redirect_uri", flow.redirect_uri},
+                                {"scope", absl::StrJoin(config.scopes, " ")},
+                                {"acr_values", absl::StrJoin(config.acr_values, " ")},
+                                {"state", flow.state},
+                                {"nonce", flow.nonce},
+                                {"code_challenge", absl::WebSafeBase64Escape(base::sha256(flow.verifier))},
+                                {"code_challenge_method", "S256"}});
     questions_.discover(
         config.discovery_url, [this, form = std::move(form)](const Result<hcl::Value>& provider) {
           if (!provider.ok()) return end(provider.status());

@@ -1,8 +1,8 @@
 #pragma once
 
 /// \file
-/// Digests for names of files, ids and checksums. SHA-2 (FIPS 180-4) is written out here rather than taken
-/// from OpenSSL, which is loaded for TLS only: an agent that keeps files would hold three megabytes more.
+/// Digests for names of files, ids and checksums. SHA-2 (FIPS 180-4) comes from Nettle, because OpenSSL
+/// is loaded only for TLS.
 
 #include <cstdint>
 #include <memory>
@@ -13,6 +13,9 @@ namespace discovery::base {
 
 /// CRC-32 as of gzip (RFC 1952), of bytes that follow others whose sum is `before`. Pure and thread-safe.
 std::uint32_t crc32(std::string_view bytes, std::uint32_t before = 0) noexcept;
+
+/// The SHA-256 digest of `text`: 32 bytes. Pure and thread-safe.
+std::string sha256(std::string_view text);
 
 /// The SHA-256 digest of `text` as 64 hexadecimal digits. Pure and thread-safe.
 std::string sha256_hex(std::string_view text);

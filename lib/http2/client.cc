@@ -61,7 +61,7 @@ struct ClientConnection::Callbacks {
     if (exchange == nullptr || !exchange->failure.ok()) return 0;
     if (exchange->response.body.size() + size > connection(user).limits_.max_body_bytes) {
       exchange->failure = Status(Code::kResourceExhausted, "the answer is too long");
-      connection(user).api_.submit_rst_stream(session, NGHTTP2_FLAG_NONE, stream, NGHTTP2_CANCEL);
+      nghttp2_submit_rst_stream(session, NGHTTP2_FLAG_NONE, stream, NGHTTP2_CANCEL);
       return 0;
     }
     exchange->response.body.append(text_of(data, size));
@@ -110,13 +110,11 @@ const std::string* Response::field(std::string_view name) const noexcept {
   return nullptr;
 }
 
-ClientConnection::ClientConnection(env::Env& env, std::shared_ptr<const Nghttp2> api,
-                                   std::unique_ptr<env::Stream> stream, const Limits& limits)
+ClientConnection::ClientConnection(env::Env& env, std::unique_ptr<env::Stream> stream, const Limits& limits)
     : env_(env),
-      shared_api_(std::move(api)),
       limits_(limits),
       stream_(std::move(stream)),
-      session_(nullptr, shared_api_->session_del),
+      session_(nullptr, nghttp2_session_del),
       in_(new char[kReadBytes]) {}
 
 ClientConnection::~ClientConnection() = default;
@@ -124,10 +122,7 @@ ClientConnection::~ClientConnection() = default;
 Result<std::unique_ptr<ClientConnection>> ClientConnection::open(env::Env& env,
                                                                  std::unique_ptr<env::Stream> stream,
                                                                  const Limits& limits) {
-  Result<std::shared_ptr<const Nghttp2>> api = load_nghttp2();
-  if (!api.ok()) return api.status();
-  std::unique_ptr<ClientConnection> connection(
-      new ClientConnection(env, *std::move(api), std::move(stream), limits));
+  std::unique_ptr<ClientConnection> connection(new ClientConnection(env, std::move(stream), limits));
   if (Status status = connection->begin(); !status.ok()) return status;
   return connection;
 }
@@ -135,19 +130,19 @@ Result<std::unique_ptr<ClientConnection>> ClientConnection::open(env::Env& env,
 Status ClientConnection::begin() {
   nghttp2_session_callbacks* callbacks = nullptr;
   Status no_memory(Code::kResourceExhausted, "no memory for a connection of HTTP/2");
-  if (api_.session_callbacks_new(&callbacks) != 0) return no_memory;
-  api_.session_callbacks_set_on_header_callback(callbacks, Callbacks::on_header);
-  api_.session_callbacks_set_on_data_chunk_recv_callback(callbacks, Callbacks::on_data);
-  api_.session_callbacks_set_on_stream_close_callback(callbacks, Callbacks::on_stream_close);
-  api_.session_callbacks_set_on_frame_recv_callback(callbacks, Callbacks::on_frame);
-  api_.session_callbacks_set_error_callback2(callbacks, Callbacks::on_error);
+  if (nghttp2_session_callbacks_new(&callbacks) != 0) return no_memory;
+  nghttp2_session_callbacks_set_on_header_callback(callbacks, Callbacks::on_header);
+  nghttp2_session_callbacks_set_on_data_chunk_recv_callback(callbacks, Callbacks::on_data);
+  nghttp2_session_callbacks_set_on_stream_close_callback(callbacks, Callbacks::on_stream_close);
+  nghttp2_session_callbacks_set_on_frame_recv_callback(callbacks, Callbacks::on_frame);
+  nghttp2_session_callbacks_set_error_callback2(callbacks, Callbacks::on_error);
   nghttp2_session* session = nullptr;
-  const int made = api_.session_client_new(&session, callbacks, this);
-  api_.session_callbacks_del(callbacks);
+  const int made = nghttp2_session_client_new(&session, callbacks, this);
+  nghttp2_session_callbacks_del(callbacks);
   if (made != 0) return no_memory;
   session_.reset(session);
   const std::array<nghttp2_settings_entry, 1> settings = {{{NGHTTP2_SETTINGS_ENABLE_PUSH, 0}}};
-  if (api_.submit_settings(session, NGHTTP2_FLAG_NONE, settings.data(), settings.size()) != 0)
+  if (nghttp2_submit_settings(session, NGHTTP2_FLAG_NONE, settings.data(), settings.size()) != 0)
     return no_memory;
   send();
   read();
@@ -169,10 +164,10 @@ void ClientConnection::ask(Request request, Answered done) {
   exchange.body = std::move(request.body);
   exchange.done = std::move(done);
   nghttp2_data_provider body{{.ptr = &exchange}, Callbacks::read_body};
-  const std::int32_t stream = api_.submit_request(session_.get(), nullptr, fields.data(), fields.size(),
-                                                  exchange.body.empty() ? nullptr : &body, nullptr);
+  const std::int32_t stream = nghttp2_submit_request(session_.get(), nullptr, fields.data(), fields.size(),
+                                                     exchange.body.empty() ? nullptr : &body, nullptr);
   if (stream < 0) {
-    decided_.emplace_back([done = std::move(exchange.done), why = api_.strerror(stream)]() mutable {
+    decided_.emplace_back([done = std::move(exchange.done), why = nghttp2_strerror(stream)]() mutable {
       done(Status(Code::kUnavailable, why));
     });
     return tell_soon();
@@ -192,7 +187,7 @@ void ClientConnection::ping(Ponged done) {
   std::array<std::uint8_t, sizeof(number)> carried;
   std::memcpy(carried.data(), &number, sizeof(number));
   pings_.emplace(number, std::move(done));
-  if (api_.submit_ping(session_.get(), NGHTTP2_FLAG_NONE, carried.data()) != 0) {
+  if (nghttp2_submit_ping(session_.get(), NGHTTP2_FLAG_NONE, carried.data()) != 0) {
     return fail({Code::kResourceExhausted, "no memory for a ping"});
   }
   send();
@@ -209,11 +204,11 @@ void ClientConnection::on_read(const Result<std::size_t>& size) {
     fail({Code::kUnavailable, "EOF"});
   } else {
     const ssize_t taken =
-        api_.session_mem_recv(session_.get(), reinterpret_cast<const std::uint8_t*>(in_.get()), *size);
+        nghttp2_session_mem_recv(session_.get(), reinterpret_cast<const std::uint8_t*>(in_.get()), *size);
     if (is_foreign_) {
       fail({Code::kFailedPrecondition, "the server does not speak HTTP/2"});
     } else if (taken < 0) {
-      fail({Code::kUnavailable, api_.strerror(static_cast<int>(taken))});
+      fail({Code::kUnavailable, nghttp2_strerror(static_cast<int>(taken))});
     } else {
       send();
       if (failure_.ok()) read();
@@ -227,14 +222,14 @@ void ClientConnection::send() {
   out_.clear();
   while (out_.size() < kWriteBytes) {
     const std::uint8_t* bytes = nullptr;
-    const ssize_t size = api_.session_mem_send(session_.get(), &bytes);
-    if (size < 0) return fail({Code::kUnavailable, api_.strerror(static_cast<int>(size))});
+    const ssize_t size = nghttp2_session_mem_send(session_.get(), &bytes);
+    if (size < 0) return fail({Code::kUnavailable, nghttp2_strerror(static_cast<int>(size))});
     if (size == 0) break;
     out_.append(text_of(bytes, static_cast<std::size_t>(size)));
   }
   if (out_.empty()) {
     const bool is_over =
-        api_.session_want_read(session_.get()) == 0 && api_.session_want_write(session_.get()) == 0;
+        nghttp2_session_want_read(session_.get()) == 0 && nghttp2_session_want_write(session_.get()) == 0;
     if (is_over) fail({Code::kUnavailable, "the connection has ended"});
     return;
   }

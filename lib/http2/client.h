@@ -48,7 +48,7 @@ struct Limits {
 
 /// The client's end of one connection, which may carry many requests at a time. Callers bound the time.
 ///
-/// Threads: the loop's. Blocks: never, but for loading nghttp2, once in a process. It may be destroyed at any
+/// Threads: the loop's. Blocks: never. It may be destroyed at any
 /// time, also by its own callbacks: then nothing more is called. Callbacks come from the loop, never inside
 /// the call that asked.
 class ClientConnection {
@@ -56,7 +56,7 @@ class ClientConnection {
   using Answered = UniqueFunction<void(Result<Response>)>;
   using Ponged = UniqueFunction<void(Status)>;
 
-  /// Begins to speak on a connected stream. kUnavailable if nghttp2 is not installed.
+  /// Begins to speak on a connected stream.
   static Result<std::unique_ptr<ClientConnection>> open(env::Env& env, std::unique_ptr<env::Stream> stream,
                                                         const Limits& limits);
   ~ClientConnection();
@@ -82,8 +82,7 @@ class ClientConnection {
   struct Callbacks;  // what nghttp2 calls
   using Session = std::unique_ptr<nghttp2_session, decltype(&::nghttp2_session_del)>;
 
-  ClientConnection(env::Env& env, std::shared_ptr<const Nghttp2> api, std::unique_ptr<env::Stream> stream,
-                   const Limits& limits);
+  ClientConnection(env::Env& env, std::unique_ptr<env::Stream> stream, const Limits& limits);
   Status begin();
   void read();
   void on_read(const Result<std::size_t>& size);
@@ -94,8 +93,6 @@ class ClientConnection {
   void tell();
 
   env::Env& env_;
-  const std::shared_ptr<const Nghttp2> shared_api_;
-  const Nghttp2& api_ = *shared_api_;
   const Limits limits_;
   std::unique_ptr<env::Stream> stream_;
   Session session_;

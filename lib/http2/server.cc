@@ -53,7 +53,7 @@ struct ServerConnection::Callbacks {
     Exchange* const exchange = self.find(stream);
     if (exchange == nullptr) return 0;
     if (exchange->request.body.size() + size > self.limits_.max_body_bytes) {
-      self.api_.submit_rst_stream(session, NGHTTP2_FLAG_NONE, stream, NGHTTP2_CANCEL);
+      nghttp2_submit_rst_stream(session, NGHTTP2_FLAG_NONE, stream, NGHTTP2_CANCEL);
     } else {
       exchange->request.body.append(text_of(data, size));
     }
@@ -99,7 +99,7 @@ struct ServerConnection::Callbacks {
       if (!exchange->trailers.empty()) {
         *flags |= NGHTTP2_DATA_FLAG_NO_END_STREAM;
         const std::vector<nghttp2_nv> fields = name_values(exchange->trailers);
-        self.api_.submit_trailer(session, stream, fields.data(), fields.size());
+        nghttp2_submit_trailer(session, stream, fields.data(), fields.size());
       }
       return static_cast<ssize_t>(count);
     }
@@ -113,16 +113,14 @@ struct ServerConnection::Callbacks {
   }
 };
 
-ServerConnection::ServerConnection(env::Env& env, std::shared_ptr<const Nghttp2> api,
-                                   std::unique_ptr<env::Stream> stream, const Limits& limits, Take take,
-                                   Ended ended)
+ServerConnection::ServerConnection(env::Env& env, std::unique_ptr<env::Stream> stream, const Limits& limits,
+                                   Take take, Ended ended)
     : env_(env),
-      shared_api_(std::move(api)),
       limits_(limits),
       take_(std::move(take)),
       ended_(std::move(ended)),
       stream_(std::move(stream)),
-      session_(nullptr, shared_api_->session_del),
+      session_(nullptr, nghttp2_session_del),
       in_(kServerReadBytes, '\0') {}
 
 ServerConnection::~ServerConnection() = default;
@@ -131,10 +129,8 @@ Result<std::unique_ptr<ServerConnection>> ServerConnection::open(env::Env& env,
                                                                  std::unique_ptr<env::Stream> stream,
                                                                  const Limits& limits, Take take,
                                                                  Ended ended) {
-  Result<std::shared_ptr<const Nghttp2>> api = load_nghttp2();
-  if (!api.ok()) return api.status();
-  std::unique_ptr<ServerConnection> connection(new ServerConnection(
-      env, *std::move(api), std::move(stream), limits, std::move(take), std::move(ended)));
+  std::unique_ptr<ServerConnection> connection(
+      new ServerConnection(env, std::move(stream), limits, std::move(take), std::move(ended)));
   if (Status status = connection->begin(); !status.ok()) return status;
   return connection;
 }
@@ -142,20 +138,20 @@ Result<std::unique_ptr<ServerConnection>> ServerConnection::open(env::Env& env,
 Status ServerConnection::begin() {
   Status no_memory(Code::kResourceExhausted, "no memory for a connection of HTTP/2");
   nghttp2_session_callbacks* callbacks = nullptr;
-  if (api_.session_callbacks_new(&callbacks) != 0) return no_memory;
-  api_.session_callbacks_set_on_begin_headers_callback(callbacks, Callbacks::on_begin_headers);
-  api_.session_callbacks_set_on_header_callback(callbacks, Callbacks::on_header);
-  api_.session_callbacks_set_on_data_chunk_recv_callback(callbacks, Callbacks::on_data);
-  api_.session_callbacks_set_on_frame_recv_callback(callbacks, Callbacks::on_frame);
-  api_.session_callbacks_set_on_stream_close_callback(callbacks, Callbacks::on_stream_close);
+  if (nghttp2_session_callbacks_new(&callbacks) != 0) return no_memory;
+  nghttp2_session_callbacks_set_on_begin_headers_callback(callbacks, Callbacks::on_begin_headers);
+  nghttp2_session_callbacks_set_on_header_callback(callbacks, Callbacks::on_header);
+  nghttp2_session_callbacks_set_on_data_chunk_recv_callback(callbacks, Callbacks::on_data);
+  nghttp2_session_callbacks_set_on_frame_recv_callback(callbacks, Callbacks::on_frame);
+  nghttp2_session_callbacks_set_on_stream_close_callback(callbacks, Callbacks::on_stream_close);
   nghttp2_session* session = nullptr;
-  const int made = api_.session_server_new(&session, callbacks, this);
-  api_.session_callbacks_del(callbacks);
+  const int made = nghttp2_session_server_new(&session, callbacks, this);
+  nghttp2_session_callbacks_del(callbacks);
   if (made != 0) return no_memory;
   session_.reset(session);
   const std::array<nghttp2_settings_entry, 1> settings = {
       {{NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, limits_.max_requests}}};
-  if (api_.submit_settings(session, NGHTTP2_FLAG_NONE, settings.data(), settings.size()) != 0)
+  if (nghttp2_submit_settings(session, NGHTTP2_FLAG_NONE, settings.data(), settings.size()) != 0)
     return no_memory;
   send();
   read();
@@ -169,9 +165,9 @@ ServerConnection::Exchange* ServerConnection::find(std::int32_t stream) {
 
 void ServerConnection::read() {
   stream_->read_some(in_, [this](const Result<std::size_t>& size) {
-    const bool taken =
-        size.ok() && *size > 0 &&
-        api_.session_mem_recv(session_.get(), reinterpret_cast<const std::uint8_t*>(in_.data()), *size) >= 0;
+    const bool taken = size.ok() && *size > 0 &&
+                       nghttp2_session_mem_recv(
+                           session_.get(), reinterpret_cast<const std::uint8_t*>(in_.data()), *size) >= 0;
     if (!taken) {
       end();
     } else {
@@ -187,13 +183,14 @@ void ServerConnection::send() {
   out_.clear();
   while (out_.size() < kServerWriteBytes) {
     const std::uint8_t* bytes = nullptr;
-    const ssize_t size = api_.session_mem_send(session_.get(), &bytes);
+    const ssize_t size = nghttp2_session_mem_send(session_.get(), &bytes);
     if (size < 0) return end();
     if (size == 0) break;
     out_.append(text_of(bytes, static_cast<std::size_t>(size)));
   }
   if (out_.empty()) {
-    if (api_.session_want_read(session_.get()) == 0 && api_.session_want_write(session_.get()) == 0) end();
+    if (nghttp2_session_want_read(session_.get()) == 0 && nghttp2_session_want_write(session_.get()) == 0)
+      end();
     return;
   }
   writing_ = true;
@@ -246,7 +243,7 @@ ServerConnection::Reply::~Reply() {
   exchange->drained = nullptr;
   exchange->gone = nullptr;
   if (exchange->ended) return;
-  self.api_.submit_rst_stream(self.session_.get(), NGHTTP2_FLAG_NONE, stream_, NGHTTP2_CANCEL);
+  nghttp2_submit_rst_stream(self.session_.get(), NGHTTP2_FLAG_NONE, stream_, NGHTTP2_CANCEL);
   self.send_soon();
 }
 
@@ -255,8 +252,7 @@ void ServerConnection::Reply::begin(const std::vector<Field>& fields) {
   if (!connection || (*connection)->find(stream_) == nullptr) return;
   const std::vector<nghttp2_nv> pairs = name_values(fields);
   const nghttp2_data_provider data{{.ptr = nullptr}, Callbacks::read_data};
-  (*connection)
-      ->api_.submit_response((*connection)->session_.get(), stream_, pairs.data(), pairs.size(), &data);
+  nghttp2_submit_response((*connection)->session_.get(), stream_, pairs.data(), pairs.size(), &data);
   (*connection)->send_soon();
 }
 
@@ -265,7 +261,7 @@ void ServerConnection::Reply::send(std::string_view data) {
   Exchange* const exchange = connection ? (*connection)->find(stream_) : nullptr;
   if (exchange == nullptr || exchange->ended) return;
   exchange->data += data;
-  (*connection)->api_.session_resume_data((*connection)->session_.get(), stream_);
+  nghttp2_session_resume_data((*connection)->session_.get(), stream_);
   (*connection)->send_soon();
 }
 
@@ -275,7 +271,7 @@ void ServerConnection::Reply::end(std::vector<Field> trailers) {
   if (exchange == nullptr || exchange->ended) return;
   exchange->ended = true;
   exchange->trailers = std::move(trailers);
-  (*connection)->api_.session_resume_data((*connection)->session_.get(), stream_);
+  nghttp2_session_resume_data((*connection)->session_.get(), stream_);
   (*connection)->send_soon();
 }
 
@@ -285,8 +281,7 @@ void ServerConnection::Reply::refuse(const std::vector<Field>& fields) {
   if (exchange == nullptr || exchange->ended) return;
   exchange->ended = true;
   const std::vector<nghttp2_nv> pairs = name_values(fields);
-  (*connection)
-      ->api_.submit_response((*connection)->session_.get(), stream_, pairs.data(), pairs.size(), nullptr);
+  nghttp2_submit_response((*connection)->session_.get(), stream_, pairs.data(), pairs.size(), nullptr);
   (*connection)->send_soon();
 }
 

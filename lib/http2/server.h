@@ -27,7 +27,7 @@ struct Incoming {
 
 /// The server's end of one connection, whose requests are answered at once or piece by piece.
 ///
-/// Threads: the loop's. Blocks: never, but for loading nghttp2, once in a process. It may be destroyed at any
+/// Threads: the loop's. Blocks: never. It may be destroyed at any
 /// time, also by what it calls; answers that are being given may outlive it.
 class ServerConnection {
  public:
@@ -67,7 +67,7 @@ class ServerConnection {
   using Ended = UniqueFunction<void()>;
 
   /// Begins to speak on a stream; `take` gets the requests, and `ended` is called once the connection is
-  /// over. kUnavailable if nghttp2 is not installed.
+  /// over.
   static Result<std::unique_ptr<ServerConnection>> open(env::Env& env, std::unique_ptr<env::Stream> stream,
                                                         const Limits& limits, Take take, Ended ended);
   ~ServerConnection();
@@ -89,8 +89,8 @@ class ServerConnection {
   struct Callbacks;  // what nghttp2 calls
   using Session = std::unique_ptr<nghttp2_session, decltype(&::nghttp2_session_del)>;
 
-  ServerConnection(env::Env& env, std::shared_ptr<const Nghttp2> api, std::unique_ptr<env::Stream> stream,
-                   const Limits& limits, Take take, Ended ended);
+  ServerConnection(env::Env& env, std::unique_ptr<env::Stream> stream, const Limits& limits, Take take,
+                   Ended ended);
   Status begin();
   void read();
   void send();
@@ -100,8 +100,6 @@ class ServerConnection {
   Exchange* find(std::int32_t stream);
 
   env::Env& env_;
-  const std::shared_ptr<const Nghttp2> shared_api_;
-  const Nghttp2& api_ = *shared_api_;
   const Limits limits_;
   const Take take_;
   Ended ended_;

@@ -10,14 +10,13 @@
 namespace discovery::tls {
 
 /// Encrypts and authenticates messages with one key: AES in Galois/counter mode (NIST SP 800-38D), by
-/// Nettle, which takes a tenth of OpenSSL's memory. Threads: one at a time. Blocks: never, but create(),
-/// which loads it, the first time.
+/// Nettle, which takes a tenth of OpenSSL's memory. Threads: one at a time. Blocks: never.
 class AesGcm {
  public:
   static constexpr std::size_t kNonceSize = 12;
   static constexpr std::size_t kTagSize = 16;
 
-  /// `key` has 16, 24 or 32 bytes; else kInvalidArgument. kUnavailable if Nettle is not installed.
+  /// `key` has 16, 24 or 32 bytes; else kInvalidArgument.
   static Result<AesGcm> create(std::string_view key);
   AesGcm(AesGcm&&) noexcept;
   AesGcm& operator=(AesGcm&&) noexcept;

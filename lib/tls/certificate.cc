@@ -12,8 +12,8 @@
 #include <string_view>
 #include <utility>
 
+#include "lib/base/digest.h"
 #include "lib/base/strings.h"
-#include "lib/tls/der.h"
 #include "lib/tls/openssl.h"
 
 namespace discovery::tls {
@@ -24,34 +24,47 @@ using Request = Handle<X509_REQ>;
 
 constexpr long kVersion3 = 2;
 
-/// \name Names and key identifiers, encoded here
-/// What names come from others is never put into OpenSSL's configuration language, where a comma begins the
-/// next name.
-/// @{
-std::string as_configuration(std::string_view der) {
-  return "DER:" + colon_hex({reinterpret_cast<const unsigned char*>(der.data()), der.size()});
+using Extension = Handle<X509_EXTENSION>;
+
+/// Null on failure.
+Handle<ASN1_STRING> asn1_string(const OpenSsl& api, int type, std::string_view bytes) {
+  Handle<ASN1_STRING> string(api.ASN1_STRING_type_new(type), api.ASN1_STRING_free);
+  if (string && api.ASN1_STRING_set(string.get(), bytes.data(), static_cast<int>(bytes.size())) != 1)
+    string.reset();
+  return string;
 }
 
-/// GeneralNames (RFC 5280, section 4.2.1.6)
-std::string encode_names(const RequestedNames& names) {
-  std::string list;
-  const auto add = [&](int kind, const std::vector<std::string>& values) {
-    for (const std::string& value : values)
-      list += der::element(der::kContext | static_cast<unsigned>(kind), value);
+/// Subject Alternative Name (RFC 5280, section 4.2.1.6); null on failure. The names are untrusted, so they
+/// never pass through OpenSSL's configuration syntax, where a comma starts another name.
+Extension alternative_names(const OpenSsl& api, const RequestedNames& names, bool critical) {
+  const Handle<GENERAL_NAMES> list(api.GENERAL_NAMES_new(), api.GENERAL_NAMES_free);
+  const auto add = [&](int kind, int type, const std::vector<std::string>& values) {
+    for (const std::string& value : values) {
+      Handle<ASN1_STRING> string = asn1_string(api, type, value);
+      GENERAL_NAME* const name = string ? api.GENERAL_NAME_new() : nullptr;
+      if (name == nullptr) return false;
+      api.GENERAL_NAME_set0_value(name, kind, string.release());
+      if (api.OPENSSL_sk_push(reinterpret_cast<OPENSSL_STACK*>(list.get()), name) <= 0) {
+        api.GENERAL_NAME_free(name);
+        return false;
+      }
+    }
+    return true;
   };
-  add(GEN_DNS, names.dns);
-  add(GEN_IPADD, names.addresses);
-  add(GEN_URI, names.uris);
-  return as_configuration(der::element(der::kSequence, list));
+  const bool complete = list && add(GEN_DNS, V_ASN1_IA5STRING, names.dns) &&
+                        add(GEN_IPADD, V_ASN1_OCTET_STRING, names.addresses) &&
+                        add(GEN_URI, V_ASN1_IA5STRING, names.uris);
+  return {complete ? api.X509V3_EXT_i2d(NID_subject_alt_name, critical ? 1 : 0, list.get()) : nullptr,
+          api.X509_EXTENSION_free};
 }
-/// @}
 
-std::string hash(const OpenSsl& api, std::string_view bytes) {
-  std::array<unsigned char, EVP_MAX_MD_SIZE> hash{};
-  unsigned length = 0;
-  if (api.EVP_Digest(bytes.data(), bytes.size(), hash.data(), &length, api.EVP_sha256(), nullptr) != 1)
-    return {};
-  return {reinterpret_cast<const char*>(hash.data()), length};
+/// Authority Key Identifier (RFC 5280, section 4.2.1.1); null on failure.
+Extension authority_key_id(const OpenSsl& api, std::string_view key_id) {
+  const Handle<AUTHORITY_KEYID> id(api.AUTHORITY_KEYID_new(), api.AUTHORITY_KEYID_free);
+  if (id) id->keyid = asn1_string(api, V_ASN1_OCTET_STRING, key_id).release();
+  const bool complete = id && id->keyid != nullptr;
+  return {complete ? api.X509V3_EXT_i2d(NID_authority_key_identifier, 0, id.get()) : nullptr,
+          api.X509_EXTENSION_free};
 }
 
 /// SHA-256 of a public key's bytes, which `write` allocates; as Go's x509.MarshalPKIXPublicKey() has it.
@@ -60,7 +73,7 @@ std::string hash_written(const OpenSsl& api, Write write) {
   unsigned char* der = nullptr;
   const int size = write(&der);
   if (size <= 0) return {};
-  std::string id = hash(api, {reinterpret_cast<const char*>(der), static_cast<std::size_t>(size)});
+  std::string id = base::sha256({reinterpret_cast<const char*>(der), static_cast<std::size_t>(size)});
   api.CRYPTO_free(der, OPENSSL_FILE, OPENSSL_LINE);
   return id;
 }
@@ -114,21 +127,18 @@ class Maker {
             api_.ASN1_TIME_set(api_.X509_getm_notAfter(get()), terms.not_after.time_since_epoch().count()) !=
                 nullptr);
   }
+  void extend(const Extension& extension) {
+    require(ok_ && extension && api_.X509_add_ext(get(), extension.get(), -1) == 1);
+  }
   void extend(int kind, const std::string& value) {
-    if (!ok_) return;
-    X509_EXTENSION* const extension = api_.X509V3_EXT_conf_nid(nullptr, nullptr, kind, value.c_str());
-    require(extension != nullptr && api_.X509_add_ext(get(), extension, -1) == 1);
-    api_.X509_EXTENSION_free(extension);
+    extend(
+        Extension(api_.X509V3_EXT_conf_nid(nullptr, nullptr, kind, value.c_str()), api_.X509_EXTENSION_free));
   }
   void identify(std::string_view own_key, std::string_view issuers_key) {
     extend(NID_subject_key_identifier, hex_of(own_key));
     name_issuer(issuers_key);
   }
-  /// A sequence with the identifier, which OpenSSL would take from a certificate of the issuer.
-  void name_issuer(std::string_view key) {
-    extend(NID_authority_key_identifier,
-           as_configuration(der::element(der::kSequence, der::element(der::kContext, key))));
-  }
+  void name_issuer(std::string_view key) { extend(authority_key_id(api_, key)); }
   void drop(int kind) {
     if (!ok_) return;
     const int at = api_.X509_get_ext_by_NID(get(), kind, -1);
@@ -267,7 +277,7 @@ Result<RequestedNames> names_of(const OpenSsl& api, X509_REQ* request) {
 }  // namespace
 
 struct LoadedIssuer {
-  std::shared_ptr<const OpenSsl> api;
+  const OpenSsl* api;
   CertificateHandle certificate;
   KeyHandle key;
   std::string key_id;  ///< as its certificate names it
@@ -389,7 +399,7 @@ Result<std::string> make_root_certificate(const RootSubject& subject, const std:
   maker.identify(key_id, key_id);
   RequestedNames names;
   names.uris.push_back(subject.uri);
-  maker.extend(NID_subject_alt_name, encode_names(names));
+  maker.extend(alternative_names(api, names, /*critical=*/false));
   return maker.sign(key.get());
 }
 
@@ -409,14 +419,12 @@ Result<SigningRequest> make_signing_request(const std::string& uri, const std::v
     const bool is_address = ::inet_pton(long_form ? AF_INET6 : AF_INET, host.c_str(), address.data()) == 1;
     is_address ? names.addresses.push_back(address) : names.dns.push_back(host);
   }
-  X509_EXTENSION* const extension = api.X509V3_EXT_conf_nid(nullptr, nullptr, NID_subject_alt_name,
-                                                            ("critical," + encode_names(names)).c_str());
+  const Extension extension = alternative_names(api, names, /*critical=*/true);
   OPENSSL_STACK* const list = api.OPENSSL_sk_new_null();
   bool made =
-      extension != nullptr && list != nullptr && api.OPENSSL_sk_push(list, extension) > 0 &&
+      extension != nullptr && list != nullptr && api.OPENSSL_sk_push(list, extension.get()) > 0 &&
       api.X509_REQ_add_extensions(request.get(), reinterpret_cast<STACK_OF(X509_EXTENSION)*>(list)) == 1;
   api.OPENSSL_sk_free(list);
-  api.X509_EXTENSION_free(extension);
   made = made && api.X509_REQ_set_version(request.get(), 0) == 1 &&
          set_public_key(api, api.X509_REQ_get_X509_PUBKEY(request.get()), key.get()) &&
          api.X509_REQ_sign(request.get(), key.get(), api.EVP_sha256()) > 0;
@@ -454,7 +462,7 @@ Result<std::string> sign_leaf(const std::string& request, const LoadedIssuer& is
   maker.extend(NID_basic_constraints, "critical,CA:FALSE");
   maker.identify(key_id_of(api, read.get()), issuer.key_id);
   // It names nobody but here, so that whoever does not understand this must refuse it.
-  maker.extend(NID_subject_alt_name, "critical," + encode_names(*names));
+  maker.extend(alternative_names(api, *names, /*critical=*/true));
   return maker.sign(issuer.key.get());
 }
 

@@ -138,14 +138,14 @@ class LoadedContext final : public Context {
   bool is_prepared() const noexcept { return prepared_.load(std::memory_order_acquire); }
   /// REQUIRES: prepare() went well.
   Ssl make() const { return {api_->SSL_new(context_.get()), api_->SSL_free}; }
-  const std::shared_ptr<const OpenSsl>& api() const noexcept { return api_; }
+  const OpenSsl* api() const noexcept { return api_; }
   bool verify() const noexcept { return options_.verify; }
 
  private:
   Status prepare_once() const {
-    Result<std::shared_ptr<const OpenSsl>> api = load_openssl();
+    Result<const OpenSsl*> api = load_openssl();
     if (!api.ok()) return api.status();
-    api_ = *std::move(api);
+    api_ = *api;
     Result<SslContext> context = load(*api_, options_);
     if (!context.ok()) return context.status();
     context_ = *std::move(context);
@@ -155,7 +155,7 @@ class LoadedContext final : public Context {
   const Options options_;
   mutable std::once_flag loaded_;
   mutable std::atomic<bool> prepared_{false};
-  mutable std::shared_ptr<const OpenSsl> api_;
+  mutable const OpenSsl* api_ = nullptr;
   mutable SslContext context_{nullptr, nullptr};
   mutable Status failure_;
 };
@@ -164,7 +164,7 @@ class LoadedContext final : public Context {
 class TlsStream final : public env::Stream, public std::enable_shared_from_this<TlsStream> {
  public:
   TlsStream(env::Env& env, std::unique_ptr<env::Stream> below, const LoadedContext& context)
-      : env_(env), below_(std::move(below)), shared_api_(context.api()), ssl_(context.make()) {
+      : env_(env), below_(std::move(below)), api_(*context.api()), ssl_(context.make()) {
     in_ = api_.BIO_new(api_.BIO_s_mem());
     out_ = api_.BIO_new(api_.BIO_s_mem());
     api_.SSL_set_bio(ssl_.get(), in_, out_);
@@ -387,8 +387,7 @@ class TlsStream final : public env::Stream, public std::enable_shared_from_this<
 
   env::Env& env_;
   std::unique_ptr<env::Stream> below_;
-  const std::shared_ptr<const OpenSsl> shared_api_;
-  const OpenSsl& api_ = *shared_api_;
+  const OpenSsl& api_;
   Ssl ssl_;
   BIO* in_;   // of ssl_
   BIO* out_;  // of ssl_

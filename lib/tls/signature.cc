@@ -1,59 +1,62 @@
 #include "lib/tls/signature.h"
 
+#include <algorithm>
 #include <array>
 #include <cstddef>
 #include <utility>
 
-#include "lib/tls/der.h"
 #include "lib/tls/openssl.h"
 
 namespace discovery::tls {
 
 struct PublicKey {
-  std::shared_ptr<const OpenSsl> api;
+  const OpenSsl* api;
   KeyHandle key;
 };
 
 namespace {
 
-/// \name ASN.1, as far as keys and signatures need it (X.690)
-/// @{
-/// A positive number; its highest bit would be a sign.
-std::string integer(std::string_view bytes) {
-  while (bytes.size() > 1 && bytes.front() == 0) bytes.remove_prefix(1);
-  std::string content(bytes);
-  if (content.empty() || (static_cast<unsigned char>(content.front()) & 0x80U) != 0)
-    content.insert(0, 1, '\0');
-  return der::element(der::kInteger, content);
-}
-
-std::string key_info(std::string_view algorithm, std::string_view key) {
-  return der::element(der::kSequence, der::element(der::kSequence, algorithm) +
-                                          der::element(der::kBits, std::string(1, '\0').append(key)));
-}
-/// @}
-
-using namespace std::string_view_literals;
-/// rsaEncryption, with its NULL.
-constexpr std::string_view kRsa = "\x06\x09\x2A\x86\x48\x86\xF7\x0D\x01\x01\x01\x05\x00"sv;
-constexpr std::string_view kEcKey = "\x06\x07\x2A\x86\x48\xCE\x3D\x02\x01"sv;
-
 struct Curve {
-  std::string_view name, id;
+  const char* name;
   std::size_t bytes;  ///< of each of a point's numbers
 };
-constexpr std::array<Curve, 3> kCurves{{{"P-256", "\x06\x08\x2A\x86\x48\xCE\x3D\x03\x01\x07"sv, 32},
-                                        {"P-384", "\x06\x05\x2B\x81\x04\x00\x22"sv, 48},
-                                        {"P-521", "\x06\x05\x2B\x81\x04\x00\x23"sv, 66}}};
+constexpr std::array<Curve, 3> kCurves{{{"P-256", 32}, {"P-384", 48}, {"P-521", 66}}};
 
-Result<PublicKeyPtr> from_der(const std::string& der) {
-  const auto api = load_openssl();
-  if (!api.ok()) return api.status();
-  const auto* bytes = reinterpret_cast<const unsigned char*>(der.data());
-  KeyHandle key((*api)->d2i_PUBKEY(nullptr, &bytes, static_cast<long>(der.size())), (*api)->EVP_PKEY_free);
-  (*api)->ERR_clear_error();
-  if (!key) return invalid_argument("invalid public key");
-  return std::make_shared<const PublicKey>(PublicKey{*api, std::move(key)});
+Handle<BIGNUM> to_number(const OpenSsl& api, std::string_view big_endian) {
+  return {api.BN_bin2bn(reinterpret_cast<const unsigned char*>(big_endian.data()),
+                        static_cast<int>(big_endian.size()), nullptr),
+          api.BN_free};
+}
+
+/// Builds a public key of `type` from the parameters that `push(builder)` adds.
+template <class Push>
+Result<PublicKeyPtr> import_key(const OpenSsl* api, const char* type, Push push) {
+  const Handle<OSSL_PARAM_BLD> builder(api->OSSL_PARAM_BLD_new(), api->OSSL_PARAM_BLD_free);
+  const Handle<OSSL_PARAM> parameters(
+      builder && push(builder.get()) ? api->OSSL_PARAM_BLD_to_param(builder.get()) : nullptr,
+      api->OSSL_PARAM_free);
+  const Handle<EVP_PKEY_CTX> context(api->EVP_PKEY_CTX_new_from_name(nullptr, type, nullptr),
+                                     api->EVP_PKEY_CTX_free);
+  EVP_PKEY* imported = nullptr;
+  const bool valid =
+      parameters && context && api->EVP_PKEY_fromdata_init(context.get()) == 1 &&
+      api->EVP_PKEY_fromdata(context.get(), &imported, EVP_PKEY_PUBLIC_KEY, parameters.get()) == 1;
+  KeyHandle key(imported, api->EVP_PKEY_free);
+  api->ERR_clear_error();
+  if (!valid) return invalid_argument("invalid public key");
+  return std::make_shared<const PublicKey>(PublicKey{api, std::move(key)});
+}
+
+/// Converts a JWS ECDSA signature (R and S concatenated, RFC 7518 section 3.4) to DER. Empty on failure.
+std::string ecdsa_to_der(const OpenSsl& api, std::string_view signature) {
+  if (signature.empty() || signature.size() % 2 != 0) return {};
+  Handle<BIGNUM> r = to_number(api, signature.substr(0, signature.size() / 2));
+  Handle<BIGNUM> s = to_number(api, signature.substr(signature.size() / 2));
+  const Handle<ECDSA_SIG> pair(api.ECDSA_SIG_new(), api.ECDSA_SIG_free);
+  if (!r || !s || !pair || api.ECDSA_SIG_set0(pair.get(), r.release(), s.release()) != 1) return {};
+  std::string der(static_cast<std::size_t>(std::max(api.i2d_ECDSA_SIG(pair.get(), nullptr), 0)), '\0');
+  auto* out = reinterpret_cast<unsigned char*>(der.data());
+  return !der.empty() && api.i2d_ECDSA_SIG(pair.get(), &out) > 0 ? der : std::string();
 }
 
 bool is_supported(const OpenSsl& api, EVP_PKEY* key) {
@@ -88,7 +91,15 @@ Result<PublicKeyPtr> read_public_key(const std::string& pem) {
 }
 
 Result<PublicKeyPtr> rsa_public_key(std::string_view modulus, std::string_view exponent) {
-  return from_der(key_info(kRsa, der::element(der::kSequence, integer(modulus) + integer(exponent))));
+  const auto loaded = load_openssl();
+  if (!loaded.ok()) return loaded.status();
+  const OpenSsl& api = **loaded;
+  const Handle<BIGNUM> n = to_number(api, modulus);
+  const Handle<BIGNUM> e = to_number(api, exponent);
+  return import_key(*loaded, "RSA", [&](OSSL_PARAM_BLD* builder) {
+    return n && e && api.OSSL_PARAM_BLD_push_BN(builder, OSSL_PKEY_PARAM_RSA_N, n.get()) == 1 &&
+           api.OSSL_PARAM_BLD_push_BN(builder, OSSL_PKEY_PARAM_RSA_E, e.get()) == 1;
+  });
 }
 
 Result<PublicKeyPtr> ec_public_key(std::string_view curve, std::string_view x, std::string_view y) {
@@ -96,8 +107,15 @@ Result<PublicKeyPtr> ec_public_key(std::string_view curve, std::string_view x, s
     if (known.name != curve) continue;
     if (x.size() != known.bytes || y.size() != known.bytes) return invalid_argument("invalid public key");
     constexpr std::string_view kUncompressed = "\x04";
-    return from_der(
-        key_info(std::string(kEcKey).append(known.id), std::string(kUncompressed).append(x).append(y)));
+    const std::string point = std::string(kUncompressed).append(x).append(y);
+    const auto loaded = load_openssl();
+    if (!loaded.ok()) return loaded.status();
+    const OpenSsl& api = **loaded;
+    return import_key(*loaded, "EC", [&](OSSL_PARAM_BLD* builder) {
+      return api.OSSL_PARAM_BLD_push_utf8_string(builder, OSSL_PKEY_PARAM_GROUP_NAME, known.name, 0) == 1 &&
+             api.OSSL_PARAM_BLD_push_octet_string(builder, OSSL_PKEY_PARAM_PUB_KEY, point.data(),
+                                                  point.size()) == 1;
+    });
   }
   return invalid_argument("unknown curve");
 }
@@ -116,10 +134,9 @@ bool verify_signature(const PublicKey& key, std::string_view algorithm, std::str
                                        (family == "RS" || family == "PS" || family == "ES"));
   if (!is_known || api.EVP_PKEY_is_a(key.key.get(), kind) != 1) return false;
   std::string der;
-  if (family == "ES") {  // both numbers one behind the other; OpenSSL wants them apart
-    if (signature.empty() || signature.size() % 2 != 0) return false;
-    const std::size_t half = signature.size() / 2;
-    der = der::element(der::kSequence, integer(signature.substr(0, half)) + integer(signature.substr(half)));
+  if (family == "ES") {
+    der = ecdsa_to_der(api, signature);
+    if (der.empty()) return false;
     signature = der;
   }
   const Handle<EVP_MD_CTX> context(api.EVP_MD_CTX_new(), api.EVP_MD_CTX_free);
