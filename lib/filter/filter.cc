@@ -159,7 +159,7 @@ bool Condition::holds_for(std::string_view value) const {
     case Operator::kIn:
       return (value.find(text) != std::string::npos) != negated;
     case Operator::kMatches:
-      return re2::RE2::PartialMatch(value, *pattern) != negated;
+      return re2::RE2::PartialMatch({value.data(), value.size()}, *pattern) != negated;
     case Operator::kIsEmpty:
       break;  // not taken by strings
   }
@@ -227,11 +227,13 @@ Result<Pattern> Pattern::compile(const std::string& text) {
   return Pattern(std::move(pattern));
 }
 
-bool Pattern::found_in(std::string_view text) const { return re2::RE2::PartialMatch(text, *pattern_); }
+bool Pattern::found_in(std::string_view text) const {
+  return re2::RE2::PartialMatch({text.data(), text.size()}, *pattern_);
+}
 
 std::vector<std::string> Pattern::find_groups(std::string_view text) const {
   std::vector<re2::StringPiece> found(static_cast<std::size_t>(pattern_->NumberOfCapturingGroups()) + 1);
-  if (!pattern_->Match(text, 0, text.size(), re2::RE2::UNANCHORED, found.data(),
+  if (!pattern_->Match({text.data(), text.size()}, 0, text.size(), re2::RE2::UNANCHORED, found.data(),
                        static_cast<int>(found.size()))) {
     return {};
   }

@@ -89,6 +89,8 @@ class HeadParser : public bhttp::basic_parser<kIsRequest> {
   void on_chunk_header_impl(std::uint64_t, beast::string_view, beast::error_code&) override {}
   std::size_t on_chunk_body_impl(std::uint64_t, beast::string_view, beast::error_code&) override { return 0; }
   void on_finish_impl(beast::error_code&) override {}
+  /// Pure virtual in recent versions of Beast and absent from older ones, hence no `override`.
+  void on_trailer_field_impl(bhttp::field, beast::string_view, beast::string_view, beast::error_code&) {}
 
  private:
   void fail(HeadError error, beast::error_code& code) noexcept {
