@@ -17,11 +17,6 @@ namespace {
 
 constexpr std::size_t kUuidSize = 36;
 
-std::string truth_of(const rapidjson::Value& record, const char* member) {
-  const rapidjson::Value* const value = find_member(record, member);
-  return value != nullptr && value->IsTrue() ? "true" : "false";
-}
-
 /// As Go prints a time: "2026-01-02 03:04:05.6 +0000 UTC".
 std::string time_of(const rapidjson::Value& record, const char* member) {
   std::string text = text_of(record, member);

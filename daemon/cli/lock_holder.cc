@@ -119,7 +119,7 @@ Status LockHolder::release() {
 
 LockHolder::State LockHolder::state() {
   std::uint64_t count = 0;
-  static_cast<void>(::read(changed_.get(), &count, sizeof count));
+  ::eventfd_read(changed_.get(), &count);
   const std::lock_guard lock(mutex_);
   if (state_ == State::kHeld && now() - renewed_at_ >= kTtl) state_ = State::kLost;
   return state_;
@@ -144,7 +144,7 @@ void LockHolder::set(State state, Status failure) {
     was_held_ |= state == State::kHeld;
   }
   const std::uint64_t one = 1;
-  static_cast<void>(::write(changed_.get(), &one, sizeof one));
+  ::eventfd_write(changed_.get(), one);
 }
 
 bool LockHolder::pause(milliseconds time) {

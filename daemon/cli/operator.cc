@@ -20,9 +20,6 @@ bool is_true(const rapidjson::Value& object, const char* member) {
   const rapidjson::Value* const found = find_member(object, member);
   return found != nullptr && found->IsTrue();
 }
-std::string truth_of(const rapidjson::Value& object, const char* member) {
-  return is_true(object, member) ? "true" : "false";
-}
 
 /// A command that has no arguments but flags, and speaks to the agent.
 class OperatorCommand : public Command {

@@ -111,4 +111,9 @@ std::vector<std::string> texts_in(const rapidjson::Value& array) {
   return texts;
 }
 
+std::string truth_of(const rapidjson::Value& record, const char* member) {
+  const rapidjson::Value* const value = find_member(record, member);
+  return value != nullptr && value->IsTrue() ? "true" : "false";
+}
+
 }  // namespace discovery::cli

@@ -37,4 +37,7 @@ KeyValues pairs_of(const rapidjson::Value& object, const char* member);
 /// The texts in an array.
 std::vector<std::string> texts_in(const rapidjson::Value& array);
 
+/// "true" if the member is true, otherwise "false".
+std::string truth_of(const rapidjson::Value& record, const char* member);
+
 }  // namespace discovery::cli

@@ -36,10 +36,10 @@ class UniqueFunction<R(Args...)> {
     using Target = std::decay_t<F>;
     if constexpr (fits<Target>()) {
       ::new (static_cast<void*>(storage_)) Target(std::forward<F>(target));
-      ops_ = &kInline<Target>;
+      ops_ = &Inline<Target>::kOps;
     } else {
       ::new (static_cast<void*>(storage_)) Target*(new Target(std::forward<F>(target)));
-      ops_ = &kOnHeap<Target>;
+      ops_ = &OnHeap<Target>::kOps;
     }
   }
 
@@ -70,18 +70,22 @@ class UniqueFunction<R(Args...)> {
            std::is_nothrow_move_constructible_v<F>;
   }
   template <class F>
-  static constexpr Ops kInline = {
-      [](void* at, Args&&... args) -> R { return (*static_cast<F*>(at))(std::forward<Args>(args)...); },
-      [](void* to, void* from) noexcept {
-        ::new (to) F(std::move(*static_cast<F*>(from)));
-        static_cast<F*>(from)->~F();
-      },
-      [](void* at) noexcept { static_cast<F*>(at)->~F(); }};
+  struct Inline {
+    static R call(void* at, Args&&... args) { return (*static_cast<F*>(at))(std::forward<Args>(args)...); }
+    static void relocate(void* to, void* from) noexcept {
+      ::new (to) F(std::move(*static_cast<F*>(from)));
+      destroy(from);
+    }
+    static void destroy(void* at) noexcept { static_cast<F*>(at)->~F(); }
+    static constexpr Ops kOps = {&call, &relocate, &destroy};
+  };
   template <class F>
-  static constexpr Ops kOnHeap = {
-      [](void* at, Args&&... args) -> R { return (**static_cast<F**>(at))(std::forward<Args>(args)...); },
-      [](void* to, void* from) noexcept { ::new (to) F*(*static_cast<F**>(from)); },
-      [](void* at) noexcept { delete *static_cast<F**>(at); }};
+  struct OnHeap {
+    static R call(void* at, Args&&... args) { return (**static_cast<F**>(at))(std::forward<Args>(args)...); }
+    static void relocate(void* to, void* from) noexcept { ::new (to) F*(*static_cast<F**>(from)); }
+    static void destroy(void* at) noexcept { delete *static_cast<F**>(at); }
+    static constexpr Ops kOps = {&call, &relocate, &destroy};
+  };
 
   void take(UniqueFunction& other) noexcept {
     if (other.ops_ == nullptr) return;

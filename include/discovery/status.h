@@ -7,9 +7,11 @@
 #include <cassert>
 #include <cstdint>
 #include <memory>
+#include <new>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <type_traits>
 #include <utility>
 #include <variant>
 
@@ -85,16 +87,39 @@ template <class T>
 class [[nodiscard]] Result {
  public:
   /// A success.
-  Result(T value) : state_(std::in_place_index<0>, std::move(value)) {}  // NOLINT: implicit by design
+  Result(T value) : value_(std::move(value)) {}  // NOLINT: implicit by design
   /// A failure; `status` must not be ok.
-  Result(Status status) : state_(std::in_place_index<1>, std::move(status)) {  // NOLINT: implicit by design
-    assert(!std::get<1>(state_).ok());
+  Result(Status status) : failure_(std::move(status)), failed_(true) {  // NOLINT: implicit by design
+    assert(!failure_.ok());
   }
 
-  bool ok() const noexcept { return state_.index() == 0; }
+  // clang-format off
+  Result(const Result& other) requires std::is_copy_constructible_v<T> { construct(other); }
+  Result(Result&& other) noexcept(std::is_nothrow_move_constructible_v<T>) { construct(std::move(other)); }
+  Result& operator=(const Result& other)
+      requires(std::is_copy_constructible_v<T> && std::is_copy_assignable_v<T>) {
+    if (this != &other) assign(Result(other));
+    return *this;
+  }
+  Result& operator=(Result&& other)
+      noexcept(std::is_nothrow_move_constructible_v<T> && std::is_nothrow_move_assignable_v<T>)
+      requires std::is_move_assignable_v<T> {
+    assign(std::move(other));
+    return *this;
+  }
+  // clang-format on
+  ~Result() {
+    if (failed_) {
+      failure_.~Status();
+    } else {
+      value_.~T();
+    }
+  }
+
+  bool ok() const noexcept { return !failed_; }
   explicit operator bool() const noexcept { return ok(); }
   /// The failure, or an ok status.
-  Status status() const { return ok() ? Status() : std::get<1>(state_); }
+  Status status() const { return failed_ ? failure_ : Status(); }
 
   /// The value. REQUIRES: ok(); else the process ends with a message that says why there is none.
   const T& operator*() const& { return *value(*this); }
@@ -106,13 +131,53 @@ class [[nodiscard]] Result {
  private:
   template <class Self>
   static auto value(Self& self) {
-    auto* found = std::get_if<0>(&self.state_);
-    if (found == nullptr) [[unlikely]]
-      detail::no_value(self.status());
-    return found;
+    if (self.failed_) [[unlikely]]
+      detail::no_value(self.failure_);
+    return std::addressof(self.value_);
   }
 
-  std::variant<T, Status> state_;
+  /// Starts the lifetime of one member of the union.
+  template <class Other>
+  void construct(Other&& other) {
+    if (other.failed_) {
+      ::new (&failure_) Status(std::forward<Other>(other).failure_);
+    } else {
+      ::new (static_cast<void*>(std::addressof(value_))) T(std::forward<Other>(other).value_);
+    }
+    failed_ = other.failed_;
+  }
+
+  /// Puts the failure back if T's constructor throws while replacing it.
+  struct Rollback {
+    Result& result;
+    Status failure;
+    ~Rollback() {
+      if (result.failed_) ::new (&result.failure_) Status(std::move(failure));
+    }
+  };
+  void assign(Result&& other) {
+    if (failed_ && other.failed_) {
+      failure_ = std::move(other.failure_);
+    } else if (failed_) {
+      const Rollback rollback{*this, std::move(failure_)};
+      failure_.~Status();
+      construct(std::move(other));
+    } else if (other.failed_) {
+      value_.~T();
+      construct(std::move(other));
+    } else {
+      value_ = std::move(other.value_);
+    }
+  }
+
+  // The layout of std::variant<T, Status>, without the dozens of functions that it instantiates for each T.
+  // NOLINTBEGIN(readability-identifier-naming): these are private members
+  union {
+    std::remove_const_t<T> value_;
+    Status failure_;
+  };
+  // NOLINTEND(readability-identifier-naming)
+  bool failed_ = false;
 };
 
 /// The value of a call that returns nothing but its success.

@@ -50,4 +50,45 @@ std::string Text::joined(std::string_view a, std::string_view b) {
   return text;
 }
 
+Labels::Labels(std::initializer_list<value_type> items) {
+  for (const auto& item : items) set(item.first, item.second);
+}
+
+Labels::Labels(std::vector<value_type> items) : items_(std::move(items)) {
+  const auto before = [](const value_type& a, const value_type& b) { return a.first < b.first; };
+  const auto same = [](const value_type& a, const value_type& b) { return a.first == b.first; };
+  if (std::adjacent_find(items_.begin(), items_.end(), std::not_fn(before)) == items_.end()) return;
+  std::stable_sort(items_.begin(), items_.end(), before);
+  std::reverse(items_.begin(), items_.end());
+  items_.erase(std::unique(items_.begin(), items_.end(), same), items_.end());
+  std::reverse(items_.begin(), items_.end());
+}
+
+const Text* Labels::find(std::string_view key) const noexcept {
+  const auto at = position(key);
+  return at != items_.end() && at->first == key ? &at->second : nullptr;
+}
+
+void Labels::set(Text key, Text value) {
+  const auto at = items_.begin() + (position(key) - items_.begin());
+  if (at != items_.end() && at->first == key) {
+    at->second = std::move(value);
+  } else {
+    items_.emplace(at, std::move(key), std::move(value));
+  }
+}
+
+bool Labels::contains_all(const Labels& wanted) const noexcept {
+  return std::all_of(wanted.begin(), wanted.end(), [this](const value_type& pair) {
+    const Text* value = find(pair.first);
+    return value != nullptr && *value == pair.second;
+  });
+}
+
+Labels::const_iterator Labels::position(std::string_view key) const noexcept {
+  return std::lower_bound(
+      items_.begin(), items_.end(), key,
+      [](const value_type& item, std::string_view wanted) { return item.first < wanted; });
+}
+
 }  // namespace discovery::base

@@ -13,6 +13,7 @@
 #include "lib/base/go_format.h"
 #include "lib/base/strings.h"
 #include "lib/model/command.h"
+#include "lib/model/log_entry.h"
 
 namespace discovery::model {
 namespace {

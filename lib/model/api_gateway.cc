@@ -14,8 +14,6 @@
 namespace discovery::model {
 namespace {
 
-using hcl::Value;
-
 /// An entry, or a section of it.
 struct EntryReference {
   std::string kind;
@@ -42,19 +40,21 @@ constexpr std::string_view kBound = "Bound";
 constexpr std::string_view kYes = "True";
 constexpr std::string_view kNo = "False";
 
-Value to_value(std::string_view text) { return Value(Value::Data(std::string(text))); }
-Value to_value(Value::List list) { return list.empty() ? Value() : Value(Value::Data(std::move(list))); }
+hcl::Value to_value(std::string_view text) { return hcl::Value(hcl::Value::Data(std::string(text))); }
+hcl::Value to_value(hcl::Value::List list) {
+  return list.empty() ? hcl::Value() : hcl::Value(hcl::Value::Data(std::move(list)));
+}
 
 /// An object of the texts that say something.
-Value to_object(std::initializer_list<std::pair<std::string_view, std::string_view>> fields) {
-  Value::Object object;
+hcl::Value to_object(std::initializer_list<std::pair<std::string_view, std::string_view>> fields) {
+  hcl::Value::Object object;
   for (const auto& [name, text] : fields) {
     if (!text.empty()) object.push_back({std::string(name), to_value(text)});
   }
-  return Value(Value::Data(std::move(object)));
+  return hcl::Value(hcl::Value::Data(std::move(object)));
 }
 
-Value to_value(const EntryReference& reference) {
+hcl::Value to_value(const EntryReference& reference) {
   return to_object({{"Kind", reference.kind}, {"Name", reference.name}, {"SectionName", reference.section}});
 }
 
@@ -64,9 +64,9 @@ EntryReference to_reference(const Part& part) {
 }
 
 /// The status as it is kept. A condition that was there before keeps its time.
-Value to_status(const Conditions& conditions, const Part& before, const std::string& now) {
+hcl::Value to_status(const Conditions& conditions, const Part& before, const std::string& now) {
   const std::vector<Part> old = before ? before.records("Conditions") : std::vector<Part>();
-  Value::List list;
+  hcl::Value::List list;
   for (const Conditions::value_type& row : conditions) {
     const Condition& condition = row.second;
     const EntryReference& resource = row.first.second;
@@ -75,21 +75,21 @@ Value to_status(const Conditions& conditions, const Part& before, const std::str
              one.text("Status") == condition.status && one.text("Reason") == condition.reason &&
              one.text("Message") == condition.message;
     });
-    Value made = to_object({{"Type", row.first.first},
-                            {"Status", condition.status},
-                            {"Reason", condition.reason},
-                            {"Message", condition.message}});
+    hcl::Value made = to_object({{"Type", row.first.first},
+                                 {"Status", condition.status},
+                                 {"Reason", condition.reason},
+                                 {"Message", condition.message}});
     made.as_object()->push_back({"Resource", to_value(resource)});
     made.as_object()->push_back(
         {"LastTransitionTime", to_value(same == old.end() ? now : same->text("LastTransitionTime"))});
     list.push_back(std::move(made));
   }
-  return Value(Value::Data(Value::Object{{"Conditions", to_value(std::move(list))}}));
+  return hcl::Value(hcl::Value::Data(hcl::Value::Object{{"Conditions", to_value(std::move(list))}}));
 }
 
 struct Listener {
   Part part;
-  Value::List certificates{};
+  hcl::Value::List certificates{};
   std::vector<EntryReference> routes{};
 
   std::string name() const { return std::string(part.text("Name")); }
@@ -286,25 +286,25 @@ class Settling {
 
   void set_bound(const Gateway& gateway) {
     const auto to_list = [](const std::vector<EntryReference>& references) {
-      Value::List list;
+      hcl::Value::List list;
       for (const EntryReference& one : references) list.push_back(to_value(one));
       return to_value(std::move(list));
     };
     auto bound = std::make_shared<ConfigEntry>(
         make_config_entry(*find_config_kind(kBoundApiGateway), gateway.entry->name));
-    Value::List listeners;
+    hcl::Value::List listeners;
     for (const Listener& listener : gateway.listeners) {
-      Value made = to_object({{"Name", listener.name()}});
+      hcl::Value made = to_object({{"Name", listener.name()}});
       Editor editor(*bound->kind->shape->find("Listeners")->shape, made);
       editor.set("Routes", to_list(listener.routes));
       editor.set("Certificates", to_value(listener.certificates));
       listeners.push_back(std::move(made));
     }
-    Value::Object services;
+    hcl::Value::Object services;
     for (const auto& [name, ways] : gateway.services) {
-      Value::List list;
+      hcl::Value::List list;
       for (const EntryReference& way : ways) {
-        Value whole = to_value(way);
+        hcl::Value whole = to_value(way);
         whole.as_object()->push_back({"SectionName", to_value("")});
         list.push_back(std::move(whole));
       }
@@ -312,7 +312,7 @@ class Settling {
     }
     Editor editor = bound->edit();
     editor.set("Listeners", to_value(std::move(listeners)));
-    editor.set("Services", Value(Value::Data(std::move(services))));
+    editor.set("Services", hcl::Value(hcl::Value::Data(std::move(services))));
     const ConfigEntryPtr before = find_(kBoundApiGateway, bound->name);
     if (before && before->same_content(*bound)) return;
     if (before) bound->index = before->index;

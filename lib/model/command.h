@@ -5,8 +5,6 @@
 /// chance or configuration was decided before it was proposed. Its MessagePack form (Consul's message types
 /// and field names) is what a replicated log holds; a token never reaches it.
 
-#include <algorithm>
-#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <limits>
@@ -19,8 +17,8 @@
 
 #include <discovery/status.h>
 
+#include "lib/base/large_variant.h"
 #include "lib/codec/describe.h"
-#include "lib/codec/msgpack.h"
 #include "lib/model/describe_records.h"
 #include "lib/model/forward.h"
 #include "lib/model/records.h"
@@ -144,11 +142,14 @@ struct AclCommand {
   std::shared_ptr<const AclChange> change;
 };
 
-using Command =
+using CommandVariant =
     std::variant<RegisterCommand, DeregisterCommand, KvOperation, ReapTombstonesCommand,
                  UpdateCoordinatesCommand, TxnCommand, SessionCommand, AuthorityCommand, ConfigEntryCommand,
                  IntentionCommand, PreparedQueryCommand, AutopilotCommand, FederationStateCommand,
                  SystemMetadataCommand, VirtualAddressCommand, PeeringCommand, AclCommand>;
+struct Command : base::LargeVariant<CommandVariant> {
+  using LargeVariant::LargeVariant;
+};
 
 /// Checks what Consul's servers check before a write goes to the log, and fills in defaults (service ID,
 /// check names). kInvalidArgument with Consul's text.
@@ -215,50 +216,5 @@ template <class Archive, codec::Described<UpdateCoordinatesCommand> R>
 void describe(Archive& archive, R& command) {
   archive.field("Updates", command.updates);
 }
-
-// --- log entry ---------------------------------------------------------------------------------------------
-// An entry of the log while it is taken apart. Private to the codecs of commands.
-
-inline Status damaged(std::string_view what) {
-  return {Code::kDataLoss, "damaged log entry: " + std::string(what)};
-}
-
-/// What requests have in common, for those who pass them on; and what the log's own order decides.
-inline constexpr std::array<std::string_view, 5> kMeansNothing{"Datacenter", "Token", "CreateIndex",
-                                                               "ModifyIndex", "LockIndex"};
-
-/// The bytes of an entry behind its type.
-struct LogEntry {
-  std::string_view bytes;
-  std::vector<std::string>* ignored;
-  std::size_t max_elements;
-
-  /// `take(reader)` reads the one value.
-  template <class Take>
-  Status read_by(Take&& take) const {
-    std::vector<std::string_view> skipped;
-    codec::MsgpackReader reader(bytes, max_elements);
-    if (ignored != nullptr) reader.note_skipped(skipped);
-    take(reader);
-    if (Status status = reader.status(); !status.ok()) return damaged(status.message());
-    if (!reader.rest().empty()) return damaged("bytes behind its end");
-    for (const std::string_view name : skipped) {
-      if (std::find(kMeansNothing.begin(), kMeansNothing.end(), name) == kMeansNothing.end())
-        ignored->emplace_back(name);
-    }
-    return {};
-  }
-  template <class Request>
-  Status read(Request& request) const {
-    return read_by([&](codec::MsgpackReader& reader) { reader.read(request); });
-  }
-};
-
-/// \name Changes of who may do what
-/// @{
-void append_acl_change(std::string& out, const AclChange& change);
-bool is_acl_change(std::uint8_t type);
-Result<Command> decode_acl_change(std::uint8_t type, const LogEntry& entry);
-/// @}
 
 }  // namespace discovery::model

@@ -14,6 +14,7 @@
 #include "lib/model/command.h"
 #include "lib/model/config_entry.h"
 #include "lib/model/intention.h"
+#include "lib/model/log_entry.h"
 #include "lib/model/peering.h"
 #include "lib/model/prepared_query.h"
 

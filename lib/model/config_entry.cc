@@ -171,18 +171,16 @@ std::string default_protocol(const ConfigEntry& proxy_defaults) {
 
 namespace {
 
-using hcl::Value;
-
 constexpr std::string_view kMeshGateway = "mesh_gateway";
 constexpr std::string_view kProtocol = "protocol";
 constexpr std::string_view kTransparent = "transparent";
 
 /// What a proxy is told beside its own fields, by name.
-using Config = std::map<std::string, Value, std::less<>>;
+using Config = std::map<std::string, hcl::Value, std::less<>>;
 /// A service, and whose cluster it is in; empty: this one.
 using UpstreamName = std::pair<std::string, std::string>;
 
-Config to_config(const Value* object) {
+Config to_config(const hcl::Value* object) {
   Config config;
   if (object == nullptr || object->as_object() == nullptr) return config;
   for (const hcl::Member& member : *object->as_object()) config.insert_or_assign(member.key, member.value);
@@ -191,19 +189,19 @@ Config to_config(const Value* object) {
 
 Config to_config(const codec::Opaque& json) {
   if (json.json.empty()) return {};
-  const Result<Value> value = hcl::parse_json(json.json);
+  const Result<hcl::Value> value = hcl::parse_json(json.json);
   return value.ok() ? to_config(&*value) : Config();
 }
 
 codec::Opaque to_opaque(const Config& config) {
   if (config.empty()) return {};
-  Value::Object object;
+  hcl::Value::Object object;
   for (const auto& [name, value] : config) object.push_back({name, value});
-  return {hcl::to_json(Value(Value::Data(std::move(object))))};
+  return {hcl::to_json(hcl::Value(hcl::Value::Data(std::move(object))))};
 }
 
 template <class Record>
-Value value_of(const Record& record) {
+hcl::Value value_of(const Record& record) {
   return *hcl::parse_json(codec::to_json(record));
 }
 template <class Record>
@@ -214,21 +212,21 @@ Record to_record(const Part& part) {
   return record;
 }
 
-bool says_nothing(const Value& value) {
+bool says_nothing(const hcl::Value& value) {
   switch (value.kind()) {
-    case Value::Kind::kNull:
+    case hcl::Value::Kind::kNull:
       return true;
-    case Value::Kind::kBool:
+    case hcl::Value::Kind::kBool:
       return !*value.as_bool();
-    case Value::Kind::kInt:
+    case hcl::Value::Kind::kInt:
       return *value.as_int() == 0;
-    case Value::Kind::kDouble:
+    case hcl::Value::Kind::kDouble:
       return *value.as_double() == 0;
-    case Value::Kind::kString:
+    case hcl::Value::Kind::kString:
       return value.as_string()->empty();
-    case Value::Kind::kList:
+    case hcl::Value::Kind::kList:
       return value.as_list()->empty();
-    case Value::Kind::kObject:
+    case hcl::Value::Kind::kObject:
       break;
   }
   return value.as_object()->empty();
@@ -237,15 +235,15 @@ bool says_nothing(const Value& value) {
 /// Takes from `others` what `own` does not say.
 void fill_in(Config& own, const Config& others) {
   for (const auto& [name, value] : others) {
-    Value& mine = own[name];
+    hcl::Value& mine = own[name];
     if (says_nothing(mine)) {
       mine = value;
     } else if (mine.as_object() != nullptr && value.as_object() != nullptr) {
       Config merged = to_config(&mine);
       fill_in(merged, to_config(&value));
-      Value::Object object;
+      hcl::Value::Object object;
       for (auto& [key, member] : merged) object.push_back({key, std::move(member)});
-      mine = Value(Value::Data(std::move(object)));
+      mine = hcl::Value(hcl::Value::Data(std::move(object)));
     }
   }
 }
@@ -265,7 +263,7 @@ void overwrite(Config& own, const Part& upstream) {
       {"ConnectTimeoutMs", "connect_timeout_ms"},
       {"BalanceOutboundConnections", "balance_outbound_connections"}};
   for (const auto& [field, name] : kTold) {
-    if (const Value* const value = upstream.find(field)) own.insert_or_assign(std::string(name), *value);
+    if (const hcl::Value* const value = upstream.find(field)) own.insert_or_assign(std::string(name), *value);
   }
   if (const Part limits = upstream.record("Limits")) own.insert_or_assign("limits", value_of(limits));
   if (const Part health = upstream.record("PassiveHealthCheck"))
@@ -276,7 +274,7 @@ void overwrite(Config& own, const Part& upstream) {
 
 std::string gateway_mode(const Config& config) {
   const auto found = config.find(kMeshGateway);
-  const Value* const mode = found == config.end() ? nullptr : found->second.find("Mode");
+  const hcl::Value* const mode = found == config.end() ? nullptr : found->second.find("Mode");
   return mode == nullptr || mode->as_string() == nullptr ? std::string() : *mode->as_string();
 }
 
@@ -340,7 +338,8 @@ class Central {
         {"LocalConnectTimeoutMs", "local_connect_timeout_ms"},
         {"LocalRequestTimeoutMs", "local_request_timeout_ms"}};
     for (const auto& [field, name] : kTold) {
-      if (const Value* const value = entry.find(field)) config.insert_or_assign(std::string(name), *value);
+      if (const hcl::Value* const value = entry.find(field))
+        config.insert_or_assign(std::string(name), *value);
     }
     if (entry.has("Mode")) mode = entry.text("Mode");
     auto own_expose = to_record<Expose>(entry.record("Expose"));
@@ -378,7 +377,8 @@ class Central {
       overwrite(resolved, for_any_);
       if (const ConfigEntryPtr other = find_(kServiceDefaults, name.second);
           other && other->root().has("Protocol"))
-        resolved.insert_or_assign(std::string(kProtocol), Value(std::string(other->root().text("Protocol"))));
+        resolved.insert_or_assign(std::string(kProtocol),
+                                  hcl::Value(std::string(other->root().text("Protocol"))));
       if (!mesh_gateway.mode.empty())
         resolved.insert_or_assign(std::string(kMeshGateway), value_of(mesh_gateway));
       if (defaults) overwrite(resolved, defaults);
@@ -392,7 +392,7 @@ class Central {
   const FindEntry& find_;
   Config for_any_;             ///< about upstreams of which nothing else is said
   Config registered_gateway_;  ///< what the proxy says itself of gateways
-  Value protocol_;             ///< of all services, if they say nothing else
+  hcl::Value protocol_;        ///< of all services, if they say nothing else
 };
 
 /// What is said of an upstream where its proxy says nothing.

@@ -12,7 +12,7 @@ namespace discovery::model {
 namespace {
 
 /// Consul's types of log entries.
-enum MessageType : std::uint8_t {
+enum PeeringMessageType : std::uint8_t {
   kWrite = 35,
   kDelete = 36,
   kTerminate = 37,

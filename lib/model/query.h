@@ -16,6 +16,7 @@
 #include <discovery/types.h>
 
 #include "lib/acl/authorizer.h"
+#include "lib/base/large_variant.h"
 #include "lib/model/forward.h"
 #include "lib/model/records.h"
 #include "lib/model/session.h"
@@ -277,7 +278,7 @@ struct ListAclRecords {
 /// Who the caller is, and what he may do. Answer: Identities with one; none if everybody may do everything.
 struct GetIdentity {};
 
-using Query =
+using QueryVariant =
     std::variant<GetKey, ListKeysWithValues, ListKeys, ListNodes, ListServices, ListServiceInstances,
                  ListServiceHealth, GetNodeServices, FindNodeByAddress, ListNodeChecks, ListServiceChecks,
                  ListChecksInState, ListDatacenters, GetLeader, ListPeers, ListCoordinates,
@@ -287,6 +288,9 @@ using Query =
                  GetTopology, GetVirtualAddress, ListExportedServices, GetPreparedQuery, ListPreparedQueries,
                  ExecutePreparedQuery, ExplainPreparedQuery, GetAutopilotConfig, ListFederationStates,
                  ListPeerings, GetAclRecord, ListAclRecords, GetIdentity, ListUpstreams>;
+struct Query : base::LargeVariant<QueryVariant> {
+  using LargeVariant::LargeVariant;
+};
 
 using KvEntries = std::vector<KvEntryRef>;
 using Names = std::vector<std::string>;
@@ -333,11 +337,15 @@ struct NodeServices {
 };
 
 /// What an answer holds; which one follows from the query.
-using Value = std::variant<KvEntries, Names, Nodes, ServiceTags, ServiceNodes, CheckServiceNodes,
-                           NodeServices, Checks, Coordinates, TxnResults, Sessions, Authorities, NodeDetails,
-                           Counts, ConfigEntries, DiscoveryChains, Intentions, IntentionLists,
-                           GatewayServices, GatewayInstances, Topologies, PreparedQueries, QueryExecutions,
-                           AutopilotConfigs, FederationStates, Peerings, AclRecords, Identities>;
+using ValueVariant =
+    std::variant<KvEntries, Names, Nodes, ServiceTags, ServiceNodes, CheckServiceNodes, NodeServices, Checks,
+                 Coordinates, TxnResults, Sessions, Authorities, NodeDetails, Counts, ConfigEntries,
+                 DiscoveryChains, Intentions, IntentionLists, GatewayServices, GatewayInstances, Topologies,
+                 PreparedQueries, QueryExecutions, AutopilotConfigs, FederationStates, Peerings, AclRecords,
+                 Identities>;
+struct Value : base::LargeVariant<ValueVariant> {
+  using LargeVariant::LargeVariant;
+};
 
 /// How a query is to be answered.
 struct Read {

@@ -16,6 +16,7 @@
 #include <discovery/status.h>
 #include <discovery/types.h>
 
+#include "lib/base/large_variant.h"
 #include "lib/codec/describe.h"
 #include "lib/model/describe_records.h"
 #include "lib/model/records.h"
@@ -128,13 +129,16 @@ struct SessionOperation {
   Session session;
 };
 
-using TxnOperation =
+using TxnOperationVariant =
     std::variant<KvOperation, NodeOperation, ServiceOperation, CheckOperation, SessionOperation>;
+struct TxnOperation : base::LargeVariant<TxnOperationVariant> {
+  using LargeVariant::LargeVariant;
+};
 using TxnOperations = std::vector<TxnOperation>;
 
 /// What the operations are called where they are written down; by the alternatives of TxnOperation.
 inline constexpr std::string_view kTxnKinds[] = {"KV", "Node", "Service", "Check", "Session"};
-static_assert(std::size(kTxnKinds) == std::variant_size_v<TxnOperation>);
+static_assert(std::size(kTxnKinds) == std::variant_size_v<TxnOperationVariant>);
 
 /// A key as a transaction shows it.
 struct TxnKey {

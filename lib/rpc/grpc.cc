@@ -11,6 +11,7 @@
 #include "lib/http2/client.h"
 #include "lib/model/backend.h"
 #include "lib/model/describe_records.h"
+#include "lib/model/protobuf_records.h"
 #include "lib/rpc/port.h"
 
 namespace discovery::rpc {

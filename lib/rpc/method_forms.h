@@ -53,12 +53,7 @@ std::span<const ChangeMethod> acl_change_methods();
 
 /// Which alternative of a variant a type is.
 template <class T, class Variant>
-inline constexpr std::size_t kIndexOf = 0;
-template <class T, class... Ts>
-inline constexpr std::size_t kIndexOf<T, std::variant<Ts...>> = [] {
-  constexpr std::array kSame{std::same_as<T, Ts>...};
-  return static_cast<std::size_t>(std::find(kSame.begin(), kSame.end(), true) - kSame.begin());
-}();
+inline constexpr std::size_t kIndexOf = base::kAlternativeIndex<T, typename Variant::Alternatives>;
 
 inline MsgpackWriter writer_of(std::string& out) { return MsgpackWriter(out); }
 

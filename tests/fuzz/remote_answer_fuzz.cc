@@ -29,10 +29,10 @@ void require(bool condition) {
 
 template <std::size_t kAt = 0>
 model::Query query_at(std::size_t index) {
-  if constexpr (kAt + 1 < std::variant_size_v<model::Query>) {
+  if constexpr (kAt + 1 < std::variant_size_v<model::QueryVariant>) {
     if (index != kAt) return query_at<kAt + 1>(index);
   }
-  return std::variant_alternative_t<kAt, model::Query>{};
+  return std::variant_alternative_t<kAt, model::QueryVariant>{};
 }
 
 /// What has been read of these can be written, and reads the same.
@@ -47,7 +47,7 @@ void check_written(const model::Query& query, const Rows& rows) {
 
 void check_answer(std::string_view first, std::string_view body) {
   const std::size_t index = first.empty() ? 0 : static_cast<unsigned char>(first[0]) - std::size_t{'a'};
-  if (index >= std::variant_size_v<model::Query>) return;
+  if (index >= std::variant_size_v<model::QueryVariant>) return;
   const model::Query query = query_at(index);
   const int status = first.size() > 1 ? 404 : 200;
   const auto value = remote::decode_answer(query, status, body);

@@ -24,7 +24,7 @@ model::CheckPtr check(std::string id, std::string_view status, std::string servi
   return made;
 }
 
-std::shared_ptr<model::Node> node(std::string name) {
+std::shared_ptr<model::Node> ui_node(std::string name) {
   auto made = std::make_shared<model::Node>();
   made->name = name;
   made->address = "10.0.0.1";
@@ -51,10 +51,10 @@ model::CheckServiceNodes mesh() {
   leads->upstreams.resize(1);
   leads->upstreams[0].destination_name = "db";
   proxy->proxy = leads;
-  return {{node("n1"), web, {check("alive", "passing"), check("http", "critical", "web1")}},
-          {node("n2"), service("web", "web2"), {}},
-          {node("n1"), proxy, {check("alive", "passing"), check("px", "warning", "px")}},
-          {node("n2"), service("db", "db"), {}}};
+  return {{ui_node("n1"), web, {check("alive", "passing"), check("http", "critical", "web1")}},
+          {ui_node("n2"), service("web", "web2"), {}},
+          {ui_node("n1"), proxy, {check("alive", "passing"), check("px", "warning", "px")}},
+          {ui_node("n2"), service("db", "db"), {}}};
 }
 
 }  // namespace
@@ -122,8 +122,9 @@ TEST_CASE("an ingress gateway shows where it offers services") {
 
 TEST_CASE("nodes are shown with all that is on them") {
   World world;
-  const model::NodeDetails rows = {
-      {node("n1"), {service("web", "web1")}, {check("alive", "passing"), check("http", "warning", "web1")}}};
+  const model::NodeDetails rows = {{ui_node("n1"),
+                                    {service("web", "web1")},
+                                    {check("alive", "passing"), check("http", "warning", "web1")}}};
   world.backend.next = testing::answer(rows, 9);
   const auto all = world.ask("/v1/internal/ui/nodes?filter=Node==n1");
   CHECK(world.backend.last_read().filter == "Node==n1");

@@ -6,6 +6,7 @@
 
 #include "lib/codec/protobuf.h"
 #include "lib/http2/client.h"
+#include "lib/model/protobuf_records.h"
 #include "lib/rpc/grpc.h"
 #include "tests/rpc/calls.h"
 #include "tests/rpc/captures.h"

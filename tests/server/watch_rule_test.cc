@@ -187,14 +187,14 @@ TEST_CASE("who waits hears of every change, and its index rises", "[server][bloc
       FAIL("history " << history << " breaks the rule:\n" << tell(shorten(steps)));
     }
   }
-  CHECK(commands.size() == std::variant_size_v<model::Command>);
+  CHECK(commands.size() == std::variant_size_v<model::CommandVariant>);
 }
 
 TEST_CASE("every query about the state is tried", "[server][blocking]") {
   std::set<std::size_t> queries;
   for (const query::Question& question : all_questions()) queries.insert(question.query.index());
   constexpr std::size_t kAboutTheCluster = 4;  // datacenters, leader, peers, and who asks
-  CHECK(queries.size() + kAboutTheCluster == std::variant_size_v<model::Query>);
+  CHECK(queries.size() + kAboutTheCluster == std::variant_size_v<model::QueryVariant>);
 }
 
 }  // namespace

@@ -297,7 +297,7 @@ bool has_no_node(const model::Value& value) {
   return rows == nullptr || rows->empty();
 }
 
-void render_node(std::string& out, const model::Value& value, codec::JsonStyle style) {
+void render_ui_node(std::string& out, const model::Value& value, codec::JsonStyle style) {
   codec::JsonWriter writer(out, style);
   write_node(writer, std::get<model::NodeDetails>(value).front());
 }
@@ -327,7 +327,7 @@ void write_services(codec::JsonWriter& writer, const model::Value& value,
   writer.end_array();
 }
 
-void render_services(std::string& out, const model::Value& value, codec::JsonStyle style) {
+void render_ui_services(std::string& out, const model::Value& value, codec::JsonStyle style) {
   codec::JsonWriter writer(out, style);
   write_services(writer, value, {});
 }
@@ -405,9 +405,11 @@ void add_gateways(Context& context, const model::Read& read, Format format, mode
 void render_none(std::string& out, const model::Value&, codec::JsonStyle) { out += "[]"; }
 
 constexpr View kNodeDetails{.render = render_nodes, .shows_consistency = false};
-constexpr View kOneNodeDetails{
-    .render = render_node, .is_missing = has_no_node, .meta_when_missing = false, .shows_consistency = false};
-constexpr SupplementedView kServiceSummaries{{.render = render_services, .shows_consistency = false},
+constexpr View kOneNodeDetails{.render = render_ui_node,
+                               .is_missing = has_no_node,
+                               .meta_when_missing = false,
+                               .shows_consistency = false};
+constexpr SupplementedView kServiceSummaries{{.render = render_ui_services, .shows_consistency = false},
                                              add_gateways};
 constexpr View kNothing{.render = render_none, .shows_consistency = false, .shares_bytes = false};
 constexpr View kOverview{.render = render_overview,
