@@ -1,5 +1,6 @@
 // The forms of lines, as go-metrics writes them for Consul.
 
+#include <deque>
 #include <limits>
 #include <string>
 
@@ -12,8 +13,10 @@ namespace {
 
 using Dialect = LineWriter::Dialect;
 
-Series series(Kind kind, std::string name, Labels labels = {}) {
-  Series made;
+// A writer identifies a series by its address, so each must outlive the writer.
+const Series& series(Kind kind, std::string name, Labels labels = {}) {
+  static std::deque<Series> all;
+  Series& made = all.emplace_back();
   made.kind = kind;
   made.name = std::move(name);
   made.labels = std::move(labels);
@@ -28,7 +31,7 @@ std::string line(LineWriter& writer, const Series& of, double value) {
 
 TEST_CASE("lines for statsd have the host in gauges and labels in the name") {
   LineWriter writer({.host_name = "box"});
-  const Series gauge = series(Kind::kGauge, "runtime.alloc_bytes");
+  const Series& gauge = series(Kind::kGauge, "runtime.alloc_bytes");
   CHECK(line(writer, gauge, 42) == "consul.box.runtime.alloc_bytes:42.000000|g\n");
   CHECK(line(writer, gauge, 0.5) == "consul.box.runtime.alloc_bytes:0.500000|g\n");
   CHECK(line(writer, series(Kind::kCounter, "rpc.query"), 3) == "consul.rpc.query:3.000000|c\n");
