@@ -16,6 +16,7 @@ import sys
 import tempfile
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../tests/e2e"))
+os.environ.setdefault("DISCOVERY_PRESET", "release")
 from agent import DAEMON, Agent, free_ports  # noqa: E402
 
 

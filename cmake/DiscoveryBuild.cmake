@@ -1,7 +1,10 @@
 # How the project's own code is compiled. Everything is attached to our targets; nothing is set globally, so that a host
 # which adds this project as a subdirectory keeps its own flags.
 
+include(CheckCXXCompilerFlag)
+include(CheckCXXSourceCompiles)
 include(CheckLinkerFlag)
+include(CheckPIESupported)
 
 # --- flags, as a target that our own targets link privately ----------------------------------------------------------
 
@@ -18,20 +21,35 @@ endif()
 if(DISCOVERY_BATCH GREATER 1 AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   target_compile_options(discovery_flags INTERFACE -Wno-shadow -Wno-subobject-linkage)
 elseif(DISCOVERY_BATCH GREATER 1)
-  target_compile_options(discovery_flags INTERFACE -w)
+  target_compile_options(discovery_flags INTERFACE -Wno-shadow)
 endif()
-# A program keeps of a batch what it uses. A square root that leaves errno alone is one instruction, and needs no libm.
-target_compile_options(discovery_flags INTERFACE -ffunction-sections -fdata-sections -fno-math-errno)
+# GCC's default heap is sized for small sources. With a precompiled header and a batch it spends up to a quarter of its time
+# collecting garbage. The generated code is the same.
+target_compile_options(discovery_flags INTERFACE $<$<CXX_COMPILER_ID:GNU>:--param=ggc-min-heapsize=1048576>)
+# Lets the linker drop the parts of a batch that a program does not use.
+target_compile_options(discovery_flags INTERFACE -ffunction-sections -fdata-sections)
 
-# Small code, but without the string instructions of x86, which take dozens of cycles to begin.
-set(discovery_for_size $<$<CONFIG:Release>:-Os>)
-if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 12)
-  set(discovery_for_size $<$<CONFIG:Release>:-Oz>)
-endif()
-if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
-  list(APPEND discovery_for_size $<$<CONFIG:Release>:-mstringop-strategy=libcall>)
-  # Fast code likewise, and without the padding and the second unwind tables that make it a twentieth larger.
-  set(discovery_for_speed -mstringop-strategy=libcall -fno-align-jumps -fno-align-labels -fno-reorder-blocks-and-partition)
+# Hardening. Sanitizers bring their own checks, and _FORTIFY_SOURCE would hide calls from them.
+check_pie_supported(LANGUAGES CXX)
+if(NOT DISCOVERY_SANITIZE)
+  foreach(flag -fstack-protector-strong -fstack-clash-protection -fcf-protection)
+    string(MAKE_C_IDENTIFIER "DISCOVERY_HAVE${flag}" supported)
+    check_cxx_compiler_flag(${flag} ${supported})
+    if(${supported})
+      target_compile_options(discovery_flags INTERFACE ${flag})
+    endif()
+  endforeach()
+  # A level that the compiler (Ubuntu's) or the packager has chosen stays.
+  block()
+    set(CMAKE_REQUIRED_FLAGS -O2)
+    check_cxx_source_compiles("int main() { return _FORTIFY_SOURCE; }" DISCOVERY_FORTIFY_PREDEFINED)
+  endblock()
+  if(NOT DISCOVERY_FORTIFY_PREDEFINED)
+    target_compile_definitions(discovery_flags INTERFACE $<$<CONFIG:Release,RelWithDebInfo,MinSizeRel>:_FORTIFY_SOURCE=2>)
+  endif()
+  if(PROJECT_IS_TOP_LEVEL)
+    target_link_options(discovery_flags INTERFACE -Wl,-z,relro,-z,now,-z,noexecstack)
+  endif()
 endif()
 
 if(DISCOVERY_SANITIZE)
@@ -52,7 +70,7 @@ if(DISCOVERY_SANITIZE)
 endif()
 if(DISCOVERY_FUZZ)
   if(NOT CMAKE_CXX_COMPILER_ID MATCHES "Clang")
-    message(FATAL_ERROR "DISCOVERY_FUZZ needs clang (preset asan-ubsan)")
+    message(FATAL_ERROR "DISCOVERY_FUZZ needs clang (preset fuzz)")
   endif()
   target_compile_options(discovery_flags INTERFACE -fsanitize=fuzzer-no-link)
 endif()
@@ -76,7 +94,18 @@ if(PROJECT_IS_TOP_LEVEL)
 
   find_program(DISCOVERY_CCACHE ccache)
   if(DISCOVERY_CCACHE AND NOT CMAKE_CXX_COMPILER_LAUNCHER)
-    set(CMAKE_CXX_COMPILER_LAUNCHER "${DISCOVERY_CCACHE}")
+    # These settings let every checkout share cached objects and precompiled headers. Clang records absolute paths in a
+    # precompiled header, based on $PWD; with /proc/self/cwd they are valid in any checkout.
+    set(CMAKE_CXX_COMPILER_LAUNCHER env "CCACHE_BASEDIR=${PROJECT_SOURCE_DIR}" CCACHE_NOHASHDIR=1 CCACHE_DEPEND=1
+                                    CCACHE_SLOPPINESS=pch_defines,time_macros,include_file_mtime,include_file_ctime)
+    if(CMAKE_CXX_COMPILER_ID MATCHES "Clang")
+      list(APPEND CMAKE_CXX_COMPILER_LAUNCHER PWD=/proc/self/cwd)
+      # CMake's defaults name its generated header in a form that ccache does not make relative. discovery_add_pch()
+      # includes the parts directly instead.
+      set(CMAKE_CXX_COMPILE_OPTIONS_CREATE_PCH -Xclang -emit-pch -Xclang -fno-pch-timestamp -x c++-header)
+      set(CMAKE_CXX_COMPILE_OPTIONS_USE_PCH -Xclang -include-pch -Xclang <PCH_FILE>)
+    endif()
+    list(APPEND CMAKE_CXX_COMPILER_LAUNCHER "${DISCOVERY_CCACHE}")
   endif()
 endif()
 
@@ -98,18 +127,16 @@ function(discovery_own_code target)
   target_link_libraries(${target} PRIVATE discovery_flags)
 endfunction()
 
-# What stands for `sources` of a target: themselves, or files that include up to DISCOVERY_BATCH of one folder each. Most of the
-# time for a source goes into its headers, so that this takes less than half of it. Batches name their sources from the include root,
-# unlike CMake's unity builds, so that ccache knows them again in another checkout. A source with options of its own stays alone, and
-# so does the simulator, which a host links only if it uses it.
+# Sets `result` to translation units that each include up to DISCOVERY_BATCH sources of one folder, so that headers are
+# parsed and templates instantiated once per folder. Unlike CMake's unity builds they use relative paths, which lets
+# ccache recognise them in another checkout.
 function(discovery_batches result target) # SOURCES...
   set(all "")
   set(folders "")
   foreach(source ${ARGN})
-    get_source_file_property(options "${source}" COMPILE_OPTIONS)
-    get_source_file_property(alone "${source}" SKIP_PRECOMPILE_HEADERS)
+    get_source_file_property(alone "${source}" SKIP_UNITY_BUILD_INCLUSION)
     file(RELATIVE_PATH path "${PROJECT_SOURCE_DIR}" "${source}")
-    if(DISCOVERY_BATCH GREATER 1 AND path MATCHES "[.]cc$" AND NOT path MATCHES "^lib/.*/sim" AND NOT options AND NOT alone)
+    if(DISCOVERY_BATCH GREATER 1 AND path MATCHES "[.]cc$" AND NOT alone)
       get_filename_component(folder "${path}" DIRECTORY)
       string(MAKE_C_IDENTIFIER "${folder}" folder)
       list(APPEND folders ${folder})
@@ -126,7 +153,7 @@ function(discovery_batches result target) # SOURCES...
     foreach(first RANGE 0 ${last} ${size})
       list(SUBLIST in_${folder} ${first} ${size} batch)
       list(JOIN batch "" text)
-      set(file "${PROJECT_BINARY_DIR}/batches/${target}_${folder}_${first}.cc")
+      set(file "${PROJECT_BINARY_DIR}/batches/${target}/${folder}_${first}.cc")
       file(CONFIGURE OUTPUT "${file}" CONTENT "${text}" @ONLY)
       list(APPEND all "${file}")
     endforeach()
@@ -134,13 +161,26 @@ function(discovery_batches result target) # SOURCES...
   set(${result} "${all}" PARENT_SCOPE)
 endfunction()
 
-# Precompiles cmake/pch_<kind>.h for the target. ccache works with it: see the sloppiness in CMakePresets.json.
-function(discovery_precompile target kind)
+# Defines the precompiled header `name` from cmake/pch_<part>.h of each part. `setup` names the function that configures
+# the targets that will use it.
+function(discovery_add_pch name setup) # PARTS...
+  if(NOT DISCOVERY_PCH)
+    return()
+  endif()
+  file(CONFIGURE OUTPUT "${PROJECT_BINARY_DIR}/batches/empty.cc" CONTENT "")
+  add_library(discovery_pch_${name} OBJECT EXCLUDE_FROM_ALL "${PROJECT_BINARY_DIR}/batches/empty.cc")
+  cmake_language(CALL ${setup} discovery_pch_${name})
+  foreach(part ${ARGN})
+    target_precompile_headers(discovery_pch_${name} PRIVATE "<cmake/pch_${part}.h>")
+    target_compile_options(discovery_pch_${name} PRIVATE "$<$<CXX_COMPILER_ID:Clang>:SHELL:-include cmake/pch_${part}.h>")
+  endforeach()
+endfunction()
+
+function(discovery_use_pch target name)
   if(DISCOVERY_PCH)
-    target_precompile_headers(${target} PRIVATE "${PROJECT_SOURCE_DIR}/cmake/pch_${kind}.h")
-    if(CMAKE_CXX_COMPILER_ID MATCHES "Clang")
-      # clang writes the header's time into the file, which would make each one new to ccache.
-      target_compile_options(${target} PRIVATE "SHELL:-Xclang -fno-pch-timestamp")
-    endif()
+    target_precompile_headers(${target} REUSE_FROM discovery_pch_${name})
   endif()
 endfunction()
+
+# CMake's default prologue marks precompiled headers as system headers, which would silence warnings in ours.
+set(CMAKE_PCH_PROLOGUE "")

@@ -1,69 +1,46 @@
-# discoveryd: everything but main() and its heap lies in a library of its own, so that tests can call it.
-
-file(GLOB_RECURSE daemon_sources CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/daemon/*.cc" "${PROJECT_SOURCE_DIR}/daemon/*.h")
-set(program_sources "${PROJECT_SOURCE_DIR}/daemon/main.cc" "${PROJECT_SOURCE_DIR}/daemon/heap.cc")
-list(REMOVE_ITEM daemon_sources ${program_sources})
+# discoveryd. Everything but main() is in a library, so that tests can call it.
 
 include(DiscoveryUi)
 
-# Of the copies of an inline function the linker keeps the first: that must be one which was optimised for speed.
-add_executable(discoveryd ${program_sources} $<TARGET_OBJECTS:discovery_objects>)
-discovery_own_code(discoveryd)
-set_target_properties(discoveryd PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}")
+file(GLOB_RECURSE daemon_sources CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/daemon/*.cc")
+set(program_sources "${PROJECT_SOURCE_DIR}/daemon/main.cc" "${PROJECT_SOURCE_DIR}/daemon/heap.cc")
+list(REMOVE_ITEM daemon_sources ${program_sources})
 
-add_library(discovery_daemon INTERFACE)
-target_link_libraries(discovery_daemon INTERFACE discovery_internal)
-if(daemon_sources MATCHES "\\.cc")
-  discovery_batches(daemon_sources discovery_daemon_archive ${daemon_sources})
-  add_library(discovery_daemon_archive STATIC ${daemon_sources} "${DISCOVERY_UI_SOURCE}")
-  discovery_own_code(discovery_daemon_archive)
-  target_compile_options(discovery_daemon_archive PRIVATE ${discovery_for_size}) # no request waits for it
-  target_link_libraries(discovery_daemon_archive PRIVATE discovery_internal)
-  target_link_libraries(discovery_daemon INTERFACE discovery_daemon_archive)
-endif()
+discovery_batches(daemon_sources discovery_daemon ${daemon_sources})
+add_library(discovery_daemon STATIC ${daemon_sources} "${DISCOVERY_UI_SOURCE}")
+discovery_product_code(discovery_daemon)
+discovery_use_pch(discovery_daemon library)
+
+# The daemon does not need the public API, the remote backend or the simulator.
+discovery_module_objects(node_objects node)
+add_executable(discoveryd ${program_sources} $<TARGET_OBJECTS:discovery_daemon> ${node_objects})
+set_target_properties(discoveryd PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}")
 target_link_options(discoveryd PRIVATE $<$<CONFIG:Release>:LINKER:--gc-sections,--exclude-libs=ALL>)
 
-# Relative relocations in their short form (glibc 2.36) are a twentieth of the program, and its start is shorter without them.
-# GNU ld writes it, and lld from 15 on, which also folds functions that came out the same: another twentieth. An option behind the
-# libraries outweighs the fast linker that they bring.
-if(CMAKE_BUILD_TYPE STREQUAL "Release" AND NOT CMAKE_CROSSCOMPILING)
-  include(CheckCXXSourceRuns)
-  set(small_link -fuse-ld=bfd -Wl,-z,pack-relative-relocs)
-  find_program(DISCOVERY_LLD ld.lld-16)
-  if(DISCOVERY_LLD AND NOT DISCOVERY_LTO)
-    file(REAL_PATH "${DISCOVERY_LLD}" lld)
-    cmake_path(GET lld PARENT_PATH lld_folder)
-    set(small_link "-B${lld_folder}" -fuse-ld=lld -Wl,-z,pack-relative-relocs,--icf=all,-O2)
-  endif()
-  set(CMAKE_REQUIRED_LINK_OPTIONS ${small_link})
-  check_cxx_source_runs("int main() { return 0; }" DISCOVERY_HAVE_RELR)
-  unset(CMAKE_REQUIRED_LINK_OPTIONS)
-endif()
-
-# The shared libstdc++ alone takes 1.4 MB of an agent's memory, and binding its names much of the agent's start; a static one
-# brings what is used of it. The shared RE2 and Abseil would bring the shared one along. They stand before the shared ones on
-# the linker's command line, so that those are not needed.
+# The shared libstdc++ costs an agent 1.4 MB of memory and much of its start time, and the shared C++ dependencies would
+# load it. Their archives come first on the linker's command line, so --as-needed drops the shared ones.
 if(DISCOVERY_STATIC_RUNTIME AND CMAKE_BUILD_TYPE STREQUAL "Release" AND NOT DISCOVERY_SANITIZE AND NOT DISCOVERY_COVERAGE)
-  set(static_runtime "")
-  foreach(library deflate leveldb snappy re2 absl_hash absl_city absl_low_level_hash absl_raw_hash_set absl_strings
-                  absl_strings_internal absl_int128 absl_raw_logging_internal absl_throw_delegate)
+  set(archives "")
+  foreach(library deflate leveldb snappy re2 absl_base)
     find_library(DISCOVERY_STATIC_${library} "lib${library}.a")
     mark_as_advanced(DISCOVERY_STATIC_${library})
-    list(APPEND static_runtime "${DISCOVERY_STATIC_${library}}")
+    list(APPEND archives "${DISCOVERY_STATIC_${library}}")
   endforeach()
-  if(static_runtime MATCHES "NOTFOUND")
-    message(STATUS "discoveryd is linked with the shared libstdc++: ${static_runtime}")
-  else()
-    target_link_libraries(discoveryd PRIVATE discovery_daemon_archive discovery_archive ${static_runtime})
+  if(NOT archives MATCHES "NOTFOUND")
+    # The parts of Abseil that RE2 needs vary by version, and pkgconf 1.8 takes a minute to list them. The linker picks.
+    cmake_path(GET DISCOVERY_STATIC_absl_base PARENT_PATH folder)
+    file(GLOB abseil "${folder}/libabsl_*.a")
+    set(archives -Wl,--start-group ${archives} ${abseil} -Wl,--end-group)
+    block()
+      set(CMAKE_REQUIRED_LIBRARIES ${archives})
+      check_cxx_source_compiles("#include <re2/re2.h>\nint main() { return RE2(\"a\").ok(); }" DISCOVERY_STATIC_RUNTIME_LINKS)
+    endblock()
+  endif()
+  if(DISCOVERY_STATIC_RUNTIME_LINKS)
+    target_link_libraries(discoveryd PRIVATE ${archives})
     target_link_options(discoveryd PRIVATE -static-libstdc++ -static-libgcc)
+  else()
+    message(STATUS "discoveryd links the shared libstdc++: a dependency has no usable static library")
   endif()
 endif()
-target_link_libraries(discoveryd PRIVATE discovery_daemon)
-if(DISCOVERY_HAVE_RELR)
-  target_link_libraries(discoveryd PRIVATE ${small_link})
-  if(lld)
-    set(order "${PROJECT_SOURCE_DIR}/cmake/link_order.txt") # tools/link_order says what for
-    target_link_options(discoveryd PRIVATE "LINKER:--symbol-ordering-file=${order},--no-warn-symbol-ordering")
-    set_property(TARGET discoveryd APPEND PROPERTY LINK_DEPENDS "${order}")
-  endif()
-endif()
+discovery_product_code(discoveryd)

@@ -5,6 +5,14 @@ include(CMakePackageConfigHelpers)
 
 set(package_dir "${CMAKE_INSTALL_LIBDIR}/cmake/discovery")
 
+# scripts/run builds only the daemon, and `cmake --install` builds nothing. Build the rest before any file is copied.
+if(PROJECT_IS_TOP_LEVEL)
+  install(
+    CODE "execute_process(COMMAND \"${CMAKE_COMMAND}\" --build \"${PROJECT_BINARY_DIR}\" --config \"$<CONFIG>\"
+                          --target discovery $<TARGET_NAME_IF_EXISTS:discoveryd_texts> COMMAND_ERROR_IS_FATAL ANY)"
+    ALL_COMPONENTS)
+endif()
+
 install(
   TARGETS discovery
   EXPORT discoveryTargets
@@ -59,6 +67,7 @@ if(NOT DISCOVERY_SHARED)
   # A static library leaves its own dependencies to whoever links it.
   install(
     FILES "${PROJECT_SOURCE_DIR}/cmake/FindLevelDB.cmake" "${PROJECT_SOURCE_DIR}/cmake/FindLibdeflate.cmake"
+          "${PROJECT_SOURCE_DIR}/cmake/FindNettle.cmake" "${PROJECT_SOURCE_DIR}/cmake/FindNghttp2.cmake"
           "${PROJECT_SOURCE_DIR}/cmake/FindRE2.cmake"
     DESTINATION "${package_dir}"
     COMPONENT dev)
@@ -70,7 +79,7 @@ if(DISCOVERY_SHARED)
   set(pc_libs "")
   set(pc_cflags "")
 else()
-  set(pc_requires libdeflate re2 zlib)
+  set(pc_requires libdeflate libnghttp2 nettle re2 zlib)
   foreach(dependency ${DISCOVERY_DEPENDENCIES})
     if(dependency MATCHES "^absl::(.+)$")
       list(APPEND pc_requires "absl_${CMAKE_MATCH_1}")

@@ -1,15 +1,8 @@
-// Precompiled for the tests: the test framework and the standard headers behind nearly every test.
+// Precompiled after pch_library.h for the tests.
 #pragma once
 
-#include <algorithm>
-#include <chrono>
-#include <functional>
-#include <map>
-#include <memory>
-#include <optional>
-#include <string>
-#include <string_view>
-#include <variant>
-#include <vector>
+#include <filesystem>
+#include <fstream>
+#include <random>
 
 #include <catch2/catch.hpp>

@@ -4,7 +4,9 @@
 set(support_dir "${CMAKE_CURRENT_SOURCE_DIR}/support")
 
 # --- every public header compiles alone -------------------------------------------------------------------------------
+# Part of the target e2e_programs.
 
+file(GLOB_RECURSE public_headers CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/include/discovery/*.h")
 set(header_sources "")
 foreach(header ${public_headers})
   file(RELATIVE_PATH name "${PROJECT_SOURCE_DIR}/include" "${header}")
@@ -14,9 +16,31 @@ foreach(header ${public_headers})
   list(APPEND header_sources "${source}")
 endforeach()
 if(header_sources)
-  add_library(header_test OBJECT ${header_sources})
+  add_library(header_test OBJECT EXCLUDE_FROM_ALL ${header_sources})
   target_link_libraries(header_test PRIVATE discovery discovery_flags) # as a host sees them: no private include root
 endif()
+
+# --- how test code is compiled ---------------------------------------------------------------------------------------
+
+find_package(Catch2 REQUIRED)
+if(Catch2_VERSION VERSION_LESS 2.13)
+  message(FATAL_ERROR "The tests need Catch2 2.13 or 3, not ${Catch2_VERSION}")
+endif()
+
+# Full optimisation is slow on a test framework's macros. GCC's -Og compiles as fast as -O0, and the tests run faster.
+function(discovery_test_code target)
+  discovery_own_code(${target})
+  target_compile_options(${target} PRIVATE $<IF:$<AND:$<CXX_COMPILER_ID:GNU>,$<CONFIG:Release>>,-Og,-O0> -U_FORTIFY_SOURCE)
+  set_property(TARGET ${target} PROPERTY POSITION_INDEPENDENT_CODE) # alike for all: they share a header
+  target_link_libraries(${target} PRIVATE $<TARGET_NAME_IF_EXISTS:discovery_daemon> discovery_internal Catch2::Catch2
+                                          PkgConfig::HTTPLIB OpenSSL::SSL OpenSSL::Crypto)
+  if(Catch2_VERSION VERSION_GREATER_EQUAL 3)
+    target_include_directories(${target} PRIVATE "${support_dir}/catch2_v3")
+  endif()
+endfunction()
+
+discovery_add_pch(tests discovery_test_code library tests)
+discovery_add_pch(backend_tests discovery_test_code library backend tests)
 
 # --- fuzz targets ----------------------------------------------------------------------------------------------------
 # With DISCOVERY_FUZZ: libFuzzer programs. In every build the same code is run over its corpus, as a test.
@@ -25,95 +49,68 @@ file(GLOB fuzz_sources CONFIGURE_DEPENDS "${CMAKE_CURRENT_SOURCE_DIR}/fuzz/*_fuz
 if(NOT TARGET discovery_daemon)
   list(FILTER fuzz_sources EXCLUDE REGEX "/config_fuzz.cc$")
 endif()
+add_library(replay_main OBJECT "${support_dir}/fuzz_replay_main.cc")
+discovery_product_code(replay_main)
 foreach(source ${fuzz_sources})
   get_filename_component(name "${source}" NAME_WE)
   string(REGEX REPLACE "_fuzz$" "" name "${name}")
+  add_library(harness_${name} OBJECT "${source}")
+  discovery_product_code(harness_${name})
+  discovery_use_pch(harness_${name} backend)
   if(DISCOVERY_FUZZ)
-    add_executable(fuzz_${name} "${source}")
-    target_link_options(fuzz_${name} PRIVATE -fsanitize=fuzzer)
-    add_test(NAME fuzz_${name} COMMAND fuzz_${name} -runs=0 "${CMAKE_CURRENT_SOURCE_DIR}/fuzz/corpus/${name}")
     set(program fuzz_${name})
+    add_executable(${program} $<TARGET_OBJECTS:harness_${name}>)
+    target_link_options(${program} PRIVATE -fsanitize=fuzzer)
+    add_test(NAME ${program} COMMAND ${program} -runs=0 "${CMAKE_CURRENT_SOURCE_DIR}/fuzz/corpus/${name}")
   else()
     set(program replay_${name})
-    add_executable(${program} "${source}" "${support_dir}/fuzz_replay_main.cc")
+    add_executable(${program} $<TARGET_OBJECTS:harness_${name}> $<TARGET_OBJECTS:replay_main>)
     add_test(NAME ${program} COMMAND ${program} "${CMAKE_CURRENT_SOURCE_DIR}/fuzz/corpus/${name}")
   endif()
   discovery_own_code(${program})
-  target_link_libraries(${program} PRIVATE discovery_internal)
-  if(TARGET discovery_daemon)
-    target_link_libraries(${program} PRIVATE discovery_daemon)
-  endif()
+  target_link_libraries(${program} PRIVATE $<TARGET_NAME_IF_EXISTS:discovery_daemon> discovery_internal)
 endforeach()
 
 # --- what end-to-end tests run beside the daemon ---------------------------------------------------------------------
 
-if(DISCOVERY_BUILD_DAEMON)
-  add_executable(dns_flood e2e/dns_flood.cc)
-  discovery_own_code(dns_flood)
-  target_link_libraries(dns_flood PRIVATE discovery_internal)
-endif()
-
-add_executable(gossip_member e2e/gossip_member.cc)
-discovery_own_code(gossip_member)
-target_link_libraries(gossip_member PRIVATE discovery_internal)
-
-add_executable(raft_member e2e/raft_member.cc)
-discovery_own_code(raft_member)
-target_link_libraries(raft_member PRIVATE discovery_internal)
+add_custom_target(e2e_programs)
+add_dependencies(e2e_programs header_test)
+foreach(program dns_flood gossip_member raft_member)
+  add_executable(${program} EXCLUDE_FROM_ALL e2e/${program}.cc)
+  discovery_own_code(${program})
+  target_link_libraries(${program} PRIVATE discovery_internal)
+  add_dependencies(e2e_programs ${program})
+endforeach()
 
 # --- unit tests ------------------------------------------------------------------------------------------------------
 
-find_package(Catch2 2.13 REQUIRED)
+add_library(test_main OBJECT "${support_dir}/main.cc") # no precompiled header: it configures Catch2
+discovery_test_code(test_main)
 
-# The test code itself needs no speed, and the optimiser is slow on a test framework's macros.
-function(discovery_test_code target)
-  discovery_own_code(${target})
-  target_compile_options(${target} PRIVATE -O0)
-  set_target_properties(${target} PROPERTIES POSITION_INDEPENDENT_CODE OFF) # alike for all: they share a header
-  target_link_libraries(${target} PRIVATE discovery_internal Catch2::Catch2 PkgConfig::HTTPLIB
-                                          OpenSSL::SSL OpenSSL::Crypto)
-  if(TARGET discovery_daemon)
-    target_link_libraries(${target} PRIVATE discovery_daemon)
-  endif()
-endfunction()
-
-# The precompiled header that all tests share belongs to a target of its own.
-file(CONFIGURE OUTPUT "${CMAKE_CURRENT_BINARY_DIR}/test_pch.cc" CONTENT "")
-add_library(test_pch OBJECT "${CMAKE_CURRENT_BINARY_DIR}/test_pch.cc")
-discovery_test_code(test_pch)
-discovery_precompile(test_pch tests)
-
-# main() and the helpers that several rooms share.
-file(GLOB support_sources CONFIGURE_DEPENDS "${support_dir}/*.cc" "${support_dir}/*.h")
-list(REMOVE_ITEM support_sources "${support_dir}/fuzz_replay_main.cc")
-set_source_files_properties("${support_dir}/main.cc" PROPERTIES SKIP_PRECOMPILE_HEADERS ON) # it configures Catch2
-discovery_batches(support_sources test_support ${support_sources})
-add_library(test_support OBJECT ${support_sources})
-discovery_test_code(test_support)
-if(DISCOVERY_PCH)
-  target_precompile_headers(test_support REUSE_FROM test_pch)
-endif()
-
-# But simulated clusters live through hours in seconds, if they are let.
-file(GLOB fast_sources CONFIGURE_DEPENDS "${CMAKE_CURRENT_SOURCE_DIR}/raft_*/*.cc")
-set_source_files_properties(${fast_sources} PROPERTIES COMPILE_OPTIONS -O2 SKIP_PRECOMPILE_HEADERS ON)
-
-file(GLOB rooms LIST_DIRECTORIES true CONFIGURE_DEPENDS "${CMAKE_CURRENT_SOURCE_DIR}/*")
-foreach(room_dir ${rooms})
-  file(GLOB_RECURSE test_sources CONFIGURE_DEPENDS "${room_dir}/*_test.cc")
-  if(NOT IS_DIRECTORY "${room_dir}" OR NOT test_sources)
+file(GLOB folders LIST_DIRECTORIES true CONFIGURE_DEPENDS "${CMAKE_CURRENT_SOURCE_DIR}/*")
+foreach(folder ${folders})
+  file(GLOB_RECURSE sources CONFIGURE_DEPENDS "${folder}/*.cc")
+  if(NOT sources MATCHES "_test[.]cc")
     continue()
   endif()
-  get_filename_component(room "${room_dir}" NAME)
-  if(room STREQUAL "raft_planted" AND DISCOVERY_SANITIZE)
+  get_filename_component(name "${folder}" NAME)
+  if(name STREQUAL "raft_planted" AND DISCOVERY_SANITIZE)
     continue() # a planted bug may well end in one of this build's checks
   endif()
-  file(GLOB_RECURSE room_sources CONFIGURE_DEPENDS "${room_dir}/*.cc" "${room_dir}/*.h")
-  discovery_batches(room_sources test_${room} ${room_sources})
-  add_executable(test_${room} ${room_sources} $<TARGET_OBJECTS:test_support>)
-  discovery_test_code(test_${room})
-  if(DISCOVERY_PCH)
-    target_precompile_headers(test_${room} REUSE_FROM test_pch)
+  discovery_batches(sources test_${name} ${sources})
+  add_executable(test_${name} ${sources} $<TARGET_OBJECTS:test_main>)
+  discovery_test_code(test_${name})
+  add_test(NAME test_${name} COMMAND test_${name} --order decl --rng-seed 1 WORKING_DIRECTORY "${PROJECT_SOURCE_DIR}")
+
+  set(uses_backend TRUE)
+  if(TARGET discovery_${name} AND IS_DIRECTORY "${PROJECT_SOURCE_DIR}/lib/${name}")
+    get_target_property(uses_backend discovery_${name} DISCOVERY_BACKEND)
   endif()
-  add_test(NAME test_${room} COMMAND test_${room} WORKING_DIRECTORY "${PROJECT_SOURCE_DIR}")
+  if(name MATCHES "^raft_")
+    target_compile_options(test_${name} PRIVATE -O1) # the Raft simulator is test code, and runs for long
+  elseif(uses_backend)
+    discovery_use_pch(test_${name} backend_tests)
+  else()
+    discovery_use_pch(test_${name} tests)
+  endif()
 endforeach()

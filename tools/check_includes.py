@@ -6,6 +6,7 @@
 
 What is held:
   * a room sees itself and the rooms named before it in ROOMS; those in RESTRICTED see even less
+  * a module includes only the modules that lib/CMakeLists.txt declares as its dependencies
   * private headers are included by their path from the root ("lib/codec/json_writer.h"), public ones as <discovery/x.h>
   * public headers see the standard library and each other only; discovery/asio.h may see Asio
   * pure code (PURE) has no clock, randomness, socket, thread or lock: neither the headers nor the calls
@@ -42,7 +43,7 @@ IMPURE_CALLS = re.compile(r"\b(?:steady|system|high_resolution)_clock::now|\bthi
 # The store has one writer and readers on any thread; Beast's parser takes its input as Asio's buffers, which are plain views.
 IMPURE_ALLOWED = {"state": {"mutex", "shared_mutex"}, "http1": {"boost/asio/buffer.hpp"}}
 THIRD_PARTY = {"asio": {"env", "api", "daemon"}, "httplib.h": set(), "leveldb": {"raft", "agent"},
-               "boost": {"http1"}, "nghttp2": {"http2"}, "openssl": {"tls"}, "nettle": {"tls"}}
+               "boost": {"http1"}, "nghttp2": {"http2"}, "openssl": {"tls"}, "nettle": {"base", "tls"}}
 
 INCLUDE = re.compile(r'^\s*#\s*include\s*(?:<([^>]+)>|"([^"]+)")')
 COMMENT_OR_STRING = re.compile(r'//[^\n]*|/\*.*?\*/|"(?:\\.|[^"\\\n])*"', re.S)
@@ -138,6 +139,25 @@ def check_file(path, text):
                 yield number, "%s: pure code is given the time and its random numbers" % found.group(0)
 
 
+def check_declared(path, text, declarations):
+    """Yields each include of a module that `declarations` (lib/CMakeLists.txt) does not list as a dependency."""
+    def module_of(file):
+        return "sim" if file.startswith("lib/env/sim_") else room_of(file)
+
+    if not path.startswith("lib/"):
+        return
+    module = module_of(path)
+    declared = re.search(r"^discovery_module\(%s\b([^)]*)\)" % module, declarations, re.M)
+    if not declared:
+        yield 1, "lib/CMakeLists.txt does not declare the module %s" % module
+        return
+    allowed = [module, *declared.group(1).partition("DEPENDS")[2].split()]
+    for number, line in enumerate(text.splitlines(), 1):
+        found = INCLUDE.match(line)
+        if found and found.group(2) and module_of(found.group(2)) not in allowed:
+            yield number, "%s: not a dependency of %s in lib/CMakeLists.txt" % (line.strip(), module)
+
+
 def sources(root):
     for top_folder in ("include", "lib", "daemon", "examples"):
         for folder, folders, files in os.walk(os.path.join(root, top_folder)):
@@ -150,10 +170,14 @@ def sources(root):
 def check_tree(root):
     """Returns (number of files, offences as printable lines)."""
     count, offences = 0, []
+    with open(os.path.join(root, "lib/CMakeLists.txt"), encoding="utf-8") as source:
+        declarations = source.read()
     for path in sources(root):
         count += 1
         with open(os.path.join(root, path), encoding="utf-8") as source:
-            offences += ["%s:%d: %s" % (path, number, problem) for number, problem in check_file(path, source.read())]
+            text = source.read()
+        problems = [*check_file(path, text), *check_declared(path, text, declarations)]
+        offences += ["%s:%d: %s" % (path, number, problem) for number, problem in problems]
     return count, offences
 
 
@@ -205,9 +229,11 @@ def self_test():
     with tempfile.TemporaryDirectory() as root:  # and the walk over a tree
         os.makedirs(os.path.join(root, "lib/dns"))
         with open(os.path.join(root, "lib/dns/server.cc"), "w", encoding="utf-8") as out:
-            out.write('\n#include "lib/state/store.h"\n')
+            out.write('\n#include "lib/state/store.h"\n#include "lib/env/env.h"\n#include "lib/base/a.h"\n')
+        with open(os.path.join(root, "lib/CMakeLists.txt"), "w", encoding="utf-8") as out:
+            out.write("discovery_module(dns DEPENDS base\n  state)\n")
         count, offences = check_tree(root)
-        if count != 1 or len(offences) != 1 or not offences[0].startswith("lib/dns/server.cc:2: "):
+        if count != 1 or [offence.split()[0] for offence in offences] != ["lib/dns/server.cc:2:", "lib/dns/server.cc:3:"]:
             failed += 1
             print("the walk over a tree found %d files and %s" % (count, offences))
     print("check_includes: self-test: %d of %d failed" % (failed, len(SELF_TEST) + 1))

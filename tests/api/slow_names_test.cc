@@ -11,6 +11,8 @@
 
 #include <discovery/agent.h>
 
+#include "tests/support/timing.h"
+
 namespace {
 
 constexpr const char* kSlowName = "slow.invalid";
@@ -51,7 +53,7 @@ TEST_CASE("an agent that looks a name up stops in time", "[stop]") {
   lookup.begun.get_future().wait();
   const auto began = std::chrono::steady_clock::now();
   agent->reset();
-  REQUIRE(std::chrono::steady_clock::now() - began < 2s);
+  REQUIRE(within_time_limit(std::chrono::steady_clock::now() - began, 2s));
   REQUIRE(finding.get().status().code() == Code::kCancelled);
   lookup.answer.set_value();
   lookup.over.get_future().wait();

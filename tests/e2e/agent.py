@@ -1,4 +1,4 @@
-"""What the end-to-end tests share: an agent of the release build on free ports of loopback, and patience."""
+"""What the end-to-end tests share: an agent on free ports of loopback, and patience."""
 
 import http.client
 import itertools
@@ -11,7 +11,9 @@ import subprocess
 import time
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-DAEMON = os.path.join(ROOT, "build/release/discoveryd")
+BUILD = os.path.join(ROOT, "build", os.environ.get("DISCOVERY_PRESET", "quick"))
+DAEMON = os.path.join(BUILD, "discoveryd")
+JUDGE_TIMING = "DISCOVERY_IGNORE_TIMING" not in os.environ
 PATIENCE = 20  # seconds that a slow machine may need for anything
 
 

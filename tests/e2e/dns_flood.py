@@ -16,9 +16,9 @@ import subprocess
 import sys
 import tempfile
 
-from agent import ROOT, Agent
+from agent import BUILD, Agent
 
-FLOOD = os.path.join(ROOT, "build/release/tests/dns_flood")
+FLOOD = os.path.join(BUILD, "tests/dns_flood")
 MAX_GROWTH = 96 << 20  # bytes: the cache of answers (64 MiB), and what allocators keep
 
 

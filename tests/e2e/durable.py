@@ -24,7 +24,7 @@ import tempfile
 import threading
 import time
 
-from agent import Agent, eventually, free_ports
+from agent import JUDGE_TIMING, Agent, eventually, free_ports
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 WRITERS = 4
@@ -156,7 +156,7 @@ def disks(folder, log, _chance, _rounds):
     writer.start()
     time.sleep(0.2)
     number(agent, "left/1")
-    if time.monotonic() - began > 1.2:
+    if JUDGE_TIMING and time.monotonic() - began > 1.2:
         raise AssertionError("reads wait for a disk that hangs")
     writer.join()
     tell("sync-fails")

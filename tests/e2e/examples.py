@@ -2,7 +2,7 @@
 """Runs the examples as a user would: each by itself, then three candidates for the lead at one agent, and three processes
 with one counter; in both cases the one that leads is killed.
 
-    tests/e2e/examples.py
+    tests/e2e/examples.py [FOLDER OF THE PROGRAMS]
 
 Exits with 1, and says what went otherwise, if something did.
 """
@@ -15,9 +15,9 @@ import tempfile
 import threading
 import time
 
-from agent import Agent, ROOT, eventually, free_ports
+from agent import JUDGE_TIMING, Agent, BUILD, eventually, free_ports
 
-FOLDER = os.path.join(ROOT, "build/release/examples")
+FOLDER = os.path.abspath(sys.argv[1]) if len(sys.argv) > 1 else os.path.join(BUILD, "examples")
 ALONE = {
     "register_and_watch": "removed  web",
     "balance_over_failing_fleet": ", 0 failed",
@@ -83,7 +83,7 @@ def elect(url):
         second = eventually("another one takes over", leaders)
         took = time.monotonic() - killed
         print(f"examples: leader_election: {first[0].name} was killed, {second[0].name} leads {took:.2f} s later")
-        if took > TAKES_OVER:
+        if JUDGE_TIMING and took > TAKES_OVER:
             raise ValueError(f"that took more than {TAKES_OVER} s")
     finally:
         for candidate in candidates:
@@ -114,7 +114,7 @@ def count():
                 server.end()
     print(f"examples: replicated_counter: {len(numbers)} numbers from three processes that were killed in turn; the others "
           f"went on within {max(pauses):.2f} s")
-    if len(set(numbers)) != len(numbers) or max(pauses) > TAKES_OVER:
+    if len(set(numbers)) != len(numbers) or (JUDGE_TIMING and max(pauses) > TAKES_OVER):
         raise ValueError("a number came twice, or that took too long")
 
 

@@ -33,9 +33,9 @@ import tempfile
 import threading
 import time
 
-from agent import PATIENCE, ROOT
+from agent import PATIENCE, BUILD, ROOT
 
-PROGRAM = os.path.join(ROOT, "build/release/tests/raft_member")
+PROGRAM = os.path.join(BUILD, "tests/raft_member")
 ELECTION_MS = 500  # the default
 CLIENTS = 8
 KEYS = ("a", "b", "c")

@@ -18,9 +18,9 @@ import sys
 import tempfile
 import threading
 
-from agent import DAEMON, ROOT, Agent, eventually, free_ports
+from agent import DAEMON, BUILD, Agent, eventually, free_ports
 
-PROGRAM = os.path.join(ROOT, "build/release/tests/gossip_member")
+PROGRAM = os.path.join(BUILD, "tests/gossip_member")
 
 
 class Ours:

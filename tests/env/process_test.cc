@@ -10,6 +10,7 @@
 
 #include "lib/env/env.h"
 #include "tests/env/world.h"
+#include "tests/support/timing.h"
 
 namespace discovery::env {
 namespace {
@@ -113,7 +114,7 @@ TEST_CASE("What a program leaves behind does not keep its end back", "[process]"
   const auto result = run(world, shell("sleep 3 & echo done"));
   REQUIRE(result.ok());
   CHECK(result->output == "done\n");
-  CHECK(std::chrono::steady_clock::now() - begun < 2s);
+  CHECK(within_time_limit(std::chrono::steady_clock::now() - begun, 2s));
 }
 
 TEST_CASE("Names are resolved", "[resolve]") {

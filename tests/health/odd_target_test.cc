@@ -14,6 +14,7 @@
 #include "lib/health/checker.h"
 #include "tests/env/world.h"
 #include "tests/health/probe_world.h"
+#include "tests/support/timing.h"
 
 namespace discovery::health {
 namespace {
@@ -115,7 +116,7 @@ TEMPLATE_TEST_CASE("A target that never answers is critical at its timeout", "[h
   const Duration took = clock.monotonic() - begun;
   CHECK(result.output.ends_with("(Client.Timeout exceeded while awaiting headers)"));
   CHECK(took >= 200ms);
-  CHECK(took < 2s);  // of a busy machine
+  CHECK(within_time_limit(took, 2s));  // of a busy machine
 }
 
 TEST_CASE("A reset connection is critical", "[http_check]") {

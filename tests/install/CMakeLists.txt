@@ -4,7 +4,7 @@ cmake_minimum_required(VERSION 3.25)
 project(discovery_consumer LANGUAGES CXX)
 
 set(DISCOVERY_BY find_package CACHE STRING "find_package, add_subdirectory or FetchContent")
-set(DISCOVERY_SOURCE "" CACHE PATH "The repository; for the latter two")
+set(DISCOVERY_SOURCE "" CACHE STRING "The folder for add_subdirectory, or the git URL for FetchContent")
 
 if(DISCOVERY_BY STREQUAL "find_package")
   find_package(discovery 0.1 REQUIRED)
@@ -12,8 +12,7 @@ elseif(DISCOVERY_BY STREQUAL "add_subdirectory")
   add_subdirectory("${DISCOVERY_SOURCE}" discovery)
 else()
   include(FetchContent)
-  # As from anywhere else: nothing is fetched, since FETCHCONTENT_SOURCE_DIR_DISCOVERY says where it is.
-  FetchContent_Declare(discovery GIT_REPOSITORY https://invalid.invalid/discovery.git GIT_TAG v0.1.0)
+  FetchContent_Declare(discovery GIT_REPOSITORY "${DISCOVERY_SOURCE}" GIT_TAG main)
   FetchContent_MakeAvailable(discovery)
 endif()
 

@@ -5,7 +5,7 @@
 set -euo pipefail
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 root=$(cd "$here/../.." && pwd)
-build=$root/build/package
+build=$root/build/${DISCOVERY_PRESET:-quick}-package
 work=$(mktemp -d)
 daemon=''
 had_user=$(getent passwd discoveryd || true)
@@ -32,8 +32,7 @@ for name in discoveryd libdiscovery-dev; do
 done
 
 cd "$root"
-cmake --preset package --log-level=WARNING >/dev/null
-cmake --build --preset package >"$work/log" 2>&1 || { tail -n 50 "$work/log" >&2; fail "preset package does not build"; }
+"$here/build_shared.sh" "${build%-package}" >"$work/log" 2>&1 || { tail -n 50 "$work/log" >&2; fail "preset package does not build"; }
 rm -rf "$build/packages"
 (cd "$build" && cpack) >"$work/log" 2>&1 || { cat "$work/log" >&2; fail "cpack fails"; }
 version=$(sed -n 's/^CMAKE_PROJECT_VERSION:STATIC=//p' "$build/CMakeCache.txt")
@@ -53,7 +52,7 @@ done
 for name in "$runtime" discoveryd; do
   grep -q 'libc6 (>=' <<<"$(field "$name" Depends)" || fail "$name does not say what it is linked with"
   for loaded in libssl3 libnghttp2-14 libnettle8; do
-    grep -q "$loaded (>=" <<<"$(field "$name" Depends)" || fail "$name does not say that it loads $loaded"
+    grep -q "$loaded (>=" <<<"$(field "$name" Depends)" || fail "$name does not say that it needs $loaded"
   done
   [[ $(field "$name" Depends) != *'<<'* ]] || fail "$name is bound to one version of a library, as by names that are private to it"
 done
@@ -61,7 +60,7 @@ done
 
 # What the agent is linked with: anything else here is memory of each agent.
 dpkg-deb --fsys-tarfile "$(package discoveryd)" | tar -xO ./usr/bin/discoveryd >"$work/discoveryd"
-foreign=$(readelf -d "$work/discoveryd" | sed -n 's/.*NEEDED.*\[\(.*\)\]/\1/p' | grep -vE '^(libc|libm|libz|ld-linux-x86-64)[.]so' || true)
+foreign=$(readelf -d "$work/discoveryd" | sed -n 's/.*NEEDED.*\[\(.*\)\]/\1/p' | grep -vE '^(libc|libm|libz|libnettle|libnghttp2|ld-linux-x86-64)[.]so' || true)
 [ -z "$foreign" ] || fail "discoveryd is linked with $foreign"
 
 # --- installed ---------------------------------------------------------------------------------------------------------

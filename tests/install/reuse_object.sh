@@ -2,7 +2,6 @@
 # A compiler launcher for run.sh: what the library is made of is taken from a build that has compiled it, as long as that
 # was done for the same language and with the same definitions; everything else is compiled.
 #   REUSE_FROM   the build directory
-#   REUSE_FLAGS  a folder with a command of that build for each of the library's targets
 set -euo pipefail
 
 output='' source='' depfile='' previous=''
@@ -15,17 +14,16 @@ for word in "$@"; do
   previous=$word
 done
 
-object=$REUSE_FROM/CMakeFiles/${output#*CMakeFiles/}
-target=${output#*CMakeFiles/}
-target=${target%%.dir/*}
+name=lib/CMakeFiles/${output#*CMakeFiles/}
+object=$REUSE_FROM/$name
 case $source in
-  *_lib_balance_* | *_lib_base_*) exec "$@" ;; # these show that it compiles
+  */lib_balance_* | */lib_base_*) exec ccache "$@" ;; # these show that it compiles
 esac
-if [ ! -f "$REUSE_FLAGS/$target" ] || [ ! -f "$object" ]; then exec "$@"; fi
+if [ ! -f "$object" ]; then exec ccache "$@"; fi
 
 essential() { printf '%s\n' "$@" | grep -E '^(-D|-std=|-fvisibility|-fPIC)' | tr -d '\\"' | sort -u | tr '\n' ' '; }
 # shellcheck disable=SC2046 # the recorded command is words
-there=$(essential $(cat "$REUSE_FLAGS/$target"))
+there=$(essential $(ninja -C "$REUSE_FROM" -t commands -s "$name"))
 here=$(essential "$@")
 if [ "$here" != "$there" ]; then
   printf '%s would be compiled otherwise:\n  here:  %s\n  there: %s\n' "$source" "$here" "$there" >&2

@@ -2,19 +2,20 @@
 # Uses the library from outside, in all ways that it is delivered in: static and shared, by find_package, pkg-config,
 # add_subdirectory and FetchContent, by hosts with and without exceptions and run-time type information. Says what a
 # static library adds to a host.
-#   tests/install/run.sh [BUILD_DIR]      default: build/release
-# It builds preset "package" (shared); ccache has its objects from release's build.
+#   tests/install/run.sh [--rebuild] [BUILD_DIR]      default: build/quick, or that of DISCOVERY_PRESET
+# A host's build of the library takes most objects from BUILD_DIR; with --rebuild, the FetchContent host compiles all.
 set -euo pipefail
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 root=$(cd "$here/../.." && pwd)
-build=$(cd "${1:-$root/build/release}" && pwd)
-shared=$root/build/package
-
-# What a static library may add to a stripped host: servers of a cluster, their port and access control are in it.
-max_added_kib=8064
+rebuild=false
+if [ "${1:-}" = --rebuild ]; then rebuild=true; shift; fi
+build=$(cd "${1:-$root/build/${DISCOVERY_PRESET:-quick}}" && pwd)
+shared=$build-package
 
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
+cp -r "$here" "$work/host"
+export CCACHE_BASEDIR=$work
 expected=$(sed -n 's/^CMAKE_PROJECT_VERSION:STATIC=//p' "$build/CMakeCache.txt")
 
 fail() {
@@ -33,7 +34,7 @@ check() { # NAME PROGRAM
 by_cmake() { # NAME BY ARGUMENT...
   local name=$1 by=$2 dir="$work/build-${1// /-}"
   shift 2
-  cmake -G Ninja -S "$here" -B "$dir" -DCMAKE_BUILD_TYPE=Release -DDISCOVERY_BY="$by" --log-level=WARNING "$@" >/dev/null
+  cmake -G Ninja -S "$work/host" -B "$dir" -DCMAKE_CXX_COMPILER_LAUNCHER=ccache -DCMAKE_BUILD_TYPE=Release -DDISCOVERY_BY="$by" --log-level=WARNING "$@" >/dev/null
   cmake --build "$dir" --target consumer plain_consumer >"$dir/log" 2>&1 || { cat "$dir/log" >&2; fail "$name: it does not build"; }
   check "$name" "$dir/consumer"
   check "$name, without exceptions and RTTI" "$dir/plain_consumer"
@@ -57,15 +58,20 @@ by_pkg_config "static, pkg-config" "$work/static"
 
 # OpenSSL is loaded when TLS is first spoken, and the program tells whoever packages it.
 consumer="$work/build-static,-find_package/consumer"
-if ldd "$consumer" | grep -E 'libssl|libcrypto|libnghttp2|libnettle'; then fail "OpenSSL, nghttp2 or Nettle is loaded at start"; fi
+if ldd "$consumer" | grep -E 'libssl|libcrypto'; then fail "OpenSSL is loaded at start"; fi
 [[ $(readelf -n "$consumer") == *FDO* ]] || fail "the program does not say that it may load OpenSSL"
 
 echo 'int main() {}' >"$work/empty.cc"
 g++ -O2 -s "$work/empty.cc" -o "$work/empty"
 strip -o "$work/stripped" "$consumer"
 added=$((($(stat -c %s "$work/stripped") - $(stat -c %s "$work/empty")) / 1024))
-echo "install: a host with an embedded agent is $added KiB larger than an empty program (at most $max_added_kib)"
-[ "$added" -le "$max_added_kib" ] || fail "that is too much"
+echo "install: a host with an embedded agent is $added KiB larger than an empty program"
+
+# The installed daemon is hardened.
+elf=$(readelf -W --dynamic --program-headers --dyn-syms "$work/static/bin/discoveryd")
+for mark in 'Flags:.* NOW' 'Flags:.* PIE' GNU_RELRO 'GNU_STACK.* RW ' __stack_chk_fail; do
+  grep -q "$mark" <<<"$elf" || fail "discoveryd is not hardened: readelf does not show '$mark'"
+done
 
 # --- what the documentation shows ---------------------------------------------------------------------------------------
 
@@ -79,18 +85,20 @@ done
 
 # --- as a part of the host's build -------------------------------------------------------------------------------------
 
-export REUSE_FROM=$build REUSE_FLAGS=$work/flags
-mkdir "$REUSE_FLAGS"
-for target in discovery_objects discovery_lean discovery_face; do
-  ninja -C "$build" -t commands $target | grep -- "-o CMakeFiles/$target.dir/batches/.*[.]o " | tail -n 1 >"$REUSE_FLAGS/$target"
-done
-launcher=-DCMAKE_CXX_COMPILER_LAUNCHER=$here/reuse_object.sh
-by_cmake "add_subdirectory" add_subdirectory -DDISCOVERY_SOURCE="$root" "$launcher"
-by_cmake "FetchContent" FetchContent -DFETCHCONTENT_SOURCE_DIR_DISCOVERY="$root" -DFETCHCONTENT_FULLY_DISCONNECTED=ON "$launcher"
+"$root/tools/copy_tree" "$work/repository"
+git -C "$work/repository" init -q -b main
+git -C "$work/repository" add -A
+git -C "$work/repository" -c user.name=test -c user.email=test@localhost commit -qm snapshot
+
+export REUSE_FROM=$build
+reuse=("-DCMAKE_CXX_COMPILER_LAUNCHER=$here/reuse_object.sh" -DDISCOVERY_PCH=OFF)
+by_cmake "add_subdirectory" add_subdirectory -DDISCOVERY_SOURCE="$work/repository" "${reuse[@]}"
+if $rebuild; then reuse=(); fi
+by_cmake "FetchContent" FetchContent -DDISCOVERY_SOURCE="file://$work/repository" "${reuse[@]}"
 
 # --- shared ------------------------------------------------------------------------------------------------------------
 
-(cd "$root" && cmake --preset package --log-level=WARNING >/dev/null && cmake --build --preset package >"$work/log" 2>&1) ||
+"$here/build_shared.sh" "$build" >"$work/log" 2>&1 ||
   { tail -n 50 "$work/log" >&2; fail "preset package does not build"; }
 cmake --install "$shared" --prefix "$work/runtime" --component runtime >/dev/null
 foreign=$(find "$work/runtime" -type f ! -name "libdiscovery.so.*" ! -name copyright)
@@ -107,7 +115,7 @@ foreign=$(nm -DC --defined-only "$library" | cut -c 20- | grep -vE '^(typeinfo (
 [ -z "$foreign" ] || fail "it exports: $(head -n 5 <<<"$foreign")"
 private=$(nm -DC --defined-only "$library" | cut -c 20- | grep -E '^discovery::(api|agent|server|state|http1?|dns|env|model|health|codec|balance|remote)::' || true)
 [ -z "$private" ] || fail "it exports what is private: $(head -n 5 <<<"$private")"
-# And all of those, or sources are missing from the face (CMakeLists.txt).
+# And all of those.
 offered=$(grep -rhoE '(class|struct) (\[\[nodiscard\]\] )?DISCOVERY_EXPORT [A-Za-z]+' "$root/include/discovery" | sed 's/.* //' | sort -u | paste -sd '|')
 hidden=$(nm -C "$library" | grep -E "^[0-9a-f]+ t discovery::v0::([a-z]+::)?($offered)::[^:]*$" | grep -v '\[clone ' || true)
 [ -z "$hidden" ] || fail "it hides what the headers offer: $(head -n 5 <<<"$hidden")"

@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
 # Installs the daemon with what tells shells, man(1) and systemd of it, and has these use it.
-#   tests/install/texts.sh [BUILD_DIR]      default: build/release
+#   tests/install/texts.sh [BUILD_DIR]      default: build/quick, or that of DISCOVERY_PRESET
 set -euo pipefail
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
-build=$(cd "${1:-$root/build/release}" && pwd)
+build=$(cd "${1:-$root/build/${DISCOVERY_PRESET:-quick}}" && pwd)
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 

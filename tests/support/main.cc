@@ -1,7 +1,7 @@
 // main() of every test program. Besides Catch2's own report it can leave a tally, one line for each test
 // case, from which scripts/test counts; a line says when a case starts too, so that a crash can be put down
 // to its test case.
-#define CATCH_CONFIG_MAIN
+#define CATCH_CONFIG_RUNNER
 #define CATCH_CONFIG_EXTERNAL_INTERFACES
 #include <cerrno>
 #include <cstdlib>
@@ -16,26 +16,35 @@ namespace {
 // at once.
 class Tally : public Catch::TestEventListenerBase {
  public:
-  explicit Tally(const Catch::ReporterConfig& config) : Catch::TestEventListenerBase(config) {
+  using Base = Catch::TestEventListenerBase;
+  using Base::Base;
+
+  void testRunStarting(const Catch::TestRunInfo&) override {
     if (const char* folder = std::getenv("DISCOVERY_TEST_TALLY")) {
       out_.open(std::string(folder) + "/" + program_invocation_short_name + ".tally", std::ios::trunc);
     }
   }
 
-  void testCaseStarting(const Catch::TestCaseInfo& info) override { line("start", info); }
+  void testCaseStarting(const Catch::TestCaseInfo& info) override {
+    name_ = info.name;
+    line("start");
+  }
 
   void testCaseEnded(const Catch::TestCaseStats& stats) override {
-    line(stats.totals.assertions.allOk() ? "pass" : "fail", stats.testInfo);
+    line(stats.totals.assertions.allOk() ? "pass" : "fail");
   }
 
  private:
-  void line(const char* what, const Catch::TestCaseInfo& info) {
-    if (out_.is_open()) out_ << what << '\t' << info.name << std::endl;
+  void line(const char* what) {
+    if (out_.is_open()) out_ << what << '\t' << name_ << std::endl;
   }
 
   std::ofstream out_;
+  std::string name_;
 };
 
 CATCH_REGISTER_LISTENER(Tally)
 
 }  // namespace
+
+int main(int argc, char** argv) { return Catch::Session().run(argc, argv); }

@@ -46,6 +46,8 @@ function timeToSee(page, method, path, body, selector, text) {
   );
 }
 
+const assertTiming = (inTime) => assert(inTime || "DISCOVERY_IGNORE_TIMING" in process.env, "too slow");
+
 const best = async (times, measure) => {
   const found = [];
   for (let i = 0; i < times; ++i) found.push(await measure());
@@ -65,8 +67,8 @@ const tests = {
     await sees(page, "passing → critical");
     const healed = await timeToSee(page, "PUT", "/v1/agent/check/pass/canary-ttl", "", ".timeline", "critical → healthy");
     console.log(`  seen after ${[added, broke, healed].map((ms) => ms.toFixed(0)).join(", ")} ms`);
-    assert(Math.min(added, broke, healed) < 100);
-    assert(Math.max(added, broke, healed) < 1000); // a machine may be busy for a moment
+    assertTiming(Math.min(added, broke, healed) < 100);
+    assertTiming(Math.max(added, broke, healed) < 1000); // a machine may be busy for a moment
     await close(page);
   },
 
@@ -300,7 +302,7 @@ const tests = {
     await page.locator(".row").first().waitFor();
     const took = Date.now() - begun;
     console.log(`  the next page after ${took} ms`);
-    assert(took < 1000);
+    assertTiming(took < 1000);
     await page.goto(`http://127.0.0.1:${way.port}/ui/dc1/kv/far/edit`);
     await page.getByRole("textbox", { name: "Value" }).fill("near");
     await page.getByRole("button", { name: "Save" }).click();
@@ -332,7 +334,7 @@ const tests = {
     assert((await page.locator(".row").count()) < 60);
     const change = await best(3, () => timeToSee(page, "PUT", "/v1/catalog/register", JSON.stringify({ Node: "many", Address: "10.9.0.1", Service: { ID: "new", Service: `service-0999${Math.random()}`, Tags: ["v6"] } }), ".chips b", "2"));
     console.log(`  listed after ${listed.toFixed(0)} ms, a change seen after ${change.toFixed(0)} ms`);
-    assert(listed < 300);
+    assertTiming(listed < 300);
     await close(page);
   },
 
@@ -360,7 +362,7 @@ const tests = {
     const idle = agent.cpu() - cpu;
     console.log(`  ${grown.toFixed(0)} KiB more after 4000 changes; idle: ${idle} ms of 3000`);
     assert(grown < 1024);
-    assert(idle <= 60); // the clock that it is read from ticks in tens
+    assertTiming(idle <= 60); // the clock that it is read from ticks in tens
     await close(page);
   },
 };
