@@ -31,7 +31,7 @@ PATTERNS = [
 ALLOWED = {("lib/base/status.cc", "std::abort(")}
 COMMENT = re.compile(r"^\s*(?://|\*|/\*)")
 EXEMPT = ("tools/check_repo.py", "bench/side_by_side/", "tests/conformance/")
-TEXT = (".h", ".cc", ".py", ".sh", ".cmake", ".txt", "run", "setup", "test", "tidy", "format")
+TEXT = (".h", ".cc", ".py", ".sh", ".cmake", ".txt", "run", "setup", "test", "lint", "build", "format")
 
 
 def check_file(path, text):

@@ -1,0 +1,47 @@
+"""Runs each linter on the files of its language."""
+
+import argparse
+import subprocess
+import sys
+from pathlib import Path
+
+import selection
+import tidy
+
+
+def passes(command: list[str], paths: list[str]) -> bool:
+    return not paths or subprocess.run([*command, *paths]).returncode == 0
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(prog="scripts/lint", description=__doc__)
+    parser.add_argument("--cache", type=Path, required=True, help=argparse.SUPPRESS)
+    parser.add_argument("files", nargs="*", help="default: every file that is not exempt")
+    options = parser.parse_args()
+    try:
+        paths = options.files or selection.select()
+    except subprocess.CalledProcessError:
+        parser.error(f"the git history back to {selection.BASELINE[:7]} is needed; try `git fetch --unshallow`")
+
+    files: dict[str, list[str]] = {"c++": [], "python": [], "shell": []}
+    for path in paths:
+        language = selection.language(path)
+        if language is None:
+            parser.error(f"{path} does not exist, or is not C++, Python or shell")
+        files[language].append(path)
+
+    # Imported modules may be exempt, so their errors and missing annotations are not reported.
+    mypy = ["mypy", "--strict", "--follow-imports=silent", "--allow-untyped-calls", f"--cache-dir={options.cache}/mypy"]
+    results = {
+        "shellcheck": passes(["shellcheck", "--external-sources"], files["shell"]),
+        "ruff": passes(["ruff", "check", "--no-cache"], files["python"]),
+        "mypy": all([passes(mypy, [path]) for path in files["python"] if not path.startswith("tests/")]),
+        "clang-tidy": tidy.check(files["c++"], options.cache / "tidy"),
+    }
+    failed = [name for name, passed in results.items() if not passed]
+    print(f"lint: {len(paths)} files, " + (f"findings by {', '.join(failed)}" if failed else "no findings"))
+    return 1 if failed else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

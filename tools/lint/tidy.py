@@ -1,0 +1,63 @@
+"""Runs clang-tidy on one translation unit per folder, and remembers the files that passed."""
+
+import hashlib
+import os
+import re
+import subprocess
+import tempfile
+from collections import defaultdict
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+PROGRAM = "clang-tidy-14"
+FLAGS = ["-std=c++20", "-I.", "-Iinclude", "-DASIO_STANDALONE", "-DASIO_NO_DEPRECATED", '-DDISCOVERY_VERSION="0"']
+
+
+def batches(paths: list[str]) -> list[list[str]]:
+    """Groups files as the build does: by folder, except for sources that are programs of their own."""
+    groups: dict[str, list[str]] = defaultdict(list)
+    for path in paths:
+        shares_unit = path.startswith(("lib/", "daemon/")) or path.endswith(("_test.cc", ".h"))
+        groups[os.path.dirname(path) if shares_unit else path].append(path)
+    return list(groups.values())
+
+
+def findings(paths: list[str]) -> str:
+    """Returns clang-tidy's report on these files; empty if they pass."""
+    headers = [path for path in paths if path.endswith(".h")]
+    # Sources are concatenated rather than included, because some checks look only at the main file.
+    lines = [
+        (f"{path}:{number}", line)
+        for path in paths
+        if path not in headers
+        for number, line in enumerate(Path(path).read_text().split("\n"), 1)
+    ]
+    lines += [(f"{path}:1", f'#include "{path}"') for path in headers]
+    with tempfile.NamedTemporaryFile("w", suffix=".cc") as unit:
+        unit.write("\n".join(line for _, line in lines))
+        unit.flush()
+        header_filter = "|".join(f"{re.escape(path)}$" for path in headers)
+        options = ["--quiet", "--config-file=.clang-tidy", "--warnings-as-errors=*", f"--header-filter={header_filter}"]
+        run = subprocess.run([PROGRAM, *options, unit.name, "--", *FLAGS], capture_output=True, text=True)
+    if run.returncode == 0:
+        return ""
+    report = run.stdout or f"{PROGRAM} exited with {run.returncode}\n{run.stderr}"
+    return re.sub(re.escape(unit.name) + r":(\d+)", lambda place: lines[int(place[1]) - 1][0], report)
+
+
+def check(paths: list[str], cache: Path) -> bool:
+    """Skips each file that has passed with the same content, configuration and version of clang-tidy."""
+    cache.mkdir(parents=True, exist_ok=True)
+    settings = subprocess.check_output([PROGRAM, "--version"]) + Path(".clang-tidy").read_bytes() + Path(__file__).read_bytes()
+    stamps = {path: cache / hashlib.sha256(settings + Path(path).read_bytes()).hexdigest() for path in paths}
+    pending = batches([path for path in paths if not stamps[path].exists()])
+    passed = True
+    with ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
+        for batch, report in zip(pending, pool.map(findings, pending), strict=True):
+            print(f"clang-tidy: {' '.join(batch)}\n{report}", end="", flush=True)
+            if report:
+                passed = False
+            else:
+                for path in batch:
+                    stamps[path].touch()
+    return passed
