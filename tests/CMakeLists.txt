@@ -27,13 +27,17 @@ if(Catch2_VERSION VERSION_LESS 2.13)
   message(FATAL_ERROR "The tests need Catch2 2.13 or 3, not ${Catch2_VERSION}")
 endif()
 
+# Only clang's -Wconversion covers signedness; tests follow GCC's rules. A target, so that it comes after discovery_flags.
+add_library(discovery_test_flags INTERFACE)
+target_compile_options(discovery_test_flags INTERFACE $<$<CXX_COMPILER_ID:Clang>:-Wno-sign-conversion>)
+
 # Full optimisation is slow on a test framework's macros. GCC's -Og compiles as fast as -O0, and the tests run faster.
 function(discovery_test_code target)
   discovery_own_code(${target})
   target_compile_options(${target} PRIVATE $<IF:$<AND:$<CXX_COMPILER_ID:GNU>,$<CONFIG:Release>>,-Og,-O0> -U_FORTIFY_SOURCE)
   set_property(TARGET ${target} PROPERTY POSITION_INDEPENDENT_CODE) # alike for all: they share a header
   target_link_libraries(${target} PRIVATE $<TARGET_NAME_IF_EXISTS:discovery_daemon> discovery_internal Catch2::Catch2
-                                          PkgConfig::HTTPLIB OpenSSL::SSL OpenSSL::Crypto)
+                                          PkgConfig::HTTPLIB OpenSSL::SSL OpenSSL::Crypto discovery_test_flags)
   if(Catch2_VERSION VERSION_GREATER_EQUAL 3)
     target_include_directories(${target} PRIVATE "${support_dir}/catch2_v3")
   endif()

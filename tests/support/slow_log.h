@@ -19,7 +19,7 @@ namespace discovery::server {
 /// lost and won, and of what was under way then nobody knows the outcome.
 class SlowLog final : public ReplicatedLog {
  public:
-  SlowLog(env::Env& env, Duration delay) : env_(env), delay_(delay), timer_(env.make_timer()) {}
+  SlowLog(env::Env& env, Duration delay) : delay_(delay), timer_(env.make_timer()) {}
 
   /// Leads no more. Of the entries under way the first `accepted` are applied yet, as the next leader has
   /// them; the others never were.
@@ -119,7 +119,6 @@ class SlowLog final : public ReplicatedLog {
                               result->number});
   }
 
-  env::Env& env_;
   const Duration delay_;
   const std::unique_ptr<env::Timer> timer_;
   Consumer* consumer_ = nullptr;
