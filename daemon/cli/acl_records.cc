@@ -159,14 +159,14 @@ Result<rapidjson::Document> ask(ApiClient& client, const std::string& path) {
 }  // namespace
 
 const AclKindText& text_of(AclKind kind) {
-  static const std::array<AclKindText, 5> kTexts{{
+  static const std::array<AclKindText, 5> texts{{
       {"token", "Token", "token", "/v1/acl/token", "/v1/acl/tokens", "AccessorID"},
       {"policy", "Policy", "policy", "/v1/acl/policy", "/v1/acl/policies", "ID"},
       {"role", "Role", "role", "/v1/acl/role", "/v1/acl/roles", "ID"},
       {"auth-method", "Auth method", "auth method", "/v1/acl/auth-method", "/v1/acl/auth-methods", "Name"},
       {"binding-rule", "Binding rule", "binding rule", "/v1/acl/binding-rule", "/v1/acl/binding-rules", "ID"},
   }};
-  return kTexts.at(static_cast<std::size_t>(kind));
+  return texts.at(static_cast<std::size_t>(kind));
 }
 
 Result<std::string> find_acl_id(ApiClient& client, AclKind kind, const std::string& beginning) {
