@@ -96,14 +96,16 @@ if(PROJECT_IS_TOP_LEVEL)
   if(DISCOVERY_CCACHE AND NOT CMAKE_CXX_COMPILER_LAUNCHER)
     # These settings let every checkout share cached objects and precompiled headers. Clang records absolute paths in a
     # precompiled header, based on $PWD; with /proc/self/cwd they are valid in any checkout.
-    set(CMAKE_CXX_COMPILER_LAUNCHER env "CCACHE_BASEDIR=${PROJECT_SOURCE_DIR}" CCACHE_NOHASHDIR=1 CCACHE_DEPEND=1
+    set(CMAKE_CXX_COMPILER_LAUNCHER env "CCACHE_BASEDIR=${PROJECT_SOURCE_DIR}" CCACHE_NOHASHDIR=1
                                     CCACHE_SLOPPINESS=pch_defines,time_macros,include_file_mtime,include_file_ctime)
     if(CMAKE_CXX_COMPILER_ID MATCHES "Clang")
-      list(APPEND CMAKE_CXX_COMPILER_LAUNCHER PWD=/proc/self/cwd)
+      list(APPEND CMAKE_CXX_COMPILER_LAUNCHER PWD=/proc/self/cwd CCACHE_NODEPEND=1) # depend mode passes absolute paths
       # CMake's defaults name its generated header in a form that ccache does not make relative. discovery_add_pch()
       # includes the parts directly instead.
-      set(CMAKE_CXX_COMPILE_OPTIONS_CREATE_PCH -Xclang -emit-pch -Xclang -fno-pch-timestamp -x c++-header)
+      set(CMAKE_CXX_COMPILE_OPTIONS_CREATE_PCH -Xclang -fno-pch-timestamp -Xclang -emit-pch -x c++-header)
       set(CMAKE_CXX_COMPILE_OPTIONS_USE_PCH -Xclang -include-pch -Xclang <PCH_FILE>)
+    else()
+      list(APPEND CMAKE_CXX_COMPILER_LAUNCHER CCACHE_DEPEND=1) # a miss needs no extra preprocessor run
     endif()
     list(APPEND CMAKE_CXX_COMPILER_LAUNCHER "${DISCOVERY_CCACHE}")
   endif()
