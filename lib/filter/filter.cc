@@ -216,12 +216,24 @@ std::string pattern_error(const re2::RE2& pattern) {
   return error.append(known->second).append(": `").append(pattern.error_arg()).append("`");
 }
 
+/// Whether a group starts with `(?<`. Only newer versions of RE2 accept that, and all servers must agree on
+/// which patterns are valid. RE2 tells syntax from literal text: no version accepts a group that starts
+/// `(?%`.
+bool has_angle_group(std::string text, const re2::RE2::Options& options) {
+  std::size_t at = text.find("(?<");
+  if (at == std::string::npos) return false;
+  for (; at != std::string::npos; at = text.find("(?<", at)) text[at + 2] = '%';
+  return re2::RE2(text, options).error_arg() == "(?%";
+}
+
 }  // namespace
 
 Result<Pattern> Pattern::compile(const std::string& text) {
   re2::RE2::Options options;
   options.set_log_errors(false);
   options.set_max_mem(kPatternMemory);
+  if (has_angle_group(text, options))
+    return invalid_argument("error parsing regexp: invalid or unsupported Perl syntax: `(?<`");
   auto pattern = std::make_shared<const re2::RE2>(text, options);
   if (!pattern->ok()) return invalid_argument(pattern_error(*pattern));
   return Pattern(std::move(pattern));

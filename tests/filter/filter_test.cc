@@ -330,6 +330,7 @@ TEST_CASE("patterns are checked") {
       {"a**", "invalid nested repetition operator: `**`"},
       {"a{2000}", "invalid repeat count: `{2000}`"},
       {"(?<x", "invalid or unsupported Perl syntax: `(?<`"},
+      {"(?<x>a)", "invalid or unsupported Perl syntax: `(?<`"},
       {"(?P<x", "invalid named capture: `(?P<x`"},
       {"[z-a]", "invalid character class range: `z-a`"},
       {"\\", "trailing backslash at end of expression: ``"},
@@ -340,6 +341,7 @@ TEST_CASE("patterns are checked") {
         compile_error<Sample>("Text matches `" + c.pattern + "`").find("error parsing regexp: " + c.error) !=
         std::string::npos);
   }
+  CHECK(Pattern::compile("\\(?<x>[(?<-a](?P<y>b)").ok());
   CHECK(compile_error<Sample>("Text matches `[`") ==
         "Failed to compile regular expression \"[\": error parsing regexp: missing closing ]: `[`");
 }
