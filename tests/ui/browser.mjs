@@ -361,7 +361,7 @@ const tests = {
     await page.waitForTimeout(3000); // what is measured is that nothing happens
     const idle = agent.cpu() - cpu;
     console.log(`  ${grown.toFixed(0)} KiB more after 4000 changes; idle: ${idle} ms of 3000`);
-    assertTiming(grown < 1024); // varies with how fast the changes arrive
+    assert(grown < 1024);
     assertTiming(idle <= 60); // the clock that it is read from ticks in tens
     await close(page);
   },
