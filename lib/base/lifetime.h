@@ -1,0 +1,53 @@
+#pragma once
+
+/// \file
+/// Protects callbacks that may run after their owner is destroyed.
+
+#include <memory>
+#include <utility>
+
+namespace discovery::base {
+
+/// A member of an object that hands out callbacks capturing `this`:
+///
+///     env_.post(lifetime_.guard([this] { flush(); }));
+///
+/// Declare it last, or call end() in the destructor, if destroying other members can run such callbacks.
+/// Threads: tokens may be copied and destroyed anywhere, but are checked on the owner's thread only.
+class Lifetime {
+ public:
+  /// Tells whether the owner still exists. A default-constructed token is expired.
+  class Token {
+   public:
+    Token() = default;
+    bool expired() const { return state_.expired(); }
+
+   private:
+    friend class Lifetime;
+    explicit Token(std::weak_ptr<const bool> state) : state_(std::move(state)) {}
+    std::weak_ptr<const bool> state_;
+  };
+
+  Lifetime() = default;
+  Lifetime(const Lifetime&) = delete;
+  Lifetime& operator=(const Lifetime&) = delete;
+
+  /// For callers that must clean up after an expired owner, or that call code which may destroy it.
+  Token token() const { return Token(state_); }
+
+  /// Wraps `callback` so that it does nothing once the lifetime has ended.
+  template <class Callback>
+  auto guard(Callback callback) const {
+    return [owner = token(), wrapped = std::move(callback)](auto&&... arguments) mutable -> void {
+      if (!owner.expired()) wrapped(std::forward<decltype(arguments)>(arguments)...);
+    };
+  }
+
+  /// Expires all tokens, including those that are handed out later.
+  void end() { state_.reset(); }
+
+ private:
+  std::shared_ptr<const bool> state_ = std::make_shared<const bool>();
+};
+
+}  // namespace discovery::base
