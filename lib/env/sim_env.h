@@ -225,6 +225,8 @@ class SimEnv final : public Env, private Clock, private LogSink {
 
   const std::string& name() const noexcept { return name_; }
   const std::string& address() const noexcept { return address_; }
+  /// Changes the IP address; the name resolves to the new one. REQUIRES: the machine is not running.
+  void set_address(std::string address) { address_ = std::move(address); }
   bool running() const noexcept { return running_; }
   /// Becomes false before anything of what the machine has missed happens.
   bool paused() const noexcept { return paused_; }
@@ -288,7 +290,7 @@ class SimEnv final : public Env, private Clock, private LogSink {
   Simulation& world_;
   const std::size_t number_;
   const std::string name_;
-  const std::string address_;
+  std::string address_;
   SeededRandom random_;
   SimFiles files_;
   Duration wall_skew_{};

@@ -1,6 +1,7 @@
 // Two datacenters of whole agents in a world that goes wrong: five servers and sixteen client agents in one,
 // a server and four in the other. Each seed has faults of its own. tools/simulate runs it for long.
 //     CLUSTER_SEED=17 [CLUSTER_SEEDS=1000] [CLUSTER_FAULTS=mask] build/release/tests/test_cluster_simulation
+// CLUSTER_LOGS=1 prints the logs of all agents, each line after its time in milliseconds.
 
 #include <cstdlib>
 #include <iostream>
@@ -49,7 +50,7 @@ bool is_linearizable(const std::vector<Operation>& history) {
 
 class Story {
  public:
-  static constexpr unsigned kFaultKinds = 10;
+  static constexpr unsigned kFaultKinds = 15;
 
   /// `kinds` has a bit for each kind that may happen.
   Story(std::uint64_t seed, std::uint64_t kinds, Consistency reads = Consistency::kConsistent)
@@ -69,31 +70,35 @@ class Story {
   std::string run() {
     (void)fleet_.wait_for(fleet_.offer(kSteady, "steady"));
     if (!fleet_.eventually([&] { return fleet_.find(0, "steady") == "c5 "; })) return "no cluster begins";
-    for (const Duration end = fleet_.world.now() + 2min; fleet_.world.now() < end;) {
+    for (const Duration end = fleet_.world.now() + 2min; fleet_.world.now() < end + maintenance_time_;) {
+      if (!broken_.empty()) return broken_;
       if (draw(40) == 0) go_wrong();
       if (draw(20) == 0) heal(draw(2) == 0 ? draw(kServers) : draw(fleet_.size()));
       work(draw(fleet_.size()));
       fleet_.world.run_for(std::chrono::milliseconds(draw(2) * draw(200)));
     }
-    fleet_.world.set_link({});
-    for (std::size_t i = 0; i < fleet_.size(); ++i) heal(i);
-    fleet_.world.run_for(40s);  // pauses end
+    if (!recover()) return broken_;
     if (!fleet_.eventually([&] { return catalog_is_true(); }, 10min))
       return "the catalog lacks or invents something: " + untrue_;
-    for (std::size_t key = 0; key < kKeys; ++key) read(kSteady, std::to_string(key));
+    for (std::size_t key = 0; key < kKeys; ++key) read(kSteady, key_name(key));
     if (!fleet_.eventually([&] { return pending_ == 0; }, 2min)) return "somebody is never answered";
     if (!fleet_.eventually([&] { return fleet_.all_alike(); })) return "the servers differ";
     for (const auto& [key, history] : histories_)
       if (!is_linearizable(history)) return "the history of key " + key + " is not linearizable";
-    const auto by_fence = [](const auto& a, const auto& b) { return a.second < b.second; };
-    if (!std::is_sorted(guarded_.begin(), guarded_.end(), by_fence))
-      return "a former holder of the lock has written";
+    check_fences();
     return broken_;
+  }
+
+  void print_logs() {
+    for (std::size_t at = 0; at < fleet_.size(); ++at)
+      for (const env::SimLogLine& line : fleet_.machine(at).log_lines())
+        std::cout << line.at / 1ms << ' ' << fleet_.machine(at).name() << ' ' << line.unit << ": "
+                  << line.message << '\n';
   }
 
   const env::Simulation& world() const { return fleet_.world; }
   std::size_t answered = 0, faults = 0;
-  std::size_t locks() const { return holders_.size(); }
+  std::size_t locks() const { return former_holders_ + holders_.size(); }
 
  private:
   static constexpr std::size_t kServers = 5, kKeys = 3;
@@ -103,6 +108,101 @@ class Story {
   std::size_t draw(std::size_t bound) { return random_() % bound; }
   bool awake(std::size_t at) { return fleet_.runs(at) && !fleet_.machine(at).paused(); }
   static Call home() { return {.datacenter = "dc1"}; }
+
+  /// A restore takes keys back in time, so each restore starts a new generation of them.
+  std::string key_name(std::size_t key) const { return std::to_string(generation_ * kKeys + key); }
+
+  void check_fences() {
+    const auto by_fence = [](const auto& a, const auto& b) { return a.second < b.second; };
+    if (!std::is_sorted(guarded_.begin(), guarded_.end(), by_fence))
+      broken_ = "a former holder of the lock has written";
+  }
+
+  /// The liveness invariant: after the faults end, all servers vote and every agent serves.
+  bool recover() {
+    fleet_.world.set_link({});
+    for (std::size_t i = 0; i < fleet_.size(); ++i) heal(i);
+    std::string defect;
+    if (fleet_.eventually([&] { return (defect = liveness_defect()).empty(); }, 10min)) return true;
+    broken_ = "the cluster does not recover: " + defect;
+    return false;
+  }
+
+  std::string liveness_defect() {
+    for (std::size_t at = 0; at < fleet_.size(); ++at) {
+      if (!fleet_.failure(at).empty()) heal(at);
+      if (!awake(at)) return fleet_.machine(at).name() + " is paused";
+    }
+    if (std::string defect = fleet_.cluster_defect(); !defect.empty()) return defect;
+    for (std::size_t at = 0; at < fleet_.size(); ++at) {
+      const std::string& name = fleet_.machine(at).name();
+      const std::string value = std::to_string(++moment_);
+      if (const auto put = fleet_.put(at, name, value); !put.ok())
+        return name + ": " + put.status().message();
+      if (const auto got = fleet_.get(at, name, Consistency::kConsistent); got != value)
+        return name + ": " + got;
+    }
+    return {};
+  }
+
+  void move(std::size_t at) {
+    crash(at);
+    ++moves_;
+    fleet_.move(at, "10.1." + std::to_string(moves_ / 250) + "." + std::to_string(moves_ % 250 + 1));
+  }
+
+  /// All servers stop; they come back at new addresses, or at each other's.
+  void move_all_servers() {
+    const bool rotate = draw(2) == 0;
+    std::string previous = fleet_.machine(kServers - 1).address();
+    for (std::size_t at = 0; at < kServers; ++at) {
+      const std::string own = fleet_.machine(at).address();
+      move(at);
+      if (rotate) fleet_.move(at, std::exchange(previous, own));
+    }
+    for (std::size_t at = 0; at < kServers; ++at) heal(at);
+  }
+
+  /// Raft tolerates no lost disk on top of other faults, so operators' actions start from a healthy cluster.
+  /// Faults resume while the servers catch up.
+  void maintain(void (Story::*action)(std::size_t), std::size_t at) {
+    const Duration began = fleet_.world.now();
+    if (recover()) (this->*action)(at);
+    maintenance_time_ += fleet_.world.now() - began;
+  }
+
+  void wipe(std::size_t at) {
+    draw(2) == 0 ? move(at) : crash(at);
+    fleet_.wipe(at);
+    fleet_.world.run_for(2s);
+    heal(at);
+  }
+
+  void restore_snapshot(std::size_t at) {
+    const auto saved = fleet_.wait_for(fleet_.agent(at).control().save_state({}, false));
+    if (!saved.ok()) return;
+    const bool written = fleet_.put(at, "after-snapshot", std::to_string(generation_)).ok();
+    for (int i = 0; i < 20; ++i) work(draw(fleet_.size()));
+    check_fences();
+    guarded_.clear();
+    former_holders_ += std::exchange(holders_, {}).size();
+    const std::string lost = std::to_string(generation_++);
+    const auto restored = fleet_.wait_for(fleet_.agent(at).control().restore_state(saved->archive, {}));
+    if (!restored.ok()) {
+      broken_ = "a restore failed: " + restored.status().message();
+    } else if (written && fleet_.get(at, "after-snapshot", Consistency::kConsistent) == lost) {
+      broken_ = "a write outlived the restore of an older snapshot";
+    }
+  }
+
+  /// Pauses the leader while queries that other servers have forwarded are blocked there.
+  void pause_leader(std::size_t via) {
+    const auto leader = awake(via) ? fleet_.leader_of(via) : std::nullopt;
+    if (!leader) return;
+    for (std::size_t key = 0; key < kKeys; ++key) read(via, key_name(key), true);
+    fleet_.world.run_for(50ms);
+    fleet_.world.pause(fleet_.machine(*leader), std::chrono::seconds(1 + draw(15)));
+  }
 
   void go_wrong() {
     const std::size_t kind = draw(kFaultKinds);
@@ -133,8 +233,18 @@ class Story {
       case 8:
         machine.set_wall_skew(std::chrono::minutes(draw(120)) - 1h);
         return machine.set_clock_drift(static_cast<double>(draw(1000)) - 500);
-      default:
+      case 9:
         return fleet_.agent(at).control().transfer_leadership({}, {}).then([](const auto&) {});
+      case 10:
+        return pause_leader(other);
+      case 11:
+        return move(at);
+      case 12:
+        return move_all_servers();
+      case 13:
+        return maintain(&Story::wipe, other);
+      default:
+        return maintain(&Story::restore_snapshot, other);
     }
   }
 
@@ -156,21 +266,22 @@ class Story {
   void await(std::size_t at, Async<T> operation, Then then) {
     ++pending_;
     ++pending_at_[at];
-    operation.then([this, at, life = lives_[at], then](const Result<T>& result) {
+    operation.then([this, at, life = lives_[at], generation = generation_, then](const Result<T>& result) {
       if (over_ || life != lives_[at]) return;
       --pending_;
       --pending_at_[at];
       answered += result.ok() ? 1 : 0;
-      then(result);
+      if (generation == generation_) then(result);
     });
   }
 
   void work(std::size_t at) {
     if (!awake(at)) return;
     const std::size_t what = draw(20);
-    const std::string name = std::to_string(draw(kKeys));
-    if (what < 7) return write(at, name);
-    if (what < 15) return read(at, name);
+    const std::size_t key = draw(kKeys);
+    const std::string name = std::to_string(key);
+    if (what < 7) return write(at, key_name(key));
+    if (what < 15) return read(at, key_name(key), what == 14);
     if (what == 15) return await(at, fleet_.offer(at, "web" + name), [](const auto&) {});
     if (what == 16)
       return await(at, fleet_.agent(at).parts().local->deregister_service("web" + name, {}),
@@ -198,8 +309,12 @@ class Story {
           });
   }
 
-  void read(std::size_t at, const std::string& key) {
+  void read(std::size_t at, const std::string& key, bool blocking = false) {
     model::Read how;
+    if (blocking) {
+      how.min_index = Index{1} << 40;  // only the timeout ends it
+      how.wait = std::chrono::milliseconds(50 + draw(10'000));
+    }
     how.consistency = reads_;
     how.call = home();
     await(at, fleet_.backend(at).query(model::GetKey{key}, how),
@@ -214,10 +329,10 @@ class Story {
   /// Takes the lock by a session that nobody renews; and one who has ever had it writes as if he still did.
   void contend(std::size_t at) {
     using model::Verb;
-    const auto with_lock = [](Verb verb, const std::string& session) {
-      return model::TxnCommand{
-          {model::KvOperation{.verb = verb, .key = "lock", .value = "", .session = session},
-           model::KvOperation{.key = "guarded", .value = session}}};
+    const auto with_lock = [key = "lock" + std::to_string(generation_)](Verb verb,
+                                                                        const std::string& session) {
+      return model::TxnCommand{{model::KvOperation{.verb = verb, .key = key, .value = "", .session = session},
+                                model::KvOperation{.key = "guarded", .value = session}}};
     };
     if (!holders_.empty()) {
       const auto holder = std::next(holders_.begin(), static_cast<std::ptrdiff_t>(draw(holders_.size())));
@@ -272,7 +387,8 @@ class Story {
   const Consistency reads_;
   bool over_ = false;
   std::int64_t moment_ = 0;
-  std::size_t pending_ = 0;
+  std::size_t pending_ = 0, generation_ = 0, moves_ = 0, former_holders_ = 0;
+  Duration maintenance_time_{};
   std::map<std::size_t, std::size_t> lives_, pending_at_;
   std::map<std::string, std::vector<Operation>> histories_;
   std::map<Index, std::string> holders_;  ///< sessions by their fences
@@ -311,6 +427,7 @@ TEST_CASE("Whatever goes wrong, a cluster keeps its promises and recovers", "[cl
     if (const std::string failure = story.run(); !failure.empty())
       FAIL_CHECK(failure << "\nCLUSTER_SEED=" << seed << " CLUSTER_FAULTS=" << shrink(seed, kinds)
                          << " build/release/tests/test_cluster_simulation");
+    if (setting("CLUSTER_LOGS", 0) != 0) story.print_logs();
     if (seed % 50 == 2) {
       Story again(seed, kinds);
       again.run();

@@ -13,6 +13,7 @@
 #include <catch2/catch.hpp>
 
 #include "lib/env/sim_env.h"
+#include "lib/gossip/serf.h"
 #include "lib/node/agent_stack.h"
 
 namespace discovery::node {
@@ -109,6 +110,34 @@ class Fleet {
   void restart(std::size_t number) {
     world.restart(hosts_[number].machine);
     start(number);
+  }
+  /// Gives a crashed agent another IP address.
+  void move(std::size_t number, const std::string& address) {
+    Host& host = hosts_[number];
+    host.machine.set_address(address);
+    host.config.bind_addr = address;
+    host.config.client_addr = {address};
+  }
+  /// Gives a crashed agent an empty data directory, and so a new node ID.
+  void wipe(std::size_t number) { hosts_[number].config.data_dir += "+"; }
+  /// Why the first servers do not all see each other as healthy voters at their current addresses; or empty.
+  std::string cluster_defect() {
+    for (std::size_t at = 0; at < servers_; ++at) {
+      const std::string where = "at " + machine(at).name() + ": ";
+      const auto cluster = wait_for(agent(at).control().cluster({}));
+      if (!cluster.ok()) return where + cluster.status().message();
+      if (cluster->servers.size() != servers_) return where + "wrong number of servers";
+      for (std::size_t peer = 0; peer < servers_; ++peer) {
+        const auto is_peer = [&](const model::ClusterServer& each) {
+          return each.id == agent(peer).facts().node_id &&
+                 each.address == machine(peer).address() + ":8300" && each.votes && each.healthy &&
+                 each.status == static_cast<int>(gossip::Member::Status::kAlive);
+        };
+        if (std::none_of(cluster->servers.begin(), cluster->servers.end(), is_peer))
+          return where + machine(peer).name() + " is not a healthy voter";
+      }
+    }
+    return {};
   }
   bool runs(std::size_t number) const { return hosts_[number].agent != nullptr; }
   void part(std::size_t a, std::size_t b) { world.block(hosts_[a].machine, hosts_[b].machine); }
