@@ -81,8 +81,9 @@ class Mux::Impl : public std::enable_shared_from_this<Impl> {
   void write(std::uint32_t id, Channel& channel, std::span<const std::string_view> pieces,
              env::Stream::WriteDone done) {
     if (!channel.broken.ok()) {
-      env_.post([done = std::move(done), why = channel.broken]() mutable { done(why); });
-      return;
+      // The channel owns the callback, so that destroying the stream cancels it.
+      channel.writing = std::move(done);
+      return post([id](Impl& self) { self.break_channel(id); });
     }
     std::string bytes;
     std::size_t size = 0;
