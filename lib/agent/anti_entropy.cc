@@ -106,10 +106,9 @@ void AntiEntropy::end_push(std::uint64_t number) {
 
 template <class T, class F>
 void AntiEntropy::await(Async<T> operation, F result) {
-  std::move(operation).then(
-      [life = std::weak_ptr(life_), result = std::move(result)](Result<T> value) mutable {
-        if (!life.expired()) result(std::move(value));
-      });
+  std::move(operation).then([life = lifetime_.token(), result = std::move(result)](Result<T> value) mutable {
+    if (!life.expired()) result(std::move(value));
+  });
 }
 
 void AntiEntropy::push(SyncUnit& unit) {

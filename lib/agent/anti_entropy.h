@@ -14,6 +14,7 @@
 #include <discovery/types.h>
 
 #include "lib/agent/local_state.h"
+#include "lib/base/lifetime.h"
 #include "lib/env/env.h"
 #include "lib/model/backend.h"
 
@@ -57,7 +58,6 @@ class AntiEntropy {
   void compare();
 
  private:
-  struct Life {};
   struct Waiter {
     std::uint64_t last_push;  ///< that is waited for
     Duration due;
@@ -97,7 +97,7 @@ class AntiEntropy {
   bool starting_pushes_ = false;
   bool comparing_ = false;
   bool failing_ = false;
-  std::shared_ptr<Life> life_ = std::make_shared<Life>();
+  base::Lifetime lifetime_;
 };
 
 }  // namespace discovery::agent

@@ -172,10 +172,13 @@ class NodeEvents::Subscriber {
 class NodeEvents::Handle final : public model::EventBus::Subscription {
  public:
   Handle(NodeEvents& bus, std::shared_ptr<Subscriber> subscriber)
-      : bus_(&bus), env_(bus.parts_.env), life_(bus.life_), subscriber_(std::move(subscriber)) {}
+      : bus_(&bus),
+        env_(bus.parts_.env),
+        bus_life_(bus.lifetime_.token()),
+        subscriber_(std::move(subscriber)) {}
   ~Handle() override {
     subscriber_->end();
-    env_.post([bus = bus_, life = life_, subscriber = std::move(subscriber_)] {
+    env_.post([bus = bus_, life = bus_life_, subscriber = std::move(subscriber_)] {
       if (!life.expired()) std::erase(bus->subscribers_, subscriber);
     });
   }
@@ -183,20 +186,20 @@ class NodeEvents::Handle final : public model::EventBus::Subscription {
  private:
   NodeEvents* const bus_;
   env::Env& env_;
-  const std::weak_ptr<Life> life_;
+  const base::Lifetime::Token bus_life_;
   std::shared_ptr<Subscriber> subscriber_;
 };
 
 NodeEvents::NodeEvents(Parts parts) : parts_(std::move(parts)) {}
 
 NodeEvents::~NodeEvents() {
-  life_.reset();
+  lifetime_.end();
   for (auto& [number, waiter] : std::exchange(waiters_, {})) waiter.done(stopping());
 }
 
 Async<UserEvent> NodeEvents::fire(UserEvent event, Call call) {
   return env::on_loop<UserEvent>(
-      parts_.env, life_, stopping(),
+      parts_.env, lifetime_.token(), stopping(),
       [this, event = std::move(event), call = std::move(call)](Async<UserEvent>::Callback done) mutable {
         fire_here(std::move(event), call).then(std::move(done));
       });
@@ -262,14 +265,12 @@ void NodeEvents::take_in(UserEvent event) {
   deliveries_.push_back({++taken_in_, shared});
   if (deliveries_.size() > 1) return;
   // Not now: whoever hears of it may fire the next one.
-  parts_.env.post([this, life = std::weak_ptr(life_)] {
-    if (!life.expired()) deliver();
-  });
+  parts_.env.post(lifetime_.guard([this] { deliver(); }));
 }
 
 void NodeEvents::deliver() {
   const std::vector<Delivery> deliveries = std::exchange(deliveries_, {});
-  const std::weak_ptr<Life> life = life_;
+  const auto life = lifetime_.token();
   const auto subscribers = subscribers_;
   for (const Delivery& delivery : deliveries) {
     for (const auto& subscriber : subscribers) {
@@ -289,7 +290,7 @@ void NodeEvents::deliver() {
 
 Async<UserEvents> NodeEvents::list(model::EventRead read, Call call) {
   return env::on_loop<UserEvents>(
-      parts_.env, life_, stopping(),
+      parts_.env, lifetime_.token(), stopping(),
       [this, read = std::move(read), stop = std::move(call.stop)](Async<UserEvents>::Callback done) mutable {
         UserEvents list = ring_.list(read.name);
         if (read.index == 0 || list.index != read.index) return done(std::move(list));
@@ -310,7 +311,7 @@ void NodeEvents::wait(model::EventRead read, std::stop_token stop, Async<UserEve
   waiter.timer->start(limit, [this, number] { answer(number, {}); });
   if (!stop.stop_possible()) return;
   // The stop may come on any thread, and inside this very call.
-  waiter.stop.emplace(std::move(stop), [this, number, env = &parts_.env, life = std::weak_ptr(life_)] {
+  waiter.stop.emplace(std::move(stop), [this, number, env = &parts_.env, life = lifetime_.token()] {
     env->post([this, number, life] {
       if (!life.expired()) answer(number, {Code::kCancelled, "the caller has given up"});
     });
@@ -334,7 +335,7 @@ std::unique_ptr<model::EventBus::Subscription> NodeEvents::subscribe(std::string
   if (parts_.env.on_loop()) {
     begin();
   } else {
-    parts_.env.post([begin, life = std::weak_ptr(life_)] {
+    parts_.env.post([begin, life = lifetime_.token()] {
       if (!life.expired()) begin();
     });
   }

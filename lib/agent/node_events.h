@@ -14,6 +14,7 @@
 
 #include <discovery/status.h>
 
+#include "lib/base/lifetime.h"
 #include "lib/env/env.h"
 #include "lib/gossip/user_events.h"
 #include "lib/model/event.h"
@@ -91,7 +92,6 @@ class NodeEvents final : public model::EventBus {
   void hear(const gossip::UserEventMessage& message);
 
  private:
-  struct Life {};
   class Subscriber;
   class Handle;
   using Stop = std::stop_callback<std::function<void()>>;
@@ -123,7 +123,7 @@ class NodeEvents final : public model::EventBus {
   std::vector<std::shared_ptr<Subscriber>> subscribers_;
   std::map<std::uint64_t, Waiter> waiters_;
   std::uint64_t waits_ = 0;
-  std::shared_ptr<Life> life_ = std::make_shared<Life>();
+  base::Lifetime lifetime_;
 };
 
 }  // namespace discovery::agent

@@ -6,6 +6,7 @@
 #include <set>
 #include <utility>
 
+#include "lib/base/lifetime.h"
 #include "lib/model/session.h"
 
 namespace discovery::api {
@@ -51,7 +52,6 @@ class HeldLock::Guard final : public Attached, private model::Sink {
       : session_(std::move(session)),
         key_(std::move(key)),
         kind_(std::move(kind)),
-        self_(std::make_shared<Guard*>(this)),
         session_lost_(session_->state()->lost(), [lost = lost_]() mutable { lost.request_stop(); }) {
     core().add(*this);
     model::Read read;
@@ -60,7 +60,7 @@ class HeldLock::Guard final : public Attached, private model::Sink {
   }
   Guard(const Guard&) = delete;
   Guard& operator=(const Guard&) = delete;
-  ~Guard() override { *self_ = nullptr; }
+  ~Guard() override { lifetime_.end(); }
 
   bool alive() const { return !ended_.load(std::memory_order_acquire) && session_->state()->alive(); }
   std::stop_token lost() const noexcept { return lost_.get_token(); }
@@ -92,16 +92,14 @@ class HeldLock::Guard final : public Attached, private model::Sink {
   void on_answer(const model::Answer& answer) override {
     if (!answer.meta.live || kind_.is_held(answer.value())) return;
     // Not in here: this call comes from what lose() destroys.
-    core().parts().env->post([self = self_] {
-      if (*self != nullptr) (*self)->lose();
-    });
+    core().parts().env->post(lifetime_.guard([this] { lose(); }));
   }
   void on_error(const Status&) override {}
 
   const std::shared_ptr<OpenSession> session_;
   const std::string key_;
   const Kind kind_;
-  const std::shared_ptr<Guard*> self_;
+  base::Lifetime lifetime_;
   std::unique_ptr<model::WatchHandle> handle_;
   std::atomic<bool> ended_{false};
   std::stop_source lost_;

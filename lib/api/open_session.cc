@@ -31,10 +31,7 @@ void SessionState::leave_key(const std::string& key) {
 
 SessionKeeper::SessionKeeper(std::shared_ptr<SessionState> state, Duration ttl, Duration begun,
                              std::string token)
-    : state_(std::move(state)),
-      ttl_(ttl),
-      token_(std::move(token)),
-      self_(std::make_shared<SessionKeeper*>(this)) {
+    : state_(std::move(state)), ttl_(ttl), token_(std::move(token)) {
   AgentCore& core = *state_->core();
   core.add(*this);
   if (ttl_ > Duration::zero()) {
@@ -48,16 +45,13 @@ SessionKeeper::SessionKeeper(std::shared_ptr<SessionState> state, Duration ttl, 
   handle_ = core.parts().backend->watch(model::GetSession{state_->id()}, std::move(read), *this);
 }
 
-SessionKeeper::~SessionKeeper() {
-  if (self_) *self_ = nullptr;
-}
+SessionKeeper::~SessionKeeper() { lifetime_.end(); }
 
 Duration SessionKeeper::now() const { return state_->core()->parts().env->clock().monotonic(); }
 
 void SessionKeeper::detach() {
-  if (!self_) return;
-  *self_ = nullptr;
-  self_.reset();
+  if (lifetime_.token().expired()) return;
+  lifetime_.end();
   handle_.reset();
   renewal_.reset();
   expiry_.reset();
@@ -65,7 +59,7 @@ void SessionKeeper::detach() {
 }
 
 void SessionKeeper::close_quietly() {
-  if (!self_) return;
+  if (lifetime_.token().expired()) return;
   model::SessionCommand command;
   command.verb = model::SessionVerb::kDestroy;
   command.session.id = state_->id();
@@ -93,9 +87,7 @@ void SessionKeeper::on_answer(const model::Answer& answer) {
   const auto* sessions = std::get_if<model::Sessions>(&answer.value());
   if (sessions == nullptr || !sessions->empty()) return;
   // Not in here: this call comes from what detach() destroys.
-  state_->core()->parts().env->post([self = self_] {
-    if (self && *self != nullptr) (*self)->lose();
-  });
+  state_->core()->parts().env->post(lifetime_.guard([this] { lose(); }));
 }
 
 void SessionKeeper::renew_in(Duration delay) {
@@ -108,18 +100,16 @@ void SessionKeeper::renew() {
   state_->core()
       ->parts()
       .backend->renew_session(state_->id(), {.token = token_, .timeout = ttl_ / kRenewals})
-      .then([self = self_, begun](const Result<model::SessionPtr>& renewed) {
-        if (*self == nullptr) return;
-        SessionKeeper& keeper = **self;
+      .then(lifetime_.guard([this, begun](const Result<model::SessionPtr>& renewed) {
         if (renewed.ok()) {
-          keeper.state_->set_deadline(std::max(keeper.state_->deadline(), begun + keeper.ttl_));
-          keeper.renew_in(keeper.ttl_ / kRenewals);
+          state_->set_deadline(std::max(state_->deadline(), begun + ttl_));
+          renew_in(ttl_ / kRenewals);
         } else if (renewed.status().code() == Code::kNotFound) {
-          keeper.lose();
+          lose();
         } else {
-          keeper.renew_in(keeper.ttl_ / kRetries);
+          renew_in(ttl_ / kRetries);
         }
-      });
+      }));
 }
 
 OpenSession::~OpenSession() {

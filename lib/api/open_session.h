@@ -12,6 +12,7 @@
 #include <discovery/session.h>
 
 #include "lib/api/agent_core.h"
+#include "lib/base/lifetime.h"
 
 namespace discovery::api {
 
@@ -94,7 +95,7 @@ class SessionKeeper final : public Attached, private model::Sink {
   std::unique_ptr<model::WatchHandle> handle_;
   std::unique_ptr<env::Timer> renewal_;
   std::unique_ptr<env::Timer> expiry_;
-  std::shared_ptr<SessionKeeper*> self_;  // for answers that come later
+  base::Lifetime lifetime_;
 };
 
 /// What is behind a Session. Threads: any.

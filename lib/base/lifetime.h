@@ -16,24 +16,15 @@ namespace discovery::base {
 /// Threads: tokens may be copied and destroyed anywhere, but are checked on the owner's thread only.
 class Lifetime {
  public:
-  /// Tells whether the owner still exists. A default-constructed token is expired.
-  class Token {
-   public:
-    Token() = default;
-    bool expired() const { return state_.expired(); }
-
-   private:
-    friend class Lifetime;
-    explicit Token(std::weak_ptr<const bool> state) : state_(std::move(state)) {}
-    std::weak_ptr<const bool> state_;
-  };
+  /// Its expired() tells whether the owner is gone. Locking it does not keep the owner alive.
+  using Token = std::weak_ptr<const void>;
 
   Lifetime() = default;
   Lifetime(const Lifetime&) = delete;
   Lifetime& operator=(const Lifetime&) = delete;
 
   /// For callers that must clean up after an expired owner, or that call code which may destroy it.
-  Token token() const { return Token(state_); }
+  Token token() const { return state_; }
 
   /// Wraps `callback` so that it does nothing once the lifetime has ended.
   template <class Callback>

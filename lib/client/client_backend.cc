@@ -27,7 +27,7 @@ ClientBackend::ClientBackend(env::Env& env, std::string node, rpc::Client::Optio
       tokens_(env, *this, identities_, std::move(tokens)),
       servers_(env, std::move(servers)) {}
 
-ClientBackend::~ClientBackend() { life_.reset(); }
+ClientBackend::~ClientBackend() { lifetime_.end(); }
 
 Async<model::Outcome> ClientBackend::apply(model::Command command, Call call) {
   return servers_.rpc().apply(std::move(command), std::move(call));
@@ -76,7 +76,7 @@ Async<model::Answer> ClientBackend::query(model::Query query, model::Read read) 
   if (identifies && env_.on_loop())
     return base::and_then_at_once<model::Answer>(tokens_.identify(read.call.token), &auth::as_answer);
   return env::on_loop<model::Answer>(
-      env_, life_, {Code::kCancelled, "the agent is stopping"},
+      env_, lifetime_.token(), {Code::kCancelled, "the agent is stopping"},
       [this, identifies, query = std::move(query), read = std::move(read)](auto done) mutable {
         if (identifies)
           return base::and_then_at_once<model::Answer>(tokens_.identify(read.call.token), &auth::as_answer)

@@ -9,6 +9,7 @@
 #include <string>
 
 #include "lib/auth/tokens.h"
+#include "lib/base/lifetime.h"
 #include "lib/client/server_list.h"
 #include "lib/model/backend.h"
 
@@ -59,7 +60,7 @@ class ClientBackend final : public model::Backend {
 
   env::Env& env_;
   const std::string node_;
-  std::shared_ptr<bool> life_ = std::make_shared<bool>();
+  base::Lifetime lifetime_;
   std::list<Known> known_;  ///< the latest used first
   std::map<std::string_view, std::list<Known>::iterator> by_key_;
   std::size_t known_rows_ = 0;

@@ -59,7 +59,7 @@ Datacenters::Datacenters(env::Env& env, model::Backend& here, Options options)
       }) {}
 
 void Datacenters::end() {
-  life_.reset();
+  lifetime_.end();
   others_.clear();
 }
 
@@ -82,7 +82,7 @@ Result<rpc::Client*> Datacenters::route(const std::string& datacenter) {
 
 template <class T, class Ask>
 Async<T> Datacenters::elsewhere(std::string datacenter, Ask ask) {
-  return env::on_loop<T>(env_, life_, server_stops(),
+  return env::on_loop<T>(env_, lifetime_.token(), server_stops(),
                          [this, datacenter = std::move(datacenter), ask = std::move(ask)](auto done) mutable {
                            const Result<rpc::Client*> there = route(datacenter);
                            there.ok() ? ask(**there).then(std::move(done)) : done(there.status());
@@ -111,7 +111,7 @@ std::unique_ptr<model::WatchHandle> Datacenters::watch(model::Query query, model
 
 Async<model::Answer> Datacenters::query(model::Query query, model::Read read) {
   if (std::holds_alternative<model::ListDatacenters>(query)) {
-    return env::on_loop<model::Answer>(env_, life_, server_stops(), [this](auto done) {
+    return env::on_loop<model::Answer>(env_, lifetime_.token(), server_stops(), [this](auto done) {
       done(fleeting({.epoch = 1, .known_leader = true}, options_.nearest()));
     });
   }
@@ -125,7 +125,7 @@ Async<model::Answer> Datacenters::query(model::Query query, model::Read read) {
   if (prepared == nullptr) return here_.query(std::move(query), std::move(read));
   return base::and_then<model::Answer>(
       here_.query(query, read),
-      [this, life = std::weak_ptr(life_), asked = *prepared, read](model::Answer answer) {
+      [this, life = lifetime_.token(), asked = *prepared, read](model::Answer answer) {
         return life.expired() ? server_stops() : fail_over(asked, read, std::move(answer));
       });
 }

@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "lib/base/lifetime.h"
 #include "lib/client/server_list.h"
 #include "lib/model/backend.h"
 #include "lib/rpc/sharing.h"
@@ -63,7 +64,7 @@ class Datacenters final : public model::Backend {
   env::Env& env_;
   model::Backend& here_;
   const Options options_;
-  std::shared_ptr<bool> life_ = std::make_shared<bool>();
+  base::Lifetime lifetime_;
   std::map<std::string, ServerList> others_;
   rpc::SharedWatches watches_;
 };

@@ -316,9 +316,7 @@ void Pool::settle() {
   arm();
   if (serf_->events().empty() || delivering_) return;
   delivering_ = true;
-  env_.post([this, life = std::weak_ptr(life_)] {
-    if (!life.expired()) deliver();
-  });
+  env_.post(lifetime_.guard([this] { deliver(); }));
 }
 
 void Pool::arm() {
@@ -336,7 +334,7 @@ void Pool::arm() {
 
 void Pool::deliver() {
   delivering_ = false;
-  const std::weak_ptr<bool> life = life_;
+  const auto life = lifetime_.token();
   for (const SerfEvent& event : std::exchange(serf_->events(), {})) {
     note(event);
     if (on_event_) on_event_(event);
@@ -380,7 +378,7 @@ void Pool::open_stream(Exchange exchange, UniqueFunction<void(Status)> done, boo
       std::make_unique<Conversation>(*this, number, std::move(exchange), std::move(done), only_looks);
   conversations_.emplace(number, std::move(conversation));
   env_.connect(to, options_.stream_timeout,
-               [this, number, to, life = std::weak_ptr(life_)](Result<std::unique_ptr<env::Stream>> stream) {
+               [this, number, to, life = lifetime_.token()](Result<std::unique_ptr<env::Stream>> stream) {
                  if (life.expired()) return;
                  const auto found = conversations_.find(number);
                  if (found == conversations_.end()) return;
@@ -407,7 +405,7 @@ void Pool::queue_state(std::uint64_t conversation) {
 }
 
 void Pool::take_state() {
-  env_.post([this, life = std::weak_ptr(life_)] {
+  env_.post([this, life = lifetime_.token()] {
     if (life.expired()) return;
     if (const auto found = conversations_.find(states_.front()); found != conversations_.end())
       found->second->take();
@@ -497,7 +495,7 @@ void Pool::join(const std::vector<std::string>& addresses, bool ignore_old_event
       continue;
     }
     ++joining->pending;
-    env_.resolve(host.substr(0, colon), [this, life = std::weak_ptr(life_), name, at = *wanted, host,
+    env_.resolve(host.substr(0, colon), [this, life = lifetime_.token(), name, at = *wanted, host,
                                          ignore_old_events,
                                          joining](Result<std::vector<std::string>> found) mutable {
       if (life.expired()) return;
@@ -588,9 +586,8 @@ void RetryJoin::log(Level level, const std::string& message) {
 
 void RetryJoin::attempt() {
   ++attempts_;
-  attempt_(options_.addresses, [this, life = std::weak_ptr(life_)](const Result<std::size_t>& joined) {
-    if (!life.expired()) finish(joined);
-  });
+  attempt_(options_.addresses,
+           lifetime_.guard([this](const Result<std::size_t>& joined) { finish(joined); }));
 }
 
 void RetryJoin::finish(const Result<std::size_t>& joined) {

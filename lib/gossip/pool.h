@@ -15,6 +15,7 @@
 #include <discovery/async.h>
 #include <discovery/status.h>
 
+#include "lib/base/lifetime.h"
 #include "lib/env/env.h"
 #include "lib/gossip/envelope.h"
 #include "lib/gossip/member_snapshot.h"
@@ -108,7 +109,7 @@ class Pool {
   env::Env& env_;
   PoolOptions options_;
   const OnEvent on_event_;
-  const std::shared_ptr<bool> life_ = std::make_shared<bool>();
+  base::Lifetime lifetime_;
   std::unique_ptr<Keyring> keyring_ = std::make_unique<Keyring>();
   std::optional<Envelope> envelope_;
   std::unique_ptr<Serf> serf_;
@@ -162,7 +163,7 @@ class RetryJoin {
   UniqueFunction<void(Result<std::size_t>)> done_;
   std::size_t attempts_ = 0;
   std::unique_ptr<env::Timer> timer_;
-  const std::shared_ptr<bool> life_ = std::make_shared<bool>();
+  base::Lifetime lifetime_;
 };
 
 }  // namespace discovery::gossip

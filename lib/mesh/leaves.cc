@@ -163,7 +163,7 @@ void Leaves::end(std::vector<Waiter> waiters, const Result<model::LeafAnswer>& r
 void Leaves::look(Entry& entry, std::string datacenter) {
   if (std::exchange(entry.fetching, true)) return;
   backend_.query(model::GetAuthority{}, {})
-      .then([this, alive = std::weak_ptr(alive_), service = entry.service,
+      .then([this, alive = lifetime_.token(), service = entry.service,
              datacenter = std::move(datacenter)](const Result<model::Answer>& answer) mutable {
         if (alive.expired()) return;
         Entry& asked = *entries_.find(service)->second;
@@ -218,7 +218,7 @@ void Leaves::sign(const std::shared_ptr<Fetch>& fetch) {
   change->request = fetch->request;
   fetch->call.datacenter = fetch->datacenter;
   backend_.apply(model::AuthorityCommand{std::move(change)}, fetch->call)
-      .then([this, alive = std::weak_ptr(alive_), fetch](const Result<model::Outcome>& outcome) {
+      .then([this, alive = lifetime_.token(), fetch](const Result<model::Outcome>& outcome) {
         if (alive.expired()) return;
         if (!outcome.ok()) return fail(*entries_.find(fetch->leaf.service)->second, outcome.status());
         fetch->leaf.certificate = std::get<model::Names>(outcome->details->value()).at(0);

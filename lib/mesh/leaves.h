@@ -13,6 +13,7 @@
 #include <discovery/status.h>
 #include <discovery/types.h>
 
+#include "lib/base/lifetime.h"
 #include "lib/env/env.h"
 #include "lib/model/authority.h"
 #include "lib/model/backend.h"
@@ -77,7 +78,7 @@ class Leaves final : public model::LeafSource, private model::Sink {
   env::Env& env_;
   model::Backend& backend_;
   const std::string datacenter_;
-  const std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
+  base::Lifetime lifetime_;
   std::map<std::string, std::unique_ptr<Entry>, std::less<>> entries_;
   std::size_t waiting_ = 0;
   Duration next_sweep_{};

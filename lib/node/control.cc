@@ -167,12 +167,13 @@ void Control::begin_reload(Async<Unit>::Callback done) {
   };
   if (!parts_.host.load_config) return finish(done, take_over(parts_.config));
   const auto shared = std::make_shared<Async<Unit>::Callback>(std::move(done));
-  parts_.host.load_config([env = &parts_.env, alive = self_, shared, finish](Result<agent::Config> fresh) {
-    env->post([alive, shared, finish, fresh = std::move(fresh)]() mutable {
-      if (*alive == nullptr) return;
-      finish(*shared, (*alive)->take_over(std::move(fresh)));
-    });
-  });
+  parts_.host.load_config(
+      [env = &parts_.env, this, alive = lifetime_.token(), shared, finish](Result<agent::Config> fresh) {
+        env->post([this, alive, shared, finish, fresh = std::move(fresh)]() mutable {
+          if (alive.expired()) return;
+          finish(*shared, take_over(std::move(fresh)));
+        });
+      });
 }
 
 Status Control::take_over(Result<agent::Config> fresh) {
@@ -347,21 +348,21 @@ struct Backups::Copy {
 };
 
 void Backups::save() {
-  control_.save_state({}, /*stale=*/false).then([alive = self_](Result<model::SavedState> saved) {
-    if (*alive == nullptr) return;
-    Backups& self = **alive;
-    if (saved.ok() && saved->index != self.saved_) {
-      const auto seconds =
-          std::chrono::duration_cast<std::chrono::seconds>(self.env_.clock().wall().time_since_epoch());
-      std::string path = self.directory_ + "/" + self.prefix_ + std::to_string(seconds.count()) + kSuffix;
-      return self.write(std::make_shared<Copy>(Copy{*std::move(saved), std::move(path)}));
-    }
-    if (!saved.ok()) {
-      self.env_.log().write(Level::kError, "agent",
-                            "no snapshot could be made: " + std::string(saved.status().message()));
-    }
-    self.wait();
-  });
+  control_.save_state({}, /*stale=*/false)
+      .then([this, alive = lifetime_.token()](Result<model::SavedState> saved) {
+        if (alive.expired()) return;
+        if (saved.ok() && saved->index != saved_) {
+          const auto seconds =
+              std::chrono::duration_cast<std::chrono::seconds>(env_.clock().wall().time_since_epoch());
+          std::string path = directory_ + "/" + prefix_ + std::to_string(seconds.count()) + kSuffix;
+          return write(std::make_shared<Copy>(Copy{*std::move(saved), std::move(path)}));
+        }
+        if (!saved.ok()) {
+          env_.log().write(Level::kError, "agent",
+                           "no snapshot could be made: " + std::string(saved.status().message()));
+        }
+        wait();
+      });
 }
 
 void Backups::write(const std::shared_ptr<Copy>& copy) {
@@ -395,11 +396,11 @@ Status Backups::write_piece(Copy& copy) {
 
 void Backups::go_on(const std::shared_ptr<Copy>& copy) {
   if (copy->file) {
-    return copy->saved.more().then([alive = self_, copy](Result<std::string> piece) {
+    return copy->saved.more().then([this, alive = lifetime_.token(), copy](Result<std::string> piece) {
       copy->status = piece.status();
       copy->saved.archive = piece.ok() ? *std::move(piece) : std::string();
       if (copy->saved.archive.empty()) copy->saved.more = nullptr;
-      if (*alive != nullptr) (*alive)->write(copy);
+      if (!alive.expired()) write(copy);
     });
   }
   if (copy->status.ok()) {

@@ -12,6 +12,7 @@
 
 #include "lib/agent/config.h"
 #include "lib/auth/tokens.h"
+#include "lib/base/lifetime.h"
 #include "lib/env/env.h"
 #include "lib/env/log_tap.h"
 #include "lib/http/site.h"
@@ -90,7 +91,7 @@ class Control final : public model::AgentControl {
   };
 
   explicit Control(Parts parts) : parts_(std::move(parts)) {}
-  ~Control() override { *self_ = nullptr; }
+  ~Control() override { lifetime_.end(); }
   Control(const Control&) = delete;
   Control& operator=(const Control&) = delete;
 
@@ -120,7 +121,7 @@ class Control final : public model::AgentControl {
 
   Parts parts_;
   bool reloading_ = false;
-  std::shared_ptr<Control*> self_ = std::make_shared<Control*>(this);  ///< for what comes back later
+  base::Lifetime lifetime_;
 };
 
 // --- backups -----------------------------------------------------------------------------------------------
@@ -134,7 +135,7 @@ class Backups {
 
   /// Nothing is saved if `directory` is empty. What it is given outlives it.
   Backups(env::Env& env, model::AgentControl& control, std::string directory, const std::string& datacenter);
-  ~Backups() { *self_ = nullptr; }
+  ~Backups() { lifetime_.end(); }
   Backups(const Backups&) = delete;
   Backups& operator=(const Backups&) = delete;
 
@@ -156,7 +157,7 @@ class Backups {
   Index saved_ = 0;
   const std::unique_ptr<env::Timer> timer_;
   const std::unique_ptr<env::Workers> disk_;
-  const std::shared_ptr<Backups*> self_ = std::make_shared<Backups*>(this);  ///< for what comes back later
+  base::Lifetime lifetime_;
 };
 
 }  // namespace discovery::node

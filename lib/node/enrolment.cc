@@ -136,7 +136,7 @@ template <class T, class Next>
 Async<rpc::Admission> Admissions::then(Async<T> first, Next next) {
   return base::and_then<rpc::Admission>(
       std::move(first),
-      [life = std::weak_ptr(life_), next = std::move(next)](T value) mutable -> Async<rpc::Admission> {
+      [life = lifetime_.token(), next = std::move(next)](T value) mutable -> Async<rpc::Admission> {
         if (life.expired()) return Status(Code::kCancelled, "the server is stopping");
         return next(std::move(value));
       });
@@ -246,12 +246,11 @@ void IssuedCertificate::renew() {
         });
   }
   parts_.backend.apply(signing(made->request), {.token = token})
-      .then(
-          [this, life = std::weak_ptr(life_), key = made->private_key](const Result<model::Outcome>& issued) {
-            if (life.expired()) return;
-            issued.ok() ? take(key + std::get<model::Names>(issued->details->value()).at(0))
-                        : take(issued.status());
-          });
+      .then([this, life = lifetime_.token(), key = made->private_key](const Result<model::Outcome>& issued) {
+        if (life.expired()) return;
+        issued.ok() ? take(key + std::get<model::Names>(issued->details->value()).at(0))
+                    : take(issued.status());
+      });
 }
 
 void IssuedCertificate::take(const Result<std::string>& identity) {

@@ -9,6 +9,7 @@
 #include <string>
 
 #include "lib/agent/config.h"
+#include "lib/base/lifetime.h"
 #include "lib/node/agent_tls.h"
 #include "lib/node/pools.h"
 #include "lib/rpc/enrolment.h"
@@ -49,7 +50,7 @@ class Admissions final : private model::Sink {
 
   const Parts parts_;
   rpc::Enrolments calls_;
-  const std::shared_ptr<bool> life_ = std::make_shared<bool>();
+  base::Lifetime lifetime_;
   const std::unique_ptr<env::Timer> retry_;
   std::unique_ptr<model::WatchHandle> roots_;
 };
@@ -93,7 +94,7 @@ class IssuedCertificate final : private model::Sink {
   std::string issuer_;  ///< the ID of its key; empty: there is no certificate yet
   std::string root_;    ///< likewise, of the mesh's root when it was seen last
   Duration pause_{};    ///< after the last failure
-  const std::shared_ptr<bool> life_ = std::make_shared<bool>();
+  base::Lifetime lifetime_;
   const std::unique_ptr<env::Timer> timer_;
   std::unique_ptr<model::WatchHandle> roots_;
 };

@@ -424,7 +424,7 @@ void Pools::tell_place() {
   model::UpdateCoordinatesCommand command;
   command.updates.push_back({parts_.config.node_name, "", place});
   parts_.backend.apply(std::move(command), {})
-      .then([this, place, life = std::weak_ptr(life_)](const Result<model::Outcome>& outcome) {
+      .then([this, place, life = lifetime_.token()](const Result<model::Outcome>& outcome) {
         if (life.expired()) return;
         if (outcome.ok()) {
           told_place_ = place;

@@ -14,6 +14,7 @@
 #include <discovery/status.h>
 
 #include "lib/agent/config.h"
+#include "lib/base/lifetime.h"
 #include "lib/env/env.h"
 #include "lib/gossip/consul_pool.h"
 #include "lib/gossip/pool.h"
@@ -123,7 +124,7 @@ class Pools {
   std::map<std::pair<PoolKind, std::uint64_t>, std::pair<std::shared_ptr<KeyChange>, std::size_t>> changes_;
   std::unique_ptr<env::Timer> place_timer_, flood_timer_;
   std::optional<model::Coordinate> told_place_;
-  const std::shared_ptr<bool> life_ = std::make_shared<bool>();  ///< for what comes back later
+  base::Lifetime lifetime_;
 };
 
 }  // namespace discovery::node

@@ -118,9 +118,8 @@ Status Node::start() {
   core_ = std::make_unique<Core>(options_.core, *std::move(hard), *std::move(mark), *std::move(log),
                                  env_.random().next(), now());
   if (transport_ != nullptr) {
-    transport_->start(options_.core.id, [this, life = std::weak_ptr<bool>(life_)](Message message) {
-      if (!life.expired()) receive(std::move(message));
-    });
+    transport_->start(options_.core.id,
+                      lifetime_.guard([this](Message message) { receive(std::move(message)); }));
   }
   starting_ = settling_ = true;
   if (core_->next_wake() <= now()) core_->wake(now());
@@ -193,9 +192,7 @@ Status Node::impose_members(Log& log) {
 void Node::settle_soon() {
   if (settling_ || !broken_.ok()) return;
   settling_ = true;
-  env_.post([this, life = std::weak_ptr<bool>(life_)] {
-    if (!life.expired()) settle();
-  });
+  env_.post(lifetime_.guard([this] { settle(); }));
 }
 
 void Node::settle() {

@@ -22,6 +22,7 @@
 #include <discovery/async.h>
 #include <discovery/status.h>
 
+#include "lib/base/lifetime.h"
 #include "lib/env/env.h"
 #include "lib/raft/core.h"
 #include "lib/raft/log_store.h"
@@ -295,7 +296,7 @@ class Node {
   std::atomic<bool> ending_ = false;  ///< a snapshot that is being written is of no use any more
 
   Time armed_ = kNever;
-  const std::shared_ptr<bool> life_ = std::make_shared<bool>();  ///< for what comes later
+  base::Lifetime lifetime_;
   const std::unique_ptr<env::Timer> timer_, late_, again_;
   env::DelayedTasks later_;
   // Their work uses what is above.

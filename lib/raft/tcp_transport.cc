@@ -7,6 +7,7 @@
 #include <optional>
 #include <variant>
 
+#include "lib/base/lifetime.h"
 #include "lib/raft/snapshot_transfer.h"
 #include "lib/raft/wire.h"
 
@@ -144,7 +145,7 @@ class TcpTransport::Link {
 
   void dial() {
     dialing_ = true;
-    owner_.options_.dial(address_, [this, life = std::weak_ptr<bool>(life_)](auto stream) {
+    owner_.options_.dial(address_, [this, life = lifetime_.token()](auto stream) {
       if (life.expired()) return;
       dialing_ = false;
       if (!stream.ok()) return fail(false);
@@ -217,7 +218,7 @@ class TcpTransport::Link {
   const Lane lane_;
   const Duration timeout_;
   UniqueFunction<void()> done_;
-  const std::shared_ptr<bool> life_ = std::make_shared<bool>();
+  base::Lifetime lifetime_;
   const std::unique_ptr<env::Timer> timer_;
   bool dialing_ = false;
   Time no_call_before_{};
@@ -364,13 +365,12 @@ void TcpTransport::dial(const std::string& address, Options::Opened done) {
   if (colon == address.size() || std::from_chars(address.data() + colon + 1, end, port).ptr != end)
     return done(invalid_argument("no address of a server: " + address));
   // Names are looked up each time: where servers have others' addresses after a restart, their names stay.
-  env_.resolve(address.substr(0, colon),
-               [this, port, life = std::weak_ptr<bool>(life_),
-                done = std::move(done)](Result<std::vector<std::string>> found) mutable {
-                 if (life.expired()) return;
-                 if (!found.ok()) return done(found.status());
-                 env_.connect({found->front(), port}, options_.heartbeat_timeout, std::move(done));
-               });
+  env_.resolve(address.substr(0, colon), [this, port, life = lifetime_.token(), done = std::move(done)](
+                                             Result<std::vector<std::string>> found) mutable {
+    if (life.expired()) return;
+    if (!found.ok()) return done(found.status());
+    env_.connect({found->front(), port}, options_.heartbeat_timeout, std::move(done));
+  });
 }
 
 TcpTransport::~TcpTransport() = default;
@@ -381,9 +381,8 @@ void TcpTransport::start(std::string id, Receive receive) {
 }
 
 void TcpTransport::deliver(Message message) {
-  env_.post([this, life = std::weak_ptr<bool>(life_), message = std::move(message)]() mutable {
-    if (!life.expired()) receive_(std::move(message));
-  });
+  env_.post(
+      lifetime_.guard([this, message = std::move(message)]() mutable { receive_(std::move(message)); }));
 }
 
 void TcpTransport::break_off(const std::string& address) {

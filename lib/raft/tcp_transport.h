@@ -11,6 +11,7 @@
 #include <discovery/async.h>
 #include <discovery/status.h>
 
+#include "lib/base/lifetime.h"
 #include "lib/env/env.h"
 #include "lib/raft/node.h"
 
@@ -65,7 +66,7 @@ class TcpTransport final : public Transport {
 
   env::Env& env_;
   Options options_;
-  const std::shared_ptr<bool> life_ = std::make_shared<bool>();
+  base::Lifetime lifetime_;
   std::string id_;
   Receive receive_;
   std::uint64_t last_number_ = 0;

@@ -5,6 +5,7 @@
 #include <string>
 #include <utility>
 
+#include "lib/base/lifetime.h"
 #include "lib/health/web_request.h"
 
 namespace discovery::remote {
@@ -56,7 +57,7 @@ class Connections::Sending final : public Ticket {
 
   bool sent() const noexcept override { return sent_; }
   Duration began() const noexcept { return began_; }
-  std::weak_ptr<Sending*> weak() const { return self_; }
+  base::Lifetime::Token token() const { return lifetime_.token(); }
 
   /// Ends it from the loop, before it has begun.
   void fail_later(Status why) {
@@ -82,9 +83,7 @@ class Connections::Sending final : public Ticket {
       url_ = pool_.current_;
       reused_ = true;
       // Never inside the call that asked: what it returns may not be kept yet.
-      pool_.env_.post([weak = std::weak_ptr(self_)] {
-        if (const auto self = weak.lock()) (*self)->ask_on_kept();
-      });
+      pool_.env_.post(lifetime_.guard([this] { ask_on_kept(); }));
       return;
     }
     dial_first();
@@ -127,9 +126,9 @@ class Connections::Sending final : public Ticket {
     const Duration timeout = connect_timeout();
     if (url().host.empty()) {
       pool_.env_.connect({url().socket, 0}, timeout,
-                         [weak = std::weak_ptr(self_)](Result<std::unique_ptr<env::Stream>> stream) {
-                           if (const auto self = weak.lock()) (*self)->on_dialed(std::move(stream));
-                         });
+                         lifetime_.guard([this](Result<std::unique_ptr<env::Stream>> stream) {
+                           on_dialed(std::move(stream));
+                         }));
       return;
     }
     attempt_ = pool_.dialer_.dial(
@@ -221,7 +220,7 @@ class Connections::Sending final : public Ticket {
 
   /// Gives up its place and its connection.
   void leave() {
-    self_.reset();
+    lifetime_.end();
     attempt_.reset();
     handshake_.reset();
     connection_.reset();
@@ -247,7 +246,7 @@ class Connections::Sending final : public Ticket {
   std::unique_ptr<health::Dialer::Attempt> attempt_;
   std::unique_ptr<tls::Handshake> handshake_;
   std::unique_ptr<http1::ClientConnection> connection_;
-  std::shared_ptr<Sending*> self_ = std::make_shared<Sending*>(this);  // for what comes back later
+  base::Lifetime lifetime_;
 };
 
 Connections::Connections(env::Env& env, const Options& options, std::vector<ServerUrl> urls,
@@ -306,10 +305,10 @@ void Connections::keep(std::size_t url, std::unique_ptr<http1::ClientConnection>
 void Connections::break_off(const Status& why) {
   idle_.clear();
   // Who is told may ask anew; those are not meant.
-  std::vector<std::weak_ptr<Sending*>> ending;
-  for (Sending* sending : waiting_.active) ending.push_back(sending->weak());
-  for (const auto& weak : ending) {
-    if (const auto sending = weak.lock()) (*sending)->interrupt(why, false);
+  std::vector<std::pair<Sending*, base::Lifetime::Token>> ending;
+  for (Sending* sending : waiting_.active) ending.emplace_back(sending, sending->token());
+  for (const auto& [sending, life] : ending) {
+    if (!life.expired()) sending->interrupt(why, false);
   }
 }
 
@@ -347,11 +346,12 @@ struct Link::Calling {
   /// Ends the call from whatever thread asks for it.
   struct Cancel {
     env::Env* env;
-    std::weak_ptr<Link*> link;
+    Link* link;
+    base::Lifetime::Token life;
     std::uint64_t id;
     void operator()() const {
-      env->post([link = link, id = id] {
-        if (const auto self = link.lock()) (*self)->cancel(id);
+      env->post([call = *this] {
+        if (!call.life.expired()) call.link->cancel(call.id);
       });
     }
   };
@@ -374,7 +374,7 @@ Link::Link(env::Env& env, const Options& options, std::vector<ServerUrl> urls,
 }
 
 Link::~Link() {
-  self_.reset();
+  lifetime_.end();
   const auto calls = std::move(calls_);
   for (const auto& [id, calling] : calls) {
     const bool sent = calling->ticket && calling->ticket->sent();
@@ -386,14 +386,14 @@ Link::~Link() {
 std::unique_ptr<Link::Ticket> Link::send(Request request, const std::string& token, Done done) {
   const std::string& shown = token.empty() ? options_.token : token;
   if (!shown.empty()) request.message.headers.add("X-Consul-Token", shown);
-  return connections_.send(std::move(request), [this, alive = std::weak_ptr(self_),
-                                                done = std::move(done)](Ending ending) mutable {
-    const Status failure = ending.response.status();
-    const bool sent = ending.sent;
-    const bool interrupted = ending.interrupted;
-    done(std::move(ending));
-    if (!interrupted && alive.lock()) note(failure, sent);
-  });
+  return connections_.send(std::move(request),
+                           [this, alive = lifetime_.token(), done = std::move(done)](Ending ending) mutable {
+                             const Status failure = ending.response.status();
+                             const bool sent = ending.sent;
+                             const bool interrupted = ending.interrupted;
+                             done(std::move(ending));
+                             if (!interrupted && !alive.expired()) note(failure, sent);
+                           });
 }
 
 void Link::call(Request request, const Call& call, Done done) {
@@ -405,7 +405,8 @@ void Link::call(Request request, const Call& call, Done done) {
   Calling& calling = *calls_.emplace(id, std::make_unique<Calling>(std::move(done), changes)).first->second;
   calling.ticket =
       send(std::move(request), call.token, [this, id](Ending ending) { finish(id, std::move(ending)); });
-  if (call.stop.stop_possible()) calling.on_stop.emplace(call.stop, Calling::Cancel{&env_, self_, id});
+  if (call.stop.stop_possible())
+    calling.on_stop.emplace(call.stop, Calling::Cancel{&env_, this, lifetime_.token(), id});
 }
 
 void Link::finish(std::uint64_t id, Ending ending) {

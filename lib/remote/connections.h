@@ -17,6 +17,7 @@
 #include <discovery/status.h>
 #include <discovery/types.h>
 
+#include "lib/base/lifetime.h"
 #include "lib/env/env.h"
 #include "lib/health/dial.h"
 #include "lib/http1/client.h"
@@ -281,7 +282,7 @@ class Link {
   std::map<std::uint64_t, std::unique_ptr<Calling>> calls_;
   std::uint64_t called_ = 0;
   UniqueFunction<void()> settled_;
-  std::shared_ptr<Link*> self_ = std::make_shared<Link*>(this);  // for what comes back later
+  base::Lifetime lifetime_;
 };
 
 }  // namespace discovery::remote

@@ -338,11 +338,9 @@ void Question::on_ending(Ending ending) {
   const auto body = raw.body;
   const int status = raw.status;
   world_.decoding.decode(query_, status, body,
-                         [weak = std::weak_ptr(self_), head, raw = std::move(raw)](auto decoded) mutable {
-                           if (const auto self = weak.lock()) {
-                             (*self)->on_decoded(head, std::move(raw), std::move(decoded));
-                           }
-                         });
+                         lifetime_.guard([this, head, raw = std::move(raw)](auto decoded) mutable {
+                           on_decoded(head, std::move(raw), std::move(decoded));
+                         }));
 }
 
 /// Where an answer stands in the history that was shown so far.
@@ -439,22 +437,19 @@ void Question::trouble(const Status& why) {
 
 void Question::show_kept() {
   if (latest_ || world_.files == nullptr || std::exchange(kept_asked_for_, true)) return;
-  world_.files->load(name_, [weak = std::weak_ptr(self_)](Result<KeptAnswer> kept) {
-    const auto self = weak.lock();
-    if (!self || !kept.ok()) return;
-    const auto body = kept->body;
-    const int status = kept->status;
-    (*self)->world_.decoding.decode(
-        (*self)->query_, status, body, [weak, kept = *std::move(kept)](auto decoded) {
-          const auto still = weak.lock();
-          if (!still || (*still)->latest_ || !decoded.ok()) return;
-          Question& question = **still;
-          Meta meta{.index = kept.index, .epoch = question.epoch_, .live = false, .as_of = kept.at};
-          question.heard_at_ = kept.at;
-          question.digest_ = digest_of(*kept.body, (*decoded)->value());
-          question.show({meta, *std::move(decoded)});
-        });
-  });
+  world_.files->load(name_, lifetime_.guard([this](Result<KeptAnswer> loaded) {
+    if (!loaded.ok()) return;
+    const auto body = loaded->body;
+    const int status = loaded->status;
+    auto publish = [this, kept = *std::move(loaded)](auto decoded) {
+      if (latest_ || !decoded.ok()) return;
+      Meta meta{.index = kept.index, .epoch = epoch_, .live = false, .as_of = kept.at};
+      heard_at_ = kept.at;
+      digest_ = digest_of(*kept.body, (*decoded)->value());
+      show({meta, *std::move(decoded)});
+    };
+    world_.decoding.decode(query_, status, body, lifetime_.guard(std::move(publish)));
+  }));
 }
 
 void Question::show(model::Answer answer) {

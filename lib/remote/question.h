@@ -14,6 +14,7 @@
 #include <discovery/async.h>
 #include <discovery/types.h>
 
+#include "lib/base/lifetime.h"
 #include "lib/env/env.h"
 #include "lib/model/backend.h"
 #include "lib/remote/answers.h"
@@ -182,7 +183,7 @@ class Question final : private Link::Observer {
   std::uint32_t failures_ = 0;  // answers in a row that were none
   std::uint32_t losses_ = 0;    // questions in a row that got no answer
   std::uint32_t stalls_ = 0;    // answers in a row that came at once and told nothing new
-  std::shared_ptr<Question*> self_ = std::make_shared<Question*>(this);  // for what comes back later
+  base::Lifetime lifetime_;
 };
 
 }  // namespace discovery::remote

@@ -383,21 +383,23 @@ std::vector<std::string> check_ids(const model::ServiceSpec& spec) {
 
 /// One comparison. It is over when nothing that it has begun holds it any more.
 struct Registrations::Round {
-  explicit Round(std::weak_ptr<Registrations*> registrations) : owner(std::move(registrations)) {}
+  explicit Round(Registrations& registrations)
+      : owner(registrations), life(registrations.lifetime_.token()) {}
   ~Round() {
-    if (const auto alive = owner.lock()) (*alive)->finish(*this);
+    if (!life.expired()) owner.finish(*this);
   }
   Round(const Round&) = delete;
   Round& operator=(const Round&) = delete;
 
-  std::weak_ptr<Registrations*> owner;
+  Registrations& owner;
+  const base::Lifetime::Token life;
   bool failed = false;
 };
 
 Registrations::Registrations(Link& link) : link_(link), timer_(link.env().make_timer()) {}
 
 Registrations::~Registrations() {
-  self_.reset();
+  lifetime_.end();
   if (observing_) link_.forget(*this);
   for (auto& done : std::exchange(waiting_, {})) done();
 }
@@ -484,7 +486,7 @@ void Registrations::verify_soon(Duration delay) {
 void Registrations::verify(UniqueFunction<void()> done) {
   waiting_.push_back(std::move(done));
   if (!round_.expired()) return;
-  const auto round = std::make_shared<Round>(self_);
+  const auto round = std::make_shared<Round>(*this);
   round_ = round;
   // Whoever may register something may see it.
   const Caller caller = !services_.empty() ? services_.begin()->second.caller
@@ -493,8 +495,7 @@ void Registrations::verify(UniqueFunction<void()> done) {
   Request request;
   request.message.target = "/v1/agent/services";
   link_.call(std::move(request), {.token = caller}, [round, caller](Ending listed) {
-    const auto alive = round->owner.lock();
-    if (!alive) return;
+    if (round->life.expired()) return;
     const auto services = listed.response.ok() && listed.response->status == 200
                               ? ids_of(read_services(listed.response->body),
                                        [](const auto& item) { return item.service->id.str(); })
@@ -505,15 +506,14 @@ void Registrations::verify(UniqueFunction<void()> done) {
     }
     Request more;
     more.message.target = "/v1/agent/checks";
-    (*alive)->link_.call(
+    round->owner.link_.call(
         std::move(more), {.token = caller}, [round, services = *services](Ending listed_checks) {
-          const auto still = round->owner.lock();
-          if (!still) return;
+          if (round->life.expired()) return;
           const auto checks = listed_checks.response.ok() && listed_checks.response->status == 200
                                   ? ids_of(read_checks(listed_checks.response->body),
                                            [](const auto& item) { return item->check_id.str(); })
                                   : Result<std::set<std::string>>(Status(Code::kUnavailable, "no list"));
-          if (checks.ok()) return (*still)->compare(round, services, *checks);
+          if (checks.ok()) return round->owner.compare(round, services, *checks);
           round->failed = true;
         });
   });

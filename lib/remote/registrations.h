@@ -12,6 +12,7 @@
 #include <discovery/status.h>
 #include <discovery/types.h>
 
+#include "lib/base/lifetime.h"
 #include "lib/model/local_agent.h"
 #include "lib/remote/connections.h"
 
@@ -132,7 +133,7 @@ class Registrations final : private Link::Observer {
   std::vector<UniqueFunction<void()>> waiting_;
   std::uint32_t failures_ = 0;
   std::unique_ptr<env::Timer> timer_;
-  std::shared_ptr<Registrations*> self_ = std::make_shared<Registrations*>(this);
+  base::Lifetime lifetime_;
 };
 
 /// \name Requests that both the agent and its registrations make

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "lib/base/encoding.h"
+#include "lib/base/lifetime.h"
 #include "lib/codec/record_reader.h"
 #include "lib/env/env.h"
 #include "lib/remote/answers.h"
@@ -485,14 +486,12 @@ class RemoteEvents::Listening final : public Subscription {
   }
   Listening(const Listening&) = delete;
   Listening& operator=(const Listening&) = delete;
-  ~Listening() override { *self_ = nullptr; }
+  ~Listening() override { lifetime_.end(); }
 
  private:
   void ask(Index beyond) {
     link_.call(list_request({.name = name_, .index = beyond}), {.stop = stop_.get_token()},
-               [self = self_, beyond](const Ending& ending) {
-                 if (*self != nullptr) (*self)->on_list(read_list(ending), beyond);
-               });
+               lifetime_.guard([this, beyond](const Ending& ending) { on_list(read_list(ending), beyond); }));
   }
 
   void on_list(const Result<model::UserEvents>& list, Index beyond) {
@@ -501,15 +500,14 @@ class RemoteEvents::Listening final : public Subscription {
       return pause_->start(link_.retry_delay(failures_++), [this, beyond] { ask(beyond); });
     }
     failures_ = 0;
-    const std::shared_ptr<Listening*> self = self_;
-    if (!hand_on(list->events, self)) return;
+    if (!hand_on(list->events, lifetime_.token())) return;
     // Lists whose index stays came because their wait was over.
     ask(std::max<Index>(list->index, 1));
   }
 
   /// Tells of the events behind the last one that was seen; all, if that has fallen out of the list. At first
   /// nothing is new. False if that has ended this.
-  bool hand_on(const std::vector<model::UserEventPtr>& events, const std::shared_ptr<Listening*>& self) {
+  bool hand_on(const std::vector<model::UserEventPtr>& events, const base::Lifetime::Token& life) {
     const auto is_last = [this](const model::UserEventPtr& event) { return event->id == last_; };
     const auto known = std::find_if(events.rbegin(), events.rend(), is_last);
     const auto fresh = known == events.rend() ? events.begin() : known.base();
@@ -518,7 +516,7 @@ class RemoteEvents::Listening final : public Subscription {
     if (first) return true;
     for (auto at = fresh; at != events.end(); ++at) {
       on_event_(*at);
-      if (*self == nullptr) return false;
+      if (life.expired()) return false;
     }
     return true;
   }
@@ -531,7 +529,7 @@ class RemoteEvents::Listening final : public Subscription {
   std::string last_;  // the id of the last event that was seen
   bool listening_ = false;
   std::uint32_t failures_ = 0;
-  const std::shared_ptr<Listening*> self_ = std::make_shared<Listening*>(this);
+  base::Lifetime lifetime_;
 };
 
 std::unique_ptr<model::EventBus::Subscription> RemoteEvents::subscribe(std::string name, OnEvent on_event) {

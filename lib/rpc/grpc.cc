@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "lib/base/encoding.h"
+#include "lib/base/lifetime.h"
 #include "lib/codec/protobuf.h"
 #include "lib/http2/client.h"
 #include "lib/model/backend.h"
@@ -194,7 +195,7 @@ class GrpcService::Subscriber final : private model::Sink {
 
   void end(Grpc code, const std::string& why) {
     reply_.end({{"grpc-status", std::to_string(static_cast<int>(code))}, {"grpc-message", why}});
-    owner_.env_.post([&owner = owner_, number = number_, life = std::weak_ptr(life_)] {
+    owner_.env_.post([&owner = owner_, number = number_, life = lifetime_.token()] {
       if (!life.expired()) owner.drop(number);
     });
   }
@@ -241,7 +242,7 @@ class GrpcService::Subscriber final : private model::Sink {
   GrpcService& owner_;
   const std::uint64_t number_;
   const bool resumes_;
-  const std::shared_ptr<bool> life_ = std::make_shared<bool>();
+  base::Lifetime lifetime_;
   std::optional<model::Answer> latest_;
   std::optional<model::Answer> shown_;
   Reply reply_;

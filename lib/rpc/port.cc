@@ -85,13 +85,12 @@ void Port::hand_over(std::uint64_t number, const Result<std::size_t>& size) {
   const auto protocol = static_cast<Protocol>(waiting->first[0]);
   if (protocol == Protocol::kTls || protocol == Protocol::kEnrolment) {
     if (guard_ == nullptr || waiting->secured) return;
-    return guard_->secure(
-        std::move(waiting->stream), protocol,
-        [this, protocol, life = std::weak_ptr(life_)](std::unique_ptr<env::Stream> secured) {
-          if (life.expired()) return;
-          if (protocol == Protocol::kTls) return await_first_byte(std::move(secured), true);
-          if (takers_.contains(protocol)) takers_.at(protocol)(std::move(secured));
-        });
+    return guard_->secure(std::move(waiting->stream), protocol,
+                          [this, protocol, life = lifetime_.token()](std::unique_ptr<env::Stream> secured) {
+                            if (life.expired()) return;
+                            if (protocol == Protocol::kTls) return await_first_byte(std::move(secured), true);
+                            if (takers_.contains(protocol)) takers_.at(protocol)(std::move(secured));
+                          });
   }
   if (guard_ != nullptr && !guard_->admits(*waiting->stream, protocol, waiting->secured)) return;
   const auto taker = takers_.find(protocol);

@@ -12,6 +12,7 @@
 #include <discovery/async.h>
 #include <discovery/status.h>
 
+#include "lib/base/lifetime.h"
 #include "lib/env/env.h"
 
 namespace discovery::rpc {
@@ -82,7 +83,7 @@ class Port {
   env::Env& env_;
   const Limits limits_;
   Guard* guard_ = nullptr;
-  const std::shared_ptr<bool> life_ = std::make_shared<bool>();
+  base::Lifetime lifetime_;
   std::map<Protocol, Take> takers_;
   std::uint64_t last_number_ = 0;
   std::uint64_t refused_ = 0;

@@ -209,7 +209,7 @@ std::unique_ptr<ServerConnection::Ticket> ServerConnection::call(RequestHead hea
 /// Not at once: who dials may fail at once.
 void ServerConnection::dial() {
   dialing_ = true;
-  env_.post([this, life = std::weak_ptr<bool>(life_)] {
+  env_.post([this, life = lifetime_.token()] {
     if (life.expired()) return;
     dial_(address_, [this, life](Result<std::unique_ptr<env::Stream>> stream) {
       if (life.expired()) return;
@@ -235,7 +235,7 @@ void ServerConnection::connected(std::unique_ptr<env::Stream> stream) {
 
 /// Who is told may call again, cancel others' calls, or end all of this.
 void ServerConnection::fail_all(const Status& why) {
-  const std::weak_ptr<bool> life = life_;
+  const auto life = lifetime_.token();
   const std::uint64_t last = last_number_;
   while (!life.expired() && !calls_.empty() && calls_.front()->number <= last) calls_.front()->fail(why);
 }

@@ -16,6 +16,7 @@
 #include <discovery/status.h>
 #include <discovery/types.h>
 
+#include "lib/base/lifetime.h"
 #include "lib/env/env.h"
 #include "lib/raft/wire.h"
 #include "lib/rpc/mux.h"
@@ -142,7 +143,7 @@ class ServerConnection {
   const Dial& dial_;
   const std::string address_;
   const Limits limits_;
-  const std::shared_ptr<bool> life_ = std::make_shared<bool>();
+  base::Lifetime lifetime_;
   bool dialing_ = false;
   std::uint64_t last_number_ = 0;
   std::list<Call*> calls_;

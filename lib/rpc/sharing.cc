@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "lib/base/lifetime.h"
 #include "lib/model/prepared_query.h"
 
 namespace discovery::rpc {
@@ -82,7 +83,7 @@ class WatchedQuestion {
   std::uint64_t epoch_ = 1;
   Duration pause_{};  ///< after a failure
   const std::unique_ptr<env::Timer> timer_;
-  const std::shared_ptr<WatchedQuestion*> self_ = std::make_shared<WatchedQuestion*>(this);
+  base::Lifetime lifetime_;
 };
 
 WatchedQuestion::WatchedQuestion(env::Env& env, Ask ask, model::Query query, model::Read read)
@@ -115,9 +116,8 @@ void WatchedQuestion::ask_in(Duration delay) {
 }
 
 void WatchedQuestion::ask() {
-  ask_(query_, read_, [self = std::weak_ptr(self_)](Result<model::Answer> answer) {
-    if (const auto question = self.lock()) (*question)->on_answer(std::move(answer));
-  });
+  ask_(query_, read_,
+       lifetime_.guard([this](Result<model::Answer> answer) { on_answer(std::move(answer)); }));
 }
 
 void WatchedQuestion::on_answer(Result<model::Answer> answer) {
@@ -152,7 +152,7 @@ void WatchedQuestion::on_answer(Result<model::Answer> answer) {
 
 template <class Tell>
 void WatchedQuestion::tell(Tell tell) {
-  const std::weak_ptr<WatchedQuestion*> life = self_;
+  const auto life = lifetime_.token();
   const std::vector<WatcherPtr> watchers = watchers_;
   for (const WatcherPtr& watcher : watchers) {
     if (life.expired()) return;
@@ -227,7 +227,7 @@ void SharedWaits::wait(const model::Query& query, const model::Read& read,
   Waiter& waiter = waiters_[number];
   waiter.due = env_.clock().monotonic() + read.wait;
   waiter.done = std::move(done);
-  waiter.stop.emplace(read.call.stop, [this, number, life = std::weak_ptr(life_)] {
+  waiter.stop.emplace(read.call.stop, [this, number, life = lifetime_.token()] {
     env_.post([this, number, life] {
       if (!life.expired()) give_up(number);
     });

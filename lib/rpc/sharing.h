@@ -13,6 +13,7 @@
 #include <discovery/async.h>
 #include <discovery/types.h>
 
+#include "lib/base/lifetime.h"
 #include "lib/env/env.h"
 #include "lib/model/backend.h"
 
@@ -86,7 +87,7 @@ class SharedWaits {
   std::uint64_t last_number_ = 0;
   std::map<std::uint64_t, Waiter> waiters_;
   std::map<std::string, std::shared_ptr<Flight>> open_;  ///< that others may join
-  const std::shared_ptr<bool> life_ = std::make_shared<bool>();
+  base::Lifetime lifetime_;
 };
 
 }  // namespace discovery::rpc

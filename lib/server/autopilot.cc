@@ -65,7 +65,7 @@ void Autopilot::refresh() {
   ++round_;
   const std::string& self = log_.node().core().options().id;
   pending_ = 1;
-  const auto end_one = [this, life = std::weak_ptr<bool>(life_), round = round_] {
+  const auto end_one = [this, life = lifetime_.token(), round = round_] {
     if (life.expired() || round != round_ || pending_ == 0 || --pending_ > 0) return;
     patience_->cancel();
     end_round();
@@ -75,7 +75,7 @@ void Autopilot::refresh() {
     ++pending_;
     neighbours_.ask_standing(server.address,
                              [this, end_one, id = server.agent.id, round = round_,
-                              life = std::weak_ptr<bool>(life_)](const Result<model::LogStanding>& standing) {
+                              life = lifetime_.token()](const Result<model::LogStanding>& standing) {
                                if (life.expired()) return;
                                if (standing.ok() && round == round_) {
                                  seen_[id].log = *standing;
@@ -380,7 +380,7 @@ void Membership::change(const raft::Change& change) {
                                                             : "adding server ";
   env_.log().write(Level::kInfo, "leader", what + change.id + " " + change.address);
   changing_ = true;
-  parts_.log.node().change(change, [this, life = std::weak_ptr<bool>(life_)](const Status& changed) {
+  parts_.log.node().change(change, [this, life = lifetime_.token()](const Status& changed) {
     if (life.expired()) return;
     changing_ = false;
     if (!changed.ok()) {

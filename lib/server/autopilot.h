@@ -17,6 +17,7 @@
 #include <discovery/status.h>
 #include <discovery/types.h>
 
+#include "lib/base/lifetime.h"
 #include "lib/env/env.h"
 #include "lib/gossip/consul_pool.h"
 #include "lib/gossip/serf.h"
@@ -113,7 +114,7 @@ class Autopilot {
   std::size_t pending_ = 0;
   model::ClusterState cluster_;
   std::function<void()> refreshed_;
-  const std::shared_ptr<bool> life_ = std::make_shared<bool>();
+  base::Lifetime lifetime_;
   const std::unique_ptr<env::Timer> timer_, patience_;
 };
 
@@ -179,7 +180,7 @@ class Membership {
   std::size_t pending_ = 0;  ///< commands on their way
   bool changing_ = false;    ///< a change of the servers is
   Duration looked_at_servers_{};
-  const std::shared_ptr<bool> life_ = std::make_shared<bool>();
+  base::Lifetime lifetime_;
   const std::unique_ptr<env::Timer> all_, timer_, servers_;
 };
 

@@ -198,7 +198,7 @@ Async<model::Outcome> Leader::propose(model::Command command) {
   auto proposal = std::make_unique<Async<model::Outcome>>(propose_(std::move(command)));
   if (proposal->ready()) return std::move(*proposal);
   return Async<model::Outcome>::pending(
-      [alive = std::weak_ptr(alive_), proposal = std::move(proposal)](auto done) mutable {
+      [alive = lifetime_.token(), proposal = std::move(proposal)](auto done) mutable {
         proposal->then([alive, done = std::move(done)](Result<model::Outcome> outcome) mutable {
           if (!alive.expired()) done(std::move(outcome));
         });

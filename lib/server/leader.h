@@ -19,6 +19,7 @@
 #include <discovery/status.h>
 #include <discovery/types.h>
 
+#include "lib/base/lifetime.h"
 #include "lib/env/env.h"
 #include "lib/mesh/authority.h"
 #include "lib/model/command.h"
@@ -204,8 +205,7 @@ class Leader {
   const state::Store& state_;
   const Options options_;
   const Propose propose_;
-  const std::shared_ptr<const bool> alive_ =
-      std::make_shared<const bool>(true);  ///< proposals may end after it
+  base::Lifetime lifetime_;
   SessionTimers timers_;
   LockDelays delays_;
   std::uint64_t endings_ = 0;

@@ -19,7 +19,7 @@ LeaderRoute::LeaderRoute(env::Env& env, model::Backend& self, Dial dial)
     : env_(env), self_(self), dial_(std::move(dial)), timer_(env.make_timer()), farewell_(env.make_timer()) {}
 
 LeaderRoute::~LeaderRoute() {
-  life_.reset();
+  lifetime_.end();
   leader_ = nullptr;
   former_.clear();
   remote_.reset();

@@ -12,6 +12,7 @@
 #include <discovery/async.h>
 #include <discovery/status.h>
 
+#include "lib/base/lifetime.h"
 #include "lib/env/env.h"
 #include "lib/model/backend.h"
 
@@ -73,7 +74,7 @@ class LeaderRoute {
     if (leader_ == nullptr) return wait(std::move(question), false);
     const bool elsewhere = leader_ != &self_;
     question->ask(*leader_).then([this, elsewhere, question, reign = reign_, asked = env_.clock().monotonic(),
-                                  life = std::weak_ptr<bool>(life_)](Result<T> result) mutable {
+                                  life = lifetime_.token()](Result<T> result) mutable {
       if (result.ok() || life.expired()) return question->done(std::move(result));
       const Code code = result.status().code();
       const bool replaced = reign != reign_;
@@ -100,7 +101,7 @@ class LeaderRoute {
   env::Env& env_;
   model::Backend& self_;
   const Dial dial_;
-  std::shared_ptr<bool> life_ = std::make_shared<bool>();
+  base::Lifetime lifetime_;
   std::string address_;  ///< of the leader, if it is another server
   std::unique_ptr<model::Backend> remote_;
   std::uint64_t reign_ = 0;  ///< counts who has led
