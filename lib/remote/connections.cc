@@ -78,7 +78,8 @@ class Connections::Sending final : public Ticket {
     place_ = list_->insert(list_->end(), this);
     began_ = now();
     if (deadline_ == Duration::zero()) start_timer();
-    if (auto kept = request_.own_connection ? nullptr : pool_.take_idle()) {
+    if (request_.binds_session) return pool_.env_.post(lifetime_.guard([this] { ask_on_bound(); }));
+    if (auto kept = pool_.take_idle()) {
       connection_ = std::move(kept);
       url_ = pool_.current_;
       reused_ = true;
@@ -171,13 +172,41 @@ class Connections::Sending final : public Ticket {
     dial_first();
   }
 
-  void ask() {
+  Status encode(http1::EncodedRequest& into) {
     request_.message.host = url().authority;
     http1::ClientRequest message = request_.message;
     message.target.insert(0, url().prefix);
     Result<http1::EncodedRequest> encoded = http1::encode(message);
-    if (!encoded.ok()) return fail(encoded.status());
-    encoded_ = *std::move(encoded);
+    if (encoded.ok()) into = std::move(*encoded);
+    return encoded.status();
+  }
+
+  /// Uses a connection that already carries sessions, if one is free and not full.
+  void ask_on_bound() {
+    constexpr int kConnectionFull = 429;
+    auto& all = pool_.bound_;
+    all.remove_if([](const Bound& each) { return !each.busy && !each.connection->open(); });
+    url_ = pool_.current_;
+    const auto bound = std::find_if(all.begin(), all.end(),
+                                    [&](const Bound& each) { return !each.busy && each.url == url_; });
+    if (bound == all.end() || tried_++ >= all.size()) return dial_first();
+    if (Status status = encode(bound->request); !status.ok()) return fail(status);
+    bound->busy = sent_ = true;
+    const http1::ClientLimits limits{.timeout = std::chrono::hours(24),
+                                     .max_body_bytes = pool_.options_.limits.max_answer_bytes};
+    auto on_result = [this, bound, life = token()](Result<http1::ClientResponse> response) {
+      bound->busy = false;
+      if (life.expired()) return;
+      if (!response.ok()) return fail({response.status().code(), where() + response.status().message()});
+      if (response->status != kConnectionFull) return end({std::move(response), true});
+      pool_.bound_.splice(pool_.bound_.end(), pool_.bound_, bound);
+      pool_.env_.post(lifetime_.guard([this] { ask_on_bound(); }));
+    };
+    bound->connection->round_trip(bound->request, limits, std::move(on_result));
+  }
+
+  void ask() {
+    if (Status status = encode(encoded_); !status.ok()) return fail(status);
     sent_ = true;
     const http1::ClientLimits limits{.timeout = left(),
                                      .max_body_bytes = pool_.options_.limits.max_answer_bytes};
@@ -190,16 +219,19 @@ class Connections::Sending final : public Ticket {
     const bool heard = connection_->heard();
     std::unique_ptr<http1::ClientConnection> connection = std::move(connection_);
     if (response.ok()) {
-      if (!connection->open()) connection.reset();
-      if (connection && !request_.own_connection) pool_.keep(url_, std::exchange(connection, nullptr));
+      if (!connection->open()) {
+        connection.reset();
+      } else if (request_.binds_session && response->header("X-Discovery-Session-Bound") == "true") {
+        pool_.bound_.push_front({.url = url_, .connection = std::move(connection)});
+      } else {
+        pool_.keep(url_, std::move(connection));
+      }
       if (response->truncated) {
         return fail({Code::kResourceExhausted, where() + "the answer is longer than " +
                                                    std::to_string(pool_.options_.limits.max_answer_bytes) +
                                                    " bytes"});
       }
-      Ending answered{std::move(response), true};
-      answered.connection = std::move(connection);
-      return end(std::move(answered));
+      return end({std::move(response), true});
     }
     const Code code = response.status().code();
     // A kept connection may have been closed long ago; that says nothing of the agent.

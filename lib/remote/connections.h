@@ -35,7 +35,7 @@ struct Limits {
   std::size_t max_answer_bytes = std::size_t{64} << 20;  ///< of one answer's body
   std::size_t max_cached_answers = 256;                  ///< files below cache_dir
   std::size_t max_cached_bytes = std::size_t{4} << 20;   ///< of one of them; a longer answer is not kept
-  std::size_t max_txn_operations = 64;                   ///< as Consul's servers have it
+  std::size_t max_txn_operations = 128;                  ///< as Consul's servers have it
   Duration connect_timeout = std::chrono::seconds(5);    ///< for one address, TLS included
   Duration call_timeout = std::chrono::seconds(30);      ///< where Call::timeout is 0
   Duration wait = std::chrono::minutes(5);               ///< of the blocking query behind a watch
@@ -99,7 +99,7 @@ struct Request {
   http1::ClientRequest message{};  ///< its target begins with "/v1"; the host is filled in
   bool repeatable = true;          ///< doing it twice is as good as doing it once
   bool waits = false;              ///< a blocking query, which may be answered much later
-  bool own_connection = false;     ///< goes over a new connection, which its caller gets with the answer
+  bool binds_session = false;      ///< creates a session that the agent may end when the connection closes
   Duration timeout{};              ///< for all of it; of one that waits, from when it has a connection
 };
 
@@ -108,8 +108,6 @@ struct Ending {
   Result<http1::ClientResponse> response;
   bool sent = false;         ///< the agent may have got it
   bool interrupted = false;  ///< others wait for its connection; it may be asked again
-  /// Of a request with a connection of its own that was answered, if it is still open.
-  std::unique_ptr<http1::ClientConnection> connection{};
 };
 
 /// Keep-alive connections to one agent, or to the first of several that can be reached. A kept connection
@@ -167,6 +165,15 @@ class Connections {
     std::unique_ptr<http1::ClientConnection> connection;
   };
 
+  /// A connection that sessions are bound to. Closing it would end them all, so it outlives requests that are
+  /// cancelled or time out.
+  struct Bound {
+    std::size_t url = 0;
+    http1::EncodedRequest request{};
+    std::unique_ptr<http1::ClientConnection> connection{};
+    bool busy = false;
+  };
+
   Lane& lane(bool waits) noexcept { return waits ? waiting_ : short_; }
   void begin_next(Lane& lane);
   std::unique_ptr<http1::ClientConnection> take_idle();
@@ -184,6 +191,7 @@ class Connections {
   Lane short_;
   Lane waiting_;
   std::list<Idle> idle_;  // the latest used last
+  std::list<Bound> bound_;
   UniqueFunction<void()> idle_closed_;
   std::unique_ptr<env::Timer> turns_;
 };

@@ -555,7 +555,7 @@ void Registrations::send(const std::shared_ptr<Round>& round, Request request, c
              [round, then = std::move(then)](const Ending& ending) mutable {
                const bool done = ending.response.ok() && ending.response->status == 200;
                if (!done) round->failed = true;
-               if (round->owner.lock()) then(done);
+               if (!round->life.expired()) then(done);
              });
 }
 

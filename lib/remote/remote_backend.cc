@@ -122,7 +122,6 @@ class RemoteBackend::Impl : public std::enable_shared_from_this<Impl> {
   /// Ends everything; nothing is called afterwards.
   void end() {
     questions_.clear();
-    sessions_.clear();
     // Calls under way are told so, and may want to decode or look into the files.
     link_.reset();
     decoding_.reset();
@@ -152,17 +151,12 @@ class RemoteBackend::Impl : public std::enable_shared_from_this<Impl> {
     Result<SpelledCommand> spelled = spell(command, datacenter(call), options_.limits.max_txn_operations);
     if (!spelled.ok()) return done(spelled.status());
     const bool repeatable = spelled->repeatable || sets_key;
-    const bool own_connection = makes_session(command);
+    const bool binds_session = makes_session(command);
     link_->call(
-        {.message = std::move(spelled->message), .repeatable = repeatable, .own_connection = own_connection},
-        call, [this, command = std::move(command), done = std::move(done)](Ending ending) mutable {
-          if (const auto* session = std::get_if<model::SessionCommand>(&command))
-            sessions_.erase(session->session.id.str());  // it is made only now, or has ended
+        {.message = std::move(spelled->message), .repeatable = repeatable, .binds_session = binds_session},
+        call, [command = std::move(command), done = std::move(done)](Ending ending) mutable {
           if (!ending.response.ok()) return done(failure_of(ending.response.status(), ending.sent, true));
-          Result<model::Outcome> outcome = read_outcome(command, *ending.response);
-          if (outcome.ok() && ending.connection)
-            hold_session(outcome->id.str(), std::move(ending.connection));
-          done(std::move(outcome));
+          done(read_outcome(command, *ending.response));
         });
   }
 
@@ -349,21 +343,12 @@ class RemoteBackend::Impl : public std::enable_shared_from_this<Impl> {
     });
   }
 
-  /// A session that was made over a connection lives as long as that: with a discoveryd, the holder's death
-  /// is known at once.
-  void hold_session(const std::string& id, std::unique_ptr<http1::ClientConnection> connection) {
-    auto& held = sessions_[id];
-    held = std::move(connection);
-    held->on_close([this, id] { sessions_.erase(id); });
-  }
-
   env::Env& env_;
   const Options options_;
   std::string source_;
   std::unique_ptr<Decoding> decoding_;
   std::unique_ptr<AnswerFiles> files_;  // null: nothing is kept
   std::unique_ptr<Link> link_;
-  std::map<std::string, std::unique_ptr<http1::ClientConnection>> sessions_;  // by id
   std::map<std::string, std::unique_ptr<Question>> questions_;
 };
 

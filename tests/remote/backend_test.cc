@@ -164,7 +164,8 @@ TEST_CASE("a transaction happens as a whole or not at all") {
   CHECK(std::get<model::TxnKey>(read.rows[0]).entry->value() == "v");
   CHECK(std::get<model::NodePtr>(read.rows[1])->address == "192.0.2.9");
 
-  const model::TxnOperations many(65, set("a", 0));
+  CHECK(it.apply(model::TxnCommand{model::TxnOperations(128, set("a", 0))}).ok());
+  const model::TxnOperations many(129, set("a", 0));
   CHECK(it.apply(model::TxnCommand{many}).status().code() == Code::kResourceExhausted);
 }
 
