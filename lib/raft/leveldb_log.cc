@@ -1,7 +1,9 @@
 #include <algorithm>
+#include <cerrno>
 #include <cstddef>
 #include <cstdint>
 #include <string_view>
+#include <system_error>
 #include <utility>
 
 #include <leveldb/db.h>
@@ -9,6 +11,7 @@
 
 #include "lib/base/digest.h"
 #include "lib/env/posix.h"
+#include "lib/raft/leveldb_tail.h"
 #include "lib/raft/log_store.h"
 
 namespace discovery::raft {
@@ -135,7 +138,12 @@ class LevelDbLog final : public LogStore {
   Status cut_behind(Index index) override {
     if (index >= last_) return broken_;
     const Index from = std::max(index + 1, first_);
-    if (Status status = erase(from, last_); !status.ok()) return status;
+    // From the end, so that a crash between two batches leaves no hole.
+    while (last_ >= from) {
+      const Index batch = last_ - std::min<Index>(last_ - from, kMaxDeletions - 1);
+      if (Status status = erase(batch, last_); !status.ok()) return status;
+      last_ = batch - 1;
+    }
     last_ = index < first_ ? 0 : index;
     if (last_ == 0) first_ = 0;
     return {};
@@ -152,7 +160,9 @@ class LevelDbLog final : public LogStore {
       return {Code::kDataLoss,
               what + ". To go on with the last snapshot, and without what was written since, move " +
                   "the files there away and start again"};
-    const bool full = what.find("No space left") != std::string::npos;
+    // LevelDB passes on only strerror()'s text, which depends on the locale.
+    const auto reports = [&](int error) { return what.ends_with(std::generic_category().message(error)); };
+    const bool full = reports(ENOSPC) || reports(EDQUOT);
     return {full ? Code::kResourceExhausted : Code::kUnavailable, what};
   }
 
@@ -196,6 +206,25 @@ class LevelDbLog final : public LogStore {
   Status broken_;
 };
 
+/// Removes a torn last write, which was never acknowledged. Returns a notice, or nothing if there is none.
+std::string cut_torn_write(const std::string& directory) {
+  constexpr std::size_t kMaxLogBytes = std::size_t{1} << 30;
+  env::PosixFiles files;
+  const auto names = files.list(directory);
+  if (!names.ok()) return {};
+  std::string newest;
+  for (const std::string& name : *names) {
+    if (name.ends_with(".log") && std::pair(name.size(), name) > std::pair(newest.size(), newest))
+      newest = name;
+  }
+  const std::string path = directory + "/" + newest;
+  const Result<std::string> log = files.read(path, kMaxLogBytes);
+  const auto torn = log.ok() ? find_torn_record(*log) : std::nullopt;
+  if (!torn || !files.replace(path, log->substr(0, *torn)).ok()) return {};
+  return "removed an incomplete write of " + std::to_string(log->size() - *torn) + " bytes from the end of " +
+         path;
+}
+
 }  // namespace
 
 Result<OpenedLog> open_leveldb_log(const std::string& directory) {
@@ -210,8 +239,11 @@ Result<OpenedLog> open_leveldb_log(const std::string& directory) {
     }
   }
   auto log = std::make_unique<LevelDbLog>(directory);
-  if (Status status = log->open(); !status.ok()) return status;
-  return OpenedLog{std::move(log), {}};
+  Status status = log->open();
+  std::string notice = status.code() == Code::kDataLoss ? cut_torn_write(directory) : std::string();
+  if (!notice.empty()) status = log->open();
+  if (!status.ok()) return status;
+  return OpenedLog{std::move(log), std::move(notice)};
 }
 
 }  // namespace discovery::raft

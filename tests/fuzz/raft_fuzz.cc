@@ -7,6 +7,7 @@
 #include <string_view>
 
 #include "lib/raft/core.h"
+#include "lib/raft/leveldb_tail.h"
 #include "lib/raft/wire.h"
 
 namespace {
@@ -52,6 +53,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     stream.remove_prefix(body.size());
     Message answer = *lost_answer({"a", "b", 1, {}, AppendRequest{}});
     (void)decode_answer(body, answer);
+    require(find_torn_record(body).value_or(0) <= body.size());
     Result<ReceivedRequest> received = decode_request(kind, body);
     if (!received.ok()) continue;
     const std::string again = encode_request(received->message, received->address, received->state_bytes);

@@ -337,5 +337,28 @@ TEST_CASE("term and vote are kept, and damage and newer formats are told", "[raf
   CHECK(newer.message().find("newer version") != std::string::npos);
 }
 
+TEST_CASE("LevelDB drops a torn last write, and no other damage", "[raft][log]") {
+  InLevelDb world;
+  REQUIRE(world.open()->store->append(entries(1, 3000)).ok());  // several blocks
+  std::string path;
+  for (const auto& file : std::filesystem::directory_iterator(world.directory.path()))
+    if (file.path().extension() == ".log") path = file.path();
+  env::PosixFiles files;
+  std::string log = *files.read(path, 1U << 20) + std::string("\1\2\3\4\x64\0\1", 7) + std::string(100, '\0');
+  const auto damage = GENERATE(as<std::string>(), "none", "earlier record", "last record");
+  if (damage == "earlier record") log[100] ^= 1;
+  if (damage == "last record") log.back() = 'x';
+  REQUIRE(files.replace(path, log).ok());
+  const auto opened = world.open();
+  if (damage == "none") {
+    REQUIRE(opened.ok());
+    CHECK_THAT(opened->notice, Catch::Contains("107 bytes"));
+    CHECK(all(*opened->store) == expected(1, 3000));
+  } else {
+    CHECK(opened.status().code() == Code::kDataLoss);
+    CHECK(*files.read(path, 1U << 20) == log);
+  }
+}
+
 }  // namespace
 }  // namespace discovery::raft
