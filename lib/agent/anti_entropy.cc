@@ -74,7 +74,8 @@ AntiEntropy::~AntiEntropy() {
 void AntiEntropy::when_told(UniqueFunction<void()> done) {
   if (pushes_.empty() && queue_.empty()) return done();
   if (waiters_.empty()) patience_->start(kPatience, [this] { answer_waiters(); });
-  waiters_.push_back({begun_ + queue_.size(), env_.clock().monotonic() + kPatience, std::move(done)});
+  waiters_.push_back(
+      {begun_ + queue_.size() + held_.size(), env_.clock().monotonic() + kPatience, std::move(done)});
 }
 
 void AntiEntropy::answer_waiters() {
@@ -124,6 +125,11 @@ void AntiEntropy::start_pushes() {
   while (pushes_.size() < kMaxPushes && !queue_.empty()) {
     SyncUnit& unit = *queue_.front();
     queue_.pop_front();
+    if (waits_for_node(unit)) {
+      held_.push_back(&unit);
+      if (held_.size() == 1) push(*state_.node_changed());
+      continue;
+    }
     unit.queued = false;
     if (auto push = state_.next_push(unit)) {
       start_push(unit, std::move(*push));
@@ -155,6 +161,10 @@ void AntiEntropy::push_together(const std::vector<SyncUnit*>& units) {
   model::TxnCommand together;
   for (SyncUnit* unit : units) {
     if (unit->queued || unit->pushing) continue;  // it goes by itself
+    if (waits_for_node(*unit)) {
+      this->push(*unit);
+      continue;
+    }
     auto push = state_.next_push(*unit);
     if (!push) continue;
     auto* registration = std::get_if<model::RegisterCommand>(&push->command);
@@ -195,6 +205,10 @@ void AntiEntropy::settle(SyncUnit& unit, Push& push, const Status& status) {
     failing_ = true;
   }
   if (status.ok() || denied) {
+    if (unit.id.empty() && push.whole) node_denied_ = denied;
+    if (push.node || node_denied_ || unit.id.empty()) {
+      for (SyncUnit* held : std::exchange(held_, {})) queue_.push_back(held);
+    }
     // Also where nothing is left to tell: then it is forgotten if it is idle.
     unit.queued = true;
     queue_.push_back(&unit);
@@ -231,6 +245,7 @@ void AntiEntropy::finish_compare(const model::Answer& services, const model::Ans
   }
   note_success();
   schedule(options_.sync_interval);
+  node_denied_ = false;  // the agent may have another token by now
   for (SyncUnit* unit : state_.reconcile(*remote_services, *remote_checks, since)) push(*unit);
 }
 

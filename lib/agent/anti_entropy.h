@@ -64,6 +64,7 @@ class AntiEntropy {
     UniqueFunction<void()> done;
   };
 
+  bool waits_for_node(const SyncUnit& unit) const { return !node_denied_ && state_.needs_node_first(unit); }
   void start_pushes();
   void start_push(SyncUnit& unit, Push&& push);
   /// Counts a push in, and out.
@@ -90,6 +91,8 @@ class AntiEntropy {
   std::unique_ptr<env::Timer> timer_;
   std::optional<Duration> scheduled_;  // when the timer fires
   std::deque<SyncUnit*> queue_;
+  std::vector<SyncUnit*> held_;     ///< queued until the node is in the catalog
+  bool node_denied_ = false;        ///< the agent's token may not write the node; services try with their own
   std::set<std::uint64_t> pushes_;  ///< those under way, by their numbers
   std::uint64_t begun_ = 0;
   std::deque<Waiter> waiters_;

@@ -380,11 +380,14 @@ Result<SyncUnit*> LocalState::register_service(ServiceSpec spec, Duration now) {
   SyncUnit& unit = this->unit(spec.service.id);
   const bool renamed =
       unit.service && (unit.service->name != spec.service.name || unit.service->tags != spec.service.tags);
+  // A reload registers every configured service again; unchanged ones cause no write.
+  const bool unchanged = spec.origin == model::Origin::kConfig && unit.origin == spec.origin &&
+                         unit.service && unit.token == spec.token && unit.service->same_content(spec.service);
   unit.service = std::make_shared<const ServiceInstance>(std::move(spec.service));
   unit.token = std::move(spec.token);
   unit.origin = spec.origin;
   unit.sidecar = spec.is_sidecar;
-  mark_dirty(unit);
+  if (!unchanged) mark_dirty(unit);
 
   std::set<std::string, std::less<>> unwanted;
   if (spec.replace_existing_checks) unwanted = unit.checks;
@@ -523,6 +526,10 @@ void LocalState::add_check(SyncUnit& unit, const CheckSpec& spec, Shape shape, D
     record.service_name = unit.service->name;
     record.service_tags = unit.service->tags;
   }
+  const bool unchanged = known && spec.origin == model::Origin::kConfig && check.origin == spec.origin &&
+                         check.token == spec.token && check.record->same_content(record) &&
+                         check.record->type == record.type && check.record->interval == record.interval &&
+                         check.record->timeout == record.timeout;
   check.kind = shape == Shape::kMaintenance ? model::CheckKind::kMaintenance : spec.kind();
   check.origin = spec.origin;
   check.service_id = record.service_id;
@@ -554,7 +561,7 @@ void LocalState::add_check(SyncUnit& unit, const CheckSpec& spec, Shape shape, D
   reaping_.clear(id);
   watch_critical(id, check, now);
   check.ttl > Duration::zero() ? expiry_.set(id, later(now, check.ttl)) : expiry_.clear(id);
-  mark_dirty(unit, id, check);
+  if (!unchanged) mark_dirty(unit, id, check);
   if (check.kind == model::CheckKind::kAlias && spec.alias_node.empty()) {
     check.alias_of = spec.alias_service;
     aliases_[spec.alias_service].insert(id);

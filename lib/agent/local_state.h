@@ -212,6 +212,9 @@ class LocalState {
   /// The next thing to tell for this unit, which then counts as told; nothing if all is. One at a time for a
   /// unit.
   std::optional<Push> next_push(SyncUnit& unit);
+  /// Whether the unit's next push would also write the node, with a token other than the agent's. A service's
+  /// token usually lacks node:write.
+  bool needs_node_first(const SyncUnit& unit) const;
   /// The push is over: the catalog has it, or (not `accepted`) must be told again.
   void push_done(SyncUnit& unit, const Push& push, bool accepted);
   /// Frees the unit if nothing is left in it and no push waits or is under way.

@@ -279,6 +279,18 @@ void LocalState::gather_checks(SyncUnit& unit) {
   std::stable_partition(ids.begin(), ids.end(), goes_later);
 }
 
+bool LocalState::needs_node_first(const SyncUnit& unit) const {
+  if (node_in_sync_ || !unit.service || !unit.wants_push()) return false;
+  const bool file_token = options_.token_of_files != nullptr && !options_.token_of_files->empty();
+  const auto own_token = [&](const auto& item) {
+    return !item.token.empty() || (file_token && item.origin == model::Origin::kConfig);
+  };
+  return own_token(unit) || std::any_of(unit.checks.begin(), unit.checks.end(), [&](const std::string& id) {
+           const auto check = checks_.find(id);
+           return check != checks_.end() && own_token(check->second);
+         });
+}
+
 std::optional<Push> LocalState::next_push(SyncUnit& unit) {
   const bool whole_service = unit.dirty && unit.service;
   if (whole_service && unit.dirty_checks.size() > 1) gather_checks(unit);

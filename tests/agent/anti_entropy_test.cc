@@ -227,11 +227,11 @@ TEST_CASE("What was registered with a token is pushed with it", "[anti_entropy]"
   spec.checks[1].token = "check-token";
   f.ok(f.agent->register_service(spec, {}));
   CHECK(f.catalog.checks.size() == 2);
-  CHECK(f.catalog.tokens == std::vector<std::string>{"service-token", "check-token"});
+  CHECK(f.catalog.tokens == std::vector<std::string>{"", "service-token", "check-token"});
   f.ok(f.agent->deregister_check("service:web:2", {}));
   f.ok(f.agent->deregister_service("web", {}));
   CHECK(f.catalog.tokens ==
-        std::vector<std::string>{"service-token", "check-token", "check-token", "service-token"});
+        std::vector<std::string>{"", "service-token", "check-token", "check-token", "service-token"});
 }
 
 TEST_CASE("What is denied waits for the next comparison", "[anti_entropy]") {

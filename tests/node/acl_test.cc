@@ -200,5 +200,17 @@ TEST_CASE("Nothing is logged that a server has not said that it understands", "[
   CHECK(fleet.eventually([&] { return write(newer).ok(); }));
 }
 
+TEST_CASE("A service's own token needs no node:write on a new client agent", "[cluster][acl]") {
+  ClosedFleet fleet(true);
+  model::ServiceSpec spec;
+  spec.service.name = "web";
+  spec.token = fleet.set(0, model::AclToken{.service_identities = {{"web"}}}).secret;
+  const std::size_t client = fleet.add("c1");
+  REQUIRE(fleet.wait_for(fleet.agent(client).parts().local->register_service(spec, {})).ok());
+  model::Read read;
+  read.call.token = kManager;
+  CHECK(fleet.eventually([&] { return fleet.find(0, "web", read) == "c1 "; }, 1s));
+}
+
 }  // namespace
 }  // namespace discovery::node
