@@ -559,10 +559,18 @@ void Pool::snapshot_changed(Duration delay) {
 /// Off the loop, since disks take their time.
 void Pool::write_snapshot() {
   snapshot_armed_ = false;
-  auto write = [files = &env_.files(), path = options_.snapshot_file, text = snapshot_text()] {
-    (void)files->replace(path, text);
+  const auto status = std::make_shared<Status>();
+  auto write = [files = &env_.files(), path = options_.snapshot_file, text = snapshot_text(), status] {
+    *status = files->replace(path, text);
   };
-  const auto written = [this, changes = snapshot_changes_] { snapshot_written_ = changes; };
+  const auto written = [this, status, changes = snapshot_changes_] {
+    if (status->ok()) {
+      snapshot_written_ = changes;
+      return;
+    }
+    log(Level::kError, "serf: failed to save the member list, will retry: " + status->message());
+    snapshot_changed(kSnapshotRetry);
+  };
   if (!workers_->run(std::move(write), written).ok()) snapshot_changed();  // the last one is not done yet
 }
 

@@ -74,6 +74,7 @@ class Pool {
   static constexpr std::size_t kMaxAccepted = 64, kMaxBuffered = std::size_t{64} << 20;
   /// The snapshot is written so long after a change.
   static constexpr Duration kSnapshotDelay = std::chrono::milliseconds(500);
+  static constexpr Duration kSnapshotRetry = std::chrono::seconds(30);
 
  private:
   class Conversation;

@@ -11,6 +11,9 @@ namespace {
 constexpr char kTagMark = '\xFF';
 constexpr char kCoordinateVersion = 1;
 constexpr auto kIntentTimeout = std::chrono::minutes(5);
+/// A member that is still alive this long after a leave intent is not leaving: the intent was about an
+/// earlier run of it, and it has not heard of it.
+constexpr auto kLeavingTimeout = std::chrono::minutes(1);
 /// By it the queue knows that this member leaves.
 constexpr std::string_view kLeaveKey = "leave";
 
@@ -100,9 +103,19 @@ void Serf::take(const NodeJoined& event) {
   member.status = Member::Status::kAlive;
   if (const auto intent = intents_.find(node.name); is_new && intent != intents_.end()) {
     member.status_ltime = intent->second.ltime;
-    if (intent->second.leave) member.status = Member::Status::kLeaving;
+    if (intent->second.leave) set_leaving(member);
   }
   tell(MemberEvent::Kind::kJoin, member);
+}
+
+void Serf::set_leaving(Member& member) {
+  member.status = Member::Status::kLeaving;
+  member.gone_at = now_;
+}
+
+void Serf::cancel_leaving(Member& member) {
+  member.status = Member::Status::kAlive;
+  tell(MemberEvent::Kind::kUpdate, member);
 }
 
 void Serf::set_gone(Member& member, Member::Status status) {
@@ -223,7 +236,7 @@ bool Serf::take_intent(const JoinIntent& intent) {
   Member& member = known->second;
   if (intent.ltime <= member.status_ltime) return false;
   member.status_ltime = intent.ltime;
-  if (member.status == Member::Status::kLeaving) member.status = Member::Status::kAlive;
+  if (member.status == Member::Status::kLeaving) cancel_leaving(member);
   return true;
 }
 
@@ -239,7 +252,7 @@ bool Serf::take_intent(const LeaveIntent& intent) {
   }
   member.status_ltime = intent.ltime;
   if (member.status == Member::Status::kFailed) set_gone(member, Member::Status::kLeft);
-  if (member.status == Member::Status::kAlive) member.status = Member::Status::kLeaving;
+  if (member.status == Member::Status::kAlive) set_leaving(member);
   if (!intent.prune) return true;
   if (member.status == Member::Status::kLeaving) {
     prunes_[member.name] = now_ + options_.broadcast_timeout + options_.leave_propagate_delay;
@@ -358,6 +371,12 @@ void Serf::merge_state(const SerfState& state, bool join) {
   const std::set<std::string_view> left(state.left_members.begin(), state.left_members.end());
   for (const auto& [name, ltime] : state.status_ltimes) {
     if (left.contains(name)) {
+      // The sender may not know yet that the member is back, and the member could not refute this intent,
+      // which is not broadcast. If it has really left, SWIM or a later exchange will tell.
+      const auto known = members_.find(name);
+      if (known != members_.end() && known->second.status == Member::Status::kAlive &&
+          name != options_.swim.name)
+        continue;
       take_intent(LeaveIntent{.ltime = ltime + 1, .node = name});
     } else {
       take_intent(JoinIntent{.ltime = ltime, .node = name});
@@ -392,7 +411,12 @@ Result<std::uint64_t> Serf::fire(Time now, std::string name, std::string payload
 void Serf::reap(bool all) {
   reap_at_ = now_ + options_.reap_interval;
   std::vector<base::Text> due;
-  for (const auto& [name, member] : members_) {
+  for (auto& [name, member] : members_) {
+    if (member.status == Member::Status::kLeaving && now_ - member.gone_at > kLeavingTimeout) {
+      const Node* const node = swim_.find(name);
+      if (node != nullptr && node->state == Node::State::kAlive && name != options_.swim.name)
+        cancel_leaving(member);
+    }
     const bool failed = member.status == Member::Status::kFailed;
     if (!failed && member.status != Member::Status::kLeft) continue;
     Duration limit = failed ? options_.reconnect_timeout : options_.tombstone_timeout;

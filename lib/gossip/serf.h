@@ -222,6 +222,8 @@ class Serf {
   void take(const Acked& event);
   void take(const Refuted& event) { events_.emplace_back(event); }
   void tell(MemberEvent::Kind kind, const Member& member) { events_.emplace_back(MemberEvent{kind, member}); }
+  void set_leaving(Member& member);
+  void cancel_leaving(Member& member);
   void set_gone(Member& member, Member::Status status);
 
   bool take_intent(const JoinIntent& intent);

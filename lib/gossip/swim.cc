@@ -6,6 +6,8 @@
 #include <limits>
 #include <numeric>
 
+#include "lib/base/invariant.h"
+
 namespace discovery::gossip {
 namespace {
 
@@ -110,6 +112,7 @@ void Swim::change(Node& node, State state, std::uint32_t incarnation) {
   node.incarnation = incarnation;
   if (!node.gone()) ++present_;
   digest_ += fingerprint(node);
+  base::check_invariant(present_ <= nodes_.size(), "gossip counts each live member once");
 }
 
 /// A node that has not been heard of comes dead, and where it is probed is chance.
@@ -278,8 +281,10 @@ void Swim::take_alive(const Alive& alive) {
     if (!options_.admit({&claimed, 1}).ok()) return;
   }
   if (moved) {
+    // The same tags, which include the node ID, with a newer incarnation: the dead node itself has moved.
+    const bool same_node = is_news && !alive.meta.empty() && known->meta == alive.meta;
     const bool reclaimed = options_.dead_node_reclaim > Duration::zero() && known->state == State::kDead &&
-                           now_ - known->changed > options_.dead_node_reclaim;
+                           (same_node || now_ - known->changed > options_.dead_node_reclaim);
     if (known->state != State::kLeft && !reclaimed) {
       output_.events.emplace_back(NameConflict{*known, address});
       return;
