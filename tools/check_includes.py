@@ -23,7 +23,7 @@ ROOMS = ("public base balance env tls http1 http2 codec metrics hcl filter acl m
          "http dns node api daemon").split()
 # The front ends ask through the model's interfaces and know nothing of what answers.
 RESTRICTED = {"http": {"public", "base", "env", "http1", "codec", "metrics", "acl", "model", "http"},
-              "dns": {"public", "base", "env", "http1", "codec", "model", "dns"},
+              "dns": {"public", "base", "env", "http1", "codec", "metrics", "model", "dns"},
               # It speaks to another agent, and so has nothing to do with the state of this one. Of health it dials by name.
               "remote": {"public", "base", "env", "tls", "http1", "codec", "model", "health", "remote"}}
 # Pure code: whole rooms, and single files of others (beginnings of paths).

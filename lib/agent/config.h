@@ -68,6 +68,10 @@ struct LimitsConfig {
   std::uint64_t txn_max_operations = 128;       ///< of one transaction
   std::uint64_t snapshot_max_size = 0;  ///< bytes of an archive that is restored; see snapshot_limit()
   int rpc_max_conns_per_client = 100;   ///< to the servers' port from one IP address; 0 or less: no limit
+  double rpc_rate = -1;                 ///< calls a second from a client agent to servers; below 0: no limit
+  int rpc_max_burst = 1000;             ///< calls at once under rpc_rate
+  Duration rpc_client_timeout = std::chrono::seconds(60);    ///< of a client agent's non-blocking calls
+  Duration rpc_handshake_timeout = std::chrono::seconds(5);  ///< for a connection to name its protocol
 };
 
 struct HttpConfig {
@@ -230,6 +234,8 @@ struct Config {
   std::string data_dir;      ///< must be set except in dev_mode
   int raft_multiplier = 1;   ///< scales the timing of elections, 1 to 10
   int raft_protocol = 3;
+  Duration rpc_hold_timeout = std::chrono::seconds(7);  ///< how long a request waits for a leader
+  Duration server_rejoin_age_max{};  ///< a server that was down for longer refuses to start; 0: no limit
   AutopilotConfig autopilot{};
   std::string raft_log_store = "wal";  ///< "wal" or "boltdb": files of its own; "leveldb": a LevelDB
   std::string snapshot_dir;            ///< ours: where the state is saved every hour; empty: nowhere

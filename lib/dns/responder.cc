@@ -15,6 +15,7 @@
 
 #include "lib/dns/answers.h"
 #include "lib/dns/encoded_answer.h"
+#include "lib/metrics/sampled_timer.h"
 
 namespace discovery::dns {
 namespace {
@@ -228,6 +229,8 @@ class Responder::Impl {
   struct Waits {};
   using Progress = std::variant<Waits, Relay, std::unique_ptr<Entry>>;
 
+  Outcome answer_query(const Query& query, Bytes bytes, Transport transport, std::span<std::uint8_t> out,
+                       Bytes client);
   Lookup begin(const Key& key, const Query& query, Bytes client);
   Progress advance(Lookup& lookup, std::optional<FactResult> result);
   void learn(Lookup& lookup, FactResult result);
@@ -258,6 +261,9 @@ class Responder::Impl {
   absl::flat_hash_map<std::string, std::uint64_t> lookups_by_key_;
   absl::flat_hash_map<std::uint64_t, Relaying> relays_;
   absl::flat_hash_map<std::string, std::uint64_t> relays_by_key_;
+  metrics::SampledTimer domain_timer_{setup_.metrics, "dns.domain_query"};
+  metrics::SampledTimer ptr_timer_{setup_.metrics, "dns.ptr_query"};
+  absl::flat_hash_map<Ticket, metrics::SampledTimer::Measurement> measurements_;
   std::size_t relayed_waiting_ = 0;
   Count queries_, kept_, malformed_, overloaded_, waiting_, relayed_;
 };
@@ -283,6 +289,19 @@ Responder::Outcome Responder::Impl::respond(Bytes bytes, Transport transport, st
     return {write_error(query, unknown ? Rcode::kNotImplemented : Rcode::kFormatError, out), 0};
   }
   queries_.add();
+  const auto measurement = (query.type == Type::kPtr ? ptr_timer_ : domain_timer_).start();
+  const std::size_t relayed_before = relayed_waiting_;
+  const Outcome outcome = answer_query(query, bytes, transport, out, client);
+  if (measurement && outcome.ticket == 0) {
+    measurement->finish();
+  } else if (measurement && relayed_waiting_ == relayed_before) {
+    measurements_.emplace(outcome.ticket, *measurement);
+  }
+  return outcome;
+}
+
+Responder::Outcome Responder::Impl::answer_query(const Query& query, Bytes bytes, Transport transport,
+                                                 std::span<std::uint8_t> out, Bytes client) {
   const Options& options = setup_.zone->options();
   const Key key(query, !options.disable_compression);
   if (EncodedAnswer* answer = cache_.find(key.view())) {
@@ -477,11 +496,15 @@ void Responder::Impl::keep(std::unique_ptr<Entry> entry, const Zone* zone) {
 }
 
 void Responder::Impl::collect(std::span<std::uint8_t> out, const Deliver& deliver) {
+  const Deliver timed = [this, &deliver](Ticket ticket, Bytes answer) {
+    if (const auto measured = measurements_.extract(ticket); !measured.empty()) measured.mapped().finish();
+    deliver(ticket, answer);
+  };
   for (Mailbox::Letter& letter : mailbox_->take()) {
     if (auto lookup = lookups_.extract(letter.id); !lookup.empty()) {
-      resume(std::move(lookup.mapped()), std::move(letter.result), out, deliver);
+      resume(std::move(lookup.mapped()), std::move(letter.result), out, timed);
     } else if (auto relaying = relays_.extract(letter.id); !relaying.empty()) {
-      finish(relaying.mapped(), letter.result, out, deliver);
+      finish(relaying.mapped(), letter.result, out, timed);
     }
   }
 }

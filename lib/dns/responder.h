@@ -11,6 +11,7 @@
 #include "lib/dns/encoded_answer.h"
 #include "lib/dns/forwarder.h"
 #include "lib/dns/lookup.h"
+#include "lib/metrics/registry.h"
 #include "lib/model/backend.h"
 
 namespace discovery::dns {
@@ -20,8 +21,9 @@ struct ResponderSetup {
   std::shared_ptr<const Zone> zone;
   model::Backend* backend = nullptr;
   Clock* clock = nullptr;
-  Recursor* recursor = nullptr;  ///< asked where the zone has recursors; null: those are not asked
-  std::uint64_t seed = 0;        ///< of the order of records; each responder has its own
+  Recursor* recursor = nullptr;          ///< asked where the zone has recursors; null: those are not asked
+  std::uint64_t seed = 0;                ///< of the order of records; each responder has its own
+  metrics::Registry* metrics = nullptr;  ///< null: queries are not timed
 };
 
 /// Answers DNS queries from a Backend: bytes in, bytes out. Answers are kept encoded for as long as what they

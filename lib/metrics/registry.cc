@@ -11,12 +11,12 @@
 
 namespace discovery::metrics {
 
-void Aggregate::add(double value) {
+void Aggregate::add(double value, std::uint32_t times) {
   min = count == 0 ? value : std::min(min, value);
   max = count == 0 ? value : std::max(max, value);
-  ++count;
-  sum += value;
-  sum_of_squares += value * value;
+  count += times;
+  sum += value * times;
+  sum_of_squares += value * value * times;
 }
 
 double Aggregate::mean() const { return count == 0 ? 0 : sum / static_cast<double>(count); }
@@ -47,6 +47,13 @@ Series* Registry::series(Kind kind, std::string_view name, Labels labels) {
   return series_.emplace(std::move(key), std::move(made)).first->second.get();
 }
 
+Series* Registry::declare(Kind kind, std::string_view name) {
+  Series* const made = series(kind, name);
+  const std::lock_guard lock(mutex_);
+  if (made != nullptr) made->declared = true;
+  return made;
+}
+
 void Registry::set(Series* gauge, double level) {
   if (gauge == nullptr) return;
   const std::lock_guard lock(mutex_);
@@ -55,25 +62,27 @@ void Registry::set(Series* gauge, double level) {
   keep(*gauge, level);
 }
 
-void Registry::add(Series* series, double value) {
+void Registry::add(Series* series, double value, std::uint32_t times) {
   if (series == nullptr) return;
   const std::lock_guard lock(mutex_);
   touch(*series);
-  series->now.add(value);
-  series->total.add(value);
+  series->now.add(value, times);
+  series->total.add(value, times);
   keep(*series, value);
   if (series->kind != Kind::kSample || !has_prometheus()) return;
   if (series->recent.size() < Series::kRecent) {
     series->recent.push_back(static_cast<float>(value));
+    series->recent_times.push_back(series->touched);
   } else {
     series->recent[series->next_recent] = static_cast<float>(value);
+    series->recent_times[series->next_recent] = series->touched;
     series->next_recent = (series->next_recent + 1) % Series::kRecent;
   }
 }
 
 void Registry::add_since(Series* series, Duration start) {
   if (series == nullptr) return;
-  add(series, std::chrono::duration<double, std::milli>(clock_.monotonic() - start).count());
+  add(series, to_milliseconds(clock_.monotonic() - start));
 }
 
 void Registry::keep(const Series& series, double value) {
@@ -261,8 +270,10 @@ void append_line(std::string& out, const std::string& name, const std::string& l
   out += '\n';
 }
 
-void append_summary(std::string& out, const std::string& name, const Series& series) {
-  std::vector<float> sorted = series.recent;
+void append_summary(std::string& out, const std::string& name, const Series& series, Duration now) {
+  std::vector<float> sorted;
+  for (std::size_t i = 0; i < series.recent.size(); ++i)
+    if (now - series.recent_times[i] <= Series::kQuantileWindow) sorted.push_back(series.recent[i]);
   std::sort(sorted.begin(), sorted.end());
   constexpr std::array<std::pair<std::size_t, std::string_view>, 3> kQuantiles = {
       {{50, "0.5"}, {90, "0.9"}, {99, "0.99"}}};
@@ -338,7 +349,7 @@ std::string Registry::to_prometheus() {
   std::string previous;
   for (const auto& [key, series] : series_) {
     const bool is_old = has_prometheus() && series->ever_set && now - series->touched > options_.retention;
-    if (!series->allowed || is_old) continue;
+    if (!series->allowed || (is_old && !series->declared)) continue;
     const std::string name = prometheus_name(full_name(*series));
     if (name != previous) {
       out.append("# HELP ").append(name).append(" ").append(name).append("\n# TYPE ").append(name);
@@ -347,13 +358,14 @@ std::string Registry::to_prometheus() {
     }
     switch (series->kind) {
       case Kind::kGauge:
-        append_line(out, name, label_text(series->labels), series->level);
+        append_line(out, name, label_text(series->labels),
+                    series->declared && !series->ever_set ? std::nan("") : series->level);
         break;
       case Kind::kCounter:
         append_line(out, name, label_text(series->labels), series->total.sum);
         break;
       case Kind::kSample:
-        append_summary(out, name, *series);
+        append_summary(out, name, *series, now);
         break;
     }
   }

@@ -31,12 +31,17 @@ enum class Kind : std::uint8_t {
   kSample,   ///< measurements, such as times in milliseconds
 };
 
+/// The unit of all timers.
+inline double to_milliseconds(Duration span) {
+  return std::chrono::duration<double, std::milli>(span).count();
+}
+
 /// What came together in some time.
 struct Aggregate {
   std::uint64_t count = 0;
   double sum = 0, sum_of_squares = 0, min = 0, max = 0;
 
-  void add(double value);
+  void add(double value, std::uint32_t times = 1);
   double mean() const;
   double deviation() const;  ///< the standard deviation, of a sample of `count`
 };
@@ -48,13 +53,17 @@ struct Series {
   Labels labels;
   bool allowed = true;  ///< by the filter
   bool ever_set = false;
-  double level = 0;  ///< of a gauge
+  bool declared = false;  ///< see Registry::declare()
+  double level = 0;       ///< of a gauge
   Aggregate now, last, total;
-  std::vector<float> recent;  ///< the last measurements, a ring of kRecent
+  std::vector<float> recent;           ///< the last measurements, a ring of kRecent
+  std::vector<Duration> recent_times;  ///< when each of them was added
   std::size_t next_recent = 0;
   Duration touched{};  ///< when it was set or added to last
 
   static constexpr std::size_t kRecent = 256;
+  /// Older measurements do not count for quantiles, so that an alert ends with its cause.
+  static constexpr Duration kQuantileWindow = std::chrono::minutes(1);
 };
 
 /// A value as it was set or added.
@@ -85,10 +94,13 @@ class Registry {
   /// The series of that name and those labels, made where there is none. Null when there are too many: then
   /// set() and add() do nothing. Slower than these: keep it.
   Series* series(Kind kind, std::string_view name, Labels labels = {});
+  /// The same for a series that alerts depend on: Prometheus sees it whether or not it has recent values. A
+  /// gauge is NaN until it is set.
+  Series* declare(Kind kind, std::string_view name);
   /// Sets a gauge.
   void set(Series* gauge, double level);
-  /// Counts `value` events, or adds a measurement.
-  void add(Series* series, double value = 1);
+  /// Counts `value` events, or adds a measurement that stands for `times` of them.
+  void add(Series* series, double value = 1, std::uint32_t times = 1);
   /// Milliseconds since `start` of the clock's monotonic time.
   void add_since(Series* series, Duration start);
 

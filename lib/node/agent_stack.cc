@@ -14,9 +14,11 @@
 #include "lib/agent/node_events.h"
 #include "lib/base/process.h"
 #include "lib/client/client_backend.h"
+#include "lib/client/rpc_accounting.h"
 #include "lib/dns/forwarder.h"
 #include "lib/dns/tcp_server.h"
 #include "lib/dns/udp_server.h"
+#include "lib/env/log_tap.h"
 #include "lib/http/api.h"
 #include "lib/http1/server.h"
 #include "lib/mesh/leaves.h"
@@ -28,6 +30,8 @@
 #include "lib/node/gauges.h"
 #include "lib/node/identity.h"
 #include "lib/node/pools.h"
+#include "lib/node/rejoin_guard.h"
+#include "lib/node/server_metrics.h"
 #include "lib/node/settings.h"
 #include "lib/node/stack.h"
 #include "lib/node/watches.h"
@@ -117,8 +121,12 @@ std::unique_ptr<server::ReplicatedLog> make_log(env::Env& env, const Config& con
 
 /// What a client agent has in the place of a server.
 struct ClientParts {
-  ClientParts(env::Env& env, const Config& config, AgentTls& tls)
-      : backend(env, config.node_name, {.datacenter = config.datacenter, .dial = tls.dial(config.datacenter)},
+  ClientParts(env::Env& env, const Config& config, AgentTls& tls, client::RpcAccounting& accounting)
+      : backend(env, config.node_name,
+                accounting.attach({.datacenter = config.datacenter,
+                                   .dial = tls.dial(config.datacenter),
+                                   .timeout = config.limits.rpc_client_timeout,
+                                   .hold = config.rpc_hold_timeout}),
                 token_options(config)),
         calls(env, backend.servers().rpc()) {}
   client::ClientBackend backend;
@@ -142,7 +150,8 @@ class WholeAgent final : public AgentStack {
                       env, config_, identity_, tls_, host_.broken, [this] { events_->announce_leader(); }})
                 : nullptr),
         server_(config_.server ? make_server() : nullptr),
-        client_(config_.server ? nullptr : std::make_unique<ClientParts>(env, config_, tls_)),
+        client_(config_.server ? nullptr
+                               : std::make_unique<ClientParts>(env, config_, tls_, rpc_accounting_)),
         state_(client_    ? client_->backend
                : cluster_ ? cluster_->attach(*server_)
                           : *server_),
@@ -159,11 +168,11 @@ class WholeAgent final : public AgentStack {
         guarded_events_(*events_, state_),
         comparing_(env.make_timer()),
         parting_(env.make_timer()),
-        pools_(config_.gossip
-                   ? std::make_unique<Pools>(Pools::Parts{env, config_, identity_, own_, metrics_,
-                                                          [this](const auto& message) { hear(message); },
-                                                          host_.join_failed, on_member()})
-                   : nullptr),
+        pools_(config_.gossip ? std::make_unique<Pools>(Pools::Parts{
+                                    env, config_, identity_, own_, metrics_,
+                                    [this](const auto& message) { hear(message); }, host_.join_failed,
+                                    on_member(), [this] { return lacks_servers(); }})
+                              : nullptr),
         leaves_(std::make_unique<mesh::Leaves>(env, own_, config_.datacenter)),
         registrar_(env, *agent_),
         control_({env, identity_, config_, host_,
@@ -181,6 +190,7 @@ class WholeAgent final : public AgentStack {
         backups_(env, control_, config_.snapshot_dir, config_.datacenter),
         watches_(env, api_, *events_, agent_options_.checker.tls, agent_options_.checker.tls_unverified),
         forwarder_(env) {
+    rpc_accounting_.set_limit(config_.limits.rpc_rate, config_.limits.rpc_max_burst);
     metrics_.on_collect([this] { show_counters(); });
     if (client_ && (config_.auto_encrypt.tls || config_.auto_config.enabled)) {
       certificate_.emplace(IssuedCertificate::Parts{env, config_, tls_, state_,
@@ -222,6 +232,10 @@ class WholeAgent final : public AgentStack {
     if (!tls.ok()) return tls.status();
     tls_.use(*std::move(tls));
     if (Status status = certificate_ ? certificate_->start() : Status(); !status.ok()) return status;
+    if (cluster_) {
+      if (Status status = rejoin_guard_.start(config_.data_dir, config_.server_rejoin_age_max); !status.ok())
+        return status;
+    }
     if (Status status = cluster_ ? cluster_->start() : server_ ? server_->start() : Status(); !status.ok())
       return status;
     Result<WatchPlans> watches = read_watches(config_);
@@ -233,6 +247,7 @@ class WholeAgent final : public AgentStack {
     if (Status status = backups_.start(); !status.ok()) return status;
     if (pusher_) pusher_->start();
     gauges_.start();
+    if (server_) server_metrics_.emplace(env_, metrics_, *server_).start();
     watches_.replace(*std::move(watches));
     if (Status status = listen_http(); !status.ok()) return status;
     if (Status status = listen_dns(); !status.ok()) return status;
@@ -281,8 +296,12 @@ class WholeAgent final : public AgentStack {
   std::unique_ptr<server::Server> make_server() {
     auto log = make_log(env_, config_, identity_, host_, cluster_.get());
     server::ServerOptions options = server_options(config_, identity_);
+    options.metrics = &metrics_;
     if (cluster_) cluster_->introduce(options);
     return std::make_unique<server::Server>(env_, std::move(options), std::move(log));
+  }
+  bool lacks_servers() {
+    return client_ ? client_->backend.servers().alive() == 0 : server_->log().leader_address().empty();
   }
   /// Who hears of members; null if the server is alone.
   std::function<void(gossip::PoolKind, const gossip::Member&)> on_member() {
@@ -312,10 +331,13 @@ class WholeAgent final : public AgentStack {
   }
   /// What the last leader may not have heard, the next one is told.
   void hear(const gossip::UserEventMessage& message) {
-    if (message.name == agent::kNewLeaderEvent)
+    if (message.name == agent::kNewLeaderEvent) {
+      env::log_event(env_.log(), Level::kInfo, server_ ? "agent.server" : "agent.client",
+                     "New leader elected", {{"payload", message.payload}});
       comparing_->start(env_.random().below(kComparePause), [this] {
         if (!leaves()) agent_->sync_after_start();
       });
+    }
     events_->hear(message);
   }
   /// How events get into the pool; null without one.
@@ -359,6 +381,7 @@ class WholeAgent final : public AgentStack {
     use_tokens(*std::move(zone));
     http_.set_options(connection_options(config_));
     agent_->reconfigure(reloadable_agent_options(config_));
+    rpc_accounting_.set_limit(config_.limits.rpc_rate, config_.limits.rpc_max_burst);
     metrics_.set_filter(config_.telemetry.prefix_filter, config_.telemetry.filter_default);
     // Without a data directory nothing is known of what callers registered: a reload forgets it.
     registrar_.apply(*std::move(definitions), config_.dev_mode);
@@ -388,10 +411,12 @@ class WholeAgent final : public AgentStack {
   }
 
   Status take_over_tokens(agent::AclTokensConfig fresh) {
-    config_.acl.tokens = std::move(fresh);
-    if (Status status = save_tokens(env_, config_); !status.ok()) return status;
-    Result<std::shared_ptr<const dns::Zone>> zone = make_zone(config_);
+    Config changed = config_;
+    changed.acl.tokens = std::move(fresh);
+    Result<std::shared_ptr<const dns::Zone>> zone = make_zone(changed);
     if (!zone.ok()) return zone.status();
+    if (Status status = save_tokens(env_, changed); !status.ok()) return status;
+    config_.acl.tokens = std::move(changed.acl.tokens);
     use_tokens(*std::move(zone));
     return {};
   }
@@ -447,6 +472,7 @@ class WholeAgent final : public AgentStack {
         return {listener.status().code(), "DNS: " + std::string(listener.status().message())};
       facts_.dns.push_back((*listener)->local());
       dns::ResponderSetup setup;
+      setup.metrics = &metrics_;
       setup.zone = zone_;
       setup.backend = &backend();
       setup.clock = &env_.clock();
@@ -497,6 +523,8 @@ class WholeAgent final : public AgentStack {
   const agent::AgentIdentity identity_;
   metrics::Registry metrics_;
   std::optional<metrics::Pusher> pusher_;
+  client::RpcAccounting rpc_accounting_{metrics_};
+  RejoinGuard rejoin_guard_{env_};
   AgentTls tls_;
   std::unique_ptr<ClusterMember> cluster_;  // null: the server is alone, or there is none
   std::unique_ptr<server::Server> server_;  // either this
@@ -518,6 +546,7 @@ class WholeAgent final : public AgentStack {
   http::Api api_;
   http1::Server http_;
   Gauges gauges_;
+  std::optional<ServerMetrics> server_metrics_;
   Backups backups_;
   Watches watches_;
   dns::Forwarder forwarder_;
@@ -552,6 +581,7 @@ Result<std::unique_ptr<EmbeddedAgent>> EmbeddedAgent::start(agent::Config config
                                                             AgentHost host) {
   host.log = std::make_shared<env::LogTap>(std::move(environment.log));
   environment.log = host.log;
+  if (!environment.on_fatal) environment.on_fatal = host.broken;
   MakeStack make = [&](env::Env& env) -> Result<std::unique_ptr<Stack>> {
     auto stack = AgentStack::create(env, std::move(config), std::move(host));
     if (!stack.ok()) return stack.status();

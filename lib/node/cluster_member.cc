@@ -199,7 +199,8 @@ FirstServers first_servers(const std::vector<server::KnownServer>& known, unsign
 ClusterMember::ClusterMember(Parts parts)
     : parts_(std::move(parts)),
       port_(parts_.env, {.max_per_address = static_cast<std::size_t>(
-                             std::max(parts_.config.limits.rpc_max_conns_per_client, 0))}),
+                             std::max(parts_.config.limits.rpc_max_conns_per_client, 0)),
+                         .first_byte = parts_.config.limits.rpc_handshake_timeout}),
       transport_(parts_.env, transport_options(parts_.config, parts_.tls)),
       expect_(static_cast<unsigned>(std::max(parts_.config.bootstrap_expect, 0))),
       timer_(parts_.env.make_timer()),
@@ -304,6 +305,12 @@ void ClusterMember::set_pools(Pools* pools) {
 
 void ClusterMember::on_member(gossip::PoolKind pool, const gossip::Member& member) {
   if (pool == gossip::PoolKind::kWan) return datacenters_->on_member(member);
+  if (const auto peer = gossip::read_server(member)) {
+    const env::Endpoint at{gossip::to_endpoint(member.address).address, peer->port};
+    const bool gone =
+        member.status == gossip::Member::Status::kFailed || member.status == gossip::Member::Status::kLeft;
+    transport_.set_address(peer->id, gone ? std::string() : at.to_string());
+  }
   if (server_ != nullptr) server_->on_member(member.name);
   begin_cluster();
 }

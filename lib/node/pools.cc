@@ -170,11 +170,41 @@ void Pools::join_at_start(Part& part) {
           is_final ? give_up(joined.status()) : done(std::move(joined));
         });
       },
-      [this, wan](const Result<std::size_t>& joined) {
-        if (!joined.ok())
-          give_up({joined.status().code(),
-                   std::string("max join ") + (wan ? "WAN" : "LAN") + " retry exhausted, exiting"});
+      [this, wan, &part](const Result<std::size_t>& joined) {
+        if (joined.ok()) return schedule_rejoin(part);
+        give_up({joined.status().code(),
+                 std::string("max join ") + (wan ? "WAN" : "LAN") + " retry exhausted, exiting"});
       });
+}
+
+/// Gossip reconnects only to addresses that it knows. Servers that have moved are found by their names.
+void Pools::schedule_rejoin(Part& part) {
+  const bool wan = part.kind == PoolKind::kWan;
+  const agent::PoolConfig& config = wan ? parts_.config.wan : parts_.config.lan;
+  if (!part.rejoining) part.rejoining = parts_.env.make_timer();
+  const Duration interval = std::max<Duration>(config.retry_interval, std::chrono::seconds(1));
+  part.rejoining->start(interval, [this, wan, &part, &config] {
+    if (!part.joining) return;  // the agent is leaving
+    const bool lost = wan ? !knows_other_datacenter() : parts_.lacks_servers && parts_.lacks_servers();
+    if (!lost) return schedule_rejoin(part);
+    parts_.env.log().write(Level::kInfo, "agent",
+                           std::string("Looking for servers with retry_join cluster=") + title(part.kind));
+    part.pool->join(config.retry_join, true, [this, &part](const Result<std::size_t>& joined) {
+      if (!joined.ok())
+        parts_.env.log().write(Level::kWarn, "agent",
+                               "Join cluster failed, will retry: " + joined.status().message());
+      schedule_rejoin(part);
+    });
+  });
+}
+
+bool Pools::knows_other_datacenter() const {
+  const auto& members = wan_.pool->serf().members();
+  return std::any_of(members.begin(), members.end(), [this](const auto& entry) {
+    const auto server = gossip::read_server(entry.second);
+    return server && server->datacenter != parts_.config.datacenter &&
+           entry.second.status == Member::Status::kAlive;
+  });
 }
 
 void Pools::give_up(const Status& why) {

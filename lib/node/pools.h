@@ -47,6 +47,8 @@ class Pools {
     std::function<void(Status)> join_failed{};
     /// Something has happened to a member of a pool. Null: this agent's server is alone.
     std::function<void(PoolKind, const gossip::Member&)> member{};
+    /// Whether the agent has lost its datacenter's servers; `retry_join` is repeated while it has.
+    std::function<bool()> lacks_servers{};
   };
 
   explicit Pools(Parts parts);
@@ -96,6 +98,7 @@ class Pools {
     PoolKind kind;
     std::unique_ptr<gossip::Pool> pool{};  ///< null: it is not in it
     std::unique_ptr<gossip::RetryJoin> joining{};
+    std::unique_ptr<env::Timer> rejoining{};
     bool left = false;
   };
   struct KeyChange {
@@ -107,6 +110,8 @@ class Pools {
   Part& part(bool wan) { return wan ? wan_ : lan_; }
   Status open(Part& part);
   void join_at_start(Part& part);
+  void schedule_rejoin(Part& part);
+  bool knows_other_datacenter() const;
   void give_up(const Status& why);
   void take(Part& part, const gossip::SerfEvent& event);
   void count(std::string_view what);

@@ -204,6 +204,7 @@ server::ServerOptions server_options(const Config& config, const agent::AgentIde
     if (auto entry = model::parse_config_entry(json); entry.ok())
       options.config_entries.push_back(*std::move(entry));
   }
+  options.hold_timeout = config.rpc_hold_timeout;
   options.session_ttl_min = config.session_ttl_min;
   auto autopilot = std::make_shared<model::AutopilotConfig>();
   autopilot->cleanup_dead_servers = config.autopilot.cleanup_dead_servers;

@@ -363,6 +363,7 @@ void Engine::finish(Waiter& waiter, Result<model::Answer> result) {
   waiters_.erase(waiters_.find(waiter.id));
   statistics_.waiting = waiters_.size();
   keep(shared);
+  if (result.ok() && update_meta_) update_meta_(result->meta);
   done(std::move(result));
 }
 

@@ -20,6 +20,7 @@
 #include <string>
 #include <string_view>
 #include <unordered_map>
+#include <utility>
 #include <vector>
 
 #include <discovery/async.h>
@@ -77,6 +78,9 @@ class Engine {
   /// here. kInvalidArgument (filter), kResourceExhausted, kCancelled (read.call.stop, or the engine ends).
   Async<model::Answer> query(model::Query query, model::Read read, const Meta& meta);
 
+  /// `update` brings the metadata of a query that had to wait up to date when it is answered.
+  void on_late_answer(UniqueFunction<void(Meta&)> update) { update_meta_ = std::move(update); }
+
   /// Wakes whom a commit concerns. Answers that it made untrue are marked so before this returns.
   void on_commit(const state::Touched& touched);
   /// The state was replaced: all who wait get what there is now, in the new `epoch`.
@@ -128,6 +132,7 @@ class Engine {
   env::Env& env_;
   const state::Store& store_;
   Limits limits_;
+  UniqueFunction<void(Meta&)> update_meta_;
   Statistics statistics_;
   model::SharedAnswer::Ledger answer_bytes_;
   state::WatchRegistry registry_;

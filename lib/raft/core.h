@@ -251,7 +251,7 @@ class Core {
   const Configuration& configuration() const noexcept { return log_.configuration(); }
   /// Whom it sends the log to, while it leads.
   const std::vector<Progress>& followers() const noexcept { return followers_; }
-  /// When it last heard from the leader. REQUIRES: it follows one.
+  /// When it last heard from a leader, or from a quorum as the leader; 0: never. REQUIRES: it does not lead.
   Time last_contact() const noexcept { return contact_; }
   const CoreOptions& options() const noexcept { return options_; }
 

@@ -26,6 +26,7 @@ void Core::lead() {
 }
 
 void Core::stop_leading() {
+  contact_ = std::max(last_majority(), led_since_);
   for (const Read& each : std::exchange(reads_, {})) answer_read(each, 0);
   followers_.clear();
   transfer_.reset();

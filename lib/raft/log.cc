@@ -55,6 +55,10 @@ Result<Configuration> changed(Configuration from, const Change& change) {
     servers.erase(at);
   } else if (change.kind == Change::Kind::kDemote) {
     at->suffrage = Server::kNonVoter;
+  } else if (change.kind == Change::Kind::kMove) {
+    for (Server& other : servers)
+      if (other.address == change.address) other.address = at->address;
+    at->address = change.address;
   } else if (at == servers.end()) {
     const bool votes = change.kind == Change::Kind::kAddVoter;
     servers.push_back({votes ? Server::kVoter : Server::kNonVoter, change.id, change.address});

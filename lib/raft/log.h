@@ -81,11 +81,12 @@ struct Change {
     kAddNonVoter,  ///< somebody new, who has the log first; or another address for somebody who is there
     kAddVoter,     ///< somebody new, or a vote for somebody who is there
     kDemote,       ///< takes a vote away
-    kRemove
+    kRemove,
+    kMove  ///< changes a member's address; a member listed at the new one gets the old one in exchange
   };
   Kind kind = Kind::kAddNonVoter;
   std::string id{};
-  std::string address{};  ///< for the first two
+  std::string address{};  ///< for the first two and kMove
 };
 /// The configuration behind a change. kNotFound, kInvalidArgument (no id or address, an address that somebody
 /// else has), kFailedPrecondition (nobody would vote any more), kResourceExhausted.

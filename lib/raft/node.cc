@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "lib/base/invariant.h"
 #include "lib/raft/snapshot_transfer.h"
 
 namespace discovery::raft {
@@ -81,7 +82,7 @@ Node::~Node() {
 void Node::end_all(Status why, const Status& unknown) {
   broken_ = std::move(why);
   fail_waiting([](const Waiting&) { return true; }, unknown);
-  for (Reader& each : std::exchange(readers_, {})) each.passed(broken_);
+  cancel_barriers(broken_);
   for (Staged& each : std::exchange(staged_, {})) each.done(unknown);
   for (Staged& each : std::exchange(queued_, {})) each.done(broken_);
   if (handed_over_) std::exchange(handed_over_, nullptr)(unknown);
@@ -141,7 +142,9 @@ Result<SnapshotMark> Node::recover_state() {
                                        "data_dir, then PUT it to /v1/snapshot");
   }
   const SnapshotMeta& meta = (*snapshot)->meta;
+  const Time began = now();
   if (Status status = consumer_.restore(meta.index, (*snapshot)->state); !status.ok()) return status;
+  stats_.last_restore = now() - began;
   state_bytes_ = (*snapshot)->state.size();
   if (!damaged.empty())
     note(Level::kWarn, "going on with the snapshot at index " + std::to_string(meta.index));
@@ -198,7 +201,9 @@ void Node::settle_soon() {
 void Node::settle() {
   settling_ = false;
   if (!broken_.ok()) return;
+  const Time began = now();
   Output output = core_->take();
+  if (output.changed) report_role();
   if (output.forsaken)
     return break_down({Code::kDataLoss,
                        "its state was replaced by one that the others have not got. Stop it, move the "
@@ -212,7 +217,9 @@ void Node::settle() {
   for (Entry& entry : output.committed) steps_.push_back({std::nullopt, std::move(entry)});
   take_answers(output.reads);
   begin_job();
+  const Time applying_since = now();
   apply();
+  stats_.applying += now() - applying_since;
   follow_leadership();
   change_next();
   promote_staged();
@@ -220,6 +227,7 @@ void Node::settle() {
   replace_now();
   if (output.changed && broken_.ok()) consumer_.changed();
   arm();
+  stats_.busy += now() - began;
 }
 
 void Node::arm() {
@@ -228,6 +236,7 @@ void Node::arm() {
   if (armed_ == kNever) return timer_->cancel();
   timer_->start(std::max(armed_ - now(), Duration::zero()), [this] {
     armed_ = kNever;
+    report_followers();
     core_->wake(now());
     settle_soon();
   });
@@ -275,6 +284,9 @@ void Node::send_snapshot(Message message) {
   auto loaded = std::make_shared<Loaded>(Loaded{std::move(message)});
   const auto done = [this, loaded, lose] {
     snapshotting_ = false;
+    report_failure("load a snapshot for a follower", loaded->snapshot.status());
+    for (const std::string& what : loaded->damaged)
+      report_failure("load a snapshot", {Code::kDataLoss, what});
     if (loaded->snapshot.ok() && !*loaded->snapshot) take_snapshot();
     Message& request = loaded->message;
     const Server* to = core_->configuration().find(request.to);
@@ -319,7 +331,7 @@ void Node::run(Job& job) {
   if (job.write && job.result.code() == Code::kResourceExhausted && make_room(*job.write).ok())
     job.result = write(*job.write);
   if (!job.result.ok()) return;
-  if (job.drop_until > 0) (void)store_->drop_until(job.drop_until);
+  if (job.drop_until > 0) job.compacted = store_->drop_until(job.drop_until);
   for (const Load& load : job.loads) {
     std::vector<Entry>& entries = job.loaded.emplace_back();
     std::size_t bytes = 0;
@@ -329,8 +341,11 @@ void Node::run(Job& job) {
       entries.push_back(std::move(entry));
       return true;
     };
-    if (load.from >= store_->first_index() && !store_->read(load.from, store_->last_index(), take).ok())
+    if (load.from < store_->first_index()) continue;
+    if (Status status = store_->read(load.from, store_->last_index(), take); !status.ok()) {
+      job.read = std::move(status);
       entries.clear();
+    }
   }
   job.first = store_->first_index();
 }
@@ -374,6 +389,8 @@ void Node::keep_reserve() {
 void Node::land(Job& job) {
   job_runs_ = installing_ = false;
   if (!broken_.ok()) return;
+  report_failure("compact the log", job.compacted);
+  report_failure("read log entries for a follower", job.read);
   const bool full = job.result.code() == Code::kResourceExhausted;
   if (job.write && job.result.ok()) core_->written(now());
   if (job.write && full) {
@@ -428,8 +445,11 @@ Status Node::restore_next() {
   const Index last = snapshot.mark.last.index;
   fail_waiting([&](const Waiting& each) { return each.index <= last; },
                {Code::kUnknownOutcome, "another server leads now; the change may have been made"});
+  const Time began = now();
   if (Status status = consumer_.restore(last, *snapshot.state); !status.ok())
     return {Code::kDataLoss, status.message()};
+  stats_.last_restore = now() - began;
+  ++stats_.restores;
   state_bytes_ = snapshot.state->size();
   bytes_since_snapshot_ = bytes_between_snapshots_ = 0;
   applied_ = last;
@@ -460,6 +480,7 @@ Status Node::apply_commands(std::size_t& room) {
 
 /// Tells those who wait for an entry that it was applied, or another one in its place.
 void Node::finish(const Entry& entry) {
+  base::check_invariant(entry.index == applied_ + 1, "Raft entries are applied in order, without gaps");
   bytes_since_snapshot_ += std::max<std::size_t>(entry.data.size(), 1);
   applied_ = entry.index;
   while (!waiting_.empty() && waiting_.front().index <= entry.index) {
@@ -494,44 +515,6 @@ void Node::fail_waiting(Which&& which, const Status& why) {
   for (Waiting& each : waiting_) (which(each) ? failed : kept).push_back(std::move(each));
   waiting_ = std::move(kept);  // first: who is told may propose again
   for (const Waiting& each : failed) each.own->fail(why);
-}
-
-// --- reads ----------------------------------------------------------------------------------------------
-
-void Node::take_answers(const std::vector<ReadAnswer>& answers) {
-  bool again = false;
-  for (const ReadAnswer& answer : answers) {
-    const auto reader = std::lower_bound(readers_.begin(), readers_.end(), answer.id,
-                                         [](const Reader& each, std::uint64_t id) { return each.id < id; });
-    if (reader == readers_.end() || reader->id != answer.id) continue;
-    reader->index = answer.index;
-    reader->asked = answer.index > 0;
-    again |= !reader->asked;
-  }
-  // Nobody leads, or not any more. That ends soon, as a rule.
-  if (again && !std::exchange(asks_again_, true))
-    again_->start(options_.core.election_timeout / 10, [this] { ask_again(); });
-}
-
-void Node::ask_again() {
-  asks_again_ = false;
-  for (Reader& reader : readers_)
-    if (!std::exchange(reader.asked, true)) core_->read(now(), reader.id);
-  settle_soon();
-}
-
-void Node::answer_readers() {
-  const auto waits = [&](const Reader& each) {
-    return !each.failed && (each.index == 0 || each.index > applied_);
-  };
-  const auto first = std::stable_partition(readers_.begin(), readers_.end(), waits);
-  std::vector<Reader> answered(std::make_move_iterator(first), std::make_move_iterator(readers_.end()));
-  readers_.erase(first, readers_.end());
-  for (Reader& reader : answered) {
-    reader.passed(reader.failed
-                      ? Status(Code::kUnavailable, "no server is known to lead, or a majority is away")
-                      : Status());
-  }
 }
 
 // --- leadership and members -----------------------------------------------------------------------------
@@ -709,16 +692,6 @@ void Node::propose(base::Text data, Duration timeout, std::unique_ptr<Proposal> 
   wait(*index, moment + (timeout > Duration::zero() ? timeout : options_.timeout), std::move(own));
   settle_soon();
 }
-
-void Node::barrier(Duration timeout, UniqueFunction<void(Status)> passed) {
-  if (!broken_.ok()) return passed(broken_);
-  const Time due = now() + (timeout > Duration::zero() ? timeout : options_.timeout);
-  readers_.push_back({++last_reader_, due, std::move(passed)});
-  core_->read(now(), last_reader_);
-  settle_soon();
-}
-
-bool Node::reads_at_once() const { return leads_ && broken_.ok() && core_->lease_until() > now(); }
 
 void Node::change(const Change& change, UniqueFunction<void(Status)> done) {
   if (!broken_.ok()) return done(broken_);

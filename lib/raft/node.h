@@ -13,6 +13,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <string_view>
@@ -41,6 +42,8 @@ class Transport {
   /// Sends a request to where `to` says, or an answer to whoever has asked: its ticket is that of the
   /// request. Each request but TimeoutNow gets an answer, which may be lost_answer().
   virtual void send(const Server& to, Message message) = 0;
+  /// Where `server` is reached now, which the Raft configuration may not say yet.
+  virtual const std::string& address_of(const Server& server) const { return server.address; }
 };
 
 class SnapshotTransfer;
@@ -83,6 +86,16 @@ class Consumer {
 
  protected:
   ~Consumer() = default;
+};
+
+/// Totals since a node started, for metrics.
+struct NodeStats {
+  std::uint64_t elections = 0;    ///< terms in which it was a candidate
+  std::uint64_t leaderships = 0;  ///< terms in which it led
+  std::uint64_t restores = 0;     ///< snapshots installed while running
+  Duration last_restore{};        ///< time taken by the latest restore, at startup or later
+  Duration busy{};                ///< time spent driving the core, `applying` included
+  Duration applying{};            ///< time spent in the state machine
 };
 
 struct NodeOptions {
@@ -132,6 +145,8 @@ class Node {
   /// Calls `passed` when all that was accepted before this call can be read here, on any server.
   /// kUnavailable: until `timeout` there was no leader whom a majority confirms.
   void barrier(Duration timeout, UniqueFunction<void(Status)> passed);
+  /// Completes all pending barriers with `why`.
+  void cancel_barriers(const Status& why);
   /// Whether all that was accepted can be read here at once: it leads, and nobody else can.
   bool reads_at_once() const;
 
@@ -150,6 +165,7 @@ class Node {
   void transfer(std::string_view to, UniqueFunction<void(Status)> done);
 
   const Core& core() const noexcept { return *core_; }
+  const NodeStats& stats() const noexcept { return stats_; }
   bool leads() const noexcept { return leads_; }
   Index applied() const noexcept { return applied_; }
   /// Whether nobody waits for a command or a change of members.
@@ -193,6 +209,7 @@ class Node {
     std::vector<Load> loads{};
     Index drop_until = 0;
     Status result{};
+    Status compacted{}, read{};  ///< failures that do not stop the server
     Index first = 0;
     std::vector<std::vector<Entry>> loaded{};
   };
@@ -218,6 +235,10 @@ class Node {
   void send(Message message);
   void send_snapshot(Message message);
   bool answers(std::string_view id) const;
+
+  void report_role();
+  void report_followers();
+  void report_failure(std::string_view action, const Status& status);
 
   void begin_job();
   void run(Job& job);
@@ -294,6 +315,13 @@ class Node {
   Time burst_counts_until_{};
   Time no_snapshot_before_{};         ///< after the last one
   std::atomic<bool> ending_ = false;  ///< a snapshot that is being written is of no use any more
+
+  NodeStats stats_;
+  Role reported_role_ = Role::kFollower;
+  std::uint64_t reported_term_ = 0;
+  std::string reported_leader_;
+  Time role_since_{}, next_failure_report_{};
+  std::set<std::string> unreachable_;  ///< IDs of followers that were logged as such
 
   Time armed_ = kNever;
   base::Lifetime lifetime_;

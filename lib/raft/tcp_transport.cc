@@ -132,6 +132,7 @@ class TcpTransport::Link {
     output_->add(encode_request(message, owner_.options_.address, size), state);
     if (stream_ == nullptr && !dialing_) dial();
   }
+  bool unused() const { return stream_ == nullptr && asked_.empty(); }
   void break_off() {
     if (!asked_.empty()) fail(false);
   }
@@ -174,7 +175,8 @@ class TcpTransport::Link {
         asked_.pop_front();
         const std::string_view bytes = std::string_view(input_).substr(0, scanner_.size());
         // An error is said of the request, and the connection goes on.
-        if (answer && decode_answer(bytes, *answer).code() == Code::kInvalidArgument) return fail(false);
+        if (answer && decode_answer(bytes, *answer, owner_.members_).code() == Code::kInvalidArgument)
+          return fail(false);
         input_.erase(0, scanner_.size());
         scanner_ = ValueScanner(kValues);
         pause_ = kFirstPause;
@@ -377,7 +379,19 @@ TcpTransport::~TcpTransport() = default;
 
 void TcpTransport::start(std::string id, Receive receive) {
   id_ = std::move(id);
+  members_.insert(id_);
   receive_ = std::move(receive);
+}
+
+void TcpTransport::set_address(const std::string& id, const std::string& address) {
+  addresses_.erase(id);
+  if (!address.empty()) addresses_.emplace(id, address);
+  std::erase_if(links_, [](const auto& link) { return link.second->unused(); });
+}
+
+const std::string& TcpTransport::address_of(const Server& server) const {
+  const auto known = addresses_.find(server.id);
+  return known == addresses_.end() ? server.address : known->second;
 }
 
 void TcpTransport::deliver(Message message) {
@@ -425,21 +439,23 @@ void TcpTransport::send(const Server& to, Message message) {
       session->second->answer(message.ticket.last, encode_answer(message, options_.address));
     return;
   }
-  if (to.address.empty()) {
+  members_.insert(to.id);
+  const std::string& address = address_of(to);
+  if (address.empty() || address == options_.address) {
     if (auto answer = lost_answer(message)) deliver(unsent(*std::move(answer)));
     return;
   }
   if (std::holds_alternative<SnapshotRequest>(message.body)) {
     const std::uint64_t number = ++last_number_;
     auto& link = snapshots_[number];
-    link = std::make_unique<Link>(*this, to.address, kEntries, options_.timeout,
+    link = std::make_unique<Link>(*this, address, kEntries, options_.timeout,
                                   [this, number] { snapshots_.erase(number); });
     return link->send(message);
   }
   const Lane lane = lane_of(message);
-  auto& link = links_[{to.address, lane}];
+  auto& link = links_[{address, lane}];
   if (!link) {
-    link = std::make_unique<Link>(*this, to.address, lane,
+    link = std::make_unique<Link>(*this, address, lane,
                                   lane == kUrgent ? options_.heartbeat_timeout : options_.timeout);
   }
   link->send(message);

@@ -5,6 +5,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <utility>
 
@@ -38,9 +39,12 @@ class TcpTransport final : public Transport {
 
   void start(std::string id, Receive receive) override;
   void send(const Server& to, Message message) override;
+  const std::string& address_of(const Server& server) const override;
   /// Takes up a connection that another server has opened, behind its first byte, which whoever owns the port
   /// has read.
   void accept(std::unique_ptr<env::Stream> stream);
+  /// Reaches a server at `address` instead of its address in the Raft configuration; empty undoes that.
+  void set_address(const std::string& id, const std::string& address);
   /// Has the port for itself. Errors: as env::Env::listen().
   Status listen(const env::Endpoint& at);
 
@@ -68,6 +72,8 @@ class TcpTransport final : public Transport {
   Options options_;
   base::Lifetime lifetime_;
   std::string id_;
+  std::set<std::string> members_;  ///< IDs of this server and of all that it has sent requests to
+  std::map<std::string, std::string> addresses_;  ///< by ID; see set_address()
   Receive receive_;
   std::uint64_t last_number_ = 0;
   std::map<std::pair<std::string, int>, std::unique_ptr<Link>> links_;  ///< by address and lane

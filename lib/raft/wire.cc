@@ -223,11 +223,12 @@ struct AnswerFields {
   bool success = false, mismatch = false, granted = false;
   std::uint64_t outcome = 0;
   std::optional<std::uint64_t> received;
-  std::string text;
+  std::string text, id;
 };
 template <class Archive>
 void describe(Archive& archive, AnswerFields& answer) {
   archive.field("Granted", answer.granted);
+  archive.field("ID", answer.id);
   archive.field("Index", answer.index);
   archive.field("LastLog", answer.last);
   archive.field("NoRetryBackoff", answer.mismatch);
@@ -380,7 +381,7 @@ Result<ReceivedRequest> decode_request(Rpc kind, std::string_view body) {
   return to_request(kind, fields);
 }
 
-Status decode_answer(std::string_view bytes, Message& answer) {
+Status decode_answer(std::string_view bytes, Message& answer, const std::set<std::string>& members) {
   std::string error;
   if (Status status = codec::take_msgpack(bytes, error); !status.ok()) return status;
   // Who does not know what a pre-vote is has nothing against it.
@@ -392,6 +393,8 @@ Status decode_answer(std::string_view bytes, Message& answer) {
   if (!error.empty()) return {Code::kUnavailable, std::move(error)};
   AnswerFields fields;
   if (Status status = codec::from_msgpack(bytes, fields); !status.ok()) return status;
+  if (fields.id != answer.from && members.contains(fields.id))
+    return {Code::kUnavailable, "server " + fields.id + " answered in place of " + answer.from};
   answer.term = fields.term;
   std::visit([&](auto& body) { fill_in(body, fields); }, answer.body);
   return {};

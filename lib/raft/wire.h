@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <variant>
@@ -201,6 +202,8 @@ struct ReceivedRequest {
 Result<ReceivedRequest> decode_request(Rpc kind, std::string_view body);
 /// Fills in an answer, which is to come as lost_answer() has made it of the request. kUnavailable: the other
 /// side has answered with an error, which is the message. kInvalidArgument.
-Status decode_answer(std::string_view bytes, Message& answer);
+/// An answer whose sender is one of `members`, but not the addressee, stays lost (kUnavailable): after an
+/// address change it would count twice towards a quorum.
+Status decode_answer(std::string_view bytes, Message& answer, const std::set<std::string>& members = {});
 
 }  // namespace discovery::raft

@@ -34,7 +34,7 @@ bool says(const std::string& text, std::string_view phrase) { return text.find(p
 /// Whether a server could not even begin with a call, so that it may be made again, also elsewhere.
 bool was_not_begun(const Ending& ending) {
   if (!ending.answered || ending.reply.ok()) return false;
-  const std::string& text = ending.reply.status().message();
+  const std::string text = ending.reply.status().message();
   return ending.reply.status().code() == Code::kNotLeader || says(text, "No cluster leader") ||
          says(text, "please resubmit call for rechunking") ||
          says(text, "rate limit exceeded, try again later or against a different server");
@@ -120,6 +120,8 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
 
   void call(Request request, const Call& how, Done done) {
     if (over_) return done({gone()});
+    if (Status refused = options_.admit ? options_.admit() : Status(); !refused.ok())
+      return done({std::move(refused)});
     const std::uint64_t number = ++last_number_;
     Calling& calling = calls_[number];
     calling.request = std::move(request);
@@ -362,6 +364,8 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
 
   void finish(std::uint64_t number, Ending ending) {
     ending.again = 0;
+    if (options_.on_failure && !ending.reply.ok() && ending.reply.status().code() != Code::kCancelled)
+      options_.on_failure();
     const auto at = calls_.find(number);
     auto ended = calls_.extract(at);
     ended.mapped().stop.reset();

@@ -2,6 +2,7 @@
 
 #include <chrono>
 #include <cstddef>
+#include <functional>
 #include <memory>
 #include <string>
 #include <vector>
@@ -44,6 +45,10 @@ class Client final : public model::Backend {
     /// servers tell who he is. If he fails or takes more than a second they go the usual way, and for a
     /// minute all others do.
     bool asks_leader = false;
+    /// Called before each call, which fails with a status that is not ok.
+    std::function<Status()> admit{};
+    /// Called for each admitted call that fails, unless its caller cancelled it.
+    std::function<void()> on_failure{};
   };
 
   Client(env::Env& env, Options options);

@@ -63,6 +63,7 @@ std::optional<Duration> Autopilot::stable_for(const std::string& id) const {
 void Autopilot::refresh() {
   timer_->start(kInterval, [this] { refresh(); });
   ++round_;
+  index_at_poll_ = log_.standing().index;
   const std::string& self = log_.node().core().options().id;
   pending_ = 1;
   const auto end_one = [this, life = lifetime_.token(), round = round_] {
@@ -88,7 +89,15 @@ void Autopilot::refresh() {
   end_one();
 }
 
+void Autopilot::on_raft_change() {
+  constexpr Duration kReplicationDelay = std::chrono::milliseconds(100);
+  const std::string& leader = log_.node().core().leader();
+  if (std::exchange(leader_, leader) != leader && !leader.empty())
+    timer_->start(kReplicationDelay, [this] { refresh(); });
+}
+
 void Autopilot::end_round() {
+  index_to_reach_ = index_at_poll_;
   pending_ = 0;
   look();
   if (refreshed_) refreshed_();
@@ -100,8 +109,9 @@ void Autopilot::look() {
   const state::Snapshot state = state_.snapshot();
   const model::AutopilotConfig config = this->config();
   seen_[core.options().id].log = log_.standing();
-  const model::LogStanding leader =
-      seen_.contains(core.leader()) ? seen_[core.leader()].log : model::LogStanding();
+  model::LogStanding leader = seen_.contains(core.leader()) ? seen_[core.leader()].log : model::LogStanding();
+  // The followers' indexes date from the last poll; under load the leader's current one is far ahead of them.
+  if (core.role() == raft::Role::kLeader) leader.index = index_to_reach_;
   model::ClusterState cluster;
   for (const raft::Server& member : core.configuration().servers) {
     model::ClusterServer server{.id = member.id, .address = member.address};
@@ -206,6 +216,23 @@ model::Command removal(std::string_view node, const std::string& datacenter) {
   return command;
 }
 
+/// A member of the Raft configuration, the leader included, that gossip knows at another address.
+std::optional<raft::Change> next_move(const raft::Configuration& cluster,
+                                      const std::vector<KnownServer>& known) {
+  for (const KnownServer& server : known) {
+    const raft::Server* const listed = cluster.find(server.agent.id);
+    if (server.status != Member::Status::kAlive || listed == nullptr || listed->address == server.address)
+      continue;
+    // Two live members with one address or ID: gossip has yet to notice that one of them has failed.
+    const bool disputed = std::any_of(known.begin(), known.end(), [&](const KnownServer& other) {
+      return &other != &server && other.status == Member::Status::kAlive &&
+             (other.address == server.address || other.agent.id == server.agent.id);
+    });
+    if (!disputed) return raft::Change{raft::Change::Kind::kMove, server.agent.id, server.address};
+  }
+  return std::nullopt;
+}
+
 }  // namespace
 
 std::optional<model::Command> settle_member(const state::Snapshot& state, std::string_view name,
@@ -233,6 +260,15 @@ std::optional<model::Command> settle_member(const state::Snapshot& state, std::s
     command.skip_node_update = true;
     return command;
   }
+  // Gossip admits one live member per name, so another ID means that the node was replaced. The catalog
+  // releases a name only once its holder has failed.
+  if (row.has_status(model::kPassing) && !row.node->id.empty() && !command.id.empty() &&
+      !base::equal_ignoring_case(row.node->id, command.id)) {
+    command.id = row.node->id;
+    command.check = serf_check(name, false);
+    command.skip_node_update = true;
+    return command;
+  }
   const auto server = gossip::read_server(name, tags);
   if (server) command.service = consul_service(*server, *member);
   const bool same_service = !server || (row.service && row.service->meta == command.service->meta);
@@ -252,6 +288,7 @@ std::optional<model::Command> settle_member(const state::Snapshot& state, std::s
 std::optional<raft::Change> next_change(const raft::Configuration& cluster,
                                         const std::vector<KnownServer>& known, std::string_view self) {
   using Kind = raft::Change::Kind;
+  if (auto move = next_move(cluster, known)) return move;
   const auto bootstraps = std::count_if(known.begin(), known.end(), [](const KnownServer& each) {
     return each.agent.bootstrap && each.status != Member::Status::kLeft;
   });
@@ -264,8 +301,8 @@ std::optional<raft::Change> next_change(const raft::Configuration& cluster,
       continue;
     }
     if (server.status != Member::Status::kAlive) continue;
-    if (there != nullptr && there->address == server.address) continue;
-    if (there == nullptr && server.agent.bootstrap && bootstraps > 1) continue;  // two clusters do not mix
+    if (there != nullptr) continue;
+    if (server.agent.bootstrap && bootstraps > 1) continue;  // two clusters do not mix
     const auto same_address = std::find_if(
         cluster.servers.begin(), cluster.servers.end(),
         [&](const raft::Server& each) { return each.address == server.address && each.id != id; });
@@ -345,14 +382,20 @@ void Membership::look() {
     if (--pending_ == 0) look_soon({});
   };
   for (auto& [name, command] : commands) {
-    propose_(std::move(command)).then([this, end_one, name = name](const Result<model::Outcome>& outcome) {
-      if (!outcome.ok()) {
-        env_.log().write(Level::kWarn, "leader",
-                         "the catalog does not say yet how " + name + " is: " + outcome.status().to_string());
-        // Comes again with all others, or when something happens to it.
-      }
-      end_one();
-    });
+    const auto* const entry = std::get_if<model::RegisterCommand>(&command);
+    const bool releases_name = entry != nullptr && entry->skip_node_update &&
+                               members.find(name)->second.status == Member::Status::kAlive;
+    propose_(std::move(command))
+        .then([this, end_one, releases_name, name = name](const Result<model::Outcome>& outcome) {
+          if (outcome.ok() && releases_name) due_.insert(name);
+          if (!outcome.ok()) {
+            env_.log().write(
+                Level::kWarn, "leader",
+                "the catalog does not say yet how " + name + " is: " + outcome.status().to_string());
+            // Comes again with all others, or when something happens to it.
+          }
+          end_one();
+        });
   }
   end_one();
 }
@@ -377,6 +420,7 @@ void Membership::change(const raft::Change& change) {
   using Kind = raft::Change::Kind;
   const char* const what = change.kind == Kind::kRemove     ? "removing server "
                            : change.kind == Kind::kAddVoter ? "promoting server "
+                           : change.kind == Kind::kMove     ? "updating the address of server "
                                                             : "adding server ";
   env_.log().write(Level::kInfo, "leader", what + change.id + " " + change.address);
   changing_ = true;

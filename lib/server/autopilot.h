@@ -76,6 +76,8 @@ class Autopilot {
   static constexpr Duration kInterval = std::chrono::seconds(2);
 
   void start() { refresh(); }
+  /// Polls the servers early after an election, which outdates what is known of them.
+  void on_raft_change();
   /// Who belongs to it is true now; how they are was seen last. Valid until the next call.
   const model::ClusterState& cluster() {
     look();
@@ -111,6 +113,9 @@ class Autopilot {
   const Duration began_;
   std::map<std::string, Seen> seen_;  ///< by id
   std::uint64_t round_ = 0;
+  Index index_at_poll_ = 0,
+        index_to_reach_ = 0;  ///< own last index when the current and the last complete poll began
+  std::string leader_;
   std::size_t pending_ = 0;
   model::ClusterState cluster_;
   std::function<void()> refreshed_;

@@ -15,8 +15,13 @@ constexpr Duration kFarewell = std::chrono::seconds(1);
 Status no_leader() { return {Code::kUnavailable, "No cluster leader"}; }
 Status no_path() { return {Code::kUnavailable, "No path to datacenter"}; }
 
-LeaderRoute::LeaderRoute(env::Env& env, model::Backend& self, Dial dial)
-    : env_(env), self_(self), dial_(std::move(dial)), timer_(env.make_timer()), farewell_(env.make_timer()) {}
+LeaderRoute::LeaderRoute(env::Env& env, model::Backend& self, Dial dial, Duration hold_timeout)
+    : env_(env),
+      self_(self),
+      dial_(std::move(dial)),
+      hold_timeout_(hold_timeout),
+      timer_(env.make_timer()),
+      farewell_(env.make_timer()) {}
 
 LeaderRoute::~LeaderRoute() {
   lifetime_.end();

@@ -32,7 +32,7 @@ class LeaderRoute {
   using Dial = std::function<std::unique_ptr<model::Backend>(const std::string& address)>;
 
   /// Without `dial` there are no other servers, and nobody waits. `self` is this server's own state.
-  LeaderRoute(env::Env& env, model::Backend& self, Dial dial);
+  LeaderRoute(env::Env& env, model::Backend& self, Dial dial, Duration hold_timeout);
   ~LeaderRoute();
   LeaderRoute(const LeaderRoute&) = delete;
   LeaderRoute& operator=(const LeaderRoute&) = delete;
@@ -47,12 +47,10 @@ class LeaderRoute {
     return Async<T>::pending(
         [this, question = std::move(question)](typename Async<T>::Callback done) mutable {
           attempt(std::make_shared<Question<T>>(
-              Question<T>{std::move(question), std::move(done), env_.clock().monotonic() + kPatience}));
+              Question<T>{std::move(question), std::move(done), env_.clock().monotonic() + hold_timeout_}));
         });
   }
 
-  /// How long a request waits for a leader, as with Consul.
-  static constexpr Duration kPatience = std::chrono::seconds(7);
   /// Requests that wait at a time. Further ones are told at once.
   static constexpr std::size_t kMostWaiting = 16384;
 
@@ -82,7 +80,7 @@ class LeaderRoute {
                            (elsewhere && replaced && code == Code::kCancelled);
       const Duration now = env_.clock().monotonic();
       // The time for which a blocking query was with a leader is no time without one.
-      if (now - asked > kPatience / 2) question->due = now + kPatience;
+      if (now - asked > hold_timeout_ / 2) question->due = now + hold_timeout_;
       if (!refused || now >= question->due) return question->done(std::move(result));
       wait(std::move(question), true);
     });
@@ -101,6 +99,7 @@ class LeaderRoute {
   env::Env& env_;
   model::Backend& self_;
   const Dial dial_;
+  const Duration hold_timeout_;  ///< how long a request waits for a leader
   base::Lifetime lifetime_;
   std::string address_;  ///< of the leader, if it is another server
   std::unique_ptr<model::Backend> remote_;

@@ -148,13 +148,17 @@ Async<state::LeftOut> RaftLog::replace_state(std::string image, Index from) {
 
 std::string RaftLog::leader_address() const {
   const raft::Server* const leader = node_->broken().ok() ? node_->leader() : nullptr;
-  return leader == nullptr ? std::string() : leader->address;
+  if (leader == nullptr) return {};
+  return transport_ != nullptr ? transport_->address_of(*leader) : leader->address;
 }
 
 Duration RaftLog::last_contact() const {
   const raft::Core& core = node_->core();
-  if (core.role() == raft::Role::kLeader || core.last_contact() == Duration::zero()) return {};
-  return env_.clock().monotonic() - core.last_contact();
+  const Duration now = env_.clock().monotonic();
+  if (core.role() != raft::Role::kLeader) return now - std::max(core.last_contact(), started_);
+  // A leader that resumes from a pause may answer before it notices that it was deposed.
+  const Duration overdue = now - std::min(now, core.next_wake());
+  return !core.followers().empty() && overdue > core.options().election_timeout ? overdue : Duration::zero();
 }
 
 model::LogStanding RaftLog::standing() const {
@@ -210,7 +214,11 @@ Status RaftLog::restore(Index last, std::string_view state) {
   return {};
 }
 
-void RaftLog::lead(bool leads) { consumer_->lead(leads); }
+void RaftLog::lead(bool leads) {
+  consumer_->lead(leads);
+  // Callers forward their requests instead: a Consul leader would never answer a follower's barrier.
+  if (!leads) node_->cancel_barriers({Code::kNotLeader, "leadership lost"});
+}
 
 void RaftLog::changed() { consumer_->changed(); }
 

@@ -91,6 +91,7 @@ class RaftLog final : public ReplicatedLog, private raft::Consumer {
   void changed() override;
 
   env::Env& env_;
+  const Duration started_ = env_.clock().monotonic();
   raft::NodeOptions options_;
   raft::Transport* const transport_;
   ReplicatedLog::Consumer* consumer_ = nullptr;

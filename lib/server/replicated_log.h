@@ -57,7 +57,7 @@ class ReplicatedLog {
   virtual Async<model::Outcome> propose(std::string entry, Duration timeout) = 0;
 
   /// Completes when all that was accepted before the call can be read here, by a leader that a quorum
-  /// confirmed.
+  /// confirmed. kNotLeader: this server lost its leadership meanwhile.
   virtual Async<Unit> read_barrier() = 0;
 
   /// Replaces the state of all servers by that of a good image, as a change of its own behind all that were
@@ -67,7 +67,7 @@ class ReplicatedLog {
 
   /// The leader's RPC address, or empty.
   virtual std::string leader_address() const = 0;
-  /// How long ago this server heard from the leader; 0: it leads, or never has.
+  /// How long ago this server heard from the leader, led, or else started; 0: it leads.
   virtual Duration last_contact() const { return {}; }
   /// The index of the last command in the order, as far as it is known here, and the term that it is from.
   virtual Index last_index() const noexcept = 0;

@@ -2,21 +2,19 @@
 
 #include <algorithm>
 #include <memory>
-#include <mutex>
 #include <new>
 #include <optional>
-#include <stop_token>
 #include <utility>
 #include <variant>
 
 #include "lib/base/and_then.h"
 #include "lib/base/go_format.h"
+#include "lib/base/invariant.h"
 #include "lib/base/strings.h"
 #include "lib/codec/tree.h"
 #include "lib/env/env.h"
 #include "lib/model/acl.h"
 #include "lib/model/prepared_query.h"
-#include "lib/raft/snapshot.h"
 #include "lib/server/decisions.h"
 #include "lib/state/acl.h"
 #include "lib/state/cluster.h"
@@ -37,71 +35,16 @@ constexpr std::size_t kMostBatched = 1024;
 
 bool has_memory_for(std::size_t entry_size) {
   constexpr std::size_t kTimesItsSize = 16;  // as records of the state, and while it is read
-  return std::unique_ptr<char[]>(new (std::nothrow) char[kTimesItsSize * entry_size]) != nullptr;
+  // Volatile, or the compiler removes the allocation and assumes that it succeeded.
+  void* const volatile probe = ::operator new(kTimesItsSize* entry_size, std::nothrow);
+  const bool available = probe != nullptr;
+  ::operator delete(probe);
+  return available;
 }
 
 /// How many snapshots are made or read at a time.
 constexpr std::size_t kMaxArchives = 4;
 constexpr std::size_t kMaxArchiveReaders = 64;
-
-/// Has `work` done by `workers`, and completes with what it returns.
-template <class T>
-Async<T> computed_by(env::Workers& workers, std::function<Result<T>()> work) {
-  return Async<T>::pending([&workers, work = std::move(work)](typename Async<T>::Callback done) mutable {
-    const auto result = std::make_shared<Result<T>>(T());
-    const auto waiter = std::make_shared<typename Async<T>::Callback>(std::move(done));
-    const Status begun = workers.run([result, work = std::move(work)] { *result = work(); },
-                                     [result, waiter] { (*waiter)(std::move(*result)); });
-    if (!begun.ok()) (*waiter)(begun);
-  });
-}
-
-/// An archive that waits for its reader in a file without a name. Blocking: all calls, and its end.
-class Spool {
- public:
-  /// Returns the first piece.
-  Result<std::string> fill(env::Files& files, const std::string& path, const raft::SnapshotMeta& meta,
-                           std::chrono::system_clock::time_point now, const raft::WriteState& write) {
-    auto file = files.open(path, env::Files::Access::kWrite);
-    if (!file.ok()) return file.status();
-    if (Status status = files.remove(path); !status.ok()) return status;
-    if (Status status = raft::write_archive(**file, meta, now, write); !status.ok()) return status;
-    file_ = *std::move(file);
-    return take(model::SavedState::kPieceBytes);
-  }
-
-  bool empty() const noexcept { return file_ == nullptr || taken_ == file_->size(); }
-
-  /// Little at a time and with rests: writers wait while the loop sends a piece.
-  Result<std::string> next() {
-    if (empty()) return std::string();
-    file_->give_way();
-    return take(std::size_t{64} << 10);
-  }
-
- private:
-  Result<std::string> take(std::size_t most) {
-    std::string piece(most, '\0');
-    const Result<std::size_t> size = file_->read(taken_, piece);
-    if (!size.ok()) return size.status();
-    piece.resize(*size);
-    taken_ += *size;
-    return piece;
-  }
-
-  std::unique_ptr<env::File> file_;
-  std::uint64_t taken_ = 0;
-};
-
-/// The loop's hold on a spool. It has `enders` end it, also when the reader leaves early.
-struct HeldSpool {
-  ~HeldSpool() {
-    if (const auto workers = enders.lock()) (void)workers->run([ending = std::move(spool)] {}, nullptr);
-  }
-
-  std::shared_ptr<Spool> spool;
-  const std::weak_ptr<env::Workers> enders;
-};
 
 /// The server itself in the catalog.
 model::RegisterCommand own_entry(const ServerOptions& options) {
@@ -183,18 +126,6 @@ Status check(Command& command) {
   }
 }
 
-bool shows_authority(const model::Query& query) {
-  return std::holds_alternative<model::GetAuthority>(query) ||
-         std::holds_alternative<model::CompileChain>(query);
-}
-
-bool is_about_mesh(const model::Query& query) {
-  return shows_authority(query) || std::holds_alternative<model::ListIntentions>(query) ||
-         std::holds_alternative<model::MatchIntentions>(query);
-}
-
-Status no_mesh() { return {Code::kInternal, "Connect must be enabled in order to use this endpoint"}; }
-
 /// Which operations want a lock that is delayed.
 void note_delayed(const model::TxnCommand& txn, LockDelays& delays, std::vector<model::TxnError>& errors) {
   for (std::size_t at = 0; at < txn.operations.size(); ++at) {
@@ -250,8 +181,14 @@ Server::Server(env::Env& env, ServerOptions options, std::unique_ptr<ReplicatedL
       archive_readers_(env.make_waiting_workers(kMaxArchiveReaders)),
       archive_enders_(env.make_background_workers(kMaxArchiveReaders)),
       stepping_down_(env.make_timer()),
-      route_(env, *this, options_.dial),
-      log_(std::move(log)) {}
+      route_(env, *this, options_.dial, options_.hold_timeout),
+      log_(std::move(log)) {
+  engine_.on_late_answer([this](Meta& meta) {
+    const Meta current = current_meta();
+    meta.known_leader = current.known_leader;
+    meta.last_contact = current.last_contact;
+  });
+}
 
 Server::~Server() = default;
 
@@ -275,7 +212,15 @@ std::string Server::leader_address() const {
   return address == options_.rpc_address ? std::string() : address;
 }
 
+void Server::changed() {
+  if (autopilot_) autopilot_->on_raft_change();
+  route_.lead_to(leader_ != nullptr, leader_address());
+}
+
 void Server::lead(bool leads) {
+  if (leads != (leader_ != nullptr))
+    env_.log().write(Level::kInfo, "agent.server",
+                     leads ? "cluster leadership acquired" : "cluster leadership lost");
   leader_.reset();
   if (!leads || !unreadable_.ok()) return changed();
   std::optional<Membership::Parts> cluster;
@@ -297,6 +242,8 @@ void Server::lead(bool leads) {
 /// go on.
 Result<model::CommandResult> Server::apply_entry(Index index, std::string_view entry) {
   if (!unreadable_.ok()) return unreadable_;
+  base::check_invariant(index >= std::exchange(applied_, index),
+                        "the state never goes back to an earlier entry");
   constexpr char kResourceOperation = 42;
   if (entry.starts_with(kResourceOperation)) {
     env_.log().write(Level::kWarn, "server",
@@ -340,15 +287,10 @@ bool Server::is_local(const std::string& datacenter) const {
 
 Async<model::Outcome> Server::apply(model::Command command, Call call) {
   if (env_.on_loop()) return apply_for_caller(std::move(command), call);
-  struct Held {
-    model::Command command;
-    Call call;
-  };
-  return Async<model::Outcome>::pending(
-      [this, held = std::make_unique<Held>(Held{std::move(command), std::move(call)})](auto done) mutable {
-        env_.post([this, held = std::move(held), done = std::move(done)]() mutable {
-          apply_for_caller(std::move(held->command), held->call).then(std::move(done));
-        });
+  return env::on_loop<model::Outcome>(
+      env_, lifetime_.token(), stopped(),
+      [this, command = std::move(command), call = std::move(call)](auto done) mutable {
+        apply_for_caller(std::move(command), call).then(std::move(done));
       });
 }
 
@@ -381,9 +323,10 @@ Async<model::Outcome> Server::apply_here(model::Command&& command, const Call& c
   }
   if (Status status = check_readable(command, entry); !status.ok()) return status;
   const bool ends_sessions = may_end_sessions(command);
+  const Duration began = env_.clock().monotonic();
   Async<model::Outcome> proposal = log_->propose(std::move(entry), call.timeout);
   if (!proposal.ready() && ends_sessions) leader_->note_ending();
-  return proposal;
+  return metrics_.time_write(command, began, std::move(proposal));
 }
 
 /// For a lock that is wanted while commands are under way that may end its holder's session.
@@ -397,7 +340,7 @@ Async<model::Outcome> Server::apply_behind_barrier(model::Command command, const
         if (!leader_) return done(no_leader());
         log_->read_barrier().then([this, endings = leader_->endings(), held = std::move(held),
                                    done = std::move(done)](const Result<Unit>& passed) mutable {
-          if (!passed.ok()) return done(passed.status());
+          if (!passed.ok() && !deposed(passed.status())) return done(passed.status());
           if (leader_) leader_->settle(endings);
           apply_here(std::move(held->command), held->call).then(std::move(done));
         });
@@ -468,6 +411,7 @@ Result<state::LeftOut> Server::restore(Index last_index, std::string_view image)
   Result<state::LeftOut> left_out = machine_.restore(last_index, image);
   if (!left_out.ok()) return left_out;
   unreadable_ = {};
+  applied_ = last_index;
   access_.forget();
   engine_.on_restore(++epoch_);
   if (leader_) lead(true);  // its duties begin anew
@@ -496,186 +440,12 @@ void Server::tidy_in(Duration pause) {
   });
 }
 
-Async<model::Answer> Server::query(model::Query query, model::Read read) {
-  if (env_.on_loop()) return query_for_caller(std::move(query), std::move(read));
-  struct Held {
-    model::Query query;
-    model::Read read;
-  };
-  return Async<model::Answer>::pending(
-      [this, held = std::make_unique<Held>(Held{std::move(query), std::move(read)})](auto done) mutable {
-        env_.post([this, held = std::move(held), done = std::move(done)]() mutable {
-          query_for_caller(std::move(held->query), std::move(held->read)).then(std::move(done));
-        });
-      });
-}
-
-Async<model::Answer> Server::ask_itself(model::Query query) {
-  model::Read read;
-  read.consistency = Consistency::kStale;
-  return query_here(std::move(query), std::move(read));
-}
-
-Async<model::Answer> Server::query_here(model::Query&& query, model::Read&& read) {
-  if (!is_local(read.call.datacenter)) return no_path();
-  Meta meta;
-  meta.epoch = epoch_;
-  meta.known_leader = !log_->leader_address().empty();
-  meta.last_contact = log_->last_contact();
-  const auto cluster_answer = [&](model::Names names) -> Async<model::Answer> {
-    return model::Answer{meta, std::make_shared<const model::SharedAnswer>(std::move(names))};
-  };
-  if (std::holds_alternative<model::ListDatacenters>(query)) return cluster_answer({options_.datacenter});
-  if (std::holds_alternative<model::GetLeader>(query)) return cluster_answer({log_->leader_address()});
-  if (std::holds_alternative<model::ListPeers>(query)) return cluster_answer(log_->peer_addresses());
-  // Who asks from this process is this node.
-  if (read.near == "_agent") read.near = options_.node.name.str();
-  if (auto* prepared = std::get_if<model::ExecutePreparedQuery>(&query); prepared && prepared->agent.empty())
-    prepared->agent = options_.node.name.str();
-  if (!leader_ && read.consistency != Consistency::kStale) {
-    const Duration until = env_.clock().monotonic() + read.wait;
-    return route_.ask<model::Answer>(
-        [this, until, query = std::move(query), read = std::move(read)](model::Backend& leader) mutable {
-          if (read.wait > Duration::zero())
-            read.wait = std::max(until - env_.clock().monotonic(), Duration(1));
-          return leader.query(query, read);
-        });
-  }
-  if (is_about_mesh(query) && !options_.connect_enabled) return no_mesh();
-  if (auto* chain = std::get_if<model::CompileChain>(&query); chain && chain->datacenter.empty())
-    chain->datacenter = options_.datacenter;
-  if (shows_authority(query)) {
-    const model::AuthorityPtr there = state::find_authority(machine_.store().snapshot());
-    if (!there || there->active_root() == nullptr)
-      return query_with_authority(std::move(query), std::move(read), meta);
-  }
-  if (Status wrong = state::check_question(query, machine_.store()); !wrong.ok()) return wrong;
-  if (read.consistency == Consistency::kStale ||
-      (read.consistency == Consistency::kDefault && !lacks_lease()))
-    return engine_.query(std::move(query), std::move(read), meta);
-  Async<Unit> barrier = log_->read_barrier();
-  if (!barrier.ready()) return query_behind(std::move(barrier), std::move(query), std::move(read), meta);
-  Status passed;
-  barrier.then([&](const Result<Unit>& result) { passed = result.status(); });
-  if (!passed.ok()) return passed;
-  return engine_.query(std::move(query), std::move(read), meta);
-}
-
-/// Asks once the barrier is passed.
-Async<model::Answer> Server::query_behind(Async<Unit> barrier, model::Query query, model::Read read,
-                                          const Meta& meta) {
-  struct Held {
-    Async<Unit> barrier;
-    model::Query query;
-    model::Read read;
-    Meta meta;
-  };
-  auto held = std::make_unique<Held>(Held{std::move(barrier), std::move(query), std::move(read), meta});
-  return Async<model::Answer>::pending([this, held = std::move(held)](auto done) mutable {
-    Async<Unit> waits = std::move(held->barrier);
-    waits.then([this, held = std::move(held), done = std::move(done)](const Result<Unit>& passed) mutable {
-      if (!passed.ok()) return done(passed.status());
-      engine_.query(std::move(held->query), std::move(held->read), held->meta).then(std::move(done));
-    });
-  });
-}
-
-/// Asks once there is whom the mesh trusts.
-Async<model::Answer> Server::query_with_authority(model::Query query, model::Read read, const Meta& meta) {
-  struct Held {
-    model::Query query;
-    model::Read read;
-  };
-  auto held = std::make_unique<Held>(Held{std::move(query), std::move(read)});
-  return Async<model::Answer>::pending([this, meta, held = std::move(held)](auto done) mutable {
-    if (!leader_) return done(no_leader());
-    leader_->authority().await(
-        [this, meta, held = std::move(held), done = std::move(done)](Status made) mutable {
-          if (!made.ok()) return done(std::move(made));
-          engine_.query(std::move(held->query), std::move(held->read), meta).then(std::move(done));
-        });
-  });
-}
-
-/// A watch is a blocking query that is asked again with each answer's index.
-class Server::Watch final : public model::WatchHandle {
- public:
-  Watch(Server& server, model::Query query, model::Read read, model::Sink& sink)
-      : state_(std::make_shared<State>(server, std::move(query), std::move(read), sink)) {
-    server.env_.post([state = state_] { ask(state); });
-  }
-  ~Watch() override {
-    {
-      const std::lock_guard lock(
-          state_->mutex);  // waits for a running call, unless that is what ends the watch
-      state_->sink = nullptr;
-      state_->stop.request_stop();
-    }
-    env::Env& env = state_->server.env_;
-    env.post([state = std::move(state_)] {});  // its timer belongs to the loop
-  }
-
- private:
-  static constexpr Duration kRetry = std::chrono::seconds(1);
-
-  struct State {
-    State(Server& owner, model::Query question, model::Read how, model::Sink& watcher)
-        : server(owner), query(std::move(question)), read(std::move(how)), sink(&watcher) {
-      read.call.stop = stop.get_token();
-      read.min_index = 0;
-    }
-    Server& server;
-    model::Query query;
-    model::Read read;
-    model::Sink* sink;
-    std::uint64_t epoch = 0;  ///< of the latest answer
-    std::stop_source stop;
-    std::recursive_mutex mutex;
-    std::unique_ptr<env::Timer> pause;
-  };
-
-  static void ask(const std::shared_ptr<State>& state) {
-    if (state->stop.stop_requested()) return;
-    state->server.query_for_caller(model::Query(state->query), model::Read(state->read))
-        .then([state](const Result<model::Answer>& answer) { show(state, answer); });
-  }
-
-  static void show(const std::shared_ptr<State>& state, const Result<model::Answer>& answer) {
-    {
-      const std::lock_guard lock(state->mutex);
-      if (state->sink == nullptr) return;
-      if (!answer.ok()) {
-        state->sink->on_error(answer.status());
-      } else if (state->read.min_index == 0 || answer->meta.index > state->read.min_index ||
-                 answer->meta.epoch != state->epoch) {
-        state->epoch = answer->meta.epoch;
-        state->read.min_index = std::max<Index>(answer->meta.index, 1);
-        state->sink->on_answer(*answer);
-      }
-    }
-    const Duration pause = answer.ok() ? state->read.pace : kRetry;
-    if (pause <= Duration::zero()) return state->server.env_.post([state] { ask(state); });
-    if (!state->pause) state->pause = state->server.env_.make_timer();
-    state->pause->start(pause, [weak = std::weak_ptr(state)] {
-      if (const auto again = weak.lock()) ask(again);
-    });
-  }
-
-  std::shared_ptr<State> state_;
-};
-
 Async<model::SessionPtr> Server::renew_session(std::string id, Call call) {
   if (env_.on_loop()) return renew_here(id, call);
-  struct Held {
-    std::string id;
-    Call call;
-  };
-  return Async<model::SessionPtr>::pending(
-      [this, held = std::make_unique<Held>(Held{std::move(id), std::move(call)})](auto done) mutable {
-        env_.post([this, held = std::move(held), done = std::move(done)]() mutable {
-          renew_here(held->id, held->call).then(std::move(done));
-        });
-      });
+  return env::on_loop<model::SessionPtr>(env_, lifetime_.token(), stopped(),
+                                         [this, id = std::move(id), call = std::move(call)](auto done) {
+                                           renew_here(id, call).then(std::move(done));
+                                         });
 }
 
 Async<model::SessionPtr> Server::renew_here(const std::string& id, const Call& call) {
@@ -698,67 +468,6 @@ Async<model::SessionPtr> Server::renew_here(const std::string& id, const Call& c
         if (!leader_->renew(*key)) return session_not_found(session->id.str());
         return session;
       });
-}
-
-std::unique_ptr<model::WatchHandle> Server::watch(model::Query query, model::Read read, model::Sink& sink) {
-  return std::make_unique<Watch>(*this, std::move(query), std::move(read), sink);
-}
-
-Async<model::SavedState> Server::save_state(const Call& call) {
-  if (!is_local(call.datacenter)) return no_path();
-  raft::SnapshotMeta meta;
-  meta.index = log_->last_index();
-  meta.term = log_->term();
-  for (std::string& address : log_->peer_addresses())
-    meta.servers.push_back({0, options_.node.id.str(), std::move(address)});
-  std::string path;
-  if (options_.raft_log != nullptr)
-    path = options_.raft_log->node().directory() + "/" + env::random_uuid(env_.random()) + ".tmp";
-  const raft::WriteState write = writer_of(machine_.store().snapshot());
-  struct Made {
-    std::string first;
-    std::shared_ptr<Spool> rest;  ///< null: there is no more
-  };
-  auto make = [this, meta, path, write, now = env_.clock().wall()]() -> Result<Made> {
-    if (!path.empty()) {
-      const auto spool = std::make_shared<Spool>();
-      if (Result<std::string> first = spool->fill(env_.files(), path, meta, now, write); first.ok())
-        return Made{*std::move(first), spool->empty() ? nullptr : spool};
-    }
-    // Also where the disk is full or broken: then a backup is wanted most.
-    Result<std::string> whole = raft::make_archive(meta, now, write);
-    if (!whole.ok()) return whole.status();
-    return Made{*std::move(whole), nullptr};
-  };
-  return base::and_then<model::SavedState>(
-      computed_by<Made>(*archivist_, std::move(make)),
-      [this, index = meta.index, led = !log_->leader_address().empty()](Made made) {
-        model::SavedState saved{std::move(made.first), index, nullptr, led};
-        if (made.rest) {
-          const std::shared_ptr<HeldSpool> held(new HeldSpool{std::move(made.rest), archive_enders_});
-          saved.more = [this, held] {
-            return computed_by<std::string>(*archive_readers_,
-                                            [spool = held->spool] { return spool->next(); });
-          };
-        }
-        return saved;
-      });
-}
-
-/// A state that cannot be read must not come into the log: it is tried beside the running one first.
-Async<state::LeftOut> Server::restore_state(std::string archive, const Call& call) {
-  if (!is_local(call.datacenter)) return no_path();
-  if (!leader_) return no_leader();
-  auto unpack = [archive = std::move(archive)]() mutable -> Result<raft::Snapshot> {
-    Result<raft::Snapshot> read = raft::read_archive(std::exchange(archive, {}));
-    if (!read.ok()) return read;
-    StateMachine trial([](Index, const state::Touched&, const state::Aftermath&) {});
-    if (const auto tried = trial.restore(read->meta.index, read->state); !tried.ok()) return tried.status();
-    return read;
-  };
-  return base::and_then<state::LeftOut>(
-      computed_by<raft::Snapshot>(*archivist_, std::move(unpack)),
-      [this](raft::Snapshot good) { return log_->replace_state(std::move(good.state), good.meta.index); });
 }
 
 }  // namespace discovery::server

@@ -5,6 +5,7 @@
 #include <string>
 #include <string_view>
 
+#include "lib/base/lifetime.h"
 #include "lib/env/env.h"
 #include "lib/model/agent_control.h"
 #include "lib/model/backend.h"
@@ -14,6 +15,7 @@
 #include "lib/server/leader_route.h"
 #include "lib/server/logins.h"
 #include "lib/server/replicated_log.h"
+#include "lib/server/request_metrics.h"
 #include "lib/server/state_machine.h"
 
 namespace discovery::server {
@@ -41,7 +43,10 @@ struct ServerOptions {
   Neighbours* neighbours = nullptr;  ///< outlives it
   /// The way to other datacenters, from start() on.
   std::function<model::Backend&()> wan{};
+  Duration hold_timeout = std::chrono::seconds(7);  ///< how long a request waits for a leader
   /// @}
+
+  metrics::Registry* metrics = nullptr;  ///< outlives the server; null: nothing is measured
 };
 
 /// The Backend that holds the state itself: commands go through its log into its state machine, queries are
@@ -70,7 +75,9 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
   AccessControl& access() noexcept { return access_; }
   Logins& logins() noexcept { return logins_; }
   /// Who has a token, as AccessControl::resolve() says. Threads: the loop's.
-  Async<acl::IdentityPtr> identify(const std::string& secret) { return access_.resolve(secret, !leader_); }
+  Async<acl::IdentityPtr> identify(const std::string& secret) {
+    return metrics_.time_token([&] { return access_.resolve(secret, !leader_); });
+  }
 
   /// Asks this server's own state for the agent's own figures: nobody's rights are looked at, and no other
   /// server is asked. Threads: the loop's.
@@ -78,6 +85,8 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
 
   /// How the log stands. Threads: the loop's.
   const ReplicatedLog& log() const noexcept { return *log_; }
+  /// Null: the mesh has no CA yet. Threads: the loop's.
+  model::AuthorityPtr authority() const;
   /// Null: it does not lead. Threads: the loop's.
   const Leader* leader() const noexcept { return leader_.get(); }
   /// The servers that agree with each other; null: it is alone. Threads: the loop's.
@@ -85,6 +94,7 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
   /// Something has happened to a member of the datacenter's pool. Threads: the loop's.
   void on_member(std::string_view name) {
     if (leader_) leader_->on_member(name);
+    changed();  // the leader's address may be another
   }
   /// When things happened here. Threads: any.
   std::shared_ptr<const model::Chronicle> chronicle() const noexcept { return chronicle_; }
@@ -117,21 +127,30 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
   state::Snapshot snapshot() const override { return machine_.store().snapshot(); }
   Result<state::LeftOut> restore(Index last_index, std::string_view image) override;
   void lead(bool leads) override;
-  void changed() override { route_.lead_to(leader_ != nullptr, leader_address()); }
+  void changed() override;
   std::string leader_address() const;
   void on_commit(Index index, const state::Touched& touched, const state::Aftermath& aftermath);
   void tidy_in(Duration pause);
   Async<model::Answer> query_here(model::Query&& query, model::Read&& read);
-  Async<model::Answer> query_behind(Async<Unit> barrier, model::Query query, model::Read read,
-                                    const Meta& meta);
-  Async<model::Answer> query_with_authority(model::Query query, model::Read read, const Meta& meta);
+  Async<model::Answer> query_behind(Async<Unit> barrier, model::Query query, model::Read read);
+  Async<model::Answer> query_with_authority(model::Query query, model::Read read);
+  Async<model::Answer> evaluate_confirmed(model::Query query, model::Read read);
+  Meta current_meta() const;
+  /// Whether a barrier failed because leadership moved, so that the request is to be forwarded.
+  bool deposed(const Status& barrier) const { return barrier.code() == Code::kNotLeader && !leader_; }
+  static Status stopped() { return {Code::kCancelled, "the server has stopped"}; }
+  static Status no_mesh() {
+    return {Code::kInternal, "Connect must be enabled in order to use this endpoint"};
+  }
   bool hands_over() const;
   bool lacks_lease() const;
   bool is_local(const std::string& datacenter) const;
 
   env::Env& env_;
   const ServerOptions options_;
+  RequestMetrics metrics_{options_.metrics};
   StateMachine machine_;
+  Index applied_ = 0;
   query::Engine engine_;
   AccessControl access_;
   Logins logins_;
@@ -151,6 +170,7 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
   LeaderRoute route_;
   const std::unique_ptr<ReplicatedLog>
       log_;  ///< it answers those who wait for it when it goes, which is first
+  base::Lifetime lifetime_;
 };
 
 }  // namespace discovery::server

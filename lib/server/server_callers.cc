@@ -248,7 +248,7 @@ Async<model::Answer> Server::query_for_caller(model::Query&& query, model::Read&
   if (names_secret(query) || std::holds_alternative<model::GetLeader>(query) ||
       std::holds_alternative<model::ListPeers>(query))
     return query_here(std::move(query), std::move(read));
-  if (Result<acl::IdentityPtr> who = access_.identify(read.call.token); who.ok())
+  if (auto who = metrics_.time_token([&] { return access_.identify(read.call.token); }); who.ok())
     return query_if_permitted(*std::move(who), std::move(query), std::move(read));
   Async<acl::IdentityPtr> stranger = identify(read.call.token);
   return base::and_then_at_once<model::Answer>(

@@ -202,6 +202,8 @@ class Story {
     for (std::size_t key = 0; key < kKeys; ++key) read(via, key_name(key), true);
     fleet_.world.run_for(50ms);
     fleet_.world.pause(fleet_.machine(*leader), std::chrono::seconds(1 + draw(15)));
+    // Without further requests, it learns of closed connections and expired queries at the same instant.
+    if (draw(2) == 0) fleet_.world.run_for(3s);
   }
 
   void go_wrong() {

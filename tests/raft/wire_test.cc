@@ -151,5 +151,13 @@ TEST_CASE("The end of a message is found while it comes in", "[raft][wire]") {
   CHECK_FALSE(ValueScanner(1).scan("\xc1").ok());
 }
 
+TEST_CASE("A member's vote does not count for the member whose address it has taken", "[raft][wire]") {
+  const std::string sender = GENERATE("a", "b", "c");
+  Message answer = *lost_answer({"a", "b", 3, {}, VoteRequest{}});
+  const std::string bytes = encode_answer({sender, "a", 3, {}, VoteReply{.granted = true}}, "10.0.0.2:8300");
+  CHECK(decode_answer(bytes, answer, {"a", "b", "c"}).ok() == (sender == "b"));
+  CHECK(std::get<VoteReply>(answer.body).granted == (sender == "b"));
+}
+
 }  // namespace
 }  // namespace discovery::raft

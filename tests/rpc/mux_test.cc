@@ -157,5 +157,19 @@ TEST_CASE("Streams may outlive their connection", "[rpc][mux]") {
   CHECK_FALSE(link.server_ended.ok());
 }
 
+TEST_CASE("A write to a broken stream completes only while the stream exists", "[rpc][mux]") {
+  Link link;
+  auto stream = link.client->open();
+  link.server.reset();
+  link.simulation.run_for(1s);
+  int failures = 0;
+  const std::string_view pieces[] = {"late"};
+  stream->write(pieces, [&](const Status& status) { failures += status.ok() ? 0 : 1; });
+  const bool destroyed = GENERATE(false, true);
+  if (destroyed) stream.reset();
+  link.simulation.run_for(1s);
+  CHECK(failures == (destroyed ? 0 : 1));
+}
+
 }  // namespace
 }  // namespace discovery::rpc

@@ -1,0 +1,57 @@
+#include "lib/node/rejoin_guard.h"
+
+#include <chrono>
+#include <cstdint>
+
+#include "lib/base/go_format.h"
+#include "lib/codec/json_writer.h"
+#include "lib/codec/record_reader.h"
+
+namespace discovery::node {
+namespace {
+
+struct ServerMetadata {
+  std::int64_t last_seen = 0;
+};
+template <class Archive, codec::Described<ServerMetadata> R>
+void describe(Archive& archive, R& metadata) {
+  archive.field("last_seen_unix", metadata.last_seen);
+}
+
+}  // namespace
+
+Status RejoinGuard::start(const std::string& data_dir, Duration max_age) {
+  constexpr std::size_t kMaxMetadataBytes = 4096;
+  path_ = data_dir + "/server_metadata.json";
+  const Result<std::string> text = env_.files().read(path_, kMaxMetadataBytes);
+  // A record that is no longer updated would refuse the server when the limit is set again.
+  if (max_age <= Duration::zero()) return text.ok() ? env_.files().remove(path_) : Status();
+  if (text.ok()) {
+    ServerMetadata metadata;
+    if (Status status = codec::from_json(*text, metadata); !status.ok())
+      return invalid_argument(path_ + ": " + status.message() + "; delete the file to skip this check");
+    if (metadata.last_seen < std::chrono::system_clock::to_time_t(env_.clock().wall() - max_age)) {
+      return {Code::kFailedPrecondition, "this server was down for longer than server_rejoin_age_max (" +
+                                             base::format_go_duration(max_age) +
+                                             "); start it with an empty data directory, or delete " + path_ +
+                                             " to use its data anyway"};
+    }
+  } else if (text.status().code() != Code::kNotFound) {
+    return text.status();
+  }
+  record();
+  return {};
+}
+
+void RejoinGuard::record() {
+  timer_->start(std::chrono::hours(1), [this] { record(); });
+  const ServerMetadata metadata{std::chrono::system_clock::to_time_t(env_.clock().wall())};
+  const auto report = [&log = env_.log()](const Status& status) {
+    if (!status.ok())
+      log.write(Level::kError, "agent", "failed to write server metadata: " + status.message());
+  };
+  report(disk_->run(
+      [this, metadata, report] { report(env_.files().replace(path_, codec::to_json(metadata))); }, nullptr));
+}
+
+}  // namespace discovery::node

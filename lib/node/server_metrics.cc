@@ -1,0 +1,80 @@
+#include "lib/node/server_metrics.h"
+
+#include <algorithm>
+#include <chrono>
+
+#include "lib/model/authority.h"
+#include "lib/tls/certificate.h"
+
+namespace discovery::node {
+
+ServerMetrics::ServerMetrics(env::Env& env, metrics::Registry& registry, const server::Server& server)
+    : clock_(env.clock()), registry_(registry), server_(server), timer_(env.make_timer()) {}
+
+void ServerMetrics::start() {
+  registry_.on_collect([this] { collect(); });
+  tick();
+}
+
+void ServerMetrics::tick() {
+  collect();
+  timer_->start(metrics::Registry::kInterval, [this] { tick(); });
+}
+
+void ServerMetrics::collect() {
+  registry_.set(is_leader_, server_.leader() != nullptr ? 1 : 0);
+  if (const auto* const log = dynamic_cast<const server::RaftLog*>(&server_.log())) collect_raft(log->node());
+  collect_ca();
+}
+
+void ServerMetrics::collect_raft(const raft::Node& node) {
+  using metrics::to_milliseconds;
+  const raft::NodeStats& stats = node.stats();
+  const Duration now = clock_.monotonic();
+  const auto count = [this](metrics::Series* series, std::uint64_t events) {
+    if (events > 0) registry_.add(series, static_cast<double>(events));
+  };
+  count(leaderships_, stats.leaderships - reported_.leaderships);
+  count(elections_, stats.elections - reported_.elections);
+  if (stats.restores > reported_.restores) registry_.add(install_, to_milliseconds(stats.last_restore));
+  registry_.set(last_restore_, to_milliseconds(stats.last_restore));
+  const Duration log_age = oldest_log_age(node.core());
+  registry_.set(log_age_, node.leads() ? to_milliseconds(log_age) : 0);
+  for (const raft::Progress& follower : node.core().followers()) {
+    if (follower.answered > Duration::zero() && node.core().configuration().votes(follower.id()))
+      registry_.add(last_contact_, to_milliseconds(now - follower.answered));
+  }
+  if (const double interval = to_milliseconds(now - reported_at_); interval > 0) {
+    registry_.add(main_saturation_, std::min(1.0, to_milliseconds(stats.busy - reported_.busy) / interval));
+    registry_.add(fsm_saturation_,
+                  std::min(1.0, to_milliseconds(stats.applying - reported_.applying) / interval));
+  }
+  reported_ = stats;
+  reported_at_ = now;
+}
+
+Duration ServerMetrics::oldest_log_age(const raft::Core& core) {
+  if (snapshots_.empty() || snapshots_.back().first != core.snapshot_index())
+    snapshots_.emplace_back(core.snapshot_index(), clock_.monotonic());
+  while (snapshots_.size() > 1 && snapshots_[1].first <= core.log().base().index) snapshots_.pop_front();
+  return clock_.monotonic() - snapshots_.front().second;
+}
+
+void ServerMetrics::collect_ca() {
+  const model::AuthorityPtr authority = server_.authority();
+  const model::CaRoot* const root = authority ? authority->active_root() : nullptr;
+  if (root == nullptr) return;
+  const auto report = [this](metrics::Series* series, const tls::CertificateFacts& certificate) {
+    const auto left = certificate.not_after - std::chrono::floor<std::chrono::seconds>(clock_.wall());
+    registry_.set(series, static_cast<double>(left.count()));
+  };
+  auto signer = tls::inspect_certificate(root->root_cert);
+  if (!signer.ok()) return;
+  report(root_expiry_, *signer);
+  // A root that signs leaves itself lists only its cross-signed copies as intermediates.
+  if (signer->key_id != root->signing_key_id && !root->intermediate_certs.empty())
+    signer = tls::inspect_certificate(root->intermediate_certs.back());
+  if (signer.ok()) report(signing_expiry_, *signer);
+}
+
+}  // namespace discovery::node

@@ -1,0 +1,55 @@
+#pragma once
+
+#include <deque>
+#include <memory>
+#include <utility>
+
+#include "lib/env/env.h"
+#include "lib/metrics/registry.h"
+#include "lib/raft/node.h"
+#include "lib/server/server.h"
+
+namespace discovery::node {
+
+/// Samples a server's leadership, Raft and CA state into Consul's key metrics (docs/monitoring.md).
+/// Threads: the loop's. Its arguments outlive every use of it.
+class ServerMetrics {
+ public:
+  ServerMetrics(env::Env& env, metrics::Registry& registry, const server::Server& server);
+
+  /// Call once the server has started.
+  void start();
+
+ private:
+  void tick();
+  void collect();
+  void collect_raft(const raft::Node& node);
+  void collect_ca();
+  Duration oldest_log_age(const raft::Core& core);
+  metrics::Series* gauge(const char* name) { return registry_.declare(metrics::Kind::kGauge, name); }
+  metrics::Series* counter(const char* name) { return registry_.declare(metrics::Kind::kCounter, name); }
+  metrics::Series* sample(const char* name) { return registry_.declare(metrics::Kind::kSample, name); }
+
+  Clock& clock_;
+  metrics::Registry& registry_;
+  const server::Server& server_;
+  const std::unique_ptr<env::Timer> timer_;
+  raft::NodeStats reported_;
+  Duration reported_at_ = clock_.monotonic();
+  /// When each snapshot index was first seen. Entries carry no timestamps, and the log is cut at snapshots.
+  std::deque<std::pair<Index, Duration>> snapshots_;
+
+  metrics::Series* const is_leader_ = gauge("server.isLeader");
+  metrics::Series* const leaderships_ = counter("raft.state.leader");
+  metrics::Series* const elections_ = counter("raft.state.candidate");
+  metrics::Series* const last_contact_ = sample("raft.leader.lastContact");
+  metrics::Series* const log_age_ = gauge("raft.leader.oldestLogAge");
+  metrics::Series* const last_restore_ = gauge("raft.fsm.lastRestoreDuration");
+  metrics::Series* const install_ = sample("raft.rpc.installSnapshot");
+  metrics::Series* const main_saturation_ = sample("raft.thread.main.saturation");
+  metrics::Series* const fsm_saturation_ = sample("raft.thread.fsm.saturation");
+  metrics::Series* const root_expiry_ = gauge("mesh.active-root-ca.expiry");
+  metrics::Series* const signing_expiry_ = gauge("mesh.active-signing-ca.expiry");
+};
+
+}  // namespace discovery::node
