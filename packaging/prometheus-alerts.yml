@@ -1,0 +1,77 @@
+# Prometheus alert rules for discoveryd. They assume one scrape job per datacenter, and agents with
+#   telemetry { prometheus_retention_time = "10m" disable_hostname = true }
+groups:
+  - name: discoveryd
+    rules:
+      - alert: DiscoverydNoLeader
+        expr: max by (job) (consul_server_isLeader) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "No server leads; writes fail."
+      - alert: DiscoverydServerUnhealthy
+        expr: consul_autopilot_healthy == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Autopilot reports an unhealthy server. Run `discoveryd operator autopilot state`."
+      - alert: DiscoverydNoFailureTolerance
+        expr: consul_autopilot_failure_tolerance == 0 and consul_members_servers > 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The next server failure stops writes."
+      - alert: DiscoverydLeadershipFlapping
+        expr: sum by (job) (increase(consul_raft_state_leader[15m])) > 3
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "Leadership changes often. Check the servers' CPU, disks and network."
+      - alert: DiscoverydSlowFollowers
+        expr: consul_raft_leader_lastContact{quantile="0.9"} > 200
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The leader hears from a follower less often than every 200 ms."
+      - alert: DiscoverydSlowCommits
+        expr: consul_raft_commitTime{quantile="0.9"} > 250
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Writes take more than 250 ms. Check the servers' disks."
+      - alert: DiscoverydRaftSaturated
+        expr: consul_raft_thread_main_saturation{quantile="0.5"} > 0.5
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Raft takes more than half of the event loop's time."
+      - alert: DiscoverydClientRpcFailing
+        expr: rate(consul_client_rpc_failed[5m]) / rate(consul_client_rpc[5m]) > 0.1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "More than a tenth of a client agent's calls to servers fail."
+      - alert: DiscoverydClientRpcLimited
+        expr: rate(consul_client_rpc_exceeded[5m]) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "A client agent exceeds limits.rpc_rate."
+      - alert: DiscoverydAgentCertificateExpiring
+        expr: consul_agent_tls_cert_expiry < 6 * 3600
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "The agent's TLS certificate expires within six hours."
+      - alert: DiscoverydMeshCaExpiring
+        expr: consul_mesh_active_root_ca_expiry < 30 * 86400 or consul_mesh_active_signing_ca_expiry < 30 * 86400
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "A CA certificate of the mesh expires within 30 days."
+      - alert: DiscoverydFileDescriptorsLow
+        expr: consul_runtime_open_files / consul_runtime_max_files > 0.9
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The agent uses more than 90% of its file descriptors."
