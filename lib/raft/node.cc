@@ -257,8 +257,8 @@ void Node::send(Message message) {
   if (std::holds_alternative<SnapshotRequest>(message.body)) return send_snapshot(std::move(message));
   const Server* to = core_->configuration().find(message.to);
   // Whoever has asked is answered, whether he belongs to the cluster or not.
-  if (transport_ != nullptr)
-    transport_->send(to != nullptr ? *to : Server{0, message.to, {}}, std::move(message));
+  const Server outsider{0, to == nullptr ? message.to : std::string(), {}};
+  if (transport_ != nullptr) transport_->send(to != nullptr ? *to : outsider, std::move(message));
 }
 
 /// Whether a follower is there: no snapshot is read again and again for one that is not.
@@ -269,10 +269,10 @@ bool Node::answers(std::string_view id) const {
   });
 }
 
-/// The latest snapshot is read for it. If there is none, or the worker is busy, the core asks again.
+/// Loads the latest snapshot once for all followers that ask meanwhile, so that a follower whose transfers
+/// fail cannot starve the others. If there is no snapshot, or the worker is busy, the core asks again.
 void Node::send_snapshot(Message message) {
   struct Loaded {
-    Message message;
     Result<std::optional<Snapshot>> snapshot = std::optional<Snapshot>();
     std::vector<std::string> damaged{};
   };
@@ -280,28 +280,37 @@ void Node::send_snapshot(Message message) {
     core_->receive(now(), *lost_answer(request));
     settle_soon();
   };
-  if (snapshotting_ || installing_ || transport_ == nullptr || !answers(message.to)) return lose(message);
-  auto loaded = std::make_shared<Loaded>(Loaded{std::move(message)});
+  const bool loading = !snapshot_requests_.empty();
+  if ((snapshotting_ && !loading) || installing_ || transport_ == nullptr || !answers(message.to))
+    return lose(message);
+  auto loaded = std::make_shared<Loaded>();
   const auto done = [this, loaded, lose] {
     snapshotting_ = false;
     report_failure("load a snapshot for a follower", loaded->snapshot.status());
     for (const std::string& what : loaded->damaged)
       report_failure("load a snapshot", {Code::kDataLoss, what});
     if (loaded->snapshot.ok() && !*loaded->snapshot) take_snapshot();
-    Message& request = loaded->message;
-    const Server* to = core_->configuration().find(request.to);
-    if (!loaded->snapshot.ok() || !*loaded->snapshot || to == nullptr) return lose(request);
-    Snapshot& snapshot = **loaded->snapshot;
-    request.ticket.previous = request.ticket.last = snapshot.meta.index;
-    request.body = SnapshotRequest{mark_of(snapshot.meta),
-                                   std::make_shared<const std::string>(std::move(snapshot.state))};
-    transfer_->send(*to, std::move(request));
+    SnapshotRequest body;
+    if (loaded->snapshot.ok() && *loaded->snapshot) {
+      Snapshot& snapshot = **loaded->snapshot;
+      body = {mark_of(snapshot.meta), std::make_shared<const std::string>(std::move(snapshot.state))};
+    }
+    for (Message& request : std::exchange(snapshot_requests_, {})) {
+      const Server* to = core_->configuration().find(request.to);
+      if (!body.state || to == nullptr) {
+        lose(request);
+        continue;
+      }
+      request.ticket.previous = request.ticket.last = body.mark.last.index;
+      request.body = body;
+      transfer_->send(*to, std::move(request));
+    }
     settle_soon();
   };
-  snapshotting_ =
-      snapshot_worker_->run([this, loaded] { loaded->snapshot = snapshots_->load(loaded->damaged); }, done)
-          .ok();
-  if (!snapshotting_) lose(loaded->message);
+  const auto load = [this, loaded] { loaded->snapshot = snapshots_->load(loaded->damaged); };
+  if (!loading && !snapshot_worker_->run(load, done).ok()) return lose(message);
+  snapshotting_ = true;
+  snapshot_requests_.push_back(std::move(message));
 }
 
 // --- the disk -------------------------------------------------------------------------------------------

@@ -312,6 +312,7 @@ class Node {
   std::uint64_t bytes_between_snapshots_ = 0;  ///< of entries that are kept for the older one
   std::uint64_t state_bytes_ = 0;              ///< of the last snapshot
   bool snapshotting_ = false;                  ///< snapshots are being written or read
+  std::vector<Message> snapshot_requests_;     ///< waiting for the snapshot that is being loaded
   Time burst_counts_until_{};
   Time no_snapshot_before_{};         ///< after the last one
   std::atomic<bool> ending_ = false;  ///< a snapshot that is being written is of no use any more

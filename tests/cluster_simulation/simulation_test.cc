@@ -2,6 +2,7 @@
 // a server and four in the other. Each seed has faults of its own. tools/simulate runs it for long.
 //     CLUSTER_SEED=17 [CLUSTER_SEEDS=1000] [CLUSTER_FAULTS=mask] build/release/tests/test_cluster_simulation
 // CLUSTER_LOGS=1 prints the logs of all agents, each line after its time in milliseconds.
+// CLUSTER_SHRINK=0 reports a failure without looking for fewer faults that cause it.
 
 #include <cstdlib>
 #include <iostream>
@@ -406,6 +407,7 @@ std::uint64_t setting(const char* name, std::uint64_t otherwise) {
 
 /// Leaves out kinds of faults as long as the story still ends badly.
 std::uint64_t shrink(std::uint64_t seed, std::uint64_t faults) {
+  if (setting("CLUSTER_SHRINK", 1) == 0) return faults;
   for (std::uint64_t kind = 1; kind <= faults; kind *= 2)
     if ((faults & kind) != 0 && !Story(seed, faults - kind).run().empty()) faults -= kind;
   return faults;
