@@ -35,12 +35,7 @@ std::string_view as_text(Bytes bytes) { return {reinterpret_cast<const char*>(by
 DatagramServer::DatagramServer(env::Env& env, std::unique_ptr<env::DatagramSocket> socket,
                                ResponderSetup setup)
     : socket_(std::move(socket)),
-      responder_(std::move(setup),
-                 [&env, weak = std::weak_ptr(self_)] {
-                   env.post([weak] {
-                     if (const auto self = weak.lock()) (*self)->collect();
-                   });
-                 }),
+      responder_(std::move(setup), [&env, task = lifetime_.guard([this] { collect(); })] { env.post(task); }),
       buffer_(kMaxMessageBytes) {
   socket_->start([this](env::Datagram& datagram) { on_datagram(datagram); });
 }
@@ -92,7 +87,8 @@ Bytes address_of(const Client& client) {
     return Bytes(reinterpret_cast<const std::uint8_t*>(&address), sizeof address);
   };
   if (client.address.any.sa_family == AF_INET) return bytes_of(client.address.v4.sin_addr);
-  return bytes_of(client.address.v6.sin6_addr);
+  const in6_addr& v6 = client.address.v6.sin6_addr;
+  return IN6_IS_ADDR_V4MAPPED(&v6) ? bytes_of(v6).last(sizeof(in_addr)) : bytes_of(v6);
 }
 
 /// The room for a batch. Queries lie a cache line more than their size apart, so that their beginnings do not
@@ -373,11 +369,12 @@ Result<std::unique_ptr<UdpServer>> UdpServer::start(const Setup& setup) {
   for (std::size_t i = 0; i < threads; ++i) {
     env::ListenOptions options;
     options.reuse_port = threads > 1;
+    options.dual_stack = setup.dual_stack;
     auto socket = env::open_datagram(server->local_, options);
     if (!socket.ok()) return socket.status();
     ::setsockopt(socket->get(), SOL_SOCKET, SO_RCVBUF, &kReceiveBuffer, sizeof kReceiveBuffer);
-    server->local_ = env::local_endpoint(socket->get());
-    const bool wildcard = ask_for_destination(socket->get(), server->local_);
+    server->local_ = env::local_endpoint(socket->get(), setup.at);
+    const bool wildcard = ask_for_destination(socket->get(), env::local_endpoint(socket->get()));
     env::UniqueFd event(::eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC));
     if (!event.valid()) return Status(Code::kResourceExhausted, "cannot make an event descriptor");
     ResponderSetup responder{setup.zone, setup.backend, setup.clock, setup.recursor, setup.seed + i};

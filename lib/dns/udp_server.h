@@ -10,6 +10,7 @@
 #include <discovery/env.h>
 #include <discovery/status.h>
 
+#include "lib/base/lifetime.h"
 #include "lib/dns/lookup.h"
 #include "lib/dns/responder.h"
 #include "lib/env/env.h"
@@ -36,8 +37,7 @@ class DatagramServer {
   void collect();
 
   std::unique_ptr<env::DatagramSocket> socket_;
-  /// Points here as long as this is here: posted tasks ask it.
-  std::shared_ptr<DatagramServer*> self_ = std::make_shared<DatagramServer*>(this);
+  base::Lifetime lifetime_;
   Responder responder_;
   std::vector<std::uint8_t> buffer_;
   absl::flat_hash_map<Responder::Ticket, env::Endpoint> waiting_;
@@ -70,6 +70,7 @@ class UdpServer {
     Recursor* recursor = nullptr;
     LogSink* log = nullptr;
     std::uint64_t seed = 0;
+    bool dual_stack = true;  ///< env::ListenOptions::dual_stack
   };
 
   /// Serves as soon as it returns. Errors: those of Env::bind(); kResourceExhausted: no more descriptors or

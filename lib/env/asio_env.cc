@@ -18,8 +18,10 @@
 #include <asio/executor_work_guard.hpp>
 #include <asio/post.hpp>
 
+#include "lib/base/lifetime.h"
 #include "lib/base/process.h"
 #include "lib/env/asio_loop.h"
+#include "lib/env/asio_resolver.h"
 #include "lib/env/env.h"
 #include "lib/env/posix.h"
 
@@ -52,11 +54,11 @@ void ask_for_long_slices() {
 class PoolWorkers final : public Workers {
  public:
   PoolWorkers(Env& env, WorkerPool& pool, std::size_t limit, std::size_t share)
-      : env_(env), pool_(pool), limit_(limit), share_(share), alive_(std::make_shared<PoolWorkers*>(this)) {}
+      : env_(env), pool_(pool), limit_(limit), share_(share) {}
   PoolWorkers(const PoolWorkers&) = delete;
   PoolWorkers& operator=(const PoolWorkers&) = delete;
   ~PoolWorkers() override {
-    *alive_ = nullptr;
+    lifetime_.end();
     pool_.retire(this);
     // What goes now may end other things of its owner, but finds nothing of this any more.
     const auto never_begun = std::exchange(held_back_, {});
@@ -79,11 +81,9 @@ class PoolWorkers final : public Workers {
 
  private:
   bool submit(std::uint64_t number, UniqueFunction<void()> work) {
-    return pool_.submit(this, std::move(work), [&env = env_, alive = alive_, number] {
-      env.post([alive, number] {
-        if (*alive != nullptr) (*alive)->finish(number);
-      });
-    });
+    auto finished = lifetime_.guard([this, number] { finish(number); });
+    return pool_.submit(this, std::move(work),
+                        [&env = env_, finished]() mutable { env.post(std::move(finished)); });
   }
 
   void finish(std::uint64_t number) {
@@ -101,7 +101,7 @@ class PoolWorkers final : public Workers {
   WorkerPool& pool_;
   const std::size_t limit_;
   const std::size_t share_;
-  std::shared_ptr<PoolWorkers*> alive_;  ///< what it points at is read and written on the loop only
+  base::Lifetime lifetime_;
   std::uint64_t last_number_ = 0;
   std::unordered_map<std::uint64_t, UniqueFunction<void()>> pending_;  ///< the `done` of each
   std::map<std::uint64_t, UniqueFunction<void()>> held_back_;          ///< the work of those beyond the share
@@ -243,7 +243,8 @@ class AsioTimer final : public Timer {
 }  // namespace
 
 struct AsioEnv::Parts {
-  explicit Parts(const Environment& host) : loop(std::make_shared<AsioLoop>(host.io_context)) {
+  explicit Parts(const Environment& host)
+      : files(host.log), loop(std::make_shared<AsioLoop>(host.io_context)) {
     resolver.emplace(*loop);
     pool.emplace(host.worker_threads);
     waiting_pool.emplace(kMaxWaitingThreads, WorkerPool::Priority::kUsual);

@@ -103,6 +103,7 @@ class Child final : public base::LocalCounted<Child> {
         output_(loop.io),
         exit_(loop.io),
         timer_(loop.io),
+        poll_(loop.io),
         options_(std::move(options)),
         tail_(options_.max_output),
         done_(std::move(done)) {}
@@ -123,8 +124,12 @@ class Child final : public base::LocalCounted<Child> {
       return;
     }
     wait_for_output();
-    exit_.async_wait(Descriptor::wait_read,
-                     [self = base::Ref<Child>::share(this)](const asio::error_code&) { self->on_exit(); });
+    if (exit_.is_open()) {
+      exit_.async_wait(Descriptor::wait_read,
+                       [self = base::Ref<Child>::share(this)](const asio::error_code&) { self->reap(0); });
+    } else {
+      poll_exit(std::chrono::milliseconds(1));
+    }
     timer_.expires_after(options_.timeout);
     timer_.async_wait([self = base::Ref<Child>::share(this)](const asio::error_code& error) {
       if (error || self->pid_ < 0) return;
@@ -150,12 +155,12 @@ class Child final : public base::LocalCounted<Child> {
     Result<pid_t> child = start_child(options_, input->get(), theirs.get());
     if (!child) return child.status();
     pid_ = *child;
-    UniqueFd ended(static_cast<int>(::syscall(SYS_pidfd_open, pid_, 0)));
-    if (!ended.valid()) return posix_error("cannot watch a program", errno);
     asio::error_code error;
     output_.assign(ours.get(), error);
     if (error) return posix_error("cannot watch a program's output", error.value());
     ours.release();
+    UniqueFd ended(static_cast<int>(::syscall(SYS_pidfd_open, pid_, 0)));
+    if (!ended.valid()) return {};  // before Linux 5.3, or in a sandbox: the child is polled
     exit_.assign(ended.get(), error);
     if (error) return posix_error("cannot watch a program", error.value());
     ended.release();
@@ -183,12 +188,30 @@ class Child final : public base::LocalCounted<Child> {
     return true;
   }
 
-  void on_exit() {
+  void poll_exit(Duration delay) {
+    static constexpr Duration kMaxDelay = std::chrono::milliseconds(50);
+    poll_.expires_after(delay);
+    poll_.async_wait([self = base::Ref<Child>::share(this), delay](const asio::error_code&) {
+      self->reap(WNOHANG);
+      if (self->pid_ > 0) self->poll_exit(std::min(2 * delay, kMaxDelay));
+    });
+  }
+
+  void reap(int wait_flags) {
     int status = 0;
     if (pid_ < 0) return;
-    while (::waitpid(pid_, &status, 0) < 0 && errno == EINTR) {
-    }
+    pid_t reaped = -1;
+    do {
+      reaped = ::waitpid(pid_, &status, wait_flags);
+    } while (reaped < 0 && errno == EINTR);
+    if (reaped == 0) return;
     pid_ = -1;
+    if (reaped < 0 && !result_.timed_out) {
+      return finish(Status(Code::kUnavailable,
+                           "the exit status of " + options_.arguments.front() +
+                               " is unknown: this process ignores SIGCHLD or reaps children elsewhere"));
+    }
+    if (reaped < 0) status = W_EXITCODE(0, SIGKILL);
     read_output();
     result_.exit_code = WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status);
     result_.output_size = tail_.total();
@@ -214,6 +237,7 @@ class Child final : public base::LocalCounted<Child> {
   Descriptor output_;
   Descriptor exit_;
   AsioLoop::Timer timer_;
+  AsioLoop::Timer poll_;
   ProcessOptions options_;
   TailBuffer tail_;
   ProcessResult result_;

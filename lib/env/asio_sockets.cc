@@ -478,7 +478,7 @@ Result<std::unique_ptr<Listener>> make_asio_listener(AsioLoop& loop, const Endpo
                                                      const ListenOptions& options) {
   Result<UniqueFd> fd = open_listener(at, options);
   if (!fd) return fd.status();
-  Endpoint local = at.is_unix() ? at : local_endpoint(fd->get());
+  Endpoint local = at.is_unix() ? at : local_endpoint(fd->get(), at);
   auto acceptor = base::Ref<Acceptor>::share(new Acceptor(loop, std::move(*fd), std::move(local)));
   if (!acceptor->watched()) return Status(Code::kUnavailable, "cannot watch the socket of " + at.to_string());
   return std::unique_ptr<Listener>(std::make_unique<AsioListener>(std::move(acceptor)));
@@ -500,8 +500,8 @@ constexpr int kBatch = 64;
 
 class Receiver final : public base::LocalCounted<Receiver> {
  public:
-  Receiver(AsioLoop& loop, UniqueFd fd)
-      : loop_(loop.shared_from_this()), socket_(loop.io), local_(local_endpoint(fd.get())) {
+  Receiver(AsioLoop& loop, UniqueFd fd, const Endpoint& at)
+      : loop_(loop.shared_from_this()), socket_(loop.io), local_(local_endpoint(fd.get(), at)) {
     asio::error_code error;
     socket_.assign(fd.get(), error);
     if (!error) fd.release();
@@ -595,7 +595,7 @@ Result<std::unique_ptr<DatagramSocket>> make_asio_datagram(AsioLoop& loop, const
                                                            const ListenOptions& options) {
   Result<UniqueFd> fd = open_datagram(at, options);
   if (!fd) return fd.status();
-  auto receiver = base::Ref<Receiver>::share(new Receiver(loop, std::move(*fd)));
+  auto receiver = base::Ref<Receiver>::share(new Receiver(loop, std::move(*fd), at));
   if (!receiver->watched()) return Status(Code::kUnavailable, "cannot watch the socket of " + at.to_string());
   return std::unique_ptr<DatagramSocket>(std::make_unique<AsioDatagramSocket>(std::move(receiver)));
 }

@@ -168,7 +168,8 @@ class Files {
   virtual Status make_directory(const std::string& path) = 0;
   /// Takes a directory that is there for one owner: nobody else, in this process or another, gets it while
   /// what is returned lives; it is free again when the process ends in whatever way. Leaves no file. Where
-  /// the file system knows no locks, everybody gets it. kUnavailable if somebody has it, kNotFound.
+  /// the file system knows no locks, everybody gets it, with a warning. kUnavailable if somebody has it,
+  /// kNotFound.
   virtual Result<std::shared_ptr<void>> lock_directory(const std::string& path) = 0;
 };
 
@@ -231,6 +232,7 @@ struct ListenOptions {
   std::uint32_t unix_mode = 0;            ///< permission bits of a Unix socket; 0 leaves the process's own
   std::string unix_user{}, unix_group{};  ///< who owns a Unix socket, a name or a number; empty: this process
   std::optional<Endpoint> peer{};         ///< whom alone a datagram socket speaks with
+  bool dual_stack = true;                 ///< "0.0.0.0" and "::" each serve both IP families
 };
 
 /// One world, seen from one loop.

@@ -6,6 +6,7 @@
 #include <grp.h>
 #include <linux/magic.h>
 #include <net/if.h>
+#include <netdb.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <pwd.h>
@@ -27,7 +28,9 @@
 #include <cstring>
 #include <ctime>
 #include <memory>
+#include <mutex>
 #include <optional>
+#include <set>
 #include <string>
 #include <system_error>
 #include <thread>
@@ -99,7 +102,30 @@ std::shared_ptr<Clock> make_system_clock() { return std::make_shared<SystemClock
 
 // --- posix files -------------------------------------------------------------------------------------------
 
+class PosixFiles::Warnings {
+ public:
+  explicit Warnings(std::shared_ptr<LogSink> log) : log_(std::move(log)) {}
+
+  /// Whether `error` means that the file system lacks an operation.
+  static bool is_unsupported(int error) { return error == EINVAL || error == EOPNOTSUPP || error == ENOSYS; }
+
+  void warn_once(const std::string& path, const std::string& lack) {
+    if (const std::lock_guard lock(mutex_); !log_ || !given_.insert(lack).second) return;
+    log_->write(Level::kWarn, "storage", "the file system of " + path + " does not support " + lack);
+  }
+
+ private:
+  const std::shared_ptr<LogSink> log_;
+  std::mutex mutex_;  ///< guards given_
+  std::set<std::string> given_;
+};
+
+PosixFiles::PosixFiles(std::shared_ptr<LogSink> log)
+    : warnings_(std::make_shared<Warnings>(std::move(log))) {}
+
 namespace {
+
+using Warnings = PosixFiles::Warnings;
 
 std::string directory_of(const std::string& path) {
   const std::size_t slash = path.rfind('/');
@@ -108,11 +134,13 @@ std::string directory_of(const std::string& path) {
 }
 
 /// Makes the names in the directory of `path` as durable as what they name.
-Status sync_directory_of(const std::string& path) {
+Status sync_directory_of(const std::string& path, Warnings& warnings) {
   const std::string directory = directory_of(path);
   const UniqueFd fd(::open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
-  if (!fd.valid() || ::fsync(fd.get()) != 0)
-    return posix_error("cannot sync the directory " + directory, errno);
+  if (fd.valid() && ::fsync(fd.get()) == 0) return {};
+  if (const int error = errno; !fd.valid() || !Warnings::is_unsupported(error))
+    return posix_error("cannot sync the directory " + directory, error);
+  warnings.warn_once(directory, "syncing directories: a power failure may lose new or renamed files");
   return {};
 }
 
@@ -210,8 +238,13 @@ void uncache_before(int fd, std::uint64_t offset) {
 
 class PosixFile final : public File {
  public:
-  PosixFile(UniqueFd fd, std::string path, std::uint64_t size, std::shared_ptr<Foreground> foreground)
-      : fd_(std::move(fd)), path_(std::move(path)), size_(size), foreground_(std::move(foreground)) {}
+  PosixFile(UniqueFd fd, std::string path, std::uint64_t size, std::shared_ptr<Foreground> foreground,
+            std::shared_ptr<Warnings> warnings)
+      : fd_(std::move(fd)),
+        path_(std::move(path)),
+        size_(size),
+        foreground_(std::move(foreground)),
+        warnings_(std::move(warnings)) {}
   ~PosixFile() override { free_gradually(fd_.get(), size_, *foreground_); }
 
   Status append(std::string_view bytes) override { return overwrite(size_, bytes); }
@@ -255,8 +288,12 @@ class PosixFile final : public File {
   }
   Status preallocate(std::uint64_t size, Zeros how) override {
     if (size <= size_) return {};
-    if (::fallocate(fd_.get(), 0, 0, static_cast<off_t>(size)) != 0)
-      return errno == EOPNOTSUPP ? Status() : posix_error("cannot take space for " + path_, errno);
+    if (::fallocate(fd_.get(), 0, 0, static_cast<off_t>(size)) != 0) {
+      if (const int error = errno; !Warnings::is_unsupported(error))
+        return posix_error("cannot take space for " + path_, error);
+      warnings_->warn_once(path_, "preallocation: files grow as they are written");
+      return {};
+    }
     // Space that was never written has to be marked as written by each sync, which is a second trip to the
     // disk.
     constexpr std::size_t kPiece = std::size_t{64} << 10;
@@ -295,7 +332,8 @@ class PosixFile final : public File {
     if (unsynced_ >= kMostUnsynced || !writes_ranges(fd_.get())) return sync();
     written_behind_ = unsynced_;
     if (::sync_file_range(fd_.get(), 0, 0, kAndWait) == 0) return {};
-    return errno == ENOSYS || errno == EPERM ? sync() : posix_error("cannot write " + path_, errno);
+    return Warnings::is_unsupported(errno) || errno == EPERM ? sync()
+                                                             : posix_error("cannot write " + path_, errno);
   }
 
   const UniqueFd fd_;
@@ -304,6 +342,7 @@ class PosixFile final : public File {
   std::uint64_t unsynced_ = 0, written_behind_ = 0;  ///< bytes since the last sync
   Status lost_;  ///< the failure of a write behind, of which the system tells only once
   const std::shared_ptr<Foreground> foreground_;
+  const std::shared_ptr<Warnings> warnings_;
   std::thread::id worker_;  ///< who last gave way, if anybody
   Duration worked_{};       ///< that thread's processor time then
 };
@@ -316,13 +355,13 @@ Result<std::unique_ptr<File>> PosixFiles::open(const std::string& path, Access a
   if (!fd.valid() && errno == ENOENT && access == Access::kWrite) {
     fd = UniqueFd(::open(path.c_str(), flags | O_CREAT | O_EXCL | O_NOFOLLOW, 0600));
     if (!fd.valid()) return posix_error("cannot create " + path, errno);
-    if (Status synced = sync_directory_of(path); !synced.ok()) return synced;
+    if (Status synced = sync_directory_of(path, *warnings_); !synced.ok()) return synced;
   }
   if (!fd.valid()) return posix_error("cannot open " + path, errno);
   struct stat about {};
   if (::fstat(fd.get(), &about) != 0) return posix_error("cannot look at " + path, errno);
   return std::unique_ptr<File>(std::make_unique<PosixFile>(
-      std::move(fd), path, static_cast<std::uint64_t>(about.st_size), foreground_));
+      std::move(fd), path, static_cast<std::uint64_t>(about.st_size), foreground_, warnings_));
 }
 
 Result<std::string> PosixFiles::read(const std::string& path, std::size_t limit) {
@@ -366,7 +405,7 @@ Status PosixFiles::replace(const std::string& path, std::string_view content) {
     ::unlink(temporary.c_str());
     return posix_error("cannot rename " + temporary + " to " + path, error);
   }
-  if (Status synced = sync_directory_of(path); !synced.ok()) {
+  if (Status synced = sync_directory_of(path, *warnings_); !synced.ok()) {
     return {synced.code(), path + " was replaced, but a crash may undo it: " + std::string(synced.message())};
   }
   return {};
@@ -379,7 +418,7 @@ Status PosixFiles::remove(const std::string& path) {
   const UniqueFd held(large ? ::open(path.c_str(), O_WRONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC) : -1);
   if (::unlink(path.c_str()) != 0) return posix_error("cannot remove " + path, errno);
   // Only what no crash brings back may be cut.
-  if (Status synced = sync_directory_of(path); !synced.ok()) return synced;
+  if (Status synced = sync_directory_of(path, *warnings_); !synced.ok()) return synced;
   if (held.valid()) free_gradually(held.get(), static_cast<std::uint64_t>(about.st_size), *foreground_);
   return {};
 }
@@ -388,7 +427,7 @@ Status PosixFiles::rename(const std::string& from, const std::string& to) {
   if (::rename(from.c_str(), to.c_str()) != 0) {
     return posix_error("cannot rename " + from + " to " + to, errno);
   }
-  return sync_directory_of(to);
+  return sync_directory_of(to, *warnings_);
 }
 
 Status PosixFiles::remove_leftovers(const std::string& directory) {
@@ -414,9 +453,16 @@ Result<std::vector<std::string>> PosixFiles::list(const std::string& directory) 
 Result<std::shared_ptr<void>> PosixFiles::lock_directory(const std::string& path) {
   auto directory = std::make_shared<UniqueFd>(::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
   if (!directory->valid()) return posix_error("cannot open the directory " + path, errno);
-  if (::flock(directory->get(), LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK) {
+  const int error = ::flock(directory->get(), LOCK_EX | LOCK_NB) == 0 ? 0 : errno;
+  if (error == EWOULDBLOCK) {
     return Status(Code::kUnavailable,
                   "the directory " + path + " is in use by another agent; stop it, or give each its own");
+  }
+  // NFS reports ENOLCK without a lock manager, and EBADF for a descriptor that is not writable.
+  if (Warnings::is_unsupported(error) || error == ENOLCK || error == EBADF) {
+    warnings_->warn_once(path, "locks: make sure that no other agent uses this directory");
+  } else if (error != 0) {
+    return posix_error("cannot lock the directory " + path, error);
   }
   return std::shared_ptr<void>(std::move(directory));
 }
@@ -432,7 +478,7 @@ Status PosixFiles::make_directory(const std::string& path) {
       if (!there && end == std::string::npos) {
         return posix_error("cannot make the directory " + part, error == EEXIST ? ENOTDIR : error);
       }
-    } else if (Status synced = sync_directory_of(part); !synced.ok()) {
+    } else if (Status synced = sync_directory_of(part, *warnings_); !synced.ok()) {
       return synced;
     }
     if (end == std::string::npos) return {};
@@ -564,12 +610,30 @@ Status own_socket_file(const std::string& path, const ListenOptions& options) {
   return {};
 }
 
+/// Opens a socket that will be bound to `address`. As in Go, either wildcard serves both IP families:
+/// "0.0.0.0" is replaced by "::" if the system has IPv6.
+Result<UniqueFd> open_for_binding(SocketAddress& address, int type, const Endpoint& at,
+                                  const ListenOptions& options) {
+  const std::string purpose = "cannot listen on " + at.to_string();
+  const std::string canonical = to_endpoint(address).address;
+  if ((canonical == "0.0.0.0" || canonical == "::") && options.dual_stack && !options.peer) {
+    const int off = 0;
+    Result<UniqueFd> dual = open_socket(AF_INET6, type, purpose);
+    if (dual && ::setsockopt(dual->get(), IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof off) == 0) {
+      address = *to_socket_address({"::", at.port});
+      return dual;
+    }
+  }
+  Result<UniqueFd> fd = open_socket(address.family(), type, purpose);
+  if (fd && address.family() == AF_INET6 && !set_flag(fd->get(), IPPROTO_IPV6, IPV6_V6ONLY))
+    return bind_error(at, errno);
+  return fd;
+}
+
 /// Binds with the options that listeners and datagram sockets share.
 Status bind_socket(int fd, const SocketAddress& address, const Endpoint& at, const ListenOptions& options) {
   if (address.family() != AF_UNIX) {
     if (options.reuse_port && !set_flag(fd, SOL_SOCKET, SO_REUSEPORT)) return bind_error(at, errno);
-    if (address.family() == AF_INET6 && !set_flag(fd, IPPROTO_IPV6, IPV6_V6ONLY))
-      return bind_error(at, errno);
   }
   if (::bind(fd, address.get(), address.length) != 0) return bind_error(at, errno);
   if (address.family() != AF_UNIX) return {};
@@ -617,6 +681,10 @@ Endpoint to_endpoint(const SocketAddress& address) {
   }
   if (address.family() == AF_INET6) {
     const auto& v6 = *reinterpret_cast<const sockaddr_in6*>(&address.storage);
+    if (IN6_IS_ADDR_V4MAPPED(&v6.sin6_addr)) {  // an IPv4 peer of a dual-stack socket
+      ::inet_ntop(AF_INET, &v6.sin6_addr.s6_addr[12], text.data(), text.size());
+      return {text.data(), ntohs(v6.sin6_port)};
+    }
     ::inet_ntop(AF_INET6, &v6.sin6_addr, text.data(), text.size());
     Endpoint result{text.data(), ntohs(v6.sin6_port)};
     if (v6.sin6_scope_id != 0) result.address += "%" + std::to_string(v6.sin6_scope_id);
@@ -629,9 +697,9 @@ Endpoint to_endpoint(const SocketAddress& address) {
 }
 
 Result<UniqueFd> open_listener(const Endpoint& at, const ListenOptions& options) {
-  const Result<SocketAddress> address = to_socket_address(at);
+  Result<SocketAddress> address = to_socket_address(at);
   if (!address) return address.status();
-  Result<UniqueFd> fd = open_socket(address->family(), SOCK_STREAM, "cannot listen on " + at.to_string());
+  Result<UniqueFd> fd = open_for_binding(*address, SOCK_STREAM, at, options);
   if (!fd) return fd;
   if (at.is_unix()) {
     remove_stale_socket(*address, at.address);
@@ -648,9 +716,9 @@ Result<UniqueFd> open_listener(const Endpoint& at, const ListenOptions& options)
 
 Result<UniqueFd> open_datagram(const Endpoint& at, const ListenOptions& options) {
   if (at.is_unix()) return invalid_argument("datagrams go to IP addresses only, not to " + at.to_string());
-  const Result<SocketAddress> address = to_socket_address(at);
+  Result<SocketAddress> address = to_socket_address(at);
   if (!address) return address.status();
-  Result<UniqueFd> fd = open_socket(address->family(), SOCK_DGRAM, "cannot listen on " + at.to_string());
+  Result<UniqueFd> fd = open_for_binding(*address, SOCK_DGRAM, at, options);
   if (!fd) return fd;
   if (Status bound = bind_socket(fd->get(), *address, at, options); !bound.ok()) return bound;
   if (!options.peer) return fd;
@@ -684,6 +752,25 @@ Endpoint local_endpoint(int fd) {
   SocketAddress address;
   if (::getsockname(fd, address.get(), &address.length) != 0) return {};
   return to_endpoint(address);
+}
+
+Endpoint local_endpoint(int fd, const Endpoint& requested) {
+  Endpoint local = local_endpoint(fd);
+  if (local.address == "::" && requested.address == "0.0.0.0") local.address = requested.address;
+  return local;
+}
+
+std::uint16_t service_port(const std::string& name, const char* protocol) {
+  // Minimal containers have no /etc/services.
+  if (name == "http") return 80;
+  if (name == "https") return 443;
+  if (name == "domain") return 53;
+  servent entry{};
+  servent* found = nullptr;
+  std::array<char, 1024> buffer{};
+  ::getservbyname_r(name.c_str(), protocol, &entry, buffer.data(), buffer.size(), &found);
+  if (found == nullptr) return 0;
+  return ntohs(static_cast<std::uint16_t>(entry.s_port));
 }
 
 }  // namespace discovery::env

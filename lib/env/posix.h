@@ -53,6 +53,10 @@ std::shared_ptr<Clock> make_system_clock();
 /// The files of the real world (POSIX.1-2017). Threads: safe, as long as no two write the same file.
 class PosixFiles final : public Files {
  public:
+  /// `log` gets one warning for each optional operation that the file system does not support.
+  explicit PosixFiles(std::shared_ptr<LogSink> log);
+  PosixFiles() : PosixFiles(nullptr) {}
+
   Result<std::string> read(const std::string& path, std::size_t limit) override;
   /// The mode of a file that it makes is 0600.
   Result<std::unique_ptr<File>> open(const std::string& path, Access access) override;
@@ -77,7 +81,10 @@ class PosixFiles final : public Files {
     std::atomic<std::uint64_t> bytes_written;
   };
 
+  class Warnings;
+
  private:
+  const std::shared_ptr<Warnings> warnings_;
   const std::shared_ptr<Foreground> foreground_ = std::make_shared<Foreground>();  ///< files may outlive this
 };
 
@@ -116,5 +123,10 @@ Result<Connecting> begin_connect(const SocketAddress& to);
 void set_no_delay(int fd);
 /// Where a socket is bound.
 Endpoint local_endpoint(int fd);
+/// The same for a socket that was opened at `requested`: "0.0.0.0" stays so, even if it also serves IPv6.
+Endpoint local_endpoint(int fd, const Endpoint& requested);
+/// The port of a service name such as "https" for "tcp" or "udp"; 0 if unknown. Blocks: may read
+/// /etc/services.
+std::uint16_t service_port(const std::string& name, const char* protocol);
 
 }  // namespace discovery::env

@@ -191,12 +191,12 @@ TEST_CASE("Unix sockets: mode, stale files, live owners, no leftovers") {
         Code::kInvalidArgument);
 }
 
-TEST_CASE("IPv6 and IPv4 wildcards share a port") {
+TEST_CASE("IPv6 and IPv4 wildcards share a port without dual_stack") {
   RealWorld world;
-  const auto v6 = world.server().listen({"::", 0}, {});
+  const auto v6 = world.server().listen({"::", 0}, {.dual_stack = false});
   if (!v6) return;  // a machine without IPv6
   CHECK((*v6)->local().address == "::");
-  CHECK(world.server().listen({"0.0.0.0", (*v6)->local().port}, {}).ok());
+  CHECK(world.server().listen({"0.0.0.0", (*v6)->local().port}, {.dual_stack = false}).ok());
 }
 
 TEST_CASE("addresses that are none are refused") {
