@@ -6,6 +6,8 @@
 #include <utility>
 #include <vector>
 
+#include "lib/base/lifetime.h"
+
 namespace discovery::dns {
 namespace {
 
@@ -102,8 +104,7 @@ class Forwarder::Exchange {
   std::string out_;
   std::string in_;
   std::size_t filled_ = 0;
-  /// Points here as long as this is here: a connection under way asks it.
-  std::shared_ptr<Exchange*> self_ = std::make_shared<Exchange*>(this);
+  base::Lifetime lifetime_;
 };
 
 void Forwarder::Exchange::try_next() {
@@ -128,7 +129,7 @@ void Forwarder::Exchange::try_next() {
 
 void Forwarder::Exchange::ask_by_datagram() {
   const bool v4 = server_.address.find(':') == std::string::npos;
-  auto socket = owner_.env_.bind({v4 ? "0.0.0.0" : "::", 0}, {});
+  auto socket = owner_.env_.bind({v4 ? "0.0.0.0" : "::", 0}, {.peer = server_});
   if (!socket.ok()) {  // perhaps there is no such family here; not in a loop of calls, whatever happens
     timer_->start(Duration::zero(), [this] { try_next(); });
     return;
@@ -137,29 +138,28 @@ void Forwarder::Exchange::ask_by_datagram() {
   socket_->start([this](env::Datagram& datagram) {
     if (datagram.peer == server_) take(std::move(datagram.bytes));
   });
+  socket_->on_refused([this] { try_next(); });
   socket_->send(server_, query_);
 }
 
 void Forwarder::Exchange::ask_by_stream() {
   owner_.env_.connect(
       server_, timeout_,
-      [weak = std::weak_ptr(self_), attempt = attempt_](Result<std::unique_ptr<env::Stream>> stream) {
-        const auto self = weak.lock();
-        if (!self || (*self)->attempt_ != attempt) return;
-        Exchange& exchange = **self;
-        if (!stream.ok()) return exchange.try_next();
-        exchange.stream_ = *std::move(stream);
-        const std::size_t size = exchange.query_.size();
-        exchange.out_ = {static_cast<char>(size >> 8), static_cast<char>(size)};
-        exchange.out_ += exchange.query_;
-        exchange.in_.resize(kLengthBytes + kMaxMessageBytes);
-        exchange.filled_ = 0;
-        const std::array<std::string_view, 1> pieces{exchange.out_};
-        exchange.stream_->write(pieces, [&exchange](const Status& status) {
-          if (!status.ok()) exchange.try_next();
+      lifetime_.guard([this, attempt = attempt_](Result<std::unique_ptr<env::Stream>> stream) {
+        if (attempt_ != attempt) return;
+        if (!stream.ok()) return try_next();
+        stream_ = *std::move(stream);
+        const std::size_t size = query_.size();
+        out_ = {static_cast<char>(size >> 8), static_cast<char>(size)};
+        out_ += query_;
+        in_.resize(kLengthBytes + kMaxMessageBytes);
+        filled_ = 0;
+        const std::array<std::string_view, 1> pieces{out_};
+        stream_->write(pieces, [this](const Status& status) {
+          if (!status.ok()) try_next();
         });
-        exchange.read_stream();
-      });
+        read_stream();
+      }));
 }
 
 void Forwarder::Exchange::read_stream() {
@@ -171,9 +171,9 @@ void Forwarder::Exchange::read_stream() {
     if (filled_ < kLengthBytes + size) return read_stream();
     // Nobody but the server could send this: what does not fit the query ends the attempt.
     const std::uint64_t attempt = attempt_;
-    const std::weak_ptr<Exchange*> weak = self_;
+    const auto owner = lifetime_.token();
     take(in_.substr(kLengthBytes, size));
-    if (!weak.expired() && attempt_ == attempt) try_next();
+    if (!owner.expired() && attempt_ == attempt) try_next();
   });
 }
 
@@ -201,12 +201,10 @@ Forwarder::~Forwarder() = default;
 
 void Forwarder::ask(std::string query, Transport transport, std::shared_ptr<const Zone> zone, Done done) {
   if (env_.on_loop()) return begin(std::move(query), transport, zone, std::move(done));
-  env_.post([weak = std::weak_ptr(self_), query = std::move(query), transport, zone = std::move(zone),
-             done = std::move(done)]() mutable {
-    if (const auto self = weak.lock()) {
-      (*self)->begin(std::move(query), transport, zone, std::move(done));
-    }
-  });
+  env_.post(lifetime_.guard(
+      [this, query = std::move(query), transport, zone = std::move(zone), done = std::move(done)]() mutable {
+        begin(std::move(query), transport, zone, std::move(done));
+      }));
 }
 
 void Forwarder::begin(std::string query, Transport transport, const std::shared_ptr<const Zone>& zone,

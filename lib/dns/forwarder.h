@@ -10,6 +10,7 @@
 #include <discovery/async.h>
 #include <discovery/status.h>
 
+#include "lib/base/lifetime.h"
 #include "lib/dns/lookup.h"
 #include "lib/dns/message.h"
 #include "lib/env/env.h"
@@ -73,8 +74,7 @@ class Forwarder final : public Recursor {
   void begin(std::string query, Transport transport, const std::shared_ptr<const Zone>& zone, Done done);
 
   env::Env& env_;
-  /// Points here as long as this is here: posted tasks ask it.
-  std::shared_ptr<Forwarder*> self_ = std::make_shared<Forwarder*>(this);
+  base::Lifetime lifetime_;
   Tally tally_;
   Exchanges under_way_;
 };

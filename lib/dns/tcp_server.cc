@@ -12,17 +12,17 @@
 
 #include <absl/container/flat_hash_map.h>
 
+#include "lib/base/lifetime.h"
 #include "lib/dns/message.h"
 
 namespace discovery::dns {
 class TcpServer::Impl {
  public:
   Impl(env::Env& env, const Limits& limits, ResponderSetup setup)
-      : env_(env), limits_(limits), responder_(std::move(setup), [&env, weak = std::weak_ptr(self_)] {
-          env.post([weak] {
-            if (const auto self = weak.lock()) (*self)->collect();
-          });
-        }) {}
+      : env_(env),
+        limits_(limits),
+        responder_(std::move(setup),
+                   [&env, task = lifetime_.guard([this] { collect(); })] { env.post(task); }) {}
   Impl(const Impl&) = delete;
   Impl& operator=(const Impl&) = delete;
 
@@ -53,8 +53,7 @@ class TcpServer::Impl {
   env::Env& env_;
   Limits limits_;
   Counters counters_;
-  /// Points here as long as this is here: posted tasks ask it.
-  std::shared_ptr<Impl*> self_ = std::make_shared<Impl*>(this);
+  base::Lifetime lifetime_;
   Responder responder_;
   // Not filled with zeroes: what no answer has reached yet takes no memory.
   const std::unique_ptr<std::uint8_t[]> memory_ =

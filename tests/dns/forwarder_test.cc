@@ -58,6 +58,7 @@ class NameServer {
     if (!other_) other_ = *env_.bind({env_.address(), 0}, {});
     other_->send(to, bytes);
   }
+  void close_udp_port() { socket_.reset(); }
   void hang_up() { streams_.clear(); }
 
   Behaviour behave = [](const std::string&, const Send&) {};
@@ -287,6 +288,14 @@ TEST_CASE("a forwarder that goes takes what is under way with it", "[dns][forwar
   dns.forwarder.reset();
   dns.world.run_for(kLong);
   CHECK_FALSE(called);
+}
+
+TEST_CASE("a recursor whose port is closed is skipped without a timeout", "[dns][forwarder]") {
+  Fixture dns;
+  dns.first.close_udp_port();
+  dns.second.behave = says(Rcode::kNoError, "198.51.100.7");
+  CHECK(only_address(dns.ask(make_query("www.example.org", Type::kA))) == "198.51.100.7");
+  CHECK(dns.took() < kTimeout);
 }
 
 }  // namespace discovery::dns
