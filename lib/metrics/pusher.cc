@@ -101,6 +101,12 @@ Series* dropped_series(Registry& registry, const std::string& name) {
   return registry.series(Kind::kCounter, kDropped, {{"sink", name}});
 }
 
+std::string choose_address(std::vector<std::string> addresses, std::size_t failed_connects) {
+  std::stable_partition(addresses.begin(), addresses.end(),
+                        [](const std::string& address) { return address.find(':') == std::string::npos; });
+  return addresses[failed_connects % addresses.size()];
+}
+
 SinkBase::SinkBase(SinkParts parts)
     : parts_(std::move(parts)),
       dropped_(dropped_series(parts_.registry, parts_.name)),
@@ -111,12 +117,11 @@ void SinkBase::look_up() {
     at->port = parts_.port;
     return found(*at);
   }
-  parts_.env.resolve(parts_.host, [self = self_](const Result<std::vector<std::string>>& addresses) {
-    if (*self == nullptr) return;
-    if (!addresses.ok()) return (*self)->fail(addresses.status());
-    if (addresses->empty()) return (*self)->fail({Code::kNotFound, "the name has no address"});
-    (*self)->found({addresses->front(), (*self)->parts_.port});
-  });
+  parts_.env.resolve(parts_.host, lifetime_.guard([this](const Result<std::vector<std::string>>& addresses) {
+    if (!addresses.ok()) return fail(addresses.status());
+    if (addresses->empty()) return fail({Code::kNotFound, "the name has no address"});
+    found({choose_address(*addresses, failed_connects_), parts_.port});
+  }));
 }
 
 void SinkBase::fail(const Status& why) {
@@ -222,13 +227,14 @@ class StreamSink final : public SinkBase {
 
  private:
   void found(const env::Endpoint& at) override {
-    parts_.env.connect(at, kConnectTimeout, [self = self_](Result<std::unique_ptr<env::Stream>> stream) {
-      if (*self != nullptr) static_cast<StreamSink*>(*self)->connected(std::move(stream));
-    });
+    parts_.env.connect(at, kConnectTimeout, lifetime_.guard(std::bind_front(&StreamSink::connected, this)));
   }
 
   void connected(Result<std::unique_ptr<env::Stream>> stream) {
-    if (!stream.ok()) return fail(stream.status());
+    if (!stream.ok()) {
+      ++failed_connects_;
+      return fail(stream.status());
+    }
     stream_ = *std::move(stream);
     recover();
     listen();

@@ -11,6 +11,7 @@
 #include <unordered_map>
 #include <vector>
 
+#include "lib/base/lifetime.h"
 #include "lib/env/env.h"
 #include "lib/metrics/registry.h"
 
@@ -90,11 +91,14 @@ inline constexpr std::size_t kMaxWaiting = 256U << 10;
 /// How long an address of a name counts.
 inline constexpr Duration kNameLifetime = std::chrono::minutes(1);
 
+/// Chooses among a receiver's addresses: IPv4 first, where most receivers listen, and the next one after each
+/// failed connection. REQUIRES: there is one. Pure.
+std::string choose_address(std::vector<std::string> addresses, std::size_t failed_connects);
+
 /// What both kinds do alike: find the receiver's address, complain once, count what is dropped.
 class SinkBase : public Sink {
  public:
   explicit SinkBase(SinkParts parts);
-  ~SinkBase() override { *self_ = nullptr; }
   SinkBase(const SinkBase&) = delete;
   SinkBase& operator=(const SinkBase&) = delete;
 
@@ -113,6 +117,7 @@ class SinkBase : public Sink {
   void drop(std::span<const Event> events);
 
   SinkParts parts_;
+  std::size_t failed_connects_ = 0;
 
  private:
   Series* const dropped_;
@@ -120,8 +125,7 @@ class SinkBase : public Sink {
   bool complained_ = false;
 
  protected:
-  /// For callbacks that may come when this is gone.
-  const std::shared_ptr<SinkBase*> self_ = std::make_shared<SinkBase*>(this);
+  base::Lifetime lifetime_;
 };
 
 // --- pusher ------------------------------------------------------------------------------------------------

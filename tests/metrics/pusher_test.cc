@@ -217,5 +217,11 @@ TEST_CASE("a name that nobody knows is looked up again, and complained of once")
   CHECK(w.log().size() == 2);
 }
 
+TEST_CASE("a receiver is tried at IPv4 first, then at its other addresses") {
+  CHECK(choose_address({"::1", "127.0.0.1"}, 0) == "127.0.0.1");
+  CHECK(choose_address({"::1", "127.0.0.1"}, 1) == "::1");
+  CHECK(choose_address({"::1"}, 2) == "::1");
+}
+
 }  // namespace
 }  // namespace discovery::metrics
