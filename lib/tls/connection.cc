@@ -4,12 +4,15 @@
 #include <array>
 #include <atomic>
 #include <cstddef>
+#include <ctime>
 #include <mutex>
 #include <optional>
 #include <string_view>
 #include <utility>
 #include <vector>
 
+#include "lib/base/strings.h"
+#include "lib/tls/credentials.h"
 #include "lib/tls/openssl.h"
 
 namespace discovery::tls {
@@ -17,55 +20,13 @@ namespace {
 
 using SslContext = std::unique_ptr<SSL_CTX, decltype(&::SSL_CTX_free)>;
 using Ssl = std::unique_ptr<SSL, decltype(&::SSL_free)>;
-using Bio = std::unique_ptr<BIO, decltype(&::BIO_free_all)>;
-using Certificate = std::unique_ptr<X509, decltype(&::X509_free)>;
 
-/// Adds all certificates of a PEM text; false if there is none.
-bool add_certificates(const OpenSsl& api, SSL_CTX& context, const std::string& text) {
-  const Bio bio(api.BIO_new_mem_buf(text.data(), static_cast<int>(text.size())), api.BIO_free_all);
-  int count = 0;
-  while (true) {
-    const Certificate one(api.PEM_read_bio_X509(bio.get(), nullptr, nullptr, nullptr), api.X509_free);
-    if (!one) break;
-    count += api.X509_STORE_add_cert(api.SSL_CTX_get_cert_store(&context), one.get());
-  }
-  api.ERR_clear_error();
-  return count > 0;
-}
+/// As in Go, only subject alternative names count, and a wildcard must be a whole label.
+constexpr unsigned kHostFlags = X509_CHECK_FLAG_NEVER_CHECK_SUBJECT | X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS;
 
-/// Nobody is asked for a passphrase: a program's terminal is its own.
-int no_passphrase(char*, int, int, void*) { return 0; }
-
-Status take_identity(const OpenSsl& api, SSL_CTX& context, const std::string& text) {
-  const Bio bio(api.BIO_new_mem_buf(text.data(), static_cast<int>(text.size())), api.BIO_free_all);
-  const auto next = [&] {
-    return Certificate(api.PEM_read_bio_X509(bio.get(), nullptr, nullptr, nullptr), api.X509_free);
-  };
-  bool good = api.SSL_CTX_use_certificate(&context, next().get()) == 1;
-  while (const Certificate between = next())
-    good = good && api.SSL_CTX_ctrl(&context, SSL_CTRL_CHAIN_CERT, 1, between.get()) == 1;
-  good = good && api.SSL_CTX_use_PrivateKey(&context, read_key(api, text).get()) == 1;
-  return good ? Status()
-              : invalid_argument("cannot use the certificate that was issued: " + api.last_error());
-}
-
-/// Reads who this end is.
-Status load_identity(const OpenSsl& api, SSL_CTX& context, const Context::Options& options) {
-  if (!options.identity_text.empty()) return take_identity(api, context, options.identity_text);
-  if (options.cert_file.empty() && options.key_file.empty()) return {};
-  if (options.cert_file.empty() || options.key_file.empty()) {
-    return invalid_argument("both client cert and client key must be provided");
-  }
-  const std::string whose = options.serves ? "server" : "client";
-  if (api.SSL_CTX_use_certificate_chain_file(&context, options.cert_file.c_str()) != 1) {
-    return invalid_argument("cannot read the " + whose + " certificate " + options.cert_file + ": " +
-                            api.last_error());
-  }
-  api.SSL_CTX_set_default_passwd_cb(&context, no_passphrase);
-  if (api.SSL_CTX_use_PrivateKey_file(&context, options.key_file.c_str(), SSL_FILETYPE_PEM) != 1) {
-    return invalid_argument("cannot use the " + whose + " key " + options.key_file + ": " + api.last_error());
-  }
-  return {};
+std::string without_final_dot(std::string name) {
+  if (name.size() > 1 && name.back() == '.') name.pop_back();
+  return name;
 }
 
 Status choose_ciphers(const OpenSsl& api, SSL_CTX& context, const Context::Options& options) {
@@ -86,9 +47,10 @@ Result<SslContext> load(const OpenSsl& api, const Context::Options& options) {
   api.SSL_CTX_ctrl(context.get(), SSL_CTRL_SET_MIN_PROTO_VERSION,
                    options.only_1_3 ? TLS1_3_VERSION : TLS1_2_VERSION, nullptr);
   api.SSL_CTX_ctrl(context.get(), SSL_CTRL_MODE, SSL_MODE_RELEASE_BUFFERS | SSL_MODE_NO_AUTO_CHAIN, nullptr);
-  api.SSL_CTX_set_verify(context.get(),
-                         options.verify ? SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT : SSL_VERIFY_NONE,
-                         nullptr);
+  // As in Go: RSA keys of 1024 bits are accepted, and so are servers without RFC 5746; nobody may
+  // renegotiate.
+  api.SSL_CTX_set_security_level(context.get(), 1);
+  api.SSL_CTX_set_options(context.get(), SSL_OP_NO_RENEGOTIATION | SSL_OP_LEGACY_SERVER_CONNECT);
   if (Status status = choose_ciphers(api, *context, options); !status.ok()) return status;
   if (options.serves) {
     // Sessions are tickets that clients keep.
@@ -99,23 +61,9 @@ Result<SslContext> load(const OpenSsl& api, const Context::Options& options) {
     // In Go's order. Processors compute SHA-256 themselves, and a handshake hashes a hundred times.
     api.SSL_CTX_set_ciphersuites(
         context.get(), "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256");
-    api.SSL_CTX_set_options(
-        context.get(), SSL_OP_NO_RENEGOTIATION | SSL_OP_CIPHER_SERVER_PREFERENCE | SSL_OP_PRIORITIZE_CHACHA);
+    api.SSL_CTX_set_options(context.get(), SSL_OP_CIPHER_SERVER_PREFERENCE | SSL_OP_PRIORITIZE_CHACHA);
   }
-  const char* file = options.ca_file.empty() ? nullptr : options.ca_file.c_str();
-  const char* path = options.ca_path.empty() ? nullptr : options.ca_path.c_str();
-  if (file != nullptr || path != nullptr) {
-    if (api.SSL_CTX_load_verify_locations(context.get(), file, path) != 1) {
-      return invalid_argument("cannot read the certificates of " +
-                              (file != nullptr ? options.ca_file : options.ca_path) + ": " +
-                              api.last_error());
-    }
-  } else if (options.verify && options.ca_text.empty()) {
-    api.SSL_CTX_set_default_verify_paths(context.get());
-  }
-  if (!options.ca_text.empty() && !add_certificates(api, *context, options.ca_text)) {
-    return invalid_argument("there is no certificate in the text that was given");
-  }
+  if (Status status = load_trust(api, *context, options); !status.ok()) return status;
   if (Status status = load_identity(api, *context, options); !status.ok()) return status;
   api.ERR_clear_error();
   return context;
@@ -140,6 +88,18 @@ class LoadedContext final : public Context {
   Ssl make() const { return {api_->SSL_new(context_.get()), api_->SSL_free}; }
   const OpenSsl* api() const noexcept { return api_; }
   bool verify() const noexcept { return options_.verify; }
+  std::string_view plaintext_reply() const noexcept { return options_.plaintext_reply; }
+
+  std::optional<std::chrono::system_clock::time_point> certificate_expiry() const override {
+    X509* const own = is_prepared() && context_ ? api_->SSL_CTX_get0_certificate(context_.get()) : nullptr;
+    std::tm time{};
+    if (own == nullptr || api_->ASN1_TIME_to_tm(api_->X509_getm_notAfter(own), &time) != 1)
+      return std::nullopt;
+    // The year 9999, which stands for "never", is beyond the clock's range.
+    using Wall = std::chrono::system_clock;
+    return Wall::from_time_t(
+        std::clamp<std::time_t>(::timegm(&time), 0, Wall::to_time_t(Wall::time_point::max())));
+  }
 
  private:
   Status prepare_once() const {
@@ -171,15 +131,16 @@ class TlsStream final : public env::Stream, public std::enable_shared_from_this<
   }
 
   /// Makes it the server's end.
-  void serve(bool verifies) {
-    verifies_ = verifies;
+  void serve(const LoadedContext& context) {
+    verifies_ = context.verify();
+    plaintext_reply_ = context.plaintext_reply();
     api_.SSL_set_accept_state(ssl_.get());
     workers_ = env_.make_workers(1);
   }
   bool peer_is(const std::string& name) const {
     X509* const peer = api_.SSL_get0_peer_certificate(ssl_.get());
     return peer != nullptr && api_.SSL_get_verify_result(ssl_.get()) == X509_V_OK &&
-           api_.X509_check_host(peer, name.data(), name.size(), 0, nullptr) == 1;
+           api_.X509_check_host(peer, name.data(), name.size(), kHostFlags, nullptr) == 1;
   }
 
   std::vector<std::string> peer_uris() const {
@@ -187,10 +148,18 @@ class TlsStream final : public env::Stream, public std::enable_shared_from_this<
     return peer == nullptr ? std::vector<std::string>() : uris_of(api_, peer);
   }
 
+  std::string_view protocol() const {
+    const unsigned char* name = nullptr;
+    unsigned size = 0;
+    api_.SSL_get0_alpn_selected(ssl_.get(), &name, &size);
+    return {reinterpret_cast<const char*>(name), size};
+  }
+
   /// Says whom the certificate must be for, and what will be spoken.
   void expect(const Server& server, bool verify) {
     api_.SSL_set_connect_state(ssl_.get());
-    const std::string& name = server.name;
+    const std::string name = without_final_dot(server.name);
+    api_.SSL_set_hostflags(ssl_.get(), kHostFlags);
     X509_VERIFY_PARAM* wanted = api_.SSL_get0_param(ssl_.get());
     const bool is_address = api_.X509_VERIFY_PARAM_set1_ip_asc(wanted, name.c_str()) == 1;
     if (!is_address && !name.empty()) {
@@ -199,7 +168,9 @@ class TlsStream final : public env::Stream, public std::enable_shared_from_this<
       if (verify) api_.SSL_set1_host(ssl_.get(), name.c_str());
     }
     if (!server.protocol.empty()) {
-      const std::string list = static_cast<char>(server.protocol.size()) + std::string(server.protocol);
+      std::string list;
+      for (const std::string_view one : base::split(server.protocol, ','))
+        list.append(1, static_cast<char>(one.size())).append(one);
       api_.SSL_set_alpn_protos(ssl_.get(), reinterpret_cast<const unsigned char*>(list.data()),
                                static_cast<unsigned>(list.size()));
     }
@@ -314,8 +285,19 @@ class TlsStream final : public env::Stream, public std::enable_shared_from_this<
     below_->read_some(*memory_, [this](const Result<std::size_t>& size) {
       filling_ = false;
       take(size);
+      // An HTTP method starts with a capital letter; no TLS record does.
+      const std::string_view reply = std::exchange(plaintext_reply_, {});
+      if (!reply.empty() && !ended_ && memory_->front() >= 'A' && memory_->front() <= 'Z')
+        return refuse_plaintext(reply);
       if (handshake_done_) return ended_ ? finish_handshake(broken()) : shake();
       if (read_done_) try_read();
+    });
+  }
+
+  void refuse_plaintext(std::string_view reply) {
+    below_->write({&reply, 1}, [this](const Status&) {
+      below_->shutdown_send();
+      finish_handshake({Code::kUnavailable, "tls: the client sent plain HTTP"});
     });
   }
 
@@ -399,6 +381,7 @@ class TlsStream final : public env::Stream, public std::enable_shared_from_this<
   Status read_failure_;
   std::unique_ptr<std::array<char, kChunk>> memory_;
   std::string pending_;
+  std::string_view plaintext_reply_;  // until the first bytes arrive
   bool filling_ = false;
   bool verifies_ = false;  // its clients
   bool flushing_ = false;
@@ -458,7 +441,7 @@ class Shaking final : public Handshake {
       return;
     }
     stream_ = std::make_shared<TlsStream>(env_, std::move(below_), *context_);
-    server_ ? stream_->expect(*server_, context_->verify()) : stream_->serve(context_->verify());
+    server_ ? stream_->expect(*server_, context_->verify()) : stream_->serve(*context_);
     stream_->handshake([this](Status status) {
       if (!status.ok()) return end(std::move(status));
       end(std::unique_ptr<env::Stream>(std::make_unique<OwnedStream>(std::move(stream_))));
@@ -514,12 +497,17 @@ std::unique_ptr<Handshake> accept(env::Env& env, std::unique_ptr<env::Stream> st
 
 bool peer_is(const env::Stream& stream, const std::string& name) {
   const auto* const secured = dynamic_cast<const OwnedStream*>(&stream);
-  return secured != nullptr && secured->shared().peer_is(name);
+  return secured != nullptr && secured->shared().peer_is(without_final_dot(name));
 }
 
 std::vector<std::string> peer_uris(const env::Stream& stream) {
   const auto* const secured = dynamic_cast<const OwnedStream*>(&stream);
   return secured == nullptr ? std::vector<std::string>() : secured->shared().peer_uris();
+}
+
+std::string_view negotiated_protocol(const env::Stream& stream) {
+  const auto* const secured = dynamic_cast<const OwnedStream*>(&stream);
+  return secured == nullptr ? std::string_view() : secured->shared().protocol();
 }
 
 }  // namespace discovery::tls

@@ -120,6 +120,16 @@ Result<PublicKeyPtr> ec_public_key(std::string_view curve, std::string_view x, s
   return invalid_argument("unknown curve");
 }
 
+Result<PublicKeyPtr> ed25519_public_key(std::string_view point) {
+  const auto loaded = load_openssl();
+  if (!loaded.ok()) return loaded.status();
+  const OpenSsl& api = **loaded;
+  return import_key(*loaded, "ED25519", [&](OSSL_PARAM_BLD* builder) {
+    return point.size() == 32 && api.OSSL_PARAM_BLD_push_octet_string(builder, OSSL_PKEY_PARAM_PUB_KEY,
+                                                                      point.data(), point.size()) == 1;
+  });
+}
+
 bool verify_signature(const PublicKey& key, std::string_view algorithm, std::string_view text,
                       std::string_view signature) {
   const OpenSsl& api = *key.api;

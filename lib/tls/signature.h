@@ -25,6 +25,8 @@ Result<PublicKeyPtr> read_public_key(const std::string& pem);
 Result<PublicKeyPtr> rsa_public_key(std::string_view modulus, std::string_view exponent);
 /// A point on the curve "P-256", "P-384" or "P-521". kInvalidArgument.
 Result<PublicKeyPtr> ec_public_key(std::string_view curve, std::string_view x, std::string_view y);
+/// An Ed25519 key from its 32 bytes (RFC 8037). kInvalidArgument.
+Result<PublicKeyPtr> ed25519_public_key(std::string_view point);
 
 /// Whether `signature` is that of `text` by an algorithm: RS256, ES384, PS512, EdDSA ... False also where the
 /// key is of another kind.

@@ -5,6 +5,7 @@
 
 #include <array>
 #include <functional>
+#include <map>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -23,21 +24,28 @@ namespace discovery::tls {
 /// A key, and a certificate for one host name that it has signed itself.
 class TestIdentity {
  public:
-  explicit TestIdentity(const std::string& host) : key_(EVP_EC_gen("P-256")), certificate_(X509_new()) {
+  explicit TestIdentity(const std::string& host)
+      : TestIdentity("test", {{NID_subject_alt_name, "DNS:" + host}}, nullptr) {}
+  /// A certificate with the given extensions, by NID. `issuer` signs it; null: it signs itself.
+  TestIdentity(const std::string& common_name, const std::map<int, std::string>& extensions,
+               const TestIdentity* issuer, unsigned rsa_bits = 0)
+      : key_(rsa_bits == 0 ? EVP_EC_gen("P-256") : EVP_RSA_gen(rsa_bits)), certificate_(X509_new()) {
     X509_set_version(certificate_, 2);
     ASN1_INTEGER_set(X509_get_serialNumber(certificate_), 1);
     X509_gmtime_adj(X509_getm_notBefore(certificate_), -3600);
     X509_gmtime_adj(X509_getm_notAfter(certificate_), 3600);
     X509_set_pubkey(certificate_, key_);
     X509_NAME* name = X509_get_subject_name(certificate_);
-    X509_NAME_add_entry_by_txt(name, "CN", MBSTRING_ASC, reinterpret_cast<const unsigned char*>("test"), -1,
-                               -1, 0);
-    X509_set_issuer_name(certificate_, name);
-    const std::string names = "DNS:" + host;
-    X509_EXTENSION* extension = X509V3_EXT_conf_nid(nullptr, nullptr, NID_subject_alt_name, names.c_str());
-    X509_add_ext(certificate_, extension, -1);
-    X509_EXTENSION_free(extension);
-    X509_sign(certificate_, key_, EVP_sha256());
+    X509_NAME_add_entry_by_txt(name, "CN", MBSTRING_ASC,
+                               reinterpret_cast<const unsigned char*>(common_name.c_str()), -1, -1, 0);
+    if (issuer == nullptr) issuer = this;
+    X509_set_issuer_name(certificate_, X509_get_subject_name(issuer->certificate_));
+    for (const auto& [nid, value] : extensions) {
+      X509_EXTENSION* extension = X509V3_EXT_conf_nid(nullptr, nullptr, nid, value.c_str());
+      X509_add_ext(certificate_, extension, -1);
+      X509_EXTENSION_free(extension);
+    }
+    X509_sign(certificate_, issuer->key_, EVP_sha256());
   }
   ~TestIdentity() {
     X509_free(certificate_);
@@ -58,6 +66,8 @@ class TestIdentity {
   }
   /// From now on servers with this identity demand of each client that it is `client`.
   void demand(const TestIdentity& client) { demanded_ = client.certificate_; }
+  /// From now on servers with this identity choose the first protocol that a client offers.
+  void enable_alpn() { alpn_ = true; }
   SSL_CTX* make_context() const {
     SSL_CTX* context = SSL_CTX_new(TLS_server_method());
     SSL_CTX_use_certificate(context, certificate_);
@@ -66,6 +76,13 @@ class TestIdentity {
       X509_STORE_add_cert(SSL_CTX_get_cert_store(context), demanded_);
       SSL_CTX_set_verify(context, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, nullptr);
     }
+    const auto first = [](SSL*, const unsigned char** name, unsigned char* size, const unsigned char* offered,
+                          unsigned, void*) {
+      *size = offered[0];
+      *name = offered + 1;
+      return SSL_TLSEXT_ERR_OK;
+    };
+    if (alpn_) SSL_CTX_set_alpn_select_cb(context, first, nullptr);
     return context;
   }
 
@@ -84,6 +101,7 @@ class TestIdentity {
   EVP_PKEY* key_;
   X509* certificate_;
   X509* demanded_ = nullptr;
+  bool alpn_ = false;
 };
 
 /// Shakes hands on a stream, and then sends back all that it gets, or what `answer` makes of it.
