@@ -3,13 +3,17 @@
 #include <algorithm>
 #include <array>
 #include <cstdint>
+#include <functional>
 #include <limits>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
 
+#include "lib/base/encoding.h"
+#include "lib/base/lifetime.h"
 #include "lib/base/strings.h"
+#include "lib/http1/normalize.h"
 
 namespace discovery::http1 {
 namespace {
@@ -40,11 +44,8 @@ class Exchanging final : public Fetch {
     }
     own_request_ = *std::move(request);
     // The attempt may outlive this object.
-    self_ = std::make_shared<Exchanging*>(this);
     env_.connect(endpoint, limits_.timeout,
-                 [alive = std::weak_ptr<Exchanging*>(self_)](Result<std::unique_ptr<env::Stream>> result) {
-                   if (const auto self = alive.lock()) (*self)->on_connected(std::move(result));
-                 });
+                 lifetime_.emplace().guard(std::bind_front(&Exchanging::on_connected, this)));
   }
 
   void start(std::unique_ptr<env::Stream> stream, const EncodedRequest& request) {
@@ -74,7 +75,7 @@ class Exchanging final : public Fetch {
   Done done_;
   std::unique_ptr<env::Timer> timer_;
   std::optional<ClientConnection> connection_;
-  std::shared_ptr<Exchanging*> self_;
+  std::optional<base::Lifetime> lifetime_;  // only needed while connecting
 };
 
 }  // namespace
@@ -126,6 +127,18 @@ std::unique_ptr<Fetch> round_trip(env::Env& env, std::unique_ptr<env::Stream> st
 namespace {
 
 constexpr int kOk = 200;
+/// Reading and decompressing a gzip body each stop after this many bytes.
+constexpr std::size_t kMaxGzipBytes = std::size_t{1} << 20;
+
+/// The last `limit` bytes of what can be decompressed.
+std::string gunzip_tail(std::string_view packed, std::size_t limit) {
+  env::TailBuffer tail(limit);
+  (void)base::gunzip(packed, [&](std::string_view piece) {
+    tail.append(piece);
+    return tail.total() < kMaxGzipBytes ? Status() : Status(Code::kResourceExhausted, "body too long");
+  });
+  return tail.take();
+}
 
 Status head_too_large(std::size_t limit) {
   return {Code::kResourceExhausted, "the answer's header is larger than " + std::to_string(limit) + " bytes"};
@@ -150,10 +163,10 @@ void ClientConnection::round_trip(const EncodedRequest& request, const ClientLim
   write_failure_ = {};
   scanner_ = {};
   has_head_ = false;
+  gzipped_ = false;
   keep_alive_ = request.keep_alive;
   response_ = {};
-  timer_->start(limits_.timeout,
-                [this] { end(Status(Code::kDeadlineExceeded, "no answer in time"), false); });
+  timer_->start(limits_.timeout, [this] { fail(Status(Code::kDeadlineExceeded, "no answer in time")); });
   const std::array<std::string_view, 1> pieces = {request.bytes};
   writing_ = true;
   // An answer may come before all is written; only when none comes does the failed write count.
@@ -180,7 +193,7 @@ void ClientConnection::on_read(const Result<std::size_t>& size) {
     if (closed) closed();  // may destroy this
     return;
   }
-  if (!size) return end(write_failure_.ok() ? size.status() : write_failure_, false);
+  if (!size) return fail(write_failure_.ok() ? size.status() : write_failure_);
   if (*size == 0) return on_end();
   heard_ = true;
   in_.added(*size);
@@ -190,13 +203,17 @@ void ClientConnection::on_read(const Result<std::size_t>& size) {
 void ClientConnection::take_head() {
   while (!has_head_) {
     const HeadScanner::Result found = scanner_.scan(in_.data());
-    if (found == HeadScanner::Result::kBad) return end(not_http(), false);
+    if (!std::string_view("HTTP/").starts_with(in_.data().substr(0, 5))) return fail(not_http());
     const std::size_t size = found == HeadScanner::Result::kFound ? scanner_.size() : in_.size();
-    if (size > limits_.max_header_bytes) return end(head_too_large(limits_.max_header_bytes), false);
+    if (size > limits_.max_header_bytes) return fail(head_too_large(limits_.max_header_bytes));
     if (found == HeadScanner::Result::kNeedMore) return read();
     ResponseHead head;
-    if (parse_response_head(in_.data().substr(0, scanner_.size()), to_head_, head) != HeadError::kNone) {
-      return end(not_http(), false);
+    const std::string_view bytes = in_.data().substr(0, size);
+    std::string normalized;
+    if (scanner_.has_bare_lf() || parse_response_head(bytes, to_head_, head) != HeadError::kNone) {
+      normalized = normalize_response_head(bytes);
+      keep_alive_ = false;
+      if (parse_response_head(normalized, to_head_, head) != HeadError::kNone) return fail(not_http());
     }
     if (head.status / 100 != 1) keep(head);
     in_.consume(scanner_.size());
@@ -213,6 +230,8 @@ void ClientConnection::keep(const ResponseHead& head) {
   const bool keep_fields = limits_.keep_fields || head.status / 100 == 3;
   for (const Header& field : head.fields) {
     if (keep_fields) response_.headers.emplace_back(field.name, field.value);
+    if (limits_.best_effort_body && base::equal_ignoring_case(field.name, "Content-Encoding"))
+      gzipped_ = base::equal_ignoring_case(field.value, "gzip");
   }
   decoder_.start(head.framing, head.content_length, std::numeric_limits<std::uint64_t>::max());
 }
@@ -223,34 +242,43 @@ void ClientConnection::take_body() {
   const BodyDecoder::Result result = decoder_.decode(bytes, response_.body);
   response_.body_size += response_.body.size() - before;
   in_.consume(in_.size() - bytes.size());
-  if (result == BodyDecoder::Result::kBad) return end(not_http(), false);
+  if (result == BodyDecoder::Result::kBad) return fail(not_http());
   const bool done = result == BodyDecoder::Result::kDone;
   if (take_ && response_.status == kOk && !response_.body.empty()) {
     const std::string piece = std::exchange(response_.body, {});
-    if (!take_(piece)) return end(std::move(response_), false);
+    if (!take_(piece)) return succeed(false);
   }
-  if (response_.body.size() > limits_.max_body_bytes) {
+  if (gzipped_) {
+    if (response_.body.size() > kMaxGzipBytes) return succeed(false);
+  } else if (response_.body.size() > limits_.max_body_bytes) {
     response_.truncated = true;
     if (!limits_.keep_end) {
       response_.body.resize(limits_.max_body_bytes);
-      return end(std::move(response_), false);
+      return succeed(false);
     }
     // Now and then while it comes, so that a byte is moved about once.
     const std::size_t excess = response_.body.size() - limits_.max_body_bytes;
-    if (done || excess > limits_.max_body_bytes) response_.body.erase(0, excess);
+    if (excess > limits_.max_body_bytes) response_.body.erase(0, excess);
   }
-  if (done) return end(std::move(response_), keep_alive_);
+  if (done) return succeed(keep_alive_);
   read();
 }
 
 void ClientConnection::on_end() {
-  if (has_head_ && decoder_.end() == BodyDecoder::Result::kDone) {
-    if (response_.body.size() > limits_.max_body_bytes) {
-      response_.body.erase(0, response_.body.size() - limits_.max_body_bytes);
-    }
-    return end(std::move(response_), false);
-  }
-  end(Status(Code::kUnavailable, "the connection ended before the answer"), false);
+  if (has_head_ && decoder_.end() == BodyDecoder::Result::kDone) return succeed(false);
+  fail(Status(Code::kUnavailable, "the connection ended before the answer"));
+}
+
+void ClientConnection::succeed(bool keeps_open) {
+  std::string& body = response_.body;
+  if (gzipped_) body = gunzip_tail(body, limits_.max_body_bytes);
+  if (body.size() > limits_.max_body_bytes) body.erase(0, body.size() - limits_.max_body_bytes);
+  end(std::move(response_), keeps_open);
+}
+
+void ClientConnection::fail(Status why) {
+  if (has_head_ && limits_.best_effort_body) return succeed(false);
+  end(std::move(why), false);
 }
 
 void ClientConnection::end(Result<ClientResponse> result, bool keeps_open) {

@@ -40,6 +40,9 @@ struct ClientLimits {
   bool keep_end = false;    ///< of such a body all is read and the end is kept; else it is read no further
   bool keep_fields = true;  ///< of all answers; else of redirections (3xx) only
   BufferPool* buffers = nullptr;  ///< where its memory comes from; must outlive it. Null: its own
+  /// The body is only for display: once the head has arrived the request succeeds, even if the body is
+  /// malformed, cut off or late. A gzip body is decompressed.
+  bool best_effort_body = false;
 };
 
 /// A request as it goes over the wire.
@@ -128,6 +131,8 @@ class ClientConnection {
   void take_head();
   void keep(const ResponseHead& head);
   void take_body();
+  void succeed(bool keeps_open);
+  void fail(Status why);
   void end(Result<ClientResponse> result, bool keeps_open);
 
   std::unique_ptr<env::Timer> timer_;
@@ -148,6 +153,7 @@ class ClientConnection {
   ReadBuffer in_;
   HeadScanner scanner_;
   bool has_head_ = false;
+  bool gzipped_ = false;  // and to be decompressed
   bool keep_alive_ = false;
   BodyDecoder decoder_;
   ClientResponse response_;

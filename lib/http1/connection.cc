@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "lib/http1/message.h"
+#include "lib/http1/normalize.h"
 
 namespace discovery::http1 {
 namespace {
@@ -54,6 +55,17 @@ Refusal refusal(HeadError error) {
   return same("400 Bad Request");
 }
 
+/// Whether an incomplete head is of another protocol, such as TLS, whose client would wait for an answer and
+/// never end it. Takes constant time.
+bool is_other_protocol(std::string_view start) {
+  constexpr std::size_t kInspected = 256, kVersionSize = std::string_view(" HTTP/1.1").size();
+  if (!start.empty() && start.front() != '\r' && static_cast<unsigned char>(start.front()) < ' ') return true;
+  std::size_t end = start.substr(0, kInspected).find('\n');
+  if (end == std::string_view::npos) return false;
+  if (start[end - 1] == '\r') --end;
+  return end < kVersionSize || !start.substr(end - kVersionSize).starts_with(" HTTP/");
+}
+
 }  // namespace
 
 Connection::Connection(ServerState& server, std::unique_ptr<env::Stream> stream, std::string address)
@@ -61,9 +73,7 @@ Connection::Connection(ServerState& server, std::unique_ptr<env::Stream> stream,
   server_->joined(all_link_, address_);
 }
 
-Connection::~Connection() {
-  if (self_) *self_ = nullptr;
-}
+Connection::~Connection() = default;
 
 void Connection::serve(ServerState& server, std::unique_ptr<env::Stream> stream, std::string address) {
   (new Connection(server, std::move(stream), std::move(address)))->await_request();
@@ -176,15 +186,15 @@ void Connection::read_head() {
 void Connection::look_for_head() {
   while (true) {
     const HeadScanner::Result found = scanner_.scan(in_.data());
-    if (found == HeadScanner::Result::kBad) return reject(HeadError::kMalformed);
     if (found == HeadScanner::Result::kNeedMore) break;
     if (scanner_.size() > server_->options.max_header_bytes) return reject(HeadError::kTooManyFields);
     if (scanner_.size() > 2) return parse_head(scanner_.size());
     // An empty line before a request is skipped (RFC 9112, section 2.2).
-    in_.consume(2);
+    in_.consume(scanner_.size());
     if (in_.empty()) return await_request();
     scanner_ = {};
   }
+  if (is_other_protocol(in_.data())) return reject(HeadError::kMalformed);
   if (in_.size() >= server_->options.max_header_bytes) return reject(HeadError::kTooManyFields);
   if (waits_for_ != Wait::kHead) wait_for(Wait::kHead);  // from the first byte on
   read();
@@ -195,8 +205,12 @@ void Connection::parse_head(std::size_t size) {
   incoming_ = server_->take_incoming();
   Incoming& incoming = *incoming_;
   incoming.head_size = size;
-  const HeadError error =
-      parse_request_head(in_.data().substr(0, size), incoming.fields, incoming.request, incoming.head);
+  std::string_view head = in_.data().substr(0, size);
+  if (scanner_.has_bare_lf()) {
+    incoming.normalized_head = normalize_line_ends(head);
+    head = incoming.normalized_head;
+  }
+  const HeadError error = parse_request_head(head, incoming.fields, incoming.request, incoming.head);
   if (error != HeadError::kNone) return reject(error);
   if (incoming.head.expect_other) return reject("417 Expectation Failed", {});
   const env::Endpoint& remote = stream_->remote();
@@ -353,6 +367,7 @@ void Connection::note_memory() {
   const auto beyond_small = [](std::size_t bytes) { return bytes > BufferPool::kSize ? bytes : 0; };
   std::size_t bytes = beyond_small(in_.capacity());
   if (incoming_) bytes += beyond_small(incoming_->request.body.capacity());
+  if (incoming_) bytes += beyond_small(incoming_->normalized_head.capacity());
   if (bytes != held_) server_->holds(load_link_, held_, bytes);
 }
 

@@ -4,11 +4,13 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "lib/base/lifetime.h"
 #include "lib/http1/server_state.h"
 
 namespace discovery::http1 {
@@ -104,7 +106,7 @@ class Connection final : public Exchange {
   void tell_end_listeners();
   bool is_listened_to();
   void call_later(void (Connection::*what)());
-  const std::shared_ptr<Connection*>& self();
+  const base::Lifetime& lifetime();
   void wait_for(Wait what);
 
   ServerState* server_;                  // null once detached
@@ -147,8 +149,8 @@ class Connection final : public Exchange {
   UniqueFunction<void(Status)> piece_done_;
   UniqueFunction<void()> on_disconnect_;
   std::unique_ptr<std::vector<std::weak_ptr<EndListener>>> end_listeners_;  // null: nobody yet
-  std::shared_ptr<Connection*> self_;  // for what is posted; made when needed, null inside when this is gone
-  std::array<char, 496> watch_;        // most requests fit
+  std::optional<base::Lifetime> lifetime_;  // created on demand, since it allocates
+  std::array<char, 496> watch_;             // most requests fit
 };
 
 }  // namespace discovery::http1

@@ -72,12 +72,12 @@ void Connection::detach() {
 void Connection::report_end() {
   if (!std::exchange(client_gone_, true)) ++server_->counters.disconnects;
   tell_end_listeners();
-  const std::shared_ptr<Connection*> alive = self();
+  const auto alive = lifetime().token();
   if (!stream_ && piece_done_) {
     UniqueFunction<void(Status)> done = std::move(piece_done_);
     done(client_is_gone());
   }
-  if (*alive != nullptr) report_disconnect();
+  if (!alive.expired()) report_disconnect();
 }
 
 void Connection::report_disconnect() {
@@ -120,15 +120,12 @@ void Connection::tell_end_listeners() {
 
 void Connection::call_later(void (Connection::*what)()) {
   if (server_ == nullptr) return;
-  server_->env.post([alive = self(), what] {
-    if (*alive != nullptr && (*alive)->server_ != nullptr) ((*alive)->*what)();
-  });
+  server_->env.post(lifetime().guard([this, what] {
+    if (server_ != nullptr) (this->*what)();
+  }));
 }
 
-const std::shared_ptr<Connection*>& Connection::self() {
-  if (!self_) self_ = std::make_shared<Connection*>(this);
-  return self_;
-}
+const base::Lifetime& Connection::lifetime() { return lifetime_ ? *lifetime_ : lifetime_.emplace(); }
 
 void Connection::wait_for(Wait what) {
   waits_for_ = what;

@@ -211,8 +211,9 @@ HeadScanner::Result HeadScanner::scan(std::string_view bytes) noexcept {
     const void* found = std::memchr(bytes.data() + scanned_, '\n', bytes.size() - scanned_);
     if (found == nullptr) break;
     const auto at = static_cast<std::size_t>(static_cast<const char*>(found) - bytes.data());
-    if (at == 0 || bytes[at - 1] != '\r') return Result::kBad;
-    const bool empty_line = at == line_ + 1;
+    const bool bare = at == 0 || bytes[at - 1] != '\r';
+    has_bare_lf_ = has_bare_lf_ || bare;
+    const bool empty_line = at == line_ + (bare ? 0 : 1);
     scanned_ = line_ = at + 1;
     if (empty_line) return Result::kFound;
   }

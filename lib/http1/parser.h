@@ -18,17 +18,19 @@ namespace discovery::http1 {
 /// Finds the empty line that ends a head, looking at each byte once however they come.
 class HeadScanner {
  public:
-  enum class Result : std::uint8_t { kNeedMore, kFound, kBad };
+  enum class Result : std::uint8_t { kNeedMore, kFound };
 
-  /// Looks at all that has come of a message, which must begin with what was there the last time. kBad: a
-  /// line ends by a bare LF.
+  /// Looks at all that has come of a message, which must begin with what was there the last time.
   Result scan(std::string_view bytes) noexcept;
   /// After kFound: the length of the head with its empty line.
   std::size_t size() const noexcept { return line_; }
+  /// Whether a line ended in LF alone (RFC 9112, section 2.2). Such a head is normalized before parsing.
+  bool has_bare_lf() const noexcept { return has_bare_lf_; }
 
  private:
   std::size_t scanned_ = 0;
   std::size_t line_ = 0;  // where the present line begins
+  bool has_bare_lf_ = false;
 };
 
 /// How the end of a body is known (RFC 9112, section 6).

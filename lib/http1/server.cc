@@ -156,7 +156,8 @@ std::unique_ptr<Incoming> ServerState::take_incoming() {
 }
 
 void ServerState::give_back(std::unique_ptr<Incoming> incoming) {
-  incoming->request = {};  // the body keeps its memory
+  if (!incoming->normalized_head.empty()) return;  // rare, and may be large
+  incoming->request = {};                          // the body keeps its memory
   const std::size_t body = incoming->request.body.capacity();
   if (incoming_.size() == kKept || kept_bodies_ + body > kMostKeptOfBodies) return;
   kept_bodies_ += body;

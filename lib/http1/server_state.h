@@ -28,6 +28,7 @@ struct Incoming {
   RequestHead head;
   BodyDecoder decoder;
   std::size_t head_size = 0;
+  std::string normalized_head;  ///< what the views point into if the head had bare LFs
 };
 
 /// What a connection waits for, each with its own timeout.

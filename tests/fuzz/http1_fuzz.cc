@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "lib/env/sim_env.h"
+#include "lib/http1/normalize.h"
 #include "lib/http1/parser.h"
 #include "lib/http1/server.h"
 
@@ -135,5 +136,8 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   http1::ResponseHead head;
   const std::vector<char> copy(bytes.begin(), bytes.end());
   (void)http1::parse_response_head({copy.data(), copy.size()}, (data[0] & 128U) != 0, head);
+  const std::string normalized = http1::normalize_response_head({copy.data(), copy.size()});
+  require(http1::normalize_line_ends(normalized) == normalized);
+  (void)http1::parse_response_head(normalized, false, head);
   return 0;
 }

@@ -6,6 +6,7 @@
 #include <string_view>
 
 #include "lib/health/web_request.h"
+#include "lib/http1/proxy.h"
 
 namespace {
 
@@ -29,5 +30,12 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     }
   }
   (void)discovery::health::split_host_port(text);
+  // The same two lines as HTTP_PROXY and NO_PROXY.
+  const discovery::http1::ProxySettings settings{std::string(text.substr(0, line)), "",
+                                                 std::string(text.substr(line + 1))};
+  for (const char* host : {"a.test", "10.0.0.1", "fd00::1"}) {
+    const auto proxy = discovery::http1::select_proxy(settings, false, host, 80);
+    if (proxy.ok() && *proxy && ((*proxy)->host.empty() || (*proxy)->port == 0)) std::abort();
+  }
   return 0;
 }

@@ -186,9 +186,14 @@ TEST_CASE("the head's end is found however the bytes come") {
   }
   REQUIRE(bytewise.scan(head) == HeadScanner::Result::kFound);
   CHECK(bytewise.size() == head.size());
-  CHECK(HeadScanner().scan("GET / HTTP/1.1\nHost") == HeadScanner::Result::kBad);
-  CHECK(HeadScanner().scan("\n") == HeadScanner::Result::kBad);
-  CHECK(HeadScanner().scan("a\r\n\n") == HeadScanner::Result::kBad);
+  CHECK_FALSE(bytewise.has_bare_lf());
+  CHECK(HeadScanner().scan("GET / HTTP/1.1\nHost") == HeadScanner::Result::kNeedMore);
+  for (const std::string bare : {"\n", "a\n\n", "a\r\n\n", "a\n\r\n"}) {
+    HeadScanner scanner;
+    CHECK(scanner.scan(bare + "body\n") == HeadScanner::Result::kFound);
+    CHECK(scanner.size() == bare.size());
+    CHECK(scanner.has_bare_lf());
+  }
   HeadScanner empty;
   CHECK(empty.scan("\r\n") == HeadScanner::Result::kFound);
   CHECK(empty.size() == 2);

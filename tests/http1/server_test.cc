@@ -196,8 +196,10 @@ TEST_CASE("requests that never reach the handler get the answers of Go's server"
   ServerOptions options;
   options.max_header_bytes = 5000;
   const Case cases[] = {
+      {"\x16\x03\x01", same("400 Bad Request")},
+      {"one line of text\n", same("400 Bad Request")},
       {"GARBAGE\r\n\r\n", same("400 Bad Request")},
-      {"GET / HTTP/1.1\nHost: h\n\n", same("400 Bad Request")},
+      {"GET / HTTP/1.1\nHost: h\n folded\n\n", same("400 Bad Request")},
       {"GET / HTTP/1.1\r\n\r\n", same("400 Bad Request: missing required Host header")},
       {"GET / HTTP/1.1\r\nHost: a\r\nHost: b\r\n\r\n", same("400 Bad Request: too many Host headers")},
       {"GET / HTTP/1.1\r\nHost: a/b\r\n\r\n", same("400 Bad Request: malformed Host header")},
@@ -226,6 +228,20 @@ TEST_CASE("requests that never reach the handler get the answers of Go's server"
     it.run(seconds(1));
     CHECK(it.server->counters().open == 0);
   }
+}
+
+TEST_CASE("lines of a request's head may end in LF alone") {
+  const auto answers = [](const std::string& end) {
+    ServerWorld it;
+    const auto client = it.connect();
+    client->send(end + "PUT /1 HTTP/1.1" + end + "Host: h" + end + "Content-Length: 3" + end + end + "a");
+    it.run(seconds(1));
+    client->send("\nbGET /2 HTTP/1.0" + end + end);
+    it.run(seconds(1));
+    CHECK(it.handler.requests.size() == 2);
+    return client->received;
+  };
+  CHECK(answers("\n") == answers("\r\n"));
 }
 
 TEST_CASE("a bad request after a good one") {
