@@ -59,12 +59,15 @@ struct ClientConnection::Callbacks {
                      std::size_t size, void* user) {
     Exchange* const exchange = find(user, stream);
     if (exchange == nullptr || !exchange->failure.ok()) return 0;
-    if (exchange->response.body.size() + size > connection(user).limits_.max_body_bytes) {
+    const Limits& limits = connection(user).limits_;
+    std::string& body = exchange->response.body;
+    if (body.size() + size > limits.max_body_bytes && !limits.best_effort_body) {
       exchange->failure = Status(Code::kResourceExhausted, "the answer is too long");
       nghttp2_submit_rst_stream(session, NGHTTP2_FLAG_NONE, stream, NGHTTP2_CANCEL);
       return 0;
     }
-    exchange->response.body.append(text_of(data, size));
+    body.append(text_of(data, size));
+    if (body.size() / 2 > limits.max_body_bytes) body.erase(0, body.size() - limits.max_body_bytes);
     return 0;
   }
 
@@ -78,10 +81,7 @@ struct ClientConnection::Callbacks {
       exchange.failure =
           Status(Code::kUnavailable, "the server ended the request, error " + std::to_string(error));
     }
-    self.decided_.emplace_back([exchange = std::move(exchange)]() mutable {
-      if (!exchange.failure.ok()) return exchange.done(exchange.failure);
-      exchange.done(std::move(exchange.response));
-    });
+    self.conclude(exchange);
     return 0;
   }
 
@@ -198,6 +198,7 @@ void ClientConnection::read() {
 }
 
 void ClientConnection::on_read(const Result<std::size_t>& size) {
+  if (!failure_.ok()) return;
   if (!size.ok()) {
     fail({Code::kUnavailable, std::string(size.status().message())});
   } else if (*size == 0) {
@@ -243,11 +244,24 @@ void ClientConnection::send() {
   });
 }
 
+void ClientConnection::conclude(Exchange& exchange) {
+  if (limits_.best_effort_body && exchange.response.status >= 200) {
+    exchange.failure = {};
+    std::string& body = exchange.response.body;
+    if (body.size() > limits_.max_body_bytes) body.erase(0, body.size() - limits_.max_body_bytes);
+  }
+  decided_.emplace_back([ended = std::move(exchange)]() mutable {
+    if (!ended.failure.ok()) return ended.done(ended.failure);
+    ended.done(std::move(ended.response));
+  });
+}
+
 void ClientConnection::fail(Status why) {
   if (!failure_.ok()) return;
   failure_ = std::move(why);
   for (auto& [stream, exchange] : exchanges_) {
-    decided_.emplace_back([done = std::move(exchange.done), why = failure_]() mutable { done(why); });
+    exchange.failure = failure_;
+    conclude(exchange);
   }
   for (auto& [number, done] : pings_) {
     decided_.emplace_back([done = std::move(done), why = failure_]() mutable { done(why); });
@@ -258,13 +272,11 @@ void ClientConnection::fail(Status why) {
 }
 
 void ClientConnection::tell_soon() {
-  env_.post([weak = std::weak_ptr(self_)] {
-    if (const auto self = weak.lock()) (*self)->tell();
-  });
+  env_.post(lifetime_.guard([this] { tell(); }));
 }
 
 void ClientConnection::tell() {
-  const std::weak_ptr<ClientConnection*> alive = self_;
+  const auto alive = lifetime_.token();
   for (auto& decided : std::exchange(decided_, {})) {
     decided();
     if (alive.expired()) return;

@@ -14,6 +14,7 @@
 #include <discovery/async.h>
 #include <discovery/status.h>
 
+#include "lib/base/lifetime.h"
 #include "lib/env/env.h"
 #include "lib/http2/nghttp2.h"
 
@@ -44,6 +45,8 @@ struct Response {
 struct Limits {
   std::size_t max_field_bytes = 64U << 10;
   std::size_t max_body_bytes = 4U << 20;
+  /// Once there is a final status the request succeeds, with the last `max_body_bytes` that have arrived.
+  bool best_effort_body = false;
 };
 
 /// The client's end of one connection, which may carry many requests at a time. Callers bound the time.
@@ -68,6 +71,8 @@ class ClientConnection {
   void ask(Request request, Answered done);
   /// Asks for a sign of life (RFC 9113, section 6.7). Errors: kUnavailable, kFailedPrecondition.
   void ping(Ponged done);
+  /// Ends all requests and pings as if the connection had broken for this reason.
+  void fail(Status why);
 
  private:
   /// A request and what has come for it.
@@ -87,7 +92,8 @@ class ClientConnection {
   void read();
   void on_read(const Result<std::size_t>& size);
   void send();
-  void fail(Status why);
+  /// Queues the callback of an exchange that has ended.
+  void conclude(Exchange& exchange);
   /// Has what is decided told from the loop.
   void tell_soon();
   void tell();
@@ -105,7 +111,7 @@ class ClientConnection {
   bool writing_ = false;
   std::string out_;  // on its way
   std::unique_ptr<char[]> in_;
-  const std::shared_ptr<ClientConnection*> self_ = std::make_shared<ClientConnection*>(this);
+  base::Lifetime lifetime_;
 };
 
 }  // namespace discovery::http2

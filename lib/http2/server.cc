@@ -35,6 +35,8 @@ struct ServerConnection::Callbacks {
     exchange->field_bytes += name_size + value_size;
     if (exchange->field_bytes > connection(user).limits_.max_field_bytes)
       return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;  // ends this request alone
+    if (!connection(user).charge(frame->hd.stream_id, *exchange, sizeof(Field) + name_size + value_size))
+      return 0;
     const std::string_view field = text_of(name, name_size);
     std::string text(text_of(value, value_size));
     if (field == ":method") {
@@ -47,14 +49,14 @@ struct ServerConnection::Callbacks {
     return 0;
   }
 
-  static int on_data(nghttp2_session* session, std::uint8_t, std::int32_t stream, const std::uint8_t* data,
+  static int on_data(nghttp2_session*, std::uint8_t, std::int32_t stream, const std::uint8_t* data,
                      std::size_t size, void* user) {
     ServerConnection& self = connection(user);
     Exchange* const exchange = self.find(stream);
     if (exchange == nullptr) return 0;
     if (exchange->request.body.size() + size > self.limits_.max_body_bytes) {
-      nghttp2_submit_rst_stream(session, NGHTTP2_FLAG_NONE, stream, NGHTTP2_CANCEL);
-    } else {
+      self.reset(stream, *exchange, NGHTTP2_CANCEL);
+    } else if (self.charge(stream, *exchange, size)) {
       exchange->request.body.append(text_of(data, size));
     }
     return 0;
@@ -66,9 +68,10 @@ struct ServerConnection::Callbacks {
     ServerConnection& self = connection(user);
     Exchange* const exchange = self.find(frame->hd.stream_id);
     if (exchange == nullptr) return 0;
+    self.pending_bytes_ -= std::exchange(exchange->pending_bytes, 0);
     self.decided_.emplace_back(
         [&self, stream = frame->hd.stream_id, request = std::move(exchange->request)]() mutable {
-          self.take_(std::move(request), Reply(self.self_, stream));
+          self.take_(std::move(request), Reply(self, stream));
         });
     return 0;
   }
@@ -78,6 +81,7 @@ struct ServerConnection::Callbacks {
     const auto found = self.exchanges_.find(stream);
     if (found == self.exchanges_.end()) return 0;
     if (found->second.gone && !found->second.ended) self.decided_.push_back(std::move(found->second.gone));
+    self.pending_bytes_ -= found->second.pending_bytes;
     self.exchanges_.erase(found);
     return 0;
   }
@@ -90,9 +94,10 @@ struct ServerConnection::Callbacks {
     const std::size_t count = exchange->data.copy(reinterpret_cast<char*>(out), size, exchange->sent);
     exchange->sent += count;
     const bool drained = exchange->sent == exchange->data.size();
-    if (drained) {
-      exchange->data.clear();
-      exchange->sent = 0;
+    // Dropping the sent half moves each byte about once, even if the reader never catches up.
+    if (2 * exchange->sent >= exchange->data.size()) {
+      exchange->data.erase(0, std::exchange(exchange->sent, 0));
+      if (drained && exchange->data.capacity() > kServerWriteBytes) exchange->data.shrink_to_fit();
     }
     if (drained && exchange->ended) {
       *flags |= NGHTTP2_DATA_FLAG_EOF;
@@ -163,6 +168,28 @@ ServerConnection::Exchange* ServerConnection::find(std::int32_t stream) {
   return found == exchanges_.end() ? nullptr : &found->second;
 }
 
+bool ServerConnection::charge(std::int32_t stream, Exchange& exchange, std::size_t bytes) {
+  if (pending_bytes_ + bytes > limits_.max_pending_bytes) {
+    reset(stream, exchange, NGHTTP2_REFUSED_STREAM);
+    return false;
+  }
+  pending_bytes_ += bytes;
+  exchange.pending_bytes += bytes;
+  return true;
+}
+
+void ServerConnection::reset(std::int32_t stream, const Exchange& exchange, std::uint32_t error) {
+  nghttp2_submit_rst_stream(session_.get(), NGHTTP2_FLAG_NONE, stream, error);
+  pending_bytes_ -= exchange.pending_bytes;
+  exchanges_.erase(stream);
+}
+
+std::size_t ServerConnection::buffered_bytes() const {
+  std::size_t bytes = pending_bytes_;
+  for (const auto& [stream, exchange] : exchanges_) bytes += exchange.data.size();
+  return bytes;
+}
+
 void ServerConnection::read() {
   stream_->read_some(in_, [this](const Result<std::size_t>& size) {
     const bool taken = size.ok() && *size > 0 &&
@@ -206,14 +233,11 @@ void ServerConnection::send() {
 /// What several answers have to say goes together, and none of it inside of their calls.
 void ServerConnection::send_soon() {
   if (std::exchange(posted_, true)) return;
-  env_.post([weak = std::weak_ptr(self_)] {
-    const auto alive = weak.lock();
-    if (!alive) return;
-    ServerConnection& self = **alive;
-    self.posted_ = false;
-    self.send();
-    self.tell();
-  });
+  env_.post(lifetime_.guard([this] {
+    posted_ = false;
+    send();
+    tell();
+  }));
 }
 
 void ServerConnection::end() {
@@ -222,12 +246,13 @@ void ServerConnection::end() {
   for (auto& [stream, exchange] : exchanges_)
     if (exchange.gone && !exchange.ended) decided_.push_back(std::move(exchange.gone));
   exchanges_.clear();
+  pending_bytes_ = 0;
   if (ended_) decided_.push_back(std::move(ended_));
   send_soon();
 }
 
 void ServerConnection::tell() {
-  const std::weak_ptr<ServerConnection*> alive = self_;
+  const auto alive = lifetime_.token();
   for (auto& decided : std::exchange(decided_, {})) {
     decided();
     if (alive.expired()) return;
@@ -235,9 +260,9 @@ void ServerConnection::tell() {
 }
 
 ServerConnection::Reply::~Reply() {
-  const auto connection = connection_.lock();
+  ServerConnection* const connection = live_connection();
   if (!connection) return;
-  ServerConnection& self = **connection;
+  ServerConnection& self = *connection;
   Exchange* const exchange = self.find(stream_);
   if (exchange == nullptr) return;
   exchange->drained = nullptr;
@@ -248,56 +273,56 @@ ServerConnection::Reply::~Reply() {
 }
 
 void ServerConnection::Reply::begin(const std::vector<Field>& fields) {
-  const auto connection = connection_.lock();
-  if (!connection || (*connection)->find(stream_) == nullptr) return;
+  ServerConnection* const connection = live_connection();
+  if (!connection || connection->find(stream_) == nullptr) return;
   const std::vector<nghttp2_nv> pairs = name_values(fields);
   const nghttp2_data_provider data{{.ptr = nullptr}, Callbacks::read_data};
-  nghttp2_submit_response((*connection)->session_.get(), stream_, pairs.data(), pairs.size(), &data);
-  (*connection)->send_soon();
+  nghttp2_submit_response(connection->session_.get(), stream_, pairs.data(), pairs.size(), &data);
+  connection->send_soon();
 }
 
 void ServerConnection::Reply::send(std::string_view data) {
-  const auto connection = connection_.lock();
-  Exchange* const exchange = connection ? (*connection)->find(stream_) : nullptr;
+  ServerConnection* const connection = live_connection();
+  Exchange* const exchange = connection ? connection->find(stream_) : nullptr;
   if (exchange == nullptr || exchange->ended) return;
   exchange->data += data;
-  nghttp2_session_resume_data((*connection)->session_.get(), stream_);
-  (*connection)->send_soon();
+  nghttp2_session_resume_data(connection->session_.get(), stream_);
+  connection->send_soon();
 }
 
 void ServerConnection::Reply::end(std::vector<Field> trailers) {
-  const auto connection = connection_.lock();
-  Exchange* const exchange = connection ? (*connection)->find(stream_) : nullptr;
+  ServerConnection* const connection = live_connection();
+  Exchange* const exchange = connection ? connection->find(stream_) : nullptr;
   if (exchange == nullptr || exchange->ended) return;
   exchange->ended = true;
   exchange->trailers = std::move(trailers);
-  nghttp2_session_resume_data((*connection)->session_.get(), stream_);
-  (*connection)->send_soon();
+  nghttp2_session_resume_data(connection->session_.get(), stream_);
+  connection->send_soon();
 }
 
 void ServerConnection::Reply::refuse(const std::vector<Field>& fields) {
-  const auto connection = connection_.lock();
-  Exchange* const exchange = connection ? (*connection)->find(stream_) : nullptr;
+  ServerConnection* const connection = live_connection();
+  Exchange* const exchange = connection ? connection->find(stream_) : nullptr;
   if (exchange == nullptr || exchange->ended) return;
   exchange->ended = true;
   const std::vector<nghttp2_nv> pairs = name_values(fields);
-  nghttp2_submit_response((*connection)->session_.get(), stream_, pairs.data(), pairs.size(), nullptr);
-  (*connection)->send_soon();
+  nghttp2_submit_response(connection->session_.get(), stream_, pairs.data(), pairs.size(), nullptr);
+  connection->send_soon();
 }
 
 std::size_t ServerConnection::Reply::unsent() const {
-  const auto connection = connection_.lock();
-  const Exchange* const exchange = connection ? (*connection)->find(stream_) : nullptr;
+  ServerConnection* const connection = live_connection();
+  const Exchange* const exchange = connection ? connection->find(stream_) : nullptr;
   return exchange == nullptr ? 0 : exchange->data.size() - exchange->sent;
 }
 
 void ServerConnection::Reply::watch(UniqueFunction<void()> drained, UniqueFunction<void()> gone) {
-  const auto connection = connection_.lock();
+  ServerConnection* const connection = live_connection();
   if (!connection) return;
-  Exchange* const exchange = (*connection)->find(stream_);
+  Exchange* const exchange = connection->find(stream_);
   if (exchange == nullptr) {  // it went before it was watched
-    if (gone) (*connection)->decided_.push_back(std::move(gone));
-    return (*connection)->send_soon();
+    if (gone) connection->decided_.push_back(std::move(gone));
+    return connection->send_soon();
   }
   exchange->drained = std::make_shared<UniqueFunction<void()>>(std::move(drained));
   exchange->gone = std::move(gone);

@@ -12,6 +12,7 @@
 #include <discovery/async.h>
 #include <discovery/status.h>
 
+#include "lib/base/lifetime.h"
 #include "lib/env/env.h"
 #include "lib/http2/nghttp2.h"
 
@@ -35,8 +36,8 @@ class ServerConnection {
   /// breaks it off.
   class Reply {
    public:
-    Reply(std::weak_ptr<ServerConnection*> connection, std::int32_t stream)
-        : connection_(std::move(connection)), stream_(stream) {}
+    Reply(ServerConnection& connection, std::int32_t stream)
+        : connection_(&connection), owner_(connection.lifetime_.token()), stream_(stream) {}
     ~Reply();
     Reply(Reply&& other) noexcept = default;
     Reply& operator=(Reply&&) = delete;
@@ -55,13 +56,19 @@ class ServerConnection {
     void watch(UniqueFunction<void()> drained, UniqueFunction<void()> gone);
 
    private:
-    std::weak_ptr<ServerConnection*> connection_;
+    /// Null once the connection is destroyed, or this was moved from.
+    ServerConnection* live_connection() const { return owner_.expired() ? nullptr : connection_; }
+
+    ServerConnection* connection_;
+    base::Lifetime::Token owner_;
     std::int32_t stream_;
   };
   struct Limits {
     std::uint32_t max_requests = 2048;  ///< at a time
     std::size_t max_field_bytes = std::size_t{64} << 10;
     std::size_t max_body_bytes = std::size_t{4} << 20;
+    /// Fields and bodies of all incomplete requests together; the request that exceeds it is refused.
+    std::size_t max_pending_bytes = std::size_t{8} << 20;
   };
   using Take = std::function<void(Incoming request, Reply reply)>;
   using Ended = UniqueFunction<void()>;
@@ -74,11 +81,15 @@ class ServerConnection {
   ServerConnection(const ServerConnection&) = delete;
   ServerConnection& operator=(const ServerConnection&) = delete;
 
+  /// Bytes held for incomplete requests and for responses. Linear in the number of open requests.
+  std::size_t buffered_bytes() const;
+
  private:
   /// A request and its answer.
   struct Exchange {
     Incoming request{};
     std::size_t field_bytes = 0;
+    std::size_t pending_bytes = 0;  ///< its share of pending_bytes_
     std::string data{};
     std::size_t sent = 0;  ///< of `data`
     bool ended = false;
@@ -98,6 +109,10 @@ class ServerConnection {
   void end();
   void tell();
   Exchange* find(std::int32_t stream);
+  /// Counts more bytes of a request. If they exceed the budget, resets the request and returns false.
+  bool charge(std::int32_t stream, Exchange& exchange, std::size_t bytes);
+  /// Discards an incomplete request at once, so that frames that follow cannot complete it.
+  void reset(std::int32_t stream, const Exchange& exchange, std::uint32_t error);
 
   env::Env& env_;
   const Limits limits_;
@@ -107,11 +122,12 @@ class ServerConnection {
   Session session_;
   std::map<std::int32_t, Exchange> exchanges_;
   std::vector<UniqueFunction<void()>> decided_;  ///< what is to be told
+  std::size_t pending_bytes_ = 0;
   bool writing_ = false;
   bool posted_ = false;
   std::string out_;
   std::string in_;
-  const std::shared_ptr<ServerConnection*> self_ = std::make_shared<ServerConnection*>(this);
+  base::Lifetime lifetime_;
 };
 
 }  // namespace discovery::http2
