@@ -1,5 +1,6 @@
 #include "lib/health/active_checks.h"
 
+#include <algorithm>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -34,10 +35,10 @@ class TcpProbe final : public BoundedProbe {
 
  private:
   void run() override {
-    const auto target = split_host_port(target_.view());
+    const auto target = split_host_service(target_.view(), "tcp");
     if (!target.ok()) return fail_soon("dial tcp: " + std::string(target.status().message()));
     Route route{target->first, target->second, tls_, tls_skip_verify_, tls_server_name_.str()};
-    opening_ = std::make_unique<Opening>(
+    opening_ = open_target(
         world(), std::move(route), timeout(), [this](const Result<std::unique_ptr<env::Stream>>& stream) {
           if (!stream.ok()) return fail(std::string(stream.status().message()));
           end({Health::kPassing, 0,
@@ -71,14 +72,16 @@ class UdpProbe final : public BoundedProbe {
 
  private:
   void run() override {
-    const auto target = split_host_port(target_);
+    const auto target = split_host_service(target_, "udp");
     if (!target.ok()) return fail_soon("dial udp: " + std::string(target.status().message()));
     // Silence has no words: neither has Consul's, which then waits on for ever.
     end_after(timeout(), {Health::kCritical, 0, {}});
     finding_ = world().dialer.find(
         target->first, timeout(), [this, port = target->second](const Result<Dialer::Addresses>& addresses) {
           if (!addresses.ok()) return fail_soon("dial udp: " + std::string(addresses.status().message()));
-          ask({addresses->front(), port});
+          // Only one address is tried, and the system may list ::1 first for "localhost".
+          const bool local = std::count(addresses->begin(), addresses->end(), "127.0.0.1") > 0;
+          ask({local ? "127.0.0.1" : addresses->front(), port});
         });
   }
 
@@ -310,7 +313,7 @@ class DockerProbe final : public BoundedProbe {
     if (!encoded.ok()) return fail_soon(std::string(encoded.status().message()));
     fetch_.reset();  // it holds the request before
     request_ = *encoded;
-    opening_ = std::make_unique<Opening>(
+    opening_ = open_target(
         world(), host_.route, left(), [this, max_body](Result<std::unique_ptr<env::Stream>> stream) {
           if (!stream.ok()) return answer(stream.status());
           const http1::ClientLimits limits{.timeout = left(),

@@ -83,7 +83,7 @@ Checker::Checker(env::Env& env, const Options& options, Reported reported)
       min_interval_(options.min_interval),
       reported_(std::move(reported)),
       dialer_(env),
-      world_{env, dialer_, options.tls, options.tls_unverified, options.docker_host},
+      world_{env, dialer_, options.tls, options.tls_unverified, options.docker_host, options.proxies},
       timer_(env.make_timer()) {}
 
 Checker::~Checker() = default;
@@ -101,7 +101,8 @@ void Checker::add(CallSpec spec, std::size_t max_output) {
 }
 
 void Checker::set_tls(std::shared_ptr<const tls::Context> verified,
-                      std::shared_ptr<const tls::Context> unverified) {
+                      std::shared_ptr<const tls::Context> unverified, std::string server_name) {
+  world_.tls_server_name = std::move(server_name);
   world_.tls = std::move(verified);
   world_.tls_unverified = std::move(unverified);
 }
@@ -154,11 +155,8 @@ void Checker::arm() {
   armed_ = next->at;
   // Once it is time, what the answers to the runs before have led to goes first: a change is told by way of
   // tasks that are posted.
-  timer_->start(std::max(next->at - now(), Duration::zero()), [this] {
-    env_.post([this, life = std::weak_ptr(life_)] {
-      if (!life.expired()) run_due();
-    });
-  });
+  timer_->start(std::max(next->at - now(), Duration::zero()),
+                [this] { env_.post(lifetime_.guard([this] { run_due(); })); });
 }
 
 void Checker::run_due() {

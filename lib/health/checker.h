@@ -13,6 +13,7 @@
 
 #include <discovery/types.h>
 
+#include "lib/base/lifetime.h"
 #include "lib/env/env.h"
 #include "lib/health/history.h"
 #include "lib/health/passive_checks.h"
@@ -119,6 +120,7 @@ class Checker {
     std::shared_ptr<const tls::Context> tls_unverified{};  ///< for tls_skip_verify
     Duration min_interval = kMinInterval;                  ///< shorter ones are made so long
     std::string docker_host{};                             ///< parse_docker_host()
+    http1::ProxySettings proxies{};                        ///< for HTTP and gRPC checks
   };
   using Reported = UniqueFunction<void(const Report&)>;
 
@@ -143,8 +145,9 @@ class Checker {
   /// Stops a check; fine if there is none.
   void remove(std::string_view id);
   std::size_t size() const noexcept { return checks_.size(); }
-  /// Takes what HTTPS needs from now on, as in Options.
-  void set_tls(std::shared_ptr<const tls::Context> verified, std::shared_ptr<const tls::Context> unverified);
+  /// Takes what HTTPS needs from now on, as in Options. `server_name`: see ProbeWorld::tls_server_name.
+  void set_tls(std::shared_ptr<const tls::Context> verified, std::shared_ptr<const tls::Context> unverified,
+               std::string server_name = {});
 
   /// What is known of a check that runs: when its next run begins, or nothing while one is under way.
   struct State {
@@ -195,8 +198,7 @@ class Checker {
   std::deque<std::string> waiting_heavy_;
   std::size_t running_ = 0;
   std::size_t running_heavy_ = 0;
-  struct Life {};
-  std::shared_ptr<Life> life_ = std::make_shared<Life>();  // what is posted asks for it
+  base::Lifetime lifetime_;
 };
 
 }  // namespace discovery::health

@@ -1,6 +1,7 @@
 #include "lib/health/dial.h"
 
 #include <algorithm>
+#include <functional>
 #include <utility>
 
 #include "lib/env/env.h"
@@ -25,7 +26,7 @@ class Dialer::Finding final : public Attempt {
     timer_->start(timeout, [this] { end(Status(Code::kDeadlineExceeded, "lookup: i/o timeout")); });
   }
 
-  std::weak_ptr<Finding*> weak() const { return self_; }
+  Found callback() { return lifetime_.guard(std::bind_front(&Finding::end, this)); }
 
   void end(const Result<Addresses>& addresses) {
     if (!found_) return;
@@ -37,7 +38,7 @@ class Dialer::Finding final : public Attempt {
  private:
   const std::unique_ptr<env::Timer> timer_;
   Found found_;
-  const std::shared_ptr<Finding*> self_ = std::make_shared<Finding*>(this);
+  base::Lifetime lifetime_;
 };
 
 class Dialer::Dialing final : public Attempt {
@@ -69,10 +70,7 @@ class Dialer::Dialing final : public Attempt {
     // What is left is shared among the addresses that are left.
     const auto left = static_cast<std::int64_t>(addresses_.size() - tried_ + 1);
     const Duration timeout = std::max(deadline_ - now(), Duration(1)) / left;
-    env_.connect(present(), timeout,
-                 [weak = std::weak_ptr(self_)](Result<std::unique_ptr<env::Stream>> result) {
-                   if (const auto self = weak.lock()) (*self)->on_connected(std::move(result));
-                 });
+    env_.connect(present(), timeout, lifetime_.guard(std::bind_front(&Dialing::on_connected, this)));
   }
 
   env::Endpoint present() const { return {addresses_[tried_ - 1], port_}; }
@@ -96,7 +94,7 @@ class Dialer::Dialing final : public Attempt {
   Addresses addresses_;
   std::size_t tried_ = 0;
   Status last_;
-  const std::shared_ptr<Dialing*> self_ = std::make_shared<Dialing*>(this);
+  base::Lifetime lifetime_;
 };
 
 std::unique_ptr<Dialer::Attempt> Dialer::dial(const std::string& host, std::uint16_t port, Duration timeout,
@@ -126,27 +124,22 @@ std::unique_ptr<Dialer::Attempt> Dialer::find(const std::string& host, Duration 
   auto finding = std::make_unique<Finding>(*this, timeout, std::move(found));
   const bool under_way = !added && name.until == Duration::zero();
   name.until = Duration::zero();
-  name.waiting.push_back(finding->weak());
+  name.waiting.push_back(finding->callback());
   if (!under_way) look_up(host);
   return finding;
 }
 
 void Dialer::look_up(const std::string& host) {
-  env_.resolve(host, [host, weak = std::weak_ptr(self_)](Result<Addresses> addresses) {
-    const auto self = weak.lock();
-    if (!self) return;
+  env_.resolve(host, lifetime_.guard([this, host](Result<Addresses> addresses) {
     if (addresses.ok() && addresses->empty()) {
       addresses = Status(Code::kNotFound, "lookup " + host + ": no such host");
     }
-    Dialer& dialer = **self;
-    Name& name = dialer.names_[host];
-    const auto waiting = std::exchange(name.waiting, {});
-    name.until = dialer.env_.clock().monotonic() + kNameLifetime;
+    Name& name = names_[host];
+    auto waiting = std::exchange(name.waiting, {});
+    name.until = env_.clock().monotonic() + kNameLifetime;
     name.addresses = addresses;
-    for (const auto& one : waiting) {
-      if (const auto finding = one.lock()) (*finding)->end(addresses);
-    }
-  });
+    for (Found& found : waiting) found(addresses);
+  }));
 }
 
 }  // namespace discovery::health

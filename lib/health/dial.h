@@ -11,6 +11,7 @@
 #include <discovery/async.h>
 #include <discovery/types.h>
 
+#include "lib/base/lifetime.h"
 #include "lib/env/env.h"
 
 namespace discovery::health {
@@ -53,14 +54,14 @@ class Dialer {
   struct Name {
     Result<Addresses> addresses = Addresses{};
     Duration until{};  // when the addresses are too old; zero while they are looked up
-    std::vector<std::weak_ptr<Finding*>> waiting;
+    std::vector<Found> waiting;
   };
 
   void look_up(const std::string& host);
 
   env::Env& env_;
   std::map<std::string, Name, std::less<>> names_;
-  std::shared_ptr<Dialer*> self_ = std::make_shared<Dialer*>(this);
+  base::Lifetime lifetime_;
 };
 
 }  // namespace discovery::health

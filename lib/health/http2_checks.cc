@@ -28,6 +28,8 @@ class Http2Probe : public BoundedProbe {
   virtual std::string not_connected(Step step, const Status& why) const = 0;
   /// What is shown when there is no answer in time.
   virtual std::string no_answer() const = 0;
+  /// Whether HTTPS_PROXY applies. In Go it does to gRPC, with or without TLS.
+  virtual bool uses_proxy() const { return false; }
 
   const std::string& address() const noexcept { return address_; }
   const std::string& tls_server_name() const noexcept { return tls_server_name_; }
@@ -57,14 +59,19 @@ Http2Probe::Http2Probe(ProbeWorld& world, const model::CheckSpec& spec, std::str
       limits_(limits) {}
 
 void Http2Probe::run() {
-  const auto target = split_host_port(address_);
+  const auto target = split_host_service(address_, "tcp");
   if (!target.ok()) {
     const Status why = invalid_argument("dial tcp: " + std::string(target.status().message()));
     return fail_soon(not_connected(Step::kDial, why));
   }
   Route route{target->first, target->second, tls_, tls_skip_verify_, tls_server_name_, http2::kProtocol};
-  opening_ = std::make_unique<Opening>(
-      world(), std::move(route), timeout(), [this](Result<std::unique_ptr<env::Stream>> stream) {
+  if (uses_proxy()) {
+    auto proxy = http1::select_proxy(world().proxies, true, route.host, route.port);
+    if (!proxy.ok()) return fail_soon(not_connected(Step::kDial, proxy.status()));
+    route.proxy = *std::move(proxy);
+  }
+  opening_ =
+      open_target(world(), std::move(route), timeout(), [this](Result<std::unique_ptr<env::Stream>> stream) {
         if (stream.ok()) return open(*std::move(stream));
         fail(not_connected(opening_->has_dialed() ? Step::kHandshake : Step::kDial, stream.status()));
       });
@@ -122,7 +129,7 @@ std::unique_ptr<Probe> make_h2ping_probe(ProbeWorld& world, const model::CheckSp
 namespace {
 
 /// An answer has a few bytes.
-constexpr http2::Limits kLimits{.max_field_bytes = 16U << 10, .max_body_bytes = 4096};
+constexpr http2::Limits kLimits{.max_field_bytes = 1U << 20, .max_body_bytes = 4096};
 
 std::string unavailable(const std::string& why) {
   return grpc_error("Unavailable", "connection error: desc = " + base::go_quote(why));
@@ -169,6 +176,7 @@ class GrpcProbe final : public Http2Probe {
   std::string no_answer() const override {
     return grpc_error("DeadlineExceeded", "context deadline exceeded");
   }
+  bool uses_proxy() const override { return true; }
 
   const std::string target_;
 };

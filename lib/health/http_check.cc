@@ -11,6 +11,7 @@
 #include "lib/base/encoding.h"
 #include "lib/base/strings.h"
 #include "lib/base/text.h"
+#include "lib/health/http2_round_trip.h"
 #include "lib/health/probe.h"
 #include "lib/health/web_request.h"
 #include "lib/http1/client.h"
@@ -18,8 +19,7 @@
 namespace discovery::health {
 namespace {
 
-/// Of one probe. A target that answers with more redirections is not passing.
-constexpr int kMaxRedirects = 10;
+constexpr std::size_t kMaxResponseHead = std::size_t{1} << 20;
 
 /// What few checks have.
 struct Extras {
@@ -39,11 +39,10 @@ struct HttpTarget {
   std::size_t max_output;
   std::unique_ptr<const Extras> extras;  // null: nothing out of the ordinary
 
-  // Found once, from the above.
+  // Prepared once for the common case, plain HTTP without a proxy; otherwise `host` is empty.
   http1::EncodedRequest request{};
   std::string host{};
   std::uint16_t port = 0;
-  bool tls = false;
 
   std::string_view method() const {
     return extras && !extras->method.empty() ? std::string_view(extras->method) : "GET";
@@ -73,22 +72,37 @@ bool is_left_out(std::string_view name) {
          base::equal_ignoring_case(name, "Connection");
 }
 
-bool is_redirect(int status) {
-  return status == 301 || status == 302 || status == 303 || status == 307 || status == 308;
+bool is_credential(std::string_view name) {
+  const std::string lower = base::to_lower(name);
+  return lower == "authorization" || lower == "proxy-authorization" || lower == "www-authenticate" ||
+         lower == "cookie" || lower == "cookie2";
 }
 
+bool is_same_or_subdomain(std::string_view host, std::string_view parent) {
+  if (base::equal_ignoring_case(host, parent)) return true;
+  // The zone of an IPv6 address can be made to look like a domain.
+  return host.find_first_of(":%") == std::string_view::npos &&
+         base::to_lower(host).ends_with("." + base::to_lower(parent));
+}
+
+/// Which parts of the configured request are still sent. What a redirect drops stays dropped.
+struct Retained {
+  bool method = true, body = true, host = true, credentials = true;
+};
+
 /// Adds the fields that a check asks with.
-void add_fields(const Extras* extras, const Url& url, http1::ClientRequest& request) {
+void add_fields(const Extras* extras, const Url& url, const Retained& retained,
+                http1::ClientRequest& request) {
   bool has_agent = false;
   bool has_accept = false;
   bool has_authorization = false;
   if (extras != nullptr) {
     for (const auto& [name, values] : extras->header) {
       if (base::equal_ignoring_case(name, "Host")) {
-        if (!values.empty()) request.host = values.front();
+        if (retained.host && !values.empty()) request.host = values.front();
         continue;
       }
-      if (is_left_out(name)) continue;
+      if (is_left_out(name) || (!retained.credentials && is_credential(name))) continue;
       has_agent = has_agent || base::equal_ignoring_case(name, "User-Agent");
       has_accept = has_accept || base::equal_ignoring_case(name, "Accept");
       has_authorization = has_authorization || base::equal_ignoring_case(name, "Authorization");
@@ -102,16 +116,28 @@ void add_fields(const Extras* extras, const Url& url, http1::ClientRequest& requ
   }
 }
 
-/// What goes to the host of `url`.
-Result<http1::EncodedRequest> encode(const Extras* extras, const Url& url, std::string_view method,
-                                     bool with_body) {
-  http1::ClientRequest request;
-  request.method = method;
-  request.target = url.target;
-  request.host = url.authority;
-  if (with_body && extras != nullptr) request.body = extras->body;
-  add_fields(extras, url, request);
-  return http1::encode(request);
+/// One request of a run.
+struct Hop {
+  Url url;
+  std::optional<http1::Proxy> proxy{};
+  http1::ClientRequest request{};
+  http1::EncodedRequest encoded{};
+};
+
+/// Fills in the rest of `hop` from its URL.
+Status prepare_hop(const HttpTarget& target, const Retained& retained, Hop& hop) {
+  auto proxy = http1::select_proxy(target.world.proxies, hop.url.tls, hop.url.host, hop.url.port);
+  if (!proxy.ok()) return proxy.status();
+  hop.proxy = *std::move(proxy);
+  if (retained.method) hop.request.method = target.method();
+  if (retained.body && target.extras) hop.request.body = target.extras->body;
+  hop.request.host = hop.url.authority;
+  add_fields(target.extras.get(), hop.url, retained, hop.request);
+  address_request(hop.url, hop.proxy, hop.request);
+  auto encoded = http1::encode(hop.request);
+  if (!encoded.ok()) return encoded.status();
+  hop.encoded = *std::move(encoded);
+  return {};
 }
 
 /// One request after another until there is an answer that is no redirection.
@@ -124,9 +150,10 @@ class HttpRun {
       : target_(target), owner_(owner), deadline_(now() + target.timeout), done_(std::move(done)) {}
 
   void start() {
-    if (!target_.host.empty()) return dial(target_.host, target_.port);
+    if (!target_.host.empty()) return dial({target_.host, target_.port});
     const Result<Url> url = parse_url(target_.url);
-    Status why = url.ok() ? encode(target_.extras.get(), *url, method(), true).status() : url.status();
+    Status why = url.ok() ? visit(*url) : url.status();
+    if (why.ok()) return;
     timer_ = target_.world.env.make_timer();
     timer_->start(Duration::zero(), [this, why = std::move(why)] { fail(std::string(why.message())); });
   }
@@ -135,41 +162,56 @@ class HttpRun {
   Duration now() const { return target_.world.env.clock().monotonic(); }
   Duration left() const { return std::max(deadline_ - now(), Duration(1)); }
 
-  std::string_view method() const { return asks_get_ ? "GET" : target_.method(); }
+  std::string_view method() const { return retained_.method ? target_.method() : "GET"; }
 
-  void dial(const std::string& host, std::uint16_t port) {
+  Status visit(const Url& url) {
+    fetch_.reset();  // it refers to the previous request
+    hop_ = std::make_unique<Hop>(Hop{url});
+    if (Status status = prepare_hop(target_, retained_, *hop_); !status.ok()) return status;
+    dial({.host = url.host,
+          .port = url.port,
+          .tls = url.tls,
+          .protocol = url.tls ? "h2,http/1.1" : "",
+          .proxy = hop_->proxy});
+    return {};
+  }
+
+  void dial(Route route) {
     const Extras* extras = target_.extras.get();
-    Route route{host, port, moved_ ? moved_->url.tls : target_.tls};
     if (extras != nullptr) {
       route.tls_skip_verify = extras->tls_skip_verify;
       route.tls_server_name = extras->tls_server_name;
     }
-    opening_.emplace(target_.world, std::move(route), left(),
-                     [this](Result<std::unique_ptr<env::Stream>> stream) {
-                       if (!stream.ok()) return fail(stream.status());
-                       ask(*std::move(stream));
-                     });
+    opening_ = open_target(target_.world, std::move(route), left(),
+                           [this](Result<std::unique_ptr<env::Stream>> stream) {
+                             if (!stream.ok()) return fail(stream.status());
+                             ask(*std::move(stream));
+                           });
   }
 
   void ask(std::unique_ptr<env::Stream> stream) {
     const http1::ClientLimits limits{.timeout = left(),
+                                     .max_header_bytes = kMaxResponseHead,
                                      .max_body_bytes = target_.max_output,
                                      .keep_end = true,
                                      .keep_fields = false,
-                                     .buffers = &target_.world.buffers};
-    fetch_ =
-        http1::round_trip(target_.world.env, std::move(stream), moved_ ? moved_->request : target_.request,
-                          limits, [this](Result<http1::ClientResponse> response) {
-                            if (!response.ok()) return fail(response.status());
-                            on_response(*std::move(response));
-                          });
+                                     .buffers = &target_.world.buffers,
+                                     .best_effort_body = true};
+    const auto done = [this](const Result<http1::ClientResponse>& response) {
+      response.ok() ? on_response(*response) : fail(response.status());
+    };
+    if (hop_ && tls::negotiated_protocol(*stream) == "h2") {
+      fetch_ = http2_round_trip(target_.world.env, std::move(stream), hop_->request, limits, done);
+    } else {
+      fetch_ = http1::round_trip(target_.world.env, std::move(stream), hop_ ? hop_->encoded : target_.request,
+                                 limits, done);
+    }
   }
 
   void on_response(const http1::ClientResponse& response) {
     const bool follow = target_.extras == nullptr || !target_.extras->disable_redirects;
-    const std::string_view location = response.header("Location");
-    if (follow && is_redirect(response.status) && !location.empty())
-      return redirect(response.status, location);
+    const std::string_view location = redirect_location(response);
+    if (follow && !location.empty()) return redirect(response.status, location);
     const int status = response.status;
     const Health health = status / 100 == 2 ? Health::kPassing
                           : status == 429   ? Health::kWarning
@@ -178,24 +220,26 @@ class HttpRun {
     std::string output;
     output.reserve(method.size() + target_.url.size() + response.reason.size() + response.body.size() + 24);
     output.append("HTTP ").append(method).append(1, ' ').append(target_.url.view()).append(": ");
-    output.append(std::to_string(status)).append(1, ' ').append(response.reason);
+    output.append(std::to_string(status));
+    if (!response.reason.empty()) output.append(1, ' ').append(response.reason);
     output.append(" Output: ").append(response.body);
     end({health, status, std::move(output)});
   }
 
   void redirect(int status, std::string_view location) {
-    if (++redirects_ > kMaxRedirects) return fail("stopped after 10 redirects");
-    const Result<Url> base = moved_ ? Result<Url>(moved_->url) : parse_url(target_.url);
-    Result<Url> url = base.ok() ? resolve_url(*base, location) : base;
+    if (redirects_ == kMaxRedirects) return fail("stopped after 10 redirects");
+    const Url first = *parse_url(target_.url);  // it has been requested, so it is valid
+    const Result<Url> url = resolve_url(hop_ ? hop_->url : first, location);
     if (!url.ok()) return fail("failed to parse Location header " + base::go_quote(location));
-    const bool keeps_method = status == 307 || status == 308 || method() == "GET" || method() == "HEAD";
-    asks_get_ = asks_get_ || !keeps_method;
-    auto request = encode(target_.extras.get(), *url, method(), !asks_get_);
-    moved_ = std::make_unique<Moved>(Moved{*std::move(url), {}});
-    if (!request.ok()) return fail(std::string(request.status().message()));
-    fetch_.reset();  // it held the request before
-    moved_->request = *std::move(request);
-    dial(moved_->url.host, moved_->url.port);
+    ++redirects_;
+    // The rules of Go's client.
+    if (status != 307 && status != 308) {
+      retained_.body = false;
+      retained_.method = method() == "HEAD";
+    }
+    if (parse_url(location).ok() || url->authority != first.authority) retained_.host = false;
+    if (!is_same_or_subdomain(url->host, first.host)) retained_.credentials = false;
+    if (const Status begun = visit(*url); !begun.ok()) fail(begun);
   }
 
   void fail(const Status& status) {
@@ -205,7 +249,7 @@ class HttpRun {
     fail(std::string(status.message()));
   }
   void fail(const std::string& why) {
-    const std::string where = moved_ ? moved_->url.to_string() : target_.url.str();
+    const std::string where = redirects_ > 0 ? hop_->url.to_string() : target_.url.str();
     end({Health::kCritical, 0, title(method()) + " " + base::go_quote(where) + ": " + why});
   }
 
@@ -215,21 +259,15 @@ class HttpRun {
     done(std::move(result));  // may destroy the owner
   }
 
-  /// Where a redirection has led to, and what is asked there.
-  struct Moved {
-    Url url;
-    http1::EncodedRequest request;
-  };
-
   const HttpTarget& target_;
   std::unique_ptr<HttpRun>& owner_;
   const Duration deadline_;
   Done done_;
-  std::unique_ptr<Moved> moved_;
+  std::unique_ptr<Hop> hop_;  // null: the prepared request of target_
   int redirects_ = 0;
-  bool asks_get_ = false;  // whatever the method was: a redirection has made it one
+  Retained retained_;
   std::unique_ptr<env::Timer> timer_;
-  std::optional<Opening> opening_;
+  std::unique_ptr<Opening> opening_;
   std::unique_ptr<http1::Fetch> fetch_;
 };
 
@@ -261,14 +299,13 @@ std::unique_ptr<const Extras> extras_of(const model::CheckSpec& spec) {
 std::unique_ptr<Probe> make_http_probe(ProbeWorld& world, const model::CheckSpec& spec,
                                        std::size_t max_output) {
   HttpTarget target{world, spec.http, timeout_of(spec), max_output, extras_of(spec)};
-  if (Result<Url> url = parse_url(target.url); url.ok()) {
-    if (auto request = encode(target.extras.get(), *url, target.method(), true); request.ok()) {
-      target.request = *std::move(request);
-      target.host = std::move(url->host);
-      target.port = url->port;
-      target.tls = url->tls;
+  if (Result<Url> url = parse_url(target.url); url.ok() && !url->tls) {
+    if (Hop hop{*std::move(url)}; prepare_hop(target, {}, hop).ok() && !hop.proxy) {
+      target.request = std::move(hop.encoded);
+      target.host = std::move(hop.url.host);
+      target.port = hop.url.port;
     }
-  }  // else a run says what is wrong
+  }
   return std::make_unique<HttpProbe>(std::move(target));
 }
 

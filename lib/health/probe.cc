@@ -1,6 +1,5 @@
 #include "lib/health/probe.h"
 
-#include <algorithm>
 #include <utility>
 
 namespace discovery::health {
@@ -51,30 +50,11 @@ std::unique_ptr<Probe> make_probe(ProbeWorld& world, const model::CheckSpec& spe
 
 // --- bounded probe -----------------------------------------------------------------------------------------
 
-Opening::Opening(ProbeWorld& world, Route route, Duration timeout, Done done)
-    : world_(world),
-      route_(std::move(route)),
-      deadline_(world.env.clock().monotonic() + timeout),
-      done_(std::move(done)),
-      attempt_(world.dialer.dial(route_.host, route_.port, timeout,
-                                 [this](Result<std::unique_ptr<env::Stream>> stream) {
-                                   has_dialed_ = stream.ok();
-                                   if (!stream.ok() || !route_.tls) return end(std::move(stream));
-                                   protect(*std::move(stream));
-                                 })) {}
-
-void Opening::protect(std::unique_ptr<env::Stream> stream) {
-  const auto& context = route_.tls_skip_verify ? world_.tls_unverified : world_.tls;
-  if (!context) return end(Status(Code::kUnavailable, "tls: there is no TLS here"));
-  const std::string& name = route_.tls_server_name.empty() ? route_.host : route_.tls_server_name;
-  const Duration left = std::max(deadline_ - world_.env.clock().monotonic(), Duration(1));
-  handshake_ = tls::connect(world_.env, std::move(stream), context, {name, route_.protocol}, left,
-                            [this](Result<std::unique_ptr<env::Stream>> safe) { end(std::move(safe)); });
-}
-
-void Opening::end(Result<std::unique_ptr<env::Stream>> result) {
-  auto done = std::move(done_);
-  done(std::move(result));  // may destroy this
+std::unique_ptr<Opening> open_target(ProbeWorld& world, Route route, Duration timeout, Opening::Done done) {
+  if (route.tls && route.tls_server_name.empty()) route.tls_server_name = world.tls_server_name;
+  auto context = route.tls_skip_verify ? world.tls_unverified : world.tls;
+  return std::make_unique<Opening>(world.env, world.dialer, std::move(context), std::move(route), timeout,
+                                   std::move(done));
 }
 
 }  // namespace discovery::health

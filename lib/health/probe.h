@@ -18,6 +18,7 @@
 
 #include "lib/env/env.h"
 #include "lib/health/dial.h"
+#include "lib/health/opening.h"
 #include "lib/http1/message.h"
 #include "lib/model/local_agent.h"
 #include "lib/tls/connection.h"
@@ -56,6 +57,8 @@ struct ProbeWorld {
   std::shared_ptr<const tls::Context> tls;             ///< for servers that must prove who they are
   std::shared_ptr<const tls::Context> tls_unverified;  ///< for those that need not
   std::string docker_host{};                           ///< parse_docker_host()
+  http1::ProxySettings proxies{};                      ///< for HTTP and gRPC checks
+  std::string tls_server_name{};                       ///< for checks that name none; empty: their host
   http1::BufferPool buffers{};                         ///< for answers
   std::unique_ptr<env::Workers> callers{};             ///< for functions; made when there is one
 };
@@ -141,43 +144,8 @@ class BoundedProbe : public Probe {
   std::unique_ptr<env::Timer> timer_;
 };
 
-/// How a check gets to its target.
-struct Route {
-  std::string host;
-  std::uint16_t port = 0;
-  bool tls = false;
-  bool tls_skip_verify = false;
-  std::string tls_server_name{};  ///< empty: the host's
-  std::string_view protocol{};    ///< tls::Server::protocol
-};
-
-/// A connection that is being made: TCP, and TLS above it where a route wants that. Destroying it cancels it:
-/// its callback then never runs. Threads: the loop's.
-class Opening {
- public:
-  using Done = UniqueFunction<void(Result<std::unique_ptr<env::Stream>>)>;
-
-  /// Begins at once. `done` is called from the loop, never inside this call. Errors: those of Dialer::dial()
-  /// and of tls::connect().
-  Opening(ProbeWorld& world, Route route, Duration timeout, Done done);
-  Opening(const Opening&) = delete;
-  Opening& operator=(const Opening&) = delete;
-
-  /// Whether TCP has connected: what failed then is TLS.
-  bool has_dialed() const noexcept { return has_dialed_; }
-
- private:
-  void protect(std::unique_ptr<env::Stream> stream);
-  void end(Result<std::unique_ptr<env::Stream>> result);
-
-  ProbeWorld& world_;
-  const Route route_;
-  const Duration deadline_;
-  Done done_;
-  bool has_dialed_ = false;
-  std::unique_ptr<tls::Handshake> handshake_;
-  std::unique_ptr<Dialer::Attempt> attempt_;
-};
+/// Starts connecting to a check's target with the TLS settings that all checks share.
+std::unique_ptr<Opening> open_target(ProbeWorld& world, Route route, Duration timeout, Opening::Done done);
 
 /// How long programs may take unless their definition says otherwise.
 inline constexpr Duration kProgramTimeout = std::chrono::seconds(30);

@@ -7,6 +7,7 @@
 
 #include "lib/base/encoding.h"
 #include "lib/base/strings.h"
+#include "lib/env/posix.h"
 
 namespace discovery::health {
 namespace {
@@ -88,8 +89,8 @@ Status parse_authority(std::string_view text, Url& url) {
     return static_cast<unsigned char>(c) <= ' ' || c == 0x7f || c == '/' || c == '\\' || c == '"';
   });
   if (bad_byte) return invalid_argument("invalid character in host name");
-  if (host.empty()) return invalid_argument("no Host in request URL");
-  url.host = host;
+  if (host.empty() && port.empty()) return invalid_argument("no Host in request URL");
+  url.host = host.empty() ? "127.0.0.1" : host;  // ":8080" is this machine, as in Go
   url.port = url.tls ? 443 : 80;
   if (port.empty()) return {};
   url.port = parse_port(port);
@@ -166,17 +167,40 @@ Result<std::pair<std::string, std::uint16_t>> split_host_port(std::string_view t
   return std::pair(std::string(host.empty() ? "127.0.0.1" : host), port);
 }
 
+Result<std::pair<std::string, std::uint16_t>> split_host_service(std::string_view text,
+                                                                 const char* protocol) {
+  auto numeric = split_host_port(text);
+  const std::size_t colon = text.rfind(':');
+  if (numeric.ok() || colon == std::string_view::npos) return numeric;
+  const std::uint16_t port = env::service_port(base::to_lower(text.substr(colon + 1)), protocol);
+  if (port == 0) return numeric;
+  return split_host_port(std::string(text.substr(0, colon + 1)) + std::to_string(port));
+}
+
+std::string_view redirect_location(const http1::ClientResponse& response) {
+  const int status = response.status;
+  const bool redirects = status == 301 || status == 302 || status == 303 || status == 307 || status == 308;
+  return redirects ? response.header("Location") : std::string_view();
+}
+
+void address_request(const Url& url, const std::optional<http1::Proxy>& proxy,
+                     http1::ClientRequest& request) {
+  request.target = url.target;
+  if (!proxy || url.tls) return;
+  request.target.insert(0, "http://" + request.host);
+  if (!proxy->authorization.empty()) request.headers.add("Proxy-Authorization", proxy->authorization);
+}
+
 // --- web request -------------------------------------------------------------------------------------------
 
 WebRequest::WebRequest(const WebWorld& world, const WebTarget& target, http1::HeaderBlock headers,
                        std::string body, Done done)
-    : world_(world),
+    : env_(world.env),
       target_(target),
       deadline_(world.env.clock().monotonic() + target.timeout),
       done_(std::move(done)) {
   http1::ClientRequest request;
   request.method = target.method;
-  request.target = target.url.target;
   request.host = target.url.authority;
   request.headers = std::move(headers);
   request.body = std::move(body);
@@ -188,18 +212,25 @@ WebRequest::WebRequest(const WebWorld& world, const WebTarget& target, http1::He
   if (!target.url.user_info.empty() && !has_authorization) {
     request.headers.add("Authorization", "Basic " + base::encode_base64(target.url.user_info));
   }
-  auto encoded = http1::encode(request);
+  const Url& url = target.url;
+  const auto proxy = http1::select_proxy(world.proxies, url.tls, url.host, url.port);
+  if (proxy.ok()) address_request(url, *proxy, request);
+  auto encoded = proxy.ok() ? http1::encode(request) : proxy.status();
   if (encoded.ok()) {
     request_ = *std::move(encoded);
-    dial();
+    opening_.emplace(env_, world.dialer, target.tls_skip_verify ? world.tls_unverified : world.tls,
+                     Route{.host = url.host, .port = url.port, .tls = url.tls, .proxy = *proxy}, left(),
+                     [this](Result<std::unique_ptr<env::Stream>> stream) {
+                       stream.ok() ? send(*std::move(stream)) : end(stream.status());
+                     });
     return;
   }
-  refused_ = world_.env.make_timer();
+  refused_ = env_.make_timer();
   refused_->start(Duration::zero(), [this, why = encoded.status()] { end(why); });
 }
 
 Duration WebRequest::left() const {
-  return std::max<Duration>(deadline_ - world_.env.clock().monotonic(), std::chrono::milliseconds(1));
+  return std::max<Duration>(deadline_ - env_.clock().monotonic(), std::chrono::milliseconds(1));
 }
 
 void WebRequest::end(Result<http1::ClientResponse> answer) {
@@ -207,29 +238,11 @@ void WebRequest::end(Result<http1::ClientResponse> answer) {
   done(std::move(answer));  // may destroy this
 }
 
-void WebRequest::dial() {
-  attempt_ = world_.dialer.dial(
-      target_.url.host, target_.url.port, left(), [this](Result<std::unique_ptr<env::Stream>> stream) {
-        if (!stream.ok()) return end(stream.status());
-        target_.url.tls ? shake_hands(*std::move(stream)) : send(*std::move(stream));
-      });
-}
-
-void WebRequest::shake_hands(std::unique_ptr<env::Stream> stream) {
-  const auto& context = target_.tls_skip_verify ? world_.tls_unverified : world_.tls;
-  if (context == nullptr) return end(Status(Code::kUnavailable, "TLS is not available on this machine"));
-  handshake_ = tls::connect(world_.env, std::move(stream), context, {target_.url.host}, left(),
-                            [this](Result<std::unique_ptr<env::Stream>> secured) {
-                              if (!secured.ok()) return end(secured.status());
-                              send(*std::move(secured));
-                            });
-}
-
 void WebRequest::send(std::unique_ptr<env::Stream> stream) {
   http1::ClientLimits limits;
   limits.timeout = left();
   limits.max_body_bytes = target_.max_answer;
-  fetch_ = http1::round_trip(world_.env, std::move(stream), request_, limits,
+  fetch_ = http1::round_trip(env_, std::move(stream), request_, limits,
                              [this](Result<http1::ClientResponse> answer) { end(std::move(answer)); });
 }
 

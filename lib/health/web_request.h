@@ -4,6 +4,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -15,6 +16,7 @@
 
 #include "lib/env/env.h"
 #include "lib/health/dial.h"
+#include "lib/health/opening.h"
 #include "lib/http1/client.h"
 #include "lib/tls/connection.h"
 
@@ -42,6 +44,20 @@ Result<Url> resolve_url(const Url& base, std::string_view location);
 /// Splits "host:port" or "[host]:port". kInvalidArgument with the texts of Go's net package. Pure.
 Result<std::pair<std::string, std::uint16_t>> split_host_port(std::string_view text);
 
+/// The same, but the port may also be a service name of `protocol`, "tcp" or "udp". Blocks: for a name, as
+/// env::service_port().
+Result<std::pair<std::string, std::uint16_t>> split_host_service(std::string_view text, const char* protocol);
+
+/// The most redirects that one request follows.
+inline constexpr int kMaxRedirects = 10;
+
+/// The Location of a response that redirects; empty for any other. Pure.
+std::string_view redirect_location(const http1::ClientResponse& response);
+
+/// Sets the target of a request for `url`. If `proxy` is to forward it, that is the absolute form, and the
+/// proxy's credentials are added. REQUIRES: `request.host` is set. Pure.
+void address_request(const Url& url, const std::optional<http1::Proxy>& proxy, http1::ClientRequest& request);
+
 // --- web request -------------------------------------------------------------------------------------------
 
 /// Where, and how, somebody is asked or told something by HTTP or HTTPS.
@@ -60,6 +76,7 @@ struct WebWorld {
   Dialer& dialer;
   std::shared_ptr<const tls::Context> tls{};
   std::shared_ptr<const tls::Context> tls_unverified{};
+  http1::ProxySettings proxies{};
 };
 
 /// One request under way. Destroying it cancels it: its callback then never runs.
@@ -77,20 +94,17 @@ class WebRequest {
   WebRequest& operator=(const WebRequest&) = delete;
 
  private:
-  void dial();
-  void shake_hands(std::unique_ptr<env::Stream> stream);
   void send(std::unique_ptr<env::Stream> stream);
   void end(Result<http1::ClientResponse> answer);
   Duration left() const;
 
-  const WebWorld world_;
+  env::Env& env_;
   const WebTarget& target_;
   const Duration deadline_;
   Done done_;
   http1::EncodedRequest request_;
   std::unique_ptr<env::Timer> refused_;  // when it cannot even begin
-  std::unique_ptr<Dialer::Attempt> attempt_;
-  std::unique_ptr<tls::Handshake> handshake_;
+  std::optional<Opening> opening_;
   std::unique_ptr<http1::Fetch> fetch_;
 };
 

@@ -71,7 +71,7 @@ TEMPLATE_TEST_CASE("A target that closes without an answer is critical", "[http_
   CHECK(result.output.starts_with("Get \"http://"));
 }
 
-TEMPLATE_TEST_CASE("A target that closes within its answer is critical", "[http_check]", RealWorld,
+TEMPLATE_TEST_CASE("A target that closes within its body is judged by its status", "[http_check]", RealWorld,
                    SimWorld) {
   OddHttpTarget<TestType>* self = nullptr;
   OddHttpTarget<TestType> target([&](env::Stream& stream) {
@@ -81,7 +81,7 @@ TEMPLATE_TEST_CASE("A target that closes within its answer is critical", "[http_
     });
   });
   self = &target;
-  CHECK(target.run(target.check()).output.ends_with("the connection ended before the answer"));
+  CHECK(target.run(target.check()).output.ends_with(": 200 OK Output: o"));
 }
 
 TEMPLATE_TEST_CASE("An answer in pieces is an answer", "[http_check]", RealWorld, SimWorld) {
