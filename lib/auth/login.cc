@@ -10,27 +10,21 @@
 #include <absl/strings/str_join.h>
 
 #include "lib/auth/methods.h"
+#include "lib/auth/providers.h"
 #include "lib/base/digest.h"
 #include "lib/base/encoding.h"
+#include "lib/base/lifetime.h"
 #include "lib/base/strings.h"
 #include "lib/codec/json_writer.h"
 #include "lib/hcl/hcl.h"
 #include "lib/health/web_request.h"
-#include "lib/tls/connection.h"
 #include "lib/tls/signature.h"
 
 namespace discovery::auth {
 namespace {
 
-constexpr std::size_t kMaxAnswer = std::size_t{1} << 20;
 /// Where the service of an account is called otherwise than the account.
 constexpr std::string_view kNameAnnotation = "consul.hashicorp.com/service-name";
-
-std::string text_in(const hcl::Value* value) {
-  const std::string* text = value == nullptr ? nullptr : value->as_string();
-  return text == nullptr ? std::string() : *text;
-}
-std::string text_in(const hcl::Value& object, std::string_view name) { return text_in(object.find(name)); }
 
 /// base64 that is safe in URLs, without padding.
 std::string bytes_in(const hcl::Value& key, std::string_view name) {
@@ -58,65 +52,11 @@ std::vector<SetKey> read_key_set(const std::string& json) {
     Result<tls::PublicKeyPtr> key = Status(Code::kInvalidArgument, "of another kind");
     if (type == "RSA") key = tls::rsa_public_key(bytes_in(one, "n"), bytes_in(one, "e"));
     if (type == "EC") key = tls::ec_public_key(text_in(one, "crv"), bytes_in(one, "x"), bytes_in(one, "y"));
+    if (type == "OKP" && text_in(one, "crv") == "Ed25519") key = tls::ed25519_public_key(bytes_in(one, "x"));
     if (key.ok()) keys.push_back({text_in(one, "kid"), *std::move(key)});
   }
   return keys;
 }
-
-/// One question of HTTP after the other, with a certificate authority of its own.
-class Questions {
- public:
-  using Answered = UniqueFunction<void(Result<hcl::Value>)>;
-
-  Questions(env::Env& env, health::Dialer& dialer, const std::string& ca) : world_{env, dialer} {
-    if (auto context = tls::Context::create({.ca_text = ca}); context.ok()) world_.tls = *context;
-  }
-
-  /// Calls `answered` with a JSON answer, unless the status is none of success.
-  /// `body` is JSON, or a form.
-  void ask(const std::string& url, const std::string& authorization, std::string body, Answered answered) {
-    Result<health::Url> parsed = health::parse_url(url);
-    if (!parsed.ok()) return answered(parsed.status());
-    target_ = {.url = *std::move(parsed), .method = body.empty() ? "GET" : "POST", .max_answer = kMaxAnswer};
-    http1::HeaderBlock headers;
-    headers.add("Accept", "application/json");
-    if (!body.empty())
-      headers.add("Content-Type",
-                  body.front() == '{' ? "application/json" : "application/x-www-form-urlencoded");
-    if (!authorization.empty()) headers.add("Authorization", authorization);
-    answered_ = std::move(answered);
-    request_ = std::make_unique<health::WebRequest>(
-        world_, target_, std::move(headers), std::move(body),
-        [this](const Result<http1::ClientResponse>& answer) {
-          Answered done = std::move(answered_);
-          if (!answer.ok()) return done(answer.status());
-          if (answer->status / 100 != 2)
-            return done(Status(Code::kUnavailable, std::to_string(answer->status) + " " + answer->reason +
-                                                       ": " + answer->body.substr(0, 200)));
-          done(hcl::parse_json(answer->body));
-        });
-  }
-
-  /// Asks an issuer where its endpoints are (https://openid.net/specs/openid-connect-discovery-1_0.html).
-  void discover(const std::string& issuer, Answered answered) {
-    ask(issuer + (issuer.ends_with('/') ? "" : "/") + ".well-known/openid-configuration", "", "",
-        [issuer, answered = std::move(answered)](Result<hcl::Value> answer) mutable {
-          if (!answer.ok())
-            return answered(Status(answer.status().code(),
-                                   "error checking OIDCDiscoveryURL: " + answer.status().message()));
-          const std::string said = text_in(*answer, "issuer");
-          if (said == issuer) return answered(std::move(answer));
-          answered(invalid_argument("oidc: issuer did not match the issuer returned by provider, expected " +
-                                    base::go_quote(issuer) + " got " + base::go_quote(said)));
-        });
-  }
-
- private:
-  health::WebWorld world_;
-  health::WebTarget target_;
-  Answered answered_;
-  std::unique_ptr<health::WebRequest> request_;
-};
 
 /// What all steps of logins share.
 template <class T>
@@ -166,9 +106,9 @@ std::string form_of(std::initializer_list<std::pair<std::string_view, std::strin
 /// Finds out where a browser has to go.
 class Directions final : public Step<std::string> {
  public:
-  Directions(env::Env& env, health::Dialer& dialer, JwtConfig config, const OidcFlow& flow,
+  Directions(env::Env& env, Providers& providers, JwtConfig config, const OidcFlow& flow,
              UniqueFunction<void(Result<std::string>)> done)
-      : Step(env, std::move(done)), questions_(env, dialer, config.discovery_ca) {
+      : Step(env, std::move(done)), questions_(providers, config.discovery_ca) {
     config.scopes.insert(config.scopes.begin(), "openid");
     std::string form = form_of({{"response_type", "code"},
                                 {"client_id", config.client_id},
@@ -190,24 +130,24 @@ class Directions final : public Step<std::string> {
   }
 
  private:
-  Questions questions_;
+  ProviderClient questions_;
 };
 
 class JwtLogin final : public Proof {
  public:
-  JwtLogin(env::Env& env, env::Workers& workers, health::Dialer& dialer, JwtConfig config, Done done)
+  JwtLogin(env::Env& env, env::Workers& workers, Providers& providers, JwtConfig config, Index revision,
+           Done done)
       : Proof(env, std::move(done)),
         workers_(workers),
+        providers_(providers),
         config_(std::make_shared<const JwtConfig>(std::move(config))),
-        questions_(env, dialer, config_->jwks_ca.empty() ? config_->discovery_ca : config_->jwks_ca) {}
+        source_{config_->jwks_url, config_->discovery_url,
+                config_->jwks_ca.empty() ? config_->discovery_ca : config_->jwks_ca, revision},
+        questions_(providers, source_.ca) {}
 
   void start(const std::string& bearer) {
     if (!take_token(bearer)) return;
-    if (!config_->keys.empty()) return verify("");
-    if (config_->discovery_url.empty()) return fetch_keys(config_->jwks_url);
-    questions_.discover(config_->discovery_url, [this](const Result<hcl::Value>& provider) {
-      provider.ok() ? fetch_keys(text_in(*provider, "jwks_uri")) : end(provider.status());
-    });
+    config_->keys.empty() ? fetch_keys(nullptr) : verify(nullptr, false);
   }
 
   /// Gets the token from a provider of OpenID Connect first.
@@ -222,14 +162,14 @@ class JwtLogin final : public Proof {
       const std::string client =
           base::percent_encode(config_->client_id) + ":" + base::percent_encode(config_->client_secret);
       questions_.ask(text_in(*provider, "token_endpoint"), "Basic " + base::encode_base64(client), form,
-                     [this, nonce, keys = text_in(*provider, "jwks_uri")](const Result<hcl::Value>& answer) {
+                     [this, nonce](const Result<hcl::Value>& answer) {
                        if (!answer.ok())  // a code is good once: nobody is to try again
                          return fail("error exchanging oidc code",
                                      invalid_argument(answer.status().message()));
                        if (!take_token(text_in(*answer, "id_token"))) return;
                        if (text_in(token_->claims, "nonce") != nonce)
                          return end(invalid_argument("invalid ID token nonce"));
-                       fetch_keys(keys);
+                       fetch_keys(nullptr);
                      });
     });
   }
@@ -238,9 +178,10 @@ class JwtLogin final : public Proof {
   struct Work {
     std::shared_ptr<const JwtConfig> config;
     std::shared_ptr<const Jwt> token;
-    std::string key_set;
+    Providers::KeySet key_set;
     std::chrono::seconds now{};
     Result<Proven> result = Status(Code::kInternal, "the token was not looked at");
+    bool no_key_fits = false;
   };
 
   bool take_token(const std::string& text) {
@@ -253,27 +194,30 @@ class JwtLogin final : public Proof {
     return token_ != nullptr;
   }
 
-  void fetch_keys(const std::string& url) {
-    questions_.ask(url, "", "", [this](const Result<hcl::Value>& answer) {
-      if (!answer.ok()) return fail("error verifying token: fetching keys", answer.status());
-      verify(hcl::to_json(*answer));
-    });
+  void fetch_keys(const Providers::KeySet& rejected) {
+    providers_.get_keys(source_, rejected,
+                        lifetime_.guard([this, first = !rejected](const Result<Providers::KeySet>& keys) {
+                          keys.ok() ? verify(*keys, first) : end(keys.status());
+                        }));
   }
 
-  void verify(std::string key_set) {
+  /// `may_refetch`: if no key fits, the provider may have rotated them.
+  void verify(Providers::KeySet key_set, bool may_refetch) {
     const auto now = std::chrono::duration_cast<std::chrono::seconds>(env_.clock().wall().time_since_epoch());
     auto work = std::make_shared<Work>(Work{config_, token_, std::move(key_set), now});
-    const Status begun = workers_.run([work] { look(*work); },
-                                      [this, work, alive = std::weak_ptr(alive_)] {
-                                        if (!alive.expired()) end(std::move(work->result));
-                                      });
+    const Status begun = workers_.run([work] { look(*work); }, lifetime_.guard([this, work, may_refetch] {
+      if (work->no_key_fits && may_refetch) return fetch_keys(work->key_set);
+      end(std::move(work->result));
+    }));
     if (!begun.ok()) end(begun);
   }
 
   /// On a worker.
   static void look(Work& work) {
     const Jwt& token = *work.token;
-    const std::vector<std::string>& algorithms = work.config->algorithms;
+    const bool is_oidc = !work.config->discovery_url.empty();
+    std::vector<std::string> algorithms = work.config->algorithms;
+    if (is_oidc && algorithms.empty()) algorithms.emplace_back("RS256");
     if (!algorithms.empty() &&
         std::find(algorithms.begin(), algorithms.end(), token.algorithm) == algorithms.end()) {
       work.result = invalid_argument("error verifying token: it is signed with " +
@@ -286,43 +230,37 @@ class JwtLogin final : public Proof {
       valid =
           valid || (key.ok() && tls::verify_signature(**key, token.algorithm, token.text, token.signature));
     }
-    for (const SetKey& known : read_key_set(work.key_set)) {
+    for (const SetKey& known : work.key_set ? read_key_set(*work.key_set) : std::vector<SetKey>()) {
       const bool named = token.key_id.empty() || known.id.empty() || known.id == token.key_id;
       valid =
           valid || (named && tls::verify_signature(*known.key, token.algorithm, token.text, token.signature));
     }
     if (!valid) {
+      work.no_key_fits = true;
       work.result = invalid_argument(work.config->keys.empty()
                                          ? "error verifying token: failed to verify id token signature"
                                          : "no known key successfully validated the token signature");
       return;
     }
-    ClaimRules rules = work.config->rules;
-    if (rules.issuer.empty()) rules.issuer = work.config->discovery_url;
-    Status status;
-    if (const std::string& client = work.config->client_id;
-        !client.empty()) {  // an ID token is for it, whomever else
-      ClaimRules own = rules;
-      own.audiences = {client};
-      status = check_claims(token.claims, own, work.now);
-      if (rules.audiences.empty()) rules = std::move(own);
-    }
-    if (status.ok()) status = check_claims(token.claims, rules, work.now);
+    const Status status = is_oidc ? check_oidc_claims(token.claims, *work.config, work.now)
+                                  : check_claims(token.claims, work.config->rules, work.now);
     work.result = status.ok() ? take_claims(token.claims, *work.config) : Result<Proven>(status);
   }
 
   env::Workers& workers_;
+  Providers& providers_;
   const std::shared_ptr<const JwtConfig> config_;
-  const std::shared_ptr<const bool> alive_ = std::make_shared<const bool>(true);
+  const KeySource source_;
+  base::Lifetime lifetime_;
   std::shared_ptr<const Jwt> token_;
-  Questions questions_;
+  ProviderClient questions_;
 };
 
 /// Asks Kubernetes whose token it is, and what that service account is called.
 class KubernetesLogin final : public Proof {
  public:
-  KubernetesLogin(env::Env& env, health::Dialer& dialer, KubernetesConfig config, Done done)
-      : Proof(env, std::move(done)), config_(std::move(config)), questions_(env, dialer, config_.ca) {}
+  KubernetesLogin(env::Env& env, Providers& providers, KubernetesConfig config, Done done)
+      : Proof(env, std::move(done)), config_(std::move(config)), questions_(providers, config_.ca) {}
 
   void start(const std::string& bearer) {
     if (const Result<Jwt> token = parse_jwt(bearer); !token.ok())
@@ -376,19 +314,19 @@ class KubernetesLogin final : public Proof {
   }
 
   const KubernetesConfig config_;
-  Questions questions_;
+  ProviderClient questions_;
   Proven who_;
 };
 
 }  // namespace
 
-std::unique_ptr<Login> Login::begin(env::Env& env, env::Workers& workers, health::Dialer& dialer,
+std::unique_ptr<Login> Login::begin(env::Env& env, env::Workers& workers, Providers& providers,
                                     const model::AuthMethod& method, const std::string& bearer, Done done,
                                     OidcFlow flow) {
   if (method.type == kKubernetes) {
     Result<KubernetesConfig> config = read_kubernetes_config(method);
     if (!config.ok()) return refused<Proven>(env, config.status(), std::move(done));
-    auto login = std::make_unique<KubernetesLogin>(env, dialer, *std::move(config), std::move(done));
+    auto login = std::make_unique<KubernetesLogin>(env, providers, *std::move(config), std::move(done));
     login->start(bearer);
     return login;
   }
@@ -396,12 +334,13 @@ std::unique_ptr<Login> Login::begin(env::Env& env, env::Workers& workers, health
   if (!is_method_type(method.type))
     config = invalid_argument("logins of the type " + method.type + " are not supported");
   if (!config.ok()) return refused<Proven>(env, config.status(), std::move(done));
-  auto login = std::make_unique<JwtLogin>(env, workers, dialer, *std::move(config), std::move(done));
+  auto login = std::make_unique<JwtLogin>(env, workers, providers, *std::move(config), method.index.modify,
+                                          std::move(done));
   method.type == kJwt ? login->start(bearer) : login->redeem(bearer, std::move(flow));
   return login;
 }
 
-std::unique_ptr<Login> Login::direct(env::Env& env, health::Dialer& dialer, const model::AuthMethod& method,
+std::unique_ptr<Login> Login::direct(env::Env& env, Providers& providers, const model::AuthMethod& method,
                                      const OidcFlow& flow, UniqueFunction<void(Result<std::string>)> done) {
   Result<JwtConfig> config = read_jwt_config(method);
   if (config.ok() &&
@@ -409,7 +348,7 @@ std::unique_ptr<Login> Login::direct(env::Env& env, health::Dialer& dialer, cons
     config = invalid_argument("unauthorized redirect_uri " + base::go_quote(flow.redirect_uri) +
                               ": add it to AllowedRedirectURIs");
   if (!config.ok()) return refused<std::string>(env, config.status(), std::move(done));
-  return std::make_unique<Directions>(env, dialer, *std::move(config), flow, std::move(done));
+  return std::make_unique<Directions>(env, providers, *std::move(config), flow, std::move(done));
 }
 
 }  // namespace discovery::auth

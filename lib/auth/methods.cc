@@ -8,6 +8,8 @@
 #include <span>
 #include <utility>
 
+#include <absl/strings/str_replace.h>
+
 #include "lib/base/encoding.h"
 #include "lib/base/strings.h"
 #include "lib/filter/filter.h"
@@ -77,6 +79,16 @@ Status check_audiences(const std::vector<std::string>& bound, const std::vector<
   return met ? Status() : wrong_claims("aud claim does not match any bound audience");
 }
 
+/// Follows one reference token of a JSON pointer.
+const hcl::Value* follow_pointer(const hcl::Value& value, std::string_view token) {
+  const hcl::Value::List* list = value.as_list();
+  if (list == nullptr) return value.find(absl::StrReplaceAll(std::string(token), {{"~1", "/"}, {"~0", "~"}}));
+  std::size_t index = 0;
+  const auto [end, error] = std::from_chars(token.data(), token.data() + token.size(), index);
+  const bool valid = error == std::errc() && end == token.data() + token.size() && index < list->size();
+  return valid ? &(*list)[index] : nullptr;
+}
+
 }  // namespace
 
 Result<Jwt> parse_jwt(std::string_view text) {
@@ -125,11 +137,32 @@ Status check_claims(const hcl::Value& claims, const ClaimRules& rules, std::chro
   return check_audiences(rules.audiences, texts_in(claims, "aud"));
 }
 
+Status check_oidc_claims(const hcl::Value& claims, const JwtConfig& config, std::chrono::seconds now) {
+  constexpr std::int64_t kNotBeforeSkew = 60;
+  std::string issuer;
+  if (const hcl::Value* named = claims.find("iss")) to_text(*named, issuer);
+  if (issuer == "accounts.google.com") issuer.insert(0, "https://");  // Google may omit the scheme
+  if (issuer != config.discovery_url)
+    return wrong_claims("invalid issuer claim (iss): expected " + base::go_quote(config.discovery_url) +
+                        " got " + base::go_quote(issuer));
+  const std::int64_t expires = seconds_in(claims, "exp");
+  if (expires == 0) return wrong_claims("token has no expiration time (exp)");
+  if (expires <= now.count()) return wrong_claims("token is expired (exp)");
+  if (now.count() + kNotBeforeSkew < seconds_in(claims, "nbf"))
+    return wrong_claims("token not valid yet (nbf)");
+  const std::vector<std::string> audiences = texts_in(claims, "aud");
+  if (!config.client_id.empty()) {
+    Status for_client = check_audiences({config.client_id}, audiences);
+    if (!for_client.ok() || config.rules.audiences.empty()) return for_client;
+  }
+  return check_audiences(config.rules.audiences, audiences);
+}
+
 const hcl::Value* find_claim(const hcl::Value& claims, std::string_view name) {
   if (!name.starts_with('/')) return claims.find(name);
   const hcl::Value* value = &claims;
   for (const std::string_view part : base::split(name.substr(1), '/')) {
-    if (value != nullptr) value = value->find(part);
+    if (value != nullptr) value = follow_pointer(*value, part);
   }
   return value;
 }
@@ -268,16 +301,19 @@ Result<JwtConfig> read_jwt_config(const model::AuthMethod& method) {
 Result<Proven> take_claims(const hcl::Value& claims, const JwtConfig& config) {
   Proven who;
   for (const auto& [claim, name] : config.claim_mappings) {
-    std::string& value = who.values[name];
     const hcl::Value* found = find_claim(claims, claim);
-    if (found != nullptr && !found->is_null() && !to_text(*found, value))
+    if (found == nullptr || found->is_null()) {
+      who.absent_values.push_back(name);
+      continue;
+    }
+    if (!to_text(*found, who.values[name]))
       return invalid_argument("error converting claim '" + claim + "' to string from unknown type " +
                               (found->as_list() != nullptr ? "[]interface {}" : "map[string]interface {}"));
   }
   for (const auto& [claim, name] : config.list_claim_mappings) {
-    std::vector<std::string>& values = who.lists[name];
     const hcl::Value* found = find_claim(claims, claim);
     if (found == nullptr || found->is_null()) continue;
+    std::vector<std::string>& values = who.lists[name];
     const hcl::Value::List* list = found->as_list();
     for (const hcl::Value& element : list != nullptr ? std::span(*list) : std::span(found, 1)) {
       std::string text;
@@ -319,6 +355,7 @@ Proven nobody(const model::AuthMethod& method) {
 std::vector<std::pair<std::string, std::string>> variables_of(const Proven& who, bool is_account) {
   std::vector<std::pair<std::string, std::string>> variables;
   for (const auto& [name, value] : who.values) variables.emplace_back("value." + name, base::to_lower(value));
+  for (const std::string& name : who.absent_values) variables.emplace_back("value." + name, "");
   if (is_account) {
     variables.emplace_back("serviceaccount.namespace", base::to_lower(who.account.name_space));
     variables.emplace_back("serviceaccount.name", base::to_lower(who.account.name));

@@ -16,10 +16,11 @@
 #include "lib/codec/describe.h"
 #include "lib/env/env.h"
 #include "lib/hcl/hcl.h"
-#include "lib/health/dial.h"
 #include "lib/model/acl.h"
 
 namespace discovery::auth {
+
+class Providers;
 
 // --- jwt ---------------------------------------------------------------------------------------------------
 // JSON web tokens (RFC 7519): what they say, and whether they may say it. Pure.
@@ -56,7 +57,7 @@ struct ClaimRules {
 /// kInvalidArgument with Consul's text: it is not for us, or not now.
 Status check_claims(const hcl::Value& claims, const ClaimRules& rules, std::chrono::seconds now);
 
-/// A claim, by its name or a JSON pointer such as "/nested/group"; null if there is none.
+/// A claim, by its name or a JSON pointer (RFC 6901) such as "/nested/group"; null if there is none.
 const hcl::Value* find_claim(const hcl::Value& claims, std::string_view name);
 
 /// A text, number or truth as text; false for anything else.
@@ -92,6 +93,10 @@ struct JwtConfig {
 /// kInvalidArgument with Consul's text.
 Result<JwtConfig> read_jwt_config(const model::AuthMethod& method);
 
+/// Replaces check_claims() for methods with a discovery URL: the issuer must be that provider, and `exp` is
+/// required. BoundIssuer and the leeways do not apply. kInvalidArgument.
+Status check_oidc_claims(const hcl::Value& claims, const JwtConfig& config, std::chrono::seconds now);
+
 /// Who is asked about service accounts.
 struct KubernetesConfig {
   std::string host{}, ca{};
@@ -114,6 +119,8 @@ struct Proven {
   std::map<std::string, std::string> values{};
   std::map<std::string, std::vector<std::string>> lists{};
   Account account{};
+  /// Mapped names whose claim is absent. Selectors do not see them; templates expand them to nothing.
+  std::vector<std::string> absent_values{};
 };
 
 /// What a token's claims come to. kInvalidArgument: one that is mapped is no text or list of texts, and a
@@ -156,13 +163,13 @@ class Login {
 
   virtual ~Login() = default;
   /// Errors: kInvalidArgument with Consul's text, kUnavailable (who knows the keys could not be asked).
-  static std::unique_ptr<Login> begin(env::Env& env, env::Workers& workers, health::Dialer& dialer,
+  static std::unique_ptr<Login> begin(env::Env& env, env::Workers& workers, Providers& providers,
                                       const model::AuthMethod& method, const std::string& bearer, Done done,
                                       OidcFlow flow = {});
 
   /// The step before that of OpenID Connect: the URL at which a browser gets the code, which is the proof
   /// then. Likewise.
-  static std::unique_ptr<Login> direct(env::Env& env, health::Dialer& dialer, const model::AuthMethod& method,
+  static std::unique_ptr<Login> direct(env::Env& env, Providers& providers, const model::AuthMethod& method,
                                        const OidcFlow& flow, UniqueFunction<void(Result<std::string>)> done);
 };
 

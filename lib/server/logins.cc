@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "lib/auth/providers.h"
 #include "lib/base/and_then.h"
 #include "lib/base/strings.h"
 #include "lib/codec/json_writer.h"
@@ -22,12 +23,13 @@ std::string description_of(const model::AclChange& change) {
 
 }  // namespace
 
-Logins::Logins(env::Env& env, const state::Store& state, std::string datacenter, Propose propose)
+Logins::Logins(env::Env& env, const state::Store& state, std::string datacenter, Propose propose,
+               const http1::ProxySettings& proxies)
     : env_(env),
       state_(state),
       datacenter_(std::move(datacenter)),
       propose_(std::move(propose)),
-      dialer_(env),
+      providers_(std::make_unique<auth::Providers>(env, proxies)),
       workers_(env.make_workers(kMostUnderWay)) {}
 
 Logins::~Logins() {
@@ -54,7 +56,7 @@ Async<T> Logins::run(Begin begin) {
 Async<auth::Proven> Logins::prove(model::AuthMethodPtr method, std::string bearer, auth::OidcFlow flow) {
   return run<auth::Proven>(
       [this, method = std::move(method), bearer = std::move(bearer), flow = std::move(flow)](auto done) {
-        return auth::Login::begin(env_, *workers_, dialer_, *method, bearer, std::move(done), flow);
+        return auth::Login::begin(env_, *workers_, *providers_, *method, bearer, std::move(done), flow);
       });
 }
 
@@ -100,7 +102,7 @@ Async<model::Outcome> Logins::begin_flow(const model::AuthMethodPtr& method, con
   if (flow.client_nonce.size() + flow.description.size() > kMostBytes)
     return invalid_argument("ClientNonce and Meta are too long");
   auto url = run<std::string>([this, method, secrets = flow.secrets](auto done) {
-    return auth::Login::direct(env_, dialer_, *method, secrets, std::move(done));
+    return auth::Login::direct(env_, *providers_, *method, secrets, std::move(done));
   });
   return base::and_then<model::Outcome>(std::move(url), [this, flow](const std::string& there) {
     if (flows_.size() >= kMostFlows) flows_.pop_front();

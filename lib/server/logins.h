@@ -11,7 +11,7 @@
 
 #include "lib/auth/methods.h"
 #include "lib/env/env.h"
-#include "lib/health/dial.h"
+#include "lib/http1/proxy.h"
 #include "lib/model/backend.h"
 #include "lib/model/command.h"
 #include "lib/state/store.h"
@@ -26,7 +26,8 @@ class Logins {
   using Propose = std::function<Async<model::Outcome>(model::Command)>;
 
   /// `state` outlives it.
-  Logins(env::Env& env, const state::Store& state, std::string datacenter, Propose propose);
+  Logins(env::Env& env, const state::Store& state, std::string datacenter, Propose propose,
+         const http1::ProxySettings& proxies = {});
   /// Whoever waits gets kCancelled.
   ~Logins();
   Logins(const Logins&) = delete;
@@ -67,7 +68,7 @@ class Logins {
   const state::Store& state_;
   const std::string datacenter_;
   const Propose propose_;
-  health::Dialer dialer_;
+  const std::unique_ptr<auth::Providers> providers_;
   std::unordered_map<std::uint64_t, UnderWay> under_way_;
   std::list<Flow> flows_;  ///< the oldest first
   std::uint64_t last_ = 0;

@@ -158,5 +158,55 @@ TEST_CASE("jwt: a claim that cannot be read does not count as none") {
   CHECK_FALSE(take_claims(claims(R"({"groups": [{"name": "banned"}]})"), config).ok());
 }
 
+TEST_CASE("jwt: pointers have escapes and list indexes") {
+  const hcl::Value all = claims(R"({"a/b": {"c": "x"}, "~1": "x", "l": [1, {"0": "x"}], "": "x"})");
+  for (const char* pointer : {"/a~1b/c", "/~01", "/l/1/0", "/"}) {
+    CAPTURE(pointer);
+    REQUIRE(find_claim(all, pointer) != nullptr);
+    CHECK(*find_claim(all, pointer)->as_string() == "x");
+  }
+  for (const char* pointer : {"/a/b/c", "/l/2", "/l/-", "/l/-1", "/l/1x", "/l/99999999999999999999"})
+    CHECK(find_claim(all, pointer) == nullptr);
+}
+
+TEST_CASE("jwt: selectors do not see absent claims, and templates expand them to nothing") {
+  const JwtConfig config{.claim_mappings = {{"admin", "admin"}},
+                         .list_claim_mappings = {{"groups", "groups"}}};
+  const Proven who =
+      *take_claims(claims(GENERATE(as<std::string>(), "{}", R"({"admin": null, "groups": null})")), config);
+  const Proven empty = *take_claims(claims(R"({"admin": "", "groups": []})"), config);
+  for (const char* selector : {R"("admin" in value)", R"("groups" in list)", R"(value.admin == "")"}) {
+    CAPTURE(selector);
+    CHECK_FALSE(holds(selector, "n", who));
+    CHECK(holds(selector, "n", empty));
+  }
+  for (const char* selector : {R"("admin" not in value)", R"(value.admin != "x")",
+                               R"("g" not in list.groups)", "list.groups is empty"}) {
+    CAPTURE(selector);
+    CHECK(holds(selector, "n", who));
+  }
+  const std::vector<model::BindingRulePtr> rules{std::make_shared<const model::BindingRule>(
+      model::BindingRule{.bind_type = "service", .bind_name = "a${value.admin}b"})};
+  model::AclToken token;
+  REQUIRE(auth::bind(rules, who, "dc1", {}, token).ok());
+  CHECK(token.service_identities.at(0).service == "ab");
+}
+
+TEST_CASE("jwt: with discovery, the issuer is the provider and expiry is strict") {
+  JwtConfig config{.discovery_url = "p", .rules = {.issuer = "other"}};
+  const auto valid = [&](const char* json) {
+    return check_oidc_claims(claims(json), config, seconds(1000)).ok();
+  };
+  CHECK(valid(R"({"iss": "p", "exp": 9000})"));
+  CHECK(valid(R"({"iss": "p", "exp": 9000, "nbf": 1060})"));
+  CHECK_FALSE(valid(R"({"iss": "p", "exp": 9000, "nbf": 1061})"));
+  CHECK_FALSE(valid(R"({"iss": "p", "exp": 999})"));
+  CHECK_FALSE(valid(R"({"iss": "p", "iat": 1000})"));
+  CHECK_FALSE(valid(R"({"iss": "other", "exp": 9000})"));
+  config.client_id = "us";
+  CHECK(valid(R"({"iss": "p", "exp": 9000, "aud": "us"})"));
+  CHECK_FALSE(valid(R"({"iss": "p", "exp": 9000, "aud": "them"})"));
+}
+
 }  // namespace
 }  // namespace discovery::auth
