@@ -9,17 +9,24 @@
 namespace discovery::node {
 namespace {
 
-Status load_context(const agent::TlsStanza& stanza, bool serves, const AgentTls::Issued& issued,
+constexpr std::string_view kHttpsOnlyReply =
+    "HTTP/1.0 400 Bad Request\r\n\r\nClient sent an HTTP request to an HTTPS server.\n";
+
+enum class TlsRole : std::uint8_t { kClient, kUnverifiedClient, kRpcServer, kHttpsServer };
+
+Status load_context(const agent::TlsStanza& stanza, TlsRole role, const AgentTls::Issued& issued,
                     std::shared_ptr<const tls::Context>& context) {
-  tls::Context::Options options{.verify = !serves || *stanza.verify_incoming,
+  const bool serves = role == TlsRole::kRpcServer || role == TlsRole::kHttpsServer;
+  tls::Context::Options options{.verify = serves ? *stanza.verify_incoming : role == TlsRole::kClient,
                                 .ca_file = stanza.ca_file,
-                                .ca_path = stanza.ca_path,
+                                .ca_path = stanza.ca_file.empty() ? stanza.ca_path : "",  // as in Consul
                                 .ca_text = issued.roots,
                                 .cert_file = stanza.cert_file,
                                 .key_file = stanza.key_file,
                                 .identity_text = issued.identity,
                                 .only_1_3 = stanza.tls_min_version.ends_with('3'),
                                 .serves = serves};
+  if (role == TlsRole::kHttpsServer) options.plaintext_reply = kHttpsOnlyReply;
   for (const std::string_view suite : base::split(stanza.tls_cipher_suites, ','))
     if (!suite.empty()) options.cipher_suites.emplace_back(base::trim(suite));
   auto made = tls::Context::create(options);
@@ -36,25 +43,33 @@ class AgentTls::HttpsListener final : public env::Listener {
       : owner_(owner), plain_(std::move(plain)) {}
 
   void start(Accepted accepted) override {
-    accepted_ = std::make_shared<Accepted>(std::move(accepted));
+    accepted_ = std::move(accepted);
     plain_->start([this](std::unique_ptr<env::Stream> stream) {
-      owner_.accept(std::move(stream), owner_.setup_.https,
-                    [weak = std::weak_ptr(accepted_)](std::unique_ptr<env::Stream> secured) {
-                      if (const auto take = weak.lock()) (*take)(std::move(secured));
-                    });
+      constexpr Duration kUnlimited = std::chrono::hours(24 * 365);
+      const Duration timeout = owner_.setup_.https_handshake_timeout;
+      owner_.accept(
+          std::move(stream), owner_.setup_.https, timeout > Duration::zero() ? timeout : kUnlimited,
+          lifetime_.guard([this](std::unique_ptr<env::Stream> secured) { accepted_(std::move(secured)); }));
     });
   }
   const env::Endpoint& local() const override { return plain_->local(); }
 
  private:
   AgentTls& owner_;
-  std::shared_ptr<Accepted> accepted_;
+  Accepted accepted_;
   const std::unique_ptr<env::Listener> plain_;
+  base::Lifetime lifetime_;
 };
 
 Result<AgentTls::Setup> AgentTls::load(const agent::Config& config) const {
   const agent::TlsStanza https = config.tls.complete(config.tls.https);
   const agent::TlsStanza rpc = config.tls.complete(config.tls.internal_rpc);
+  for (const std::string& version : {https.tls_min_version, rpc.tls_min_version}) {
+    if (!version.ends_with('0') && !version.ends_with('1')) continue;
+    env_.log().write(Level::kWarn, "agent.tls",
+                     "tls_min_version " + version + " is not supported: peers must speak TLS 1.2 or later");
+    break;
+  }
   Setup setup;
   setup.verify_incoming = *rpc.verify_incoming;
   setup.verify_server_hostname = *rpc.verify_server_hostname;
@@ -64,21 +79,41 @@ Result<AgentTls::Setup> AgentTls::load(const agent::Config& config) const {
   Status status;
   const Issued own{.identity = issued_.identity};
   if (config.ports.https != agent::kPortOff && !(https.cert_file.empty() && own.identity.empty()))
-    status = load_context(https, true, https.cert_file.empty() ? own : Issued(), setup.https);
+    status =
+        load_context(https, TlsRole::kHttpsServer, https.cert_file.empty() ? own : Issued(), setup.https);
   if (status.ok() && config.server && !rpc.cert_file.empty())
-    status = load_context(rpc, true, issued_, setup.incoming);
+    status = load_context(rpc, TlsRole::kRpcServer, issued_, setup.incoming);
   if (status.ok() && (config.auto_encrypt.allow_tls || config.auto_config.authorizes)) {
     agent::TlsStanza open = rpc;
     open.verify_incoming = false;
-    status = load_context(open, true, {}, setup.enrolling);
+    status = load_context(open, TlsRole::kRpcServer, {}, setup.enrolling);
   }
   // Who demands TLS of others is among those who demand it of him. Never is a server believed by the mesh's
   // roots.
   if (status.ok() &&
       (*rpc.verify_outgoing || *rpc.verify_incoming || config.auto_encrypt.tls || config.auto_config.enabled))
-    status = load_context(rpc, false, own, setup.outgoing);
+    status = load_context(rpc, TlsRole::kClient, own, setup.outgoing);
   if (!status.ok()) return status;
   return setup;
+}
+
+Status AgentTls::load_for_checks(const agent::Config& config, const std::string& server_name,
+                                 ForChecks& checks) const {
+  const agent::TlsStanza rpc = config.tls.complete(config.tls.internal_rpc);
+  checks.server_name = server_name.empty() ? config.node_name : server_name;
+  if (Status status = load_context(rpc, TlsRole::kClient, issued_, checks.verified); !status.ok())
+    return status;
+  return load_context(rpc, TlsRole::kUnverifiedClient, issued_, checks.unverified);
+}
+
+void AgentTls::use(Setup setup) {
+  setup_ = std::move(setup);
+  if (checks_listener_) checks_listener_(setup_.checks);
+}
+
+std::optional<std::chrono::system_clock::time_point> AgentTls::certificate_expiry() const {
+  const auto& context = setup_.incoming ? setup_.incoming : setup_.outgoing;
+  return context ? context->certificate_expiry() : std::nullopt;
 }
 
 Status AgentTls::take(const agent::Config& config, Issued issued) {
@@ -98,17 +133,18 @@ void AgentTls::secure(std::unique_ptr<env::Stream> stream, rpc::Protocol protoco
     return complain(
         stream->remote(),
         "it asks for a certificate, and neither auto_encrypt.allow_tls nor auto_config.authorization is set");
-  accept(std::move(stream), enrols ? setup_.enrolling : setup_.incoming, std::move(secured));
+  accept(std::move(stream), enrols ? setup_.enrolling : setup_.incoming, kHandshakeTimeout,
+         std::move(secured));
 }
 
 void AgentTls::accept(std::unique_ptr<env::Stream> stream, const std::shared_ptr<const tls::Context>& context,
-                      rpc::Port::Take secured) {
+                      Duration timeout, rpc::Port::Take secured) {
   const env::Endpoint peer = stream->remote();
   if (!context) return complain(peer, "it speaks TLS, and this agent has no cert_file");
   if (accepting_.size() >= kMostHandshakes) accepting_.erase(accepting_.begin());
   const std::uint64_t number = ++last_number_;
   accepting_[number] = tls::accept(
-      env_, std::move(stream), context, kHandshakeTimeout,
+      env_, std::move(stream), context, timeout,
       [this, number, peer, secured = std::move(secured)](Result<std::unique_ptr<env::Stream>> result) {
         accepting_.erase(number);
         result.ok() ? secured(*std::move(result)) : complain(peer, result.status().message());
@@ -141,14 +177,13 @@ rpc::ServerConnection::Dial AgentTls::dial(std::string datacenter, Duration time
     const auto to = env::Endpoint::parse(address, 0);
     if (!to) return done(invalid_argument("no address of a server: " + address));
     env_.connect(*to, timeout,
-                 [this, datacenter, greeting, life = std::weak_ptr(life_),
-                  done = std::move(done)](Result<std::unique_ptr<env::Stream>> stream) mutable {
-                   if (life.expired()) return;
+                 lifetime_.guard([this, datacenter, greeting, done = std::move(done)](
+                                     Result<std::unique_ptr<env::Stream>> stream) mutable {
                    if (setup_.awaits_certificate && greeting == rpc::Protocol::kTls)
                      return done(Status(Code::kUnavailable, "this agent has not got its certificate yet"));
                    if (!stream.ok() || !setup_.outgoing) return done(std::move(stream));
                    greet({*std::move(stream), std::move(done), static_cast<char>(greeting)}, datacenter);
-                 });
+                 }));
   };
 }
 

@@ -3,11 +3,14 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "lib/agent/config.h"
+#include "lib/base/lifetime.h"
 #include "lib/env/env.h"
 #include "lib/rpc/port.h"
 #include "lib/rpc/server_connection.h"
@@ -21,6 +24,13 @@ namespace discovery::node {
 /// Threads: the loop's. Blocks: load() only. It outlives what it hands out.
 class AgentTls final : public rpc::Port::Guard {
  public:
+  static constexpr Duration kHandshakeTimeout = std::chrono::seconds(5);
+
+  /// What health checks use under `enable_agent_tls_for_checks`. Null contexts: it is off.
+  struct ForChecks {
+    std::shared_ptr<const tls::Context> verified, unverified;
+    std::string server_name;  ///< expected of targets whose check names none
+  };
   /// What a configuration comes to. A context that is null means no TLS there.
   struct Setup {
     std::shared_ptr<const tls::Context> https, incoming, outgoing;
@@ -28,6 +38,8 @@ class AgentTls final : public rpc::Port::Guard {
     bool verify_incoming = false, verify_server_hostname = false;
     bool awaits_certificate = false;
     std::string datacenter, domain;
+    ForChecks checks;
+    Duration https_handshake_timeout = kHandshakeTimeout;  ///< zero or less: none
   };
   /// What comes from the mesh's authority, in PEM.
   struct Issued {
@@ -35,7 +47,6 @@ class AgentTls final : public rpc::Port::Guard {
     std::string roots{};     ///< whose client agents a server lets in
   };
 
-  static constexpr Duration kHandshakeTimeout = std::chrono::seconds(5);
   /// Handshakes of strangers at a time; for a further one the oldest goes.
   static constexpr std::size_t kMostHandshakes = 1024;
 
@@ -43,10 +54,21 @@ class AgentTls final : public rpc::Port::Guard {
   Result<Setup> load(const agent::Config& config) const;
   /// The same, and use(), with what has been issued; after a failure all is as it was.
   Status take(const agent::Config& config, Issued issued);
+  /// Reads the authorities and the certificate of internal RPC for health checks. An empty `server_name`
+  /// stands for the node's name. Blocks, and fails, as load().
+  Status load_for_checks(const agent::Config& config, const std::string& server_name,
+                         ForChecks& checks) const;
 
   explicit AgentTls(env::Env& env) : env_(env) {}
   /// Counts for connections that are opened from now on; those that are there go on.
-  void use(Setup setup) { setup_ = std::move(setup); }
+  void use(Setup setup);
+  /// Calls `listener` from each later use(): after a reload, and when a certificate is renewed.
+  void on_checks_changed(std::function<void(const ForChecks&)> listener) {
+    checks_listener_ = std::move(listener);
+  }
+
+  /// When the certificate that the agent currently presents for RPC expires; nothing if it presents none.
+  std::optional<std::chrono::system_clock::time_point> certificate_expiry() const;
 
   bool serves_https() const noexcept { return setup_.https != nullptr || setup_.awaits_certificate; }
   /// A listener whose connections come once their handshake is over.
@@ -68,7 +90,7 @@ class AgentTls final : public rpc::Port::Guard {
   };
 
   void accept(std::unique_ptr<env::Stream> stream, const std::shared_ptr<const tls::Context>& context,
-              rpc::Port::Take secured);
+              Duration timeout, rpc::Port::Take secured);
   void greet(Dialling dialling, const std::string& datacenter);
   std::string server_name(const std::string& datacenter) const {
     return "server." + datacenter + "." + setup_.domain;
@@ -78,11 +100,12 @@ class AgentTls final : public rpc::Port::Guard {
   env::Env& env_;
   Setup setup_;
   Issued issued_;
+  std::function<void(const ForChecks&)> checks_listener_;
   std::uint64_t last_number_ = 0;
   std::map<std::uint64_t, std::unique_ptr<tls::Handshake>> accepting_;
   std::map<std::uint64_t, Dialling> dialling_;
-  Duration complained_until_{};  ///< each complaint counts for a second
-  const std::shared_ptr<bool> life_ = std::make_shared<bool>();
+  Duration complained_until_{};
+  base::Lifetime lifetime_;
 };
 
 }  // namespace discovery::node

@@ -479,12 +479,13 @@ class Watches::Watch {
 };
 
 Watches::Watches(env::Env& env, http1::Handler& api, model::EventBus& events,
-                 std::shared_ptr<const tls::Context> tls, std::shared_ptr<const tls::Context> tls_unverified)
+                 std::shared_ptr<const tls::Context> tls, std::shared_ptr<const tls::Context> tls_unverified,
+                 const http1::ProxySettings& proxies)
     : env_(env),
       api_(api),
       events_(events),
       dialer_(env),
-      hooks_{env, dialer_, std::move(tls), std::move(tls_unverified)} {}
+      hooks_{env, dialer_, std::move(tls), std::move(tls_unverified), proxies} {}
 Watches::~Watches() = default;
 
 void Watches::replace(std::vector<WatchPlan> plans) {

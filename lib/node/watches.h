@@ -62,7 +62,8 @@ class Watches {
  public:
   /// The contexts are those of handlers that are asked by HTTPS: with and without a proof of who they are.
   Watches(env::Env& env, http1::Handler& api, model::EventBus& events,
-          std::shared_ptr<const tls::Context> tls, std::shared_ptr<const tls::Context> tls_unverified);
+          std::shared_ptr<const tls::Context> tls, std::shared_ptr<const tls::Context> tls_unverified,
+          const http1::ProxySettings& proxies = {});
   ~Watches();
   Watches(const Watches&) = delete;
   Watches& operator=(const Watches&) = delete;

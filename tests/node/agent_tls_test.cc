@@ -1,0 +1,116 @@
+#include "lib/node/agent_tls.h"
+
+#include <chrono>
+#include <fstream>
+#include <string>
+
+#include <catch2/catch.hpp>
+
+#include "lib/health/checker.h"
+#include "lib/tls/certificate.h"
+#include "tests/env/world.h"
+#include "tests/tls/test_server.h"
+
+namespace discovery::node {
+namespace {
+
+struct TlsAgent {
+  TlsAgent() {
+    const std::string path = disk.directory() + "/agent.pem";
+    std::ofstream(path) << identity.pem() << identity.key_pem();
+    config.node_name = "node-1";
+    config.server = true;
+    config.ports.https = 8501;
+    config.tls.defaults.ca_file = config.tls.defaults.cert_file = config.tls.defaults.key_file = path;
+    config.tls.defaults.verify_incoming = true;
+    listener->start([this](std::unique_ptr<env::Stream> stream) { accepted.push_back(std::move(stream)); });
+  }
+
+  /// Connects to the HTTPS port without TLS.
+  void connect_plain() {
+    machine.connect(listener->local(), std::chrono::seconds(1),
+                    [this](Result<std::unique_ptr<env::Stream>> stream) { plain = *std::move(stream); });
+    REQUIRE(world.run_until([this] { return plain != nullptr; }, std::chrono::seconds(1)));
+    reader.read(*plain);
+  }
+
+  env::RealWorld disk;
+  const tls::TestIdentity identity{"node-1"};
+  agent::Config config;
+  env::Simulation world{1};
+  env::SimEnv& machine = world.add_env("agent");
+  AgentTls agent_tls{machine};
+  std::unique_ptr<env::Listener> listener = agent_tls.https(*machine.listen({machine.address(), 8501}, {}));
+  std::vector<std::unique_ptr<env::Stream>> accepted;
+  env::Reader reader;
+  std::unique_ptr<env::Stream> plain;
+};
+
+TEST_CASE_METHOD(TlsAgent, "plain HTTP at the HTTPS port gets 400", "[agent_tls]") {
+  REQUIRE(agent_tls.take(config, {}).ok());
+  connect_plain();
+  const std::string_view request = "DELETE / HTTP/1.0\r\n\r\n";
+  plain->write({&request, 1}, [](const Status&) {});
+  world.run_for(std::chrono::seconds(1));
+  CHECK(reader.text.starts_with("HTTP/1.0 400 "));
+  CHECK(reader.text.ends_with("HTTPS server.\n"));
+  CHECK(reader.ended);
+  CHECK(accepted.empty());
+}
+
+TEST_CASE_METHOD(TlsAgent, "the HTTPS handshake timeout is configurable", "[agent_tls]") {
+  const int timeout_s = GENERATE(20, 0);
+  AgentTls::Setup setup = *agent_tls.load(config);
+  setup.https_handshake_timeout = std::chrono::seconds(timeout_s);
+  agent_tls.use(setup);
+  connect_plain();
+  world.run_for(std::chrono::seconds(19));
+  CHECK_FALSE(reader.ended);
+  world.run_for(std::chrono::seconds(2));
+  CHECK(reader.ended == (timeout_s != 0));
+}
+
+TEST_CASE_METHOD(TlsAgent, "running checks follow the agent's TLS settings", "[agent_tls]") {
+  bool passing = false;
+  health::Checker checker(machine, {}, [&](const health::Report& report) {
+    passing = report.seen.health == health::Health::kPassing;
+  });
+  agent_tls.on_checks_changed([&](const AgentTls::ForChecks& fresh) {
+    checker.set_tls(fresh.verified, fresh.unverified, fresh.server_name);
+  });
+  model::CheckSpec spec;
+  spec.id = "c";
+  spec.http = "https://agent:8501/";
+  spec.interval = spec.timeout = std::chrono::seconds(1);
+  spec.tls_skip_verify = GENERATE(false, true);
+  checker.add(spec, 100);
+  const std::string_view fine = "HTTP/1.1 204 No Content\r\n\r\n";
+  listener->start([&](std::unique_ptr<env::Stream> stream) {
+    accepted.emplace_back(std::move(stream))->write({&fine, 1}, [](const Status&) {});
+  });
+  for (const std::string server_name : {"", "other", "node-1"}) {
+    AgentTls::Setup setup = *agent_tls.load(config);
+    REQUIRE(agent_tls.load_for_checks(config, server_name, setup.checks).ok());
+    agent_tls.use(setup);
+    world.run_for(std::chrono::seconds(3));
+    CHECK(passing == (spec.tls_skip_verify || server_name != "other"));
+  }
+}
+
+TEST_CASE_METHOD(TlsAgent, "the RPC certificate's expiry is known", "[agent_tls]") {
+  CHECK_FALSE(agent_tls.certificate_expiry().has_value());
+  config.server = GENERATE(true, false);
+  REQUIRE(agent_tls.take(config, {}).ok());
+  CHECK((agent_tls.certificate_expiry() == tls::inspect_certificate(identity.pem())->not_after));
+}
+
+TEST_CASE_METHOD(TlsAgent, "a tls_min_version below 1.2 is warned of", "[agent_tls]") {
+  REQUIRE(agent_tls.load(config).ok());
+  CHECK(machine.log_lines().empty());
+  config.tls.defaults.tls_min_version = "TLSv1_0";
+  REQUIRE(agent_tls.load(config).ok());
+  CHECK(machine.log_lines().at(0).message.starts_with("tls_min_version TLSv1_0 is not supported"));
+}
+
+}  // namespace
+}  // namespace discovery::node
