@@ -26,6 +26,7 @@ export class Agent {
     for (const name of ["http", "dns", "server", "serf-lan", "serf-wan"]) {
       const port = await freePort();
       if (name === "http") agent.port = port;
+      if (name === "serf-wan") agent.wanPort = port;
       agent.flags.push(`-${name}-port=${port}`);
     }
     await agent.begin();

@@ -3,8 +3,10 @@
 //   node browser.mjs --screenshots FOLDER    pictures of all pages, for people to look at
 
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
+import { execFileSync } from "node:child_process";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { createRequire } from "node:module";
+import { tmpdir } from "node:os";
 import { Agent, slowWay } from "./agent.mjs";
 import { each, fill, fillMany } from "./data.mjs";
 
@@ -70,6 +72,60 @@ const tests = {
     assertTiming(Math.min(added, broke, healed) < 100);
     assertTiming(Math.max(added, broke, healed) < 1000); // a machine may be busy for a moment
     await close(page);
+  },
+
+  async "a page reads and writes the datacenter in its address"() {
+    const folder = mkdtempSync(`${tmpdir()}/ui-`);
+    const server = (dc) => Agent.start("-dev=false", "-server", "-bootstrap", "-ui", "-bind=127.0.0.1", `-datacenter=${dc}`, `-data-dir=${folder}/${dc}`);
+    const [near, far] = [await server("dc1"), await server("dc2")];
+    try {
+      await near.put(`/v1/agent/join/127.0.0.1:${far.wanPort}?wan=1`);
+      await near.put("/v1/kv/who", "near");
+      await far.put("/v1/kv/who", "far");
+      await far.put("/v1/agent/service/register", { Name: "only-far" });
+      const page = await open(near.port, "../dc2/kv/who/edit");
+      await page.waitForFunction(() => document.querySelector("textarea")?.value === "far");
+      await page.getByRole("textbox", { name: "Value" }).fill("edited");
+      await Promise.all([page.waitForResponse(/cas=/), page.getByRole("button", { name: "Save" }).click()]);
+      assert.equal(await far.ask("GET", "/v1/kv/who?raw"), "edited");
+      await page.getByRole("button", { name: "Move" }).click();
+      await page.getByRole("textbox", { name: "New name" }).fill("moved");
+      await page.getByRole("dialog").getByRole("button", { name: "Move" }).click();
+      await page.waitForURL("**/dc2/kv/moved/edit");
+      assert.equal(await far.ask("GET", "/v1/kv/moved?raw"), "edited");
+      assert.equal(await near.ask("GET", "/v1/kv/who?raw"), "near");
+      for (const path of ["overview", "nodes", "sessions", "events", "cluster", "services"]) {
+        await page.goto(`http://127.0.0.1:${near.port}/ui/dc2/${path}`);
+        await page.waitForFunction(() => document.querySelector("main h1") && !document.querySelector(".waiting"));
+        assert.deepEqual(await page.locator(".problem").allTextContents(), [], path);
+      }
+      await sees(page, "only-far");
+      await page.getByRole("link", { name: "dc1", exact: true }).click();
+      await page.waitForURL("**/dc1/services");
+      await page.waitForFunction(() => document.querySelectorAll(".row").length === 1);
+      await page.goto(`http://127.0.0.1:${near.port}/ui/nowhere/services`);
+      await sees(page, 'no datacenter named "nowhere"');
+      await close(page);
+    } finally {
+      await near.kill();
+      await far.kill();
+      rmSync(folder, { recursive: true });
+    }
+  },
+
+  async "names stay data in offered commands and in links"(agent) {
+    for (const name of ["web;echo pasted;x", "a'(b)'", "-f", ".."]) {
+      await agent.put("/v1/agent/service/register", { ID: "odd", Name: name });
+      const page = await open(agent.port, "services");
+      await page.locator(".row").getByText(name, { exact: true }).click();
+      await sees(page, "1 instance");
+      assert.equal(await page.getByText(/^dig /).count(), 0);
+      const command = await page.getByText(/^curl /).textContent();
+      const words = execFileSync("sh", ["-c", `curl() { printf '<%s>' "$@"; }; ${command}`], { encoding: "utf8" });
+      assert.equal(words, `<http://127.0.0.1:${agent.port}/v1/health/service/${encodeURIComponent(name)}?passing&dc=dc1>`);
+      await close(page);
+    }
+    await agent.put("/v1/agent/service/deregister/odd");
   },
 
   async "a key that two edit at once is never overwritten unseen"(agent) {

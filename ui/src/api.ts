@@ -1,7 +1,11 @@
 // The agent's HTTP API, as far as single calls go.
 
+import { datacenter } from "./place";
+
+/** Every request names the datacenter that is shown, except those about the agent itself. */
 export function apiPath(path: string) {
-  return "/v1/" + path;
+  if (path.startsWith("agent/") || path === "catalog/datacenters") return "/v1/" + path;
+  return `/v1/${path}${path.includes("?") ? "&" : "?"}dc=${encodeURIComponent(datacenter)}`;
 }
 
 const SECRET = "secret"; // in the storage of this tab: no cookie, and nothing in the address
@@ -35,6 +39,8 @@ export class Refusal extends Error {
 }
 
 async function call(method: string, path: string, body?: BodyInit, secret?: string): Promise<Response> {
+  // The browser or the agent would normalize such a path to that of something else.
+  if (/\/\/|\/\.\.?(\/|$)/.test(path.split("?")[0])) throw new Refusal(400, 'A name cannot contain "//", or "." or ".." between slashes.');
   let answer: Response;
   try {
     answer = await fetch(apiPath(path), { method, headers: headers(secret), cache: "no-store", body });

@@ -2,13 +2,14 @@
 
 import { h, render } from "preact";
 import "./app.css";
-import { whoIsIt } from "./api";
+import { get, whoIsIt } from "./api";
+import { DatacenterLinks, UnknownDatacenter } from "./datacenters";
 import { Icon } from "./icons";
 import { live } from "./live";
 import { PAGES } from "./pages";
 import type { Page } from "./pages";
 import { Dialog, Notes } from "./parts";
-import { go, here, onMove, startMoving, to } from "./place";
+import { datacenter, go, here, isLocal, onMove, startMoving, to } from "./place";
 import { View } from "./view";
 import { exact, timeOfDay } from "./words";
 
@@ -25,8 +26,12 @@ function isTyping(target: EventTarget | null) {
   return target instanceof HTMLElement && (target.isContentEditable || /^(INPUT|TEXTAREA|SELECT)$/.test(target.tagName));
 }
 
+// Empty if the agent cannot tell; each request then reports its own error.
+const datacenters = get<string[]>("catalog/datacenters").catch((): string[] => []);
+
 class App extends View<{}, { help: boolean }> {
   state = { help: false };
+  private known: string[] = [];
   private going = 0; // when "g" was pressed
   private address = location.pathname;
 
@@ -37,6 +42,10 @@ class App extends View<{}, { help: boolean }> {
   componentDidMount() {
     super.componentDidMount();
     live.listeners.add(() => this.setState({}));
+    datacenters.then((names) => {
+      this.known = [...names].sort();
+      this.setState({});
+    });
     onMove(() => this.setState({}));
     document.addEventListener("keydown", this.press);
   }
@@ -117,6 +126,7 @@ class App extends View<{}, { help: boolean }> {
             <span>{place.datacenter}</span>
           </a>
           <ul>{PAGES.filter(({ icon }) => icon).map(item)}</ul>
+          {this.known.length > 1 && <DatacenterLinks names={this.known} page={page.icon ? page.path : "overview"} />}
           <div class="nav-foot">
             {this.link()}
             <button class="quiet" onClick={() => this.setState({ help: true })} aria-label="Keyboard shortcuts">
@@ -145,9 +155,18 @@ class App extends View<{}, { help: boolean }> {
   }
 }
 
-startMoving();
-const root = document.getElementById("app")!;
-root.textContent = "";
-render(<App />, root);
-live.start();
-whoIsIt().catch(() => {});
+async function start() {
+  const known = isLocal ? [] : await datacenters;
+  const root = document.getElementById("app")!;
+  root.textContent = "";
+  if (known.length > 0 && !known.includes(datacenter)) {
+    render(<UnknownDatacenter known={known} />, root);
+    return;
+  }
+  startMoving();
+  render(<App />, root);
+  live.start();
+  whoIsIt().catch(() => {});
+}
+
+start();

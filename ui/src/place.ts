@@ -12,7 +12,13 @@ export interface Place {
   query: URLSearchParams;
 }
 
+/** Browsers resolve the segments "." and "..", even if escaped, so these get a semicolon. A name's own one is escaped. */
+function encode(part: string) {
+  return /^\.\.?$/.test(part) ? part + ";" : encodeURIComponent(part);
+}
+
 function decode(part: string) {
+  if (/^\.\.?;$/.test(part)) return part.slice(0, -1);
   try {
     return decodeURIComponent(part);
   } catch {
@@ -20,10 +26,23 @@ function decode(part: string) {
   }
 }
 
+function datacenterIn(path: string) {
+  return decode(path.slice(home.length).split("/")[0]) || root.datacenter || "dc1";
+}
+
+/** The datacenter that is shown, read and written. Moving to another one loads the interface anew. */
+export const datacenter = datacenterIn(location.pathname);
+/** Whether it is the agent's own. Members, received events and check histories exist only for that one. */
+export const isLocal = datacenter === datacenterIn(home);
+
+export function datacenterAddress(name: string, ...parts: string[]) {
+  return home + [name, ...parts].map(encode).join("/");
+}
+
 export function here(): Place {
   const parts = location.pathname.slice(home.length).split("/").map(decode);
   return {
-    datacenter: parts[0] || root.datacenter || "dc1",
+    datacenter,
     page: parts[1] ?? "",
     rest: parts.slice(2),
     query: new URLSearchParams(location.search),
@@ -32,7 +51,7 @@ export function here(): Place {
 
 /** The address of a page; parts are encoded. */
 export function to(page: string, ...rest: string[]) {
-  return home + [here().datacenter, page, ...rest].map(encodeURIComponent).join("/");
+  return datacenterAddress(datacenter, page, ...rest);
 }
 
 export function keyAddress(key: string) {
@@ -72,7 +91,7 @@ function follow(event: MouseEvent) {
   const link = (event.target as Element).closest?.("a");
   const plain = event.button === 0 && !event.metaKey && !event.ctrlKey && !event.shiftKey && !event.altKey;
   if (!link || !plain || event.defaultPrevented || link.target || link.hasAttribute("download")) return;
-  if (link.origin !== location.origin || !link.pathname.startsWith(home)) return;
+  if (link.origin !== location.origin || !link.pathname.startsWith(home) || datacenterIn(link.pathname) !== datacenter) return;
   event.preventDefault();
   if (link.href !== location.href) go(link.href);
 }

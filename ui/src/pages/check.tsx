@@ -3,7 +3,7 @@ import { encodePath, get, whoIsIt } from "../api";
 import { Mark, SPOKEN } from "../icons";
 import { live } from "../live";
 import { Empty, Problem, Waiting, When } from "../parts";
-import { here, to } from "../place";
+import { here, isLocal, to } from "../place";
 import type { Check } from "../records";
 import { View } from "../view";
 import { conditionOf, exact, plural, timeOfDay } from "../words";
@@ -78,7 +78,7 @@ export class CheckPage extends View<{}, { history: History | null; heard: number
     this.asked = row;
     try {
       const self = await whoIsIt();
-      if (self.Config.NodeName !== row.Check.Node) return;
+      if (!isLocal || self.Config.NodeName !== row.Check.Node) return;
       const history = await get<History>(`agent/check/${encodePath(row.Check.CheckID)}/history`);
       if (this.asked === row) this.setState({ history, heard: live.now() });
     } catch {

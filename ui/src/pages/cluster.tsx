@@ -2,7 +2,7 @@ import { h } from "preact";
 import { get } from "../api";
 import { Mark } from "../icons";
 import { Problem, Waiting, When } from "../parts";
-import { to } from "../place";
+import { isLocal, to } from "../place";
 import { View } from "../view";
 import { plural } from "../words";
 
@@ -37,7 +37,7 @@ const PACE_MS = 1000;
 async function look(): Promise<Seen> {
   const [state, members, datacenters] = await Promise.all([
     get<{ Servers: Record<string, Server>; FailureTolerance: number }>("operator/autopilot/state"),
-    get<Member[]>("agent/members"),
+    isLocal ? get<Member[]>("agent/members") : ([] as Member[]),
     get<string[]>("catalog/datacenters"),
   ]);
   const servers = Object.values(state.Servers).sort((a, b) => a.Name.localeCompare(b.Name));
@@ -101,7 +101,8 @@ export class Cluster extends View<{}, { seen: Seen | null; error: string | null 
               ))}
             </table>
             <h2 class="section">Members</h2>
-            <table class="grid">
+            {!isLocal && <p class="soft">Only agents of this datacenter can list its members.</p>}
+            <table class="grid" hidden={!isLocal}>
               <tr><th>Name</th><th>Address</th><th>Kind</th><th>Status</th></tr>
               {seen.members.slice(0, MOST_MEMBERS).map((member) => (
                 <tr key={member.Name}>

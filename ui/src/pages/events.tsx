@@ -2,6 +2,8 @@ import { h } from "preact";
 import { encodePath, put } from "../api";
 import { Icon } from "../icons";
 import { Command, Empty, Problem, Waiting, When, attempt, say } from "../parts";
+import { isLocal } from "../place";
+import { quotedUrl } from "../shell";
 import { toBytes, toText } from "../value";
 import { View } from "../view";
 import { size } from "../words";
@@ -31,8 +33,8 @@ export class Events extends View<{}, { name: string; text: string }> {
   };
 
   render() {
-    const feed = this.see<EventRow>("events");
-    const events = [...feed.rows.values()].sort((a, b) => b.Event.LTime - a.Event.LTime);
+    const feed = isLocal ? this.see<EventRow>("events") : null;
+    const events = [...(feed?.rows.values() ?? [])].sort((a, b) => b.Event.LTime - a.Event.LTime);
     const input = (name: "name" | "text") => (event: Event) => this.setState({ [name]: (event.target as HTMLInputElement).value } as any);
     return (
       <section class="page">
@@ -44,12 +46,13 @@ export class Events extends View<{}, { name: string; text: string }> {
             <button class="primary" disabled={!this.state.name}>Fire</button>
           </form>
         </header>
-        {feed.error && <Problem text={feed.error} />}
-        {!feed.ready && !feed.error && <Waiting />}
-        {feed.ready && events.length === 0 && (
+        {!feed && <p class="soft">Events can be fired from here, but only agents of this datacenter receive and list them.</p>}
+        {feed?.error && <Problem text={feed.error} />}
+        {feed && !feed.ready && !feed.error && <Waiting />}
+        {feed?.ready && events.length === 0 && (
           <Empty title="All quiet">
             <p>Events are short messages to all nodes, kept nowhere. What reaches this agent appears here at once.</p>
-            <Command title="Fire one from a shell" text={`curl -X PUT ${location.origin}/v1/event/fire/deploy -d v42`} />
+            <Command title="Fire one from a shell" text={`curl -X PUT ${quotedUrl("event/fire/deploy")} -d v42`} />
           </Empty>
         )}
         <ol class="events">

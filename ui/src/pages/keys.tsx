@@ -4,6 +4,7 @@ import { Icon } from "../icons";
 import { List } from "../list";
 import { Command, Copy, Dialog, Empty, Problem, attempt, say } from "../parts";
 import { folderAddress, go, here, keyAddress, to } from "../place";
+import { quotedUrl } from "../shell";
 import { download, eraseAll, importAll, list, move, readExport, restore, toExport } from "../store";
 import type { Entry, Exported } from "../store";
 import { View } from "../view";
@@ -170,7 +171,7 @@ export class Keys extends View<{}, { open: string[]; at: string; asked: Asked; f
           <p>
             <a class="button primary" href={create}>Create the first key</a> <button onClick={() => this.ask("import", "")}>Import</button>
           </p>
-          <Command title="Or from a shell" text={`curl -X PUT ${location.origin}/v1/kv/config/color -d blue`} />
+          <Command title="Or from a shell" text={`curl -X PUT ${quotedUrl("kv/config/color")} -d blue`} />
         </Empty>
       );
     }

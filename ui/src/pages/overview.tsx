@@ -3,7 +3,8 @@ import { get, whoIsIt } from "../api";
 import type { Self } from "../api";
 import { Mark, SPOKEN } from "../icons";
 import { Command, Problem, When, conditionOfAll } from "../parts";
-import { go, to } from "../place";
+import { datacenter, datacenterAddress, go, isLocal, to } from "../place";
+import { quotedUrl } from "../shell";
 import { View } from "../view";
 import { BADNESS, plural } from "../words";
 import type { Condition } from "../words";
@@ -159,7 +160,7 @@ export class Overview extends View<{}, { self: Self | null; leader: string | nul
         {onlyItself && (
           <div class="first">
             <p>So far the agent is alone. Register a service, and it lights up here:</p>
-            <Command title="Register a service" text={`curl -X PUT ${location.origin}/v1/agent/service/register \\\n  -d '{"Name": "web", "Port": 8080}'`} />
+            <Command title="Register a service" text={`curl -X PUT ${quotedUrl("agent/service/register")} \\\n  -d '{"Name": "web", "Port": 8080}'`} />
           </div>
         )}
       </div>
@@ -174,7 +175,7 @@ export class Overview extends View<{}, { self: Self | null; leader: string | nul
     const found = groups([...critical.rows.values(), ...warning.rows.values()]);
     const ready = critical.ready && warning.ready;
     const { self, leader } = this.state;
-    const onlyItself = services.ready && services.rows.size <= 1;
+    const onlyItself = isLocal && services.ready && services.rows.size <= 1;
     return (
       <section class="page overview">
         <header class="page-head">{this.headline(found, ready)}</header>
@@ -194,12 +195,12 @@ export class Overview extends View<{}, { self: Self | null; leader: string | nul
             <h2 class="section">This agent</h2>
             <dl class="facts">
               <dt>Name</dt>
-              <dd>{self ? <a href={to("nodes", self.Config.NodeName)}>{self.Config.NodeName}</a> : "\u2007"}</dd>
+              <dd>{self ? <a href={datacenterAddress(self.Config.Datacenter, "nodes", self.Config.NodeName)}>{self.Config.NodeName}</a> : "\u2007"}</dd>
               <dt>Datacenter</dt>
               <dd>{self?.Config.Datacenter ?? "\u2007"}</dd>
               <dt>Speaks as</dt>
               <dd>{self ? "Consul " + self.Config.Version : "\u2007"}</dd>
-              <dt>Leader</dt>
+              <dt>{isLocal ? "Leader" : `Leader of ${datacenter}`}</dt>
               <dd>{leader === null ? "\u2007" : leader ? <code>{leader}</code> : "none"}</dd>
             </dl>
           </div>

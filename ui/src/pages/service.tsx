@@ -4,9 +4,10 @@ import type { Self } from "../api";
 import { Checks } from "../checks";
 import { Mark } from "../icons";
 import { Command, Copy, Empty, Health, Problem, Waiting, When, Words } from "../parts";
-import { here, to } from "../place";
+import { datacenter, here, isLocal, to } from "../place";
 import { pairs } from "../records";
 import type { Instance } from "../records";
+import { isDnsLabel, quote, quotedUrl } from "../shell";
 import { View } from "../view";
 import { BADNESS, conditionOf, plural, worst } from "../words";
 import type { Condition } from "../words";
@@ -63,10 +64,11 @@ function InstanceView({ instance, condition, open }: { instance: Instance; condi
 function commands(name: string, self: Self | null) {
   const port = self?.DebugConfig?.DNSPort ?? 8600;
   const domain = (self?.DebugConfig?.DNSDomain ?? "consul.").replace(/\.$/, "");
+  const dig = `dig ${quote("@" + location.hostname.replace(/^\[|\]$/g, ""))} -p ${port} ${quote(`${name}.service.${datacenter}.${domain}`)} SRV`;
   return [
-    ["DNS", `dig @${location.hostname} -p ${port} ${name}.service.${domain} SRV`],
-    ["HTTP", `curl '${location.origin}/v1/health/service/${encodeURIComponent(name)}?passing'`],
-    ["C++", `auto watch = registry.watch(${JSON.stringify(name)});\nauto pick = balancer->pick(watch.latest().value);`],
+    ...(isDnsLabel(name) ? [["DNS", dig]] : []),
+    ["HTTP", `curl ${quotedUrl(`health/service/${encodeURIComponent(name)}?passing`)}`],
+    ...(isLocal ? [["C++", `auto watch = registry.watch(${JSON.stringify(name)});\nauto pick = balancer->pick(watch.latest().value);`]] : []),
   ];
 }
 

@@ -3,6 +3,8 @@ import { Browse } from "../browse";
 import type { BaseRow, Item } from "../browse";
 import { Mark } from "../icons";
 import { Command, Empty, Health, When } from "../parts";
+import { isLocal } from "../place";
+import { quotedUrl } from "../shell";
 
 export interface ServiceRow extends BaseRow {
   kind?: string;
@@ -13,7 +15,7 @@ const SELECTORS = [
   "Node.Node", "Node.Address", "Node.Meta.", "Checks.Status", "Checks.Name", "Checks.Output",
 ];
 
-const REGISTER = `curl -X PUT ${location.origin}/v1/agent/service/register \\
+const REGISTER = `curl -X PUT ${quotedUrl("agent/service/register")} \\
   -d '{"Name": "web", "Port": 8080}'`;
 
 function cells({ name, row, condition }: Item<ServiceRow>) {
@@ -47,7 +49,7 @@ export function Services() {
       empty={
         <Empty title="No services yet">
           <p>Register the first one, and it is here in the same moment:</p>
-          <Command title="Register a service" text={REGISTER} />
+          {isLocal && <Command title="Register a service" text={REGISTER} />}
         </Empty>
       }
     />

@@ -2,7 +2,8 @@ import { h } from "preact";
 import { put } from "../api";
 import { Icon } from "../icons";
 import { Command, Copy, Dialog, Empty, Problem, Waiting, When, attempt, say } from "../parts";
-import { keyAddress, to } from "../place";
+import { datacenter, keyAddress, to } from "../place";
+import { quote } from "../shell";
 import { View } from "../view";
 import { plural } from "../words";
 
@@ -52,7 +53,7 @@ export class Sessions extends View<{}, { ending: Session | null }> {
         {feed.ready && sessions.length === 0 && (
           <Empty title="Nobody holds a lock">
             <p>Programs that elect a leader or take turns show up here, with what they hold.</p>
-            <Command title="Try it" text={`discoveryd lock jobs/nightly 'sleep 60'`} />
+            <Command title="Try it" text={`discoveryd lock -datacenter=${quote(datacenter)} jobs/nightly 'sleep 60'`} />
           </Empty>
         )}
         <ul class="sessions">
