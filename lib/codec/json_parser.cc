@@ -16,6 +16,7 @@
 #include <rapidjson/stream.h>
 
 #include "lib/base/strings.h"
+#include "lib/base/user_text.h"
 #include "lib/codec/record_reader.h"
 
 namespace discovery::codec {
@@ -201,6 +202,13 @@ class Events : public rapidjson::BaseReaderHandler<rapidjson::UTF8<>, Events> {
 Result<Tree> parse_json(std::string_view text, const JsonReadOptions& options) {
   if (text.size() > kMaxTreeBytes) {
     return Status(Code::kResourceExhausted, "JSON of more than " + std::to_string(kMaxTreeBytes) + " bytes");
+  }
+  // Request bodies are often files (RFC 8259, section 8.1). Strict callers validate text that is kept as it
+  // is.
+  if (options.allow_trailing_data && base::has_byte_order_mark(text)) {
+    const Result<std::string> decoded = base::decode_user_text(text);
+    if (!decoded.ok()) return decoded.status();
+    return parse_json(*decoded, options);
   }
   if (!is_valid_utf8(text)) return parse_json(to_valid_utf8(text), options);
   std::vector<char> buffer;

@@ -15,6 +15,7 @@
 
 #include "lib/base/strings.h"
 #include "lib/codec/json_writer.h"
+#include "lib/hcl/diagnostics.h"
 #include "lib/hcl/hcl.h"
 #include "lib/hcl/lexer.h"
 
@@ -53,7 +54,8 @@ class LineStream {
 /// false, which stops the reader, when a limit is hit.
 class Builder {
  public:
-  explicit Builder(const LineStream& stream) : stream_(stream) {}
+  Builder(const LineStream& stream, std::vector<Override>* overrides)
+      : stream_(stream), overrides_(overrides) {}
 
   bool Null() { return add(std::monostate()); }
   bool Bool(bool value) { return add(value); }
@@ -135,7 +137,7 @@ class Builder {
     } else if (Frame& frame = open_.back(); !frame.is_object) {
       frame.elements.push_back(std::move(value));
     } else if (Value* old = frame.members.find(frame.key)) {
-      *old = std::move(value);
+      override_value(frame.key, *old, std::move(value), overrides_);
     } else {
       frame.members.add(std::move(frame.key), std::move(value));
     }
@@ -143,6 +145,7 @@ class Builder {
   }
 
   const LineStream& stream_;
+  std::vector<Override>* const overrides_;
   std::vector<Frame> open_{};
   Value root_{};
   std::size_t values_ = 0;
@@ -270,7 +273,9 @@ void write(codec::JsonWriter& writer, const Value& value) {
 
 }  // namespace
 
-Result<Value> parse_json(std::string_view text) {
+Result<Value> parse_json(std::string_view text) { return parse_json(text, nullptr); }
+
+Result<Value> parse_json(std::string_view text, std::vector<Override>* overrides) {
   if (text.size() > kMaxInput) {
     return Status(Code::kResourceExhausted, "text is longer than " + std::to_string(kMaxInput) + " bytes");
   }
@@ -279,7 +284,7 @@ Result<Value> parse_json(std::string_view text) {
     return invalid_argument("invalid character '\\x00' (at " + to_string(position_of(text, nul)) + ")");
   }
   LineStream stream(text);
-  Builder builder(stream);
+  Builder builder(stream, overrides);
   rapidjson::Reader reader;
   constexpr unsigned kFlags = rapidjson::kParseValidateEncodingFlag | rapidjson::kParseNumbersAsStringsFlag;
   const rapidjson::ParseResult parsed = reader.Parse<kFlags>(stream, builder);

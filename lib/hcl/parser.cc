@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "lib/base/strings.h"
+#include "lib/hcl/diagnostics.h"
 #include "lib/hcl/hcl.h"
 #include "lib/hcl/lexer.h"
 
@@ -32,7 +33,7 @@ void append_to(Value::List& list, Value value) {
 /// Recursive descent over the tokens; the depth is bounded by kMaxDepth.
 class Parser {
  public:
-  explicit Parser(std::string_view text) : lexer_(text) {}
+  Parser(std::string_view text, std::vector<Override>* overrides) : lexer_(text), overrides_(overrides) {}
 
   Result<Value> parse() {
     if (Status status = advance(); !status.ok()) return status;
@@ -149,7 +150,7 @@ class Parser {
                       "key '" + key.first + "' is a plain value here and a list or block elsewhere");
     }
     if (!is_container(value)) {
-      *old = std::move(value);
+      override_value(key.first, *old, std::move(value), overrides_);
       return {};
     }
     if (old->as_list() == nullptr) {
@@ -275,6 +276,7 @@ class Parser {
   }
 
   Lexer lexer_;
+  std::vector<Override>* const overrides_;
   Token token_{};
   std::size_t values_ = 0;
 };
@@ -310,16 +312,17 @@ std::string with_unix_lines(std::string_view text) {
 
 }  // namespace
 
-Result<Value> parse_hcl(std::string_view text) {
+Result<Value> parse_hcl(std::string_view text) { return parse_hcl(text, nullptr); }
+
+Result<Value> parse_hcl(std::string_view text, std::vector<Override>* overrides) {
   if (text.size() > kMaxInput) {
     return Status(Code::kResourceExhausted, "text is longer than " + std::to_string(kMaxInput) + " bytes");
   }
-  const std::size_t begin = text.find_first_not_of(" \t\r\n");
-  if (begin != std::string_view::npos && text[begin] == '{') return parse_json(text);
+  if (syntax_of(text) == Syntax::kJson) return parse_json(text, overrides);
   if (Status status = check_characters(text); !status.ok()) return status;
-  if (text.find("\r\n") == std::string_view::npos) return Parser(text).parse();
+  if (text.find("\r\n") == std::string_view::npos) return Parser(text, overrides).parse();
   const std::string unix_text = with_unix_lines(text);
-  return Parser(unix_text).parse();
+  return Parser(unix_text, overrides).parse();
 }
 
 }  // namespace discovery::hcl
