@@ -17,6 +17,8 @@ int main(int argc, char** argv) {
   discovery::tune_heap();
   // A peer that goes away is an error of the write to it, in TLS as well, not the end of the program.
   std::signal(SIGPIPE, SIG_IGN);
+  // An inherited SIG_IGN would make the kernel discard the exit status of child processes.
+  std::signal(SIGCHLD, SIG_DFL);
 
   const std::vector<std::string> args(argv + (argc > 0 ? 1 : 0), argv + argc);
   const auto env = [](const std::string& name) -> std::optional<std::string> {

@@ -16,7 +16,7 @@ namespace {
 namespace fs = std::filesystem;
 
 constexpr int kMode = 0640;
-constexpr std::string_view kDefaultName = "consul";
+constexpr std::string_view kDefaultName = "consul.log";
 
 bool is_number(std::string_view text) {
   return !text.empty() && text.find_first_not_of("0123456789") == std::string_view::npos;
@@ -28,6 +28,7 @@ LogFile::LogFile(Options options) : options_(std::move(options)) {
   std::error_code ignored;
   fs::path path = options_.path;
   if (!path.has_filename() || fs::is_directory(path, ignored)) path /= kDefaultName;
+  current_ = path.string();
   extension_ = path.has_extension() ? path.extension().string() : ".log";
   prefix_ = (path.parent_path() / path.stem()).string() + "-";
 }
@@ -36,16 +37,17 @@ Result<LogFile> LogFile::open(Options options) {
   LogFile log(std::move(options));
   log.prune();
   if (Status begun = log.begin(); !begun.ok()) return begun;
+  std::error_code no_size;
+  if (const auto size = fs::file_size(log.current_, no_size); !no_size)
+    log.written_ = static_cast<std::int64_t>(size);
   return log;
 }
 
 Status LogFile::begin() {
   begun_ = options_.clock();
-  const auto number = std::chrono::duration_cast<std::chrono::nanoseconds>(begun_.time_since_epoch()).count();
-  current_ = prefix_ + std::to_string(number) + extension_;
   written_ = 0;
-  const int fd = ::open(current_.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, kMode);
-  file_.reset(fd < 0 ? nullptr : ::fdopen(fd, "w"));
+  const int fd = ::open(current_.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, kMode);
+  file_.reset(fd < 0 ? nullptr : ::fdopen(fd, "a"));
   if (file_ != nullptr) return {};
   const int error = errno;
   if (fd >= 0) ::close(fd);
@@ -53,14 +55,20 @@ Status LogFile::begin() {
           "cannot open the log file " + current_ + ": " + std::strerror(error)};
 }
 
+void LogFile::rotate() {
+  file_.reset();
+  const auto number = std::chrono::nanoseconds(options_.clock().time_since_epoch()).count();
+  std::error_code ignored;  // the log then continues in the same file
+  // Never a device or link, such as /dev/stdout.
+  if (fs::is_regular_file(fs::symlink_status(current_, ignored)))
+    fs::rename(current_, prefix_ + std::to_string(number) + extension_, ignored);
+  prune();
+}
+
 void LogFile::write(std::string_view line) {
   const bool full = options_.max_bytes > 0 && written_ >= options_.max_bytes;
-  if (full || options_.clock() - begun_ >= options_.max_age) {
-    file_.reset();
-    prune();
-    (void)begin();  // tried again with the next line: then it is older still
-  }
-  if (file_ == nullptr) return;
+  if (full || options_.clock() - begun_ >= options_.max_age) rotate();
+  if (file_ == nullptr && !begin().ok()) return;
   std::fwrite(line.data(), 1, line.size(), file_.get());
   std::fflush(file_.get());
   written_ += static_cast<std::int64_t>(line.size());

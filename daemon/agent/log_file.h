@@ -15,16 +15,16 @@
 namespace discovery {
 
 /// The log in files that take turns, with Consul's names and rules
-/// (https://developer.hashicorp.com/consul/docs/agent/config/cli-flags#_log_file): "consul.log" is written to
-/// "consul-<nanoseconds since 1970>.log", a new one when it is too long or too old, and the oldest ones go.
+/// (https://developer.hashicorp.com/consul/docs/agent/config/cli-flags#_log_file): "consul.log" is renamed to
+/// "consul-<nanoseconds since 1970>.log" when it is too long or too old, and the oldest ones go.
 ///
 /// Threads: one at a time. Blocks: on the disk.
 class LogFile {
  public:
   using Clock = std::function<std::chrono::system_clock::time_point()>;
   struct Options {
-    /// Where the files go and how their names begin; a directory, or what ends with a slash, stands for
-    /// "consul" in there. Without an extension ".log" is added.
+    /// The active file; a directory, or what ends with a slash, stands for "consul.log" in there. Rotated
+    /// files get ".log" if it has no extension.
     std::string path;
     std::int64_t max_bytes = 0;  ///< then the next one is begun; 0: however long it gets
     Duration max_age = std::chrono::hours(24);
@@ -32,7 +32,7 @@ class LogFile {
     Clock clock = [] { return std::chrono::system_clock::now(); };
   };
 
-  /// Removes old files and begins a new one. kPermissionDenied, kUnavailable; the message names the file.
+  /// Removes old files and appends to the active one. kPermissionDenied, kUnavailable, naming the file.
   static Result<LogFile> open(Options options);
 
   /// Writes a whole line, before it in a new file if it is time for one. A line that cannot be written is
@@ -48,6 +48,7 @@ class LogFile {
 
   explicit LogFile(Options options);
   Status begin();
+  void rotate();
   void prune() const;
 
   Options options_;

@@ -27,7 +27,7 @@ Status failure(const char* what) {
 Result<std::unique_ptr<MainLoop>> MainLoop::create() {
   sigset_t set;
   sigemptyset(&set);
-  for (const int signal : {SIGINT, SIGTERM, SIGHUP}) sigaddset(&set, signal);
+  for (const int signal : {SIGINT, SIGTERM, SIGHUP, SIGUSR1}) sigaddset(&set, signal);
   pthread_sigmask(SIG_BLOCK, &set, nullptr);
   const int signals = signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
   if (signals < 0) return failure("cannot wait for signals");
@@ -106,6 +106,21 @@ int MainLoop::run(const std::function<void(int signal)>& on_signal) {
     run_tasks();
     run_if_due();
   }
+}
+
+void MainLoop::ignore_stray_signals() {
+  const auto ignore = [](int signal) {
+    struct sigaction action {};
+    if (sigaction(signal, nullptr, &action) != 0 || action.sa_handler != SIG_DFL)
+      return;  // a profiler's, say
+    action.sa_handler = SIG_IGN;
+    sigaction(signal, &action, nullptr);
+  };
+  // create() blocks the first two, and blocked signals reach the signalfd even if they are ignored.
+  for (const int signal :
+       {SIGHUP, SIGUSR1, SIGUSR2, SIGALRM, SIGVTALRM, SIGPROF, SIGIO, SIGPWR, SIGXCPU, SIGXFSZ})
+    ignore(signal);
+  for (int signal = SIGRTMIN; signal <= SIGRTMAX; ++signal) ignore(signal);
 }
 
 void MainLoop::end_at_next_signal() {

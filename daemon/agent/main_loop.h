@@ -16,8 +16,8 @@ namespace discovery {
 /// Threads: post() and stop() from any; everything else on one.
 class MainLoop {
  public:
-  /// Blocks SIGINT, SIGTERM and SIGHUP in this thread, and so in all that it makes afterwards, to take them
-  /// here. kUnavailable, kResourceExhausted.
+  /// Blocks SIGINT, SIGTERM, SIGHUP and SIGUSR1 in this thread, and so in all that it makes afterwards, to
+  /// take them here. kUnavailable, kResourceExhausted.
   static Result<std::unique_ptr<MainLoop>> create();
   ~MainLoop();
   MainLoop(const MainLoop&) = delete;
@@ -31,6 +31,8 @@ class MainLoop {
   void every(Duration interval, std::function<void()> task);
   /// Runs tasks, and `on_signal` with each signal, until stop(). Blocks: yes.
   int run(const std::function<void(int signal)>& on_signal);
+  /// Ignores the signals that end a process by default but that Consul survives. Before create().
+  static void ignore_stray_signals();
   /// From now on SIGINT and SIGTERM end the process at once, with exit code 1. After run(); in the thread
   /// that made this.
   static void end_at_next_signal();

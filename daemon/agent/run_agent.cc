@@ -16,6 +16,7 @@
 #include "daemon/agent/console_log.h"
 #include "daemon/agent/main_loop.h"
 #include "daemon/agent/pid_file.h"
+#include "daemon/agent/systemd.h"
 #include "daemon/config/explain.h"
 #include "daemon/config/files.h"
 #include "daemon/config/flags.h"
@@ -31,6 +32,12 @@ namespace {
 constexpr int kFailure = 1;
 /// How often the files of a configuration are looked at that is reloaded when they change.
 constexpr Duration kLookAtFiles = std::chrono::milliseconds(500);
+
+/// Empty if it is not set.
+std::string environment_variable(const char* name) {
+  const char* const value = std::getenv(name);  // NOLINT(concurrency-mt-unsafe): nobody sets any
+  return value == nullptr ? "" : value;
+}
 
 std::string port_text(int port) { return std::to_string(port); }
 
@@ -115,6 +122,7 @@ class AgentProcess {
 
     Environment environment;
     environment.log = log_;
+    environment.on_fatal = [this](const Status&) { loop_->stop(kFailure); };
     auto agent = node::EmbeddedAgent::start(running_, environment, host());
     if (!agent.ok()) {
       return fail({agent.status().code(), "Error starting agent: " + std::string(agent.status().message())});
@@ -125,6 +133,8 @@ class AgentProcess {
     std::cout << banner(running_, (*agent)->facts()) << std::flush;
     warn_at_start(running_, warnings_, *log_);
     log_->write(Level::kInfo, "agent", "started");
+    if (const Status sent = notify_ready(environment_variable("NOTIFY_SOCKET")); !sent.ok())
+      log_->write(Level::kWarn, "agent", "cannot notify systemd: " + sent.message());
     if (running_.auto_reload_config) {
       loop_->every(kLookAtFiles, [this, &agent] { reload_if_changed(**agent); });
     }
@@ -192,6 +202,7 @@ class AgentProcess {
   }
 
   void on_signal(node::EmbeddedAgent& agent, int signal) {
+    if (signal == SIGUSR1) return;
     const std::string name = signal == SIGHUP ? "hangup" : signal == SIGINT ? "interrupt" : "terminated";
     log_->write(Level::kInfo, "agent", "Caught: signal=" + name);
     if (signal == SIGHUP) {
@@ -205,8 +216,9 @@ class AgentProcess {
     const bool leaves = signal == SIGINT ? !running_.skip_leave_on_interrupt : running_.leave_on_terminate;
     log_->write(Level::kInfo, "agent",
                 leaves ? "Gracefully shutting down agent..." : "Graceful shutdown disabled. Exiting");
-    // A server that stops without leaving its cluster says so, as Consul's does.
-    if (!leaves) return loop_->stop(kFailure);
+    // A server that stops without leaving its cluster says so, as Consul's does. Our systemd unit opts out,
+    // so that it can tell a requested stop from a failure.
+    if (!leaves) return loop_->stop(environment_variable("DISCOVERYD_CLEAN_STOP") == "1" ? 0 : kFailure);
     leaving_ = true;
     agent.leave();
   }
@@ -230,6 +242,7 @@ int run_agent(std::span<const std::string> args) {
     std::cout << config::agent_help();
     return 0;
   }
+  MainLoop::ignore_stray_signals();
   const ConfigWatch files = files_of(args);  // before they are read
   Result<config::LoadedConfig> loaded = config::load_agent_config(args);
   if (!loaded.ok()) return fail(loaded.status());

@@ -1,18 +1,17 @@
 #include "daemon/agent/syslog.h"
 
 #include <sys/socket.h>
-#include <sys/un.h>
 #include <syslog.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <array>
 #include <cerrno>
-#include <cstring>
 #include <ctime>
 #include <exception>
 #include <utility>
 
+#include "daemon/agent/unix_socket.h"
 #include "lib/base/strings.h"
 #include "lib/env/posix.h"
 
@@ -53,18 +52,6 @@ std::string stamp() {
   return text.data();
 }
 
-Result<env::UniqueFd> connect_to(const std::string& path) {
-  sockaddr_un at{};
-  at.sun_family = AF_UNIX;
-  if (path.size() >= sizeof at.sun_path) return invalid_argument("the path is too long: " + path);
-  std::memcpy(at.sun_path, path.data(), path.size());
-  env::UniqueFd fd(::socket(AF_UNIX, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
-  if (!fd.valid() || ::connect(fd.get(), reinterpret_cast<const sockaddr*>(&at), sizeof at) != 0) {
-    return env::posix_error(path, errno);
-  }
-  return fd;
-}
-
 }  // namespace
 
 Result<int> Syslog::facility_number(std::string_view name) {
@@ -86,8 +73,12 @@ Result<Syslog> Syslog::open(Options options) {
 Status Syslog::connect() {
   std::string tried;
   for (const std::string& path : options_.sockets) {
-    Result<env::UniqueFd> fd = connect_to(path);
+    Result<env::UniqueFd> fd = connect_unix_socket(path, SOCK_DGRAM);
+    const bool is_stream = !fd.ok();
+    if (is_stream) fd = connect_unix_socket(path, SOCK_STREAM);
     if (fd.ok()) {
+      is_stream_ = is_stream;
+      unsent_.clear();
       socket_ = *std::move(fd);
       return {};
     }
@@ -96,7 +87,25 @@ Status Syslog::connect() {
   return {Code::kUnavailable, "Syslog setup did not succeed: " + tried};
 }
 
-bool Syslog::send(std::string_view line) noexcept {
+bool Syslog::flush() {
+  if (unsent_.empty()) return true;
+  const ssize_t sent = ::send(socket_.get(), unsent_.data(), unsent_.size(), MSG_NOSIGNAL | MSG_DONTWAIT);
+  if (sent < 0) return errno == EAGAIN;
+  unsent_.erase(0, static_cast<std::size_t>(sent));
+  return true;
+}
+
+bool Syslog::send(std::string_view line) {
+  if (is_stream_) {
+    if (!flush()) return false;
+    if (!unsent_.empty()) return true;  // the receiver is behind: this line is dropped
+    unsent_ = line;
+    // Either would end the record.
+    std::replace_if(
+        unsent_.begin(), unsent_.end(), [](char c) { return c == '\n' || c == '\0'; }, ' ');
+    unsent_ += '\n';
+    return flush();
+  }
   return socket_.valid() &&
          (::send(socket_.get(), line.data(), line.size(), MSG_NOSIGNAL | MSG_DONTWAIT) >= 0 ||
           errno == EAGAIN || errno == EMSGSIZE);

@@ -12,8 +12,8 @@
 
 namespace discovery {
 
-/// The system's log, in the form that local programs write to it (RFC 3164, without a host): lines as
-/// datagrams to its Unix socket. It may go and come back; a line that it does not take at once is lost.
+/// The system's log, in the form that local programs write to it (RFC 3164, without a host): lines to its
+/// Unix datagram or stream socket. It may go and come back; a line that it does not take at once is lost.
 /// Threads: one at a time. Blocks: never.
 class Syslog {
  public:
@@ -37,11 +37,14 @@ class Syslog {
  private:
   Syslog(Options options, int facility) : options_(std::move(options)), facility_(facility) {}
   Status connect();
-  bool send(std::string_view line) noexcept;
+  bool send(std::string_view line);
+  bool flush();
 
   Options options_;
   int facility_;
   env::UniqueFd socket_;
+  bool is_stream_ = false;
+  std::string unsent_;  // the rest of a line that a stream took in part
 };
 
 }  // namespace discovery

@@ -49,7 +49,7 @@ struct Folder {
   }
 };
 
-TEST_CASE("a log file has the time in its name", "[log]") {
+TEST_CASE("the active log file has the configured name", "[log]") {
   Folder folder;
   fs::create_directory(folder.path / "dir");
   const auto name = [&](const std::string& path) {
@@ -57,13 +57,12 @@ TEST_CASE("a log file has the time in its name", "[log]") {
     REQUIRE(log.ok());
     return fs::relative(log->current(), folder.path).string();
   };
-  CHECK(name("a.log") == "a-1700000000000000000.log");
-  CHECK(name("a") == "a-1700000000000000000.log");
-  CHECK(name("a.b.txt") == "a.b-1700000000000000000.txt");
-  CHECK(name("dir") == "dir/consul-1700000000000000000.log");
-  CHECK(name("dir/") == "dir/consul-1700000000000000000.log");
-  CHECK((fs::status(folder.path / "a-1700000000000000000.log").permissions() & fs::perms::others_all) ==
-        fs::perms::none);
+  CHECK(name("a.log") == "a.log");
+  CHECK(name("a") == "a");
+  CHECK(name("a.b.txt") == "a.b.txt");
+  CHECK(name("dir") == "dir/consul.log");
+  CHECK(name("dir/") == "dir/consul.log");
+  CHECK((fs::status(folder.path / "a.log").permissions() & fs::perms::others_all) == fs::perms::none);
 }
 
 TEST_CASE("a log file that is long enough has a successor", "[log]") {
@@ -76,9 +75,9 @@ TEST_CASE("a log file that is long enough has a successor", "[log]") {
     folder.now += 1ns;
     log->write(line);
   }
-  CHECK(folder.files() == std::vector<std::string>{"a-1700000000000000000.log", "a-1700000000000000003.log"});
-  CHECK(folder.text("a-1700000000000000000.log") == "12345\n67890\n");
-  CHECK(folder.text("a-1700000000000000003.log") == "next\n");
+  CHECK(folder.files() == std::vector<std::string>{"a-1700000000000000003.log", "a.log"});
+  CHECK(folder.text("a-1700000000000000003.log") == "12345\n67890\n");
+  CHECK(folder.text("a.log") == "next\n");
 }
 
 TEST_CASE("a log file that is old enough has a successor", "[log]") {
@@ -91,13 +90,24 @@ TEST_CASE("a log file that is old enough has a successor", "[log]") {
   log->write("one\n");
   folder.now += 1min;
   log->write("two\n");
-  CHECK(folder.text("a-1700000000000000000.log") == "one\n");
-  CHECK(folder.text("a-1700003600000000000.log") == "two\n");
+  CHECK(folder.text("a-1700003600000000000.log") == "one\n");
+  CHECK(folder.text("a.log") == "two\n");
+}
+
+TEST_CASE("a restart appends to the log file, and a link is never rotated", "[log]") {
+  Folder folder;
+  for (const char* line : {"one\n", "two\n"}) LogFile::open(folder.options("a.log"))->write(line);
+  fs::create_symlink("a.log", folder.path / "link");
+  auto options = folder.options("link");
+  options.max_bytes = 1;
+  LogFile::open(options)->write("three\n");
+  CHECK(folder.text("a.log") == "one\ntwo\nthree\n");
+  CHECK(folder.files() == std::vector<std::string>{"a.log", "link"});
 }
 
 TEST_CASE("the oldest log files go", "[log]") {
   Folder folder;
-  for (const char* other : {"a-x.log", "a-.log", "b-1.log", "a-1.txt", "a.log"}) {
+  for (const char* other : {"a-x.log", "a-.log", "b-1.log", "a-1.txt"}) {
     std::ofstream(folder.path / other) << "not one of them";
   }
   const std::size_t others = folder.files().size();
@@ -146,7 +156,7 @@ TEST_CASE("a log file that cannot be opened is named", "[log]") {
   Folder folder;
   const auto log = LogFile::open(folder.options("none/a.log"));
   REQUIRE_FALSE(log.ok());
-  CHECK(log.status().message().find("none/a-1700000000000000000.log: No such file") != std::string::npos);
+  CHECK(log.status().message().find("none/a.log: No such file") != std::string::npos);
 }
 
 }  // namespace

@@ -6,11 +6,14 @@
 Exits with 1, and says what went otherwise, if something did.
 """
 
+import os
 import signal
+import socket
 import sys
 import tempfile
+from unittest import mock
 
-from agent import eventually
+from agent import PATIENCE, eventually
 from agent_process import Agent, Failure
 
 LEAVES = "Gracefully shutting down agent..."
@@ -74,7 +77,49 @@ def leaves_when_asked(folder):
         agent.kill()
 
 
+def survives_stray_signals(folder):
+    agent = Agent(folder, {})
+    try:
+        for name in ("USR1", "USR2", "ALRM", "VTALRM", "PROF", "IO", "PWR", "XCPU", "XFSZ", "PIPE", "RTMIN", "RTMAX"):
+            agent.process.send_signal(signal.Signals["SIG" + name])
+        agent.process.send_signal(signal.SIGHUP)
+        agent.await_line("Reloading configuration...")
+        expect("status", agent.request("GET", "/v1/status/leader")[0], 200)
+    finally:
+        agent.kill()
+
+
+def runs_under_systemd(folder):
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
+        manager.bind(f"{folder}/notify")
+        manager.settimeout(PATIENCE)
+        with mock.patch.dict(os.environ, NOTIFY_SOCKET=f"{folder}/notify", DISCOVERYD_CLEAN_STOP="1"):
+            agent = Agent(folder, {})
+        try:
+            expect("notification", manager.recv(100), b"READY=1")
+            agent.process.send_signal(signal.SIGTERM)
+            expect("exit code", agent.end(), 0)
+        finally:
+            agent.kill()
+
+
+def resets_sigchld(folder):
+    check = {"name": "script", "args": ["sh", "-c", "exit 1"], "interval": "1s"}
+    previous = signal.signal(signal.SIGCHLD, signal.SIG_IGN)
+    try:
+        agent = Agent(folder, {"enable_local_script_checks": True, "check": check})
+    finally:
+        signal.signal(signal.SIGCHLD, previous)
+    try:
+        eventually("the check warns", lambda: '"warning"' in agent.request("GET", "/v1/agent/checks")[1])
+    finally:
+        agent.kill()
+
+
 CASES = {
+    "stray signals do not end it": survives_stray_signals,
+    "systemd is notified": runs_under_systemd,
+    "an ignored SIGCHLD is reset": resets_sigchld,
     "SIGTERM stops a server": ends(signal.SIGTERM, {}, STAYS, 1),
     "SIGTERM lets it leave": ends(signal.SIGTERM, {"leave_on_terminate": True}, LEAVES, 0),
     "SIGINT stops a server": ends(signal.SIGINT, {}, STAYS, 1),

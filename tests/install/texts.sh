@@ -53,3 +53,6 @@ if command -v fish >/dev/null; then fish -n "$(find "$work" -name discoveryd.fis
 # --- the unit ------------------------------------------------------------------------------------------------------------
 
 grep -q '^ExecStart=/.*/bin/discoveryd agent ' "$work/lib/systemd/system/discoveryd.service" || fail "the unit does not start the agent"
+for line in Type=notify Restart=on-failure Environment=DISCOVERYD_CLEAN_STOP=1; do
+  grep -qx "$line" "$work/lib/systemd/system/discoveryd.service" || fail "the unit lacks $line"
+done
