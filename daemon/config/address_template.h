@@ -15,16 +15,16 @@ struct InterfaceAddress {
   int prefix = 0;         ///< length of its network's prefix in bits
   bool up = false, loopback = false, broadcast = false, multicast = false, point_to_point = false;
   bool is_default = false;  ///< the default route leads there
+  bool running = false;
 };
 
 /// Whether a text holds a template.
 bool is_address_template(std::string_view text);
 
 /// Fills in the templates ({{ ... }}) of a text, which choose addresses of the machine as go-sockaddr's do
-/// (https://pkg.go.dev/github.com/hashicorp/go-sockaddr/template): GetPrivateIP(s), GetPublicIP(s),
-/// GetInterfaceIP(s) "name", GetAllInterfaces, GetDefaultInterfaces, GetPrivateInterfaces and
-/// GetPublicInterfaces, and behind a bar include, exclude, sort, unique, limit, offset, attr and join. Where
-/// nothing fits, the result is empty. Pure. Errors: kInvalidArgument, with what cannot be read.
+/// (https://pkg.go.dev/github.com/hashicorp/go-sockaddr/template), in the language of Go's text/template
+/// without nested template definitions. Where nothing fits, the result is empty. Work and output are bounded.
+/// Pure. Errors: kInvalidArgument, with what cannot be read.
 Result<std::string> expand_address_template(std::string_view text,
                                             const std::vector<InterfaceAddress>& machine);
 

@@ -2,7 +2,10 @@
 
 #include <algorithm>
 #include <array>
+#include <unordered_set>
 #include <utility>
+
+#include "lib/base/strings.h"
 
 namespace discovery::config {
 namespace {
@@ -19,6 +22,7 @@ struct Cure {
 
 /// The first that fits counts.
 constexpr std::array kCures = {
+    Cure{"save the file as UTF-8", "convert the file in an editor or with iconv"},
     Cure{"invalid syslog facility",
          "write LOCAL0 to LOCAL7, DAEMON, USER, AUTH or another facility of syslog(3)"},
     Cure{"Syslog setup did not succeed",
@@ -44,6 +48,9 @@ constexpr std::array kCures = {
     Cure{"is out of range", "write a smaller number"},
     Cure{"expected type 'string'", "write a text in quotes; durations too, as in \"10s\""},
     Cure{"must be an array or slice", "write a list: [\"...\", \"...\"]"},
+    Cure{"'service' expected a map, got 'slice'",
+         "for several services write \"services\", which may be repeated"},
+    Cure{"check' expected a map, got 'slice'", "for several checks write \"checks\", which may be repeated"},
     Cure{"expected a map", "write one block or object: name { ... }"},
     Cure{"invalid duration", "write a number with its unit, such as \"300ms\", \"10s\", \"5m\" or \"72h\""},
     Cure{"telemetry.", "write host:port, such as \"127.0.0.1:8125\""},
@@ -141,8 +148,9 @@ std::string explained(std::string message, const std::vector<std::string>& place
   if (cure.empty() && !has_cure) cure = cure_of(message);
   if (places.empty() && cure.empty()) return message;
   std::vector<std::string_view> listed;
+  std::unordered_set<std::string_view> seen;
   for (const std::string& place : places) {
-    if (std::find(listed.begin(), listed.end(), place) == listed.end()) listed.push_back(place);
+    if (seen.insert(place).second) listed.push_back(place);
   }
   for (std::size_t i = 0; i < std::min(listed.size(), kMaxPlaces); ++i) {
     message += i == 0 ? kWhere : std::string_view(", ");
@@ -151,6 +159,19 @@ std::string explained(std::string message, const std::vector<std::string>& place
   if (listed.size() > kMaxPlaces) message += " and " + std::to_string(listed.size() - kMaxPlaces) + " more";
   if (!cure.empty()) message.append(kToDo).append(cure);
   return message;
+}
+
+std::vector<std::string> first_errors(const std::vector<std::string>& errors) {
+  constexpr std::size_t kShown = 10;
+  if (errors.size() <= kShown) return errors;
+  std::vector<std::string> first(errors.begin(), errors.begin() + kShown);
+  first.push_back("and " + std::to_string(errors.size() - kShown) + " more");
+  return first;
+}
+
+std::string summarize_errors(const std::vector<std::string>& errors) {
+  std::string text = base::join_errors(first_errors(errors));
+  return text.replace(0, text.find(' '), std::to_string(errors.size()));
 }
 
 std::string_view without_explanation(std::string_view explained) {

@@ -17,6 +17,12 @@ namespace discovery::config {
 std::string explained(std::string message, const std::vector<std::string>& places,
                       std::string_view cure = {});
 
+/// The first ten errors, followed by "and N more" if there are others. Pure.
+std::vector<std::string> first_errors(const std::vector<std::string>& errors);
+
+/// first_errors() as one message in the layout of base::join_errors(), with the total count. Pure.
+std::string summarize_errors(const std::vector<std::string>& errors);
+
 /// The message of an explained one. Pure.
 std::string_view without_explanation(std::string_view explained);
 

@@ -14,6 +14,7 @@
 #include <utility>
 
 #include "lib/base/strings.h"
+#include "lib/base/user_text.h"
 #include "lib/hcl/hcl.h"
 
 namespace discovery::config {
@@ -56,6 +57,9 @@ Result<ConfigFile> read_file(const std::string& path, bool as_json) {
     const std::error_code error(errno != 0 ? errno : EIO, std::generic_category());
     return Status(Code::kUnavailable, "config: failed to read " + path + ": " + text_of(error));
   }
+  Result<std::string> text = base::decode_user_file(path, std::move(file.text));
+  if (!text.ok()) return text.status();
+  file.text = *std::move(text);
   return file;
 }
 
@@ -100,7 +104,8 @@ Result<std::vector<ConfigFile>> read_config_files(const std::string& path, const
   }
   std::vector<ConfigFile> files;
   for (const std::string& each : paths) {
-    const std::optional<bool> as_json = is_json(each, format);
+    // In a directory, "a.HCL" is skipped as by Consul.
+    const std::optional<bool> as_json = is_json(is_directory ? each : base::to_lower(each), format);
     if (!as_json && !is_directory) {
       return invalid_argument("file " + each +
                               " has unknown extension; must be .hcl or .json, or config format must be set");

@@ -11,7 +11,7 @@ namespace discovery::config {
 struct ConfigFile {
   std::string path;
   bool is_json = false;  ///< else HCL
-  std::string text;
+  std::string text;      ///< decoded by base::decode_user_text()
 };
 
 /// Reads a file, or all files of a directory (not those below it) sorted by name. `format` is "hcl", "json",

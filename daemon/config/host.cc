@@ -11,6 +11,7 @@
 #include <array>
 #include <cerrno>
 #include <fstream>
+#include <map>
 #include <memory>
 #include <sstream>
 #include <system_error>
@@ -70,9 +71,11 @@ std::string default_interface() {
   std::string line;
   while (std::getline(routes, line)) {
     std::istringstream columns(line);
-    std::string name;
-    std::string destination;
-    if (columns >> name >> destination && destination == "00000000") return name;
+    constexpr std::string_view kZero = "00000000";
+    std::string name, destination, gateway, skipped, mask;
+    columns >> name >> destination >> gateway >> skipped >> skipped >> skipped >> skipped >> mask;
+    // As in go-sockaddr, neither a VPN's 0.0.0.0/1 nor a route without a gateway counts.
+    if (destination == kZero && mask == kZero && gateway != kZero) return name;
   }
   return "";
 }
@@ -93,6 +96,7 @@ Result<std::vector<InterfaceAddress>> interfaces() {
   const std::unique_ptr<ifaddrs, decltype(&freeifaddrs)> owner(first, &freeifaddrs);
   const std::string by_default = default_interface();
   std::vector<InterfaceAddress> found;
+  std::map<std::string, unsigned> indexes;
   for (const ifaddrs* at = first; at != nullptr; at = at->ifa_next) {
     if (at->ifa_addr == nullptr) continue;
     InterfaceAddress address;
@@ -104,7 +108,10 @@ Result<std::vector<InterfaceAddress>> interfaces() {
                              : prefix_of(reinterpret_cast<const sockaddr_in6*>(at->ifa_netmask)->sin6_addr);
     }
     const auto has = [&](unsigned flag) { return (at->ifa_flags & flag) != 0; };
-    address.name = at->ifa_name;
+    const std::string_view label = at->ifa_name;
+    address.name = label.substr(0, label.find(':'));  // the alias "eth0:1" is an address of eth0
+    if (!indexes.contains(address.name)) indexes[address.name] = if_nametoindex(address.name.c_str());
+    address.running = has(IFF_RUNNING);
     address.up = has(IFF_UP);
     address.loopback = has(IFF_LOOPBACK);
     address.broadcast = has(IFF_BROADCAST);
@@ -113,6 +120,10 @@ Result<std::vector<InterfaceAddress>> interfaces() {
     address.is_default = address.name == by_default;
     found.push_back(std::move(address));
   }
+  // getifaddrs() groups by address family, Go by interface.
+  std::stable_sort(found.begin(), found.end(), [&](const InterfaceAddress& a, const InterfaceAddress& b) {
+    return indexes.at(a.name) < indexes.at(b.name);
+  });
   return found;
 }
 

@@ -14,6 +14,7 @@
 #include "daemon/config/missing.h"
 #include "daemon/config/resolve.h"
 #include "lib/base/strings.h"
+#include "lib/hcl/diagnostics.h"
 #include "lib/hcl/hcl.h"
 
 namespace discovery::config {
@@ -48,28 +49,21 @@ std::string_view json_kind_of(const hcl::Value& value) {
   }
 }
 
-/// ":7" where the message of a parser says "7:3"; else nothing.
-std::string line_in(std::string_view message) {
-  constexpr std::string_view kDigits = "0123456789";
-  for (std::size_t begin = 0; (begin = message.find_first_of(kDigits, begin)) != std::string_view::npos;) {
-    const std::size_t end = std::min(message.find_first_not_of(kDigits, begin), message.size());
-    const bool has_column = end + 1 < message.size() && message[end] == ':' &&
-                            kDigits.find(message[end + 1]) != std::string_view::npos;
-    if (has_column) return ":" + std::string(message.substr(begin, end - begin));
-    begin = end;
-  }
-  return "";
-}
-
-/// Adds one text; an empty one says nothing.
-Status add_text(Merge& merge, const std::string& name, bool is_json, const std::string& text) {
-  if (text.empty()) return {};
-  const Result<hcl::Value> parsed = is_json ? hcl::parse_json(text) : hcl::parse_hcl(text);
+/// Adds one text; a blank one says nothing.
+Status add_text(Merge& merge, const std::string& name, bool is_json, const std::string& text,
+                std::vector<std::string>& warnings) {
+  if (base::trim(text).empty()) return {};
+  std::vector<hcl::Override> overrides;
+  const Result<hcl::Value> parsed =
+      is_json ? hcl::parse_json(text, &overrides) : hcl::parse_hcl(text, &overrides);
   if (!parsed.ok()) {
-    const std::string message(parsed.status().message());
+    const hcl::Diagnosis found =
+        hcl::diagnose(text, is_json ? hcl::Syntax::kJson : hcl::syntax_of(text), parsed.status());
     return {parsed.status().code(),
-            explained("failed to parse " + name + ": " + message, {name + line_in(message)})};
+            explained("failed to parse " + name + ": " + parsed.status().message(),
+                      {found.line == 0 ? name : name + ":" + std::to_string(found.line)}, found.hint)};
   }
+  for (const hcl::Override& lost : overrides) warnings.push_back(lost.describe(name));
   if (parsed->is_null()) return {};
   if (parsed->as_object() == nullptr) {
     return invalid_argument(explained("failed to parse " + name + ": json: cannot unmarshal " +
@@ -93,13 +87,15 @@ Status add_sources(Merge& merge, const AgentFlags& flags, std::vector<std::strin
       return {files.status().code(), explained(std::string(files.status().message()), {path})};
     }
     for (const ConfigFile& file : *files) {
-      if (Status status = add_text(merge, file.path, file.is_json, file.text); !status.ok()) return status;
+      if (Status status = add_text(merge, file.path, file.is_json, file.text, warnings); !status.ok())
+        return status;
     }
   }
   if (Status status = merge.add_flags(flags.scalars); !status.ok()) return status;
   for (std::size_t i = 0; i < flags.fragments.size(); ++i) {
     const std::string name = "flags-" + std::to_string(i) + ".hcl";
-    if (Status status = add_text(merge, name, false, flags.fragments[i]); !status.ok()) return status;
+    if (Status status = add_text(merge, name, false, flags.fragments[i], warnings); !status.ok())
+      return status;
   }
   return {};
 }
@@ -174,7 +170,10 @@ Status located(const Status& mistake, const Merge& merge) {
 Result<LoadedConfig> load_agent_config(const AgentFlags& flags, const Host& host) {
   LoadedConfig loaded;
   Merge merge;
-  if (Status status = add_sources(merge, flags, loaded.warnings); !status.ok()) return status;
+  if (Status status = add_sources(merge, flags, loaded.dropped); !status.ok()) return status;
+  loaded.dropped.insert(loaded.dropped.end(), merge.overrides().begin(), merge.overrides().end());
+  loaded.warnings = loaded.dropped;
+  loaded.places = merge.places();
   Result<LoadedConfig> completed = complete(merge, flags.dev, host, std::move(loaded));
   if (!completed.ok()) return located(completed.status(), merge);
   return completed;

@@ -4,6 +4,7 @@
 /// From the command line of `discoveryd agent` to the agent's configuration
 /// (https://developer.hashicorp.com/consul/docs/agent/config).
 
+#include <map>
 #include <span>
 #include <string>
 #include <string_view>
@@ -22,6 +23,8 @@ struct LoadedConfig {
   std::vector<std::string> warnings;  ///< for the log, one line each
   Status
       refusal;  ///< not ok: no agent may start with it, since it asks for what is not there yet (missing.h)
+  std::vector<std::string> dropped{};  ///< the warnings about skipped files and overridden values
+  std::map<std::string, std::string, std::less<>> places{};  ///< see Merge::places()
 };
 
 /// Reads all sources, in the order of their precedence: defaults, those of -dev, flags with lists, files in

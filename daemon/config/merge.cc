@@ -17,7 +17,7 @@ using hcl::Value;
 std::string join_type_errors(std::vector<std::string> errors) {
   std::sort(errors.begin(), errors.end());
   std::string out = std::to_string(errors.size()) + " error(s) decoding:\n";
-  for (const std::string& error : errors) out += "\n* " + error;
+  for (const std::string& error : first_errors(errors)) out += "\n* " + error;
   return out;
 }
 
@@ -63,7 +63,7 @@ Status Merge::add_source(const std::string& name, bool is_flags, const Value& co
   }
   if (!problems.unknown_keys.empty()) {
     return invalid_argument(
-        explained("failed to parse " + name + ": " + base::join_errors(problems.unknown_keys), places));
+        explained("failed to parse " + name + ": " + summarize_errors(problems.unknown_keys), places));
   }
   if (!problems.values.empty()) {
     problems_.insert(problems_.end(), problems.values.begin(), problems.values.end());
@@ -72,6 +72,9 @@ Status Merge::add_source(const std::string& name, bool is_flags, const Value& co
     for (const std::string& problem : problems.values) {
       if (is_flags) problem_places_.push_back(place(problem.substr(0, problem.find_first_of(":[")), 0));
     }
+  }
+  if (!is_flags) {
+    for (const hcl::Override& lost : problems.overrides) overrides_.push_back(lost.describe(name));
   }
   return apply(std::move(settings));
 }

@@ -34,6 +34,10 @@ class Merge {
   /// One line for each key that is given and does not, or not any more, mean what it says.
   const std::vector<std::string>& warnings() const { return warnings_; }
   const std::vector<std::string>& problems() const { return problems_; }
+  /// One line for each value that its own source replaced under another spelling of the key.
+  const std::vector<std::string>& overrides() const { return overrides_; }
+  /// Where each key was last set, by its path.
+  const std::map<std::string, std::string, std::less<>>& places() const { return given_at_; }
   /// Whether a key that nothing makes use of yet (Effect::kLater) was given a value that asks for something.
   bool asks_in_vain(std::string_view path) const { return asked_in_vain_.contains(path); }
   /// Where the values are that problems() speaks of: "a.hcl:3" or "flag -bind".
@@ -58,6 +62,7 @@ class Merge {
   std::vector<std::string> problem_places_;
   std::vector<std::string> warnings_;
   std::vector<std::string> problems_;
+  std::vector<std::string> overrides_;
   std::unordered_set<std::string> warned_;
 };
 

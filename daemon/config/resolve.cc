@@ -5,8 +5,10 @@
 #include <iterator>
 #include <optional>
 #include <string_view>
+#include <unordered_set>
 #include <utility>
 
+#include "daemon/config/explain.h"
 #include "daemon/config/schema.h"
 #include "lib/base/encoding.h"
 #include "lib/base/strings.h"
@@ -221,11 +223,11 @@ void resolve_pools(Draft& draft, Addresses& addresses) {
 /// Each name server once.
 Status resolve_recursors(Draft& draft, Addresses& addresses) {
   std::vector<std::string> unique;
+  std::unordered_set<std::string> seen;
   for (const std::string& text : draft.recursors) {
     for (std::string& address : fields(addresses.expanded("recursors", text).value_or(""))) {
       if (is_unix(address)) return invalid_argument("DNS Recursors cannot be unix sockets: " + address);
-      if (std::find(unique.begin(), unique.end(), address) == unique.end())
-        unique.push_back(std::move(address));
+      if (seen.insert(address).second) unique.push_back(std::move(address));
     }
   }
   draft.recursors = std::move(unique);
@@ -348,7 +350,7 @@ Result<agent::Config> resolve(Draft draft, const Host& host, std::vector<std::st
   if (mode != "disabled" && mode != "permissive" && mode != "enforcing") {
     problems.push_back("limits.request_limits.mode: invalid mode: " + base::go_quote(mode));
   }
-  if (!problems.empty()) return invalid_argument(base::join_errors(problems));
+  if (!problems.empty()) return invalid_argument(summarize_errors(problems));
   if (Status status = resolve_ui_path(draft.ui.content_path); !status.ok()) return status;
   if (Status status = check_keys_not_in_force(draft); !status.ok()) return status;
   return static_cast<agent::Config&&>(draft);

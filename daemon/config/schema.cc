@@ -245,13 +245,13 @@ class Reader {
 constexpr std::size_t kMaxSuggestions = 10;
 
 /// Adds a setting, or replaces the one that was given under another spelling of the key.
-void put(std::vector<Setting>& settings, Setting setting) {
+void put(std::vector<Setting>& settings, Setting setting, std::string_view path, Problems& problems) {
   const auto same = [&](const Setting& other) { return other.key == setting.key; };
   const auto at = std::find_if(settings.begin(), settings.end(), same);
   if (at == settings.end()) {
     settings.push_back(std::move(setting));
   } else {
-    *at = std::move(setting);
+    hcl::override_value(path, at->value, std::move(setting.value), &problems.overrides);
   }
 }
 
@@ -294,7 +294,7 @@ void Schema::read_section(const Value::Object& object, const std::string& sectio
     if (const auto row = find(path)) {
       const Key& key = keys_[*row];
       auto value = reader.read(member.value, key.type, key.nested, where + std::string(key.path));
-      if (value) put(settings, {*row, std::move(*value)});
+      if (value) put(settings, {*row, std::move(*value)}, key.path, problems);
     } else if (sections_.contains(path)) {
       const auto inner = reader.read(member.value, Type::kAny, nullptr, where + path);
       if (inner) read_section(*inner->as_object(), path + ".", where, settings, problems);

@@ -13,6 +13,7 @@
 #include <unordered_set>
 #include <vector>
 
+#include "lib/hcl/diagnostics.h"
 #include "lib/hcl/hcl.h"
 
 namespace discovery::config {
@@ -63,6 +64,7 @@ struct Problems {
   std::vector<std::string> unknown_keys;  ///< "invalid config key bogus"
   std::vector<std::string> values;        ///< "retry_interval: invalid duration: ..."
   std::vector<int> lines;  ///< where they are, in the order in which they were found; 0: unknown
+  std::vector<hcl::Override> overrides{};  ///< keys that are set in two spellings; not errors
 };
 
 /// A set of keys. Threads: immutable once made.

@@ -121,8 +121,7 @@ TEST_CASE("an HCL fragment that is wrong is refused with its message") {
       {"bind_addr = \"unix:///x\"", "bind_addr cannot be a unix socket"},
       {"bind_addr = \"localhost\"", "bind_addr must be an ip address"},
       {"bind_addr = \"{{ GetPrivateIp }}\"", one("bind_addr: error parsing \"{{ GetPrivateIp }}\": function "
-                                                 "\"GetPrivateIp\" not defined, or not for "
-                                                 "what it is given")},
+                                                 "\"GetPrivateIp\" not defined")},
       {"bind_addr = \"{{ GetInterfaceIP `eth9` }}\"", "bind_addr cannot be empty"},
       {"recursors = [\"{{ GetPublicIP\"]",
        one("recursors: error parsing \"{{ GetPublicIP\": unclosed action")},
@@ -269,7 +268,7 @@ TEST_CASE("flags that are wrong are refused with their message") {
        "bootstrap_expect cannot be -1. Must be greater than or equal to zero"},
       {{"-dev", "-bind="}, "bind_addr cannot be empty"},
       {{"-dev", "-bind={{ GetInterfaceIP eth0 }}"},
-       one("bind_addr: error parsing \"{{ GetInterfaceIP eth0 }}\": unexpected \"eth0\" in operand")},
+       one("bind_addr: error parsing \"{{ GetInterfaceIP eth0 }}\": function \"eth0\" not defined")},
       {{"-dev", "-datacenter", "Dc One"},
        "datacenter can only contain lowercase alphanumeric, - or _ characters. received: \"dc one\""},
       {{"-dev", "-hcl", "server = true", "-hcl", "bogus = 1"},
@@ -294,7 +293,7 @@ TEST_CASE("files that are wrong are refused with their name") {
   };
   const FileCase cases[] = {
       {"a.json", "{", "unexpected end of JSON input"},
-      {"b.json", " ", "unexpected end of JSON input"},
+      {"b.json", "{ ", "unexpected end of JSON input"},
       {"c.json", "{\"server\": \"maybe\"}",
        "1 error(s) decoding:\n\n* 'server' expected type 'bool', got unconvertible type 'string', value: "
        "'maybe'"},

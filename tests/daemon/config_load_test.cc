@@ -215,7 +215,7 @@ TEST_CASE("an agent is in its pools as it is told") {
                         "gossip_lan { gossip_nodes = 5 probe_timeout = \"2s\" }"};
   const agent::Config config = must_load(args);
   CHECK(config.lan.retry_join == Strings{"a", "b:1", "c"});
-  CHECK(config.wan.retry_join == Strings{"10.1.2.3", "192.168.7.8"});
+  CHECK(config.wan.retry_join == Strings{"192.168.7.8", "10.1.2.3", "192.168.9.9"});
   CHECK(config.lan.retry_interval == 2s);
   CHECK(config.wan.retry_max == 3);
   CHECK(config.rejoin_after_leave);
