@@ -22,6 +22,7 @@ namespace {
 constexpr std::chrono::seconds kConnectTimeout{30};
 constexpr std::chrono::minutes kAnswerTimeout{11};
 constexpr Duration kForever = std::chrono::hours(24 * 365);  // for streams
+constexpr int kMovedPermanently = 301;
 
 void append_query(std::string& target, const Query& query) {
   for (const auto& [name, value] : query) {
@@ -122,6 +123,16 @@ class Exchange : public std::enable_shared_from_this<Exchange> {
   std::optional<Outcome> outcome_;
 };
 
+/// Why the agent redirects `path` to a normalized one; ok if there is no such reason.
+Status check_normalized(const std::string& path) {
+  const auto has = [&](std::string_view part) { return (path + "/").find(part) != std::string::npos; };
+  const bool slashes = path.find("//") != std::string::npos;
+  if (!slashes && !has("/./") && !has("/../")) return {};
+  return invalid_argument("a key or name cannot contain " +
+                          std::string(slashes ? "two slashes in a row (//)" : "a . or .. segment") + ": " +
+                          path);
+}
+
 http1::ClientRequest to_message(const ApiClientConfig& config, const ApiRequest& request) {
   http1::ClientRequest message;
   message.method = request.method;
@@ -162,6 +173,9 @@ class ApiClient::Impl {
     if (!response.ok()) return failure(message, response.status());
     if (response->truncated) {
       return failure(message, {Code::kResourceExhausted, "the answer is too large"});
+    }
+    if (response->status == kMovedPermanently) {
+      if (Status status = check_normalized(request.path); !status.ok()) return status;
     }
     return ApiResponse{.status = response->status,
                        .body = std::move(response->body),

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <new>
 #include <optional>
 
 #include "daemon/cli/command_texts.h"
@@ -20,7 +21,7 @@ enum class Kind {
   kAgent,        ///< runs the agent
   kCommand,      ///< made by its factory
   kGroup,        ///< only has commands below it
-  kUnavailable,  ///< a command of Consul's that is not there yet; not listed
+  kUnavailable,  ///< a command of Consul's that is refused, with the synopsis as the reason; not listed
 };
 
 struct Entry {
@@ -96,14 +97,14 @@ constexpr std::array kCommands{
           &make_connect_ca_get_config},
     Entry{"connect ca set-config", Kind::kCommand, "Changes the authority's configuration",
           &make_connect_ca_set_config},
-    Entry{"connect envoy", Kind::kUnavailable},
+    Entry{"connect envoy", Kind::kUnavailable, "agents do not serve xDS to Envoy"},
     Entry{"connect expose", Kind::kCommand, "Lets an ingress gateway lead to a service",
           &make_connect_expose},
-    Entry{"connect proxy", Kind::kUnavailable},
-    Entry{"connect redirect-traffic", Kind::kUnavailable},
-    Entry{"debug", Kind::kUnavailable},
+    Entry{"connect proxy", Kind::kUnavailable, "there is no built-in proxy"},
+    Entry{"connect redirect-traffic", Kind::kUnavailable, "there are no transparent proxies"},
+    Entry{"debug", Kind::kCommand, "Records an agent's state, metrics and log", &make_debug},
     Entry{"event", Kind::kCommand, "Fires an event at the nodes of a datacenter", &make_event},
-    Entry{"exec", Kind::kUnavailable},
+    Entry{"exec", Kind::kUnavailable, "agents never run remote commands; use ssh, or event with a watch"},
     Entry{"force-leave", Kind::kCommand, "Takes a failed member for one that has left", &make_force_leave},
     Entry{"info", Kind::kCommand, "Shows the inner state of the agent", &make_info},
     Entry{"intention", Kind::kGroup, "Says which services may connect to which"},
@@ -152,20 +153,20 @@ constexpr std::array kCommands{
     Entry{"peering delete", Kind::kCommand, "Ends the exchange with another cluster", &make_peering_delete},
     Entry{"peering establish", Kind::kCommand, "Begins it with the token of another cluster",
           &make_peering_establish},
-    Entry{"peering exported-services", Kind::kUnavailable},
+    Entry{"peering exported-services", Kind::kUnavailable, "services are not exchanged with peers"},
     Entry{"peering generate-token", Kind::kCommand, "Makes a token for another cluster",
           &make_peering_generate_token},
     Entry{"peering list", Kind::kCommand, "Lists the other clusters", &make_peering_list},
     Entry{"peering read", Kind::kCommand, "Shows one of them", &make_peering_read},
     Entry{"reload", Kind::kCommand, "Lets the agent read its configuration anew", &make_reload},
-    Entry{"resource", Kind::kUnavailable},
+    Entry{"resource", Kind::kUnavailable, "there is no resource API"},
     Entry{"rtt", Kind::kCommand, "Estimates the time between two nodes", &make_rtt},
     Entry{"secure", Kind::kCommand, "Makes certificates, keys and configurations of a closed cluster",
           &make_secure},
     Entry{"services", Kind::kGroup, "Registers services with the agent"},
     Entry{"services deregister", Kind::kCommand, "Takes services off the agent", &make_services_deregister},
-    Entry{"services export", Kind::kUnavailable},
-    Entry{"services exported-services", Kind::kUnavailable},
+    Entry{"services export", Kind::kUnavailable, "services are not exchanged with peers"},
+    Entry{"services exported-services", Kind::kUnavailable, "services are not exchanged with peers"},
     Entry{"services register", Kind::kCommand, "Registers services with the agent", &make_services_register},
     Entry{"session", Kind::kGroup, "Shows, creates and ends sessions"},
     Entry{"session create", Kind::kCommand, "Creates a session", &make_session_create},
@@ -182,7 +183,7 @@ constexpr std::array kCommands{
     Entry{"tls ca create", Kind::kCommand, "Makes a new one", &make_tls_ca_create},
     Entry{"tls cert", Kind::kGroup, "Makes their certificates"},
     Entry{"tls cert create", Kind::kCommand, "Makes a new one", &make_tls_cert_create},
-    Entry{"troubleshoot", Kind::kUnavailable},
+    Entry{"troubleshoot", Kind::kUnavailable, "agents do not serve xDS to Envoy"},
     Entry{"validate", Kind::kCommand, "Checks configuration files", &make_validate},
     Entry{"version", Kind::kCommand, "Prints the version", &make_version},
     Entry{"watch", Kind::kCommand, "Shows something, or runs a program at each change of it", &make_watch},
@@ -278,7 +279,11 @@ int run_command(Command& command, bool help, std::span<const std::string> args, 
     fail(context, positional.status().message());
     return fail(context, command_help(command, flags));
   }
-  return command.run(context, *positional);
+  try {
+    return command.run(context, *positional);
+  } catch (const std::bad_alloc&) {
+    return fail(context, "Error: out of memory: the input is too large for this process's memory limit");
+  }
 }
 
 int run_entry(const Request& request, Context& context, const AgentRunner& run_agent) {
@@ -293,8 +298,8 @@ int run_entry(const Request& request, Context& context, const AgentRunner& run_a
       (request.help ? context.out : context.err) << group_help(entry);
       return request.help ? kExitSuccess : kExitFailure;
     case Kind::kUnavailable:
-      return fail(context,
-                  "discoveryd: the command \"" + std::string(entry.name) + "\" is not available yet");
+      return fail(context, "discoveryd: the command \"" + std::string(entry.name) +
+                               "\" is not supported: " + std::string(entry.synopsis));
   }
   return kExitFailure;
 }

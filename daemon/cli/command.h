@@ -49,6 +49,11 @@ class Command {
 /// Makes one command.
 using CommandFactory = std::unique_ptr<Command> (*)();
 
+/// Prints a warning line on standard error.
+inline void warn(Context& context, std::string_view message) {
+  context.err << "Warning: " << message << '\n';
+}
+
 /// Prints an error line and returns kExitFailure, the end of every command that fails.
 inline int fail(Context& context, std::string_view message) {
   context.err << message << '\n';

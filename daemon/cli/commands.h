@@ -50,6 +50,9 @@ std::unique_ptr<Command> make_config_write();
 std::unique_ptr<Command> make_connect_ca_get_config();
 std::unique_ptr<Command> make_connect_ca_set_config();
 
+// debug.cc
+std::unique_ptr<Command> make_debug();
+
 // event.cc
 std::unique_ptr<Command> make_event();
 

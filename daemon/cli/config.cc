@@ -1,3 +1,4 @@
+#include <algorithm>
 #include <cstdint>
 #include <string>
 #include <utility>
@@ -9,6 +10,7 @@
 #include "daemon/cli/reply.h"
 #include "lib/base/strings.h"
 #include "lib/codec/record_reader.h"
+#include "lib/hcl/diagnostics.h"
 #include "lib/hcl/hcl.h"
 #include "lib/model/config_entry.h"
 
@@ -24,17 +26,43 @@ struct EntryText {
   std::string label() const { return kind + "/" + name; }
 };
 
-Result<EntryText> load_entry(const std::string& path, std::istream& in) {
-  const Result<std::string> data = path == "-" ? load_data(path, in) : read_file(path);
+/// A second Kind or Name starts another entry, whose fields would be mixed into the first one's.
+Status check_single_entry(const hcl::Value& entry, const std::vector<hcl::Override>& overrides) {
+  for (const std::string_view key : {"Kind", "Name"}) {
+    bool seen = false;
+    for (const hcl::Member& member : *entry.as_object()) {
+      if (!base::equal_ignoring_case(member.key, key)) continue;
+      const bool overridden = std::any_of(overrides.begin(), overrides.end(), [&](const hcl::Override& lost) {
+        return lost.key == member.key && lost.line == member.value.line();
+      });
+      if (std::exchange(seen, true) || overridden) {
+        return invalid_argument("line " + std::to_string(member.value.line()) + ": " + std::string(key) +
+                                " is set twice; put each config entry in a file of its own");
+      }
+    }
+  }
+  return {};
+}
+
+Result<EntryText> load_entry(const std::string& path, Context& context) {
+  const Result<std::string> data = path == "-" ? load_data(path, context.in) : read_file(path);
   if (!data.ok()) return invalid_argument("Failed to load data: " + std::string(data.status().message()));
-  const std::string failed = "Failed to decode config entry input: ";
-  const Result<hcl::Value> value = hcl::parse_hcl(*data);
-  if (!value.ok()) return invalid_argument(failed + std::string(value.status().message()));
+  const std::string source = path == "-" ? source_name(path) : path;
+  const auto failed = [&](const Status& cause, const hcl::Diagnosis& found = {}) {
+    return invalid_argument("Failed to decode config entry input: " + cause.message() + "\n    where: " +
+                            source + (found.line == 0 ? "" : ":" + std::to_string(found.line)) +
+                            (found.hint.empty() ? "" : "\n    to do: " + found.hint));
+  };
+  std::vector<hcl::Override> overrides;
+  const Result<hcl::Value> value = hcl::parse_hcl(*data, &overrides);
+  if (!value.ok()) return failed(value.status(), hcl::diagnose(*data, hcl::syntax_of(*data), value.status()));
+  if (const Status status = check_single_entry(*value, overrides); !status.ok()) return failed(status);
+  for (const hcl::Override& lost : overrides) warn(context, lost.describe(source));
   EntryText text{hcl::to_json(*value), {}, {}};
   auto tree = codec::parse_json(text.json);
-  if (!tree.ok()) return invalid_argument(failed + std::string(tree.status().message()));
+  if (!tree.ok()) return failed(tree.status());
   const Result<model::ConfigEntry> entry = model::read_config_entry(tree->root());
-  if (!entry.ok()) return invalid_argument(failed + std::string(entry.status().message()));
+  if (!entry.ok()) return failed(entry.status());
   text.kind = entry->kind->name;
   text.name = entry->name;
   return text;
@@ -168,7 +196,7 @@ class ConfigWrite final : public Command {
       return fail(context,
                   "Must provide exactly one positional argument to specify the config entry to write");
     }
-    const Result<EntryText> entry = load_entry(args[0], context.in);
+    const Result<EntryText> entry = load_entry(args[0], context);
     if (!entry.ok()) return fail(context, entry.status().message());
     Result<ApiClient> client = http_.connect(context.env);
     if (!client.ok()) return fail(context, client.status().message());
@@ -210,7 +238,7 @@ class ConfigDelete final : public Command {
     if (!args.empty()) return fail_too_many(context, "0", args.size());
     if (const char* const wrong = check_flags()) return fail(context, wrong);
     if (!file_.empty()) {
-      const Result<EntryText> entry = load_entry(file_, context.in);
+      const Result<EntryText> entry = load_entry(file_, context);
       if (!entry.ok()) return fail(context, entry.status().message());
       entry_ = {entry->kind, entry->name};
     }

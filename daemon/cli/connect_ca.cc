@@ -79,8 +79,14 @@ class ConnectCaSetConfig final : public Command {
     if (file_.empty()) return fail(context, "The -config-file flag is required");
     const Result<std::string> text = read_file(file_);
     if (!text.ok()) return fail(context, "Error reading config file: ", text.status());
-    const Result<rapidjson::Document> config = parse_reply(*text);
-    if (!config.ok()) return fail(context, "Error parsing config file: ", config.status());
+    Result<rapidjson::Document> config = parse_reply(*text);
+    if (!config.ok()) return fail(context, "Error parsing config file: " + file_ + ": ", config.status());
+    for (const std::string& name : respell_members(
+             *config,
+             {"Provider", "Config", "State", "ForceWithoutCrossSigning", "CreateIndex", "ModifyIndex"}))
+      warn(context, file_ + ": the member " + base::go_quote(name) + " is ignored");
+    if (!force_ && truth_of(*config, "ForceWithoutCrossSigning") == "true")
+      warn(context, file_ + ": ForceWithoutCrossSigning is ignored; use -force-without-cross-signing");
     Result<ApiClient> client = http_.connect(context.env);
     if (!client.ok()) return fail(context, client.status().message());
 

@@ -6,6 +6,8 @@
 #include <fstream>
 #include <system_error>
 
+#include "lib/base/user_text.h"
+
 namespace discovery::cli {
 namespace {
 
@@ -36,7 +38,7 @@ Status with_context(std::string_view context, const Status& status) {
 
 }  // namespace
 
-Result<std::string> read_file(const std::string& path) {
+Result<std::string> read_bytes(const std::string& path) {
   errno = 0;
   std::ifstream file(path, std::ios::binary);
   if (!file) {
@@ -47,19 +49,33 @@ Result<std::string> read_file(const std::string& path) {
   return data;
 }
 
-Result<std::string> load_data(std::string_view argument, std::istream& in) {
+Result<std::string> load_bytes(std::string_view argument, std::istream& in) {
   if (argument == "-") {
     Result<std::string> data = read_all(in);
     if (!data.ok()) return with_context("Failed to read stdin: ", data.status());
     return data;
   }
   if (argument.starts_with('@')) {
-    Result<std::string> data = read_file(std::string(argument.substr(1)));
+    Result<std::string> data = read_bytes(std::string(argument.substr(1)));
     if (!data.ok()) return with_context("Failed to read file: ", data.status());
     return data;
   }
   if (argument.starts_with("\\@")) argument.remove_prefix(1);
   return std::string(argument);
+}
+
+Result<std::string> read_file(const std::string& path) {
+  return base::decode_user_file(path, read_bytes(path));
+}
+
+std::string source_name(std::string_view argument) {
+  if (argument.starts_with('@')) return std::string(argument.substr(1));
+  return argument == "-" ? "stdin" : "argument";
+}
+
+Result<std::string> load_data(std::string_view argument, std::istream& in) {
+  if (argument != "-" && !argument.starts_with('@')) return load_bytes(argument, in);
+  return base::decode_user_file(source_name(argument), load_bytes(argument, in));
 }
 
 }  // namespace discovery::cli

@@ -115,6 +115,14 @@ std::string FlagSet::did_you_mean(std::string_view name) const {
   return best.empty() ? "" : " (did you mean -" + std::string(best) + "?)";
 }
 
+Status FlagSet::undefined(const std::string& name) const {
+  for (const auto& [pattern, reason] : refused_) {
+    if (pattern.ends_with('*') ? name.starts_with(pattern.substr(0, pattern.size() - 1)) : name == pattern)
+      return invalid_argument("flag -" + name + " is not supported: " + std::string(reason));
+  }
+  return invalid_argument("flag provided but not defined: -" + name + did_you_mean(name));
+}
+
 Result<std::vector<std::string>> FlagSet::parse(std::span<const std::string> args) const {
   std::size_t next = 0;
   while (next < args.size()) {
@@ -129,8 +137,7 @@ Result<std::vector<std::string>> FlagSet::parse(std::span<const std::string> arg
     const std::size_t equals = body.find('=');
     const std::string name(body.substr(0, equals));
     const Flag* const flag = find(name);
-    if (flag == nullptr)
-      return invalid_argument("flag provided but not defined: -" + name + did_you_mean(name));
+    if (flag == nullptr) return undefined(name);
 
     std::string value = "true";
     if (equals != std::string_view::npos) {

@@ -10,6 +10,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include <discovery/status.h>
@@ -48,6 +49,9 @@ class FlagSet {
   /// Declares a flag whose value `set` takes, at each use; a boolean flag without a value is "true". What
   /// `set` answers becomes a part of the error message.
   void add(const FlagText& text, bool is_bool, std::function<Status(const std::string&)> set);
+  /// Makes parse() refuse a flag of Consul's with a reason. A final '*' in `name` matches any suffix. Both
+  /// texts are literals.
+  void refuse(std::string_view name, std::string_view reason) { refused_.emplace_back(name, reason); }
 
   /// Sets the variables and returns the positional arguments: all that follows the first argument that is no
   /// flag, or a "--". Errors: kInvalidArgument with the wording of Go's `flag` package, and a suggestion for
@@ -69,8 +73,10 @@ class FlagSet {
   const Flag* find(std::string_view name) const;
   /// Suggests the flag that is most like one that is not there; empty if none is.
   std::string did_you_mean(std::string_view name) const;
+  Status undefined(const std::string& name) const;
 
   std::vector<Flag> flags_;
+  std::vector<std::pair<std::string_view, std::string_view>> refused_;
 };
 
 /// A boolean as Go's strconv.ParseBool reads it: 1 t T TRUE true True, 0 f F FALSE false False.

@@ -5,6 +5,7 @@
 
 #include "daemon/cli/data_source.h"
 #include "lib/base/strings.h"
+#include "lib/base/user_text.h"
 
 namespace discovery::cli {
 namespace {
@@ -135,11 +136,10 @@ Result<std::string> HttpOptions::resolve_token(const Environment& env) const {
   const bool by_flag = !token_file_.empty() || !token_.empty();
   const std::string path = by_flag ? token_file_ : env("CONSUL_HTTP_TOKEN_FILE").value_or("");
   if (!path.empty()) {
-    const Result<std::string> text = read_file(path);
+    const Result<std::string> text = base::decode_token_file(path, read_bytes(path));
     if (!text.ok())
       return invalid_argument("Error loading token file: " + std::string(text.status().message()));
-    const std::string_view token = base::trim(*text);
-    if (!token.empty()) return std::string(token);
+    if (!text->empty()) return *text;
   }
   return first_of(token_, env, "CONSUL_HTTP_TOKEN");
 }

@@ -65,8 +65,9 @@ class IntentionCreate final : public Command {
     Result<ApiClient> client = http_.connect(context.env);
     if (!client.ok()) return fail(context, client.status().message());
     for (const std::string& json : *intentions) {
-      const Result<rapidjson::Document> intention = parse_reply(json);
+      Result<rapidjson::Document> intention = parse_reply(json);
       if (!intention.ok()) return fail(context, "Error: ", intention.status());
+      respell_members(*intention, {"SourceName", "DestinationName", "Action", "Permissions"});
       if (const int exit = create(context, *client, json, *intention); exit != kExitSuccess) return exit;
     }
     return kExitSuccess;
@@ -81,6 +82,8 @@ class IntentionCreate final : public Command {
       for (const std::string& path : args) {
         Result<std::string> text = path == "-" ? load_data(path, in) : read_file(path);
         if (!text.ok()) return text.status();
+        if (const Status status = parse_reply(*text).status(); !status.ok())
+          return invalid_argument(path + ": " + status.message());
         intentions.push_back(*std::move(text));
       }
       return intentions;

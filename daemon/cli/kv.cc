@@ -160,7 +160,8 @@ class KvPut final : public Command {
       return fail_too_many(context, "1 or 2", args.size());
     }
     const std::string& key = args[0];
-    Result<std::string> data = args.size() == 2 ? load_data(args[1], context.in) : std::string();
+    const auto load = base64_ ? load_data : load_bytes;
+    Result<std::string> data = args.size() == 2 ? load(args[1], context.in) : std::string();
     if (!data.ok()) return fail(context, "Error! ", data.status());
     if (base64_) {
       data = base::decode_base64(*data);

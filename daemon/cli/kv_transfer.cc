@@ -5,8 +5,8 @@
 #include "daemon/cli/commands.h"
 #include "daemon/cli/data_source.h"
 #include "daemon/cli/http_options.h"
+#include "daemon/cli/kv_import_file.h"
 #include "daemon/cli/reply.h"
-#include "lib/base/encoding.h"
 #include "lib/codec/json_writer.h"
 
 namespace discovery::cli {
@@ -89,29 +89,23 @@ class KvImport final : public Command {
     }
     const Result<std::string> data = load_data(args[0], context.in);
     if (!data.ok()) return fail(context, "Error! ", data.status());
-    const Result<rapidjson::Document> entries = parse_reply(*data);
-    if (!entries.ok()) return fail(context, "Cannot unmarshal data: ", entries.status());
-    if (!entries->IsArray()) return fail(context, "Cannot unmarshal data: it is no JSON array of entries");
+    const std::string source = source_name(args[0]) + ": ";
+    const Result<KvImportFile> file = parse_kv_import(*data, prefix_);
+    if (!file.ok()) return fail(context, "Cannot unmarshal data: " + source, file.status());
+    for (const std::string& warning : file->warnings) warn(context, source + warning);
     Result<ApiClient> client = http_.connect(context.env);
     if (!client.ok()) return fail(context, client.status().message());
-    for (const rapidjson::Value& entry : entries->GetArray()) {
+    for (const KvImportFile::Entry& entry : file->entries) {
       if (const int code = put(context, *client, entry); code != kExitSuccess) return code;
     }
     return kExitSuccess;
   }
 
  private:
-  int put(Context& context, ApiClient& client, const rapidjson::Value& entry) const {
-    std::string key = text_of(entry, "key");
-    if (!prefix_.empty()) key = prefix_ + (prefix_.ends_with('/') ? "" : "/") + key;
-    if (key.empty()) return fail(context, "Error! Failed writing data: an entry has no key");
-    Result<std::string> value = base::decode_base64(text_of(entry, "value"));
-    if (!value.ok())
-      return fail(context, "Error base64 decoding value for key " + key + ": ", value.status());
-    ApiRequest request{.method = "PUT", .path = "/v1/kv/" + escape_path(key), .body = *std::move(value)};
-    if (const std::uint64_t flags = number_of(entry, "flags"); flags != 0) {
-      request.query.emplace_back("flags", std::to_string(flags));
-    }
+  static int put(Context& context, ApiClient& client, const KvImportFile::Entry& entry) {
+    const std::string& key = entry.key;
+    ApiRequest request{.method = "PUT", .path = "/v1/kv/" + escape_path(key), .body = entry.value};
+    if (entry.flags != 0) request.query.emplace_back("flags", std::to_string(entry.flags));
     const Result<std::string> done = client.call(request);
     if (!done.ok()) return fail(context, "Error! Failed writing data for key " + key + ": ", done.status());
     context.out << "Imported: " << key << '\n';

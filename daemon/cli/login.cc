@@ -6,6 +6,7 @@
 #include "daemon/cli/http_options.h"
 #include "daemon/cli/reply.h"
 #include "lib/base/strings.h"
+#include "lib/base/user_text.h"
 #include "lib/codec/json_writer.h"
 #include "lib/env/asio_env.h"
 #include "lib/env/posix.h"
@@ -77,6 +78,7 @@ class Login final : public Command {
     flags.add({"bearer-token-file", "file", "Where the proof is. Required but for oidc."}, proof_);
     flags.add({"token-sink-file", "file", "Where the secret goes. Required."}, sink_);
     flags.add({"meta", "key=value", "What the token's description says. May be given several times."}, meta_);
+    flags.refuse("aws-*", "there is no aws-iam auth method; use jwt, oidc or kubernetes");
     http_.declare(flags);
   }
 
@@ -89,9 +91,9 @@ class Login final : public Command {
     for (const auto& [key, value] : meta_) login.change.meta.set(key, value);
     if (type_ != model::kOidc) {
       if (proof_.empty()) return fail(context, "Missing required '-bearer-token-file' flag");
-      const Result<std::string> file = read_file(proof_);
+      const Result<std::string> file = base::decode_token_file(proof_, read_bytes(proof_));
       if (!file.ok()) return fail(context, file.status().message());
-      login.change.bearer = base::trim(*file);
+      login.change.bearer = *file;
       if (login.change.bearer.empty()) return fail(context, "No bearer token found in " + proof_);
     }
 

@@ -83,17 +83,47 @@ constexpr Concern kConcerns[] = {
     {"logins", "/v1/acl/auth-methods", look_at_login, "ACL support disabled"},
 };
 
+Result<rapidjson::Document> fetch_document(ApiClient& client, const char* path) {
+  const Result<std::string> body = client.call({.path = path});
+  return body.ok() ? parse_reply(*body) : body.status();
+}
+
 Obstacles obstacles(ApiClient& client, const Concern& concern) {
-  const Result<std::string> body = client.call({.path = concern.path});
-  if (concern.unused != nullptr && body.status().message().find(concern.unused) != std::string::npos)
+  const Result<rapidjson::Document> answer = fetch_document(client, concern.path);
+  if (concern.unused != nullptr && answer.status().message().find(concern.unused) != std::string::npos)
     return {};
-  const Result<rapidjson::Document> answer = body.ok() ? parse_reply(*body) : body.status();
   if (!answer.ok()) return {"not known: " + answer.status().message()};
   Obstacles found;
   if (answer->IsObject()) concern.look(*answer, found);
   if (answer->IsArray())
     for (const rapidjson::Value& row : answer->GetArray()) concern.look(row, found);
   return found;
+}
+
+/// Secondaries get their intermediate certificates from the primary, which our servers cannot sign.
+Obstacles secondary_datacenters(ApiClient& client) {
+  const Result<rapidjson::Document> self = fetch_document(client, "/v1/agent/self");
+  if (!self.ok()) return {"not known: " + self.status().message()};
+  const std::string own = json_at(*self, "/Config/Datacenter");
+  if (own != json_at(*self, "/Config/PrimaryDatacenter")) return {};  // look_at_agent() reports it
+  const Result<rapidjson::Document> all = fetch_document(client, "/v1/catalog/datacenters");
+  if (!all.ok()) return {"not known: " + all.status().message()};
+  std::string others;
+  for (const std::string& name : texts_in(*all)) {
+    if ('"' + name + '"' != own) others += (others.empty() ? "" : ", ") + name;
+  }
+  if (others.empty()) return {};
+  return {
+      "secondaries that run Consul could not get or renew their intermediate certificates here "
+      "(ConnectCA.SignIntermediate): " +
+      others};
+}
+
+/// Prints the verdict; true if nothing was found.
+bool report_concern(Context& context, const char* title, const Obstacles& found) {
+  if (found.empty()) context.out << "ok    " << title << '\n';
+  for (const std::string& what : found) context.out << "STOP  " << title << ": " << what << '\n';
+  return found.empty();
 }
 
 class MigrateCheck final : public Command {
@@ -114,12 +144,9 @@ class MigrateCheck final : public Command {
     if (const auto there = client->send({.path = "/v1/status/leader"}); !there.ok())
       return fail(context, there.status().message());
     bool clear = true;
-    for (const Concern& concern : kConcerns) {
-      const Obstacles found = obstacles(*client, concern);
-      clear = clear && found.empty();
-      if (found.empty()) context.out << "ok    " << concern.title << '\n';
-      for (const std::string& what : found) context.out << "STOP  " << concern.title << ": " << what << '\n';
-    }
+    for (const Concern& concern : kConcerns)
+      clear = report_concern(context, concern.title, obstacles(*client, concern)) && clear;
+    clear = report_concern(context, "other datacenters", secondary_datacenters(*client)) && clear;
     if (clear) context.out << "\nNothing stands in the way. Save a snapshot, then add the first server.\n";
     return clear ? kExitSuccess : kExitFailure;
   }

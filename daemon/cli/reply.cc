@@ -1,5 +1,6 @@
 #include "daemon/cli/reply.h"
 
+#include <algorithm>
 #include <cmath>
 
 #include <rapidjson/error/en.h>
@@ -9,21 +10,15 @@
 #include <rapidjson/stringbuffer.h>
 #include <rapidjson/writer.h>
 
+#include "lib/base/strings.h"
+#include "lib/base/user_text.h"
+#include "lib/hcl/diagnostics.h"
+
 namespace discovery::cli {
 namespace {
 
 std::string text(const rapidjson::Value& value) {
   return value.IsString() ? std::string(value.GetString(), value.GetStringLength()) : std::string();
-}
-
-/// What came of reading `stream`, which has so many bytes: RapidJSON takes a zero byte for their end.
-Status read_whole(const rapidjson::MemoryStream& stream, std::size_t size, rapidjson::ParseResult result) {
-  if (!result.IsError() && stream.Tell() != size) {
-    result.Set(rapidjson::kParseErrorDocumentRootNotSingular, stream.Tell());
-  }
-  if (!result.IsError()) return {};
-  return {Code::kDataLoss, "invalid JSON at offset " + std::to_string(result.Offset()) + ": " +
-                               rapidjson::GetParseError_En(result.Code())};
 }
 
 /// Iterative, as below.
@@ -48,12 +43,23 @@ class FiniteWriter : public rapidjson::Writer<rapidjson::StringBuffer> {
 
 }  // namespace
 
+Status json_status(std::string_view json, std::size_t consumed, rapidjson::ParseResult result) {
+  // RapidJSON takes a zero byte for the end.
+  if (!result.IsError() && consumed != json.size())
+    result.Set(rapidjson::kParseErrorDocumentRootNotSingular, consumed);
+  if (!result.IsError()) return {};
+  const std::string hint = hcl::syntax_hint(json, hcl::Syntax::kJson, result.Offset());
+  return {Code::kDataLoss, "invalid JSON at offset " + std::to_string(result.Offset()) + ", line " +
+                               std::to_string(base::line_at(json, result.Offset())) + ": " +
+                               (hint.empty() ? rapidjson::GetParseError_En(result.Code()) : hint)};
+}
+
 Result<rapidjson::Document> parse_reply(std::string_view body) {
   rapidjson::Document document;
   // Iterative: the depth of an answer must not be the depth of our stack.
   rapidjson::MemoryStream stream(body.data(), body.size());
   const rapidjson::ParseResult result = document.ParseStream<rapidjson::kParseIterativeFlag>(stream);
-  if (Status status = read_whole(stream, body.size(), result); !status.ok()) return status;
+  if (Status status = json_status(body, stream.Tell(), result); !status.ok()) return status;
   return document;
 }
 
@@ -76,7 +82,7 @@ Result<std::string> lay_out(std::string_view json, bool pretty) {
     Verbatim<rapidjson::Writer<rapidjson::StringBuffer>> writer(buffer);
     result = reader.Parse<kLayOutFlags>(stream, writer);
   }
-  if (Status status = read_whole(stream, json.size(), result); !status.ok()) return status;
+  if (Status status = json_status(json, stream.Tell(), result); !status.ok()) return status;
   return std::string(buffer.GetString(), buffer.GetSize());
 }
 
@@ -84,6 +90,22 @@ const rapidjson::Value* find_member(const rapidjson::Value& object, const char* 
   if (!object.IsObject()) return nullptr;
   const auto at = object.FindMember(member);
   return at == object.MemberEnd() ? nullptr : &at->value;
+}
+
+std::vector<std::string> respell_members(rapidjson::Value& object, std::initializer_list<const char*> names) {
+  std::vector<std::string> others;
+  if (!object.IsObject()) return others;
+  for (auto& member : object.GetObject()) {
+    const std::string given = text(member.name);
+    const auto* const name = std::find_if(
+        names.begin(), names.end(), [&](const char* each) { return base::equal_ignoring_case(given, each); });
+    if (name == names.end()) {
+      others.push_back(given);
+    } else {
+      member.name.SetString(rapidjson::StringRef(*name));
+    }
+  }
+  return others;
 }
 
 std::string text_of(const rapidjson::Value& object, const char* member) {

@@ -5,6 +5,7 @@
 /// that a command works with any agent that speaks the API. Pure functions, safe from any thread.
 
 #include <cstdint>
+#include <initializer_list>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -17,6 +18,10 @@
 
 namespace discovery::cli {
 
+/// The outcome of a RapidJSON parse that consumed `consumed` bytes of `json`. Errors: kDataLoss with the
+/// position and, for common mistakes, the fix.
+Status json_status(std::string_view json, std::size_t consumed, rapidjson::ParseResult result);
+
 /// The document in the body of an answer. Errors: kDataLoss, if it is no JSON.
 Result<rapidjson::Document> parse_reply(std::string_view body);
 
@@ -28,6 +33,9 @@ Result<std::string> lay_out(std::string_view json, bool pretty);
 
 /// A member of an object; null if it is absent or `object` is none.
 const rapidjson::Value* find_member(const rapidjson::Value& object, const char* member);
+/// Gives the members of a user's object the spelling of `names`, which they match in any case, as in Go. The
+/// names are literals. Returns the members that match none.
+std::vector<std::string> respell_members(rapidjson::Value& object, std::initializer_list<const char*> names);
 /// A member's text.
 std::string text_of(const rapidjson::Value& object, const char* member);
 /// A member's number; 0 if it is negative or has a fraction.

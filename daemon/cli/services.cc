@@ -4,6 +4,7 @@
 #include "daemon/cli/commands.h"
 #include "daemon/cli/http_options.h"
 #include "daemon/cli/service_definition.h"
+#include "daemon/cli/service_files.h"
 #include "lib/base/strings.h"
 #include "lib/hcl/hcl.h"
 #include "lib/node/definitions.h"
@@ -94,12 +95,13 @@ class ServicesRegister final : public Command {
     if (!args.empty() && !name_.empty()) {
       return fail(context, "Service registration requires arguments or -id, not both.");
     }
-    Result<std::vector<Value>> services = args.empty() ? std::vector<Value>{*given} : load_services(args);
-    if (!services.ok()) return fail(context, "Error: ", services.status());
+    Result<ServiceFiles> files = args.empty() ? ServiceFiles{.services = {*given}} : read_service_files(args);
+    if (!files.ok()) return fail(context, "Error: ", files.status());
+    for (const std::string& warning : files->warnings) warn(context, warning);
     Result<ApiClient> client = http_.connect(context.env);
     if (!client.ok()) return fail(context, client.status().message());
 
-    for (Value& service : *services) {
+    for (Value& service : files->services) {
       if (!args.empty()) fill_in(service, *given);
       const std::string name = text_member(service, "Name");
       const Result<std::string> reply = client->call({.method = "PUT",
@@ -168,13 +170,10 @@ class ServicesDeregister final : public Command {
     }
     std::vector<std::string> ids{id_};
     if (!args.empty()) {
-      const Result<std::vector<Value>> services = load_services(args);
-      if (!services.ok()) return fail(context, "Error: ", services.status());
+      const Result<ServiceFiles> files = read_service_files(args);
+      if (!files.ok()) return fail(context, "Error: ", files.status());
       ids.clear();
-      for (const Value& service : *services) {
-        const std::string id = text_member(service, "ID");
-        ids.push_back(id.empty() ? text_member(service, "Name") : id);
-      }
+      for (const Value& service : files->services) ids.push_back(service_id_of(service));
     }
     Result<ApiClient> client = http_.connect(context.env);
     if (!client.ok()) return fail(context, client.status().message());

@@ -2,8 +2,10 @@
 
 #include <algorithm>
 #include <array>
+#include <cerrno>
 #include <cstdio>
-#include <limits>
+#include <filesystem>
+#include <fstream>
 #include <map>
 #include <string>
 #include <utility>
@@ -30,8 +32,34 @@ bool has_file(Context& context, const std::vector<std::string>& args) {
   return args.size() == 1;
 }
 
-Result<std::string> read_file(const std::string& path) {
-  return env::PosixFiles().read(path, std::numeric_limits<std::size_t>::max());
+/// Whether an archive can start with `head`: reading it must fail only for lack of the rest.
+Status check_archive_head(std::string_view head) {
+  Status status;
+  // Two lengths, because a cut exactly between gzip members looks like a complete archive that lacks files.
+  for (const std::size_t size : {head.size(), head.size() - 1}) {
+    status = raft::read_archive(head.substr(0, size)).status();
+    if (status.ok() || status.message().ends_with("unexpected EOF")) return {};
+  }
+  return status;
+}
+
+/// Reads a file or pipe, but stops after the first block if that is not the start of a snapshot.
+Result<std::string> read_snapshot_file(const std::string& path) {
+  std::ifstream file(path, std::ios::binary);
+  if (!file) return env::posix_error("cannot open " + path, errno);
+  std::string archive;
+  std::array<char, 64U << 10U> block{};
+  while (file.read(block.data(), block.size()) || file.gcount() > 0) {
+    if (archive.size() == block.size()) {
+      if (const Status status = check_archive_head(archive); !status.ok())
+        return Status(status.code(), path + ": " + status.message());
+      std::error_code no_size;
+      if (const auto size = std::filesystem::file_size(path, no_size); !no_size) archive.reserve(size);
+    }
+    archive.append(block.data(), static_cast<std::size_t>(file.gcount()));
+  }
+  if (file.bad()) return env::posix_error("cannot read " + path, errno);
+  return archive;
 }
 
 class SnapshotSave final : public Command {
@@ -115,7 +143,7 @@ class SnapshotRestore final : public Command {
     if (!has_file(context, args)) return kExitFailure;
     Result<ApiClient> client = http_.connect(context.env);
     if (!client.ok()) return fail(context, client.status().message());
-    Result<std::string> archive = read_file(args[0]);
+    Result<std::string> archive = read_snapshot_file(args[0]);
     if (!archive.ok()) return fail(context, "Error opening snapshot file: ", archive.status());
     const Result<ApiResponse> restored =
         client->send({.method = "PUT", .path = "/v1/snapshot", .body = *std::move(archive)});
@@ -220,7 +248,7 @@ class SnapshotInspect final : public Command {
 
   int run(Context& context, const std::vector<std::string>& args) override {
     if (!has_file(context, args)) return kExitFailure;
-    const Result<std::string> archive = read_file(args[0]);
+    const Result<std::string> archive = read_snapshot_file(args[0]);
     if (!archive.ok()) return fail(context, "Error opening snapshot file: ", archive.status());
     const Result<raft::Snapshot> snapshot = raft::read_archive(*archive);
     if (!snapshot.ok()) return fail(context, "Error reading snapshot: ", snapshot.status());

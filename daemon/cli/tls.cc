@@ -10,6 +10,7 @@
 #include "daemon/cli/data_source.h"
 #include "lib/agent/config.h"
 #include "lib/base/strings.h"
+#include "lib/base/user_text.h"
 #include "lib/env/env.h"
 #include "lib/env/posix.h"
 #include "lib/tls/certificate.h"
@@ -28,13 +29,14 @@ tls::Terms terms_for(int days) {
   return {env::SystemRandom().next() / 2 + 1, now - std::chrono::minutes(5), now + std::chrono::days(days)};
 }
 
-Result<KeyPair> make_authority(const std::string& name, const std::string& trust_domain, int days) {
+Result<KeyPair> make_authority(const std::string& name, const std::string& trust_domain, int days,
+                               const std::vector<std::string>& permitted_domains = {}) {
   const Result<std::string> key = tls::make_private_key("ec", 256);
   if (!key.ok()) return key.status();
   const tls::Terms terms = terms_for(days);
   const Result<std::string> certificate = tls::make_root_certificate(
       {name.empty() ? "Consul Agent CA " + std::to_string(terms.serial_number) : name,
-       "spiffe://" + trust_domain, terms.serial_number, terms.not_before, terms.not_after},
+       "spiffe://" + trust_domain, terms.serial_number, terms.not_before, terms.not_after, permitted_domains},
       *key);
   if (!certificate.ok()) return certificate.status();
   return KeyPair{*certificate, *key};
@@ -71,6 +73,8 @@ Status save_new(Context& context, const std::string& path, const std::string& co
 
 Status save_pair(Context& context, const std::string& stem, const Result<KeyPair>& pair) {
   if (!pair.ok()) return pair.status();
+  if (is_taken(stem + "-key.pem") && !is_taken(stem + ".pem"))
+    return {Code::kFailedPrecondition, stem + "-key.pem already exists."};
   const Status status = save_new(context, stem + ".pem", pair->certificate);
   return status.ok() ? save_new(context, stem + "-key.pem", pair->private_key) : status;
 }
@@ -88,17 +92,32 @@ class TlsCaCreate final : public Command {
            "  become a server: keep that away from the cluster.\n";
   }
   void declare(FlagSet& flags) override {
+    flags.add(
+        {"additional-name-constraint", "domain", "One more domain for -name-constraint; may be repeated."},
+        permitted_);
+    flags.add({"cluster-id", "id", "The cluster's ID, for the URI spiffe://ID.DOMAIN in the certificate."},
+              cluster_id_);
+    flags.add({"name-constraint", "", "Restricts the authority to names in -domain and localhost."},
+              constrained_);
     flags.add({"common-name", "name", "What the authority is called."}, name_);
     flags.add({"days", "number", "For how long it is valid; five years by default."}, days_);
     flags.add({"domain", "name", "The cluster's DNS domain; consul by default."}, domain_);
   }
   int run(Context& context, const std::vector<std::string>& args) override {
     if (!args.empty()) return fail_too_many(context, "0", args.size());
-    return exit_by(context, save_pair(context, domain_ + "-agent-ca", make_authority(name_, domain_, days_)));
+    if (!constrained_ && !permitted_.empty())
+      return fail(context, "-additional-name-constraint requires -name-constraint");
+    if (constrained_) permitted_.insert(permitted_.end(), {domain_, "localhost"});
+    const std::string trust_domain =
+        cluster_id_.empty() ? domain_ : base::to_lower(cluster_id_ + "." + domain_);
+    return exit_by(context, save_pair(context, domain_ + "-agent-ca",
+                                      make_authority(name_, trust_domain, days_, permitted_)));
   }
 
  private:
-  std::string name_, domain_ = "consul";
+  std::string name_, cluster_id_, domain_ = "consul";
+  std::vector<std::string> permitted_;
+  bool constrained_ = false;
   int days_ = kAuthorityDays;
 };
 
@@ -120,18 +139,23 @@ class TlsCertCreate final : public Command {
     flags.add({"dc", "name", "The datacenter; dc1 by default."}, datacenter_);
     flags.add({"domain", "name", "The cluster's DNS domain; consul by default."}, domain_);
     flags.add({"key", "path", "The authority's key; DOMAIN-agent-ca-key.pem by default."}, key_);
+    flags.add({"node", "name", "With -server, adds the name NODE.server.DC.DOMAIN."}, node_);
     flags.add({"server", "", "For a server."}, server_);
   }
   int run(Context& context, const std::vector<std::string>& args) override {
     if (!args.empty()) return fail_too_many(context, "0", args.size());
     if (int{server_} + int{client_} + int{cli_} != 1)
       return fail(context, "Please provide either -server, -client, or -cli");
-    const Result<std::string> ca = read_file(ca_.empty() ? domain_ + "-agent-ca.pem" : ca_);
+    if (!node_.empty() && !server_) return fail(context, "-node requires -server");
+    const Result<std::string> ca =
+        base::decode_pem_file(read_bytes(ca_.empty() ? domain_ + "-agent-ca.pem" : ca_));
     if (!ca.ok()) return fail(context, "Error reading CA: ", ca.status());
-    const Result<std::string> key = read_file(key_.empty() ? domain_ + "-agent-ca-key.pem" : key_);
+    const Result<std::string> key =
+        base::decode_pem_file(read_bytes(key_.empty() ? domain_ + "-agent-ca-key.pem" : key_));
     if (!key.ok()) return fail(context, "Error reading CA key: ", key.status());
     const std::string role = server_ ? "server" : client_ ? "client" : "cli";
     hosts_.insert(hosts_.begin(), role + "." + datacenter_ + "." + domain_);
+    if (!node_.empty()) hosts_.push_back(node_ + "." + hosts_.front());
     const std::string stem = datacenter_ + "-" + role + "-" + domain_ + "-";
     int number = 0;
     while (is_taken(stem + std::to_string(number) + ".pem")) ++number;
@@ -140,7 +164,7 @@ class TlsCertCreate final : public Command {
   }
 
  private:
-  std::string ca_, key_, datacenter_ = "dc1", domain_ = "consul";
+  std::string ca_, key_, node_, datacenter_ = "dc1", domain_ = "consul";
   std::vector<std::string> hosts_;
   int days_ = kCertificateDays;
   bool server_ = false, client_ = false, cli_ = false;

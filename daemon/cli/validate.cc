@@ -34,8 +34,6 @@ class Validate final : public Command {
     config::AgentFlags flags;
     flags.config_paths = args;
     flags.config_format = format_;
-    // Where no file says what the agent is, its command line will.
-    flags.lists.as_object()->push_back({"server", hcl::Value(true)});
     const Result<config::LoadedConfig> loaded = config::load_agent_config(flags, config::this_host());
     if (!loaded.ok()) return fail(context, "Config validation failed: ", loaded.status());
     if (!loaded->refusal.ok()) return fail(context, "No agent starts with this: ", loaded->refusal);
@@ -50,7 +48,7 @@ class Validate final : public Command {
                                config::explained(std::string(watches.status().message()), {}));
     }
     if (quiet_) return kExitSuccess;
-    for (const std::string& warning : loaded->warnings) context.out << warning << '\n';
+    for (const std::string& warning : loaded->warnings) context.err << warning << '\n';
     context.out << "Configuration is valid!\n";
     return kExitSuccess;
   }

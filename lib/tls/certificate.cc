@@ -397,6 +397,15 @@ Result<std::string> make_root_certificate(const RootSubject& subject, const std:
   maker.extend(NID_basic_constraints, "critical,CA:TRUE");
   const std::string key_id = key_id_of(api, key.get());
   maker.identify(key_id, key_id);
+  std::string constraints;
+  for (const std::string& domain : subject.permitted_domains) {
+    // Also keeps OpenSSL's configuration syntax out of the value.
+    if (domain.empty() || base::to_lower(domain).find_first_not_of(
+                              "abcdefghijklmnopqrstuvwxyz0123456789.-_") != std::string::npos)
+      return invalid_argument("the name constraint " + base::go_quote(domain) + " is not a DNS domain");
+    constraints += ",permitted;DNS:" + domain;
+  }
+  if (!constraints.empty()) maker.extend(NID_name_constraints, "critical" + constraints);
   RequestedNames names;
   names.uris.push_back(subject.uri);
   maker.extend(alternative_names(api, names, /*critical=*/false));

@@ -45,9 +45,11 @@ struct RootSubject {
   std::string uri;  ///< the subject's alternative name
   std::uint64_t serial_number = 1;
   std::chrono::sys_seconds not_before{}, not_after{};
+  /// The DNS domains that it may sign for (RFC 5280, section 4.2.1.10); empty: all.
+  std::vector<std::string> permitted_domains{};
 };
 
-/// Makes a certificate that signs itself. kInvalidArgument: that is no key.
+/// Makes a certificate that signs itself. kInvalidArgument: that is no key, or a domain is malformed.
 Result<std::string> make_root_certificate(const RootSubject& subject, const std::string& private_key);
 
 /// A request for a certificate, with the new key that it is for.

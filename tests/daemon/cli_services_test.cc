@@ -127,7 +127,7 @@ TEST_CASE("services register: from files", "[cli][services]") {
                          R"({"service":{"name":"db","id":"db-1"},"services":[{"name":"x"},{"name":"y"}]})");
   const TemporaryFile empty("empty.json", "");
   const auto run = run_cli(agent, {"services", "register", web.path(), empty.path(), db.path()});
-  CHECK(run.err == "");
+  CHECK(run.err.ends_with("web.hcl:2: \"datacenter\" configures an agent and is ignored here\n"));
   CHECK(run.code == 0);
   CHECK(run.out ==
         "Registered service: web\nRegistered service: web2\nRegistered service: db\nRegistered service: x\n"

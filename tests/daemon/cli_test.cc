@@ -39,17 +39,19 @@ TEST_CASE("cli: no command or one that nobody knows", "[cli]") {
 }
 
 TEST_CASE("cli: commands of Consul's that are not there yet", "[cli]") {
-  for (const std::string name : {"debug", "exec"}) {
+  for (const std::string name : {"troubleshoot", "exec"}) {
     for (const std::vector<std::string>& args :
          std::vector<std::vector<std::string>>{{name}, {name, "-x", "y"}, {name, "-h"}}) {
       const auto run = run_cli(args);
       CHECK(run.code == 1);
       CHECK(run.out == "");
-      CHECK(run.err == "discoveryd: the command \"" + name + "\" is not available yet\n");
+      CHECK(run.err.starts_with("discoveryd: the command \"" + name + "\" is not supported: agents "));
     }
   }
   CHECK(run_cli({"services", "export"}).err ==
-        "discoveryd: the command \"services export\" is not available yet\n");
+        "discoveryd: the command \"services export\" is not supported: services are not exchanged with "
+        "peers\n");
+  CHECK(run_cli({"login", "-aws-region=x"}).err.starts_with("flag -aws-region is not supported: "));
 }
 
 TEST_CASE("cli: a group", "[cli]") {
