@@ -8,6 +8,7 @@
 #include "daemon/cli/acl_command.h"
 #include "daemon/cli/acl_draft.h"
 #include "daemon/cli/data_source.h"
+#include "lib/acl/rules.h"
 #include "lib/base/go_format.h"
 #include "lib/base/strings.h"
 
@@ -264,6 +265,9 @@ class AclWrite final : public AclCommand {
     const Result<std::string> data = load_data(data_, context.in);
     if (!data.ok()) return data.status();
     if (kind_ == AclKind::kPolicy) {
+      if (const auto warnings = acl::check_rules(*data); warnings.ok()) {  // the server reports errors
+        for (const std::string& warning : *warnings) context.err << "Warning: " << warning << '\n';
+      }
       draft.set("Rules", *data);
       return {};
     }

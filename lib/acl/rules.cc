@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "lib/base/strings.h"
-#include "lib/hcl/hcl.h"
 
 namespace discovery::acl {
 namespace {
@@ -13,116 +12,6 @@ namespace {
 constexpr std::array<std::string_view, kResources> kNames = {
     "acl",  "agent",    "event",   "intention", "key",     "keyring", "mesh",
     "node", "operator", "peering", "query",     "service", "session"};
-
-/// How Consul calls what it has read, in the order in which it looks at it: refusals show the rule.
-struct Form {
-  Resource resource;
-  std::string_view type;  ///< empty: a plain level, which may be missing
-  std::string_view name;  ///< of the field with the name
-  bool extended = false;  ///< it has room for what only Enterprise knows
-};
-constexpr std::array kForms = {
-    Form{Resource::kAcl, "", ""},
-    Form{Resource::kAgent, "AgentRule", "Node"},
-    Form{Resource::kKey, "KeyRule", "Prefix", true},
-    Form{Resource::kNode, "NodeRule", "Name", true},
-    Form{Resource::kService, "ServiceRule", "Name", true},
-    Form{Resource::kSession, "SessionRule", "Node"},
-    Form{Resource::kEvent, "EventRule", "Event"},
-    Form{Resource::kQuery, "PreparedQueryRule", "Prefix"},
-    Form{Resource::kKeyring, "", ""},
-    Form{Resource::kOperator, "", ""},
-    Form{Resource::kMesh, "", ""},
-    Form{Resource::kPeering, "", ""},
-};
-
-/// Words of the language are known in any case, and the last one counts.
-std::string text_of(const hcl::Value& block, std::string_view word) {
-  const hcl::Value* last = nullptr;
-  if (const hcl::Value::Object* members = block.as_object()) {
-    for (const auto& [key, value] : *members) {
-      if (base::equal_ignoring_case(key, word)) last = &value;
-    }
-  }
-  if (last == nullptr || last->is_null()) return {};
-  const std::string* text = last->as_string();
-  return text != nullptr ? *text : hcl::to_json(*last);
-}
-
-bool is_valid(Access access, Resource resource) {
-  return access != Access::kNone && (access != Access::kList || resource == Resource::kKey);
-}
-
-/// Reads blocks of one form, and remembers the first that is wrong.
-class Blocks {
- public:
-  Blocks(const Form& form, bool is_prefix, bool is_json, Rules& rules)
-      : form_(form), is_prefix_(is_prefix), is_json_(is_json), rules_(rules) {}
-
-  Status read(const hcl::Value& value) {
-    if (const hcl::Value::List* list = value.as_list()) {
-      for (const hcl::Value& block : *list) {
-        if (Status status = read(block); !status.ok()) return status;
-      }
-      return {};
-    }
-    const hcl::Value::Object* members = value.as_object();
-    if (value.is_null()) return {};
-    if (members == nullptr)  // whoever writes `key_prefix = "deny"` must not believe that it holds
-      return {Code::kInvalidArgument, "Failed to parse ACL rules: unknown slice type: *ast.LiteralType"};
-    if (!is_json_ && !has_labels(*members)) return add("", value);
-    for (const auto& [name, block] : *members) {
-      if (const hcl::Value::List* list = block.as_list()) {
-        for (const hcl::Value& one : *list) {
-          if (Status status = add(name, one); !status.ok()) return status;
-        }
-      } else if (Status status = add(name, block); !status.ok()) {
-        return status;
-      }
-    }
-    return {};
-  }
-
- private:
-  /// `key "a" { }` has one; `key { policy = "read" }` speaks of the empty name.
-  static bool has_labels(const hcl::Value::Object& members) {
-    for (const auto& [name, value] : members) {
-      if (value.as_object() == nullptr && value.as_list() == nullptr) return false;
-    }
-    return !members.empty();
-  }
-
-  Status add(const std::string& name, const hcl::Value& block) {
-    const std::string policy = text_of(block, "policy");
-    Rule rule{form_.resource, is_prefix_, name, to_access(policy)};
-    if (!is_valid(rule.access, form_.resource)) return refuse("", name, policy, block);
-    if (form_.resource == Resource::kService) {
-      const std::string intentions = text_of(block, "intentions");
-      rule.intentions = to_access(intentions);
-      if (!intentions.empty() && !is_valid(rule.intentions, Resource::kIntention))
-        return refuse(" intentions", name, policy, block);
-    }
-    rules_.push_back(std::move(rule));
-    return {};
-  }
-
-  Status refuse(std::string_view of, const std::string& name, const std::string& policy,
-                const hcl::Value& block) const {
-    std::string text = "Invalid ";
-    text.append(to_string(form_.resource)).append(is_prefix_ ? "_prefix" : "").append(of);
-    text.append(" policy: &acl.").append(form_.type).append("{").append(form_.name);
-    text.append(":" + base::go_quote(name) + ", Policy:" + base::go_quote(policy));
-    if (form_.resource == Resource::kService)
-      text += ", Intentions:" + base::go_quote(text_of(block, "intentions"));
-    if (form_.extended) text += ", EnterpriseRule:acl.EnterpriseRule{}";
-    return {Code::kInvalidArgument, text + "}"};
-  }
-
-  const Form& form_;
-  const bool is_prefix_;
-  const bool is_json_;
-  Rules& rules_;
-};
 
 }  // namespace
 
@@ -151,37 +40,6 @@ Access to_access(std::string_view text) {
     if (base::equal_ignoring_case(text, to_string(access))) return access;
   }
   return Access::kNone;
-}
-
-Result<Rules> parse_rules(std::string_view text) {
-  Rules rules;
-  if (text.empty()) return rules;
-  Result<hcl::Value> parsed = hcl::parse_hcl(text);
-  if (!parsed.ok())
-    return Status(Code::kInvalidArgument,
-                  "Failed to parse ACL rules: " + std::string(parsed.status().message()));
-  if (parsed->as_object() == nullptr) return rules;
-  const bool is_json = base::trim(text).starts_with('{');
-  for (const Form& form : kForms) {
-    const std::string name(to_string(form.resource));
-    if (form.type.empty()) {
-      const std::string level = text_of(*parsed, name);
-      if (level.empty()) continue;
-      const Access access = to_access(level);
-      if (!is_valid(access, form.resource))
-        return Status(Code::kInvalidArgument, "Invalid " + name + " policy: " + base::go_quote(level));
-      rules.push_back({form.resource, false, {}, access});
-      continue;
-    }
-    for (const bool is_prefix : {false, true}) {
-      const std::string word = is_prefix ? name + "_prefix" : name;
-      for (const auto& [key, blocks] : *parsed->as_object()) {
-        if (!base::equal_ignoring_case(key, word)) continue;
-        if (Status status = Blocks(form, is_prefix, is_json, rules).read(blocks); !status.ok()) return status;
-      }
-    }
-  }
-  return rules;
 }
 
 // --- explain -----------------------------------------------------------------------------------------------

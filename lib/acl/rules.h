@@ -69,6 +69,10 @@ using Rules = std::vector<Rule>;
 /// Reads the rules of a policy, in HCL or JSON. kInvalidArgument with Consul's text.
 Result<Rules> parse_rules(std::string_view text);
 
+/// Checks a policy that is about to be written, and returns warnings about parts that have no effect. Also
+/// refuses syntax errors that parse_rules() passes over, as Consul does, in a stored policy.
+Result<std::vector<std::string>> check_rules(std::string_view text);
+
 // --- explain -----------------------------------------------------------------------------------------------
 // Why somebody may or may not do something, in the words of policies. Pure.
 

@@ -438,7 +438,7 @@ Status settle(AclPolicy& policy, const AclChange&, const Deciding& known) {
     if (policy.rules != before->rules)
       return invalid_argument("Changing the Rules for the builtin " + name + " policy is not permitted");
   }
-  if (const auto rules = acl::parse_rules(policy.rules); !rules.ok()) return rules.status();
+  if (const auto checked = acl::check_rules(policy.rules); !checked.ok()) return checked.status();
   set_hash(policy);
   return {};
 }

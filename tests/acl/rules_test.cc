@@ -28,7 +28,7 @@ TEST_CASE("acl rules: HCL and JSON, with and without names") {
   const Result<Rules> nameless = parse_rules(R"(key { policy = "read" })");
   REQUIRE(nameless.ok());
   REQUIRE(nameless->size() == 1);
-  CHECK(nameless->front().name.empty());
+  CHECK(nameless->front().name == "policy");
   const Result<Rules> twice = parse_rules(R"(node "a" { policy = "read" } node "a" { policy = "write" })");
   REQUIRE(twice.ok());
   CHECK(twice->size() == 2);
@@ -106,6 +106,61 @@ TEST_CASE("acl rules: no denial is lost for how its words are spelt") {
 
 TEST_CASE("acl rules: a plain level is refused for what has names") {
   CHECK(refusal(R"(key_prefix = "deny")").starts_with("Failed to parse ACL rules: "));
+}
+
+std::string summary(std::string_view text) {
+  const Result<Rules> rules = parse_rules(text);
+  if (!rules.ok()) return "refused";
+  std::string out;
+  for (const Rule& rule : *rules) out += rule.name + ":" + std::string(to_string(rule.access)) + ";";
+  return out;
+}
+
+TEST_CASE("acl rules: unusual shapes mean what they mean to Consul") {
+  const std::pair<const char*, const char*> cases[] = {
+      {R"(key_prefix { policy = "write" })", "policy:write;"},
+      {R"(key_prefix { policy = "write" "a" { policy = "deny" } })", "policy:write;a:deny;"},
+      {R"(key_prefix { })", ""},
+      {R"(key "a" "b" { policy = "write" })", "refused"},
+      {R"(key "a" "b" "c" { policy = "deny" })", "a:deny;"},
+      {R"(key "a" { policy = "write" Policy = "read" policy = "deny" })", "a:deny;"},
+      {R"(key "a" { policy = true policy = "read" })", "refused"},
+      {R"(x = 1 x { } operator = "read")", ":read;"},
+      {R"({"key": {"a": {"policy": "deny"}}, "key": {"b": {"policy": "read"}}})", "a:deny;b:read;"},
+      {R"({"key": {"a": {"policy": "deny"}, "a": {"policy": "read"}}})", "a:deny;a:read;"},
+      {R"({"key": [{"a": [{"policy": "deny"}]}]})", "a:deny;"},
+      {R"({"key": {"a": {"policy": "deny",},},})", "a:deny;"},
+      {R"({"key": {"policy": "read"}, "acl": null})", "policy:read;"},
+      {R"({"\u212Aey": {"a": {"policy": "deny"}}})", "a:deny;"},
+  };
+  for (const auto& [text, expected] : cases) {
+    CAPTURE(text);
+    CHECK(summary(text) == expected);
+    CHECK(check_rules(text).ok() == parse_rules(text).ok());
+  }
+  CHECK(summary("a = " + std::string(100'000, '[')) == "refused");
+  CHECK(summary("{\"a\": " + std::string(100'000, '[')) == "refused");
+}
+
+TEST_CASE("acl rules: a malformed policy that is stored stays readable, but is not written") {
+  const char* const text =
+      GENERATE(R"({"acl": "read" "operator": "deny"})", R"({"acl": "read")",
+               R"({"acl": "read"} {"operator": "deny"})", R"(acl = "read" operator =)",
+               R"({"acl": "read", "key": null})", R"(key = [{ "" { policy = "read" } }])");
+  CHECK(summary(text) == ":read;");
+  CHECK_FALSE(check_rules(text).ok());
+}
+
+TEST_CASE("acl rules: parts without effect are named") {
+  CHECK(check_rules(R"(service "a" { policy = "read" intentions = "read" } acl = "read")")->empty());
+  const std::pair<const char*, const char*> cases[] = {
+      {"\nkey_prefx \"a\" { }", "line 2: unknown rule kind \"key_prefx\""},
+      {R"({"namespace_prefix": {"": {}}})", "namespace_prefix"},
+      {R"(key_prefix { policy = "deny" })", "has no label"},
+      {R"(service "a" { policy = "read" intention = "deny" })", "unknown field \"intention\""},
+      {R"(acl = "deny" acl = "write")", "only the last value counts"},
+  };
+  for (const auto& [text, expected] : cases) CHECK_THAT(check_rules(text)->at(0), Catch::Contains(expected));
 }
 
 }  // namespace
