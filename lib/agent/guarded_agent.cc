@@ -100,7 +100,8 @@ Status GuardedAgent::may_register(const Identity& who, const model::ServiceSpec&
     if (!status.ok()) return status;
   }
   for (std::size_t at = 0; at < spec.checks.size(); ++at) {  // each takes the place of the one with its ID
-    if (Status status = may_change_check(who, check_id_of(spec, at), true); !status.ok()) return status;
+    if (Status status = may_use_check(who, Access::kWrite, check_id_of(spec, at), true); !status.ok())
+      return status;
   }
   if (service.kind != model::kConnectProxy || !service.proxy) return {};
   return who.require(Resource::kService, Access::kWrite, service.proxy->destination_service_name);
@@ -116,15 +117,16 @@ Status GuardedAgent::may_use_service(const Identity& who, Access wanted, const s
 }
 
 /// Who `registers` needs no check to be there, and has to learn that its ID is taken.
-Status GuardedAgent::may_change_check(const Identity& who, const std::string& id, bool registers) {
+Status GuardedAgent::may_use_check(const Identity& who, Access wanted, const std::string& id,
+                                   bool registers) {
   const Result<model::CheckPtr> found = now(agent_.find_check(id));
   if (!found.ok()) return found.status();
   const model::CheckPtr& check = *found;
   if (!check) return conceal_ && !registers && !sees_all(who, node_) ? unknown_check(id) : Status();
   if (conceal_ && !sees_check(who, node_, *check))
     return registers ? acl::permission_denied() : unknown_check(id);
-  return check->service_name.empty() ? who.require(Resource::kNode, Access::kWrite, node_)
-                                     : who.require(Resource::kService, Access::kWrite, check->service_name);
+  return check->service_name.empty() ? who.require(Resource::kNode, wanted, node_)
+                                     : who.require(Resource::kService, wanted, check->service_name);
 }
 
 /// A sidecar is a service like any other, but may bring a token of its own.
@@ -166,14 +168,15 @@ Async<Unit> GuardedAgent::register_check(model::CheckSpec spec, Call call) {
         Status status = spec.service_id.empty()
                             ? who.require(Resource::kNode, Access::kWrite, node_)
                             : may_use_service(who, Access::kWrite, spec.service_id, unknown_service_of_check);
-        if (status.ok()) status = may_change_check(who, spec.id.empty() ? spec.name : spec.id, true);
+        if (status.ok())
+          status = may_use_check(who, Access::kWrite, spec.id.empty() ? spec.name : spec.id, true);
         return status.ok() ? agent_.register_check(std::move(spec), call) : Async<Unit>(status);
       });
 }
 
 Async<Unit> GuardedAgent::deregister_check(std::string id, Call call) {
   return as_caller<Unit>(backend_, call, [this, id, call](const Identity& who) -> Async<Unit> {
-    const Status status = may_change_check(who, id);
+    const Status status = may_use_check(who, Access::kWrite, id);
     return status.ok() ? agent_.deregister_check(id, call) : Async<Unit>(status);
   });
 }
@@ -181,7 +184,7 @@ Async<Unit> GuardedAgent::deregister_check(std::string id, Call call) {
 Async<Unit> GuardedAgent::update_check(std::string id, std::string status, std::string output, Call call) {
   return as_caller<Unit>(backend_, call,
                          [this, id, status, output, call](const Identity& who) -> Async<Unit> {
-                           const Status may = may_change_check(who, id);
+                           const Status may = may_use_check(who, Access::kWrite, id);
                            return may.ok() ? agent_.update_check(id, status, output, call) : Async<Unit>(may);
                          });
 }
@@ -240,7 +243,7 @@ Async<Unit> GuardedAgent::set_node_maintenance(bool enable, std::string reason, 
 Async<model::CheckHistory> GuardedAgent::check_history(std::string id, Call call) {
   return as_caller<model::CheckHistory>(
       backend_, call, [this, id, call](const Identity& who) -> Async<model::CheckHistory> {
-        const Status status = may_change_check(who, id);
+        const Status status = may_use_check(who, Access::kRead, id);
         return status.ok() ? agent_.check_history(id, call) : Async<model::CheckHistory>(status);
       });
 }

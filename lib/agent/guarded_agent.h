@@ -47,7 +47,8 @@ class GuardedAgent final : public model::LocalAgent {
   /// Where something may be concealed that is said here, by `unknown`, so that both get the same words.
   Status may_use_service(const acl::Identity& who, acl::Access wanted, const std::string& id,
                          Status (*unknown)(std::string_view id));
-  Status may_change_check(const acl::Identity& who, const std::string& id, bool registers = false);
+  Status may_use_check(const acl::Identity& who, acl::Access wanted, const std::string& id,
+                       bool registers = false);
   bool conceals(const acl::Identity& who, std::string_view service) const;
   Status may_register(const acl::Identity& who, const model::ServiceSpec& spec);
   Async<Unit> may_register_sidecar(model::ServiceSpec parent, Call call);

@@ -4,6 +4,7 @@
 /// Everything that anybody can ask, as values, and what the answers look like. A Query is evaluated on one
 /// immutable snapshot of the state; front ends differ only in how they spell a Query and show its Answer.
 
+#include <concepts>
 #include <cstddef>
 #include <memory>
 #include <optional>
@@ -291,6 +292,10 @@ using QueryVariant =
 struct Query : base::LargeVariant<QueryVariant> {
   using LargeVariant::LargeVariant;
 };
+
+/// Lets a visitor handle several named alternatives alike, without a default that would accept new ones.
+template <class T, class... Alternatives>
+concept OneOf = (std::same_as<T, Alternatives> || ...);
 
 using KvEntries = std::vector<KvEntryRef>;
 using Names = std::vector<std::string>;

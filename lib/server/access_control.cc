@@ -190,15 +190,20 @@ class Permit {
       case model::AclVerb::kDelete:
       case model::AclVerb::kClone:
         return write(Resource::kAcl);
-      default:
+      case model::AclVerb::kBootstrap:
+      case model::AclVerb::kLogin:
+      case model::AclVerb::kBeginLogin:
+      case model::AclVerb::kLogout:
         return {};  // that takes a proof of another kind
     }
+    return acl::permission_denied();
   }
   /// Of transactions each operation is looked at.
   Status operator()(const model::TxnCommand&) const { return {}; }
   /// What speaks of the cluster itself.
-  template <class Other>
-  Status operator()(const Other&) const {
+  Status operator()(
+      const model::OneOf<model::ReapTombstonesCommand, model::AutopilotCommand, model::FederationStateCommand,
+                         model::SystemMetadataCommand> auto&) const {
     return write(Resource::kOperator);
   }
 
@@ -379,7 +384,7 @@ Status permit_absent(const Identity& who, const Snapshot& state,
   return sees_all ? Status() : acl::permission_denied();
 }
 
-/// Whether somebody may ask.
+/// The permission rule of each query. As in Permit there is no default: an omission does not compile.
 class PermitQuery {
  public:
   PermitQuery(const Identity& who, const state::Store& state, const AclOptions& options)
@@ -422,6 +427,7 @@ class PermitQuery {
   /// is left out too. Names can be guessed: there, what is hidden and what is absent always get one answer.
   /// @{
   Status operator()(const model::ListIntentions& query) const {
+    if (!query.gateway.empty()) return read(Resource::kService, query.gateway);
     return query.id.empty() || conceal_ ? Status() : if_shown<model::Intentions>(query);
   }
   Status operator()(const model::GetPreparedQuery& query) const {
@@ -462,8 +468,21 @@ class PermitQuery {
     return query.secret.empty() ? read(Resource::kAcl) : Status();
   }
   Status operator()(const model::ListAclRecords&) const { return read(Resource::kAcl); }
-  template <class Other>
-  Status operator()(const Other&) const {
+  /// Public, or about the caller.
+  Status operator()(const model::OneOf<model::ListDatacenters, model::GetLeader, model::ListPeers,
+                                       model::GetIdentity> auto&) const {
+    return {};
+  }
+  /// AccessControl::refuse() checks each operation.
+  Status operator()(const model::ReadTxn&) const { return {}; }
+  /// Any caller may ask; query::hide() filters the rows.
+  Status operator()(
+      const model::OneOf<
+          model::ListNodes, model::ListServices, model::ListServiceInstances, model::GetNodeServices,
+          model::ListNodeDetails, model::FindNodeByAddress, model::FindServiceByAddress,
+          model::ListNodeChecks, model::ListServiceChecks, model::ListChecksInState, model::GetSession,
+          model::ListSessions, model::ListNodeSessions, model::ListLockedKeys, model::ListConfigEntries,
+          model::ListExportedServices, model::ListPreparedQueries, model::ExecutePreparedQuery> auto&) const {
     return {};
   }
 
@@ -491,6 +510,12 @@ class PermitQuery {
 };
 
 }  // namespace
+
+bool is_public(const model::Query& query) {
+  if (const auto* authority = std::get_if<model::GetAuthority>(&query)) return !authority->with_configuration;
+  return std::holds_alternative<model::GetLeader>(query) || std::holds_alternative<model::ListPeers>(query) ||
+         std::holds_alternative<model::ListDatacenters>(query);
+}
 
 Status session_not_found(std::string_view id) {
   return {Code::kNotFound, "Session id '" + std::string(id) + "' not found"};

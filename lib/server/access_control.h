@@ -42,6 +42,9 @@ struct AclOptions {
   /// @}
 };
 
+/// Whether a query is answered without resolving the caller's token.
+bool is_public(const model::Query& query);
+
 /// kNotFound in Consul's words.
 Status session_not_found(std::string_view id);
 

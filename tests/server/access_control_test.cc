@@ -6,6 +6,8 @@
 
 #include "lib/env/sim_env.h"
 #include "lib/model/intention.h"
+#include "lib/model/topology.h"
+#include "lib/query/evaluation.h"
 #include "lib/server/server.h"
 
 namespace discovery::server {
@@ -190,6 +192,48 @@ TEST_CASE_METHOD(ClosedServer, "A transaction's get does not tell a hidden recor
   CHECK(wait_for(server.apply(model::TxnCommand{{own, own_again}}, read.call)).result);
   const model::Answer shown = wait_for(server.query(model::ReadTxn{{own_again}}, read));
   CHECK(std::get<model::TxnResults>(shown.value()).rows.size() == 1);
+}
+
+TEST_CASE("Nested rows of gateways and topologies are filtered", "[acl]") {
+  const auto rules =
+      acl::parse_rules(R"(service_prefix "open" { policy = "read" } node "open" { policy = "read" })");
+  const acl::Identity who{
+      "caller", std::make_shared<const acl::Authorizer>(*rules, acl::Authorizer::Default::kDeny), 1};
+  const auto instance_on = [](const char* name) {
+    auto node = std::make_shared<model::Node>();
+    node->name = name;
+    auto service = std::make_shared<model::ServiceInstance>();
+    service->name = "open";
+    return model::CheckServiceNode{node, service, {}};
+  };
+  auto link = std::make_shared<model::GatewayService>();
+  link->gateway = "open-gateway";
+  link->service = "open";
+  model::Value value = model::GatewayInstances{{link, {instance_on("secret"), instance_on("open")}}};
+  CHECK(query::hide(model::ListGatewayInstances{}, value, who));
+  const auto instances = std::get<model::GatewayInstances>(value).at(0).instances;
+  REQUIRE(instances.size() == 1);
+  CHECK(instances[0].node->name == "open");
+
+  auto topology = std::make_shared<model::Topology>();
+  topology->upstreams.by_name = {{"open", {}}, {"secret", {}}};
+  value = model::Topologies{topology};
+  CHECK(query::hide(model::GetTopology{}, value, who));
+  const auto& names = std::get<model::Topologies>(value).at(0)->upstreams.by_name;
+  CHECK(names.contains("open"));
+  CHECK_FALSE(names.contains("secret"));
+}
+
+TEST_CASE_METHOD(ClosedServer, "The intentions behind a gateway need permission to read it", "[acl]") {
+  const model::Query query = model::ListIntentions{.gateway = "gate"};
+  CHECK(permit(R"(service "gate" { policy = "read" })", query).ok());
+  CHECK_FALSE(permit(R"(service "web" { policy = "read" })", query).ok());
+}
+
+TEST_CASE("CA roots are public, and the CA configuration is not", "[acl]") {
+  CHECK(is_public(model::GetAuthority{}));
+  CHECK_FALSE(is_public(model::GetAuthority{.with_configuration = true}));
+  CHECK_FALSE(is_public(model::ListNodes{}));
 }
 
 }  // namespace
