@@ -15,11 +15,12 @@ namespace discovery::cli {
 /// What the commands about tokens, policies, roles and the like share.
 class AclCommand : public Command {
  public:
-  AclCommand(AclKind kind, std::string_view verb, std::string_view explanation)
+  /// `group` replaces the kind's name in the usage line.
+  AclCommand(AclKind kind, std::string_view verb, std::string_view explanation, std::string_view group = {})
       : kind_(kind),
         text_(text_of(kind)),
-        usage_("Usage: discoveryd acl " + std::string(text_.command) + " " + std::string(verb) +
-               " [options]\n\n  " + std::string(explanation) + "\n") {}
+        usage_("Usage: discoveryd acl " + std::string(group.empty() ? text_.command : group) + " " +
+               std::string(verb) + " [options]\n\n  " + std::string(explanation) + "\n") {}
 
   std::string_view usage() const final { return usage_; }
 

@@ -55,6 +55,14 @@ class Draft {
     items.PushBack(item, allocator);
   }
 
+  /// Adds a value to the end of a list.
+  void append(const char* member, const rapidjson::Document& item) {
+    if (!record_.HasMember(member) || !record_[member].IsArray())
+      set(member, rapidjson::Value(rapidjson::kArrayType));
+    record_[member].PushBack(rapidjson::Value(item, record_.GetAllocator()), record_.GetAllocator());
+  }
+  void remove(const char* member) { record_.RemoveMember(member); }
+
   std::string json() const { return to_text(record_); }
 
  private:

@@ -35,6 +35,12 @@ std::string texts_of(const rapidjson::Value& record, const char* member) {
   return list == nullptr ? std::string() : join(texts_in(*list), ", ");
 }
 
+/// The variable of a templated policy or a binding rule.
+std::string variable_of(const rapidjson::Value& record, const char* member) {
+  const rapidjson::Value* const variables = find_member(record, member);
+  return variables == nullptr ? std::string() : text_of(*variables, "name");
+}
+
 /// Lines of names and values, one below the other.
 class Sheet {
  public:
@@ -70,6 +76,13 @@ class Sheet {
     });
     list("Node Identities", record, "NodeIdentities", [](const rapidjson::Value& one) {
       return text_of(one, "NodeName") + " (Datacenter: " + text_of(one, "Datacenter") + ")";
+    });
+    list("Templated Policies", record, "TemplatedPolicies", [this](const rapidjson::Value& one) {
+      const std::string next_line = "\n" + indent_ + "      ";
+      const std::string name = variable_of(one, "TemplateVariables");
+      const std::string where = texts_of(one, "Datacenters");
+      return text_of(one, "TemplateName") + (name.empty() ? "" : next_line + "Name: " + name) + next_line +
+             "Datacenters: " + (where.empty() ? "all" : where);
     });
   }
   std::string take() { return std::move(out_); }
@@ -125,6 +138,8 @@ std::string show_record(AclKind kind, const rapidjson::Value& record, bool with_
   if (!has_name) {
     sheet.line("BindType", text_of(record, "BindType"));
     sheet.line("BindName", text_of(record, "BindName"));
+    if (const std::string name = variable_of(record, "BindVars"); !name.empty())
+      sheet.line("BindVars", "name=" + name);
     sheet.line("Selector", text_of(record, "Selector"));
   }
   if (with_meta) sheet.meta(record, kind == AclKind::kPolicy || kind == AclKind::kRole);

@@ -7,10 +7,12 @@
 
 #include "daemon/cli/acl_command.h"
 #include "daemon/cli/acl_draft.h"
+#include "daemon/cli/acl_templates.h"
 #include "daemon/cli/data_source.h"
 #include "lib/acl/rules.h"
 #include "lib/base/go_format.h"
 #include "lib/base/strings.h"
+#include "lib/codec/json_writer.h"
 
 namespace discovery::cli {
 namespace {
@@ -120,6 +122,7 @@ class AclWrite final : public AclCommand {
       }
     }
     if (has_links) links_.declare(flags, has_roles);
+    if (has_links) declare_templates(flags);
     add(flags, {"description", "text", "What it is for."}, "Description");
     if (kind_ != AclKind::kToken && kind_ != AclKind::kBindingRule)
       flags.add({"name", "name", "Its name."}, name_);
@@ -134,9 +137,30 @@ class AclWrite final : public AclCommand {
     if (kind_ == AclKind::kBindingRule) {
       if (creates_) add(flags, {"method", "name", "The auth method. Required."}, "AuthMethod");
       add(flags, {"bind-name", "template", "Of what: a name, which may have ${variables}."}, "BindName");
-      add(flags, {"bind-type", "service|node|role", "What who logs in gets. Default: service."}, "BindType");
+      add(flags,
+          {"bind-type", "service|node|role|policy|templated-policy",
+           "What who logs in gets. Default: service."},
+          "BindType");
+      flags.add({"bind-vars", "name=template", "A variable of a templated policy; may have ${variables}."},
+                bind_vars_);
       add(flags, {"selector", "expression", "For whom. Default: for everybody."}, "Selector");
     }
+  }
+
+  void declare_templates(FlagSet& flags) {
+    flags.add({"var", "name:value", "A variable of the templated policy."}, variables_);
+    flags.add({creates_ ? "templated-policy" : "append-templated-policy", "name",
+               "Adds a templated policy, such as builtin/dns."},
+              added_templates_.name);
+    flags.add({creates_ ? "templated-policy-file" : "append-templated-policy-file", "path",
+               "Adds the templated policies of a file."},
+              added_templates_.file);
+    if (creates_) return;
+    flags.add({"replace-templated-policy", "name", "Replaces all templated policies by this one."},
+              new_templates_.name);
+    flags.add(
+        {"replace-templated-policy-file", "path", "Replaces all templated policies by those of a file."},
+        new_templates_.file);
   }
 
   void declare_token(FlagSet& flags) {
@@ -188,21 +212,21 @@ class AclWrite final : public AclCommand {
     if (!creates_) {
       if (kind_ == AclKind::kRole && id_.empty())
         return invalid_argument("Cannot update a role without specifying the -id parameter");
-      if (!links_.empty() && !appended_.empty())
+      if ((!links_.empty() && !appended_.empty()) || (!new_templates_.empty() && !added_templates_.empty()))
         return invalid_argument("Flags that replace what is there cannot be combined with -append- flags");
       return check_target();
     }
-    if (kind_ == AclKind::kToken && links_.empty()) {
+    if (kind_ == AclKind::kToken && links_.empty() && added_templates_.empty()) {
       return invalid_argument(
           "Cannot create a token without specifying -policy-name, -policy-id, -role-name, -role-id, "
-          "-service-identity, or -node-identity at least once");
+          "-service-identity, -node-identity, or -templated-policy at least once");
     }
     if (kind_ == AclKind::kAuthMethod && !gives("Type")) return missing("type");
     if (kind_ != AclKind::kToken && kind_ != AclKind::kBindingRule && name_.empty()) return missing("name");
-    if (kind_ == AclKind::kRole && links_.empty()) {
+    if (kind_ == AclKind::kRole && links_.empty() && added_templates_.empty()) {
       return invalid_argument(
-          "Cannot create a role without specifying -policy-name, -policy-id, -service-identity, or "
-          "-node-identity at least once");
+          "Cannot create a role without specifying -policy-name, -policy-id, -service-identity, "
+          "-node-identity, or -templated-policy at least once");
     }
     if (kind_ == AclKind::kBindingRule && !gives("AuthMethod")) return missing("method");
     if (kind_ == AclKind::kBindingRule && !gives("BindName")) return missing("bind-name");
@@ -249,6 +273,8 @@ class AclWrite final : public AclCommand {
     if (!merges_ && kind_ == AclKind::kToken) links_.replace(draft);
     Status status = links_.put(client, draft);
     if (status.ok()) status = appended_.put(client, draft);
+    if (status.ok()) status = put_templates(context, draft);
+    if (status.ok()) status = put_bind_vars(draft);
     if (status.ok() && !data_.empty()) status = read_data(context, draft);
     if (!status.ok()) return status;
     for (const auto& [member, given] : kubernetes_) {
@@ -256,6 +282,27 @@ class AclWrite final : public AclCommand {
       const Result<std::string> value = load_data(given, context.in);
       if (!value.ok()) return value.status();
       draft.set_within("Config", member.c_str(), *value);
+    }
+    return {};
+  }
+
+  Status put_templates(Context& context, Draft& draft) const {
+    const auto policies =
+        (new_templates_.empty() ? added_templates_ : new_templates_).read(context, variables_);
+    if (!policies.ok()) return policies.status();
+    if (!new_templates_.empty()) draft.remove("TemplatedPolicies");
+    for (const model::TemplatedPolicy& policy : *policies)
+      draft.append("TemplatedPolicies", *parse_reply(codec::to_json(policy)));
+    return {};
+  }
+
+  Status put_bind_vars(Draft& draft) const {
+    if (gives("BindType") && members_.at("BindType") != model::kBindsTemplate) draft.remove("BindVars");
+    for (const auto& [variable, value] : bind_vars_) {
+      if (!base::equal_ignoring_case(variable, "name"))
+        return invalid_argument("Unknown variable " + base::go_quote(variable) +
+                                " in -bind-vars: expected name");
+      draft.set_within("BindVars", "name", value);
     }
     return {};
   }
@@ -284,6 +331,9 @@ class AclWrite final : public AclCommand {
   bool merges_ = false;
   bool local_ = false;
   Links links_, appended_;
+  TemplateFlags added_templates_, new_templates_;
+  std::vector<std::string> variables_;
+  KeyValues bind_vars_;
   std::map<std::string, std::string> members_;
   std::map<std::string, std::string> kubernetes_;
   std::vector<std::string> datacenters_;

@@ -75,6 +75,7 @@ constexpr Needs kAgentChanges{Resource::kAgent, Access::kNone, Access::kWrite, N
 constexpr Needs kOperator{Resource::kOperator, Access::kRead, Access::kWrite};
 constexpr Needs kKeyring{Resource::kKeyring, Access::kRead, Access::kWrite};
 constexpr Needs kManagement{Resource::kAcl, Access::kWrite, Access::kWrite};
+constexpr Needs kAclReads{Resource::kAcl, Access::kRead, Access::kRead};
 constexpr Needs kPeerings{Resource::kPeering, Access::kNone, Access::kWrite};
 constexpr Needs kLeaves{Resource::kService, Access::kWrite, Access::kNone, Needs::Of::kTail};
 /// @}
@@ -101,6 +102,9 @@ constexpr Route kRoutes[] = {
     {"/v1/acl/role/", kGetPutDelete, v1::acl_role},
     {"/v1/acl/role/name/", kGet, v1::acl_role_by_name},
     {"/v1/acl/roles", kGet, v1::acl_roles},
+    {"/v1/acl/templated-policies", kGet, v1::acl_templated_policies, kAclReads},
+    {"/v1/acl/templated-policy/name/", kGet, v1::acl_templated_policy, kAclReads},
+    {"/v1/acl/templated-policy/preview/", kPost, v1::acl_templated_policy_preview, kAclReads},
     {"/v1/acl/token", kPut, v1::acl_token_create},
     {"/v1/acl/token/", kGetPutDelete, v1::acl_token},
     {"/v1/acl/token/self", kGet, v1::acl_token_self},

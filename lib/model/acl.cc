@@ -9,6 +9,8 @@
 #include <utility>
 #include <variant>
 
+#include <absl/strings/escaping.h>
+
 #include "lib/base/digest.h"
 #include "lib/base/go_format.h"
 #include "lib/base/strings.h"
@@ -72,6 +74,11 @@ class Contents {
     for (const NodeIdentity& identity : record.node_identities) {
       add(identity.node);
       add(identity.datacenter);
+    }
+    for (const TemplatedPolicy& policy : record.templated_policies) {
+      add(policy.template_name);
+      add(policy.variables ? policy.variables->name : "");
+      add(policy.datacenters);
     }
   }
 
@@ -194,6 +201,17 @@ bool is_identity_name(std::string_view name) {
   const auto is_end = [](char c) { return c != '-' && c != '_'; };
   return is_acl_name(name, kLongestIdentityName) && is_end(name.front()) && is_end(name.back()) &&
          std::none_of(name.begin(), name.end(), [](char c) { return c >= 'A' && c <= 'Z'; });
+}
+
+AclPolicyPtr synthetic_policy(std::string description, std::string rules,
+                              std::vector<std::string> datacenters) {
+  AclPolicy policy{.id = absl::BytesToHexString(rules) + "6c62272e07bb014262b821756295c58d",
+                   .description = std::move(description),
+                   .rules = std::move(rules),
+                   .datacenters = std::move(datacenters)};
+  policy.name = "synthetic-policy-" + policy.id;
+  set_hash(policy);
+  return std::make_shared<const AclPolicy>(std::move(policy));
 }
 
 std::string rules_of(const ServiceIdentity& identity) {

@@ -8,6 +8,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <type_traits>
@@ -45,6 +46,18 @@ struct NodeIdentity {
   std::string datacenter{};  ///< where it counts
 };
 
+/// What is filled into a policy template.
+struct TemplateVariables {
+  std::string name{};
+};
+/// Stands for the policy that a built-in template yields; see lib/model/policy_templates.h.
+struct TemplatedPolicy {
+  std::string template_id{};
+  std::string template_name{};
+  std::optional<TemplateVariables> variables{};
+  std::vector<std::string> datacenters{};  ///< where it applies; none: everywhere
+};
+
 struct AclPolicy {
   std::string id{};
   std::string name{};
@@ -71,6 +84,7 @@ struct AclRole {
   std::vector<AclLink> policies{};
   std::vector<ServiceIdentity> service_identities{};
   std::vector<NodeIdentity> node_identities{};
+  std::vector<TemplatedPolicy> templated_policies{};
   std::string hash{};
   RaftIndexes index{};
 };
@@ -83,6 +97,7 @@ struct AclToken {
   std::vector<AclLink> roles{};
   std::vector<ServiceIdentity> service_identities{};
   std::vector<NodeIdentity> node_identities{};
+  std::vector<TemplatedPolicy> templated_policies{};
   bool local = false;         ///< counts in this datacenter only
   std::string auth_method{};  ///< that it came from; empty: somebody made it
   std::string expires_at{};   ///< RFC 3339; empty: never
@@ -115,10 +130,13 @@ struct BindingRule {
   std::string description{};
   std::string auth_method{};
   std::string selector{};
-  std::string bind_type{};  ///< "service", "node" or "role"
+  std::string bind_type{};  ///< "service", "node", "role", kBindsPolicy or kBindsTemplate
   std::string bind_name{};  ///< of it; a template
   RaftIndexes index{};
+  std::optional<TemplateVariables> bind_vars{};  ///< of kBindsTemplate; interpolated like `bind_name`
 };
+inline constexpr std::string_view kBindsPolicy = "policy";
+inline constexpr std::string_view kBindsTemplate = "templated-policy";
 
 template <class Record>
 inline constexpr AclKind kAclKind = AclKind::kToken;
@@ -190,6 +208,11 @@ bool is_acl_name(std::string_view name, std::size_t longest);
 bool is_identity_name(std::string_view name);
 /// @}
 
+/// A policy that is derived and not stored. Its ID is the one that Consul shows: the rules in hexadecimal,
+/// and the FNV-1a hash of nothing.
+AclPolicyPtr synthetic_policy(std::string description, std::string rules,
+                              std::vector<std::string> datacenters);
+
 /// The rules that an identity stands for.
 std::string rules_of(const ServiceIdentity& identity);
 std::string rules_of(const NodeIdentity& identity);
@@ -216,6 +239,19 @@ void describe(Archive& archive, R& identity) {
   archive.field("Datacenter", identity.datacenter);
 }
 
+template <class Archive, codec::Described<TemplateVariables> R>
+void describe(Archive& archive, R& variables) {
+  archive.field("name", variables.name, {.omit_empty = true});
+  if constexpr (!std::is_const_v<R>) archive.field("Name", variables.name);  // MessagePack is case-sensitive
+}
+template <class Archive, codec::Described<TemplatedPolicy> R>
+void describe(Archive& archive, R& policy) {
+  archive.field("TemplateID", policy.template_id, {.omit_empty = true});
+  archive.field("TemplateName", policy.template_name, {.omit_empty = true});
+  archive.field("TemplateVariables", policy.variables, {.omit_empty = true});
+  archive.field("Datacenters", policy.datacenters, {.omit_empty = true});
+}
+
 template <class Archive, codec::Described<AclPolicy> R>
 void describe(Archive& archive, R& policy) {
   archive.field("ID", policy.id);
@@ -233,6 +269,7 @@ template <class Archive>
 void describe_rights(Archive& archive, auto& record) {
   archive.field("ServiceIdentities", record.service_identities, {.omit_empty = true});
   archive.field("NodeIdentities", record.node_identities, {.omit_empty = true});
+  archive.field("TemplatedPolicies", record.templated_policies, {.omit_empty = true});
 }
 
 template <class Archive, codec::Described<AclRole> R>
@@ -287,6 +324,7 @@ void describe(Archive& archive, R& rule) {
   archive.field("Selector", rule.selector);
   archive.field("BindType", rule.bind_type);
   archive.field("BindName", rule.bind_name);
+  archive.field("BindVars", rule.bind_vars, {.omit_empty = true});
   archive.field("CreateIndex", rule.index.create);
   archive.field("ModifyIndex", rule.index.modify);
 }

@@ -20,6 +20,7 @@
 #include "lib/model/config_checks.h"
 #include "lib/model/config_entry.h"
 #include "lib/model/intention.h"
+#include "lib/model/policy_templates.h"
 #include "lib/model/prepared_query.h"
 #include "lib/state/acl.h"
 #include "lib/state/config_entries.h"
@@ -333,7 +334,7 @@ Status settle_identities(auto& record, std::string_view on, bool local) {
     if (std::none_of(nodes.begin(), nodes.end(), is_same)) nodes.push_back(identity);
   }
   record.node_identities = std::move(nodes);
-  return {};
+  return model::normalize(record.templated_policies);
 }
 
 /// A new token's times.
@@ -496,6 +497,8 @@ Status settle(BindingRule& rule, const AclChange&, const Deciding& known) {
   const AuthMethodPtr method = state::find_acl<AuthMethod>(known.state, rule.auth_method);
   if (!method)
     return invalid_argument("cannot find auth method with name " + base::go_quote(rule.auth_method));
+  if (rule.bind_vars && rule.bind_type != model::kBindsTemplate)
+    return invalid_argument(prefix + "BindVars needs the BindType templated-policy");
   return auth::check_rule(rule, *method);
 }
 

@@ -9,11 +9,10 @@
 #include <utility>
 #include <variant>
 
-#include <absl/strings/escaping.h>
-
 #include "lib/base/encoding.h"
 #include "lib/base/go_format.h"
 #include "lib/base/strings.h"
+#include "lib/model/policy_templates.h"
 
 namespace discovery::state {
 namespace {
@@ -151,8 +150,9 @@ Result<std::optional<AclRecord>> set(Transaction& tx, const AclTokenPtr& token, 
       !find_stored<AuthMethod>(tx, token->auth_method))
     return refused("No such auth method with Name: " + token->auth_method);
   if (Status status = check_identities(*token); !status.ok()) return status;
-  const bool privileged =
-      *policies + *roles + token->service_identities.size() + token->node_identities.size() > 0;
+  const bool privileged = *policies + *roles + token->service_identities.size() +
+                              token->node_identities.size() + token->templated_policies.size() >
+                          0;
   if (change.prohibit_unprivileged && !privileged) return refused("Token has no privileges");
   if (before && before->secret != token->secret) return refused("The ACL Token SecretID field is immutable");
   return std::optional(store(tx, *token, before));
@@ -254,18 +254,6 @@ std::shared_ptr<const Record> refreshed(const State& state, std::shared_ptr<cons
   }
 }
 
-/// A policy that nobody has written. Its ID is the one that Consul shows: the rules in hexadecimal, and the
-/// FNV-1a hash of nothing.
-AclPolicyPtr synthetic(const std::string& of, std::string rules, std::vector<std::string> datacenters) {
-  AclPolicy policy{.id = absl::BytesToHexString(rules) + "6c62272e07bb014262b821756295c58d",
-                   .description = "synthetic policy for " + of,
-                   .rules = std::move(rules),
-                   .datacenters = std::move(datacenters)};
-  policy.name = "synthetic-policy-" + policy.id;
-  set_hash(policy);
-  return std::make_shared<const AclPolicy>(std::move(policy));
-}
-
 }  // namespace
 
 std::string_view acl_row(AclKind kind) {
@@ -322,24 +310,26 @@ AclTokenPtr find_token_by_secret(const Snapshot& snapshot, std::string_view secr
 std::vector<AclPolicyPtr> policies_of(const Snapshot& snapshot, const AclToken& token,
                                       std::string_view datacenter) {
   std::vector<AclPolicyPtr> policies;
-  std::set<std::string_view> known;
+  // Synthetic policies for different datacenters share an ID.
+  std::set<std::pair<std::string_view, std::vector<std::string>>> known;
   const auto add = [&](const AclPolicyPtr& policy) {
     if (!policy) return;
     const std::vector<std::string>& where = policy->datacenters;
     const bool counts = datacenter.empty() || where.empty() ||
                         std::find(where.begin(), where.end(), datacenter) != where.end();
-    if (counts && known.insert(policy->id).second) policies.push_back(policy);
+    if (counts && known.emplace(policy->id, where).second) policies.push_back(policy);
   };
   const auto add_links = [&](const auto& record) {
     for (const AclLink& link : record.policies) add(find_stored<AclPolicy>(snapshot, link.id));
   };
   const auto add_identities = [&](const auto& record) {
     for (const model::ServiceIdentity& identity : record.service_identities)
-      add(synthetic("service identity " + base::go_quote(identity.service), rules_of(identity),
-                    identity.datacenters));
+      add(model::synthetic_policy("synthetic policy for service identity " + base::go_quote(identity.service),
+                                  rules_of(identity), identity.datacenters));
     for (const model::NodeIdentity& identity : record.node_identities)
-      add(synthetic("node identity " + base::go_quote(identity.node), rules_of(identity),
-                    {identity.datacenter}));
+      add(model::synthetic_policy("synthetic policy for node identity " + base::go_quote(identity.node),
+                                  rules_of(identity), {identity.datacenter}));
+    for (const model::TemplatedPolicy& policy : record.templated_policies) add(render(policy));
   };
   std::vector<AclRolePtr> roles;
   for (const AclLink& link : token.roles) {
@@ -426,7 +416,12 @@ AclRecords list_acl_records(const Snapshot& snapshot, const model::ListAclRecord
     if constexpr (requires { record.roles; }) {
       if (!links_to(record.roles, query.role_id) || (query.global_only && record.local)) return false;
       const auto is_named = [&](const auto& identity) { return identity.service == query.service; };
+      const auto is_templated = [&](const model::TemplatedPolicy& policy) {
+        return policy.template_name == model::kServiceTemplate && policy.variables &&
+               policy.variables->name == query.service;
+      };
       if (!query.service.empty() &&
+          std::none_of(record.templated_policies.begin(), record.templated_policies.end(), is_templated) &&
           std::none_of(record.service_identities.begin(), record.service_identities.end(), is_named))
         return false;
     }

@@ -4,8 +4,10 @@
 
 #include <catch2/catch.hpp>
 
+#include "lib/auth/template_binding.h"
 #include "lib/env/sim_env.h"
 #include "lib/model/intention.h"
+#include "lib/model/policy_templates.h"
 #include "lib/model/topology.h"
 #include "lib/query/evaluation.h"
 #include "lib/server/server.h"
@@ -22,6 +24,7 @@ struct ClosedServer {
   static ServerOptions options() {
     ServerOptions closed;
     closed.node.name = "one";
+    closed.node.datacenter = "dc1";
     closed.acl = {.enabled = true, .default_allow = false};
     return closed;
   }
@@ -234,6 +237,35 @@ TEST_CASE("CA roots are public, and the CA configuration is not", "[acl]") {
   CHECK(is_public(model::GetAuthority{}));
   CHECK_FALSE(is_public(model::GetAuthority{.with_configuration = true}));
   CHECK_FALSE(is_public(model::ListNodes{}));
+}
+
+TEST_CASE_METHOD(ClosedServer, "Templated policies of tokens and roles grant their rules", "[acl]") {
+  set(model::AclRole{.name = "dns", .templated_policies = {{.template_name = "builtin/dns"}}});
+  const model::TemplatedPolicy web{.template_name = "builtin/service", .variables = {{"web"}}};
+  const model::TemplatedPolicy remote{.template_name = "builtin/nomad-server", .datacenters = {"far"}};
+  const std::string secret =
+      secret_of(set(model::AclToken{.roles = {{"", "dns"}}, .templated_policies = {web, web, remote}}));
+  const acl::IdentityPtr who = *server.access().identify(secret);
+  CHECK(who->allows(acl::Resource::kService, acl::Access::kWrite, "web-sidecar-proxy"));
+  CHECK(who->allows(acl::Resource::kQuery, acl::Access::kRead, "any"));
+  CHECK_FALSE(who->allows(acl::Resource::kService, acl::Access::kWrite, "db"));
+  CHECK_FALSE(who->allows(acl::Resource::kAcl, acl::Access::kRead));
+}
+
+TEST_CASE("A claim fills a template, and cannot add rules to it", "[acl]") {
+  for (const model::PolicyTemplate& source : model::policy_templates()) {
+    CAPTURE(source.name);
+    const model::BindingRule rule{.bind_name = std::string(source.name), .bind_vars = {{"${value.job}"}}};
+    model::AclToken token;
+    REQUIRE(auth::bind_template(rule, {{"value.job", "web"}}, token).ok());
+    const std::string rules = model::render(token.templated_policies.at(0))->rules;
+    CHECK(acl::check_rules(rules)->empty());
+    if (source.schema().empty()) continue;
+    CHECK_THAT(rules, Catch::Contains("\"web\""));
+    for (const char* claim : {"", R"(a" { policy = "read" } acl = "write" key "b)"})
+      CHECK_FALSE(auth::bind_template(rule, {{"value.job", claim}}, token).ok());
+  }
+  CHECK(model::render({.template_name = "builtin/unknown"}) == nullptr);
 }
 
 }  // namespace

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <map>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -16,6 +17,7 @@
 #include "lib/http/read.h"
 #include "lib/http/v1/endpoints.h"
 #include "lib/http/v1/reads.h"
+#include "lib/model/policy_templates.h"
 
 namespace discovery::http::v1 {
 namespace {
@@ -414,6 +416,35 @@ void acl_auth_methods(Request& request, Reply reply) {
 void acl_binding_rules(Request& request, Reply reply) {
   list(request, std::move(reply),
        {.kind = AclKind::kBindingRule, .auth_method = std::string(request.params.get("authmethod"))});
+}
+
+void acl_templated_policies(Request& request, Reply reply) {
+  if (refuse_without_acls(request, reply)) return;
+  if (Status status = check_namespace(request); !status.ok()) return std::move(reply).refuse(status);
+  std::map<std::string, model::PolicyTemplate> templates;
+  for (const model::PolicyTemplate& source : model::policy_templates())
+    templates.emplace(source.name, source);
+  send_value(std::move(reply), templates);
+}
+
+void acl_templated_policy(Request& request, Reply reply) {
+  if (refuse_without_acls(request, reply)) return;
+  if (Status status = check_namespace(request); !status.ok()) return std::move(reply).refuse(status);
+  if (request.tail.empty()) return std::move(reply).text(400, "Missing templated policy Name");
+  const model::PolicyTemplate* const source = model::find_policy_template(request.tail);
+  if (source == nullptr)
+    return std::move(reply).text(400, "Invalid templated policy Name: " + std::string(request.tail));
+  send_value(std::move(reply), *source);
+}
+
+void acl_templated_policy_preview(Request& request, Reply reply) {
+  if (refuse_without_acls(request, reply)) return;
+  model::TemplatedPolicy policy{.template_name = std::string(request.tail)};
+  if (!request.message.body.empty() &&
+      !read_acl_body(request, reply, "Failed to decode request body", policy.variables.emplace()))
+    return;
+  if (Status status = validate(policy); !status.ok()) return std::move(reply).refuse(status);
+  send_value(std::move(reply), *model::render(policy));
 }
 
 void acl_token_create(Request& request, Reply reply) { create<model::AclToken>(request, std::move(reply)); }

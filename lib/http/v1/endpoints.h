@@ -339,6 +339,12 @@ void acl_token_self(Request& request, Reply reply);
 /// GET /v1/acl/policy/name/:name, role/name/:name.
 void acl_policy_by_name(Request& request, Reply reply);
 void acl_role_by_name(Request& request, Reply reply);
+/// GET /v1/acl/templated-policies: the built-in templates, by name.
+void acl_templated_policies(Request& request, Reply reply);
+/// GET /v1/acl/templated-policy/name/:name
+void acl_templated_policy(Request& request, Reply reply);
+/// POST /v1/acl/templated-policy/preview/:name: the policy that a template yields for the body's variables.
+void acl_templated_policy_preview(Request& request, Reply reply);
 /// POST /v1/internal/acl/authorize: which of some things the caller may do.
 void acl_authorize(Request& request, Reply reply);
 /// PUT /v1/agent/token/:name: what the agent itself asks with.
