@@ -15,6 +15,12 @@ const Schema& address() {
   return schema;
 }
 
+const Schema& named_port() {
+  static constexpr Key kKeys[] = {{"name", Type::kString}, {"port", Type::kInt}, {"default", Type::kBool}};
+  static const Schema schema(kKeys);
+  return schema;
+}
+
 const Schema& locality() {
   static constexpr Key kKeys[] = {{"region", Type::kString}, {"zone", Type::kString}};
   static const Schema schema(kKeys);
@@ -114,6 +120,7 @@ const Schema& service_definition() {
       {"socket_path", Type::kString},
       {"meta", Type::kStringMap},
       {"port", Type::kInt},
+      {"ports", Type::kObjectList, named_port},
       {"check", Type::kObject, check_definition},
       {"checks", Type::kObjectList, check_definition},
       {"token", Type::kString},

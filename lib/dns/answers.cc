@@ -42,6 +42,7 @@ struct Found {
   HealthyInstances instances;
   std::string datacenter;
   std::uint32_t ttl = 0;
+  std::string_view port_name{};  ///< empty: the default port
 };
 
 /// Names in an answer are in the domain that was asked in: a client may have a way to that one only.
@@ -197,7 +198,7 @@ Reply Builder::service_reply(const Step& step, const ServiceLookup& lookup) {
   const auto instances = healthy_instances(lookup);
   if (const auto* absent = std::get_if<Absent>(&instances)) return failure(*absent);
   Reply reply = instances_reply(step, {*std::get_if<HealthyInstances>(&instances), lookup.datacenter,
-                                       zone_.service_ttl(lookup.service)});
+                                       zone_.service_ttl(lookup.service), lookup.port_name});
   reply.ordered = !options_.near.empty();
   return reply;
 }
@@ -266,7 +267,9 @@ Reply Builder::service_locations(const Step& step, const Found& found) {
   Reply reply;
   absl::flat_hash_set<std::string> seen;
   for (const model::CheckServiceNode* instance : found.instances) {
-    const std::uint16_t port = service_port(*instance->service, datacenter, options_);
+    const std::uint16_t port = found.port_name.empty()
+                                   ? service_port(*instance->service, datacenter, options_)
+                                   : named_port(*instance->service, found.port_name);
     const std::string address = service_address_text(*instance->service, datacenter, options_);
     if (!seen.insert(instance->node->name + ":" + address + ":" + std::to_string(port)).second) continue;
     const InstanceAddress at = instance_address(*instance, step.type, step.name, datacenter, options_);
@@ -545,6 +548,7 @@ std::variant<HealthyInstances, Absent> Builder::healthy_instances(const ServiceL
   if (const auto* absent = std::get_if<Absent>(&found)) return *absent;
   HealthyInstances healthy;
   for (const model::CheckServiceNode& instance : **std::get_if<const model::CheckServiceNodes*>(&found)) {
+    if (!lookup.port_name.empty() && named_port(*instance.service, lookup.port_name) == 0) continue;
     if (is_usable(instance, options_.only_passing)) healthy.push_back(&instance);
   }
   return healthy;

@@ -146,6 +146,13 @@ std::uint16_t service_port(const model::ServiceInstance& service, const std::str
   return clamp_to_16_bits(service.port);
 }
 
+std::uint16_t named_port(const model::ServiceInstance& service, std::string_view name) {
+  for (const model::ServicePort& port : service.ports) {
+    if (base::equal_ignoring_case(port.name, name)) return clamp_to_16_bits(port.port);
+  }
+  return 0;
+}
+
 bool is_usable(const model::CheckServiceNode& instance, bool only_passing) {
   return std::none_of(
       instance.checks.begin(), instance.checks.end(), [only_passing](const model::CheckPtr& check) {

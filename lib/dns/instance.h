@@ -44,6 +44,9 @@ std::string service_address_text(const model::ServiceInstance& service, const st
 std::uint16_t service_port(const model::ServiceInstance& service, const std::string& datacenter,
                            const Options& options);
 
+/// The port of a multi-port instance that has this name, in any case; 0 if it has none.
+std::uint16_t named_port(const model::ServiceInstance& service, std::string_view name);
+
 /// Whether the checks let an instance into answers.
 bool is_usable(const model::CheckServiceNode& instance, bool only_passing);
 

@@ -175,17 +175,29 @@ std::optional<std::string> datacenter_of(Labels suffix, const Zone& zone) {
   return std::nullopt;
 }
 
+/// Takes `NAME.port` from before or behind `DC.dc`, and returns the name; empty if there is none.
+std::string_view take_port_name(Labels& suffix) {
+  if (suffix.size() != 2 && suffix.size() != 4) return {};
+  if (suffix[1] == "port") return std::exchange(suffix, suffix.subspan(2))[0];
+  if (suffix.back() == "port") return std::exchange(suffix, suffix.first(2))[2];
+  return {};
+}
+
 Lookup zone_lookup(Labels labels, Type type, const Zone& zone) {
-  const Split name = split(labels, type);
+  Split name = split(labels, type);
   if (name.kind == Kind::kNone || name.parts.empty()) return NoSuchName{};
   if (name.kind == Kind::kAddress) return address_lookup(name.parts);
   if (name.kind == Kind::kVirtual) return virtual_lookup(name);
+  const std::string_view port_name = name.kind == Kind::kService ? take_port_name(name.suffix) : "";
   std::optional<std::string> found = datacenter_of(name.suffix, zone);
   if (!found) return NoSuchName{};
   std::string datacenter = *std::move(found);
   switch (name.kind) {
-    case Kind::kService:
-      return service_lookup(name.parts, std::move(datacenter), zone.options().multiple_tags);
+    case Kind::kService: {
+      ServiceLookup lookup = service_lookup(name.parts, std::move(datacenter), zone.options().multiple_tags);
+      lookup.port_name = port_name;
+      return lookup;
+    }
     case Kind::kConnect:
       return ServiceLookup{
           std::string(name.parts.back()), {}, model::ServiceRole::kConnect, std::move(datacenter)};

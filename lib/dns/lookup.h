@@ -113,6 +113,7 @@ struct ServiceLookup {
   std::vector<std::string> tags;  ///< an instance has all of them
   model::ServiceRole role = model::ServiceRole::kPlain;
   std::string datacenter;
+  std::string port_name{};  ///< of `.service.NAME.port`: the port that SRV records give; empty: the default
 };
 
 /// `NODE.node[.DC]`.

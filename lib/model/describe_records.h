@@ -161,6 +161,22 @@ void describe(Archive& archive, R& connect) {
   codec::pass_over_rest(archive);
 }
 
+template <class Archive, codec::Described<ServicePort> R>
+void describe(Archive& archive, R& port) {
+  archive.field("Name", port.name);
+  archive.field("Port", port.port);
+  archive.field("Default", port.is_default);
+}
+
+/// Follows the plain port, which Consul stores as 0 beside named ones.
+template <class Archive, codec::Described<ServiceInstance> R>
+void describe_ports(Archive& archive, std::string_view name, R& service) {
+  archive.field(name, service.ports, {.omit_empty = true, .hidden_from_filter = true});
+  if constexpr (!std::is_const_v<R>) {
+    if (service.port == 0) service.port = default_port(service.ports);
+  }
+}
+
 /// `null_lists`: no tags are written as null, as transactions show them.
 template <class Archive, codec::Described<ServiceInstance> R>
 void describe_service(Archive& archive, R& service, bool null_lists) {
@@ -175,6 +191,7 @@ void describe_service(Archive& archive, R& service, bool null_lists) {
   archive.field("TaggedAddresses", service.tagged_addresses, {.omit_empty = !has_map});
   archive.field("Meta", service.meta, {.null_if_empty = true});
   archive.field("Port", service.port, {.omit_empty = true});
+  describe_ports(archive, "Ports", service);
   archive.field("SocketPath", service.socket_path, {.omit_empty = true});
   archive.field("Weights", service.weights);
   archive.field("EnableTagOverride", service.enable_tag_override);
@@ -271,6 +288,7 @@ void describe_service_node(Archive& archive, auto& node, auto& service) {
   archive.field("ServiceWeights", service.weights);
   archive.field("ServiceMeta", service.meta);
   archive.field("ServicePort", service.port);
+  describe_ports(archive, "ServicePorts", service);
   archive.field("ServiceSocketPath", service.socket_path);
   archive.field("ServiceEnableTagOverride", service.enable_tag_override);
   archive.field("ServiceProxy", service.proxy, {.default_if_null = true});

@@ -386,6 +386,7 @@ void describe_content(Archive& archive, const ServiceInstance& service, std::str
   archive.field("Tags", service.tags);
   archive.field("Meta", service.meta);
   archive.field("Port", service.port);
+  describe_ports(archive, "Ports", service);
   archive.field("Address", service.address);
   archive.field("SocketPath", service.socket_path, {.omit_empty = true});
   archive.field("TaggedAddresses", service.tagged_addresses, {.omit_empty = true});

@@ -121,6 +121,12 @@ inline void describe_wire(codec::ProtobufWriter& writer, const ServiceConnect& c
   writer.field(1, connect.native);
 }
 
+inline void describe_wire(codec::ProtobufWriter& writer, const ServicePort& port) {
+  writer.field(1, wire_number(port.port));
+  writer.field(2, port.name);
+  writer.field(3, port.is_default);
+}
+
 inline void describe_wire(codec::ProtobufWriter& writer, const ServiceInstance& service) {
   writer.field(1, service.kind);
   writer.field(2, service.id);
@@ -143,6 +149,7 @@ inline void describe_wire(codec::ProtobufWriter& writer, const ServiceInstance& 
   }
   writer.field(17, service.socket_path);
   if (service.locality) writer.field(19, *service.locality);
+  for (const ServicePort& port : service.ports) writer.bytes(20, codec::to_protobuf(port));
 }
 
 /// google.protobuf.Duration, left out if it is none.

@@ -207,6 +207,27 @@ void check_gateway(const ServiceInstance& service, const ConnectProxy& proxy, Er
   refuse(!proxy.upstreams.empty(), "Upstreams");
 }
 
+/// The first thing that is wrong with a service's named ports; empty if nothing is.
+std::string ports_error(const ServiceInstance& service) {
+  constexpr std::int64_t kHighestPort = 65535;
+  if (service.ports.empty()) return {};
+  if (!service.kind.empty()) return "Ports cannot be set for a " + service.kind;
+  if (service.connect.native) return "Ports cannot be set for a Connect native service";
+  std::set<std::string> names;  // DNS ignores case
+  bool has_default = false;
+  for (const ServicePort& port : service.ports) {
+    if (base::trim(port.name).empty()) return "Ports.Name cannot be empty";
+    if (port.port <= 0 || port.port > kHighestPort)
+      return "Ports.Port must be greater than zero and at most 65535";
+    if (!names.insert(base::to_lower(port.name)).second)
+      return "Ports.Name " + base::go_quote(port.name) + " has to be unique";
+    if (port.is_default && has_default) return "Only one port can be marked as default";
+    has_default = has_default || port.is_default;
+  }
+  if (!has_default) return "One of the Ports must be marked as Default";
+  return service.port == default_port(service.ports) ? "" : "Cannot set both Port and Ports";
+}
+
 bool is_meta_character(char c) {
   return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '_' || c == '-';
 }
@@ -230,6 +251,13 @@ std::string meta_error(std::string_view key, std::string_view value, std::string
 
 }  // namespace
 
+std::int64_t default_port(const std::vector<ServicePort>& ports) {
+  for (const ServicePort& port : ports) {
+    if (port.is_default) return port.port;
+  }
+  return 0;
+}
+
 bool is_check_status(std::string_view status) {
   return status == kPassing || status == kWarning || status == kCritical;
 }
@@ -248,6 +276,7 @@ Status validate_service(const ServiceInstance& service) {
              service.kind == "ingress-gateway" || service.kind == "api-gateway") {
     check_gateway(service, proxy, errors);
   }
+  if (std::string error = ports_error(service); !error.empty()) errors.push_back(std::move(error));
   // Nobody here looks into these, but Consul's servers end at anything but a map in their log.
   const auto is_map = [](const codec::Opaque& value) {
     return value.empty() || value.json.starts_with('{') || value.json == "null";

@@ -185,6 +185,17 @@ struct ServiceConnect {
 /// The kind of a proxy that speaks for a service in the mesh.
 inline constexpr std::string_view kConnectProxy = "connect-proxy";
 
+/// One of the named ports of a multi-port service.
+struct ServicePort {
+  std::string name;
+  std::int64_t port = 0;
+  bool is_default = false;
+  bool operator==(const ServicePort&) const = default;
+};
+
+/// The number of the port that is marked as the default; 0 if none is.
+std::int64_t default_port(const std::vector<ServicePort>& ports);
+
 /// One instance of a service on one node.
 struct ServiceInstance {
   Text kind;  ///< empty, "connect-proxy", "mesh-gateway", "terminating-gateway", "ingress-gateway"
@@ -202,13 +213,14 @@ struct ServiceInstance {
   std::shared_ptr<const ConnectProxy> proxy;  ///< null: none
   ServiceConnect connect;
   RaftIndexes index;
+  std::vector<ServicePort> ports{};  ///< if there are any, `port` is the default one
 
   bool same_content(const ServiceInstance& other) const {
     return kind == other.kind && id == other.id && name == other.name && tags == other.tags &&
            address == other.address && tagged_addresses == other.tagged_addresses && meta == other.meta &&
-           port == other.port && socket_path == other.socket_path && weights == other.weights &&
-           enable_tag_override == other.enable_tag_override && connect == other.connect &&
-           same_locality(locality, other.locality) &&
+           port == other.port && ports == other.ports && socket_path == other.socket_path &&
+           weights == other.weights && enable_tag_override == other.enable_tag_override &&
+           connect == other.connect && same_locality(locality, other.locality) &&
            (proxy == other.proxy || (proxy && other.proxy && *proxy == *other.proxy));
   }
 };

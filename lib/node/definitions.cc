@@ -176,6 +176,7 @@ class Reader {
 
   /// What Consul checks of services in files in words of their own.
   static Status check_service(const ServiceBody& body) {
+    if (Status status = http::v1::check_ports(body); !status.ok()) return status;
     if (body.weights) {
       const model::Weights weights{.passing = body.weights->passing, .warning = body.weights->warning};
       if (Status status = model::validate_weights(weights); !status.ok()) {

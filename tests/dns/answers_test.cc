@@ -460,4 +460,20 @@ TEST_CASE("mesh proxies answer for what they stand for", "[dns][answers]") {
   CHECK(dns.ask("_db._tcp.connect.consul", Type::kSrv).rcode() == Rcode::kNameError);
 }
 
+TEST_CASE_METHOD(Example, "A named port selects the instances that have it", "[dns]") {
+  model::ServiceInstance web;
+  web.name = "web";
+  web.port = 80;
+  web.ports = {{"http", 80, true}, {"Metrics", 9090, false}};
+  backend.put_service("n1", web);
+  for (const char* qname : {"web.service.metrics.port.consul", "_web._tcp.service.metrics.port.dc1.dc.consul",
+                            "web.service.dc1.dc.metrics.port.consul"}) {
+    const Texts records = answers(qname, Type::kSrv);
+    REQUIRE(records.size() == 1);
+    CHECK_THAT(records[0], Catch::Contains(" 9090 "));
+  }
+  CHECK(answers("web.service.consul", Type::kSrv).size() == 2);
+  CHECK(answers("web.service.admin.port.consul", Type::kSrv).empty());
+}
+
 }  // namespace discovery::dns

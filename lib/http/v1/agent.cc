@@ -138,6 +138,7 @@ void agent_service_register(Request& request, Reply reply) {
   ServiceBody body;
   if (!read_body(request, reply, body)) return;
   if (body.name.empty()) return std::move(reply).text(400, "Missing service name");
+  if (Status status = check_ports(body); !status.ok()) return std::move(reply).refuse(status);
   std::vector<ServiceCheckBody> checks = take_checks(body);
   for (const ServiceCheckBody& check : checks) {
     if (refuse_check(reply, check, kBadServiceStatus)) return;

@@ -46,6 +46,13 @@ void write_xds(codec::JsonWriter& writer, const model::GrpcPorts& ports) {
 
 }  // namespace
 
+Status check_ports(const ServiceBody& body) {
+  if (body.ports.empty()) return {};
+  if (body.port != 0) return invalid_argument("Cannot set both Port and Ports");
+  return body.connect.sidecar_service ? invalid_argument("Ports cannot be set for a service with a sidecar")
+                                      : Status();
+}
+
 model::ServiceInstance to_instance(ServiceBody&& body) {
   model::ServiceInstance service;
   service.kind = body.kind;
@@ -55,7 +62,8 @@ model::ServiceInstance to_instance(ServiceBody&& body) {
   service.address = body.address;
   service.tagged_addresses = std::move(body.tagged_addresses);
   service.meta = std::move(body.meta);
-  service.port = body.port;
+  service.port = body.port != 0 ? body.port : model::default_port(body.ports);
+  service.ports = std::move(body.ports);
   service.socket_path = body.socket_path;
   service.enable_tag_override = body.enable_tag_override;
   service.locality = std::move(body.locality);

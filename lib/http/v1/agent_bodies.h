@@ -51,6 +51,7 @@ struct ServiceBody {
   std::map<std::string, model::ServiceAddress> tagged_addresses;
   model::Labels meta;
   std::int64_t port = 0;
+  std::vector<model::ServicePort> ports;
   std::string socket_path;
   ServiceCheckBody check;
   std::vector<ServiceCheckBody> checks;
@@ -72,6 +73,7 @@ void describe(Archive& archive, R& service) {
   archive.field("TaggedAddresses", service.tagged_addresses, {.alias = "tagged_addresses"});
   archive.field("Meta", service.meta);
   archive.field("Port", service.port);
+  archive.field("Ports", service.ports);
   archive.field("SocketPath", service.socket_path);
   archive.field("Check", service.check);
   archive.field("Checks", service.checks);
@@ -83,6 +85,8 @@ void describe(Archive& archive, R& service) {
   archive.field("Connect", service.connect);
 }
 
+/// Refuses what named ports cannot be combined with. kInvalidArgument.
+Status check_ports(const ServiceBody& body);
 /// The service that the agent is to have, without its checks.
 model::ServiceInstance to_instance(ServiceBody&& body);
 /// The checks of a definition, the single one first if it is there.
