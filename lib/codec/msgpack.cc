@@ -289,14 +289,34 @@ std::vector<MsgpackReader::Member> MsgpackReader::take_members(std::uint64_t siz
   return members;
 }
 
-void MsgpackReader::note_unknown(const std::vector<Member>& members) {
-  for (const Member& member : members) {
-    if (member.known) continue;
-    const Token value = MsgpackReader(member.value).next();
-    const bool says_something = value.number != 0 || !value.text.empty();
-    const bool noted = std::find(skipped_->begin(), skipped_->end(), member.name) != skipped_->end();
-    if (says_something && !noted) skipped_->push_back(member.name);
+// Go writes a struct that was never set as a map of zero values.
+bool MsgpackReader::next_is_zero() {
+  constexpr std::string_view kZeroTime("\1\0\0\0\0\0\0\0\0\0\0\0\0\xFF\xFF", 15);
+  for (std::uint64_t left = 0; ok(); --left) {
+    const Token token = next();
+    if (token.kind == Kind::kObject) {
+      left += token.number;
+    } else if (token.number != 0 || (!token.text.empty() && token.text != kZeroTime)) {
+      return false;
+    }
+    if (left == 0) break;
+    skip();  // the next member's name
   }
+  return true;
+}
+
+void MsgpackReader::note_unknown(const std::vector<Member>& members) {
+  constexpr std::size_t kMaxNoted = 64;
+  for (const Member& member : members) {
+    if (member.known || skipped_->size() >= kMaxNoted || MsgpackReader(member.value).next_is_zero()) continue;
+    if (std::find(skipped_->begin(), skipped_->end(), member.name) == skipped_->end())
+      skipped_->push_back(member.name);
+  }
+}
+
+bool MsgpackReader::skip_unknown(std::string_view name) {
+  if (skipped_ != nullptr && !MsgpackReader(in_).next_is_zero()) note_unknown({{name, in_}});
+  return skip();
 }
 
 void MsgpackReader::duration(std::string_view name, Duration& out, const FieldOptions&) {

@@ -171,8 +171,10 @@ class MsgpackReader {
   /// After a failure: how many bytes more, at least, would have been needed; 0 if more would not help.
   std::uint64_t missing() const noexcept { return missing_; }
   /// Collects the names of members that were skipped although they say something (no nil, zero, false or
-  /// empty value), each once. `names` outlives the reader.
+  /// empty value, nor a map of only those), each once and at most 64. `names` outlives the reader.
   void note_skipped(std::vector<std::string_view>& names) { skipped_ = &names; }
+  /// As skip(), for the value of a member that note_skipped() is to report.
+  bool skip_unknown(std::string_view name);
 
   /// \name What describe() calls
   /// @{
@@ -236,6 +238,7 @@ class MsgpackReader {
   std::string_view long_text();
   std::vector<Member> take_members(std::uint64_t size);
   void note_unknown(const std::vector<Member>& members);
+  bool next_is_zero();
   bool read_opaque(Opaque& out);
   template <class T>
   bool take(const Token& token, T& out);

@@ -48,6 +48,7 @@ enum MessageType : std::uint8_t {
   kSystemMetadata = 31,
   kResourceOperation = 42,
   kVirtualAddress = 43,
+  kCensus = 44,
 };
 /// Set in the type of an entry that servers may leave out who do not know it.
 constexpr std::uint8_t kMayBeIgnored = 0x80;
@@ -733,6 +734,8 @@ Result<Command> decode_command(std::string_view bytes, std::vector<std::string>*
       return decode_metadata(entry);
     case kResourceOperation:
       return Status(Code::kNotFound, "a change of a resource, which is not kept here");
+    case kCensus:
+      return Status(Code::kNotFound, "a usage report for licensing, which is not kept here");
     case kVirtualAddress:
       return decode_addresses(entry);
     default:

@@ -39,9 +39,10 @@ std::uint64_t number_in(codec::Value object, std::string_view name) {
 }
 
 /// Fills an entry, and leaves out of `unknown` what is none.
-Status fill(ConfigEntry& entry, codec::Value body, std::vector<std::string>& unknown) {
+Status fill(ConfigEntry& entry, codec::Value body, std::vector<std::string>& unknown,
+            bool ignore_empty = false) {
   std::vector<std::string> other;
-  Result<hcl::Value> content = read_content(body, *entry.kind->shape, other);
+  Result<hcl::Value> content = read_content(body, *entry.kind->shape, other, ignore_empty);
   if (!content.ok()) return content.status();
   for (std::string& name : other) {
     if (name != kCreateIndex && name != kModifyIndex && name != kHash) unknown.push_back(std::move(name));
@@ -117,13 +118,19 @@ Result<ConfigEntry> read_config_entry(codec::Value body) {
   if (kind->kind() != codec::Kind::kString) return invalid_argument("Kind value in payload is not a string");
   ConfigEntry entry;
   entry.kind = find_config_kind(kind->text());
-  if (entry.kind == nullptr)
-    return invalid_argument("invalid config entry kind: " + std::string(kind->text()));
+  if (entry.kind == nullptr) return invalid_argument(unknown_config_kind(kind->text()));
   std::vector<std::string> unknown;
   if (Status status = fill(entry, body, unknown); !status.ok()) return status;
   if (unknown.empty()) return entry;
   std::transform(unknown.begin(), unknown.end(), unknown.begin(), refuse_name);
   return invalid_argument(base::join_errors(unknown));
+}
+
+std::string unknown_config_kind(std::string_view name) {
+  std::string message = "invalid config entry kind: " + std::string(name);
+  if (name == "file-system-certificate")
+    message += " (a kind of Consul 1.19, which is not supported; use inline-certificate)";
+  return message;
 }
 
 ConfigEntry make_config_entry(const ConfigKind& kind, std::string name) {
@@ -150,7 +157,7 @@ Result<ConfigEntry> restore_config_entry(std::string_view kind, codec::Value bod
   entry.kind = find_config_kind(kind);
   if (entry.kind == nullptr || body.kind() != codec::Kind::kObject)
     return Status(Code::kDataLoss, "a configuration entry of the unknown kind " + base::go_quote(kind));
-  if (Status status = fill(entry, body, unknown); !status.ok())
+  if (Status status = fill(entry, body, unknown, /*ignore_empty=*/true); !status.ok())
     return Status(Code::kDataLoss, std::string(status.message()));
   // Consul's servers keep there what `Config` says, and work it out anew when they apply the entry.
   if (kind == kProxyDefaults) std::erase(unknown, "Protocol");

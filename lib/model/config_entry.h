@@ -74,6 +74,8 @@ Status may_write(const acl::Identity& who, const ConfigKind& kind, std::string_v
 std::span<const ConfigKind> config_kinds();
 /// One of them; null if there is none of that name.
 const ConfigKind* find_config_kind(std::string_view name);
+/// The error message for a name that is no kind.
+std::string unknown_config_kind(std::string_view name);
 
 /// One configuration entry. A value; once it is in the state it is shared and immutable.
 struct ConfigEntry {

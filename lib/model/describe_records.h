@@ -235,6 +235,7 @@ void describe(Archive& archive, R& definition) {
   archive.field("Shell", definition.shell, {.omit_empty = true});
   archive.field("AliasNode", definition.alias_node, {.omit_empty = true});
   archive.field("AliasService", definition.alias_service, {.omit_empty = true});
+  archive.field("SessionName", definition.session_name, {.omit_empty = true});
   archive.field("OutputMaxSize", definition.output_max_size, {.omit_empty = true});
   archive.duration("TTL", definition.ttl, {.omit_empty = true});
   archive.duration("Interval", definition.interval, {.omit_empty = true});

@@ -253,6 +253,7 @@ struct CheckDefinition {
   Duration interval{};
   Duration timeout{};
   Duration deregister_critical_service_after{};
+  std::string session_name{};  ///< of a check of the type "session": the sessions that it follows
   bool operator==(const CheckDefinition&) const = default;
 };
 
@@ -273,6 +274,11 @@ struct HealthCheck {
   std::int64_t exposed_port = 0;
   std::shared_ptr<const CheckDefinition> definition;  ///< null: empty
   RaftIndexes index;
+
+  /// Whether it passes when a session of a certain name is created on its node, and fails when that ends.
+  bool follows_session() const {
+    return definition && !definition->session_name.empty() && type == "session";
+  }
 
   bool same_content(const HealthCheck& other) const {
     return node == other.node && check_id == other.check_id && name == other.name && status == other.status &&

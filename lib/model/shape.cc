@@ -145,9 +145,24 @@ std::string go_text(const hcl::Value& value) {
   return value.is_null() ? "<nil>" : hcl::to_json(value);
 }
 
+/// Whether a value is Go's zero value. The recursion is bounded by the depth of the tree.
+bool is_zero_value(codec::Value value) {
+  if (value.is_number()) return value.to_real() == 0.0;
+  if (value.kind() == codec::Kind::kBool) return !value.truth();
+  if (value.kind() == codec::Kind::kString) return value.text().empty();
+  if (value.kind() == codec::Kind::kArray) return value.size() == 0;
+  if (value.kind() != codec::Kind::kObject) return true;
+  codec::Value name = value.first();
+  for (std::size_t left = value.size(); left > 0; --left, name = name.next().next()) {
+    if (!is_zero_value(name.next())) return false;
+  }
+  return true;
+}
+
 class ContentReader {
  public:
-  explicit ContentReader(std::vector<std::string>& unknown) : unknown_(unknown) {}
+  ContentReader(std::vector<std::string>& unknown, bool ignore_empty)
+      : unknown_(unknown), ignore_empty_(ignore_empty) {}
 
   hcl::Value read_record(codec::Value source, const Shape& shape, const std::string& path) {
     if (source.kind() == codec::Kind::kArray && source.size() == 1) source = source.first();
@@ -160,7 +175,7 @@ class ContentReader {
         return is_called(name.text(), one.name) || (!one.alias.empty() && is_called(name.text(), one.alias));
       });
       if (field == shape.fields.end()) {
-        unknown_.push_back(within(path, name.text()));
+        if (!ignore_empty_ || !is_zero_value(name.next())) unknown_.push_back(within(path, name.text()));
       } else {
         found[static_cast<std::size_t>(field - shape.fields.begin())] = name.next();
       }
@@ -380,6 +395,7 @@ class ContentReader {
   }
 
   std::vector<std::string>& unknown_;
+  const bool ignore_empty_;
   std::vector<std::string> errors_;
 };
 
@@ -498,8 +514,9 @@ std::map<ServiceKey, codec::Opaque> by_service(const hcl::Value& value) {
   return services;
 }
 
-Result<hcl::Value> read_content(codec::Value source, const Shape& shape, std::vector<std::string>& unknown) {
-  ContentReader reader(unknown);
+Result<hcl::Value> read_content(codec::Value source, const Shape& shape, std::vector<std::string>& unknown,
+                                bool ignore_empty) {
+  ContentReader reader(unknown, ignore_empty);
   hcl::Value content = reader.read_record(source, shape, {});
   if (Status status = std::move(reader).status(); !status.ok()) return status;
   return content;

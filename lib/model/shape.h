@@ -150,7 +150,9 @@ std::uint64_t hash_of(const Part& part);
 /// texts, numbers and truths for each other where that makes sense. Names that the shape does not have are
 /// added to `unknown`, each with the way to it ("Listeners[0].Prot"). Errors: kInvalidArgument with the texts
 /// of https://pkg.go.dev/github.com/mitchellh/mapstructure, "1 error(s) decoding: ...". Pure.
-Result<hcl::Value> read_content(codec::Value source, const Shape& shape, std::vector<std::string>& unknown);
+/// With `ignore_empty`, unknown names whose values are zero or empty are not added.
+Result<hcl::Value> read_content(codec::Value source, const Shape& shape, std::vector<std::string>& unknown,
+                                bool ignore_empty = false);
 
 /// How the log names a service where others have its name alone.
 struct ServiceKey {

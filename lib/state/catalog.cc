@@ -95,6 +95,10 @@ CheckPtr check_under(const Transaction& tx, std::string_view key) {
   return leaf == nullptr ? nullptr : leaf->value();
 }
 
+std::string following_key(const HealthCheck& check) {
+  return table_key({check.node, check.definition->session_name, check.check_id});
+}
+
 /// `before`: the one that it replaces, or null.
 void insert_check(Transaction& tx, std::string_view key, const CheckPtr& check, const CheckPtr& before) {
   if (before) {
@@ -104,9 +108,11 @@ void insert_check(Transaction& tx, std::string_view key, const CheckPtr& check, 
     if (before->status != model::kPassing && before->status != check->status) {
       tx.erase<FailingCheckTable>(table_key({before->status, before->node, before->check_id}));
     }
+    if (before->follows_session()) tx.erase<FollowingCheckTable>(following_key(*before));
     tx.touched().add(Topic::kCheckState, before->status);
   }
   tx.put<CheckTable>(key, check);
+  if (check->follows_session()) tx.put<FollowingCheckTable>(following_key(*check), check);
   tx.put<ServiceCheckTable>(table_key({check->node, check->service_id, check->check_id}), check);
   if (check->status != model::kPassing) {
     tx.put<FailingCheckTable>(table_key({check->status, check->node, check->check_id}), check);
@@ -193,6 +199,7 @@ void erase_check(Transaction& tx, const CheckPtr& erased) {
     tx.erase<FailingCheckTable>(table_key({check.status, check.node, check.check_id}));
   }
   tx.erase<ServiceCheckTable>(table_key({check.node, check.service_id, check.check_id}));
+  if (check.follows_session()) tx.erase<FollowingCheckTable>(following_key(check));
   tx.erase<CheckTable>(table_key({check.node, check.check_id}));
   end_sessions_on_check(tx, check.node, check.check_id);
 }
@@ -343,7 +350,9 @@ void delete_service(Transaction& tx, std::string_view node, const ServiceInstanc
   tx.table<ServiceCheckTable>().scan(
       table_key({node, service.id, ""}),
       [&](const ServiceCheckTable::Leaf& leaf) { checks.push_back(leaf.value()); });
-  for (const CheckPtr& check : checks) {
+  for (CheckPtr& check : checks) {
+    // Erasing an earlier one may have ended its session.
+    if (check->follows_session()) check = check_under(tx, table_key({node, check->check_id}));
     erase_check(tx, check);
     touch_check(tx, *check);
   }

@@ -17,7 +17,9 @@
 #include "lib/model/authority.h"
 #include "lib/model/cluster.h"
 #include "lib/model/command.h"
+#include "lib/model/config_entry.h"
 #include "lib/model/peering.h"
+#include "lib/model/policy_templates.h"
 #include "lib/model/prepared_query.h"
 #include "lib/model/topology.h"
 #include "lib/state/acl.h"
@@ -26,6 +28,7 @@
 #include "lib/state/config_entries.h"
 #include "lib/state/gateways.h"
 #include "lib/state/kv.h"
+#include "lib/state/left_out.h"
 #include "lib/state/prepared_queries.h"
 
 namespace discovery::state {
@@ -61,19 +64,6 @@ enum RecordType : std::uint8_t {
   kTrustBundleRecord = 38,
   kSecretsRecord = 40,
 };
-
-/// What Consul's snapshots have besides.
-std::string name_of_record(std::uint8_t type) {
-  constexpr std::pair<std::uint8_t, std::string_view> kNames[] = {
-      {kEntityRecord, "records imported from peers"},
-      {12, "intentions"},
-      {42, "resources"},
-  };
-  for (const auto& [known, name] : kNames) {
-    if (known == type) return std::string(name);
-  }
-  return "records of type " + std::to_string(type);
-}
 
 /// Since there are peers, Consul's rows of the catalog say whose they are.
 constexpr std::string_view kOwnRows = "peer.~:";
@@ -115,6 +105,14 @@ void describe(codec::MsgpackWriter& archive, const SavedPart<Record>& row) {
   archive.field("Node", row.node);
   archive.field(row.kind, row.record);
   archive.field("SkipNodeUpdate", true);
+}
+
+/// Whether a member beside a service or a check repeats what the node's own record has.
+bool is_node_field(std::string_view name) {
+  constexpr std::string_view kFields[] = {"SkipNodeUpdate", "Datacenter",      "ID",
+                                          "Address",        "TaggedAddresses", "NodeMeta",
+                                          "Locality",       "CreateIndex",     "ModifyIndex"};
+  return std::find(std::begin(kFields), std::end(kFields), name) != std::end(kFields);
 }
 
 /// A key, or the tombstone of one.
@@ -413,7 +411,9 @@ class ImageReader {
     while (status_.ok() && !rest_.empty() && rows.size() < kMany) {
       const auto type = static_cast<std::uint8_t>(rest_[0]);
       rest_.remove_prefix(1);
+      skipped_.clear();
       read_record(type, rows);
+      for (const std::string_view field : skipped_) count_field(left_out_, type, field);
     }
     return status_.ok() && !rows.empty();
   }
@@ -424,8 +424,11 @@ class ImageReader {
 
   template <class Value>
   bool take(Value& value) {
-    const Status status = codec::take_msgpack(rest_, value);
-    return status.ok() || fail(status);
+    codec::MsgpackReader reader(rest_);
+    reader.note_skipped(skipped_);
+    if (!reader.read(value)) return fail(reader.status());
+    rest_ = reader.rest();
+    return true;
   }
   bool fail(const Status& why) {
     status_ = {Code::kDataLoss, "damaged snapshot: " + std::string(why.message())};
@@ -439,8 +442,14 @@ class ImageReader {
 
   template <class Record>
   void read_acl(Rows& rows) {
-    if (Record record; take(record))
-      add_rare(rows, model::AclRecord(std::make_shared<const Record>(std::move(record))));
+    Record record;
+    if (!take(record)) return;
+    if constexpr (requires { record.templated_policies; }) {
+      for (const model::TemplatedPolicy& policy : record.templated_policies) {
+        if (!validate(policy).ok()) count_named(left_out_, "grants of the template ", policy.template_name);
+      }
+    }
+    add_rare(rows, model::AclRecord(std::make_shared<const Record>(std::move(record))));
   }
 
   void read_record(std::uint8_t type, Rows& rows) {
@@ -517,7 +526,13 @@ class ImageReader {
     std::string entry(1, static_cast<char>(type));
     entry += rest_.substr(0, rest_.size() - reader.rest().size());
     rest_ = reader.rest();
-    Result<model::Command> command = model::decode_command(entry);
+    std::string_view request, kind;
+    if (codec::from_msgpack(std::string_view(entry).substr(1), request).ok() &&
+        codec::take_msgpack(request, kind).ok() && model::find_config_kind(kind) == nullptr)
+      return count_named(left_out_, "config entries of the kind ", kind);
+    std::vector<std::string> unknown;
+    Result<model::Command> command = model::decode_command(entry, &unknown);
+    for (const std::string& field : unknown) count_field(left_out_, type, field);
     if (!command.ok()) return void(fail(command.status()));
     add_rare(rows, *std::move(command));
   }
@@ -530,13 +545,14 @@ class ImageReader {
     }
     rest_ = reader.rest();
     // Each snapshot of Consul's has that one: pieces of commands that nobody was told were made.
-    if (type != kChunksRecord) ++left_out_[name_of_record(type)];
+    if (type != kChunksRecord) count_record(left_out_, type);
   }
 
   /// Reads a service or a check without the node that may stand in it. False: it is a node, a
   /// peer's, or damaged.
   bool read_part(NodePart& part, std::string& peer) {
     codec::MsgpackReader reader(rest_);
+    reader.note_skipped(skipped_);
     const auto read_new = [&reader]<class Record>(std::shared_ptr<Record>& record) {
       return reader.skip_nil() || reader.read(*(record = std::make_shared<Record>()));
     };
@@ -545,7 +561,7 @@ class ImageReader {
       if (name == "PeerName") return reader.read(peer);
       if (name == "Service") return read_new(part.service);
       if (name == "Check") return read_new(part.check);
-      return reader.skip();
+      return is_node_field(name) ? reader.skip() : reader.skip_unknown(name);
     });
     if (!read || !peer.empty() || (!part.service && !part.check)) return false;
     rest_ = reader.rest();
@@ -560,6 +576,7 @@ class ImageReader {
       rows.emplace_back(std::move(part));
       return;
     }
+    skipped_.clear();
     if (!peer.empty()) return leave_out(kEntityRecord);
     SavedEntity row;
     if (!take(row)) return;
@@ -572,6 +589,7 @@ class ImageReader {
   ImageHeader header_;
   Status status_;
   LeftOut left_out_;
+  std::vector<std::string_view> skipped_;  ///< unknown fields of the current record
   /// The store's own pool is the other thread's.
   TextPool texts_;
 };

@@ -45,7 +45,8 @@ class Image {
 /// The index of the last change that an image has in it; 0 if it says none.
 Index last_change(std::string_view image);
 
-/// What an image has and there is no place for here: kinds of records, with how many there are of each.
+/// What an image has and there is no place for here: kinds of records and non-empty fields, each with the
+/// number of records.
 using LeftOut = std::map<std::string, std::size_t>;
 
 /// Puts the state of an image in the place of the transaction's, and says what was left out. kDataLoss: it is

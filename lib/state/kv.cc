@@ -1,11 +1,13 @@
 #include "lib/state/kv.h"
 
 #include <algorithm>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "lib/base/strings.h"
+#include "lib/state/catalog.h"
 #include "lib/state/prepared_queries.h"
 
 namespace discovery::state {
@@ -289,7 +291,7 @@ Status check_checks(const Transaction& tx, const Session& session) {
     const auto* leaf = tx.table<CheckTable>().find(table_key({session.node, id}));
     if (leaf == nullptr) {
       status = refused("Missing check '" + id.str() + "' registration");
-    } else if (leaf->value()->status == model::kCritical) {
+    } else if (leaf->value()->status == model::kCritical && !leaf->value()->follows_session()) {
       status = refused("Check '" + id.str() + "' is in critical state");
     }
   });
@@ -327,14 +329,16 @@ void let_go(Transaction& tx, const SessionPtr& session, const SessionKey& key) {
   }
 }
 
-void end_session(Transaction& tx, const SessionPtr& session) {
+/// False if it has ended already.
+bool erase_session(Transaction& tx, const SessionPtr& session) {
   const SessionKey key = key_of(*session);
-  if (!tx.erase<SessionTable>(session_row(key))) return;
+  if (!tx.erase<SessionTable>(session_row(key))) return false;
   for_each_row(*session, key, [&](const std::string& row) { tx.erase<SessionCheckTable>(row); });
   let_go(tx, session, key);
   end_prepared_queries(tx, key);
   touch(tx, *session, key);
   tx.aftermath().ended.push_back(session);
+  return true;
 }
 
 /// The sessions with rows that begin with `prefix`.
@@ -344,6 +348,42 @@ std::vector<SessionPtr> sessions_below(const Transaction& tx, std::string_view p
   tx.table<SessionCheckTable>().scan(
       prefix, [&](const SessionCheckTable::Leaf& leaf) { sessions.push_back(leaf.value()); });
   return sessions;
+}
+
+/// Appends the checks that follow a session, in their new state.
+void collect_followers(const Transaction& tx, const Session& session, bool alive,
+                       std::vector<model::HealthCheck>& out) {
+  if (tx.table<FollowingCheckTable>().empty()) return;
+  tx.table<FollowingCheckTable>().scan(
+      table_key({session.node, session.name, ""}), [&](const FollowingCheckTable::Leaf& leaf) {
+        if (session.name != leaf.value()->definition->session_name) return;  // keys ignore case
+        model::HealthCheck& check = out.emplace_back(*leaf.value());
+        check.status = alive ? model::kPassing : model::kCritical;
+        check.output = "Session '" + session.id.str() + (alive ? "' in force" : "' is invalid");
+      });
+}
+
+void store_followers(Transaction& tx, const std::vector<model::HealthCheck>& checks) {
+  for (const model::HealthCheck& check : checks) {
+    // It cannot fail: the check is stored, so its service exists.
+    if (const model::NodePtr node = find_node(tx, check.node)) (void)ensure_check(tx, *node, check);
+  }
+}
+
+/// Checks that follow the session fail, which ends further sessions. These all end before a check is stored,
+/// so that a long chain does not recurse.
+void end_session(Transaction& tx, const SessionPtr& session) {
+  if (!erase_session(tx, session) || tx.table<FollowingCheckTable>().empty()) return;
+  std::vector<model::HealthCheck> failing;
+  std::set<std::string> names{std::string(session->name)};
+  collect_followers(tx, *session, false, failing);
+  for (std::size_t at = 0; at < failing.size(); ++at) {
+    for (const SessionPtr& next : sessions_below(tx, table_key({session->node, failing[at].check_id, ""}))) {
+      if (erase_session(tx, next) && names.emplace(next->name).second)
+        collect_followers(tx, *next, false, failing);
+    }
+  }
+  store_followers(tx, failing);
 }
 
 }  // namespace
@@ -363,6 +403,9 @@ Status create_session(Transaction& tx, Session session) {
   for_each_row(*stored, *key, [&](const std::string& row) { tx.put<SessionCheckTable>(row, stored); });
   touch(tx, *stored, *key);
   tx.aftermath().made.push_back(stored);
+  std::vector<model::HealthCheck> passing;
+  collect_followers(tx, *stored, true, passing);
+  store_followers(tx, passing);
   return {};
 }
 

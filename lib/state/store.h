@@ -230,7 +230,10 @@ struct AclNameTable : Table<28, Box<std::string>> {};
 /// "g", gateway, service, port; and once more as "s", service, gateway, port: what gateways lead to
 struct GatewayTable : Table<29, Box<model::GatewayServicePtr>> {};
 
-inline constexpr std::size_t kTableCount = 30;
+/// node, session name, check id: the checks that follow sessions
+struct FollowingCheckTable : Table<30, Box<model::CheckPtr>> {};
+
+inline constexpr std::size_t kTableCount = 31;
 
 /// An editor for each table, in the order of their numbers.
 using Editors = std::tuple<
@@ -244,7 +247,8 @@ using Editors = std::tuple<
     TreeEditor<PreparedQueryTable::Leaf>, TreeEditor<SystemMetadataTable::Leaf>,
     TreeEditor<VirtualAddressTable::Leaf>, TreeEditor<FreeAddressTable::Leaf>,
     TreeEditor<AutopilotTable::Leaf>, TreeEditor<FederationTable::Leaf>, TreeEditor<PeeringTable::Leaf>,
-    TreeEditor<AclTable::Leaf>, TreeEditor<AclNameTable::Leaf>, TreeEditor<GatewayTable::Leaf>>;
+    TreeEditor<AclTable::Leaf>, TreeEditor<AclNameTable::Leaf>, TreeEditor<GatewayTable::Leaf>,
+    TreeEditor<FollowingCheckTable::Leaf>>;
 static_assert(std::tuple_size_v<Editors> == kTableCount);
 
 /// ASCII letters in lower case.

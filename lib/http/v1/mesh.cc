@@ -184,14 +184,12 @@ EntryPath read_path(const Request& request) {
   return {std::string(request.tail.substr(0, slash)), std::string(request.tail.substr(slash + 1)), true};
 }
 
-std::string unknown_kind(const std::string& kind) { return "invalid config entry kind: " + kind; }
-
 void show_entries(Request& request, Reply reply) {
   ReadParams params;
   if (!parse_common_read(request, reply, params)) return;
   const EntryPath path = read_path(request);
   if ((path.has_name || !path.kind.empty()) && model::find_config_kind(path.kind) == nullptr)
-    return std::move(reply).text(500, unknown_kind(path.kind));
+    return std::move(reply).text(500, model::unknown_config_kind(path.kind));
   if (path.has_name) {
     params.read.filter.clear();
     return show(
@@ -208,7 +206,7 @@ void delete_entry(Request& request, Reply reply) {
   const EntryPath path = read_path(request);
   if (!path.has_name) return std::move(reply).text(404, "Must provide both a kind and name to delete");
   const model::ConfigKind* const kind = model::find_config_kind(path.kind);
-  if (kind == nullptr) return std::move(reply).text(400, unknown_kind(path.kind));
+  if (kind == nullptr) return std::move(reply).text(400, model::unknown_config_kind(path.kind));
   const bool is_mesh = path.kind == model::kMesh;  // there is one, whatever it is called
   auto entry = std::make_shared<model::ConfigEntry>(
       model::make_config_entry(*kind, is_mesh ? std::string(kind->only_name) : path.name));
