@@ -55,6 +55,12 @@ struct Options {
   std::uint64_t max_snapshot_size = 1U << 30;    ///< bytes of an archive that is restored; over it 413
   std::uint64_t max_body_size = 2U << 20;        ///< bytes of any other body; over it 413
 
+  std::string default_intention_policy{};  ///< "allow" or "deny"; empty: the default ACL policy
+
+  /// Whether a connection is allowed if no intention matches it.
+  bool intentions_default_allow() const {
+    return default_intention_policy.empty() ? acl_default_allow : default_intention_policy == "allow";
+  }
   /// The longest body of a transaction: it may always hold one value.
   std::uint64_t max_txn_size() const noexcept { return std::max(txn_max_req_len, kv_max_value_size); }
 };

@@ -147,11 +147,15 @@ void describe(Archive& archive, R& decision) {
 }
 
 /// Who opens a connection says nothing of requests yet: an intention that tells them apart denies it.
-Decision decide(const model::Value& matches, const std::string& source, bool default_allow) {
+Decision decide(const model::Value& matches, const std::string& source, const Options& options) {
   const auto* const lists = std::get_if<model::IntentionLists>(&matches);
   const model::Intention* const found =
       lists == nullptr || lists->empty() ? nullptr : model::find_decisive(lists->front().second, source);
-  if (found == nullptr) return {.authorized = default_allow};
+  if (found == nullptr) {
+    Decision fallback{.authorized = options.intentions_default_allow()};
+    if (!options.default_intention_policy.empty()) fallback.reason = "Default intention policy";
+    return fallback;
+  }
   const std::size_t permissions = count_permissions(*found);
   const std::string name = name_intention(*found, permissions);
   if (permissions > 0) return {false, "Matched L7 intention: " + name};
@@ -246,10 +250,10 @@ void agent_connect_authorize(Request& request, Reply reply) {
   ask(request.context, std::move(reply),
       model::MatchIntentions{false, {std::move(body.target)}, model::MatchIntentions::Purpose::kConnect},
       std::move(read),
-      [hit, source = std::move(client->name), allow = request.context.options.acl_default_allow](
+      [hit, source = std::move(client->name), &options = request.context.options](
           Reply held, const Result<model::Answer>& answer) {
         if (!answer.ok()) return std::move(held).fail(answer.status());
-        send_kept(std::move(held), decide(answer->value(), source, allow), hit);
+        send_kept(std::move(held), decide(answer->value(), source, options), hit);
       });
 }
 

@@ -325,7 +325,7 @@ void connect_intentions_check(Request& request, Reply reply) {
     return std::move(reply).text(500, "unsupported SourceType: " + base::go_quote(type));
   params.read.min_index = 0;
   params.read.filter.clear();
-  const bool allow = request.context.options.acl_default_allow;
+  const bool allow = request.context.options.intentions_default_allow();
   ask(request.context, std::move(reply),
       model::MatchIntentions{false, {ends->destination.name}, model::MatchIntentions::Purpose::kJudge},
       std::move(params.read),

@@ -492,12 +492,12 @@ void ui_service_topology(Request& request, Reply reply) {
   if (!kind.empty() && kind != model::kIngressGateway && kind != model::kApiGateway)
     return std::move(reply).text(400, "Unsupported service kind \"" + kind + "\"");
   const Options& options = request.context.options;
-  show_with(
-      request, std::move(reply),
-      model::GetTopology{std::string(request.tail), kind, options.datacenter, options.acl_default_allow},
-      std::move(params), [&options](codec::JsonWriter& writer, const model::Value& value) {
-        write_topology(writer, *std::get<model::Topologies>(value).front(), options.datacenter);
-      });
+  show_with(request, std::move(reply),
+            model::GetTopology{std::string(request.tail), kind, options.datacenter,
+                               options.intentions_default_allow()},
+            std::move(params), [&options](codec::JsonWriter& writer, const model::Value& value) {
+              write_topology(writer, *std::get<model::Topologies>(value).front(), options.datacenter);
+            });
 }
 
 void ui_gateway_services(Request& request, Reply reply) {

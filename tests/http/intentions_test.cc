@@ -1,0 +1,20 @@
+#include <catch2/catch.hpp>
+
+#include "tests/http/fakes.h"
+
+namespace discovery::http::testing {
+namespace {
+
+TEST_CASE("The default intention policy overrides the default ACL policy") {
+  Options options = default_options();
+  options.acl_default_allow = GENERATE(false, true);
+  const bool allow = GENERATE(false, true);
+  options.default_intention_policy = allow ? "allow" : "deny";
+  World world(options);
+  world.backend.next = answer(model::IntentionLists{{"db", {}}}, 1);
+  CHECK(world.ask("/v1/connect/intentions/check?source=web&destination=db")->body() ==
+        (allow ? R"({"Allowed":true})" : R"({"Allowed":false})"));
+}
+
+}  // namespace
+}  // namespace discovery::http::testing
