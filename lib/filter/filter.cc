@@ -146,6 +146,13 @@ Status evaluator_error(const Status& cause) {
 
 }  // namespace
 
+bool is_limit_error(std::string_view message) {
+  const std::size_t at = message.find(kCompileError);
+  if (at == std::string_view::npos) return false;
+  message.remove_prefix(at + kCompileError.size());
+  return message.starts_with("the expression ") || message.starts_with("more than ");
+}
+
 const Schema::Field* Schema::find(std::string_view name) const {
   const auto field =
       std::find_if(fields.begin(), fields.end(), [name](const Field& one) { return one.name == name; });

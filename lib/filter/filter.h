@@ -167,6 +167,9 @@ inline constexpr std::size_t kPatternMemory = 1 << 20;
 /// How the errors of Filter::compile() begin.
 inline constexpr std::string_view kCompileError = "Failed to create boolean expression evaluator: ";
 
+/// Whether a message holds an error of Filter::compile() about length, nesting or a count.
+bool is_limit_error(std::string_view message);
+
 /// One comparison, made ready for records.
 struct Condition {
   /// The way from a value to one within it.

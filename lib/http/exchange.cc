@@ -172,12 +172,16 @@ bool Reply::drop_if_gone(const Status& failure) {
 
 void Reply::fail(const Status& failure, const FailureStatus& statuses) && {
   if (drop_if_gone(failure)) return;
-  const int status =
-      failure.message().ends_with(model::kTooManyWrites) ? 503 : http_status(failure.code(), statuses);
+  const int status = http_status(failure, statuses);
   std::string text(failure.message());
   if (failure.code() == Code::kResourceExhausted)
     return std::move(*this).over_limit(status, "work", std::move(text));
   std::move(*this).text(status, std::move(text));
+}
+
+int http_status(const Status& failure, const FailureStatus& statuses) {
+  if (failure.message().ends_with(model::kTooManyWrites)) return 503;
+  return model::exceeds_filter_limit(failure) ? 400 : http_status(failure.code(), statuses);
 }
 
 int http_status(Code code, const FailureStatus& statuses) noexcept {

@@ -135,6 +135,8 @@ class Reply {
 
 /// The status that a failure is answered with.
 int http_status(Code code, const FailureStatus& statuses = {}) noexcept;
+/// The same, also for failures that only their message tells apart.
+int http_status(const Status& failure, const FailureStatus& statuses = {});
 
 /// Adds the headers and the body of a text for people.
 void set_text(http1::Response& response, std::string text);

@@ -100,6 +100,7 @@ struct Showing {
   std::unique_ptr<Again> again{};
   std::unique_ptr<Besides> besides{};
   bool filtered = false;
+  std::function<void(model::Value&)> rewrite{};
 
   std::string_view backend() const { return streaming ? "streaming" : kBlockingQuery; }
   void fail(Reply reply, const Status& failure) const;
@@ -110,7 +111,7 @@ struct Showing {
 
 void Showing::fail(Reply reply, const Status& failure) const {
   if (reply.drop_if_gone(failure)) return;
-  http1::Response response = reply.response(http_status(failure.code()));
+  http1::Response response = reply.response(http_status(failure));
   if (view.meta_with_errors) add_meta(response.headers, Meta{});
   set_text(response, std::string(failure.message()));
   std::move(reply).send(std::move(response));
@@ -184,6 +185,7 @@ Showing begin_showing(Request& request, const model::Query& query, const ReadPar
                   .streaming = view.streams && request.context.options.use_streaming_backend &&
                                read.near.empty() && (params.cached || read.min_index > 0),
                   .has_token = !read.call.token.empty()};
+  showing.rewrite = params.rewrite;
   showing.cache_hit = note_caching(request.context, query, params, view.caching);
   if (params.max_stale > Duration::zero() && read.consistency == Consistency::kStale) {
     showing.again = std::make_unique<Showing::Again>(Showing::Again{query, read, params.max_stale});
@@ -206,6 +208,12 @@ void ask_and_show(Reply reply, model::Query query, model::Read read, Showing sho
         }
         if (showing.context.options.translate_addresses)
           answer = translate_addresses(showing.context, *std::move(answer));
+        if (showing.rewrite) {
+          model::Value value = answer->value();
+          showing.rewrite(value);
+          answer->shared = std::make_shared<const model::SharedAnswer>(std::move(value), nullptr,
+                                                                       answer->shared->filtered());
+        }
         std::move(showing).answer(std::move(held), *answer);
       });
 }

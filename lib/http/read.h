@@ -5,6 +5,7 @@
 /// (https://developer.hashicorp.com/consul/api-docs/features/blocking, .../consistency, .../caching), the
 /// headers that describe an answer, and the road from a query to its answer.
 
+#include <functional>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -24,6 +25,8 @@ struct ReadParams {
   Duration max_stale{};          ///< a staler answer is not good enough; 0: any is
   bool cached = false;           ///< X-Cache is wanted
   bool must_revalidate = false;  ///< Cache-Control asks for an answer that no cache has kept
+  /// Changes a copy of the answer for this request alone; null: the answer is shown as it is.
+  std::function<void(model::Value&)> rewrite{};
 };
 
 /// Refuses namespaces, which the community edition does not have. kInvalidArgument.

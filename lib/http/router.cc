@@ -21,7 +21,7 @@ Router::Router(std::span<const Route> routes) {
     deepest_pattern_ = std::clamp(slashes, deepest_pattern_, kMaxDepth);
   }
   for (const Route& route : routes) {
-    if (!route.pattern.ends_with('/')) continue;
+    if (!route.pattern.ends_with('/') || !route.redirects) continue;
     matches_.try_emplace(route.pattern.substr(0, route.pattern.size() - 1), Match{.add_slash = true});
   }
 }
@@ -111,7 +111,7 @@ constexpr Route kRoutes[] = {
     {"/v1/acl/tokens", kGet, v1::acl_tokens},
     {"/v1/internal/acl/authorize", kPost, v1::acl_authorize},
 
-    {"/v1/agent/check/", kAny, v1::agent_check_history},
+    {"/v1/agent/check/", kAny, v1::agent_check_history, {}, /*redirects=*/false},
     {"/v1/agent/check/deregister/", kPut, v1::agent_check_deregister},
     {"/v1/agent/check/fail/", kPut, v1::agent_check_fail},
     {"/v1/agent/check/pass/", kPut, v1::agent_check_pass},

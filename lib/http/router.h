@@ -42,6 +42,7 @@ struct Route {
   Methods methods;
   Endpoint* endpoint;  ///< null: known, but not available yet
   Needs needs{};
+  bool redirects = true;  ///< whether the pattern without its final slash is redirected to it
 };
 
 /// Every endpoint of the API (https://developer.hashicorp.com/consul/api-docs, as of Consul 1.16).

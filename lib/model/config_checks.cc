@@ -422,15 +422,23 @@ Status check_subset(const std::string& name, const Part& subset) {
 
 /// Of these fields two cannot be set at once.
 Status check_apart(const Part& part, const std::string& where, std::string_view field,
-                   std::initializer_list<std::string_view> others, std::string_view prefix,
-                   bool other_first) {
+                   std::initializer_list<std::string_view> others, std::string_view prefix) {
   if (!part.has(field)) return {};
   for (const std::string_view other : others) {
     if (!part.has(other)) continue;
     const std::string a = std::string(prefix) + std::string(field);
     const std::string b = std::string(prefix) + std::string(other);
-    return refuse(where + (other_first && other == "Partition" ? b + " cannot be set with " + a
-                                                               : a + " cannot be set with " + b));
+    return refuse(where + a + " cannot be set with " + b);
+  }
+  return {};
+}
+
+/// Refuses fields that would be stored without having an effect.
+Status refuse_enterprise(const Part& part, const std::string& where,
+                         std::initializer_list<std::string_view> fields) {
+  for (const std::string_view field : fields) {
+    if (part.has(field))
+      return refuse(where + "Setting " + std::string(field) + " requires Consul Enterprise");
   }
   return {};
 }
@@ -443,21 +451,17 @@ class ResolverCheck {
   Status redirect() const {
     const Part redirect = root_.record("Redirect");
     if (!redirect) return {};
+    if (Status status =
+            refuse_enterprise(redirect, "Redirect: ", {"Partition", "Namespace", "SamenessGroup"});
+        !status.ok())
+      return status;
     if (!root_.record_map("Failover").empty()) return refuse("Redirect and Failover cannot both be set");
     if (redirect.content()->as_object()->empty()) return refuse("Redirect is empty");
-    Status status = first_of(
-        [&] {
-          return check_apart(redirect, "", "SamenessGroup", {"ServiceSubset", "Partition", "Datacenter"},
-                             "Redirect.", true);
-        },
-        [&] {
-          return check_apart(redirect, "", "Peer", {"ServiceSubset", "Partition", "Datacenter"}, "Redirect.",
-                             true);
-        });
+    Status status = check_apart(redirect, "", "Peer", {"ServiceSubset", "Datacenter"}, "Redirect.");
     if (!status.ok()) return status;
     const std::string_view service = redirect.text("Service");
     if (service.empty()) {
-      for (const std::string_view field : {"ServiceSubset", "Namespace", "Partition", "Peer"}) {
+      for (const std::string_view field : {"ServiceSubset", "Peer"}) {
         if (redirect.has(field))
           return refuse("Redirect." + std::string(field) + " defined without Redirect.Service");
       }
@@ -471,6 +475,9 @@ class ResolverCheck {
 
   Status failover(const std::string& subset, const Part& failover) const {
     const std::string where = "Bad Failover[" + base::go_quote(subset) + "]";
+    if (Status status = refuse_enterprise(failover, where + ": ", {"Namespace", "SamenessGroup"});
+        !status.ok())
+      return status;
     if (subset != kAnyName && !has_subset(subset)) return refuse(where + ": not a valid subset subset");
     const std::vector<std::string_view> datacenters = failover.texts("Datacenters");
     const std::vector<Part> targets = failover.records("Targets");
@@ -480,8 +487,8 @@ class ResolverCheck {
           where +
           ": one of Service, ServiceSubset, Namespace, Targets, SamenessGroup, or Datacenters is required");
     }
-    if (Status status = check_failover_policy(failover.record("Policy")); !status.ok())
-      return refuse(where + ": " + std::string(status.message()));
+    if (!failover.record("Policy").text("Mode").empty())
+      return refuse(where + ": Setting failover policies requires Consul Enterprise");
     const std::string_view service = failover.text("Service");
     const std::string_view into = failover.text("ServiceSubset");
     if (!into.empty() && (service.empty() || service == name_) && !has_subset(into)) {
@@ -506,11 +513,8 @@ class ResolverCheck {
   bool has_subset(std::string_view name) const { return subsets_.contains(std::string(name)); }
 
   Status target(const std::string& where, const Part& target) const {
-    Status status = first_of(
-        [&] {
-          return check_apart(target, where, "Peer", {"ServiceSubset", "Partition", "Datacenter"}, "", true);
-        },
-        [&] { return check_apart(target, where, "Partition", {"Datacenter"}, "", false); });
+    Status status = refuse_enterprise(target, where, {"Partition", "Namespace"});
+    if (status.ok()) status = check_apart(target, where, "Peer", {"ServiceSubset", "Datacenter"}, "");
     const std::string_view subset = target.text("ServiceSubset");
     const std::string_view service = target.text("Service");
     if (!status.ok() || subset.empty() || !(service.empty() || service == name_) || has_subset(subset))

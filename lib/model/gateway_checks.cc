@@ -326,6 +326,9 @@ Status http_route(ConfigEntry& entry) {
   if (Status status = check_meta(root); !status.ok()) return status;
   const std::vector<Part> rules = root.records("Rules");
   for (std::size_t at = 0; at < rules.size(); ++at) {
+    for (const Part& service : rules[at].records("Services")) {
+      if (!service.has("Name")) return refuse(element("Rule", at) + ", a service has no Name");
+    }
     const std::vector<Part> matches = rules[at].records("Matches");
     for (std::size_t number = 0; number < matches.size(); ++number) {
       Status status =
@@ -340,6 +343,9 @@ Status tcp_route(ConfigEntry& entry) {
   complete_parents(entry);
   const Part root = entry.root();
   if (root.records("Services").size() > 1) return refuse("tcp-route currently only supports one service");
+  for (const Part& service : root.records("Services")) {
+    if (!service.has("Name")) return refuse("the service of a tcp-route has no Name");
+  }
   if (Status status = check_parents(root); !status.ok()) return status;
   return check_meta(root);
 }

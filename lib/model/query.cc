@@ -7,6 +7,7 @@
 
 #include "lib/base/strings.h"
 #include "lib/codec/msgpack.h"
+#include "lib/filter/filter.h"
 #include "lib/model/prepared_query.h"
 
 namespace discovery::model {
@@ -54,6 +55,7 @@ class Speller {
   void operator()(const ListServices& query) { labels(query.node_meta); }
   void operator()(const ListServiceInstances& query) {
     text(base::to_lower(query.service));
+    text(query.peer);
     tags(query.tags);
     labels(query.node_meta);
     number(static_cast<std::uint64_t>(query.role));
@@ -61,6 +63,7 @@ class Speller {
   }
   void operator()(const ListServiceHealth& query) {
     text(base::to_lower(query.service));
+    text(query.peer);
     tags(query.tags);
     labels(query.node_meta);
     number(query.passing_only ? 1 : 0);
@@ -226,5 +229,7 @@ std::string canonical(const Query& query, const Read& read) {
   speller.number(read.viewer ? read.viewer->visibility : 0);
   return out;
 }
+
+bool exceeds_filter_limit(const Status& failure) { return filter::is_limit_error(failure.message()); }
 
 }  // namespace discovery::model

@@ -64,6 +64,7 @@ struct ListServiceInstances {
   Labels node_meta;
   ServiceRole role = ServiceRole::kPlain;
   bool merged = false;  ///< with what configuration entries say of each
+  std::string peer{};   ///< the cluster that they are imported from; empty: this one
 };
 /// The instances of a service with their health. Answer: CheckServiceNodes.
 struct ListServiceHealth {
@@ -73,6 +74,7 @@ struct ListServiceHealth {
   bool passing_only = false;
   ServiceRole role = ServiceRole::kPlain;
   bool merged = false;  ///< with what configuration entries say of each
+  std::string peer{};   ///< the cluster that they are imported from; empty: this one
 };
 /// A node and its instances. Answer: NodeServices; its node is null where there is none.
 struct GetNodeServices {
@@ -374,5 +376,8 @@ struct Read {
 /// A spelling of the query and of what shapes its result (filter, near, visibility), equal for equal
 /// questions: what shared evaluations are found by.
 std::string canonical(const Query& query, const Read& read);
+
+/// Whether a query failed because its filter exceeds a limit. Also recognises the error after an RPC.
+bool exceeds_filter_limit(const Status& failure);
 
 }  // namespace discovery::model

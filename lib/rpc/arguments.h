@@ -88,6 +88,7 @@ void describe_question(Archive& archive, R& query) {
   archive.field("Ingress", ingress, {.omit_empty = true});
   archive.field("MergeCentralConfig", query.merged, {.omit_empty = true});
   archive.field("NodeMetaFilters", query.node_meta, {.omit_empty = true});
+  archive.field("PeerName", query.peer, {.omit_empty = true});
   archive.field("ServiceName", query.service);
   archive.field("ServiceTags", query.tags, {.omit_empty = true});
   archive.field("TagFilter", by_tags, {.omit_empty = true});

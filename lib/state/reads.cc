@@ -58,6 +58,7 @@ struct Selection {
 template <class Query>
 Selection select_instances(const Query& query, const Snapshot& snapshot, std::uint16_t rows_if_unknown) {
   Selection selection;
+  if (!query.peer.empty()) return selection;  // nothing is imported from peers
   const std::string service = lower(query.service);
   std::vector<std::string> tags;
   for (const std::string& tag : query.tags) tags.push_back(lower(tag));

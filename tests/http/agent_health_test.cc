@@ -106,3 +106,8 @@ TEST_CASE("maintenance is switched on and off, and says what it does not underst
   CHECK(world.put("/v1/agent/maintenance?enable=maybe", "")->body() == "Invalid value for enable: \"maybe\"");
   CHECK(world.put("/v1/agent/service/maintenance/?enable=true", "")->body() == "Missing service ID");
 }
+
+TEST_CASE("the bare path of checks is no endpoint") {
+  World world;
+  CHECK(world.ask("/v1/agent/check")->status() == 404);
+}

@@ -2,6 +2,7 @@
 
 #include <catch2/catch.hpp>
 
+#include "lib/filter/filter.h"
 #include "tests/http/fakes.h"
 
 using namespace discovery;
@@ -142,4 +143,30 @@ TEST_CASE("the cluster's status") {
   world.backend.next = answer(model::Names(), 7);
   CHECK(world.ask("/v1/status/leader")->body() == R"("")");
   CHECK(world.ask("/v1/status/leader?stale&consistent")->status() == 400);
+}
+
+TEST_CASE("a peer is passed on, and tags do not select proxies") {
+  World world;
+  world.ask("/v1/health/service/web?peer=east");
+  CHECK(world.backend.last_query<model::ListServiceHealth>().peer == "east");
+  CHECK(world.backend.last_query<model::ListServiceHealth>().role == model::ServiceRole::kPlain);
+  world.ask("/v1/health/connect/web?tag=v1");
+  CHECK(world.backend.last_query<model::ListServiceHealth>().tags.empty());
+  world.ask("/v1/catalog/connect/web?tag=v1");
+  CHECK(world.backend.last_query<model::ListServiceInstances>().tags.empty());
+}
+
+TEST_CASE("a filter over a limit is a bad request") {
+  World world;
+  const auto status_of = [&](const std::string& term, int times) {
+    std::string text;
+    for (int at = 0; at < times; ++at) text += term;
+    world.backend.next = filter::Filter::compile(text + "ID==x", filter::schema_of<model::Node>()).status();
+    return world.ask("/v1/catalog/nodes?filter=x")->status();
+  };
+  CHECK(status_of("(", 65) == 400);
+  CHECK(status_of(" ", 70'000) == 400);
+  CHECK(status_of("ID==x or ", 4096) == 400);
+  CHECK(status_of("ID matches x or ", 65) == 400);
+  CHECK(status_of("(", 1) == 500);  // a syntax error, as in Consul
 }

@@ -16,5 +16,12 @@ TEST_CASE("The default intention policy overrides the default ACL policy") {
         (allow ? R"({"Allowed":true})" : R"({"Allowed":false})"));
 }
 
+TEST_CASE("Intention matches are listed under the names as they were sent") {
+  World world;
+  world.backend.next = answer(model::IntentionLists{{"web", {}}, {"web", {}}}, 1);
+  CHECK(world.ask("/v1/connect/intentions/match?by=source&name=default/web&name=web")->body() ==
+        R"({"default/web":null,"web":null})");
+}
+
 }  // namespace
 }  // namespace discovery::http::testing

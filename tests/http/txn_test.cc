@@ -253,3 +253,13 @@ TEST_CASE("trailing data does not change how a transaction is read, whichever by
   }
   CHECK(differing == 0);
 }
+
+TEST_CASE("an unknown token is reported before invalid read operations") {
+  auto options = default_options();
+  options.acl_enabled = true;
+  World world(options);
+  world.backend.next = Status(Code::kUnauthenticated, "ACL not found");
+  CHECK(world.put("/v1/txn", R"([{"KV":{"Verb":"get"}}])")->status() == 403);
+  world.backend.next = answer(model::Identities(), 1);
+  CHECK(world.put("/v1/txn", R"([{"KV":{"Verb":"get"}}])")->status() == 409);
+}

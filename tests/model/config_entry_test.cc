@@ -166,5 +166,20 @@ TEST_CASE("Entries from Consul's log are shown as its servers show them", "[conf
              Catch::Contains(R"("Services":{})"));
 }
 
+TEST_CASE("Resolvers with Enterprise fields and routes to unnamed services are refused") {
+  const auto error_of = [](const std::string& kind, const std::string& fields) {
+    return model::parse_config_entry(R"({"Name":"a","Kind":")" + kind + "\"," + fields + "}")
+        .status()
+        .message();
+  };
+  for (const char* fields :
+       {R"("Failover":{"*":{"Service":"b","Policy":{"Mode":"sequential"}}})",
+        R"("Failover":{"*":{"SamenessGroup":"g"}})", R"("Failover":{"*":{"Targets":[{"Partition":"p"}]}})",
+        R"("Redirect":{"Service":"b","Namespace":"n"})"})
+    CHECK_THAT(error_of("service-resolver", fields), Catch::EndsWith("requires Consul Enterprise"));
+  CHECK_THAT(error_of("http-route", R"("Rules":[{"Services":[{}]}])"), Catch::EndsWith("no Name"));
+  CHECK_THAT(error_of("tcp-route", R"("Services":[{}])"), Catch::EndsWith("no Name"));
+}
+
 }  // namespace
 }  // namespace discovery::model

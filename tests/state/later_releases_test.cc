@@ -129,5 +129,16 @@ TEST_CASE("Named ports need distinct names, valid numbers and one default") {
   CHECK_FALSE(accepts({{"a", 80, true}, {"b", 65536, false}}));
 }
 
+TEST_CASE_METHOD(ImportWorld, "Local instances are not shown as those of a peer") {
+  import_records(typed_record(0, kMultiPort));
+  model::ListServiceHealth query;
+  query.service = "web";
+  const std::string local = model::canonical(query, {});
+  CHECK(rows<model::CheckServiceNodes>(query).size() == 1);
+  query.peer = "east";
+  CHECK(rows<model::CheckServiceNodes>(query).empty());
+  CHECK(model::canonical(query, {}) != local);
+}
+
 }  // namespace
 }  // namespace discovery::state

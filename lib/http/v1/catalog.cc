@@ -70,11 +70,16 @@ constexpr View kNode{.render = render_node};
 constexpr View kNodeServices{.render = render_node_services, .shares_bytes = false};
 constexpr View kGatewayServices{.render = render_as<model::GatewayServices>};
 
+/// Consul ignores `tag` when it lists the proxies of a service.
+std::vector<std::string> tags_for(const Request& request, model::ServiceRole role) {
+  return role == model::ServiceRole::kConnect ? std::vector<std::string>() : parse_tags(request);
+}
+
 void show_instances(Request& request, Reply reply, model::ServiceRole role) {
   ReadParams params;
   if (!parse_service_read(request, reply, params)) return;
   model::ListServiceInstances query{.service = std::string(request.tail),
-                                    .tags = parse_tags(request),
+                                    .tags = tags_for(request, role),
                                     .node_meta = parse_node_meta(request),
                                     .role = role,
                                     .merged = wants_merged(request)};
@@ -202,15 +207,14 @@ Result<bool> parse_passing(const Request& request) {
 void show_health(Request& request, Reply reply, model::ServiceRole role, const View& view) {
   ReadParams params;
   if (!parse_service_read(request, reply, params)) return;
-  // Nothing is imported from peers yet, and so nothing found of one; as of an ingress.
-  if (!request.params.get("peer").empty()) role = model::ServiceRole::kIngress;
   const Result<bool> passing = parse_passing(request);
   model::ListServiceHealth query{.service = std::string(request.tail),
-                                 .tags = parse_tags(request),
+                                 .tags = tags_for(request, role),
                                  .node_meta = parse_node_meta(request),
                                  .passing_only = passing.ok() && *passing,
                                  .role = role,
-                                 .merged = wants_merged(request)};
+                                 .merged = wants_merged(request),
+                                 .peer = std::string(request.params.get("peer"))};
   show(request, std::move(reply), std::move(query), std::move(params), view,
        passing.ok() ? "" : "Invalid value for ?passing");
 }

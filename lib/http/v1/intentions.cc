@@ -294,6 +294,7 @@ void connect_intentions_match(Request& request, Reply reply) {
   if (by != "source" && by != "destination")
     return std::move(reply).text(500, "'by' parameter must be one of 'source' or 'destination'");
   model::MatchIntentions query{by == "source", {}};
+  std::vector<std::string> spellings;
   Status wrong;
   for (const Params::Param& param : request.params) {
     if (param.name != "name") continue;
@@ -303,6 +304,7 @@ void connect_intentions_match(Request& request, Reply reply) {
                                             " is invalid: " + std::string(service.status().message()));
     if (wrong.ok()) wrong = check_name_space(service->name_space, "match entry namespace");
     query.names.push_back(service->name);
+    spellings.emplace_back(param.value);
   }
   if (query.names.empty()) return std::move(reply).text(500, "required query parameter 'name' not set");
   if (!wrong.ok()) {
@@ -312,6 +314,13 @@ void connect_intentions_match(Request& request, Reply reply) {
     return std::move(reply).send(std::move(response));
   }
   params.read.filter.clear();
+  if (spellings != query.names) {  // clients look the lists up by the names that they sent
+    params.rewrite = [spellings](model::Value& value) {
+      auto& lists = std::get<model::IntentionLists>(value);
+      for (std::size_t at = 0; at < lists.size() && at < spellings.size(); ++at)
+        lists[at].first = spellings[at];
+    };
+  }
   show(request, std::move(reply), std::move(query), std::move(params), kMatches);
 }
 

@@ -253,9 +253,17 @@ void read(Request& request, Reply reply, model::TxnOperations operations) {
   if (Status status = parse_read(request, params); !status.ok()) return std::move(reply).refuse(status);
   if (auto errors = model::find_missing_keys(operations); !errors.empty()) {  // before a server is asked
     const model::TxnResults results{.rows = {}, .errors = std::move(errors)};
-    return show(
-        request.context, std::move(reply),
-        {std::make_shared<const model::SharedAnswer>(results), Meta{.index = 0, .known_leader = false}});
+    const auto refuse = [&context = request.context, results](Reply held) {
+      show(context, std::move(held),
+           {std::make_shared<const model::SharedAnswer>(results), Meta{.index = 0, .known_leader = false}});
+    };
+    if (!request.context.options.acl_enabled) return refuse(std::move(reply));
+    model::Read identify;  // an unknown token is reported first
+    identify.call.token = request.token();
+    return ask(request.context, std::move(reply), model::GetIdentity{}, std::move(identify),
+               [refuse](Reply held, const Result<model::Answer>& who) {
+                 who.ok() ? refuse(std::move(held)) : std::move(held).fail(who.status());
+               });
   }
   // Nothing here is waited for, filtered, or near to anything.
   params.read.min_index = 0;

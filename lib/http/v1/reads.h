@@ -92,7 +92,7 @@ inline void send_json(Reply reply, const Meta& meta, std::string json, std::stri
 /// Answers what failed, also with the headers of an answer.
 inline void fail_with_meta(Reply reply, const Status& failure) {
   if (reply.drop_if_gone(failure)) return;
-  http1::Response response = reply.response(http_status(failure.code()));
+  http1::Response response = reply.response(http_status(failure));
   add_meta(response.headers, Meta{});
   set_text(response, std::string(failure.message()));
   std::move(reply).send(std::move(response));

@@ -463,7 +463,9 @@ void ui_nodes(Request& request, Reply reply) {
 void ui_node(Request& request, Reply reply) {
   ReadParams params;
   if (!parse_named_read(request, reply, params, "Missing node name")) return;
-  params.read.filter.clear();  // not known here
+  params.read.filter.clear();               // not known here
+  if (!request.params.get("peer").empty())  // nothing is imported from peers
+    params.rewrite = [](model::Value& value) { value = model::NodeDetails(); };
   show(request, std::move(reply), model::ListNodeDetails{std::string(request.tail)}, std::move(params),
        kOneNodeDetails);
 }
