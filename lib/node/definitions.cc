@@ -56,6 +56,31 @@ bool is_free(std::string_view name) {
   return name == "Meta" || name == "Header" || name == "Config" || name == "EnvoyExtensions";
 }
 
+bool is_tenancy_key(std::string_view key) { return key == "partition" || key == "namespace"; }
+
+bool is_default_tenancy(const hcl::Member& member) {
+  const std::string* const name = member.value.as_string();
+  return is_tenancy_key(member.key) && name != nullptr && (name->empty() || *name == "default");
+}
+
+/// Refuses a partition or a namespace other than the only one that exists. `path` leads to `value`.
+Status check_tenancy(const Value& value, const std::string& path) {
+  if (const Value::List* const list = value.as_list()) {
+    for (const Value& item : *list) {
+      if (Status status = check_tenancy(item, path); !status.ok()) return status;
+    }
+  }
+  if (value.as_object() == nullptr) return {};
+  for (const hcl::Member& member : *value.as_object()) {
+    const std::string& key = member.key;
+    if (is_tenancy_key(key) && !member.value.is_null() && !is_default_tenancy(member))
+      return invalid_argument(path + "." + key + " is a Consul Enterprise feature; remove the key");
+    if (key != "check" && key != "checks" && key != "connect" && key != "sidecar_service") continue;
+    if (Status status = check_tenancy(member.value, path + "." + key); !status.ok()) return status;
+  }
+  return {};
+}
+
 /// Renames the keys below `value`, which is that of `owner`. The depth is bounded by that of the parser.
 Value renamed(const Value& value, std::string_view owner) {
   if (is_free(owner)) return value;
@@ -72,7 +97,7 @@ Value renamed(const Value& value, std::string_view owner) {
   for (const hcl::Member& member : *object) {
     if (owner == "TaggedAddresses") {  // its keys are the users', their objects are the API's
       out.push_back({member.key, renamed(member.value, "")});
-    } else {
+    } else if (!is_default_tenancy(member)) {
       std::string name = is_check && member.key == "id" ? "CheckID" : api_name(member.key);
       Value inner = renamed(member.value, name);
       out.push_back({std::move(name), std::move(inner)});
@@ -93,7 +118,8 @@ using http::v1::ServiceCheckBody;
 
 /// Decodes the body that the API would take for the same definition.
 template <class Body>
-Status decode(const agent::Definition& definition, Body& body) {
+Status decode(const agent::Definition& definition, const std::string& key, Body& body) {
+  if (Status status = check_tenancy(definition.value, key); !status.ok()) return status;
   return codec::from_json(hcl::to_json(to_api_form(definition.value)), body, {.ignore_unknown_fields = true});
 }
 
@@ -112,7 +138,7 @@ class Reader {
 
   Status add_service(const agent::Definition& definition) {
     ServiceBody body;
-    if (Status status = decode(definition, body); !status.ok()) {
+    if (Status status = decode(definition, "service", body); !status.ok()) {
       return mistake("Failed to decode a service", status, definition);
     }
     const std::string what = "Failed to register service " + base::go_quote(body.name);
@@ -146,7 +172,7 @@ class Reader {
 
   Status add_check(const agent::Definition& definition) {
     CheckDefinitionBody body;
-    if (Status status = decode(definition, body); !status.ok()) {
+    if (Status status = decode(definition, "check", body); !status.ok()) {
       return mistake("Failed to decode a check", status, definition);
     }
     model::CheckSpec spec = to_spec(std::move(body));
