@@ -212,10 +212,12 @@ class Graph {
       // Also for kinds that have no part in chains: Consul's servers refuse them beside a broken one.
       const std::string own(wanted_ ? wanted_->name : name_);
       services_.insert(own);
-      intentions_ = entries_of(model::kServiceIntentions);
+      // The chain of any other service depends only on its defaults, and was checked when those were written.
+      std::set<std::string> destinations{name_};
       for (const std::string_view kind : {model::kServiceRouter, model::kServiceSplitter,
                                           model::kServiceResolver, model::kIngressGateway}) {
         for (const ConfigEntryPtr& entry : entries_of(kind)) {
+          if (kind != model::kIngressGateway) destinations.insert(lower(entry->name));
           const std::vector<std::string> linked = model::linked_services(*entry);
           if (std::find(linked.begin(), linked.end(), own) == linked.end()) continue;
           if (kind == model::kIngressGateway) {
@@ -224,6 +226,10 @@ class Graph {
             services_.insert(entry->name);
           }
         }
+      }
+      for (const std::string& destination : destinations) {
+        if (ConfigEntryPtr entry = find_(model::kServiceIntentions, destination))
+          intentions_.push_back(std::move(entry));
       }
     }
   }
