@@ -7,6 +7,7 @@
 #include <string_view>
 #include <vector>
 
+#include "lib/acl/rule_index.h"
 #include "lib/env/env.h"
 #include "lib/env/log_tap.h"
 #include "lib/http/feeds.h"
@@ -65,6 +66,7 @@ struct Context {
   Feeds feeds{env};
   env::DelayedTasks later{env};
   Duration explained_until{};  ///< each refusal that is explained counts for a while
+  acl::RuleIndex explained_rules{};
   BoundSessions bound_sessions{backend};
   live::Streams live{*this};
   std::vector<metrics::Series*> timings{};  ///< of requests, by route and method; made when they are needed

@@ -25,14 +25,16 @@ constexpr Duration kExplanationBurst = std::chrono::seconds(10);
 /// Longer names stand in no header.
 constexpr std::size_t kLongestName = 1024;
 
-std::string who_decided(const std::vector<model::AclPolicyPtr>& policies, const acl::Use& lacking) {
+std::string who_decided(acl::RuleIndex& index, const std::vector<model::AclPolicyPtr>& policies,
+                        const acl::Use& lacking) {
   acl::Rules rules;
   std::vector<model::AclPolicyPtr> sources;  // of each rule
   for (const model::AclPolicyPtr& policy : policies) {
-    if (const auto own = acl::parse_rules(policy->rules); own.ok())
-      rules.insert(rules.end(), own->begin(), own->end());
+    const acl::Rules own = index.candidates(policy->id + policy->hash, policy->rules, lacking.name);
+    rules.insert(rules.end(), own.begin(), own.end());
     sources.resize(rules.size(), policy);
   }
+  index.trim();
   const acl::Rule* const rule = acl::deciding_rule(rules, lacking.resource, lacking.name);
   if (rule == nullptr) return "the default policy, since no rule speaks of it";
   // A whole tree of keys was wanted, or the policy has just been changed.
@@ -136,7 +138,8 @@ class LoggedExchange final : public http1::Exchange {
           const auto* records = answer.ok() ? std::get_if<model::AclRecords>(&answer->value()) : nullptr;
           if (records != nullptr && !records->empty()) {
             const std::string& accessor = model::id_of(records->front());
-            const std::string why = who_decided(model::policies_in(*records, where), lacking);
+            const std::string why =
+                who_decided(context_.explained_rules, model::policies_in(*records, where), lacking);
             if (accessor != acl::kAnonymous) response.headers.add("X-Discovery-Denied-By", why);
             env::log_event(env_.log(), Level::kWarn, "agent.acl", "Permission denied",
                            {{"accessorID", accessor},

@@ -7,6 +7,7 @@
 #include <catch2/catch.hpp>
 
 #include "lib/acl/authorizer.h"
+#include "lib/acl/rule_index.h"
 
 namespace discovery::acl {
 namespace {
@@ -161,6 +162,20 @@ TEST_CASE("acl rules: parts without effect are named") {
       {R"(acl = "deny" acl = "write")", "only the last value counts"},
   };
   for (const auto& [text, expected] : cases) CHECK_THAT(check_rules(text)->at(0), Catch::Contains(expected));
+}
+
+TEST_CASE("acl rules: the index parses a policy once, and returns only rules on the way to a name") {
+  std::string text;
+  for (int at = 0; at < 1000; ++at)
+    text += "key_prefix \"" + std::to_string(at) + "\" { policy = \"read\" }\n";
+  RuleIndex index;
+  CHECK(index.candidates("v1", text, "123/x").size() == 3);
+  index.trim();
+  CHECK(index.candidates("v1", "", "12").size() == 2);
+  index.trim();
+  CHECK(index.candidates("v2", std::string(RuleIndex::kMaxBytes, '#'), "12").empty());
+  index.trim();
+  CHECK(index.candidates("v1", "", "12").empty());  // evicted
 }
 
 }  // namespace
