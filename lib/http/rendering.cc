@@ -248,11 +248,10 @@ bool takes_long(const model::SharedAnswer& answer, const View& view, Format form
   return json_size(answer.value(), enough) > enough;
 }
 
-Renderings::Renderings(env::Env& env)
-    : env_(env), alive_(std::make_shared<Renderings*>(this)), workers_(env.make_workers(kMaxUnderWay)) {}
+Renderings::Renderings(env::Env& env) : env_(env), workers_(env.make_workers(kMaxUnderWay)) {}
 
 Renderings::~Renderings() {
-  *alive_ = nullptr;
+  lifetime_.end();
   workers_.reset();
 }
 
@@ -278,9 +277,9 @@ void Renderings::deliver(Waiting waiting, const Result<Rendered>& rendered, std:
   const std::size_t end = std::min(waiting.size(), from + kSendBatch);
   for (std::size_t at = from; at < end; ++at) waiting[at](rendered);
   if (end == waiting.size()) return;
-  env_.post([alive = alive_, rendered, rest = std::move(waiting), end]() mutable {
-    if (*alive != nullptr) (*alive)->deliver(std::move(rest), rendered, end);
-  });
+  env_.post(lifetime_.guard([this, rendered, rest = std::move(waiting), end]() mutable {
+    deliver(std::move(rest), rendered, end);
+  }));
 }
 
 void Renderings::compress(http1::Body body, Compressed ready) {
@@ -308,8 +307,9 @@ void Renderings::compress(http1::Body body, Compressed ready) {
 std::shared_ptr<const std::string> Renderings::freed_by_worker(std::shared_ptr<const std::string> bytes) {
   if (bytes->size() < kLongToFree) return bytes;
   const std::string* const text = bytes.get();
-  return {text, [&env = env_, alive = alive_, held = std::move(bytes)](const std::string*) mutable {
-            if (env.on_loop() && *alive != nullptr) (*alive)->free_later(std::move(held));
+  return {text, [this, &env = env_, owner = lifetime_.token(),
+                 held = std::move(bytes)](const std::string*) mutable {
+            if (env.on_loop() && !owner.expired()) free_later(std::move(held));
           }};
 }
 

@@ -16,6 +16,7 @@
 #include <discovery/async.h>
 #include <discovery/status.h>
 
+#include "lib/base/lifetime.h"
 #include "lib/codec/json_writer.h"
 #include "lib/env/env.h"
 #include "lib/http1/message.h"
@@ -152,7 +153,7 @@ class Renderings {
 
   env::Env& env_;
   std::map<Key, Waiting> waiting_;
-  std::shared_ptr<Renderings*> alive_;  ///< for posted tasks
+  base::Lifetime lifetime_;
   std::shared_ptr<std::atomic<std::size_t>> to_free_ = std::make_shared<std::atomic<std::size_t>>(0);
   std::unique_ptr<env::Workers> workers_;
 };

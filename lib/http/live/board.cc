@@ -58,7 +58,7 @@ Board::Board(Context& context, const Topic& topic, std::string argument, Call ca
   }
 }
 
-Board::~Board() { *self_ = nullptr; }
+Board::~Board() { lifetime_.end(); }
 
 void Board::remove(Viewer& viewer) {
   const auto found = std::find(viewers_.begin(), viewers_.end(), &viewer);
@@ -69,10 +69,7 @@ void Board::remove(Viewer& viewer) {
 /// The backend and the event bus may have a loop of their own.
 bool Board::here(std::function<void(Board&)> then) {
   if (context_.env.on_loop()) return true;
-  context_.env.post([self = std::weak_ptr(self_), then = std::move(then)] {
-    const auto still = self.lock();
-    if (still && *still != nullptr) then(**still);
-  });
+  context_.env.post(lifetime_.guard([this, then = std::move(then)] { then(*this); }));
   return false;
 }
 
@@ -102,12 +99,10 @@ void Board::on_error(const Status& status) {
 
 void Board::list_events() {
   if (!here([](Board& board) { board.list_events(); })) return;
-  context_.around.events->list({}, call_).then(
-      [self = std::weak_ptr(self_)](const Result<model::UserEvents>& list) {
-        const auto still = self.lock();
-        if (!still || *still == nullptr || !list.ok()) return;
-        (*still)->take_events(*list);
-      });
+  context_.around.events->list({}, call_).then(lifetime_.guard([this](const Result<model::UserEvents>& list) {
+    if (!list.ok()) return;
+    take_events(*list);
+  }));
 }
 
 void Board::take_events(const model::UserEvents& events) {
@@ -136,17 +131,14 @@ void Board::work() {
     job->run();
     return made(*job);
   }
-  context_.renderings->run([job] { job->run(); },
-                           [job, self = std::weak_ptr(self_)](const Status& status) {
-                             const auto still = self.lock();
-                             if (!still || *still == nullptr) return;
-                             if (!status.ok()) {  // there was no memory: all anew, with the next answer
-                               job->changes.clear();
-                               job->whole.clear();
-                               (*still)->replaced_ = true;
-                             }
-                             (*still)->made(*job);
-                           });
+  context_.renderings->run([job] { job->run(); }, lifetime_.guard([this, job](const Status& status) {
+    if (!status.ok()) {  // there was no memory: all anew, with the next answer
+      job->changes.clear();
+      job->whole.clear();
+      replaced_ = true;
+    }
+    made(*job);
+  }));
 }
 
 void Board::made(Job& job) {
@@ -178,13 +170,10 @@ void Board::made(Job& job) {
 
 void Board::tell() {
   if (std::exchange(telling_, true)) return;
-  context_.env.post([self = std::weak_ptr(self_)] {
-    const auto still = self.lock();
-    if (!still || *still == nullptr) return;
-    Board& board = **still;
-    board.telling_ = false;
-    for (Viewer* viewer : std::vector(board.viewers_)) viewer->on_news();
-  });
+  context_.env.post(lifetime_.guard([this] {
+    telling_ = false;
+    for (Viewer* viewer : std::vector(viewers_)) viewer->on_news();
+  }));
 }
 
 std::string Board::name_of(std::uint64_t version) const {

@@ -12,6 +12,7 @@
 
 #include <discovery/types.h>
 
+#include "lib/base/lifetime.h"
 #include "lib/http/live/topics.h"
 #include "lib/model/backend.h"
 #include "lib/model/event.h"
@@ -111,7 +112,7 @@ class Board final : private model::Sink {
   Trouble trouble_;
   std::uint64_t troubles_ = 0;
 
-  std::shared_ptr<Board*> self_ = std::make_shared<Board*>(this);  // for what comes back later
+  base::Lifetime lifetime_;
   std::unique_ptr<model::EventBus::Subscription> subscription_;
   std::unique_ptr<model::WatchHandle> watch_;
 };
