@@ -370,6 +370,9 @@ void describe(Archive& archive, const AgentProxyView& view) {
   archive.field("EnvoyExtensions", proxy.envoy_extensions, {.omit_empty = true});
 }
 
+/// The name of the type in Consul's Go client, which is part of the content hash.
+constexpr std::string_view go_name(const ServicePort&) { return "ServicePort"; }
+
 /// What the content hash of an agent's service covers.
 template <class Archive>
 void describe_content(Archive& archive, const ServiceInstance& service, std::string_view content_hash) {
@@ -386,7 +389,8 @@ void describe_content(Archive& archive, const ServiceInstance& service, std::str
   archive.field("Tags", service.tags);
   archive.field("Meta", service.meta);
   archive.field("Port", service.port);
-  describe_ports(archive, "Ports", service);
+  // The content hash also covers empty fields, and must not change for a service with one port.
+  if (!service.ports.empty()) describe_ports(archive, "Ports", service);
   archive.field("Address", service.address);
   archive.field("SocketPath", service.socket_path, {.omit_empty = true});
   archive.field("TaggedAddresses", service.tagged_addresses, {.omit_empty = true});
