@@ -17,7 +17,6 @@
 #include "lib/model/authority.h"
 #include "lib/model/cluster.h"
 #include "lib/model/command.h"
-#include "lib/model/config_entry.h"
 #include "lib/model/peering.h"
 #include "lib/model/policy_templates.h"
 #include "lib/model/prepared_query.h"
@@ -27,6 +26,7 @@
 #include "lib/state/cluster.h"
 #include "lib/state/config_entries.h"
 #include "lib/state/gateways.h"
+#include "lib/state/image_records.h"
 #include "lib/state/kv.h"
 #include "lib/state/left_out.h"
 #include "lib/state/prepared_queries.h"
@@ -70,156 +70,6 @@ constexpr std::string_view kOwnRows = "peer.~:";
 
 bool is_of_catalog(std::string_view row) {
   return row == kChecksRow || row.starts_with("node") || row.starts_with("service");
-}
-
-struct ImageHeader {
-  Index last_index = 0;
-};
-template <class Archive, codec::Described<ImageHeader> R>
-void describe(Archive& archive, R& header) {
-  archive.field("LastIndex", header.last_index);
-}
-
-/// A node.
-struct SavedEntity {
-  model::RegisterCommand entity;
-  model::RaftIndexes index;  ///< the node's
-};
-template <class Archive, codec::Described<SavedEntity> R>
-void describe(Archive& archive, R& row) {
-  describe(archive, row.entity);
-  archive.field("CreateIndex", row.index.create);
-  archive.field("ModifyIndex", row.index.modify);
-}
-
-/// One of a node's services or checks, behind it. Consul repeats the whole node in each, which may be half of
-/// a snapshot; but it restores them as registrations, and those can leave the node as it is.
-template <class Record>
-struct SavedPart {
-  std::string_view node;
-  std::string_view kind;  ///< "Service" or "Check"
-  const Record& record;
-};
-template <class Record>
-void describe(codec::MsgpackWriter& archive, const SavedPart<Record>& row) {
-  archive.field("Node", row.node);
-  archive.field(row.kind, row.record);
-  archive.field("SkipNodeUpdate", true);
-}
-
-/// Whether a member beside a service or a check repeats what the node's own record has.
-bool is_node_field(std::string_view name) {
-  constexpr std::string_view kFields[] = {"SkipNodeUpdate", "Datacenter",      "ID",
-                                          "Address",        "TaggedAddresses", "NodeMeta",
-                                          "Locality",       "CreateIndex",     "ModifyIndex"};
-  return std::find(std::begin(kFields), std::end(kFields), name) != std::end(kFields);
-}
-
-/// A key, or the tombstone of one.
-struct SavedKey {
-  std::string_view key;
-  std::string_view value;
-  std::string_view session;
-  std::uint64_t flags = 0;
-  Index lock_index = 0;
-  model::RaftIndexes index;
-};
-template <class Archive, codec::Described<SavedKey> R>
-void describe(Archive& archive, R& row) {
-  archive.field("LockIndex", row.lock_index);
-  archive.field("Key", row.key);
-  archive.field("Flags", row.flags);
-  archive.bytes("Value", row.value);
-  archive.field("Session", row.session);
-  archive.field("CreateIndex", row.index.create);
-  archive.field("ModifyIndex", row.index.modify);
-}
-
-struct SavedSession {
-  model::Session session;
-  bool ended = false;  ///< it still holds keys that are being let go (ours)
-};
-template <class Archive, codec::Described<SavedSession> R>
-void describe(Archive& archive, R& row) {
-  describe(archive, row.session);
-  archive.field("Ended", row.ended);
-}
-
-struct SavedIndex {
-  std::string key;
-  Index value = 0;
-  /// With kGatewayRow (ours). Consul's servers pass over a field that they do not know, but not a record.
-  model::GatewayServices gateways{};
-};
-template <class Archive, codec::Described<SavedIndex> R>
-void describe(Archive& archive, R& row) {
-  archive.field("Key", row.key);
-  archive.field("Value", row.value);
-  archive.field("Gateways", row.gateways, {.omit_empty = true});
-}
-
-struct SavedMetadata {
-  std::string key;
-  SystemMetadata metadata;
-};
-template <class Archive, codec::Described<SavedMetadata> R>
-void describe(Archive& archive, R& row) {
-  archive.field("Key", row.key);
-  archive.field("Value", row.metadata.value);
-  archive.field("CreateIndex", row.metadata.index.create);
-  archive.field("ModifyIndex", row.metadata.index.modify);
-}
-
-/// As in the log.
-struct SavedFederation {
-  std::string op = "upsert";
-  model::FederationState state;
-};
-template <class Archive, codec::Described<SavedFederation> R>
-void describe(Archive& archive, R& row) {
-  archive.field("Op", row.op);
-  archive.field("State", row.state);
-}
-
-/// The address of a service in the mesh: {Service: {ServiceName: {Name}}, IP, ManualIPs}.
-struct SavedName {
-  std::string name;
-};
-template <class Archive, codec::Described<SavedName> R>
-void describe(Archive& archive, R& service) {
-  archive.field("Name", service.name);
-}
-struct SavedPeered {
-  SavedName service;
-  std::string peer{};
-};
-template <class Archive, codec::Described<SavedPeered> R>
-void describe(Archive& archive, R& peered) {
-  archive.field("ServiceName", peered.service);
-  archive.field("Peer", peered.peer, {.omit_empty = true});
-}
-struct SavedAddress {
-  SavedPeered service;
-  std::string number;  ///< four bytes
-  std::vector<std::string> manual;
-  model::RaftIndexes index;
-};
-template <class Archive, codec::Described<SavedAddress> R>
-void describe(Archive& archive, R& row) {
-  archive.field("Service", row.service);
-  archive.bytes("IP", row.number);
-  archive.field("ManualIPs", row.manual, {.null_if_empty = true});
-  archive.field("CreateIndex", row.index.create);
-  archive.field("ModifyIndex", row.index.modify);
-}
-struct SavedFreeAddress {
-  std::string number;
-  bool is_last = false;
-};
-template <class Archive, codec::Described<SavedFreeAddress> R>
-void describe(Archive& archive, R& row) {
-  archive.bytes("IP", row.number);
-  archive.field("IsCounter", row.is_last);
 }
 
 std::string to_bytes(std::uint32_t number) {
@@ -526,9 +376,7 @@ class ImageReader {
     std::string entry(1, static_cast<char>(type));
     entry += rest_.substr(0, rest_.size() - reader.rest().size());
     rest_ = reader.rest();
-    std::string_view request, kind;
-    if (codec::from_msgpack(std::string_view(entry).substr(1), request).ok() &&
-        codec::take_msgpack(request, kind).ok() && model::find_config_kind(kind) == nullptr)
+    if (const auto kind = unknown_kind_in(std::string_view(entry).substr(1)); !kind.empty())
       return count_named(left_out_, "config entries of the kind ", kind);
     std::vector<std::string> unknown;
     Result<model::Command> command = model::decode_command(entry, &unknown);

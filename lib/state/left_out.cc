@@ -1,7 +1,11 @@
 #include "lib/state/left_out.h"
 
+#include <algorithm>
 #include <string>
 #include <utility>
+
+#include "lib/codec/msgpack.h"
+#include "lib/model/config_entry.h"
 
 namespace discovery::state {
 namespace {
@@ -35,6 +39,19 @@ void count_named(LeftOut& report, std::string_view prefix, std::string_view name
   std::string entry(prefix);
   for (const char c : name.substr(0, kMaxReportedName)) entry += c > ' ' && c <= '~' && c != ',' ? c : '?';
   ++report[report.size() < kMaxReportEntries || report.contains(entry) ? entry : "other values"];
+}
+
+bool is_node_field(std::string_view name) {
+  constexpr std::string_view kFields[] = {"SkipNodeUpdate", "Datacenter",      "ID",
+                                          "Address",        "TaggedAddresses", "NodeMeta",
+                                          "Locality",       "CreateIndex",     "ModifyIndex"};
+  return std::find(std::begin(kFields), std::end(kFields), name) != std::end(kFields);
+}
+
+std::string_view unknown_kind_in(std::string_view record) {
+  std::string_view request, kind;
+  const bool readable = codec::take_msgpack(record, request).ok() && codec::take_msgpack(request, kind).ok();
+  return readable && model::find_config_kind(kind) == nullptr ? kind : "";
 }
 
 }  // namespace discovery::state

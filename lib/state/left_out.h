@@ -18,4 +18,9 @@ void count_field(LeftOut& report, std::uint8_t type, std::string_view field);
 /// Counts something under `prefix` followed by a name from the snapshot.
 void count_named(LeftOut& report, std::string_view prefix, std::string_view name);
 
+/// Whether a member beside a service or a check repeats what the node's own record has.
+bool is_node_field(std::string_view name);
+/// The kind that the record of a config entry names, if that kind is unknown; else empty.
+std::string_view unknown_kind_in(std::string_view record);
+
 }  // namespace discovery::state
