@@ -7,6 +7,7 @@
 
 #include "lib/base/go_format.h"
 #include "lib/codec/protobuf.h"
+#include "lib/model/peering_snapshot.h"
 
 namespace discovery::model {
 namespace {
@@ -131,6 +132,16 @@ void describe_wire(Archive& archive, R& bundle) {
   for (const unsigned number : {6U, 7U}) archive.skip(number);  // indexes
 }
 
+template <class Archive>
+void describe_wire(Archive& archive, StoredSecrets& secrets) {
+  std::optional<StepSecrets> establishment, stream;
+  archive.field(1, secrets.peering_id);
+  archive.field(2, establishment);
+  archive.field(3, stream);
+  if (establishment) secrets.establishment = {establishment->first};
+  if (stream) secrets.stream = {stream->first, stream->second};
+}
+
 /// Which of its members is there says what the step is.
 template <class Archive, codec::Described<SecretStep> R>
 void describe_wire(Archive& archive, R& step) {
@@ -196,6 +207,24 @@ Status read(std::string_view message, Record& record, std::vector<std::string>& 
 }
 
 }  // namespace
+
+Status decode_saved(std::string_view message, Peering& out, std::vector<std::string>& unknown) {
+  codec::ProtobufReader indexes(message);  // which log entries do not carry
+  indexes.field(11, out.index.create);
+  indexes.field(12, out.index.modify);
+  return read(message, out, unknown);
+}
+
+Status decode_saved(std::string_view message, TrustBundle& out, std::vector<std::string>& unknown) {
+  codec::ProtobufReader indexes(message);  // which log entries do not carry
+  indexes.field(6, out.index.create);
+  indexes.field(7, out.index.modify);
+  return read(message, out, unknown);
+}
+
+Status decode_saved(std::string_view message, StoredSecrets& out, std::vector<std::string>& unknown) {
+  return read(message, out, unknown);
+}
 
 std::string_view to_string(PeeringState state) {
   const auto at = static_cast<std::size_t>(state);

@@ -18,6 +18,7 @@
 #include "lib/model/cluster.h"
 #include "lib/model/command.h"
 #include "lib/model/peering.h"
+#include "lib/model/peering_snapshot.h"
 #include "lib/model/policy_templates.h"
 #include "lib/model/prepared_query.h"
 #include "lib/model/topology.h"
@@ -302,6 +303,19 @@ class ImageReader {
     add_rare(rows, model::AclRecord(std::make_shared<const Record>(std::move(record))));
   }
 
+  /// Consul writes these as protocol buffers, this program as maps.
+  template <class Record>
+  void read_peering(std::uint8_t type, Rows& rows) {
+    std::string_view message;
+    if (!codec::take_msgpack(rest_, message).ok()) return read_as<Record>(rows);
+    Record record;
+    std::vector<std::string> unknown;
+    if (const Status status = model::decode_saved(message, record, unknown); !status.ok())
+      return void(fail(status));
+    for (const std::string& field : unknown) count_field(left_out_, type, field.substr(field.rfind(' ') + 1));
+    add_rare(rows, std::move(record));
+  }
+
   void read_record(std::uint8_t type, Rows& rows) {
     switch (type) {
       case kEntityRecord:
@@ -349,11 +363,11 @@ class ImageReader {
       case kMetadataRecord:
         return read_as<SavedMetadata>(rows);
       case kPeeringRecord:
-        return read_as<model::Peering>(rows);
+        return read_peering<model::Peering>(type, rows);
       case kTrustBundleRecord:
-        return read_as<model::TrustBundle>(rows);
+        return read_peering<model::TrustBundle>(type, rows);
       case kSecretsRecord:
-        return read_as<model::StoredSecrets>(rows);
+        return read_peering<model::StoredSecrets>(type, rows);
       case kAclTokenRecord:
         return read_acl<model::AclToken>(rows);
       case kAclPolicyRecord:

@@ -6,6 +6,7 @@
 #include "lib/model/acl.h"
 #include "lib/model/config_entry.h"
 #include "lib/model/extensions.h"
+#include "lib/model/peering.h"
 #include "lib/state/image.h"
 #include "tests/state/session_world.h"
 
@@ -138,6 +139,17 @@ TEST_CASE_METHOD(ImportWorld, "Local instances are not shown as those of a peer"
   query.peer = "east";
   CHECK(rows<model::CheckServiceNodes>(query).empty());
   CHECK(model::canonical(query, {}) != local);
+}
+
+TEST_CASE_METHOD(ImportWorld, "Peerings are imported from Consul's protocol buffers") {
+  const std::string id = "\n$25f70972-9488-724c-d3e1-406dae42d982";
+  CHECK(import_records('\x23' + codec::to_msgpack(id + "\022\001e0\001X=`=") + '\x28' +
+                       codec::to_msgpack(id + "\022\003\n\001s"))
+            .empty());
+  const auto peering = rows<model::Peerings>(model::ListPeerings{}).at(0);
+  CHECK(peering->name == "e");
+  CHECK(peering->index.create == 61);
+  CHECK(peering->secrets.establishment == "s");
 }
 
 }  // namespace
