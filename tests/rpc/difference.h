@@ -3,6 +3,7 @@
 /// \file
 /// Compares what real servers say with what is said here, by what it means.
 
+#include <map>
 #include <set>
 #include <string>
 #include <string_view>
@@ -28,85 +29,87 @@ inline bool says_nothing(codec::Value value) {
   return true;
 }
 
-/// What one of two values says and the other does not, by the names that lead there; empty: they are equal.
-inline std::string difference(codec::Value theirs, codec::Value ours, const std::string& path = {});
+/// Each entry is a path and what differs there. Paths do not number the elements of lists.
+using Differences = std::set<std::string>;
 
-inline std::string difference_of_members(codec::Value theirs, codec::Value ours, const std::string& path) {
-  std::set<std::string_view> seen;
-  codec::Value name = theirs.first();
-  for (std::size_t left = theirs.size(); left > 0; --left, name = name.next().next()) {
-    seen.insert(name.text());
-    if (name.text() == "Hash") continue;  // a digest that only its maker compares
-    const std::string member = path + "." + std::string(name.text());
-    codec::Value own = ours.first();
-    std::size_t own_left = ours.size();
-    for (; own_left > 0 && own.text() != name.text(); --own_left) own = own.next().next();
-    if (own_left == 0) {
-      if (!says_nothing(name.next())) return member + " is missing";
-    } else if (std::string found = difference(name.next(), own.next(), member); !found.empty()) {
-      return found;
-    }
-  }
-  codec::Value own = ours.first();
-  for (std::size_t left = ours.size(); left > 0; --left, own = own.next().next())
-    if (!seen.contains(own.text())) return path + "." + std::string(own.text()) + " is ours alone";
-  return {};
+inline void compare(codec::Value theirs, codec::Value ours, const std::string& path, Differences& out);
+
+inline std::map<std::string, codec::Value> members_of(codec::Value object) {
+  std::map<std::string, codec::Value> members;
+  codec::Value name = object.first();
+  for (std::size_t left = object.size(); left > 0; --left, name = name.next().next())
+    members.emplace(name.text(), name.next());
+  return members;
 }
 
-/// Whether two texts hold values that say the same: what has no type of its own in Go is sent so.
-inline bool hold_the_same(codec::Value theirs, codec::Value ours) {
-  if (theirs.kind() != Kind::kString || ours.kind() != Kind::kString) return false;
-  std::string_view a = theirs.text(), b = ours.text();
-  while (!a.empty() && !b.empty()) {
-    std::size_t taken = 0;
-    auto left = codec::parse_msgpack(a, taken);
-    if (!left.ok()) return false;
-    a.remove_prefix(taken);
-    auto right = codec::parse_msgpack(b, taken);
-    if (!right.ok()) return false;
-    b.remove_prefix(taken);
-    if (const std::string found = difference(left->root(), right->root()); !found.empty()) {
-      UNSCOPED_INFO(found);
-      return false;
+inline void compare_members(codec::Value theirs, codec::Value ours, const std::string& path,
+                            Differences& out) {
+  auto own = members_of(ours);
+  for (const auto& [name, value] : members_of(theirs)) {
+    const auto match = own.extract(name);
+    if (name == "Hash") continue;  // a digest that only its maker compares
+    if (match) {
+      compare(value, match.mapped(), path + "." + name, out);
+    } else if (!says_nothing(value)) {
+      out.insert(path + "." + name + " is missing");
     }
   }
-  return a.empty() && b.empty();
+  for (const auto& [name, value] : own) out.insert(path + "." + name + " is ours alone");
 }
 
-inline std::string difference(codec::Value theirs, codec::Value ours, const std::string& path) {
-  if (theirs.kind() == Kind::kObject && ours.kind() == Kind::kObject)
-    return difference_of_members(theirs, ours, path);
-  if (theirs.kind() == Kind::kArray && ours.kind() == Kind::kArray) {
-    if (theirs.size() != ours.size()) return path + " has another length";
-    if (theirs.size() == 0) return {};
+/// Compares two texts that hold MessagePack, as Go sends interface values. False if they hold no records.
+inline bool compare_embedded(std::string_view theirs, std::string_view ours, const std::string& path,
+                             Differences& out) {
+  Differences inner;
+  bool has_records = false;
+  while (!theirs.empty() || !ours.empty()) {
+    std::size_t their_size = 0, our_size = 0;
+    auto left = codec::parse_msgpack(theirs, their_size);
+    auto right = codec::parse_msgpack(ours, our_size);
+    if (!left.ok() || !right.ok()) return false;
+    theirs.remove_prefix(their_size);
+    ours.remove_prefix(our_size);
+    has_records = has_records || left->root().kind() == Kind::kObject;
+    compare(left->root(), right->root(), path, inner);
+  }
+  if (has_records) out.merge(inner);
+  return has_records;
+}
+
+inline void compare(codec::Value theirs, codec::Value ours, const std::string& path, Differences& out) {
+  const auto both = [&](Kind kind) { return theirs.kind() == kind && ours.kind() == kind; };
+  const auto either = [&](Kind kind) { return theirs.kind() == kind || ours.kind() == kind; };
+  const bool both_empty = says_nothing(theirs) && says_nothing(ours);
+  if (both(Kind::kObject)) {
+    compare_members(theirs, ours, path, out);
+  } else if (both(Kind::kArray)) {
+    if (theirs.size() != ours.size()) out.insert(path + " has another length");
     codec::Value a = theirs.first(), b = ours.first();
-    for (std::size_t at = 0; at < theirs.size(); ++at, a = a.next(), b = b.next())
-      if (std::string found = difference(a, b, path + "[" + std::to_string(at) + "]"); !found.empty())
-        return found;
-    return {};
+    for (std::size_t at = 0; at < theirs.size() && at < ours.size(); ++at, a = a.next(), b = b.next())
+      compare(a, b, path + "[]", out);
+  } else if (either(Kind::kArray) || either(Kind::kObject)) {
+    // What JSON shows as null must not become an empty list, nor the other way round.
+    out.insert(path + (both_empty ? " is null for one" : " has content for one"));
+  } else if (either(Kind::kString)) {
+    const bool compared = both(Kind::kString) && (theirs.text() == ours.text() ||
+                                                  compare_embedded(theirs.text(), ours.text(), path, out));
+    if (!both_empty && !compared) out.insert(path + " is another text");
+  } else if (either(Kind::kBool)) {
+    if (says_nothing(theirs) != says_nothing(ours)) out.insert(path + " is another truth");
+  } else if (theirs.to_real() != ours.to_real()) {
+    out.insert(path + " is another number");
   }
-  // What JSON shows as null must not become an empty list, nor the other way round.
-  const auto is_list = [](codec::Value value) {
-    return value.kind() == Kind::kArray || value.kind() == Kind::kObject;
-  };
-  if (is_list(theirs) || is_list(ours)) return path + " is null for one";
-  if (theirs.kind() == Kind::kString || ours.kind() == Kind::kString) {
-    if (says_nothing(theirs) && says_nothing(ours)) return {};
-    const bool same = theirs.kind() == ours.kind() && theirs.text() == ours.text();
-    return same || hold_the_same(theirs, ours) ? "" : path + " is another text";
-  }
-  if (theirs.kind() == Kind::kBool || ours.kind() == Kind::kBool)
-    return says_nothing(theirs) == says_nothing(ours) ? "" : path + " is another truth";
-  return theirs.to_real() == ours.to_real() ? "" : path + " is another number";
 }
 
-inline std::string difference(std::string_view theirs, std::string_view ours) {
+/// Adds all differences between two replies, with the method in front of each path.
+inline void compare_replies(std::string_view theirs, std::string_view ours, const std::string& method,
+                            Differences& out) {
   std::size_t taken = 0;
   auto a = codec::parse_msgpack(theirs, taken);
   auto b = codec::parse_msgpack(ours, taken);
   REQUIRE(a.ok());
   REQUIRE(b.ok());
-  return difference(a->root(), b->root());
+  compare(a->root(), b->root(), method + " ", out);
 }
 
 }  // namespace discovery::rpc

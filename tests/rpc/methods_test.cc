@@ -18,22 +18,6 @@
 namespace discovery::rpc {
 namespace {
 
-/// What real servers send beyond what is said here, without which it is the same.
-bool is_known(std::string_view found) {
-  // A map that is empty and one that is not there are told apart in some records only.
-  constexpr std::string_view kKnown[] = {"TaggedAddresses is null for one", "ServiceMeta is null for one",
-                                         "ServiceTags is null for one", ".DataOrigin is another text",
-                                         ".RotatedOutAt is missing", ".CreatedAt is missing",
-                                         "].Services is null for one",
-                                         // What we say besides.
-                                         ".ByClient is ours alone", ".Usage.dc1.Checks is ours alone",
-                                         // A moment in UTC, by its name or by its distance of 0.
-                                         ".CreateTime is another text", ".SourceDatacenter is another text"};
-  for (const std::string_view known : kKnown)
-    if (found.ends_with(known)) return true;
-  return false;
-}
-
 TEST_CASE("Questions of Consul's agents are read, and asked by us the same way", "[rpc][methods]") {
   std::set<std::string> seen;
   for (const auto& [name, ways] : captures()) {
@@ -65,6 +49,8 @@ TEST_CASE("Questions of Consul's agents are read, and asked by us the same way",
 }
 
 TEST_CASE("Answers of Consul's servers are read, and given by us the same way", "[rpc][methods]") {
+  Differences found;
+  int compared = 0;
   for (const auto& [name, ways] : captures()) {
     if (!ways.contains("response")) continue;
     std::string_view reply = ways.at("response");
@@ -84,12 +70,39 @@ TEST_CASE("Answers of Consul's servers are read, and given by us the same way", 
     REQUIRE(answer.ok());
     std::string again;
     method->write_reply(again, *answer, {.datacenter = "dc1"});
-    const std::string found = difference(reply, again);
-    if (!is_known(found)) CHECK(found == "");
+    compare_replies(reply, again, head.method, found);
+    ++compared;
   }
+  CHECK(compared == 46);
+  const Differences accepted{
+      // The same time in UTC, by the zone's name or by an offset of 0.
+      "ACL.TokenList .Tokens[].CreateTime is another text",
+      "ACL.TokenRead .Token.CreateTime is another text",
+      // Times that are not set.
+      "ConnectCA.Roots .Roots[].RotatedOutAt is missing",
+      "Intention.Get .Intentions[].CreatedAt is missing",
+      "Intention.Get .Intentions[].UpdatedAt is missing",
+      "Intention.List .Intentions[].CreatedAt is missing",
+      "Intention.List .Intentions[].UpdatedAt is missing",
+      "Intention.Match .Matches[][].CreatedAt is missing",
+      "Intention.Match .Matches[][].UpdatedAt is missing",
+      // Filled in by the answering server, not taken from the answer.
+      "ACL.TokenRead .SourceDatacenter is another text",
+      "Intention.Get .DataOrigin is another text",
+      // An empty list.
+      "Internal.NodeDump .Dump[].Services is null for one",
+      // Our additions.
+      "Operator.Usage .Usage.dc1.Checks is ours alone",
+      "Operator.Usage .Usage.dc1.KVCount is ours alone",
+      "Operator.Usage .Usage.dc1.Sessions is ours alone",
+      "PreparedQuery.Execute .ByClient is ours alone",
+  };
+  CHECK(found == accepted);
 }
 
 TEST_CASE("Changes of Consul's agents are read, and asked for by us the same way", "[rpc][methods]") {
+  Differences found;
+  int compared = 0;
   std::set<std::string> seen;
   for (const auto& [name, ways] : captures()) {
     if (!ways.contains("request")) continue;
@@ -124,9 +137,12 @@ TEST_CASE("Changes of Consul's agents are read, and asked for by us the same way
     REQUIRE(outcome.ok());
     std::string same;
     method->write_reply(same, *outcome, losing);
-    const std::string found = difference(reply, same);
-    if (!is_known(found)) CHECK(found == "");
+    compare_replies(reply, same, head.method, found);
+    ++compared;
   }
+  CHECK(compared == 26);
+  const Differences accepted{"ACL.TokenSet .CreateTime is another text"};
+  CHECK(found == accepted);
   CHECK(seen.size() >= 6);
 }
 
