@@ -138,6 +138,8 @@ Decision complete(model::ConfigEntryCommand& command, const Deciding& known) {
     });
   }
   if (Status status = entry->kind->check(*entry); !status.ok()) return status;
+  if (entry->name.empty() && entry->kind->only_name.empty() && entry->kind->name != model::kIngressGateway)
+    return invalid_argument("serviceName is required");
   if (entry->kind->name == model::kInlineCertificate) {
     const Part root = entry->root();
     Status fits =

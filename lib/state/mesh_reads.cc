@@ -45,6 +45,17 @@ model::Intentions intentions_about(const Snapshot& snapshot, bool by_source, con
   return found;
 }
 
+/// Beside each local source that matches, Consul lists the peers' sources of the same name and destination.
+void add_peer_namesakes(const Snapshot& snapshot, model::Intentions& found) {
+  for (const model::IntentionPtr& local : model::Intentions(found)) {
+    for (model::IntentionPtr& other :
+         intentions_of(*find_config_entry(snapshot, model::kServiceIntentions, local->destination))) {
+      if (!other->source_peer.empty() && other->source == local->source) found.push_back(std::move(other));
+    }
+  }
+  sort_by_precedence(found);
+}
+
 /// Whether service-defaults say that the name stands for something outside of the mesh.
 bool is_destination(const Snapshot& snapshot, const std::string& name) {
   const ConfigEntryPtr defaults = find_config_entry(snapshot, model::kServiceDefaults, name);
@@ -147,6 +158,7 @@ Evaluation read(const model::MatchIntentions& query, const Snapshot& snapshot) {
   Evaluation result = about_config(model::IntentionLists{});
   for (const std::string& name : query.names) {
     model::Intentions found = intentions_about(snapshot, query.by_source, name);
+    if (query.by_source) add_peer_namesakes(snapshot, found);
     // Consul keeps those towards destinations apart.
     std::erase_if(found, [&](const model::IntentionPtr& one) {
       if (!query.by_source || !is_destination(snapshot, one->destination)) return false;

@@ -43,7 +43,8 @@ struct ImportWorld : SessionWorld {
       saved += piece;
       return true;
     });
-    CHECK(load(saved).empty());
+    // Unknown templates stay stored, and still grant nothing.
+    for (const auto& line : load(saved)) CHECK(line.first.starts_with("grants of the template"));
     return report;
   }
 };
@@ -150,6 +151,14 @@ TEST_CASE_METHOD(ImportWorld, "Peerings are imported from Consul's protocol buff
   CHECK(peering->name == "e");
   CHECK(peering->index.create == 61);
   CHECK(peering->secrets.establishment == "s");
+}
+
+TEST_CASE_METHOD(ImportWorld, "A match by source lists a peer's source only beside the local one") {
+  import_records(
+      config_record("service-intentions",
+                    R"({"Name": "a", "Sources": [{"Name": "web"}, {"Name": "web", "Peer": "e"}]})") +
+      config_record("service-intentions", R"({"Name": "b", "Sources": [{"Name": "web", "Peer": "e"}]})"));
+  CHECK(rows<model::IntentionLists>(model::MatchIntentions{true, {"web"}}).at(0).second.size() == 2);
 }
 
 }  // namespace

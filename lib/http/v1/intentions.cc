@@ -106,6 +106,7 @@ struct ServiceParam {
   std::string peer;
   std::string name_space;
   std::string name;
+  std::string partition{};
 };
 
 Result<ServiceParam> read_service(std::string_view text, bool may_be_of_peer) {
@@ -117,6 +118,7 @@ Result<ServiceParam> read_service(std::string_view text, bool may_be_of_peer) {
   if (parts.size() > kMaxParts) return invalid_argument("input can contain at most two '/'");
   if (of_peer && parts.size() == 1) return invalid_argument("need to specify the service name as well");
   ServiceParam service{"", "", std::string(parts.back())};
+  if (!of_peer && parts.size() == kMaxParts) service.partition = parts.front();
   if (of_peer) service.peer = parts.front().substr(kPeer.size());
   if (parts.size() == kMaxParts || (parts.size() == 2 && !of_peer))
     service.name_space = parts[parts.size() - 2];
@@ -302,6 +304,9 @@ void connect_intentions_match(Request& request, Reply reply) {
     if (!service.ok())
       return std::move(reply).text(500, "name " + base::go_quote(param.value) +
                                             " is invalid: " + std::string(service.status().message()));
+    if (wrong.ok() && !service->partition.empty() && base::to_lower(service->partition) != "default")
+      wrong = invalid_argument("Invalid match entry partition " + base::go_quote(service->partition) +
+                               ": Partitions is a Consul Enterprise feature");
     if (wrong.ok()) wrong = check_name_space(service->name_space, "match entry namespace");
     query.names.push_back(service->name);
     spellings.emplace_back(param.value);
