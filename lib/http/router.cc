@@ -21,7 +21,7 @@ Router::Router(std::span<const Route> routes) {
     deepest_pattern_ = std::clamp(slashes, deepest_pattern_, kMaxDepth);
   }
   for (const Route& route : routes) {
-    if (!route.pattern.ends_with('/')) continue;
+    if (!route.pattern.ends_with('/') || !route.redirects) continue;
     matches_.try_emplace(route.pattern.substr(0, route.pattern.size() - 1), Match{.add_slash = true});
   }
 }
@@ -75,6 +75,7 @@ constexpr Needs kAgentChanges{Resource::kAgent, Access::kNone, Access::kWrite, N
 constexpr Needs kOperator{Resource::kOperator, Access::kRead, Access::kWrite};
 constexpr Needs kKeyring{Resource::kKeyring, Access::kRead, Access::kWrite};
 constexpr Needs kManagement{Resource::kAcl, Access::kWrite, Access::kWrite};
+constexpr Needs kAclReads{Resource::kAcl, Access::kRead, Access::kRead};
 constexpr Needs kPeerings{Resource::kPeering, Access::kNone, Access::kWrite};
 constexpr Needs kLeaves{Resource::kService, Access::kWrite, Access::kNone, Needs::Of::kTail};
 /// @}
@@ -101,13 +102,16 @@ constexpr Route kRoutes[] = {
     {"/v1/acl/role/", kGetPutDelete, v1::acl_role},
     {"/v1/acl/role/name/", kGet, v1::acl_role_by_name},
     {"/v1/acl/roles", kGet, v1::acl_roles},
+    {"/v1/acl/templated-policies", kGet, v1::acl_templated_policies, kAclReads},
+    {"/v1/acl/templated-policy/name/", kGet, v1::acl_templated_policy, kAclReads},
+    {"/v1/acl/templated-policy/preview/", kPost, v1::acl_templated_policy_preview, kAclReads},
     {"/v1/acl/token", kPut, v1::acl_token_create},
     {"/v1/acl/token/", kGetPutDelete, v1::acl_token},
     {"/v1/acl/token/self", kGet, v1::acl_token_self},
     {"/v1/acl/tokens", kGet, v1::acl_tokens},
     {"/v1/internal/acl/authorize", kPost, v1::acl_authorize},
 
-    {"/v1/agent/check/", kAny, v1::agent_check_history},
+    {"/v1/agent/check/", kAny, v1::agent_check_history, {}, /*redirects=*/false},
     {"/v1/agent/check/deregister/", kPut, v1::agent_check_deregister},
     {"/v1/agent/check/fail/", kPut, v1::agent_check_fail},
     {"/v1/agent/check/pass/", kPut, v1::agent_check_pass},

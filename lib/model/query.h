@@ -4,6 +4,7 @@
 /// Everything that anybody can ask, as values, and what the answers look like. A Query is evaluated on one
 /// immutable snapshot of the state; front ends differ only in how they spell a Query and show its Answer.
 
+#include <concepts>
 #include <cstddef>
 #include <memory>
 #include <optional>
@@ -63,6 +64,7 @@ struct ListServiceInstances {
   Labels node_meta;
   ServiceRole role = ServiceRole::kPlain;
   bool merged = false;  ///< with what configuration entries say of each
+  std::string peer{};   ///< the cluster that they are imported from; empty: this one
 };
 /// The instances of a service with their health. Answer: CheckServiceNodes.
 struct ListServiceHealth {
@@ -72,6 +74,7 @@ struct ListServiceHealth {
   bool passing_only = false;
   ServiceRole role = ServiceRole::kPlain;
   bool merged = false;  ///< with what configuration entries say of each
+  std::string peer{};   ///< the cluster that they are imported from; empty: this one
 };
 /// A node and its instances. Answer: NodeServices; its node is null where there is none.
 struct GetNodeServices {
@@ -292,6 +295,10 @@ struct Query : base::LargeVariant<QueryVariant> {
   using LargeVariant::LargeVariant;
 };
 
+/// Lets a visitor handle several named alternatives alike, without a default that would accept new ones.
+template <class T, class... Alternatives>
+concept OneOf = (std::same_as<T, Alternatives> || ...);
+
 using KvEntries = std::vector<KvEntryRef>;
 using Names = std::vector<std::string>;
 using Nodes = std::vector<NodePtr>;
@@ -369,5 +376,8 @@ struct Read {
 /// A spelling of the query and of what shapes its result (filter, near, visibility), equal for equal
 /// questions: what shared evaluations are found by.
 std::string canonical(const Query& query, const Read& read);
+
+/// Whether a query failed because its filter exceeds a limit. Also recognises the error after an RPC.
+bool exceeds_filter_limit(const Status& failure);
 
 }  // namespace discovery::model

@@ -20,6 +20,7 @@
 #include "lib/model/config_checks.h"
 #include "lib/model/config_entry.h"
 #include "lib/model/intention.h"
+#include "lib/model/policy_templates.h"
 #include "lib/model/prepared_query.h"
 #include "lib/state/acl.h"
 #include "lib/state/config_entries.h"
@@ -137,6 +138,8 @@ Decision complete(model::ConfigEntryCommand& command, const Deciding& known) {
     });
   }
   if (Status status = entry->kind->check(*entry); !status.ok()) return status;
+  if (entry->name.empty() && entry->kind->only_name.empty() && entry->kind->name != model::kIngressGateway)
+    return invalid_argument("serviceName is required");
   if (entry->kind->name == model::kInlineCertificate) {
     const Part root = entry->root();
     Status fits =
@@ -333,7 +336,7 @@ Status settle_identities(auto& record, std::string_view on, bool local) {
     if (std::none_of(nodes.begin(), nodes.end(), is_same)) nodes.push_back(identity);
   }
   record.node_identities = std::move(nodes);
-  return {};
+  return model::normalize(record.templated_policies);
 }
 
 /// A new token's times.
@@ -438,7 +441,7 @@ Status settle(AclPolicy& policy, const AclChange&, const Deciding& known) {
     if (policy.rules != before->rules)
       return invalid_argument("Changing the Rules for the builtin " + name + " policy is not permitted");
   }
-  if (const auto rules = acl::parse_rules(policy.rules); !rules.ok()) return rules.status();
+  if (const auto checked = acl::check_rules(policy.rules); !checked.ok()) return checked.status();
   set_hash(policy);
   return {};
 }
@@ -496,6 +499,8 @@ Status settle(BindingRule& rule, const AclChange&, const Deciding& known) {
   const AuthMethodPtr method = state::find_acl<AuthMethod>(known.state, rule.auth_method);
   if (!method)
     return invalid_argument("cannot find auth method with name " + base::go_quote(rule.auth_method));
+  if (rule.bind_vars && rule.bind_type != model::kBindsTemplate)
+    return invalid_argument(prefix + "BindVars needs the BindType templated-policy");
   return auth::check_rule(rule, *method);
 }
 

@@ -18,6 +18,8 @@
 #include "lib/model/cluster.h"
 #include "lib/model/command.h"
 #include "lib/model/peering.h"
+#include "lib/model/peering_snapshot.h"
+#include "lib/model/policy_templates.h"
 #include "lib/model/prepared_query.h"
 #include "lib/model/topology.h"
 #include "lib/state/acl.h"
@@ -25,7 +27,9 @@
 #include "lib/state/cluster.h"
 #include "lib/state/config_entries.h"
 #include "lib/state/gateways.h"
+#include "lib/state/image_records.h"
 #include "lib/state/kv.h"
+#include "lib/state/left_out.h"
 #include "lib/state/prepared_queries.h"
 
 namespace discovery::state {
@@ -62,166 +66,11 @@ enum RecordType : std::uint8_t {
   kSecretsRecord = 40,
 };
 
-/// What Consul's snapshots have besides.
-std::string name_of_record(std::uint8_t type) {
-  constexpr std::pair<std::uint8_t, std::string_view> kNames[] = {
-      {kEntityRecord, "records imported from peers"},
-      {12, "intentions"},
-      {42, "resources"},
-  };
-  for (const auto& [known, name] : kNames) {
-    if (known == type) return std::string(name);
-  }
-  return "records of type " + std::to_string(type);
-}
-
 /// Since there are peers, Consul's rows of the catalog say whose they are.
 constexpr std::string_view kOwnRows = "peer.~:";
 
 bool is_of_catalog(std::string_view row) {
   return row == kChecksRow || row.starts_with("node") || row.starts_with("service");
-}
-
-struct ImageHeader {
-  Index last_index = 0;
-};
-template <class Archive, codec::Described<ImageHeader> R>
-void describe(Archive& archive, R& header) {
-  archive.field("LastIndex", header.last_index);
-}
-
-/// A node.
-struct SavedEntity {
-  model::RegisterCommand entity;
-  model::RaftIndexes index;  ///< the node's
-};
-template <class Archive, codec::Described<SavedEntity> R>
-void describe(Archive& archive, R& row) {
-  describe(archive, row.entity);
-  archive.field("CreateIndex", row.index.create);
-  archive.field("ModifyIndex", row.index.modify);
-}
-
-/// One of a node's services or checks, behind it. Consul repeats the whole node in each, which may be half of
-/// a snapshot; but it restores them as registrations, and those can leave the node as it is.
-template <class Record>
-struct SavedPart {
-  std::string_view node;
-  std::string_view kind;  ///< "Service" or "Check"
-  const Record& record;
-};
-template <class Record>
-void describe(codec::MsgpackWriter& archive, const SavedPart<Record>& row) {
-  archive.field("Node", row.node);
-  archive.field(row.kind, row.record);
-  archive.field("SkipNodeUpdate", true);
-}
-
-/// A key, or the tombstone of one.
-struct SavedKey {
-  std::string_view key;
-  std::string_view value;
-  std::string_view session;
-  std::uint64_t flags = 0;
-  Index lock_index = 0;
-  model::RaftIndexes index;
-};
-template <class Archive, codec::Described<SavedKey> R>
-void describe(Archive& archive, R& row) {
-  archive.field("LockIndex", row.lock_index);
-  archive.field("Key", row.key);
-  archive.field("Flags", row.flags);
-  archive.bytes("Value", row.value);
-  archive.field("Session", row.session);
-  archive.field("CreateIndex", row.index.create);
-  archive.field("ModifyIndex", row.index.modify);
-}
-
-struct SavedSession {
-  model::Session session;
-  bool ended = false;  ///< it still holds keys that are being let go (ours)
-};
-template <class Archive, codec::Described<SavedSession> R>
-void describe(Archive& archive, R& row) {
-  describe(archive, row.session);
-  archive.field("Ended", row.ended);
-}
-
-struct SavedIndex {
-  std::string key;
-  Index value = 0;
-  /// With kGatewayRow (ours). Consul's servers pass over a field that they do not know, but not a record.
-  model::GatewayServices gateways{};
-};
-template <class Archive, codec::Described<SavedIndex> R>
-void describe(Archive& archive, R& row) {
-  archive.field("Key", row.key);
-  archive.field("Value", row.value);
-  archive.field("Gateways", row.gateways, {.omit_empty = true});
-}
-
-struct SavedMetadata {
-  std::string key;
-  SystemMetadata metadata;
-};
-template <class Archive, codec::Described<SavedMetadata> R>
-void describe(Archive& archive, R& row) {
-  archive.field("Key", row.key);
-  archive.field("Value", row.metadata.value);
-  archive.field("CreateIndex", row.metadata.index.create);
-  archive.field("ModifyIndex", row.metadata.index.modify);
-}
-
-/// As in the log.
-struct SavedFederation {
-  std::string op = "upsert";
-  model::FederationState state;
-};
-template <class Archive, codec::Described<SavedFederation> R>
-void describe(Archive& archive, R& row) {
-  archive.field("Op", row.op);
-  archive.field("State", row.state);
-}
-
-/// The address of a service in the mesh: {Service: {ServiceName: {Name}}, IP, ManualIPs}.
-struct SavedName {
-  std::string name;
-};
-template <class Archive, codec::Described<SavedName> R>
-void describe(Archive& archive, R& service) {
-  archive.field("Name", service.name);
-}
-struct SavedPeered {
-  SavedName service;
-  std::string peer{};
-};
-template <class Archive, codec::Described<SavedPeered> R>
-void describe(Archive& archive, R& peered) {
-  archive.field("ServiceName", peered.service);
-  archive.field("Peer", peered.peer, {.omit_empty = true});
-}
-struct SavedAddress {
-  SavedPeered service;
-  std::string number;  ///< four bytes
-  std::vector<std::string> manual;
-  model::RaftIndexes index;
-};
-template <class Archive, codec::Described<SavedAddress> R>
-void describe(Archive& archive, R& row) {
-  archive.field("Service", row.service);
-  archive.bytes("IP", row.number);
-  archive.field("ManualIPs", row.manual, {.null_if_empty = true});
-  archive.field("CreateIndex", row.index.create);
-  archive.field("ModifyIndex", row.index.modify);
-}
-struct SavedFreeAddress {
-  std::string number;
-  bool is_last = false;
-};
-template <class Archive, codec::Described<SavedFreeAddress> R>
-void describe(Archive& archive, R& row) {
-  archive.bytes("IP", row.number);
-  archive.field("IsCounter", row.is_last);
 }
 
 std::string to_bytes(std::uint32_t number) {
@@ -413,7 +262,9 @@ class ImageReader {
     while (status_.ok() && !rest_.empty() && rows.size() < kMany) {
       const auto type = static_cast<std::uint8_t>(rest_[0]);
       rest_.remove_prefix(1);
+      skipped_.clear();
       read_record(type, rows);
+      for (const std::string_view field : skipped_) count_field(left_out_, type, field);
     }
     return status_.ok() && !rows.empty();
   }
@@ -424,8 +275,11 @@ class ImageReader {
 
   template <class Value>
   bool take(Value& value) {
-    const Status status = codec::take_msgpack(rest_, value);
-    return status.ok() || fail(status);
+    codec::MsgpackReader reader(rest_);
+    reader.note_skipped(skipped_);
+    if (!reader.read(value)) return fail(reader.status());
+    rest_ = reader.rest();
+    return true;
   }
   bool fail(const Status& why) {
     status_ = {Code::kDataLoss, "damaged snapshot: " + std::string(why.message())};
@@ -439,8 +293,27 @@ class ImageReader {
 
   template <class Record>
   void read_acl(Rows& rows) {
-    if (Record record; take(record))
-      add_rare(rows, model::AclRecord(std::make_shared<const Record>(std::move(record))));
+    Record record;
+    if (!take(record)) return;
+    if constexpr (requires { record.templated_policies; }) {
+      for (const model::TemplatedPolicy& policy : record.templated_policies) {
+        if (!validate(policy).ok()) count_named(left_out_, "grants of the template ", policy.template_name);
+      }
+    }
+    add_rare(rows, model::AclRecord(std::make_shared<const Record>(std::move(record))));
+  }
+
+  /// Consul writes these as protocol buffers, this program as maps.
+  template <class Record>
+  void read_peering(std::uint8_t type, Rows& rows) {
+    std::string_view message;
+    if (!codec::take_msgpack(rest_, message).ok()) return read_as<Record>(rows);
+    Record record;
+    std::vector<std::string> unknown;
+    if (const Status status = model::decode_saved(message, record, unknown); !status.ok())
+      return void(fail(status));
+    for (const std::string& field : unknown) count_field(left_out_, type, field.substr(field.rfind(' ') + 1));
+    add_rare(rows, std::move(record));
   }
 
   void read_record(std::uint8_t type, Rows& rows) {
@@ -490,11 +363,11 @@ class ImageReader {
       case kMetadataRecord:
         return read_as<SavedMetadata>(rows);
       case kPeeringRecord:
-        return read_as<model::Peering>(rows);
+        return read_peering<model::Peering>(type, rows);
       case kTrustBundleRecord:
-        return read_as<model::TrustBundle>(rows);
+        return read_peering<model::TrustBundle>(type, rows);
       case kSecretsRecord:
-        return read_as<model::StoredSecrets>(rows);
+        return read_peering<model::StoredSecrets>(type, rows);
       case kAclTokenRecord:
         return read_acl<model::AclToken>(rows);
       case kAclPolicyRecord:
@@ -517,7 +390,11 @@ class ImageReader {
     std::string entry(1, static_cast<char>(type));
     entry += rest_.substr(0, rest_.size() - reader.rest().size());
     rest_ = reader.rest();
-    Result<model::Command> command = model::decode_command(entry);
+    if (const auto kind = unknown_kind_in(std::string_view(entry).substr(1)); !kind.empty())
+      return count_named(left_out_, "config entries of the kind ", kind);
+    std::vector<std::string> unknown;
+    Result<model::Command> command = model::decode_command(entry, &unknown);
+    for (const std::string& field : unknown) count_field(left_out_, type, field);
     if (!command.ok()) return void(fail(command.status()));
     add_rare(rows, *std::move(command));
   }
@@ -530,13 +407,14 @@ class ImageReader {
     }
     rest_ = reader.rest();
     // Each snapshot of Consul's has that one: pieces of commands that nobody was told were made.
-    if (type != kChunksRecord) ++left_out_[name_of_record(type)];
+    if (type != kChunksRecord) count_record(left_out_, type);
   }
 
   /// Reads a service or a check without the node that may stand in it. False: it is a node, a
   /// peer's, or damaged.
   bool read_part(NodePart& part, std::string& peer) {
     codec::MsgpackReader reader(rest_);
+    reader.note_skipped(skipped_);
     const auto read_new = [&reader]<class Record>(std::shared_ptr<Record>& record) {
       return reader.skip_nil() || reader.read(*(record = std::make_shared<Record>()));
     };
@@ -545,7 +423,7 @@ class ImageReader {
       if (name == "PeerName") return reader.read(peer);
       if (name == "Service") return read_new(part.service);
       if (name == "Check") return read_new(part.check);
-      return reader.skip();
+      return is_node_field(name) ? reader.skip() : reader.skip_unknown(name);
     });
     if (!read || !peer.empty() || (!part.service && !part.check)) return false;
     rest_ = reader.rest();
@@ -560,6 +438,7 @@ class ImageReader {
       rows.emplace_back(std::move(part));
       return;
     }
+    skipped_.clear();
     if (!peer.empty()) return leave_out(kEntityRecord);
     SavedEntity row;
     if (!take(row)) return;
@@ -572,6 +451,7 @@ class ImageReader {
   ImageHeader header_;
   Status status_;
   LeftOut left_out_;
+  std::vector<std::string_view> skipped_;  ///< unknown fields of the current record
   /// The store's own pool is the other thread's.
   TextPool texts_;
 };

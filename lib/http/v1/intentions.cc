@@ -106,6 +106,7 @@ struct ServiceParam {
   std::string peer;
   std::string name_space;
   std::string name;
+  std::string partition{};
 };
 
 Result<ServiceParam> read_service(std::string_view text, bool may_be_of_peer) {
@@ -117,6 +118,7 @@ Result<ServiceParam> read_service(std::string_view text, bool may_be_of_peer) {
   if (parts.size() > kMaxParts) return invalid_argument("input can contain at most two '/'");
   if (of_peer && parts.size() == 1) return invalid_argument("need to specify the service name as well");
   ServiceParam service{"", "", std::string(parts.back())};
+  if (!of_peer && parts.size() == kMaxParts) service.partition = parts.front();
   if (of_peer) service.peer = parts.front().substr(kPeer.size());
   if (parts.size() == kMaxParts || (parts.size() == 2 && !of_peer))
     service.name_space = parts[parts.size() - 2];
@@ -294,6 +296,7 @@ void connect_intentions_match(Request& request, Reply reply) {
   if (by != "source" && by != "destination")
     return std::move(reply).text(500, "'by' parameter must be one of 'source' or 'destination'");
   model::MatchIntentions query{by == "source", {}};
+  std::vector<std::string> spellings;
   Status wrong;
   for (const Params::Param& param : request.params) {
     if (param.name != "name") continue;
@@ -301,8 +304,12 @@ void connect_intentions_match(Request& request, Reply reply) {
     if (!service.ok())
       return std::move(reply).text(500, "name " + base::go_quote(param.value) +
                                             " is invalid: " + std::string(service.status().message()));
+    if (wrong.ok() && !service->partition.empty() && base::to_lower(service->partition) != "default")
+      wrong = invalid_argument("Invalid match entry partition " + base::go_quote(service->partition) +
+                               ": Partitions is a Consul Enterprise feature");
     if (wrong.ok()) wrong = check_name_space(service->name_space, "match entry namespace");
     query.names.push_back(service->name);
+    spellings.emplace_back(param.value);
   }
   if (query.names.empty()) return std::move(reply).text(500, "required query parameter 'name' not set");
   if (!wrong.ok()) {
@@ -312,6 +319,13 @@ void connect_intentions_match(Request& request, Reply reply) {
     return std::move(reply).send(std::move(response));
   }
   params.read.filter.clear();
+  if (spellings != query.names) {  // clients look the lists up by the names that they sent
+    params.rewrite = [spellings](model::Value& value) {
+      auto& lists = std::get<model::IntentionLists>(value);
+      for (std::size_t at = 0; at < lists.size() && at < spellings.size(); ++at)
+        lists[at].first = spellings[at];
+    };
+  }
   show(request, std::move(reply), std::move(query), std::move(params), kMatches);
 }
 
@@ -325,7 +339,7 @@ void connect_intentions_check(Request& request, Reply reply) {
     return std::move(reply).text(500, "unsupported SourceType: " + base::go_quote(type));
   params.read.min_index = 0;
   params.read.filter.clear();
-  const bool allow = request.context.options.acl_default_allow;
+  const bool allow = request.context.options.intentions_default_allow();
   ask(request.context, std::move(reply),
       model::MatchIntentions{false, {ends->destination.name}, model::MatchIntentions::Purpose::kJudge},
       std::move(params.read),

@@ -463,7 +463,9 @@ void ui_nodes(Request& request, Reply reply) {
 void ui_node(Request& request, Reply reply) {
   ReadParams params;
   if (!parse_named_read(request, reply, params, "Missing node name")) return;
-  params.read.filter.clear();  // not known here
+  params.read.filter.clear();               // not known here
+  if (!request.params.get("peer").empty())  // nothing is imported from peers
+    params.rewrite = [](model::Value& value) { value = model::NodeDetails(); };
   show(request, std::move(reply), model::ListNodeDetails{std::string(request.tail)}, std::move(params),
        kOneNodeDetails);
 }
@@ -492,12 +494,12 @@ void ui_service_topology(Request& request, Reply reply) {
   if (!kind.empty() && kind != model::kIngressGateway && kind != model::kApiGateway)
     return std::move(reply).text(400, "Unsupported service kind \"" + kind + "\"");
   const Options& options = request.context.options;
-  show_with(
-      request, std::move(reply),
-      model::GetTopology{std::string(request.tail), kind, options.datacenter, options.acl_default_allow},
-      std::move(params), [&options](codec::JsonWriter& writer, const model::Value& value) {
-        write_topology(writer, *std::get<model::Topologies>(value).front(), options.datacenter);
-      });
+  show_with(request, std::move(reply),
+            model::GetTopology{std::string(request.tail), kind, options.datacenter,
+                               options.intentions_default_allow()},
+            std::move(params), [&options](codec::JsonWriter& writer, const model::Value& value) {
+              write_topology(writer, *std::get<model::Topologies>(value).front(), options.datacenter);
+            });
 }
 
 void ui_gateway_services(Request& request, Reply reply) {
