@@ -15,6 +15,7 @@
 #include "daemon/agent/config_watch.h"
 #include "daemon/agent/console_log.h"
 #include "daemon/agent/main_loop.h"
+#include "daemon/agent/metrics_dump.h"
 #include "daemon/agent/pid_file.h"
 #include "daemon/agent/systemd.h"
 #include "daemon/config/explain.h"
@@ -111,6 +112,8 @@ class AgentProcess {
         log_(std::make_shared<ConsoleLog>(level, running_.log_json)) {
     // NOLINTNEXTLINE(concurrency-mt-unsafe): nobody sets any
     if (const char* const host = std::getenv("DOCKER_HOST")) running_.docker_host = host;
+    // NOLINTNEXTLINE(concurrency-mt-unsafe): nobody sets any
+    running_.proxies = http1::read_proxy_settings([](const char* name) { return std::getenv(name); });
   }
 
   int run() {
@@ -202,7 +205,12 @@ class AgentProcess {
   }
 
   void on_signal(node::EmbeddedAgent& agent, int signal) {
-    if (signal == SIGUSR1) return;
+    if (signal == SIGUSR1) {
+      // Written on this thread, because standard error may block.
+      return agent.read_metrics([this](const std::string& json) {
+        loop_->post([json] { std::cerr << format_metrics_dump(json); });
+      });
+    }
     const std::string name = signal == SIGHUP ? "hangup" : signal == SIGINT ? "interrupt" : "terminated";
     log_->write(Level::kInfo, "agent", "Caught: signal=" + name);
     if (signal == SIGHUP) {

@@ -13,6 +13,7 @@
 #include "lib/base/go_format.h"
 #include "lib/base/strings.h"
 #include "lib/codec/json_writer.h"
+#include "lib/hcl/diagnostics.h"
 
 namespace discovery::cli {
 namespace {
@@ -314,13 +315,17 @@ class AclWrite final : public AclCommand {
     if (kind_ == AclKind::kPolicy) {
       if (const auto warnings = acl::check_rules(*data); warnings.ok()) {  // the server reports errors
         for (const std::string& warning : *warnings) context.err << "Warning: " << warning << '\n';
+      } else if (const Status syntax = hcl::parse_hcl(*data).status(); !syntax.ok()) {
+        const hcl::Diagnosis found = hcl::diagnose(*data, hcl::syntax_of(*data), syntax);
+        warn(context, source_name(data_) + ":" + std::to_string(found.line) + ": " +
+                          (found.hint.empty() ? syntax.message() : found.hint));
       }
       draft.set("Rules", *data);
       return {};
     }
     const Result<rapidjson::Document> config = parse_reply(*data);
     if (!config.ok())
-      return invalid_argument("Error parsing JSON configuration file: " +
+      return invalid_argument("Error parsing JSON configuration file: " + source_name(data_) + ": " +
                               std::string(config.status().message()));
     draft.set("Config", *config);
     return {};

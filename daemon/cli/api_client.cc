@@ -12,7 +12,7 @@
 #include "lib/base/strings.h"
 #include "lib/env/asio_env.h"
 #include "lib/env/env.h"
-#include "lib/health/dial.h"
+#include "lib/health/opening.h"
 #include "lib/http1/client.h"
 #include "lib/tls/connection.h"
 
@@ -74,8 +74,13 @@ class Exchange : public std::enable_shared_from_this<Exchange> {
 
   void begin() {
     if (config_.unix_socket.empty()) {
-      attempt_ = dialer_.dial(
-          config_.host, static_cast<std::uint16_t>(config_.port), kConnectTimeout,
+      const health::Route route{.host = config_.host,
+                                .port = static_cast<std::uint16_t>(config_.port),
+                                .tls = config_.tls,
+                                .tls_server_name = config_.tls_server_name,
+                                .proxy = config_.proxy};
+      opening_.emplace(
+          env_, dialer_, context_, route, kConnectTimeout,
           [this](Result<std::unique_ptr<env::Stream>> stream) { on_connected(std::move(stream)); });
       return;
     }
@@ -95,11 +100,8 @@ class Exchange : public std::enable_shared_from_this<Exchange> {
 
  private:
   void on_connected(Result<std::unique_ptr<env::Stream>> stream) {
-    if (!stream.ok()) return end(not_there(stream.status()));
-    if (!config_.tls) return ask(std::move(stream));
-    const std::string& name = config_.tls_server_name.empty() ? config_.host : config_.tls_server_name;
-    handshake_ = tls::connect(env_, *std::move(stream), context_, {.name = name}, kConnectTimeout,
-                              [this](Result<std::unique_ptr<env::Stream>> safe) { ask(std::move(safe)); });
+    if (!stream.ok() && !opening_->has_dialed() && !config_.proxy) return end(not_there(stream.status()));
+    ask(std::move(stream));
   }
 
   void ask(Result<std::unique_ptr<env::Stream>> stream) {
@@ -117,8 +119,7 @@ class Exchange : public std::enable_shared_from_this<Exchange> {
   const http1::EncodedRequest& request_;
   const ApiClient::Sink& sink_;
   health::Dialer dialer_;
-  std::unique_ptr<health::Dialer::Attempt> attempt_;
-  std::unique_ptr<tls::Handshake> handshake_;
+  std::optional<health::Opening> opening_;
   std::unique_ptr<http1::ClientConnection> connection_;
   std::optional<Outcome> outcome_;
 };
@@ -147,6 +148,11 @@ http1::ClientRequest to_message(const ApiClientConfig& config, const ApiRequest&
                         "Basic " + base::encode_base64(config.username + ":" + config.password));
   }
   if (!request.body.empty()) message.headers.add("Content-Type", request.content_type);
+  if (config.proxy && !config.tls) {  // forwarded, not tunnelled
+    message.target.insert(0, "http://" + message.host);
+    if (!config.proxy->authorization.empty())
+      message.headers.add("Proxy-Authorization", config.proxy->authorization);
+  }
   message.body = request.body;
   return message;
 }
@@ -203,7 +209,9 @@ class ApiClient::Impl {
                                      : (config_.tls ? "https://" : "http://") + host_and_port(config_);
     const bool keeps_code = cause.code() == Code::kCancelled || cause.code() == Code::kResourceExhausted;
     return {keeps_code ? cause.code() : Code::kUnavailable,
-            method + " " + base::go_quote(base + request.target) + ": " + std::string(cause.message())};
+            method + " " +
+                base::go_quote(request.target.starts_with('/') ? base + request.target : request.target) +
+                ": " + std::string(cause.message())};
   }
 
   const ApiClientConfig config_;
@@ -228,7 +236,7 @@ Result<ApiClient> ApiClient::create(ApiClientConfig config) {
     if (const Status status = check_readable(path, what); !status.ok()) return status;
   }
   std::shared_ptr<const tls::Context> context;
-  if (config.tls && config.unix_socket.empty()) {
+  if ((config.tls || (config.proxy && config.proxy->tls)) && config.unix_socket.empty()) {
     Result<std::shared_ptr<const tls::Context>> made = tls::Context::create({.verify = config.tls_verify,
                                                                              .ca_file = config.ca_file,
                                                                              .ca_path = config.ca_path,

@@ -2,12 +2,15 @@
 
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
 
 #include <discovery/status.h>
+
+#include "lib/http1/proxy.h"
 
 namespace discovery::cli {
 
@@ -28,6 +31,7 @@ struct ApiClientConfig {
   std::string ca_file{}, ca_path{}, client_cert{}, client_key{};  ///< PEM files, a directory of them
   std::string tls_server_name{};  ///< expected in the certificate instead of `host`
   bool tls_verify = true;
+  std::optional<http1::Proxy> proxy{};  ///< none: a direct connection
 };
 
 /// One request to the API.
@@ -54,7 +58,7 @@ struct ApiResponse {
 
 /// A client of the HTTP API of one agent.
 /// Threads: one at a time, but for cancel(). Blocks: every call but that, until the answer is there or a
-/// time-out (30 s to connect, as long for TLS, and 11 minutes to answer, a little more than the longest
+/// time-out (30 s to connect, TLS included, and 11 minutes to answer, a little more than the longest
 /// blocking query).
 class ApiClient {
  public:

@@ -5,6 +5,7 @@
 #include <new>
 #include <optional>
 
+#include "daemon/cli/acl_templates.h"
 #include "daemon/cli/command_texts.h"
 #include "daemon/cli/commands.h"
 #include "daemon/cli/format.h"
@@ -73,6 +74,11 @@ constexpr std::array kCommands{
     Entry{"acl role read", Kind::kCommand, "Shows a role", &AclCommands<AclKind::kRole>::read},
     Entry{"acl role update", Kind::kCommand, "Changes a role", &AclCommands<AclKind::kRole>::update},
     Entry{"acl set-agent-token", Kind::kCommand, "Gives the agent a token", &make_acl_set_agent_token},
+    Entry{"acl templated-policy", Kind::kGroup, "Shows policy templates"},
+    Entry{"acl templated-policy list", Kind::kCommand, "Lists policy templates", &make_acl_template_list},
+    Entry{"acl templated-policy preview", Kind::kCommand, "Shows the policy that a template yields",
+          &make_acl_template_preview},
+    Entry{"acl templated-policy read", Kind::kCommand, "Shows a policy template", &make_acl_template_read},
     Entry{"acl token", Kind::kGroup, "Manages tokens"},
     Entry{"acl token clone", Kind::kCommand, "Makes a token like another one", &make_acl_token_clone},
     Entry{"acl token create", Kind::kCommand, "Creates a token", &AclCommands<AclKind::kToken>::create},

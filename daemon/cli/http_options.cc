@@ -83,6 +83,17 @@ Status parse_address(std::string_view address, ApiClientConfig& config) {
   return parse_host_port(address, config);
 }
 
+Status choose_proxy(const Environment& env, ApiClientConfig& config) {
+  if (!config.unix_socket.empty()) return {};
+  KeyValues values;  // owns what the callback returns
+  const http1::ProxySettings settings = http1::read_proxy_settings(
+      [&](const char* name) { return (values[name] = env(name).value_or("")).c_str(); });
+  const auto proxy =
+      http1::select_proxy(settings, config.tls, config.host, static_cast<std::uint16_t>(config.port));
+  if (proxy.ok()) config.proxy = *proxy;
+  return proxy.status();
+}
+
 void add_if_set(Query& query, const char* name, const std::string& value) {
   if (!value.empty()) query.emplace_back(name, value);
 }
@@ -156,6 +167,7 @@ Result<ApiClientConfig> HttpOptions::resolve(const Environment& env) const {
   const std::string address = first_of(address_, env, "CONSUL_HTTP_ADDR");
   const Status parsed = parse_address(address.empty() ? kDefaultAddress : address, config);
   if (!parsed.ok()) return parsed;
+  if (Status status = choose_proxy(env, config); !status.ok()) return status;
 
   Result<std::string> token = resolve_token(env);
   if (!token.ok()) return token.status();

@@ -4,11 +4,8 @@
 /// Service definitions on their way from configuration files and flags to the agent, in their API form
 /// (lib/node/definitions.h).
 
-#include <span>
 #include <string>
-#include <vector>
-
-#include <discovery/status.h>
+#include <string_view>
 
 #include "lib/hcl/hcl.h"
 
@@ -20,10 +17,5 @@ void fill_in(hcl::Value& definition, const hcl::Value& given);
 
 /// A member's text; empty if it is absent or no text. Pure.
 std::string text_member(const hcl::Value& object, std::string_view key);
-
-/// The services that configuration files, or directories of them, define, in API form. They are read as the
-/// agent reads them, so they may hold any of its keys. Blocks on the disk. Errors: those of
-/// config::load_agent_config; kInvalidArgument if there is no service in them.
-Result<std::vector<hcl::Value>> load_services(std::span<const std::string> paths);
 
 }  // namespace discovery::cli

@@ -428,6 +428,9 @@ Status check_words(const Config& config) {
   if (!is_one_of(config.acl.default_policy, {"allow", "deny"})) {
     return invalid_argument("Unsupported default ACL policy: " + config.acl.default_policy);
   }
+  if (!is_one_of(config.default_intention_policy, {"", "allow", "deny"})) {
+    return invalid_argument("Unsupported default intention policy: " + config.default_intention_policy);
+  }
   if (!is_one_of(config.acl.down_policy, {"allow", "deny", "extend-cache", "async-cache"})) {
     return invalid_argument("Unsupported down ACL policy: " + config.acl.down_policy);
   }

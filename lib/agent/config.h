@@ -18,6 +18,7 @@
 #include <discovery/types.h>
 
 #include "lib/hcl/hcl.h"
+#include "lib/http1/proxy.h"
 #include "lib/model/local_agent.h"
 
 namespace discovery::agent {
@@ -70,8 +71,9 @@ struct LimitsConfig {
   int rpc_max_conns_per_client = 100;   ///< to the servers' port from one IP address; 0 or less: no limit
   double rpc_rate = -1;                 ///< calls a second from a client agent to servers; below 0: no limit
   int rpc_max_burst = 1000;             ///< calls at once under rpc_rate
-  Duration rpc_client_timeout = std::chrono::seconds(60);    ///< of a client agent's non-blocking calls
-  Duration rpc_handshake_timeout = std::chrono::seconds(5);  ///< for a connection to name its protocol
+  Duration rpc_client_timeout = std::chrono::seconds(60);      ///< of a client agent's non-blocking calls
+  Duration rpc_handshake_timeout = std::chrono::seconds(5);    ///< for a connection to name its protocol
+  Duration https_handshake_timeout = std::chrono::seconds(5);  ///< 0: none
 };
 
 struct HttpConfig {
@@ -310,11 +312,16 @@ struct Config {
   Duration check_update_interval = std::chrono::minutes(5);  ///< how long a change of output alone may wait
   int check_output_max_size = 4096;                          ///< bytes
   bool discard_check_output = false;
+  bool enable_agent_tls_for_checks = false;  ///< checks use the authorities and certificate of internal RPC
+  std::string server_name;                   ///< what such checks expect by default; empty: the node's name
+  http1::ProxySettings proxies{};            ///< for checks, logins and watches; no key
   std::string
       docker_host;  ///< of Docker checks: "unix:///path", "tcp://host:port"; no key; empty: this machine's
 
   std::vector<Definition> services, checks;
   std::vector<Definition> watches;  ///< with the keys as they were written
+
+  std::string default_intention_policy;  ///< "allow" or "deny"; empty: acl.default_policy
 };
 
 /// 4 or 6 for the text of an IP address, 0 for anything else. Pure.

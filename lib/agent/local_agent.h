@@ -119,6 +119,8 @@ class NodeAgent final : public model::LocalAgent {
 
   /// Takes over what may change while it runs, and tells the catalog. Threads: the loop.
   void reconfigure(const Reloadable& fresh);
+  /// What runs the checks. Threads: the loop's.
+  health::Checker& checker() noexcept { return checker_; }
 
   /// Who is in its pools is asked of `pools` from now on; without, it is alone in them. Threads: the loop.
   using PoolMembers = std::function<std::vector<model::Member>(bool wan)>;

@@ -10,6 +10,7 @@
 
 #include <absl/strings/str_replace.h>
 
+#include "lib/auth/template_binding.h"
 #include "lib/base/encoding.h"
 #include "lib/base/strings.h"
 #include "lib/filter/filter.h"
@@ -373,6 +374,7 @@ Result<std::string> fill_in(const std::string& text,
 }
 
 bool is_bind_name(std::string_view type, std::string_view name) {
+  if (type == model::kBindsPolicy) return model::check_policy_name(name).ok();
   return type == kBindsRole ? model::is_acl_name(name, kLongestRoleName) : model::is_identity_name(name);
 }
 
@@ -473,10 +475,16 @@ Status check_rule(const model::BindingRule& rule, const model::AuthMethod& metho
   }
   if (rule.bind_type.empty()) return invalid_argument(prefix + "no BindType is set");
   if (rule.bind_name.empty()) return invalid_argument(prefix + "no BindName is set");
-  if (rule.bind_type != kBindsService && rule.bind_type != kBindsNode && rule.bind_type != kBindsRole)
+  if (rule.bind_type != kBindsService && rule.bind_type != kBindsNode && rule.bind_type != kBindsRole &&
+      rule.bind_type != model::kBindsPolicy && rule.bind_type != model::kBindsTemplate)
     return invalid_argument(prefix + "unknown BindType " + base::go_quote(rule.bind_type));
   auto variables = variables_of(nobody(method), method.type == kKubernetes);
   for (auto& [name, value] : variables) value = "fake";
+  if (rule.bind_type == model::kBindsTemplate) {
+    model::AclToken trial;
+    const Status status = bind_template(rule, variables, trial);
+    return status.ok() ? status : invalid_argument(prefix + status.message());
+  }
   const Result<std::string> name = fill_in(rule.bind_name, variables);
   if (!name.ok())
     return invalid_argument(prefix + "invalid BindName: " + std::string(name.status().message()));
@@ -488,6 +496,10 @@ Status bind(const std::vector<model::BindingRulePtr>& rules, const Proven& who, 
   const auto variables = variables_of(who, !who.account.name.empty());
   for (const model::BindingRulePtr& rule : rules) {
     if (!selects(rule->selector, who)) continue;
+    if (rule->bind_type == model::kBindsTemplate) {
+      if (Status status = bind_template(*rule, variables, token); !status.ok()) return status;
+      continue;
+    }
     const std::string target = base::go_quote(rule->bind_type) + " bind name for bind target";
     const Result<std::string> name = fill_in(rule->bind_name, variables);
     if (!name.ok())
@@ -498,6 +510,10 @@ Status bind(const std::vector<model::BindingRulePtr>& rules, const Proven& who, 
       token.service_identities.push_back({*name, {}});
     } else if (rule->bind_type == kBindsNode) {
       token.node_identities.push_back({*name, std::string(datacenter)});
+    } else if (rule->bind_type == model::kBindsPolicy) {
+      token.policies.push_back({"", *name});
+    } else if (rule->bind_type != kBindsRole) {  // from the snapshot of a later release
+      return invalid_argument("unknown BindType " + base::go_quote(rule->bind_type));
     } else if (std::string role = find_role(*name); !role.empty()) {
       token.roles.push_back({std::move(role), ""});
     }

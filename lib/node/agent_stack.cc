@@ -69,6 +69,15 @@ std::vector<Endpoint> endpoints(const std::vector<std::string>& own, const std::
   return result;
 }
 
+/// Whether a wildcard among a service's addresses serves both IP families: not if they name both.
+bool is_dual_stack(const std::vector<std::string>& own, const std::vector<std::string>& client) {
+  bool v4 = false, v6 = false;
+  for (const std::string& address : own.empty() ? client : own) {
+    if (!address.starts_with("unix://")) (address.find(':') == std::string::npos ? v4 : v6) = true;
+  }
+  return !(v4 && v6);
+}
+
 std::uint32_t octal(const std::string& digits) {
   std::uint32_t value = 0;
   std::from_chars(digits.data(), digits.data() + digits.size(), value, 8);
@@ -188,9 +197,15 @@ class WholeAgent final : public AgentStack {
         http_(env, connection_options(config_), api_),
         gauges_(env, metrics_, server_.get(), http_.counters()),
         backups_(env, control_, config_.snapshot_dir, config_.datacenter),
-        watches_(env, api_, *events_, agent_options_.checker.tls, agent_options_.checker.tls_unverified),
+        watches_(env, api_, *events_, agent_options_.checker.tls, agent_options_.checker.tls_unverified,
+                 config_.proxies),
         forwarder_(env) {
     rpc_accounting_.set_limit(config_.limits.rpc_rate, config_.limits.rpc_max_burst);
+    tls_.on_checks_changed([this](const AgentTls::ForChecks& own) {
+      const health::Checker::Options& usual = agent_options_.checker;
+      agent_->checker().set_tls(own.verified ? own.verified : usual.tls,
+                                own.unverified ? own.unverified : usual.tls_unverified, own.server_name);
+    });
     metrics_.on_collect([this] { show_counters(); });
     if (client_ && (config_.auto_encrypt.tls || config_.auto_config.enabled)) {
       certificate_.emplace(IssuedCertificate::Parts{env, config_, tls_, state_,
@@ -445,6 +460,7 @@ class WholeAgent final : public AgentStack {
     options.unix_mode = octal(config_.unix_sockets.mode);
     options.unix_user = config_.unix_sockets.user;
     options.unix_group = config_.unix_sockets.group;
+    options.dual_stack = is_dual_stack(config_.addresses.http, config_.client_addr);
     for (const Endpoint& at : endpoints(config_.addresses.http, config_.client_addr, config_.ports.http)) {
       auto listener = env_.listen(at, options);
       if (!listener.ok())
@@ -452,6 +468,7 @@ class WholeAgent final : public AgentStack {
       facts_.http.push_back((*listener)->local());
       http_.serve(*std::move(listener));
     }
+    options.dual_stack = is_dual_stack(config_.addresses.https, config_.client_addr);
     for (const Endpoint& at : endpoints(config_.addresses.https, config_.client_addr, config_.ports.https)) {
       if (!tls_.serves_https()) {
         env_.log().write(Level::kWarn, "agent",
@@ -467,7 +484,8 @@ class WholeAgent final : public AgentStack {
 
   Status listen_dns() {
     for (const Endpoint& at : endpoints(config_.addresses.dns, config_.client_addr, config_.ports.dns)) {
-      auto listener = env_.listen(at, {});
+      auto listener =
+          env_.listen(at, {.dual_stack = is_dual_stack(config_.addresses.dns, config_.client_addr)});
       if (!listener.ok())
         return {listener.status().code(), "DNS: " + std::string(listener.status().message())};
       facts_.dns.push_back((*listener)->local());
@@ -488,6 +506,7 @@ class WholeAgent final : public AgentStack {
     for (const Endpoint& at : facts_.dns) {
       dns::UdpServer::Setup setup;
       setup.at = at;
+      setup.dual_stack = is_dual_stack(config_.addresses.dns, config_.client_addr);
       setup.threads = std::min(base::usable_processors(), kMaxDnsThreads);
       setup.zone = zone_;
       setup.backend = &backend();
@@ -612,6 +631,11 @@ void EmbeddedAgent::leave() {
   impl_->thread->post([](Stack& stack) {
     static_cast<AgentStack&>(stack).control().leave({}).then([](const Result<Unit>&) {});
   });
+}
+
+void EmbeddedAgent::read_metrics(UniqueFunction<void(std::string)> done) {
+  impl_->thread->post(
+      [done = std::move(done)](Stack& stack) mutable { done(stack.parts().metrics->to_json(false)); });
 }
 
 const AgentFacts& EmbeddedAgent::facts() const noexcept { return impl_->facts; }

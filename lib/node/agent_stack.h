@@ -67,6 +67,10 @@ class EmbeddedAgent {
   /// never.
   void leave();
 
+  /// Calls `done` on the agent's thread with metrics::Registry::to_json(), unless the agent ends before.
+  /// Blocks: never.
+  void read_metrics(UniqueFunction<void(std::string)> done);
+
   const AgentFacts& facts() const noexcept;
 
  private:

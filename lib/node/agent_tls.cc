@@ -73,6 +73,7 @@ Result<AgentTls::Setup> AgentTls::load(const agent::Config& config) const {
   Setup setup;
   setup.verify_incoming = *rpc.verify_incoming;
   setup.verify_server_hostname = *rpc.verify_server_hostname;
+  setup.https_handshake_timeout = config.limits.https_handshake_timeout;
   setup.datacenter = config.datacenter;
   setup.domain = config.domain.substr(0, config.domain.find_last_not_of('.') + 1);
   setup.awaits_certificate = config.auto_encrypt.tls && issued_.identity.empty();
@@ -93,6 +94,8 @@ Result<AgentTls::Setup> AgentTls::load(const agent::Config& config) const {
   if (status.ok() &&
       (*rpc.verify_outgoing || *rpc.verify_incoming || config.auto_encrypt.tls || config.auto_config.enabled))
     status = load_context(rpc, TlsRole::kClient, own, setup.outgoing);
+  if (status.ok() && config.enable_agent_tls_for_checks)
+    status = load_for_checks(config, config.server_name, setup.checks);
   if (!status.ok()) return status;
   return setup;
 }

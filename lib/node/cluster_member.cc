@@ -8,6 +8,7 @@
 #include "lib/base/and_then.h"
 #include "lib/base/go_format.h"
 #include "lib/base/strings.h"
+#include "lib/base/user_text.h"
 #include "lib/codec/msgpack.h"
 #include "lib/codec/record_reader.h"
 #include "lib/gossip/consul_pool.h"
@@ -158,7 +159,7 @@ Result<std::vector<raft::Server>> read_peers(env::Files& files, const std::strin
                             R"(", "address": "IP:8300"}, ...])");
   };
   raft::Configuration members;
-  const Result<std::string> text = files.read(path, kMostBytes);
+  const Result<std::string> text = base::decode_user_file(path, files.read(path, kMostBytes));
   if (text.status().code() == Code::kNotFound) return members.servers;
   if (!text.ok()) return text.status();
   std::vector<RecoveredPeer> peers;
@@ -235,7 +236,9 @@ ClusterMember::Answering::Answering(env::Env& env, server::Server& server, Clust
     : guarded(member, server),
       calls(env, *member.datacenters_, guarded,
             {.datacenter = member.parts_.config.datacenter,
-             .default_allow = member.parts_.config.acl.default_policy != "deny"}),
+             .default_allow = member.parts_.config.default_intention_policy.empty()
+                                  ? member.parts_.config.acl.default_policy != "deny"
+                                  : member.parts_.config.default_intention_policy == "allow"}),
       snapshots(env, guarded, {.max_archive_bytes = agent::snapshot_limit(member.parts_.config)}),
       subscriptions(env, *member.datacenters_, guarded) {}
 

@@ -9,6 +9,7 @@
 #include "lib/base/encoding.h"
 #include "lib/base/go_format.h"
 #include "lib/base/strings.h"
+#include "lib/base/user_text.h"
 #include "lib/codec/json_writer.h"
 #include "lib/env/asio_env.h"
 #include "lib/health/web_request.h"
@@ -71,7 +72,7 @@ std::vector<std::string> configured_roots(env::Files& files, const agent::Config
   // Certificates only: a key may lie beside them.
   constexpr std::string_view kBegin = "-----BEGIN CERTIFICATE-----", kEnd = "-----END CERTIFICATE-----";
   for (const std::string& path : paths) {
-    const Result<std::string> text = files.read(path, kLongestPem);
+    const Result<std::string> text = base::decode_pem_file(files.read(path, kLongestPem));
     for (std::size_t end = 0; text.ok();) {
       const std::size_t begin = text->find(kBegin, end);
       end = text->find(kEnd, begin);
@@ -385,8 +386,10 @@ Result<std::string> fetch_configuration(const agent::Config& config, const Envir
   const Result<tls::SigningRequest> own = own_request(config);
   if (!own.ok()) return own.status();
   for (Duration pause = longer({});; pause = longer(pause)) {
-    const auto proof = wanted.intro_token.empty() ? files.read(wanted.intro_token_file, auth::kMaxToken)
-                                                  : wanted.intro_token;
+    const auto proof = wanted.intro_token.empty()
+                           ? base::decode_token_file(wanted.intro_token_file,
+                                                     files.read(wanted.intro_token_file, auth::kMaxToken))
+                           : wanted.intro_token;
     if (!proof.ok()) return proof.status();
     const auto admission = ask_servers(
         loop, config, tls,

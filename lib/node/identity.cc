@@ -9,6 +9,7 @@
 #include "lib/base/digest.h"
 #include "lib/base/encoding.h"
 #include "lib/base/strings.h"
+#include "lib/base/user_text.h"
 #include "lib/codec/json_writer.h"
 #include "lib/codec/record_reader.h"
 #include "lib/env/env.h"
@@ -68,7 +69,7 @@ Result<std::string> find_node_id(env::Env& env, const agent::Config& config) {
         base::sha512_hex(config.node_name + "." + config.datacenter).substr(0, kMachineIdLength));
   if (config.dev_mode || config.data_dir.empty()) return new_node_id(env, config);
   const std::string path = config.data_dir + "/node-id";
-  const Result<std::string> kept = env.files().read(path, kMaxIdFile);
+  const Result<std::string> kept = base::decode_user_file(path, env.files().read(path, kMaxIdFile));
   if (kept.ok()) {
     std::string id(base::trim(*kept));
     if (base::is_uuid(id)) return id;

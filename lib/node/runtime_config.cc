@@ -389,6 +389,7 @@ void set_checks(Members& out, const agent::Config& config) {
   out.set("CheckOutputMaxSize", config.check_output_max_size);
   out.set("CheckUpdateInterval", config.check_update_interval);
   out.set("DiscardCheckOutput", config.discard_check_output);
+  out.set("EnableAgentTLSForChecks", config.enable_agent_tls_for_checks);
   out.set("EnableLocalScriptChecks", config.enable_local_script_checks);
   out.set("EnableRemoteScriptChecks", config.enable_script_checks);
   out.set("Services", all(config.services, service_members));

@@ -166,6 +166,7 @@ agent::NodeAgent::Options agent_options(const Config& config) {
   options.enable_local_script_checks = config.enable_local_script_checks;
   options.sidecar_ports = {config.ports.sidecar_min_port, config.ports.sidecar_max_port};
   options.checker.docker_host = config.docker_host;
+  options.checker.proxies = config.proxies;
   // Without the system's certificates checks of HTTPS fail and say so; nothing else needs them.
   if (auto tls = tls::Context::create({}); tls.ok()) options.checker.tls = *tls;
   if (auto tls = tls::Context::create({.verify = false}); tls.ok()) options.checker.tls_unverified = *tls;
@@ -178,6 +179,7 @@ agent::NodeAgent::Reloadable reloadable_agent_options(const Config& config) {
 
 server::ServerOptions server_options(const Config& config, const agent::AgentIdentity& identity) {
   server::ServerOptions options;
+  options.proxies = config.proxies;
   options.datacenter = config.datacenter;
   options.node.id = identity.self.node_id;
   options.node.name = config.node_name;
@@ -269,6 +271,7 @@ http::Options http_options(const Config& config) {
   options.pretty = config.dev_mode;
   options.enable_debug = config.enable_debug;
   options.acl_enabled = config.acl.enabled;
+  options.default_intention_policy = config.default_intention_policy;
   options.acl_default_allow = config.acl.default_policy != "deny";
   options.acl_down_policy = config.acl.down_policy;
   options.translate_addresses = config.translate_wan_addrs;

@@ -16,6 +16,7 @@
 #include "lib/base/go_format.h"
 #include "lib/base/slab.h"
 #include "lib/base/strings.h"
+#include "lib/base/tar.h"
 #include "lib/codec/json_writer.h"
 #include "lib/codec/msgpack.h"
 #include "lib/codec/record_reader.h"
@@ -26,7 +27,7 @@ namespace {
 constexpr std::string_view kMetaName = "meta.json";
 constexpr std::string_view kStateName = "state.bin";
 constexpr std::string_view kSumsName = "SHA256SUMS";
-constexpr std::size_t kTarBlock = 512;
+using base::kTarBlock;
 /// What a state may grow to in memory when an archive is unpacked: it may come from anywhere.
 constexpr std::size_t kMaxState = std::size_t{8} << 30;
 constexpr std::size_t kMaxSmallFile = std::size_t{1} << 20;
@@ -47,37 +48,6 @@ void describe(Archive& archive, R& file) {
   archive.field("Configuration", file.configuration);
   archive.field("ConfigurationIndex", file.meta.configuration_index);
   archive.field("Size", file.meta.size);
-}
-
-std::string padding(std::uint64_t size) {
-  return std::string((kTarBlock - size % kTarBlock) % kTarBlock, '\0');
-}
-
-/// The header of a file in a tar (POSIX.1-1988, ustar).
-std::string tar_header(std::string_view name, std::uint64_t size, std::int64_t unix_seconds) {
-  std::string header(kTarBlock, '\0');
-  const auto put = [&](std::size_t at, std::string_view text) { text.copy(header.data() + at, text.size()); };
-  const auto octal = [](std::uint64_t value, int digits) {
-    std::array<char, 32> text{};
-    std::snprintf(text.data(), text.size(), "%0*llo", digits, static_cast<unsigned long long>(value));
-    return std::string(text.data());
-  };
-  put(0, name);
-  put(100, octal(0600, 7));
-  put(108, octal(0, 7));
-  put(116, octal(0, 7));
-  put(124, octal(size, 11));
-  put(136, octal(static_cast<std::uint64_t>(unix_seconds), 11));
-  put(148, "        ");
-  put(156, "0");
-  put(257, std::string_view("ustar\0"
-                            "00",
-                            8));
-  std::uint64_t sum = 0;
-  for (const char c : header) sum += static_cast<unsigned char>(c);
-  put(148, octal(sum, 6));
-  header[154] = '\0';
-  return header;
 }
 
 /// Writes an archive as a row of gzip members. A tar says the size of a file before it, and that of the state
@@ -118,9 +88,10 @@ class ArchiveWriter {
     const std::string about = codec::to_json(file) + "\n";
     const std::string sums = base::sha256_hex(about) + "  " + std::string(kMetaName) + "\n" +
                              digest_.finish() + "  " + std::string(kStateName) + "\n";
-    gathered_ += padding(size_);
+    gathered_ += base::tar_padding(size_);
     for (const auto& [name, content] : {std::pair(kMetaName, &about), std::pair(kSumsName, &sums)})
-      gathered_ += tar_header(name, content->size(), now_ms_ / 1000) + *content + padding(content->size());
+      gathered_ += base::tar_header(name, content->size(), now_ms_ / 1000) + *content +
+                   base::tar_padding(content->size());
     gathered_.append(2 * kTarBlock, '\0');
     end_member(/*haste=*/false);
     std::string first = head();
@@ -145,7 +116,9 @@ class ArchiveWriter {
     gathered_.clear();
     emit(member);
   }
-  std::string head() { return pack(tar_header(kStateName, size_, now_ms_ / 1000), base::Packing::kStored); }
+  std::string head() {
+    return pack(base::tar_header(kStateName, size_, now_ms_ / 1000), base::Packing::kStored);
+  }
   std::string pack(std::string_view bytes, base::Packing packing) {
     std::string member = base::gzip(bytes, packing);
     if (member.empty()) status_ = Status(Code::kResourceExhausted, "no memory for a snapshot");
@@ -236,7 +209,7 @@ class TarReader {
     file_ = &files_[name];
     file_->reserve(std::min<std::uint64_t>(size, likely_size_));  // who made it may have lied about the size
     base::prefer_huge_pages(file_->data(), file_->capacity());
-    padding_ = padding(size).size();
+    padding_ = base::tar_padding(size).size();
     left_ = size + padding_;
     return {};
   }

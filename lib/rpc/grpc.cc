@@ -38,10 +38,12 @@ enum class Topic : std::uint8_t { kUnknown = 0, kHealth = 1, kConnectHealth = 2 
 
 struct NamedSubject {
   std::string key;
+  std::string peer{};
 };
 template <class Archive, codec::Described<NamedSubject> R>
 void describe_wire(Archive& archive, R& subject) {
   archive.field(1, subject.key);
+  archive.field(4, subject.peer);
 }
 
 struct SubscribeRequest {
@@ -172,6 +174,7 @@ class GrpcService::Subscriber final : private model::Sink {
     reply_.watch([this] { show(); }, [this] { owner_.drop(number_); });
     model::ListServiceHealth query;
     query.service = request.subject->key;
+    query.peer = request.subject->peer;
     if (request.topic == Topic::kConnectHealth) query.role = model::ServiceRole::kConnect;
     model::Read read;
     read.consistency = Consistency::kStale;  // any server will do

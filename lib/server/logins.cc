@@ -128,7 +128,11 @@ Async<model::Outcome> Logins::make_token(const model::AuthMethod& method, std::s
     return found ? found->id : std::string();
   };
   if (Status status = auth::bind(rules, who, datacenter_, find_role, *token); !status.ok()) return status;
-  if (token->service_identities.empty() && token->node_identities.empty() && token->roles.empty())
+  std::erase_if(token->policies, [&](const model::AclLink& link) {
+    return !state::find_acl_by_name<model::AclPolicy>(state, link.name);
+  });
+  if (token->service_identities.empty() && token->node_identities.empty() && token->roles.empty() &&
+      token->policies.empty() && token->templated_policies.empty())
     return acl::permission_denied();
   auto change = std::make_shared<model::AclChange>();
   change->records = {model::AclTokenPtr(std::move(token))};

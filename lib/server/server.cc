@@ -174,8 +174,9 @@ Server::Server(env::Env& env, ServerOptions options, std::unique_ptr<ReplicatedL
                options_.neighbours == nullptr),
       engine_(env, machine_.store(), options_.query_limits),
       access_(env, machine_.store(), *this, options_.acl, options_.datacenter, options_.node.name.str()),
-      logins_(env, machine_.store(), options_.datacenter,
-              [this](model::Command command) { return apply_here(std::move(command), {}); }),
+      logins_(
+          env, machine_.store(), options_.datacenter,
+          [this](model::Command command) { return apply_here(std::move(command), {}); }, options_.proxies),
       tidying_(env.make_timer()),
       archivist_(env.make_background_workers(kMaxArchives)),
       archive_readers_(env.make_waiting_workers(kMaxArchiveReaders)),

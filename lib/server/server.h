@@ -47,6 +47,7 @@ struct ServerOptions {
   /// @}
 
   metrics::Registry* metrics = nullptr;  ///< outlives the server; null: nothing is measured
+  http1::ProxySettings proxies{};        ///< for requests to identity providers
 };
 
 /// The Backend that holds the state itself: commands go through its log into its state machine, queries are

@@ -8,6 +8,7 @@
 #include "lib/base/encoding.h"
 #include "lib/base/go_format.h"
 #include "lib/base/strings.h"
+#include "lib/base/user_text.h"
 #include "lib/model/acl.h"
 #include "lib/model/prepared_query.h"
 #include "lib/query/evaluation.h"
@@ -226,8 +227,8 @@ Status Server::take_up(model::AclCommand& command, const Call& call) {
   } else if (change->verb == model::AclVerb::kBootstrap) {
     constexpr std::size_t kMostDigits = 64;
     const std::string& file = options_.acl.reset_file;
-    const auto said =
-        file.empty() ? Result<std::string>(std::string()) : env_.files().read(file, kMostDigits);
+    const auto said = file.empty() ? Result<std::string>(std::string())
+                                   : base::decode_token_file(file, env_.files().read(file, kMostDigits));
     const Result<std::uint64_t> index = said.ok() ? base::parse_go_uint(base::trim(*said)) : said.status();
     change->reset_index = index.ok() ? *index : 0;
     if (said.ok() && !file.empty()) (void)env_.files().remove(file);  // it is good for one attempt
@@ -245,9 +246,7 @@ Async<model::Answer> Server::query_for_caller(model::Query&& query, model::Read&
   if (acl_kind_of(query) == model::AclKind::kToken && !access_.has_tokens())
     return ask_primary(std::move(query), std::move(read));
   // Who names a secret is told what it is good for, and servers find each other before they know any token.
-  if (names_secret(query) || std::holds_alternative<model::GetLeader>(query) ||
-      std::holds_alternative<model::ListPeers>(query))
-    return query_here(std::move(query), std::move(read));
+  if (names_secret(query) || is_public(query)) return query_here(std::move(query), std::move(read));
   if (auto who = metrics_.time_token([&] { return access_.identify(read.call.token); }); who.ok())
     return query_if_permitted(*std::move(who), std::move(query), std::move(read));
   Async<acl::IdentityPtr> stranger = identify(read.call.token);

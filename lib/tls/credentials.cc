@@ -7,6 +7,7 @@
 #include <string_view>
 #include <system_error>
 
+#include "lib/base/user_text.h"
 #include "lib/env/posix.h"
 
 namespace discovery::tls {
@@ -45,6 +46,20 @@ Status take_identity(const OpenSsl& api, SSL_CTX& context, const std::string& te
               : invalid_argument("cannot use the certificate that was issued: " + api.last_error());
 }
 
+/// OpenSSL's file functions read neither UTF-16 nor CR line ends.
+struct DecodedPem {
+  std::string text{};
+  bool converted = false;  ///< whether the file holds other bytes
+};
+
+DecodedPem decode_pem(const std::string& path) {
+  if (std::error_code ignored; !std::filesystem::is_regular_file(path, ignored))
+    return {};  // a pipe reads only once
+  const Result<std::string> bytes = env::PosixFiles().read(path, kMaxPemBytes);
+  const Result<std::string> text = base::decode_pem_file(bytes);
+  return text.ok() ? DecodedPem{*text, *text != *bytes} : DecodedPem{};
+}
+
 enum class PemKind : std::uint8_t { kCertificate, kKey };
 
 /// Why OpenSSL has just refused a file. Its own reasons, such as "no start line", rarely name the mistake.
@@ -78,7 +93,8 @@ Result<bool> add_directory(const OpenSsl& api, SSL_CTX& context, const std::stri
     if (++entries > kMaxCaPathEntries)
       return invalid_argument("it has more than " + std::to_string(kMaxCaPathEntries) + " entries");
     if (std::error_code dangling; !entry->is_regular_file(dangling)) continue;
-    const Result<std::string> text = env::PosixFiles().read(entry->path(), kMaxPemBytes);
+    const Result<std::string> text =
+        base::decode_pem_file(env::PosixFiles().read(entry->path(), kMaxPemBytes));
     if (!text.ok()) return text.status();
     found = add_certificates(api, context, *text) || found;
   }
@@ -112,7 +128,9 @@ Status load_trust(const OpenSsl& api, SSL_CTX& context, const Context::Options& 
   const auto unreadable = [](const std::string& path, const std::string& why) {
     return invalid_argument("cannot read the certificates of " + path + ": " + why);
   };
-  if (!options.ca_file.empty() &&
+  const DecodedPem roots = decode_pem(options.ca_file);
+  const bool loaded = roots.converted && add_certificates(api, context, roots.text);
+  if (!loaded && !options.ca_file.empty() &&
       api.SSL_CTX_load_verify_locations(&context, options.ca_file.c_str(), nullptr) != 1)
     return unreadable(options.ca_file, diagnose_pem(api, options.ca_file, PemKind::kCertificate));
   if (!options.ca_path.empty()) {
@@ -134,6 +152,9 @@ Status load_identity(const OpenSsl& api, SSL_CTX& context, const Context::Option
     return invalid_argument("both client cert and client key must be provided");
   const std::string whose = options.serves ? "server" : "client";
   api.SSL_CTX_set_default_passwd_cb(&context, no_passphrase);
+  const DecodedPem chain = decode_pem(options.cert_file), key = decode_pem(options.key_file);
+  if ((chain.converted || key.converted) && take_identity(api, context, chain.text + "\n" + key.text).ok())
+    return {};
   if (api.SSL_CTX_use_certificate_chain_file(&context, options.cert_file.c_str()) != 1) {
     return invalid_argument("cannot read the " + whose + " certificate " + options.cert_file + ": " +
                             diagnose_pem(api, options.cert_file, PemKind::kCertificate));

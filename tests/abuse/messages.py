@@ -20,7 +20,7 @@ STRANGE = [
     ("space in front of a colon", GET + b"Content-Length : 3\r\n\r\nabc", BAD),
     ("a folded value", GET + b"X: a\r\n b\r\n\r\n", BAD),
     ("a folded length", GET + b"Content-Length: 1\r\n 0\r\n\r\n", BAD),
-    ("LF alone", b"GET / HTTP/1.1\nHost: a\n\n", BAD),
+    ("a value folded by LF alone", b"GET / HTTP/1.1\nHost: a\nX: a\n b\n\n", BAD),
     ("CR alone", b"GET / HTTP/1.1\rHost: a\r\r\n\r\n", BAD),
     ("no method", b" / HTTP/1.1\r\nHost: a\r\n\r\n", BAD),
     ("two spaces", b"GET  / HTTP/1.1\r\nHost: a\r\n\r\n", BAD),

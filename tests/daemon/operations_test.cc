@@ -14,9 +14,11 @@
 #include "daemon/agent/syslog.h"
 #include "daemon/agent/systemd.h"
 #include "daemon/cli/data_source.h"
+#include "daemon/cli/http_options.h"
 #include "lib/base/encoding.h"
 #include "lib/base/strings.h"
 #include "lib/base/tar.h"
+#include "lib/tls/connection.h"
 #include "lib/tls/openssl.h"
 #include "tests/daemon/cli_fake_agent.h"
 #include "tests/daemon/config_fixture.h"
@@ -118,6 +120,33 @@ TEST_CASE("debug archives what it gets and reports the rest", "[operations]") {
   CHECK(tar.find("1.16.4", tar.find("index.json")) != std::string::npos);
   CHECK(run_cli(agent, args).err.ends_with("out.tar.gz already exists\n"));
   CHECK(run_cli(agent, {"debug", "-capture=x"}).err.ends_with("target not found: x\n"));
+}
+
+TEST_CASE("commands use the proxy of the environment", "[operations]") {
+  const FakeAgent proxy;
+  Variables variables{{"CONSUL_HTTP_ADDR", "agent.invalid:8500"},
+                      {"http_proxy", "http://u:p@" + proxy.address()}};
+  REQUIRE(HttpOptions().resolve(environment_of(variables))->proxy.has_value());
+  run_cli({"kv", "get", "a"}, {.env = variables});
+  CHECK(proxy.only_line() == "GET http://agent.invalid:8500/v1/kv/a");
+  CHECK(proxy.seen().at(0).headers["proxy-authorization"] == "Basic dTpw");
+  variables["NO_PROXY"] = ".invalid";
+  CHECK_FALSE(HttpOptions().resolve(environment_of(variables))->proxy.has_value());
+}
+
+TEST_CASE("PEM files may be in UTF-16", "[operations]") {
+  const WorkingDirectory here;
+  REQUIRE(run_cli({"tls", "ca", "create"}).code == 0);
+  const std::string certificate = "consul-agent-ca.pem", key = "consul-agent-ca-key.pem";
+  for (const std::string& file : {certificate, key}) {
+    const std::string text = *read_file(file);
+    std::string wide = "\xFF\xFE";
+    for (const char c : text) wide += {c, '\0'};
+    here.directory.write(file, wide);
+  }
+  CHECK(tls::Context::create({.ca_file = certificate, .cert_file = certificate, .key_file = key}).ok());
+  CHECK(tls::Context::create({.ca_path = "."}).ok());
+  CHECK(run_cli({"tls", "cert", "create", "-cli"}).code == 0);
 }
 
 TEST_CASE("tls commands set constraints, cluster ID and node name", "[operations]") {

@@ -95,7 +95,7 @@ def expressions(world):
     def refuse(what, text, expression):
         encoded = "".join(quoted.get(c, c) for c in expression)
         status, answer = world.ask("GET", "/v1/agent/services?filter=" + encoded)
-        expect(what, status in (400, 500) and text in answer, (status, answer[:200]))
+        expect(what, status == 400 and text in answer, (status, answer[:200]))
     refuse("a filter over 64 KiB", "longer than 65536", "Service==" + "x" * 65536)
     refuse("a filter that nests over 64", "deeper than 64", "(" * 65 + "Service==x" + ")" * 65)
     refuse("over 4,096 comparisons", "more than 4096", " or ".join(["ID==x"] * 4097))

@@ -82,6 +82,7 @@ def survives_stray_signals(folder):
     try:
         for name in ("USR1", "USR2", "ALRM", "VTALRM", "PROF", "IO", "PWR", "XCPU", "XFSZ", "PIPE", "RTMIN", "RTMAX"):
             agent.process.send_signal(signal.Signals["SIG" + name])
+        agent.await_line("][G] 'consul.")  # the metrics, for SIGUSR1
         agent.process.send_signal(signal.SIGHUP)
         agent.await_line("Reloading configuration...")
         expect("status", agent.request("GET", "/v1/status/leader")[0], 200)

@@ -12,11 +12,14 @@
 #include <utility>
 #include <vector>
 
+#include "daemon/cli/kv_import_file.h"
 #include "daemon/cli/reply.h"
 #include "daemon/config/address_template.h"
 #include "daemon/config/load.h"
 #include "daemon/config/merge.h"
 #include "daemon/config/resolve.h"
+#include "lib/base/user_text.h"
+#include "lib/hcl/diagnostics.h"
 #include "lib/hcl/hcl.h"
 #include "tests/fuzz/readers.h"
 
@@ -111,8 +114,25 @@ void read_answer(std::string_view input) {
   if (document->IsArray()) (void)cli::texts_in(*document);
 }
 
-constexpr std::array<fuzz::Reader, 5> kReaders{read_fragments, read_json_files, read_arguments, read_template,
-                                               read_answer};
+void read_user_file(std::string_view input) {
+  const auto text = base::decode_user_text(input);
+  if (!text.ok()) return require(text.status().message().starts_with("line "));
+  const auto again = base::decode_user_text(*text);
+  require(again.ok() && *again == *text && text->find('\r') == std::string::npos);
+  const auto token = base::decode_token_file("token", *text);
+  require(!token.ok() || token->find('\n') == std::string::npos);
+  std::vector<hcl::Override> overrides;
+  if (const auto value = hcl::parse_hcl(*text, &overrides); !value.ok())
+    require(hcl::diagnose(*text, hcl::syntax_of(*text), value.status()).line <=
+            base::line_at(*text, text->size()));
+  const auto file = cli::parse_kv_import(*text, "");
+  if (!file.ok()) return require(file.status().message().find("line ") != std::string::npos);
+  for (const auto& entry : file->entries)
+    require(!entry.key.empty() && entry.key.find("//") == std::string::npos);
+}
+
+constexpr std::array<fuzz::Reader, 6> kReaders{read_fragments, read_json_files, read_arguments,
+                                               read_template,  read_answer,     read_user_file};
 
 }  // namespace
 

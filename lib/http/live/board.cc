@@ -83,7 +83,9 @@ void Board::on_answer(const model::Answer& answer) {
   state_epoch_ = answer.meta.epoch;
   take(
       [shared = answer.shared, fill = topic_.fill, argument = argument_,
-       chronicle = context_.around.chronicle](Table& table) {
+       chronicle = call_.datacenter.empty() || call_.datacenter == context_.options.datacenter
+                       ? context_.around.chronicle
+                       : nullptr](Table& table) {
         fill(table, {shared->value(), argument, chronicle.get()});
       },
       model::value_rows(answer.value()));
