@@ -217,7 +217,6 @@ class JwtLogin final : public Proof {
     const Jwt& token = *work.token;
     const bool is_oidc = !work.config->discovery_url.empty();
     std::vector<std::string> algorithms = work.config->algorithms;
-    if (is_oidc && algorithms.empty()) algorithms.emplace_back("RS256");
     if (!algorithms.empty() &&
         std::find(algorithms.begin(), algorithms.end(), token.algorithm) == algorithms.end()) {
       work.result = invalid_argument("error verifying token: it is signed with " +

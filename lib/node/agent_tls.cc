@@ -19,7 +19,7 @@ Status load_context(const agent::TlsStanza& stanza, TlsRole role, const AgentTls
   const bool serves = role == TlsRole::kRpcServer || role == TlsRole::kHttpsServer;
   tls::Context::Options options{.verify = serves ? *stanza.verify_incoming : role == TlsRole::kClient,
                                 .ca_file = stanza.ca_file,
-                                .ca_path = stanza.ca_file.empty() ? stanza.ca_path : "",  // as in Consul
+                                .ca_path = stanza.ca_path,
                                 .ca_text = issued.roots,
                                 .cert_file = stanza.cert_file,
                                 .key_file = stanza.key_file,
