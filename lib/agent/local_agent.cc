@@ -56,7 +56,7 @@ NodeAgent::NodeAgent(env::Env& env, model::Backend& backend, AgentIdentity ident
       timer_(env.make_timer()) {}
 
 NodeAgent::~NodeAgent() {
-  life_.reset();
+  lifetime_.end();
   for (auto& [key, waiter] : std::exchange(waiters_, {})) waiter.done(stopped());
 }
 
@@ -83,7 +83,7 @@ LocalState::Options NodeAgent::state_options() {
 
 template <class T, class F>
 Async<T> NodeAgent::on_loop(F work) {
-  return env::on_loop<T>(env_, life_, stopped(), std::move(work));
+  return env::on_loop<T>(env_, lifetime_.token(), stopped(), std::move(work));
 }
 
 template <class F>
@@ -97,7 +97,7 @@ Async<Unit> NodeAgent::change(F change) {
 }
 
 Async<Unit>::Callback NodeAgent::once_told(Async<Unit>::Callback done) {
-  return [this, life = std::weak_ptr(life_), done = std::move(done)](const Result<Unit>& result) mutable {
+  return [this, life = lifetime_.token(), done = std::move(done)](const Result<Unit>& result) mutable {
     if (!result.ok() || life.expired()) return done(result);
     sync_.when_told([done = std::move(done)]() mutable { done(Unit{}); });
   };
@@ -376,7 +376,7 @@ void NodeAgent::wait_for_service(std::string id, std::string hash, Duration wait
   waiter.timer->start(wait, [this, key] { answer(key, {}); });
   if (!stop.stop_possible()) return;
   // The stop may come on any thread, and inside this very call.
-  waiter.stop.emplace(std::move(stop), [this, key, env = &env_, life = std::weak_ptr(life_)] {
+  waiter.stop.emplace(std::move(stop), [this, key, env = &env_, life = lifetime_.token()] {
     env->post([this, key, life] {
       if (!life.expired()) answer(key, {Code::kCancelled, "the caller has given up"});
     });

@@ -21,6 +21,7 @@
 #include "lib/agent/config.h"
 #include "lib/agent/definition_store.h"
 #include "lib/agent/local_state.h"
+#include "lib/base/lifetime.h"
 #include "lib/env/env.h"
 #include "lib/filter/filter.h"
 #include "lib/health/checker.h"
@@ -149,7 +150,6 @@ class NodeAgent final : public model::LocalAgent {
   Async<std::vector<model::Member>> members(bool wan, std::string filter, Call call) override;
 
  private:
-  struct Life {};
   using Stop = std::stop_callback<std::function<void()>>;
   /// The service that a call waits for, and the call's number.
   using WaiterKey = std::pair<std::string, std::uint64_t>;
@@ -234,7 +234,7 @@ class NodeAgent final : public model::LocalAgent {
   std::optional<Duration> armed_;  // when the timer fires; not later than the next deadline
   std::map<WaiterKey, Waiter> waiters_;
   std::uint64_t waits_ = 0;
-  std::shared_ptr<Life> life_ = std::make_shared<Life>();
+  base::Lifetime lifetime_;
 };
 
 }  // namespace discovery::agent

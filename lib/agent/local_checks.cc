@@ -162,7 +162,7 @@ void NodeAgent::keep_state(const std::string& id, bool changed, Async<Unit>::Cal
     done = [](const Result<Unit>&) {};
   }
   store_->keep(
-      state, [this, id, done = std::move(done), life = std::weak_ptr(life_)](const Status& kept) mutable {
+      state, [this, id, done = std::move(done), life = lifetime_.token()](const Status& kept) mutable {
         if (!kept.ok() && !life.expired()) kept_until_.erase(id);  // the next report is kept in any case
         kept.ok() ? done(Unit{})
                   : done(Status(Code::kUnavailable,
