@@ -70,7 +70,8 @@ class UdpServer {
     Recursor* recursor = nullptr;
     LogSink* log = nullptr;
     std::uint64_t seed = 0;
-    bool dual_stack = true;  ///< env::ListenOptions::dual_stack
+    bool dual_stack = true;                ///< env::ListenOptions::dual_stack
+    metrics::Registry* metrics = nullptr;  ///< null: queries are not timed
   };
 
   /// Serves as soon as it returns. Errors: those of Env::bind(); kResourceExhausted: no more descriptors or

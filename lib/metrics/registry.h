@@ -106,6 +106,8 @@ class Registry {
 
   /// Called before values are shown or an interval ends, to set gauges. May call anything but show functions.
   void on_collect(std::function<void()> collect);
+  /// Calls those functions.
+  void collect();
   /// Another filter from now on.
   void set_filter(std::vector<std::string> prefix_filter, bool filter_default);
 
@@ -132,7 +134,6 @@ class Registry {
  private:
   using Key = std::pair<std::string, Labels>;
 
-  void collect();
   /// Ends the interval if its time is over. The lock is held.
   void roll();
   void touch(Series& series);

@@ -262,7 +262,7 @@ class WholeAgent final : public AgentStack {
     if (Status status = backups_.start(); !status.ok()) return status;
     if (pusher_) pusher_->start();
     gauges_.start();
-    if (server_) server_metrics_.emplace(env_, metrics_, *server_).start();
+    if (server_) server_metrics_.emplace(env_, metrics_, *server_);
     watches_.replace(*std::move(watches));
     if (Status status = listen_http(); !status.ok()) return status;
     if (Status status = listen_dns(); !status.ok()) return status;
@@ -506,6 +506,7 @@ class WholeAgent final : public AgentStack {
     for (const Endpoint& at : facts_.dns) {
       dns::UdpServer::Setup setup;
       setup.at = at;
+      setup.metrics = &metrics_;
       setup.dual_stack = is_dual_stack(config_.addresses.dns, config_.client_addr);
       setup.threads = std::min(base::usable_processors(), kMaxDnsThreads);
       setup.zone = zone_;
@@ -522,6 +523,9 @@ class WholeAgent final : public AgentStack {
   }
 
   void show_counters() {
+    metrics::Series* const expiry = metrics_.declare(metrics::Kind::kGauge, "agent.tls.cert.expiry");
+    if (const auto end = tls_.certificate_expiry())
+      metrics_.set(expiry, std::chrono::duration<double>(*end - env_.clock().wall()).count());
     dns::TcpServer::Counters tcp;
     for (const auto& server : dns_tcp_) tcp += server->counters();
     show_dns(metrics_, tcp);

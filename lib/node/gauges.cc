@@ -309,7 +309,7 @@ void Gauges::start() { arm(); }
 
 void Gauges::arm() {
   timer_->start(metrics::Registry::kInterval, [this] {
-    collect();
+    registry_.collect();
     arm();
   });
 }

@@ -9,16 +9,9 @@
 namespace discovery::node {
 
 ServerMetrics::ServerMetrics(env::Env& env, metrics::Registry& registry, const server::Server& server)
-    : clock_(env.clock()), registry_(registry), server_(server), timer_(env.make_timer()) {}
-
-void ServerMetrics::start() {
+    : clock_(env.clock()), registry_(registry), server_(server) {
   registry_.on_collect([this] { collect(); });
-  tick();
-}
-
-void ServerMetrics::tick() {
   collect();
-  timer_->start(metrics::Registry::kInterval, [this] { tick(); });
 }
 
 void ServerMetrics::collect() {

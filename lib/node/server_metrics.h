@@ -1,7 +1,6 @@
 #pragma once
 
 #include <deque>
-#include <memory>
 #include <utility>
 
 #include "lib/env/env.h"
@@ -15,13 +14,10 @@ namespace discovery::node {
 /// Threads: the loop's. Its arguments outlive every use of it.
 class ServerMetrics {
  public:
+  /// REQUIRES: the server has started.
   ServerMetrics(env::Env& env, metrics::Registry& registry, const server::Server& server);
 
-  /// Call once the server has started.
-  void start();
-
  private:
-  void tick();
   void collect();
   void collect_raft(const raft::Node& node);
   void collect_ca();
@@ -33,7 +29,6 @@ class ServerMetrics {
   Clock& clock_;
   metrics::Registry& registry_;
   const server::Server& server_;
-  const std::unique_ptr<env::Timer> timer_;
   raft::NodeStats reported_;
   Duration reported_at_ = clock_.monotonic();
   /// When each snapshot index was first seen. Entries carry no timestamps, and the log is cut at snapshots.
