@@ -118,6 +118,7 @@ Admissions::Admissions(Parts parts) : parts_(parts), calls_(parts.env), retry_(p
 }
 
 void Admissions::on_answer(const model::Answer& authority) {
+  roots_index_ = authority.meta.index;
   AgentTls::Issued issued;
   for (const model::AuthorityPtr& one : std::get<model::Authorities>(authority.value())) {
     for (const model::CaRoot& root : one->roots) issued.roots += root.root_cert + "\n";
@@ -171,6 +172,8 @@ Async<rpc::Admission> Admissions::certify(const rpc::Application& application, c
               [this, node = application.node](const model::Outcome& issued) {
                 return then(parts_.server.query(model::GetAuthority{}, {}), [this, node, issued](
                                                                                 model::Answer authority) {
+                  // Trust the certificate before handing it out: the watch may lag.
+                  if (authority.meta.index > roots_index_) on_answer(authority);
                   return rpc::Admission{settings(node), std::get<model::Names>(issued.details->value()).at(0),
                                         issued.index, std::move(authority),
                                         configured_roots(parts_.env.files(), parts_.config)};

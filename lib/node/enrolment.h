@@ -50,6 +50,7 @@ class Admissions final : private model::Sink {
 
   const Parts parts_;
   rpc::Enrolments calls_;
+  Index roots_index_ = 0;
   base::Lifetime lifetime_;
   const std::unique_ptr<env::Timer> retry_;
   std::unique_ptr<model::WatchHandle> roots_;

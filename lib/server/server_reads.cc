@@ -66,7 +66,13 @@ Async<model::Answer> Server::query_here(model::Query&& query, model::Read&& read
   if (read.near == "_agent") read.near = options_.node.name.str();
   if (auto* prepared = std::get_if<model::ExecutePreparedQuery>(&query); prepared && prepared->agent.empty())
     prepared->agent = options_.node.name.str();
-  if (!leader_ && read.consistency != Consistency::kStale) {
+  // The leader creates the CA on first use; until a follower has it, even stale reads of it go there.
+  const auto lacks_ca = [&] {
+    if (!shows_authority(query) || !options_.connect_enabled) return false;
+    const model::AuthorityPtr there = authority();
+    return !there || there->active_root() == nullptr;
+  };
+  if (!leader_ && (read.consistency != Consistency::kStale || lacks_ca())) {
     const Duration until = env_.clock().monotonic() + read.wait;
     return route_.ask<model::Answer>(
         [this, until, query = std::move(query), read = std::move(read)](model::Backend& leader) mutable {
@@ -78,11 +84,7 @@ Async<model::Answer> Server::query_here(model::Query&& query, model::Read&& read
   if (is_about_mesh(query) && !options_.connect_enabled) return no_mesh();
   if (auto* chain = std::get_if<model::CompileChain>(&query); chain && chain->datacenter.empty())
     chain->datacenter = options_.datacenter;
-  if (shows_authority(query)) {
-    const model::AuthorityPtr there = authority();
-    if (!there || there->active_root() == nullptr)
-      return query_with_authority(std::move(query), std::move(read));
-  }
+  if (lacks_ca()) return query_with_authority(std::move(query), std::move(read));
   if (Status wrong = state::check_question(query, machine_.store()); !wrong.ok()) return wrong;
   if (read.consistency == Consistency::kStale ||
       (read.consistency == Consistency::kDefault && !lacks_lease()))

@@ -100,5 +100,13 @@ TEST_CASE("autopilot reports a healthy cluster right after an election and under
   CHECK(fleet.cluster_defect().empty());
 }
 
+TEST_CASE("a follower knows the CA roots as soon as there is a leader", "[node][healing]") {
+  Fleet fleet(7);
+  const std::size_t follower = (fleet.await_leader() + 1) % 3;
+  model::Read read;
+  read.consistency = Consistency::kStale;
+  CHECK(fleet.wait_for(fleet.backend(follower).query(model::GetAuthority{}, read)).ok());
+}
+
 }  // namespace
 }  // namespace discovery::node
