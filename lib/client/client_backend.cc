@@ -116,7 +116,9 @@ void ClientBackend::take(Asking& asking, Result<model::Answer> answer) {
     known_.push_front({asking.key, *answer, env_.clock().monotonic(), env_.clock().wall()});
     by_key_.emplace(known_.front().key, known_.begin());
     known_rows_ += rows_of(*answer);
-    while (known_rows_ > kMostKnownRows && known_.size() > 1) forget(known_.back().key);
+    known_bytes_ += asking.key.size() + answer->reply_bytes;
+    while ((known_rows_ > kMostKnownRows || known_bytes_ > kMaxKnownBytes) && known_.size() > 1)
+      forget(known_.back().key);
   }
   if (asking.done) asking.done(std::move(answer));
 }
@@ -140,6 +142,7 @@ void ClientBackend::forget(const std::string& key) {
   const auto found = by_key_.extract(key);
   if (found.empty()) return;
   known_rows_ -= rows_of(found.mapped()->answer);
+  known_bytes_ -= key.size() + found.mapped()->answer.reply_bytes;
   known_.erase(found.mapped());
 }
 

@@ -25,6 +25,8 @@ class ClientBackend final : public model::Backend {
   static constexpr Duration kPatience = std::chrono::milliseconds(500);
   /// So many rows of last known answers are kept; those go first that nobody has asked for the longest.
   static constexpr std::size_t kMostKnownRows = 16'384;
+  /// The same limit in bytes of RPC replies.
+  static constexpr std::size_t kMaxKnownBytes = std::size_t{16} << 20;
 
   /// `node` is the agent's.
   ClientBackend(env::Env& env, std::string node, rpc::Client::Options servers, auth::Tokens::Options tokens);
@@ -63,7 +65,7 @@ class ClientBackend final : public model::Backend {
   base::Lifetime lifetime_;
   std::list<Known> known_;  ///< the latest used first
   std::map<std::string_view, std::list<Known>::iterator> by_key_;
-  std::size_t known_rows_ = 0;
+  std::size_t known_rows_ = 0, known_bytes_ = 0;
   auth::Identities identities_{env_};
   auth::Tokens tokens_;
   ServerList servers_;  // answers those who wait when it goes, which is first

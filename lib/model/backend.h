@@ -76,6 +76,7 @@ class SharedAnswer {
 struct Answer {
   Meta meta;
   std::shared_ptr<const SharedAnswer> shared;
+  std::size_t reply_bytes = 0;  ///< size of the RPC reply that it was decoded from, if any
 
   const Value& value() const noexcept { return shared->value(); }
 };

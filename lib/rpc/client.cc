@@ -191,6 +191,7 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
            Result<model::Answer> answer = method->read_reply(*ending.reply, query);
            if (!answer.ok()) return done(std::move(answer), ending.again != 0);
            answer->meta.epoch = 1;
+           answer->reply_bytes = ending.reply->size();
            answer->shared->supersede();  // nobody will say when it is
            if (!has_second_part) return done(std::move(answer), ending.again != 0);
            add_configuration(*std::move(answer), call_as, std::move(done));

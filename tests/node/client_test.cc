@@ -282,5 +282,22 @@ TEST_CASE("datacenters answer for each other, the nearest first, and one that is
   CHECK(fleet.find(0, "web", in_datacenter("near")) == "Remote DC has no server currently reachable");
 }
 
+TEST_CASE("a client agent's last known answers are bounded in bytes", "[node][client]") {
+  Fleet fleet(1, 1);
+  const std::size_t client = fleet.add("c1");
+  model::Read read;
+  read.accept_last_known = true;
+  const auto knows = [&](int key) {
+    return fleet.wait_for(fleet.backend(client).query(model::GetKey{std::to_string(key)}, read)).ok();
+  };
+  for (int key = 0; key < 40; ++key) {
+    REQUIRE(fleet.put(0, std::to_string(key), std::string(500'000, 'x')).ok());
+    REQUIRE(knows(key));
+  }
+  fleet.crash(0);
+  CHECK(knows(39));
+  CHECK_FALSE(knows(0));
+}
+
 }  // namespace
 }  // namespace discovery::node
