@@ -7,6 +7,7 @@
 #include "lib/base/strings.h"
 #include "lib/model/acl.h"
 #include "lib/model/config_entry.h"
+#include "lib/model/extensions.h"
 #include "lib/model/local_agent.h"
 #include "lib/model/records.h"
 
@@ -146,7 +147,15 @@ std::string datacenter_of(const Command& command) {
       command);
 }
 
+Status feature_level_missing(const Command& command, const std::string& address) {
+  const std::string feature(extension_used(command));
+  return invalid_argument("this change needs feature level " + std::to_string(feature_level_of(command)) +
+                          (feature.empty() ? "" : " (" + feature + ")") + ", and the server at " + address +
+                          " has not said that it has it: upgrade, start or remove that server first");
+}
+
 unsigned feature_level_of(const Command& command) {
+  if (!extension_used(command).empty()) return 2;
   if (const auto* config = std::get_if<ConfigEntryCommand>(&command))
     return says_newer(config->entry->root()) ? 1 : 0;
   const auto* const acl = std::get_if<AclCommand>(&command);

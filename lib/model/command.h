@@ -164,10 +164,12 @@ std::string datacenter_of(const Command& command);
 /// \name Feature levels
 /// A leader logs no command above the level of any server of its cluster, which would lose a part of it.
 /// Level 0 is what Consul 1.16 understands; 1 adds later fields of configuration entries, and auth methods of
-/// OpenID Connect.
+/// OpenID Connect; 2 adds what extension_used() names.
 /// @{
-inline constexpr unsigned kFeatureLevel = 1;  ///< of this version
+inline constexpr unsigned kFeatureLevel = 2;  ///< of this version
 unsigned feature_level_of(const Command& command);
+/// The refusal of a command that the server at `address` would not store in full.
+Status feature_level_missing(const Command& command, const std::string& address);
 /// @}
 
 /// The log's form of a command: Consul's message type, a byte, and its request in MessagePack.

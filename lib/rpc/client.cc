@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "lib/codec/msgpack.h"
+#include "lib/codec/record_reader.h"
 #include "lib/env/env.h"
 #include "lib/model/backend.h"
 #include "lib/rpc/methods.h"
@@ -42,6 +43,15 @@ bool was_not_begun(const Ending& ending) {
 
 Status gone() { return {Code::kCancelled, "the instance is stopping"}; }
 Ending unanswered() { return {Status(Code::kUnavailable, "EOF"), true}; }
+
+/// The part of the reply to Status.RaftStats that Consul's servers lack.
+struct ServerFeatures {
+  unsigned level = 0;
+};
+template <class Archive, codec::Described<ServerFeatures> R>
+void describe(Archive& archive, R& features) {
+  archive.field("FeatureLevel", features.level);
+}
 
 /// The arguments of Session.Renew: older servers want the id in one place, newer ones in the other.
 std::string renewal(const std::string& id, const Call& call) {
@@ -144,7 +154,23 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
     begin(number);
   }
 
+  /// An older server would drop unknown fields of a command silently, so it is asked for its level first.
   void apply(const model::Command& command, Call call_as, Async<model::Outcome>::Callback done) {
+    const unsigned needed = model::feature_level_of(command);
+    if (needed == 0) return send_command(command, std::move(call_as), std::move(done));
+    constexpr const char* kEmptyMap = "\x80";
+    call({.method = "Status.RaftStats", .arguments = kEmptyMap}, call_as,
+         [this, command, call_as, needed, done = std::move(done)](const Ending& ending) mutable {
+           if (!ending.reply.ok()) return done(failure_of(ending, false));
+           ServerFeatures features;
+           if (Status status = codec::from_msgpack(*ending.reply, features); !status.ok())
+             return done(status);
+           if (features.level < needed) return done(model::feature_level_missing(command, server()));
+           send_command(command, std::move(call_as), std::move(done));
+         });
+  }
+
+  void send_command(const model::Command& command, Call call_as, Async<model::Outcome>::Callback done) {
     const ChangeMethod* method = method_of(command);
     if (method == nullptr) return done(invalid_argument("there is no RPC method for this change"));
     if (call_as.datacenter.empty()) call_as.datacenter = model::datacenter_of(command);

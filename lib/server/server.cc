@@ -392,10 +392,7 @@ Status Server::check_feature_level(const model::Command& command) {
   const unsigned needed = model::feature_level_of(command);
   if (needed == 0 || !autopilot_) return {};
   for (const model::ClusterServer& server : autopilot_->cluster().servers) {
-    if (server.log.feature_level >= needed) continue;
-    return invalid_argument("this change needs feature level " + std::to_string(needed) +
-                            ", and the server at " + server.address +
-                            " has not said that it has it: upgrade, start or remove that server first");
+    if (server.log.feature_level < needed) return model::feature_level_missing(command, server.address);
   }
   return {};
 }
