@@ -23,7 +23,6 @@ struct Draft : agent::Config {
 
   // Not in force yet, but wrong values are refused already.
   bool wan_federation_through_gateways = false;
-  std::string ca_provider{};
   std::vector<std::string> primary_gateways{};
 };
 

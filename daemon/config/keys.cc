@@ -114,6 +114,8 @@ constexpr std::string_view kNoCirconus =
 constexpr std::string_view kAsksNobody = "this agent never asks anybody for new versions";
 constexpr std::string_view kNothingKept =
     "a server sees each change at once, a client agent after acl.token_ttl";
+constexpr std::string_view kSnapshotsBySize =
+    "snapshots and log compaction follow the sizes of the log and the state";
 constexpr std::string_view kNeverOld = "DNS answers are kept for as long as they are true";
 
 constexpr AgentKey kKeys[] = {
@@ -312,7 +314,7 @@ constexpr AgentKey kKeys[] = {
 
     // Mesh.
     at<&C::connect_enabled>("connect.enabled"),
-    at<&D::ca_provider>("connect.ca_provider", kLater),
+    at<&C::ca_provider>("connect.ca_provider"),
     {{"connect.ca_config", Type::kAny},
      Effect::kStatic,
      [](Draft& draft, const hcl::Value& value) {
@@ -362,7 +364,7 @@ constexpr AgentKey kKeys[] = {
     at<&C::wan, &PoolConfig::bind_addr>("serf_wan"),
     at<&C::lan, &PoolConfig::allowed_cidrs>("serf_lan_allowed_cidrs"),
     at<&C::wan, &PoolConfig::allowed_cidrs>("serf_wan_allowed_cidrs"),
-    later("server_rejoin_age_max", Type::kDuration),
+    at<&C::server_rejoin_age_max>("server_rejoin_age_max"),
     at<&C::lan, &PoolConfig::gossip_interval>("gossip_lan.gossip_interval"),
     at<&C::lan, &PoolConfig::gossip_nodes>("gossip_lan.gossip_nodes"),
     at<&C::lan, &PoolConfig::probe_interval>("gossip_lan.probe_interval"),
@@ -397,15 +399,15 @@ constexpr AgentKey kKeys[] = {
     enterprise("autopilot.disable_upgrade_migration", Type::kBool),
     enterprise("autopilot.redundancy_zone_tag", Type::kString),
     enterprise("autopilot.upgrade_version_tag", Type::kString),
-    later("performance.leave_drain_time", Type::kDuration),
-    later("performance.rpc_hold_timeout", Type::kDuration),
+    later("performance.leave_drain_time", Type::kDuration, "a stopping server redirects its callers at once"),
+    at<&C::rpc_hold_timeout>("performance.rpc_hold_timeout"),
     later("performance.grpc_keepalive_interval", Type::kDuration),
     later("performance.grpc_keepalive_timeout", Type::kDuration),
     later("performance.enable_xds_load_balancing", Type::kBool),
     later("protocol", Type::kInt),
-    later("raft_snapshot_threshold", Type::kInt),
-    later("raft_snapshot_interval", Type::kDuration),
-    later("raft_trailing_logs", Type::kInt),
+    later("raft_snapshot_threshold", Type::kInt, kSnapshotsBySize),
+    later("raft_snapshot_interval", Type::kDuration, kSnapshotsBySize),
+    later("raft_trailing_logs", Type::kInt, kSnapshotsBySize),
     later("raft_prevote_disabled", Type::kBool),
     later("raft_boltdb.nofreelistsync", Type::kBool),
     at<&C::raft_log_store>("raft_logstore.backend"),
@@ -516,12 +518,12 @@ constexpr AgentKey kKeys[] = {
     later("telemetry.circonus_submission_interval", Type::kString, kNoCirconus),
     later("telemetry.circonus_submission_url", Type::kString, kNoCirconus),
 
-    // Limits of what is not there yet.
+    // Limits of RPC and of the agent cache.
     at<&C::limits, &LimitsConfig::https_handshake_timeout>("limits.https_handshake_timeout", kReload),
-    later("limits.rpc_handshake_timeout", Type::kDuration),
-    later("limits.rpc_client_timeout", Type::kDuration),
-    later("limits.rpc_max_burst", Type::kInt),
-    later("limits.rpc_rate", Type::kFloat),
+    at<&C::limits, &LimitsConfig::rpc_handshake_timeout>("limits.rpc_handshake_timeout"),
+    at<&C::limits, &LimitsConfig::rpc_client_timeout>("limits.rpc_client_timeout"),
+    at<&C::limits, &LimitsConfig::rpc_max_burst>("limits.rpc_max_burst", kReload),
+    at<&C::limits, &LimitsConfig::rpc_rate>("limits.rpc_rate", kReload),
     later("cache.entry_fetch_max_burst", Type::kInt),
     later("cache.entry_fetch_rate", Type::kFloat),
 
@@ -541,6 +543,9 @@ constexpr AgentKey kKeys[] = {
 
     // The rest.
     later("addresses.grpc_tls", Type::kString),
+    later("cloud", Type::kAny, "the agent does not connect to HashiCorp's cloud platform"),
+    always_on("disable_kv_key_validation",
+              "keys are accepted as by Consul 1.16, without the validation of 1.22"),
     later("experiments", Type::kStrings),
     later("snapshot_agent", Type::kAny),
     enterprise("audit", Type::kAny),

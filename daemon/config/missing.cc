@@ -33,6 +33,15 @@ constexpr Missing kMissing[] = {
      [](const agent::Config& config, const Merge&) { return asks_a_provider(config.lan); }},
     {"retry_join_wan", kNoProviders, kNameThem,
      [](const agent::Config& config, const Merge&) { return asks_a_provider(config.wan); }},
+    {"connect.ca_provider", "only the built-in CA is supported: the root key would be kept in the Raft log",
+     "set it to \"consul\" if that is acceptable",
+     [](const agent::Config& config, const Merge&) {
+       return config.server && config.connect_enabled && !config.ca_provider.empty() &&
+              config.ca_provider != "consul";
+     }},
+    {"connect.enable_mesh_gateway_wan_federation",
+     "mesh gateways are not supported: servers would contact other datacenters directly",
+     "leave it out and use retry_join_wan"},
     {"tls.grpc.verify_incoming",
      "nothing is served at the ports for gRPC yet: proxies would find nobody there", "leave it out"},
 };

@@ -291,6 +291,7 @@ struct Config {
   AutoEncryptConfig auto_encrypt{};
   AutoConfig auto_config{};
   bool connect_enabled = true;              ///< whether there is a mesh: its certificate authority
+  std::string ca_provider;                  ///< empty or "consul"; the daemon refuses others
   std::string ca_cluster_id;                ///< a UUID that its trust domain begins with; empty: by chance
   std::vector<std::string> config_entries;  ///< that a new cluster begins with, each a JSON object
   std::string ca_config;  ///< of a new authority: a JSON object, see model::first_ca_config()

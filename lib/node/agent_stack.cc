@@ -134,7 +134,7 @@ struct ClientParts {
       : backend(env, config.node_name,
                 accounting.attach({.datacenter = config.datacenter,
                                    .dial = tls.dial(config.datacenter),
-                                   .timeout = config.limits.rpc_client_timeout,
+                                   .timeout = timeout_or_none(config.limits.rpc_client_timeout),
                                    .hold = config.rpc_hold_timeout}),
                 token_options(config)),
         calls(env, backend.servers().rpc()) {}

@@ -201,7 +201,7 @@ ClusterMember::ClusterMember(Parts parts)
     : parts_(std::move(parts)),
       port_(parts_.env, {.max_per_address = static_cast<std::size_t>(
                              std::max(parts_.config.limits.rpc_max_conns_per_client, 0)),
-                         .first_byte = parts_.config.limits.rpc_handshake_timeout}),
+                         .first_byte = timeout_or_none(parts_.config.limits.rpc_handshake_timeout)}),
       transport_(parts_.env, transport_options(parts_.config, parts_.tls)),
       expect_(static_cast<unsigned>(std::max(parts_.config.bootstrap_expect, 0))),
       timer_(parts_.env.make_timer()),

@@ -3,6 +3,7 @@
 /// \file
 /// What each room of an agent is told of the agent's configuration. All functions are pure.
 
+#include <chrono>
 #include <memory>
 #include <optional>
 #include <string>
@@ -55,5 +56,10 @@ auth::Tokens::Options token_options(const agent::Config& config);
 /// the names that Consul has for it: those of its keys that exist here. Tokens and keys are shown as
 /// "hidden", credentials of URLs and the values of check headers are left out. Pure.
 std::string runtime_config_json(const agent::Config& config, const agent::AgentIdentity& identity);
+
+/// A configured timeout, where 0 stands for none.
+constexpr Duration timeout_or_none(Duration configured) {
+  return configured > Duration::zero() ? configured : std::chrono::years(1);
+}
 
 }  // namespace discovery::node

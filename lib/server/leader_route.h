@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -55,6 +56,9 @@ class LeaderRoute {
   static constexpr std::size_t kMostWaiting = 16384;
 
  private:
+  /// Longer than a failed attempt to connect.
+  static constexpr Duration kMinBlockedTime = std::chrono::milliseconds(3500);
+
   template <class T>
   struct Question {
     std::function<Async<T>(model::Backend&)> ask;
@@ -80,7 +84,8 @@ class LeaderRoute {
                            (elsewhere && replaced && code == Code::kCancelled);
       const Duration now = env_.clock().monotonic();
       // The time for which a blocking query was with a leader is no time without one.
-      if (now - asked > hold_timeout_ / 2) question->due = now + hold_timeout_;
+      if (now - asked > std::max<Duration>(hold_timeout_ / 2, kMinBlockedTime))
+        question->due = now + hold_timeout_;
       if (!refused || now >= question->due) return question->done(std::move(result));
       wait(std::move(question), true);
     });

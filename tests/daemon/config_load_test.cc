@@ -247,8 +247,8 @@ TEST_CASE("flags of what is not there yet are taken with a warning") {
 TEST_CASE("keys of what is not there yet are taken with one warning each") {
   const Strings warnings = warnings_of({"-dev", "-hcl", "protocol = 3", "-hcl",
                                         "segments = [] "
-                                        "server_rejoin_age_max = \"80h\" protocol = 3"});
-  for (const char* key : {"server_rejoin_age_max", "protocol"}) {
+                                        "primary_gateways_interval = \"80h\" protocol = 3"});
+  for (const char* key : {"primary_gateways_interval", "protocol"}) {
     INFO(key);
     CHECK(std::count(warnings.begin(), warnings.end(),
                      "config key \"" + std::string(key) + "\" is accepted but not in force yet") == 1);
