@@ -216,7 +216,7 @@ class JwtLogin final : public Proof {
   static void look(Work& work) {
     const Jwt& token = *work.token;
     const bool is_oidc = !work.config->discovery_url.empty();
-    std::vector<std::string> algorithms = work.config->algorithms;
+    const std::vector<std::string>& algorithms = work.config->algorithms;
     if (!algorithms.empty() &&
         std::find(algorithms.begin(), algorithms.end(), token.algorithm) == algorithms.end()) {
       work.result = invalid_argument("error verifying token: it is signed with " +

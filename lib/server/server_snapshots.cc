@@ -4,8 +4,10 @@
 #include <utility>
 
 #include "lib/base/and_then.h"
+#include "lib/model/extensions.h"
 #include "lib/raft/snapshot.h"
 #include "lib/server/server.h"
+#include "lib/state/acl.h"
 
 namespace discovery::server {
 namespace {
@@ -69,6 +71,25 @@ struct HeldSpool {
   const std::weak_ptr<env::Workers> enders;
 };
 
+/// A command that needs the same extension as some record of `state`, if any record needs one.
+model::Command extension_sample(const state::Snapshot& state) {
+  for (const auto kind : {model::AclKind::kToken, model::AclKind::kRole, model::AclKind::kBindingRule}) {
+    auto change = std::make_shared<model::AclChange>();
+    change->records = state::list_acl_records(state, {.kind = kind});
+    model::Command command = model::AclCommand{std::move(change)};
+    if (!model::extension_used(command).empty()) return command;
+  }
+  model::RegisterCommand entry;
+  state.table<state::ServiceTable>().scan("", [&](const state::ServiceTable::Leaf& leaf) {
+    if (!entry.service && !leaf.value()->ports.empty()) entry.service = *leaf.value();
+  });
+  state.table<state::CheckTable>().scan("", [&](const state::CheckTable::Leaf& leaf) {
+    const model::HealthCheck& check = *leaf.value();
+    if (!entry.check && check.definition && !check.definition->session_name.empty()) entry.check = check;
+  });
+  return entry;
+}
+
 }  // namespace
 
 Async<model::SavedState> Server::save_state(const Call& call) {
@@ -116,16 +137,21 @@ Async<model::SavedState> Server::save_state(const Call& call) {
 Async<state::LeftOut> Server::restore_state(std::string archive, const Call& call) {
   if (!is_local(call.datacenter)) return no_path();
   if (!leader_) return no_leader();
-  auto unpack = [archive = std::move(archive)]() mutable -> Result<raft::Snapshot> {
+  const auto sample = std::make_shared<model::Command>();
+  auto unpack = [sample, archive = std::move(archive)]() mutable -> Result<raft::Snapshot> {
     Result<raft::Snapshot> read = raft::read_archive(std::exchange(archive, {}));
     if (!read.ok()) return read;
     StateMachine trial([](Index, const state::Touched&, const state::Aftermath&) {});
     if (const auto tried = trial.restore(read->meta.index, read->state); !tried.ok()) return tried.status();
+    *sample = extension_sample(trial.store().snapshot());
     return read;
   };
-  return base::and_then<state::LeftOut>(
-      computed_by<raft::Snapshot>(*archivist_, std::move(unpack)),
-      [this](raft::Snapshot good) { return log_->replace_state(std::move(good.state), good.meta.index); });
+  return base::and_then<state::LeftOut>(computed_by<raft::Snapshot>(*archivist_, std::move(unpack)),
+                                        [this, sample](raft::Snapshot good) -> Async<state::LeftOut> {
+                                          if (Status status = check_feature_level(*sample); !status.ok())
+                                            return status;
+                                          return log_->replace_state(std::move(good.state), good.meta.index);
+                                        });
 }
 
 }  // namespace discovery::server

@@ -149,5 +149,30 @@ TEST_CASE("an exception on the agent's loop is reported to its host", "[node][op
   CHECK_THAT(reported.get().message(), Catch::Contains("invariant violated: planted"));
 }
 
+TEST_CASE("a snapshot with multi-port services is restored only if all servers can store it",
+          "[node][operations]") {
+  Fleet source(6, 1);
+  model::RegisterCommand entry;
+  entry.node = "external";
+  entry.address = "192.0.2.1";
+  entry.service.emplace().name = "web";
+  entry.service->ports = {{"http", 80, true}};
+  REQUIRE(source.wait_for(source.backend(0).apply(entry, {})).ok());
+  const std::string archive = source.wait_for(source.agent(0).control().save_state({}, false))->archive;
+
+  Fleet fleet(7);
+  (void)fleet.await_leader();
+  for (std::size_t at = 0; at < 3; ++at) fleet.crash(at);
+  fleet.restart(0);
+  fleet.restart(1);  // nobody knows the third server's feature level
+  fleet.world.run_for(5s);
+  const auto restore = [&] {
+    return fleet.wait_for(fleet.agent(0).control().restore_state(archive, {})).status();
+  };
+  CHECK_THAT(restore().message(), Catch::Contains("multi-port services"));
+  fleet.restart(2);
+  CHECK(fleet.eventually([&] { return restore().ok(); }));
+}
+
 }  // namespace
 }  // namespace discovery::node
