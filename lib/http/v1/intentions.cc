@@ -304,10 +304,10 @@ void connect_intentions_match(Request& request, Reply reply) {
     if (!service.ok())
       return std::move(reply).text(500, "name " + base::go_quote(param.value) +
                                             " is invalid: " + std::string(service.status().message()));
+    if (wrong.ok()) wrong = check_name_space(service->name_space, "match entry namespace");
     if (wrong.ok() && !service->partition.empty() && base::to_lower(service->partition) != "default")
       wrong = invalid_argument("Invalid match entry partition " + base::go_quote(service->partition) +
                                ": Partitions is a Consul Enterprise feature");
-    if (wrong.ok()) wrong = check_name_space(service->name_space, "match entry namespace");
     query.names.push_back(service->name);
     spellings.emplace_back(param.value);
   }
