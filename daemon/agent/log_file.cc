@@ -52,7 +52,7 @@ Status LogFile::begin() {
   const int error = errno;
   if (fd >= 0) ::close(fd);
   return {error == EACCES ? Code::kPermissionDenied : Code::kUnavailable,
-          "cannot open the log file " + current_ + ": " + std::strerror(error)};
+          "cannot open the log file " + current_ + ": " + std::generic_category().message(error)};
 }
 
 void LogFile::rotate() {

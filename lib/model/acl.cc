@@ -205,7 +205,8 @@ bool is_identity_name(std::string_view name) {
 
 AclPolicyPtr synthetic_policy(std::string description, std::string rules,
                               std::vector<std::string> datacenters) {
-  AclPolicy policy{.id = absl::BytesToHexString(rules) + "6c62272e07bb014262b821756295c58d",
+  std::string id = absl::BytesToHexString(rules) + "6c62272e07bb014262b821756295c58d";
+  AclPolicy policy{.id = std::move(id),
                    .description = std::move(description),
                    .rules = std::move(rules),
                    .datacenters = std::move(datacenters)};

@@ -365,7 +365,7 @@ std::optional<std::chrono::nanoseconds> next_expiration(const Snapshot& snapshot
 }
 
 Status check_acl_id(AclKind kind, std::string_view id) {
-  const Status status = kind == AclKind::kAuthMethod ? Status() : base::check_uuid_key(id);
+  Status status = kind == AclKind::kAuthMethod ? Status() : base::check_uuid_key(id);
   if (status.ok()) return status;
   return invalid_argument("failed acl " + std::string(to_string(kind)) +
                           " lookup: " + std::string(status.message()));

@@ -60,7 +60,7 @@ constexpr Line kLines[] = {
     {"service { name = \"a\" tag = [\"x\"] }", "did you mean \"tags\"?"},
     {"service { name = \"a\" chek { ttl = \"1s\" } }", "did you mean \"check\"?"},
     {"service { name = \"a\" check { intervall = \"1s\" } }", "did you mean \"interval\"?"},
-    {"services = [{ name = \"a\", ports = 1 }]", "did you mean \"port\"?"},
+    {"services = [{ name = \"a\", pport = 1 }]", "did you mean \"port\"?"},
     {"check { htp = \"x\" }", "did you mean \"http\"?"},
     {"check { arg = [\"x\"] }", "did you mean \"args\"?"},
     {"checks = [{ id = \"x\", timeot = \"1s\" }]", "did you mean \"timeout\"?"},
