@@ -156,6 +156,7 @@ TEST_CASE("a snapshot with multi-port services is restored only if all servers c
   entry.node = "external";
   entry.address = "192.0.2.1";
   entry.service.emplace().name = "web";
+  entry.service->port = 80;
   entry.service->ports = {{"http", 80, true}};
   REQUIRE(source.wait_for(source.backend(0).apply(entry, {})).ok());
   const std::string archive = source.wait_for(source.agent(0).control().save_state({}, false))->archive;

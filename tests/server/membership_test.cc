@@ -33,6 +33,7 @@ std::string said(const std::optional<raft::Change>& change) {
   static const std::map<Kind, std::string> kNames = {{Kind::kAddNonVoter, "add "},
                                                      {Kind::kAddVoter, "promote "},
                                                      {Kind::kDemote, "demote "},
+                                                     {Kind::kMove, "move "},
                                                      {Kind::kRemove, "remove "}};
   return kNames.at(change->kind) + change->id + (change->address.empty() ? "" : " at " + change->address);
 }
@@ -51,7 +52,9 @@ TEST_CASE("servers come into the cluster without a vote, and go when they have l
 
   KnownServer moved = known("b");
   moved.address = "b2:8300";
-  CHECK(step({known("a"), moved, known("c")}) == "add b-id at b2:8300");
+  CHECK(step({known("a"), moved, known("c")}) == "move b-id at b2:8300");
+  moved.address = "c:8300";
+  CHECK(step({known("a"), moved, known("c")}) == "nothing");  // until gossip has seen one of them fail
   KnownServer successor = known("d");
   successor.address = "c:8300";
   CHECK(step({known("a"), known("b"), successor}) == "remove c-id");

@@ -158,7 +158,7 @@ TEST_CASE("who waits for a lock when leadership goes is told") {
   const auto wanted = world.propose(lock(holder));
   world.log->step_down();
   REQUIRE(wanted->has_value());
-  CHECK((*wanted)->status().code() == Code::kNotLeader);
+  CHECK((*wanted)->status().message() == "No cluster leader");
 }
 
 TEST_CASE("a consistent read waits until a quorum has confirmed the leader") {
@@ -183,7 +183,7 @@ TEST_CASE("a consistent read waits until a quorum has confirmed the leader") {
   ask();
   world.log->step_down();
   REQUIRE(answer.has_value());
-  CHECK(answer->status().code() == Code::kNotLeader);
+  CHECK(answer->status().message() == "No cluster leader");
 }
 
 TEST_CASE("an entry that cannot be read is never skipped") {
