@@ -226,7 +226,9 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
 
   /// The same, by one call for all who wait alike.
   void share(model::Query asked, model::Read read, Async<model::Answer>::Callback done) {
-    if (read.min_index == 0 || read.call.timeout > Duration::zero()) {
+    // A shared answer may have left the server before this query began, which is not linearizable.
+    if (read.min_index == 0 || read.call.timeout > Duration::zero() ||
+        read.consistency == Consistency::kConsistent) {
       return query(
           false, std::move(asked), std::move(read),
           [done = std::move(done)](Result<model::Answer> answer, bool) mutable { done(std::move(answer)); });

@@ -299,5 +299,21 @@ TEST_CASE("a client agent's last known answers are bounded in bytes", "[node][cl
   CHECK_FALSE(knows(0));
 }
 
+TEST_CASE("a consistent blocking query does not share an answer that is already on its way",
+          "[node][client]") {
+  Fleet fleet(1, 1);
+  const std::size_t client = fleet.add("c1");
+  model::Read read;
+  read.min_index = fleet.put(client, "a", "1")->index;
+  read.consistency = Consistency::kConsistent;
+  Fleet::begin(fleet.backend(client).query(model::GetKey{"a"}, read));
+  fleet.world.run_for(1s);
+  fleet.world.set_link({.min_delay = 100ms, .max_delay = 100ms});
+  REQUIRE(fleet.put(0, "a", "2").ok());
+  fleet.world.run_for(10ms);
+  const Index latest = fleet.put(0, "a", "3")->index;
+  CHECK(fleet.wait_for(fleet.backend(client).query(model::GetKey{"a"}, read))->meta.index == latest);
+}
+
 }  // namespace
 }  // namespace discovery::node
