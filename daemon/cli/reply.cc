@@ -95,7 +95,9 @@ const rapidjson::Value* find_member(const rapidjson::Value& object, const char* 
 std::vector<std::string> respell_members(rapidjson::Value& object, std::initializer_list<const char*> names) {
   std::vector<std::string> others;
   if (!object.IsObject()) return others;
-  for (auto& member : object.GetObject()) {
+  // By index: comparing RapidJSON's mutable iterators is ambiguous in C++20.
+  for (rapidjson::SizeType i = 0; i < object.MemberCount(); ++i) {
+    auto& member = object.MemberBegin()[i];
     const std::string given = text(member.name);
     const auto* const name = std::find_if(
         names.begin(), names.end(), [&](const char* each) { return base::equal_ignoring_case(given, each); });
