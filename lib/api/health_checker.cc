@@ -25,10 +25,12 @@ Status no_such_check(std::uint64_t id) {
 /// The loop's thread owns the runner; what is known of the checks is in a table that all threads read.
 class HealthChecker::Impl : public std::enable_shared_from_this<Impl> {
  public:
-  Impl(std::unique_ptr<env::AsioEnv> env, const Environment& host) : env_(std::move(env)) {
+  Impl(std::unique_ptr<env::AsioEnv> env, const Environment& host)
+      : executor_(host.executor), env_(std::move(env)) {
     api::ChangeDelivery::Post post;
     if (host.executor) {
-      post = [executor = host.executor](std::function<void()> task) { executor->post(std::move(task)); };
+      // Posted tasks must not own the executor: the last one would destroy it on its own thread.
+      post = [this](std::function<void()> task) { executor_->post(std::move(task)); };
     } else {
       post = [this](std::function<void()> task) { env_->post(std::move(task)); };
     }
@@ -154,6 +156,7 @@ class HealthChecker::Impl : public std::enable_shared_from_this<Impl> {
   }
 
   const base::ForkMark process_;
+  const std::shared_ptr<Executor> executor_;
   const std::unique_ptr<env::AsioEnv> env_;
   std::shared_ptr<api::ChangeDelivery> delivery_;
   std::unique_ptr<api::CheckRunner> runner_;  ///< the loop's

@@ -277,6 +277,7 @@ TEST_CASE("a checker may end itself in its callback", "[checker]") {
     added->count_down();
     ended->wait();
     CHECK(checker == nullptr);
+    if (on_host) CHECK(host.use_count() == 1);
   }
 }
 
