@@ -103,6 +103,7 @@ def check_answers(servers, lead):
     raft = other.read("/v1/operator/raft/configuration")["Servers"]
     expect(f"one of three voters leads: {raft}", [server["Voter"] for server in raft] == [True] * 3 and sum(server["Leader"] for server in raft) == 1)
     eventually("autopilot finds all well", lambda: (other.read("/v1/operator/autopilot/health") or {}).get("Healthy"), 20)
+    eventually("nothing keeps this cluster from moving", lambda: command(lead, "operator migrate check").returncode == 0)
 
 
 class Writer:
@@ -187,7 +188,9 @@ def check_client(client, far, lead):
     client.ask("POST", "/v1/query", json.dumps({"Name": "db", "Service": {"Service": "db", "Failover": {"NearestN": 1}}}))
     eventually("a query fails over", lambda: dig(client, "db.query.consul") == "192.0.2.9")
 
-    eventually("nothing keeps this cluster from moving", lambda: command(lead, "operator migrate check").returncode == 0)
+    verdict = command(lead, "operator migrate check")
+    expect(f"a federated primary is told to stop: {verdict.stdout}",
+           verdict.returncode != 0 and "(ConnectCA.SignIntermediate): dc2" in verdict.stdout)
     for entry in ({"Kind": "proxy-defaults", "Name": "global", "Config": {"protocol": "http"}},
                   {"Kind": "service-resolver", "Name": "web", "Subsets": {"new": {"OnlyPassing": True}}, "RequestTimeout": "3s",
                    "Failover": {"*": {"Datacenters": ["dc2"]}}, "LoadBalancer": {"Policy": "maglev"}},
