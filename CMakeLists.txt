@@ -21,7 +21,7 @@ option(DISCOVERY_STATIC_RUNTIME "Link libstdc++, RE2 and Abseil into discoveryd"
 option(DISCOVERY_LTO "Optimise across translation units at link time" OFF)
 option(DISCOVERY_COVERAGE "Instrument for coverage (gcov)" OFF)
 option(DISCOVERY_FUZZ "Build the fuzz targets as libFuzzer programs; needs clang" OFF)
-set(DISCOVERY_BATCH 64 CACHE STRING "Maximum number of sources of one folder that are compiled together")
+set(DISCOVERY_BATCH 64 CACHE STRING "Maximum number of sources of one module that are compiled together")
 set(DISCOVERY_SANITIZE "" CACHE STRING "Sanitizers, separated by commas: address,undefined or thread")
 
 list(APPEND CMAKE_MODULE_PATH "${PROJECT_SOURCE_DIR}/cmake")

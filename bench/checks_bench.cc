@@ -28,10 +28,10 @@
 #include <string>
 #include <vector>
 
-#include "lib/agent/local_agent.h"
-#include "lib/env/asio_env.h"
-#include "lib/server/replicated_log.h"
-#include "lib/server/server.h"
+#include "lib/agent/local/local_agent.h"
+#include "lib/cluster/server/replicated_log.h"
+#include "lib/cluster/server/server.h"
+#include "lib/foundation/env/asio_env.h"
 
 namespace {
 

@@ -14,7 +14,7 @@
 #include <string>
 #include <vector>
 
-#include "tests/gossip/simulator.h"
+#include "tests/cluster/gossip/simulator.h"
 
 namespace {
 

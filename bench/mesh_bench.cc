@@ -13,14 +13,14 @@
 #include <utility>
 #include <vector>
 
-#include "lib/env/asio_env.h"
-#include "lib/mesh/authority.h"
-#include "lib/model/authority.h"
-#include "lib/model/config_entry.h"
-#include "lib/model/discovery_chain.h"
-#include "lib/server/replicated_log.h"
-#include "lib/server/server.h"
-#include "lib/tls/certificate.h"
+#include "lib/cluster/ca/authority.h"
+#include "lib/cluster/server/replicated_log.h"
+#include "lib/cluster/server/server.h"
+#include "lib/foundation/env/asio_env.h"
+#include "lib/model/config/config_entry.h"
+#include "lib/model/mesh/authority.h"
+#include "lib/model/mesh/discovery_chain.h"
+#include "lib/net/tls/certificate.h"
 
 namespace {
 

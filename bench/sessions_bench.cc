@@ -15,9 +15,9 @@
 #include <string>
 #include <vector>
 
-#include "lib/env/asio_env.h"
-#include "lib/server/replicated_log.h"
-#include "lib/server/server.h"
+#include "lib/cluster/server/replicated_log.h"
+#include "lib/cluster/server/server.h"
+#include "lib/foundation/env/asio_env.h"
 
 namespace {
 

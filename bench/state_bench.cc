@@ -21,13 +21,13 @@
 #include <string>
 #include <vector>
 
+#include "lib/cluster/state/catalog.h"
+#include "lib/cluster/state/image.h"
+#include "lib/cluster/state/kv.h"
+#include "lib/cluster/state/reads.h"
+#include "lib/cluster/state/store.h"
+#include "lib/cluster/state/txn.h"
 #include "lib/model/command.h"
-#include "lib/state/catalog.h"
-#include "lib/state/image.h"
-#include "lib/state/kv.h"
-#include "lib/state/reads.h"
-#include "lib/state/store.h"
-#include "lib/state/txn.h"
 
 namespace {
 

@@ -129,17 +129,22 @@ function(discovery_own_code target)
   target_link_libraries(${target} PRIVATE discovery_flags)
 endfunction()
 
-# Sets `result` to translation units that each include up to DISCOVERY_BATCH sources of one folder, so that headers are
-# parsed and templates instantiated once per folder. Unlike CMake's unity builds they use relative paths, which lets
-# ccache recognise them in another checkout.
-function(discovery_batches result target) # SOURCES...
+# discovery_batches(<result> <target> [PER_FOLDER <bool>] SOURCES <source>...)
+# Sets `result` to translation units that each include up to DISCOVERY_BATCH sources, so that headers are parsed and
+# templates instantiated once per target, or once per folder. Unlike CMake's unity builds they use relative paths, which
+# lets ccache recognise them in another checkout.
+function(discovery_batches result target)
+  cmake_parse_arguments(PARSE_ARGV 2 arg "" PER_FOLDER SOURCES)
   set(all "")
   set(folders "")
-  foreach(source ${ARGN})
+  foreach(source ${arg_SOURCES})
     get_source_file_property(alone "${source}" SKIP_UNITY_BUILD_INCLUSION)
     file(RELATIVE_PATH path "${PROJECT_SOURCE_DIR}" "${source}")
     if(DISCOVERY_BATCH GREATER 1 AND path MATCHES "[.]cc$" AND NOT alone)
-      get_filename_component(folder "${path}" DIRECTORY)
+      set(folder batch)
+      if(arg_PER_FOLDER)
+        get_filename_component(folder "${path}" DIRECTORY)
+      endif()
       string(MAKE_C_IDENTIFIER "${folder}" folder)
       list(APPEND folders ${folder})
       list(APPEND in_${folder} "#include \"${path}\"\n")

@@ -6,7 +6,7 @@ file(GLOB_RECURSE daemon_sources CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/daemon
 set(program_sources "${PROJECT_SOURCE_DIR}/daemon/main.cc" "${PROJECT_SOURCE_DIR}/daemon/heap.cc")
 list(REMOVE_ITEM daemon_sources ${program_sources})
 
-discovery_batches(daemon_sources discovery_daemon ${daemon_sources})
+discovery_batches(daemon_sources discovery_daemon PER_FOLDER TRUE SOURCES ${daemon_sources})
 add_library(discovery_daemon STATIC ${daemon_sources} "${DISCOVERY_UI_SOURCE}")
 discovery_product_code(discovery_daemon)
 discovery_use_pch(discovery_daemon library)

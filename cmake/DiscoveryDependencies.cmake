@@ -2,7 +2,7 @@
 # header includes one, except discovery/asio.h, which a host opts into.
 
 find_package(Threads REQUIRED)
-find_package(OpenSSL 3.0 REQUIRED) # its headers; tests link it, the library loads it when it is needed (lib/tls/openssl.h)
+find_package(OpenSSL 3.0 REQUIRED) # its headers; tests link it, the library loads it when it is needed (lib/net/tls/openssl.h)
 find_package(ZLIB REQUIRED)
 find_package(absl REQUIRED)
 find_package(LevelDB REQUIRED)

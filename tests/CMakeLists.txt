@@ -1,4 +1,4 @@
-# One program for each folder of tests (test_<room>), one for each fuzz target, and every public header on its own.
+# One program for each module (test_<module>), one for each fuzz target, and every public header on its own.
 # All of them link the archive, whose private symbols a shared library would hide.
 
 set(support_dir "${CMAKE_CURRENT_SOURCE_DIR}/support")
@@ -91,7 +91,17 @@ endforeach()
 add_library(test_main OBJECT "${support_dir}/main.cc") # no precompiled header: it configures Catch2
 discovery_test_code(test_main)
 
-file(GLOB folders LIST_DIRECTORIES true CONFIGURE_DEPENDS "${CMAKE_CURRENT_SOURCE_DIR}/*")
+# The folders mirror lib/. Those below simulation/ run several modules together, and become test_<folder>_simulation.
+set(layers foundation net cluster agent frontend simulation)
+list(TRANSFORM layers PREPEND "${CMAKE_CURRENT_SOURCE_DIR}/")
+list(TRANSFORM layers APPEND "/*" OUTPUT_VARIABLE modules)
+list(TRANSFORM layers APPEND "/*.cc" OUTPUT_VARIABLE stray)
+file(GLOB stray CONFIGURE_DEPENDS ${stray})
+if(stray)
+  message(FATAL_ERROR "These tests would not run; move them into the folder of a module: ${stray}")
+endif()
+file(GLOB folders LIST_DIRECTORIES true CONFIGURE_DEPENDS "${CMAKE_CURRENT_SOURCE_DIR}/*" ${modules})
+list(REMOVE_ITEM folders ${layers})
 foreach(folder ${folders})
   file(GLOB_RECURSE sources CONFIGURE_DEPENDS "${folder}/*.cc")
   if(NOT sources MATCHES "_test[.]cc")
@@ -101,13 +111,16 @@ foreach(folder ${folders})
   if(name STREQUAL "raft_planted" AND DISCOVERY_SANITIZE)
     continue() # a planted bug may well end in one of this build's checks
   endif()
-  discovery_batches(sources test_${name} ${sources})
+  if(folder STREQUAL "${CMAKE_CURRENT_SOURCE_DIR}/simulation/${name}")
+    string(APPEND name _simulation)
+  endif()
+  discovery_batches(sources test_${name} SOURCES ${sources})
   add_executable(test_${name} ${sources} $<TARGET_OBJECTS:test_main>)
   discovery_test_code(test_${name})
   add_test(NAME test_${name} COMMAND test_${name} --order decl --rng-seed 1 WORKING_DIRECTORY "${PROJECT_SOURCE_DIR}")
 
   set(uses_backend TRUE)
-  if(TARGET discovery_${name} AND IS_DIRECTORY "${PROJECT_SOURCE_DIR}/lib/${name}")
+  if(TARGET discovery_${name} AND NOT name STREQUAL "daemon")
     get_target_property(uses_backend discovery_${name} DISCOVERY_BACKEND)
   endif()
   if(name MATCHES "^raft_")

@@ -1,13 +1,13 @@
 #!/usr/bin/env python3
-"""Checks that the rooms of the house include only what lies below them (docs/architecture.md, "Rooms").
+"""Checks that each module includes only what lies below it (docs/architecture.md).
 
     check_includes.py [ROOT]      checks the tree; exit status 1 and a line for each offence
     check_includes.py --self-test
 
 What is held:
-  * a room sees itself and the rooms named before it in ROOMS; those in RESTRICTED see even less
+  * a module lives in its layer, and sees itself and the modules before it in LAYERS; those in RESTRICTED see less
   * a module includes only the modules that lib/CMakeLists.txt declares as its dependencies
-  * private headers are included by their path from the root ("lib/codec/json_writer.h"), public ones as <discovery/x.h>
+  * private headers are included by their path from the root ("lib/foundation/codec/json_writer.h"), public ones as <discovery/x.h>
   * public headers see the standard library and each other only; discovery/asio.h may see Asio
   * pure code (PURE) has no clock, randomness, socket, thread or lock: neither the headers nor the calls
   * THIRD_PARTY says which rooms may see a library that is kept in few places
@@ -18,22 +18,30 @@ import re
 import sys
 import tempfile
 
-# From the ground up. "public" is include/discovery.
-ROOMS = ("public base balance env tls http1 http2 codec metrics hcl filter acl model raft gossip state rpc health auth mesh query server client remote agent "
-         "http dns node api daemon").split()
+# The folders of lib/ and their modules, from the bottom up. A layer with one module has no subfolder for it.
+LAYERS = {"foundation": "base balance env sim codec metrics hcl filter".split(),
+          "net": "tls http1 http2 dial".split(),
+          "model": ["model"],
+          "cluster": "raft gossip state rpc auth ca query server client".split(),
+          "agent": "health remote local".split(),
+          "frontend": "http dns".split(),
+          "node": ["node"],
+          "api": ["api"]}
+# "public" is include/discovery.
+ROOMS = ["public", *(module for modules in LAYERS.values() for module in modules), "daemon"]
 # The front ends ask through the model's interfaces and know nothing of what answers.
-RESTRICTED = {"http": {"public", "base", "env", "http1", "codec", "metrics", "acl", "model", "http"},
+RESTRICTED = {"http": {"public", "base", "env", "http1", "codec", "metrics", "model", "http"},
               "dns": {"public", "base", "env", "http1", "codec", "metrics", "model", "dns"},
-              # It speaks to another agent, and so has nothing to do with the state of this one. Of health it dials by name.
-              "remote": {"public", "base", "env", "tls", "http1", "codec", "model", "health", "remote"}}
+              # It speaks to another agent, and so has nothing to do with the state of this one.
+              "remote": {"public", "base", "env", "tls", "http1", "codec", "model", "dial", "remote"}}
 # Pure code: whole rooms, and single files of others (beginnings of paths).
-PURE_ROOMS = {"acl", "balance", "codec", "hcl", "filter", "model", "state"}
-PURE_FILES = ("lib/http1/parser", "lib/dns/message", "lib/dns/answer", "lib/dns/encoded_answer", "lib/health/grpc_health",
-              *("lib/rpc/" + name for name in ("arguments", "method", "yamux")),
-              *("lib/raft/" + name for name in ("core", "log.", "wire")),
-              *("lib/gossip/" + name for name in ("broadcasts", "coordinate", "keyring", "member_snapshot", "records", "serf", "swim",
+PURE_ROOMS = {"balance", "codec", "hcl", "filter", "model", "state"}
+PURE_FILES = ("lib/net/http1/parser", "lib/frontend/dns/message", "lib/frontend/dns/answer", "lib/frontend/dns/encoded_answer", "lib/agent/health/grpc_health",
+              *("lib/cluster/rpc/" + name for name in ("arguments", "method", "yamux")),
+              *("lib/cluster/raft/" + name for name in ("core", "log.", "wire")),
+              *("lib/cluster/gossip/" + name for name in ("broadcasts", "coordinate", "keyring", "member_snapshot", "records", "serf", "swim",
                                                   "user_events", "wire")))
-PURE_ROOMS_BELOW = {"env", "tls", "http1", "http2"}  # rooms that touch the world, which pure rooms therefore do not see
+PURE_ROOMS_BELOW = {"env", "sim", *LAYERS["net"]}  # rooms that touch the world, which pure rooms therefore do not see
 IMPURE_HEADERS = {"thread", "mutex", "shared_mutex", "condition_variable", "future", "semaphore", "latch", "barrier",
                   "random", "fstream", "iostream", "filesystem", "csignal", "ctime", "unistd.h", "fcntl.h",
                   "poll.h", "netdb.h", "pthread.h", "signal.h", "time.h"}
@@ -42,7 +50,7 @@ IMPURE_CALLS = re.compile(r"\b(?:steady|system|high_resolution)_clock::now|\bthi
                           r"|\babsl::Now\b|\b(?:std::)?time\((?:nullptr|NULL|0)\)|\bclock_gettime\b")
 # The store has one writer and readers on any thread; Beast's parser takes its input as Asio's buffers, which are plain views.
 IMPURE_ALLOWED = {"state": {"mutex", "shared_mutex"}, "http1": {"boost/asio/buffer.hpp"}}
-THIRD_PARTY = {"asio": {"env", "api", "daemon"}, "httplib.h": set(), "leveldb": {"raft", "agent"},
+THIRD_PARTY = {"asio": {"env", "api", "daemon"}, "httplib.h": set(), "leveldb": {"raft", "local"},
                "boost": {"http1"}, "nghttp2": {"http2"}, "openssl": {"tls"}, "nettle": {"base", "tls"}}
 
 INCLUDE = re.compile(r'^\s*#\s*include\s*(?:<([^>]+)>|"([^"]+)")')
@@ -55,7 +63,10 @@ def room_of(path):
     if path.startswith("include/discovery/"):
         return "public"
     if parts[0] == "lib" and len(parts) > 2:
-        return parts[1]
+        modules = LAYERS.get(parts[1], [])
+        if len(modules) == 1:
+            return modules[0]
+        return parts[2] if parts[2] in modules else "/".join(parts[:3])
     return parts[0] if parts[0] in ("daemon", "examples") else None
 
 
@@ -100,7 +111,7 @@ def check_quoted(path, room, header):
         return "public headers are included as <discovery/...>"
     target = room_of(header)
     if target not in ROOMS:
-        return "write the path from the root: lib/<room>/... or daemon/..."
+        return "write the path from the root: lib/<layer>/<module>/... or daemon/..."
     allowed = allowed_rooms(room)
     if target not in allowed:
         return "%s may see: %s" % (room, " ".join(r for r in ROOMS if r in allowed))
@@ -141,20 +152,17 @@ def check_file(path, text):
 
 def check_declared(path, text, declarations):
     """Yields each include of a module that `declarations` (lib/CMakeLists.txt) does not list as a dependency."""
-    def module_of(file):
-        return "sim" if file.startswith("lib/env/sim_") else room_of(file)
-
     if not path.startswith("lib/"):
         return
-    module = module_of(path)
-    declared = re.search(r"^discovery_module\(%s\b([^)]*)\)" % module, declarations, re.M)
+    module = room_of(path)
+    declared = re.search(r"^discovery_module\((?:\w+/)?%s\b([^)]*)\)" % module, declarations, re.M)
     if not declared:
         yield 1, "lib/CMakeLists.txt does not declare the module %s" % module
         return
     allowed = [module, *declared.group(1).partition("DEPENDS")[2].split()]
     for number, line in enumerate(text.splitlines(), 1):
         found = INCLUDE.match(line)
-        if found and found.group(2) and module_of(found.group(2)) not in allowed:
+        if found and found.group(2) and room_of(found.group(2)) not in allowed:
             yield number, "%s: not a dependency of %s in lib/CMakeLists.txt" % (line.strip(), module)
 
 
@@ -182,40 +190,43 @@ def check_tree(root):
 
 
 SELF_TEST = [  # (path, text, number of offences)
-    ("lib/codec/a.cc", '#include "lib/codec/b.h"\n#include <discovery/status.h>\n#include <string>\n', 0),
-    ("lib/codec/a.cc", '#include "lib/base/b.h"\n#  include   "lib/model/c.h"\n', 1),
-    ("lib/codec/a.cc", '#include "b.h"\n', 1),
-    ("lib/codec/a.cc", '#include <lib/base/b.h>\n', 1),
-    ("lib/codec/a.cc", '#include "discovery/status.h"\n', 1),
-    ("lib/codec/a.cc", '#include <thread>\n#include <sys/socket.h>\n#include <asio.hpp>\n', 3),
-    ("lib/codec/a.cc", '#include "lib/env/env.h"\n', 1),
-    ("lib/codec/a.cc", 'auto t = std::chrono::steady_clock::now();\nint x = rand();\n', 2),
-    ("lib/codec/a.cc", '// steady_clock::now\nauto s = "random_device"; /* rand(\n rand() */ int strand(int);\n', 0),
-    ("lib/state/a.cc", "#include <atomic>\n#include <mutex>\n", 0),
-    ("lib/state/a.cc", "#include <thread>\n", 1),
-    ("lib/balance/a.cc", "#include <chrono>\nauto t = std::chrono::steady_clock::now();\n#include <random>\n", 2),
-    ("lib/base/a.cc", "#include <thread>\n", 0),
+    ("lib/foundation/codec/a.cc", '#include "lib/foundation/codec/b.h"\n#include <discovery/status.h>\n#include <string>\n', 0),
+    ("lib/foundation/codec/a.cc", '#include "lib/foundation/base/b.h"\n#  include   "lib/model/c.h"\n', 1),
+    ("lib/foundation/codec/a.cc", '#include "b.h"\n', 1),
+    ("lib/foundation/codec/a.cc", '#include <lib/foundation/base/b.h>\n', 1),
+    ("lib/foundation/codec/a.cc", '#include "discovery/status.h"\n', 1),
+    ("lib/foundation/codec/a.cc", '#include <thread>\n#include <sys/socket.h>\n#include <asio.hpp>\n', 3),
+    ("lib/foundation/codec/a.cc", '#include "lib/foundation/env/env.h"\n', 1),
+    ("lib/foundation/codec/a.cc", 'auto t = std::chrono::steady_clock::now();\nint x = rand();\n', 2),
+    ("lib/foundation/codec/a.cc", '// steady_clock::now\nauto s = "random_device"; /* rand(\n rand() */ int strand(int);\n', 0),
+    ("lib/cluster/state/a.cc", "#include <atomic>\n#include <mutex>\n", 0),
+    ("lib/cluster/state/a.cc", "#include <thread>\n", 1),
+    ("lib/foundation/balance/a.cc", "#include <chrono>\nauto t = std::chrono::steady_clock::now();\n#include <random>\n", 2),
+    ("lib/foundation/base/a.cc", "#include <thread>\n", 0),
     ("lib/model/a.h", "#include <stop_token>\n", 0),
-    ("lib/http1/parser.cc", "#include <boost/asio/buffer.hpp>\n#include <boost/asio/io_context.hpp>\n", 1),
-    ("lib/dns/message.cc", "#include <mutex>\n", 1),
-    ("lib/dns/server.cc", '#include <mutex>\n#include "lib/model/backend.h"\n#include "lib/env/env.h"\n', 0),
-    ("lib/dns/server.cc", '#include "lib/state/store.h"\n#include "lib/http/router.h"\n#include "lib/server/server.h"\n', 3),
-    ("lib/http/router.cc", '#include "lib/http/v1/kv.h"\n#include "lib/http1/message.h"\n', 0),
-    ("lib/http/router.cc", '#include "lib/agent/agent.h"\n#include "lib/filter/filter.h"\n', 2),
-    ("lib/server/server.cc", '#include "lib/state/store.h"\n#include "lib/agent/agent.h"\n', 1),
-    ("lib/server/server.cc", "#include <asio/ip/tcp.hpp>\n#include <httplib.h>\n#include <leveldb/db.h>\n", 3),
-    ("lib/env/posix.cc", "#include <asio/ip/tcp.hpp>\n#include <sys/socket.h>\n", 0),
+    ("lib/net/http1/parser.cc", "#include <boost/asio/buffer.hpp>\n#include <boost/asio/io_context.hpp>\n", 1),
+    ("lib/frontend/dns/message.cc", "#include <mutex>\n", 1),
+    ("lib/frontend/dns/server.cc", '#include <mutex>\n#include "lib/model/backend.h"\n#include "lib/foundation/env/env.h"\n', 0),
+    ("lib/frontend/dns/server.cc", '#include "lib/cluster/state/store.h"\n#include "lib/frontend/http/router.h"\n#include "lib/cluster/server/server.h"\n', 3),
+    ("lib/frontend/http/router.cc", '#include "lib/frontend/http/v1/kv.h"\n#include "lib/net/http1/message.h"\n', 0),
+    ("lib/frontend/http/router.cc", '#include "lib/agent/local/agent.h"\n#include "lib/foundation/filter/filter.h"\n', 2),
+    ("lib/cluster/server/server.cc", '#include "lib/cluster/state/store.h"\n#include "lib/agent/local/agent.h"\n', 1),
+    ("lib/cluster/server/server.cc", "#include <asio/ip/tcp.hpp>\n#include <httplib.h>\n#include <leveldb/db.h>\n", 3),
+    ("lib/foundation/env/posix.cc", "#include <asio/ip/tcp.hpp>\n#include <sys/socket.h>\n", 0),
     ("lib/nowhere/a.cc", "", 1),
-    ("daemon/main.cc", '#include "lib/agent/agent.h"\n#include "daemon/cli/kv.h"\n#include <httplib.h>\n', 1),
-    ("lib/agent/agent.cc", '#include "daemon/main.h"\n', 1),
+    ("lib/net/raft/a.cc", "", 1),
+    ("lib/cluster/a.cc", "", 1),
+    ("lib/cluster/auth/a.cc", '#include "lib/agent/health/probe.h"\n#include "lib/net/dial/dial.h"\n', 1),
+    ("daemon/main.cc", '#include "lib/agent/local/agent.h"\n#include "daemon/cli/kv.h"\n#include <httplib.h>\n', 1),
+    ("lib/agent/local/agent.cc", '#include "daemon/main.h"\n', 1),
     ("include/discovery/a.h", "#include <string>\n#include <discovery/status.h>\n", 0),
-    ("include/discovery/a.h", '#include <absl/strings/cord.h>\n#include "lib/base/a.h"\n#include <sys/types.h>\n', 3),
+    ("include/discovery/a.h", '#include <absl/strings/cord.h>\n#include "lib/foundation/base/a.h"\n#include <sys/types.h>\n', 3),
     ("include/discovery/a.h", "#include <asio.hpp>\n", 1),
     ("include/discovery/asio.h", "#include <asio.hpp>\n#include <asio/any_io_executor.hpp>\n", 0),
     ("include/discovery/testing/simulation.h", "#include <discovery/env.h>\n", 0),
-    ("examples/a.cc", '#include <discovery/agent.h>\n#include <httplib.h>\n#include "lib/base/a.h"\n', 1),
+    ("examples/a.cc", '#include <discovery/agent.h>\n#include <httplib.h>\n#include "lib/foundation/base/a.h"\n', 1),
     ("examples/a.cc", "#include <asio/io_context.hpp>\n#include <absl/time/time.h>\n", 1),
-    ("tests/base/a_test.cc", '#include "lib/base/a.h"\n#include <asio.hpp>\n', 0),
+    ("tests/foundation/base/a_test.cc", '#include "lib/foundation/base/a.h"\n#include <asio.hpp>\n', 0),
 ]
 
 
@@ -227,13 +238,13 @@ def self_test():
             failed += 1
             print("%s\n%s  expected %d offences, got %d: %s" % (path, text, expected, len(got), got))
     with tempfile.TemporaryDirectory() as root:  # and the walk over a tree
-        os.makedirs(os.path.join(root, "lib/dns"))
-        with open(os.path.join(root, "lib/dns/server.cc"), "w", encoding="utf-8") as out:
-            out.write('\n#include "lib/state/store.h"\n#include "lib/env/env.h"\n#include "lib/base/a.h"\n')
+        os.makedirs(os.path.join(root, "lib/frontend/dns"))
+        with open(os.path.join(root, "lib/frontend/dns/server.cc"), "w", encoding="utf-8") as out:
+            out.write('\n#include "lib/cluster/state/store.h"\n#include "lib/foundation/env/env.h"\n#include "lib/foundation/base/a.h"\n')
         with open(os.path.join(root, "lib/CMakeLists.txt"), "w", encoding="utf-8") as out:
-            out.write("discovery_module(dns DEPENDS base\n  state)\n")
+            out.write("discovery_module(frontend/dns DEPENDS base\n  state)\n")
         count, offences = check_tree(root)
-        if count != 1 or [offence.split()[0] for offence in offences] != ["lib/dns/server.cc:2:", "lib/dns/server.cc:3:"]:
+        if count != 1 or [offence.split()[0] for offence in offences] != ["lib/frontend/dns/server.cc:2:", "lib/frontend/dns/server.cc:3:"]:
             failed += 1
             print("the walk over a tree found %d files and %s" % (count, offences))
     print("check_includes: self-test: %d of %d failed" % (failed, len(SELF_TEST) + 1))

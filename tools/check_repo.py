@@ -28,7 +28,7 @@ PATTERNS = [
     (("tests/",), re.compile(r"\[!(?:mayfail|shouldfail|hide)\]|\"\[\.\w*\]"), "a test outside the run is dead"),
 ]
 # What the patterns would find, and may be there: who uses the value of a failed Result has no way to go on.
-ALLOWED = {("lib/base/status.cc", "std::abort(")}
+ALLOWED = {("lib/foundation/base/status.cc", "std::abort(")}
 COMMENT = re.compile(r"^\s*(?://|\*|/\*)")
 EXEMPT = ("tools/check_repo.py", "bench/side_by_side/", "tests/conformance/")
 TEXT = (".h", ".cc", ".py", ".sh", ".cmake", ".txt", "run", "setup", "test", "lint", "build", "format")
@@ -104,18 +104,18 @@ def check_packages(setup, page):
 
 
 SELF_TEST = [  # (path, text, number of offences)
-    ("lib/base/a.cc", "int x;\n", 0),
-    ("lib/base/a.cc", "int x;  // TODO: more\n", 1),
+    ("lib/foundation/base/a.cc", "int x;\n", 0),
+    ("lib/foundation/base/a.cc", "int x;  // TODO: more\n", 1),
     ("scripts/setup", "<<<<<<< HEAD\n=======\n>>>>>>> 1234567 (subject)\n", 2),
-    ("lib/base/a.cc", "\n" * 801, 1),
-    ("lib/base/a.cc", 'auto p = std::getenv("X");\nabort();\nstd::exit(1);\nstd::cerr << 1;\n', 4),
-    ("lib/base/status.cc", "std::abort();\nstd::exit(1);\n", 1),
-    ("lib/base/a.cc", "// never calls abort(); nor exit()\nconnection.abort();\ntimer->exit();\nonce_exit();\n", 0),
-    ("lib/base/a.cc", "std::snprintf(buffer, 3, \"\");\nslots.signal(3);\n", 0),
+    ("lib/foundation/base/a.cc", "\n" * 801, 1),
+    ("lib/foundation/base/a.cc", 'auto p = std::getenv("X");\nabort();\nstd::exit(1);\nstd::cerr << 1;\n', 4),
+    ("lib/foundation/base/status.cc", "std::abort();\nstd::exit(1);\n", 1),
+    ("lib/foundation/base/a.cc", "// never calls abort(); nor exit()\nconnection.abort();\ntimer->exit();\nonce_exit();\n", 0),
+    ("lib/foundation/base/a.cc", "std::snprintf(buffer, 3, \"\");\nslots.signal(3);\n", 0),
     ("daemon/main.cc", 'std::getenv("X"); std::exit(1); std::puts("");\n', 0),
     ("include/discovery/a.h", "#pragma once\n" + "\n" * 299, 1),
     ("include/discovery/a.h", "int x;\n", 1),
-    ("tests/base/a_test.cc", 'TEST_CASE("a", "[!mayfail]") {}\nTEST_CASE("b", "[.]") {}\n', 2),
+    ("tests/foundation/base/a_test.cc", 'TEST_CASE("a", "[!mayfail]") {}\nTEST_CASE("b", "[.]") {}\n', 2),
 ]
 
 

@@ -5,7 +5,7 @@
 #include <exception>
 #include <system_error>
 
-#include "lib/env/log_tap.h"
+#include "lib/foundation/env/log_tap.h"
 
 namespace discovery {
 

@@ -23,7 +23,7 @@
 #include "daemon/config/flags.h"
 #include "daemon/config/load.h"
 #include "daemon/ui/bundle.h"
-#include "lib/env/log_tap.h"
+#include "lib/foundation/env/log_tap.h"
 #include "lib/node/agent_stack.h"
 #include "lib/node/enrolment.h"
 

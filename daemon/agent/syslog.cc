@@ -12,8 +12,8 @@
 #include <utility>
 
 #include "daemon/agent/unix_socket.h"
-#include "lib/base/strings.h"
-#include "lib/env/posix.h"
+#include "lib/foundation/base/strings.h"
+#include "lib/foundation/env/posix.h"
 
 namespace discovery {
 namespace {

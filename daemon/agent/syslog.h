@@ -8,7 +8,7 @@
 #include <discovery/env.h>
 #include <discovery/status.h>
 
-#include "lib/env/posix.h"
+#include "lib/foundation/env/posix.h"
 
 namespace discovery {
 

@@ -4,7 +4,7 @@
 
 #include <discovery/status.h>
 
-#include "lib/env/posix.h"
+#include "lib/foundation/env/posix.h"
 
 namespace discovery {
 

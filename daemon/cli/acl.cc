@@ -7,7 +7,7 @@
 #include "daemon/cli/acl_draft.h"
 #include "daemon/cli/commands.h"
 #include "daemon/cli/data_source.h"
-#include "lib/base/strings.h"
+#include "lib/foundation/base/strings.h"
 
 namespace discovery::cli {
 namespace {

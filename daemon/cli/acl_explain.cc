@@ -8,10 +8,10 @@
 #include "daemon/cli/commands.h"
 #include "daemon/cli/http_options.h"
 #include "daemon/cli/reply.h"
-#include "lib/acl/authorizer.h"
-#include "lib/acl/rules.h"
-#include "lib/base/strings.h"
-#include "lib/codec/record_reader.h"
+#include "lib/foundation/base/strings.h"
+#include "lib/foundation/codec/record_reader.h"
+#include "lib/model/acl/authorizer.h"
+#include "lib/model/acl/rules.h"
 
 namespace discovery::cli {
 namespace {

@@ -8,9 +8,9 @@
 
 #include "daemon/cli/format.h"
 #include "daemon/cli/reply.h"
-#include "lib/acl/authorizer.h"
-#include "lib/base/go_format.h"
-#include "lib/model/acl.h"
+#include "lib/foundation/base/go_format.h"
+#include "lib/model/acl/acl.h"
+#include "lib/model/acl/authorizer.h"
 
 namespace discovery::cli {
 namespace {

@@ -4,9 +4,9 @@
 
 #include "daemon/cli/acl_command.h"
 #include "daemon/cli/data_source.h"
-#include "lib/acl/syntax.h"
-#include "lib/base/strings.h"
-#include "lib/codec/json_writer.h"
+#include "lib/foundation/base/strings.h"
+#include "lib/foundation/codec/json_writer.h"
+#include "lib/model/acl/syntax.h"
 
 namespace discovery::cli {
 namespace {

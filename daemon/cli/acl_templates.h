@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "daemon/cli/command.h"
-#include "lib/model/acl.h"
+#include "lib/model/acl/acl.h"
 
 namespace discovery::cli {
 

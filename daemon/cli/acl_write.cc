@@ -9,11 +9,11 @@
 #include "daemon/cli/acl_draft.h"
 #include "daemon/cli/acl_templates.h"
 #include "daemon/cli/data_source.h"
-#include "lib/acl/rules.h"
-#include "lib/base/go_format.h"
-#include "lib/base/strings.h"
-#include "lib/codec/json_writer.h"
-#include "lib/hcl/diagnostics.h"
+#include "lib/foundation/base/go_format.h"
+#include "lib/foundation/base/strings.h"
+#include "lib/foundation/codec/json_writer.h"
+#include "lib/foundation/hcl/diagnostics.h"
+#include "lib/model/acl/rules.h"
 
 namespace discovery::cli {
 namespace {

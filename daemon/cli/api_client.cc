@@ -8,13 +8,13 @@
 #include <optional>
 #include <utility>
 
-#include "lib/base/encoding.h"
-#include "lib/base/strings.h"
-#include "lib/env/asio_env.h"
-#include "lib/env/env.h"
-#include "lib/health/opening.h"
-#include "lib/http1/client.h"
-#include "lib/tls/connection.h"
+#include "lib/foundation/base/encoding.h"
+#include "lib/foundation/base/strings.h"
+#include "lib/foundation/env/asio_env.h"
+#include "lib/foundation/env/env.h"
+#include "lib/net/dial/opening.h"
+#include "lib/net/http1/client.h"
+#include "lib/net/tls/connection.h"
 
 namespace discovery::cli {
 namespace {

@@ -10,7 +10,7 @@
 
 #include <discovery/status.h>
 
-#include "lib/http1/proxy.h"
+#include "lib/net/http1/proxy.h"
 
 namespace discovery::cli {
 

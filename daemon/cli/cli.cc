@@ -10,7 +10,7 @@
 #include "daemon/cli/commands.h"
 #include "daemon/cli/format.h"
 #include "daemon/config/flags.h"
-#include "lib/base/strings.h"
+#include "lib/foundation/base/strings.h"
 
 namespace discovery::cli {
 namespace {

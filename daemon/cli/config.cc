@@ -8,11 +8,11 @@
 #include "daemon/cli/data_source.h"
 #include "daemon/cli/http_options.h"
 #include "daemon/cli/reply.h"
-#include "lib/base/strings.h"
-#include "lib/codec/record_reader.h"
-#include "lib/hcl/diagnostics.h"
-#include "lib/hcl/hcl.h"
-#include "lib/model/config_entry.h"
+#include "lib/foundation/base/strings.h"
+#include "lib/foundation/codec/record_reader.h"
+#include "lib/foundation/hcl/diagnostics.h"
+#include "lib/foundation/hcl/hcl.h"
+#include "lib/model/config/config_entry.h"
 
 namespace discovery::cli {
 namespace {

@@ -8,8 +8,8 @@
 #include "daemon/cli/data_source.h"
 #include "daemon/cli/http_options.h"
 #include "daemon/cli/reply.h"
-#include "lib/base/strings.h"
-#include "lib/codec/json_writer.h"
+#include "lib/foundation/base/strings.h"
+#include "lib/foundation/codec/json_writer.h"
 
 namespace discovery::cli {
 namespace {

@@ -6,7 +6,7 @@
 #include <fstream>
 #include <system_error>
 
-#include "lib/base/user_text.h"
+#include "lib/foundation/base/user_text.h"
 
 namespace discovery::cli {
 namespace {

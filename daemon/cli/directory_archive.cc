@@ -9,9 +9,9 @@
 #include <string>
 #include <string_view>
 
-#include "lib/base/encoding.h"
-#include "lib/base/tar.h"
-#include "lib/env/posix.h"
+#include "lib/foundation/base/encoding.h"
+#include "lib/foundation/base/tar.h"
+#include "lib/foundation/env/posix.h"
 
 namespace discovery::cli {
 namespace {

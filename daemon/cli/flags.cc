@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "daemon/cli/format.h"
-#include "lib/base/strings.h"
+#include "lib/foundation/base/strings.h"
 
 namespace discovery::cli {
 namespace {

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "lib/base/strings.h"
+#include "lib/foundation/base/strings.h"
 
 namespace discovery::cli {
 namespace {

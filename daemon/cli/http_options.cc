@@ -4,8 +4,8 @@
 #include <utility>
 
 #include "daemon/cli/data_source.h"
-#include "lib/base/strings.h"
-#include "lib/base/user_text.h"
+#include "lib/foundation/base/strings.h"
+#include "lib/foundation/base/user_text.h"
 
 namespace discovery::cli {
 namespace {

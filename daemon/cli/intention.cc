@@ -9,9 +9,9 @@
 #include "daemon/cli/format.h"
 #include "daemon/cli/http_options.h"
 #include "daemon/cli/reply.h"
-#include "lib/base/strings.h"
-#include "lib/codec/json_writer.h"
-#include "lib/codec/record_reader.h"
+#include "lib/foundation/base/strings.h"
+#include "lib/foundation/codec/json_writer.h"
+#include "lib/foundation/codec/record_reader.h"
 
 namespace discovery::cli {
 namespace {

@@ -7,9 +7,9 @@
 #include "daemon/cli/commands.h"
 #include "daemon/cli/http_options.h"
 #include "daemon/cli/reply.h"
-#include "lib/base/encoding.h"
-#include "lib/codec/json_writer.h"
-#include "lib/env/env.h"
+#include "lib/foundation/base/encoding.h"
+#include "lib/foundation/codec/json_writer.h"
+#include "lib/foundation/env/env.h"
 
 namespace discovery::cli {
 namespace {

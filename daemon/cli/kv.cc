@@ -5,8 +5,8 @@
 #include "daemon/cli/format.h"
 #include "daemon/cli/http_options.h"
 #include "daemon/cli/reply.h"
-#include "lib/base/encoding.h"
-#include "lib/base/strings.h"
+#include "lib/foundation/base/encoding.h"
+#include "lib/foundation/base/strings.h"
 
 namespace discovery::cli {
 namespace {

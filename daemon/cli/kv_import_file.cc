@@ -4,9 +4,9 @@
 #include <utility>
 
 #include "daemon/cli/reply.h"
-#include "lib/base/encoding.h"
-#include "lib/base/strings.h"
-#include "lib/base/user_text.h"
+#include "lib/foundation/base/encoding.h"
+#include "lib/foundation/base/strings.h"
+#include "lib/foundation/base/user_text.h"
 
 namespace discovery::cli {
 namespace {

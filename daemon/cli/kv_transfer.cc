@@ -7,7 +7,7 @@
 #include "daemon/cli/http_options.h"
 #include "daemon/cli/kv_import_file.h"
 #include "daemon/cli/reply.h"
-#include "lib/codec/json_writer.h"
+#include "lib/foundation/codec/json_writer.h"
 
 namespace discovery::cli {
 namespace {

@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "daemon/cli/reply.h"
-#include "lib/codec/json_writer.h"
+#include "lib/foundation/codec/json_writer.h"
 
 namespace discovery::cli {
 namespace {

@@ -13,7 +13,7 @@
 
 #include "daemon/cli/api_client.h"
 #include "daemon/cli/lock_layout.h"
-#include "lib/env/posix.h"
+#include "lib/foundation/env/posix.h"
 
 namespace discovery::cli {
 

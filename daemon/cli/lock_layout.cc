@@ -7,8 +7,8 @@
 
 #include "daemon/cli/format.h"
 #include "daemon/cli/reply.h"
-#include "lib/base/encoding.h"
-#include "lib/base/strings.h"
+#include "lib/foundation/base/encoding.h"
+#include "lib/foundation/base/strings.h"
 
 namespace discovery::cli {
 namespace {

@@ -15,7 +15,7 @@
 #include <discovery/status.h>
 
 #include "daemon/cli/api_client.h"
-#include "lib/model/session.h"
+#include "lib/model/kv/session.h"
 
 namespace discovery::cli {
 

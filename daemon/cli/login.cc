@@ -5,14 +5,14 @@
 #include "daemon/cli/data_source.h"
 #include "daemon/cli/http_options.h"
 #include "daemon/cli/reply.h"
-#include "lib/base/strings.h"
-#include "lib/base/user_text.h"
-#include "lib/codec/json_writer.h"
-#include "lib/env/asio_env.h"
-#include "lib/env/posix.h"
-#include "lib/http/path.h"
-#include "lib/http1/server.h"
-#include "lib/model/acl.h"
+#include "lib/foundation/base/strings.h"
+#include "lib/foundation/base/user_text.h"
+#include "lib/foundation/codec/json_writer.h"
+#include "lib/foundation/env/asio_env.h"
+#include "lib/foundation/env/posix.h"
+#include "lib/frontend/http/path.h"
+#include "lib/model/acl/acl.h"
+#include "lib/net/http1/server.h"
 
 namespace discovery::cli {
 namespace {

@@ -6,7 +6,7 @@
 #include "daemon/cli/commands.h"
 #include "daemon/cli/http_options.h"
 #include "daemon/cli/reply.h"
-#include "lib/base/strings.h"
+#include "lib/foundation/base/strings.h"
 
 namespace discovery::cli {
 namespace {

@@ -14,7 +14,7 @@
 #include <system_error>
 
 #include "daemon/cli/format.h"
-#include "lib/base/strings.h"
+#include "lib/foundation/base/strings.h"
 
 namespace discovery::cli {
 namespace {

@@ -14,7 +14,7 @@
 #include <discovery/status.h>
 
 #include "daemon/cli/command.h"
-#include "lib/env/posix.h"
+#include "lib/foundation/env/posix.h"
 
 namespace discovery::cli {
 

@@ -10,9 +10,9 @@
 #include <rapidjson/stringbuffer.h>
 #include <rapidjson/writer.h>
 
-#include "lib/base/strings.h"
-#include "lib/base/user_text.h"
-#include "lib/hcl/diagnostics.h"
+#include "lib/foundation/base/strings.h"
+#include "lib/foundation/base/user_text.h"
+#include "lib/foundation/hcl/diagnostics.h"
 
 namespace discovery::cli {
 namespace {

@@ -10,8 +10,8 @@
 #include "daemon/cli/commands.h"
 #include "daemon/cli/http_options.h"
 #include "daemon/cli/reply.h"
-#include "lib/base/strings.h"
-#include "lib/model/records.h"
+#include "lib/foundation/base/strings.h"
+#include "lib/model/catalog/records.h"
 
 namespace discovery::cli {
 namespace {

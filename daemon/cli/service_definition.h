@@ -7,7 +7,7 @@
 #include <string>
 #include <string_view>
 
-#include "lib/hcl/hcl.h"
+#include "lib/foundation/hcl/hcl.h"
 
 namespace discovery::cli {
 

@@ -7,7 +7,7 @@
 
 #include "daemon/cli/service_definition.h"
 #include "daemon/config/load.h"
-#include "lib/base/strings.h"
+#include "lib/foundation/base/strings.h"
 #include "lib/node/definitions.h"
 
 namespace discovery::cli {

@@ -6,7 +6,7 @@
 
 #include <discovery/status.h>
 
-#include "lib/hcl/hcl.h"
+#include "lib/foundation/hcl/hcl.h"
 
 namespace discovery::cli {
 

@@ -5,8 +5,8 @@
 #include "daemon/cli/http_options.h"
 #include "daemon/cli/service_definition.h"
 #include "daemon/cli/service_files.h"
-#include "lib/base/strings.h"
-#include "lib/hcl/hcl.h"
+#include "lib/foundation/base/strings.h"
+#include "lib/foundation/hcl/hcl.h"
 #include "lib/node/definitions.h"
 
 namespace discovery::cli {

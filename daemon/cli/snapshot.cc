@@ -1,4 +1,4 @@
-#include "lib/raft/snapshot.h"
+#include "lib/cluster/raft/snapshot.h"
 
 #include <algorithm>
 #include <array>
@@ -15,9 +15,9 @@
 #include "daemon/cli/format.h"
 #include "daemon/cli/http_options.h"
 #include "daemon/cli/reply.h"
-#include "lib/codec/json_writer.h"
-#include "lib/codec/msgpack.h"
-#include "lib/env/posix.h"
+#include "lib/foundation/codec/json_writer.h"
+#include "lib/foundation/codec/msgpack.h"
+#include "lib/foundation/env/posix.h"
 
 namespace discovery::cli {
 namespace {

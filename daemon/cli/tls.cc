@@ -8,12 +8,12 @@
 
 #include "daemon/cli/commands.h"
 #include "daemon/cli/data_source.h"
-#include "lib/agent/config.h"
-#include "lib/base/strings.h"
-#include "lib/base/user_text.h"
-#include "lib/env/env.h"
-#include "lib/env/posix.h"
-#include "lib/tls/certificate.h"
+#include "lib/agent/local/config.h"
+#include "lib/foundation/base/strings.h"
+#include "lib/foundation/base/user_text.h"
+#include "lib/foundation/env/env.h"
+#include "lib/foundation/env/posix.h"
+#include "lib/net/tls/certificate.h"
 
 namespace discovery::cli {
 namespace {

@@ -13,8 +13,8 @@
 #include "daemon/cli/http_options.h"
 #include "daemon/cli/program.h"
 #include "daemon/cli/reply.h"
-#include "lib/codec/json_writer.h"
-#include "lib/model/event.h"
+#include "lib/foundation/codec/json_writer.h"
+#include "lib/model/agent/event.h"
 #include "lib/node/watches.h"
 
 namespace discovery::cli {

@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "daemon/config/template/syntax.h"
-#include "lib/base/strings.h"
+#include "lib/foundation/base/strings.h"
 
 namespace discovery::config {
 namespace tmpl {

@@ -10,9 +10,9 @@
 #include <vector>
 
 #include "daemon/config/schema.h"
-#include "lib/agent/config.h"
-#include "lib/base/go_format.h"
-#include "lib/hcl/hcl.h"
+#include "lib/agent/local/config.h"
+#include "lib/foundation/base/go_format.h"
+#include "lib/foundation/hcl/hcl.h"
 
 namespace discovery::config {
 

@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "lib/agent/config.h"
+#include "lib/agent/local/config.h"
 
 namespace discovery::config {
 

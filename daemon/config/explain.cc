@@ -5,7 +5,7 @@
 #include <unordered_set>
 #include <utility>
 
-#include "lib/base/strings.h"
+#include "lib/foundation/base/strings.h"
 
 namespace discovery::config {
 namespace {

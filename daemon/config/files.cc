@@ -13,9 +13,9 @@
 #include <system_error>
 #include <utility>
 
-#include "lib/base/strings.h"
-#include "lib/base/user_text.h"
-#include "lib/hcl/hcl.h"
+#include "lib/foundation/base/strings.h"
+#include "lib/foundation/base/user_text.h"
+#include "lib/foundation/hcl/hcl.h"
 
 namespace discovery::config {
 namespace {

@@ -8,7 +8,7 @@
 #include <discovery/status.h>
 
 #include "daemon/cli/flags.h"
-#include "lib/hcl/hcl.h"
+#include "lib/foundation/hcl/hcl.h"
 
 namespace discovery::config {
 

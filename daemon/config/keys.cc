@@ -7,8 +7,8 @@
 
 #include "daemon/config/assign.h"
 #include "daemon/config/definitions.h"
-#include "lib/base/encoding.h"
-#include "lib/hcl/hcl.h"
+#include "lib/foundation/base/encoding.h"
+#include "lib/foundation/hcl/hcl.h"
 
 namespace discovery::config {
 namespace {

@@ -13,9 +13,9 @@
 #include "daemon/config/merge.h"
 #include "daemon/config/missing.h"
 #include "daemon/config/resolve.h"
-#include "lib/base/strings.h"
-#include "lib/hcl/diagnostics.h"
-#include "lib/hcl/hcl.h"
+#include "lib/foundation/base/strings.h"
+#include "lib/foundation/hcl/diagnostics.h"
+#include "lib/foundation/hcl/hcl.h"
 
 namespace discovery::config {
 namespace {

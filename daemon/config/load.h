@@ -14,7 +14,7 @@
 
 #include "daemon/config/flags.h"
 #include "daemon/config/host.h"
-#include "lib/agent/config.h"
+#include "lib/agent/local/config.h"
 
 namespace discovery::config {
 

@@ -6,7 +6,7 @@
 
 #include "daemon/config/explain.h"
 #include "daemon/config/flags.h"
-#include "lib/base/strings.h"
+#include "lib/foundation/base/strings.h"
 
 namespace discovery::config {
 namespace {

@@ -12,7 +12,7 @@
 #include "daemon/config/draft.h"
 #include "daemon/config/keys.h"
 #include "daemon/config/schema.h"
-#include "lib/hcl/hcl.h"
+#include "lib/foundation/hcl/hcl.h"
 
 namespace discovery::config {
 

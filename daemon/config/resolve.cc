@@ -10,9 +10,9 @@
 
 #include "daemon/config/explain.h"
 #include "daemon/config/schema.h"
-#include "lib/base/encoding.h"
-#include "lib/base/strings.h"
-#include "lib/model/records.h"
+#include "lib/foundation/base/encoding.h"
+#include "lib/foundation/base/strings.h"
+#include "lib/model/catalog/records.h"
 
 namespace discovery::config {
 namespace {

@@ -7,7 +7,7 @@
 
 #include "daemon/config/draft.h"
 #include "daemon/config/host.h"
-#include "lib/agent/config.h"
+#include "lib/agent/local/config.h"
 
 namespace discovery::config {
 

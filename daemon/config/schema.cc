@@ -6,8 +6,8 @@
 #include <limits>
 #include <utility>
 
-#include "lib/base/go_format.h"
-#include "lib/base/strings.h"
+#include "lib/foundation/base/go_format.h"
+#include "lib/foundation/base/strings.h"
 
 namespace discovery::config {
 namespace {

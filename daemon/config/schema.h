@@ -13,8 +13,8 @@
 #include <unordered_set>
 #include <vector>
 
-#include "lib/hcl/diagnostics.h"
-#include "lib/hcl/hcl.h"
+#include "lib/foundation/hcl/diagnostics.h"
+#include "lib/foundation/hcl/hcl.h"
 
 namespace discovery::config {
 

@@ -1,6 +1,6 @@
 #pragma once
 
-#include "lib/http/site.h"
+#include "lib/frontend/http/site.h"
 
 namespace discovery::ui {
 

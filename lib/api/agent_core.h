@@ -17,8 +17,8 @@
 #include <discovery/types.h>
 
 #include "lib/api/check_runner.h"
-#include "lib/base/process.h"
-#include "lib/env/env.h"
+#include "lib/foundation/base/process.h"
+#include "lib/foundation/env/env.h"
 #include "lib/node/stack.h"
 
 namespace discovery::api {

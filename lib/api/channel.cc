@@ -6,7 +6,7 @@
 
 #include <discovery/watch.h>
 
-#include "lib/base/process.h"
+#include "lib/foundation/base/process.h"
 
 namespace discovery::inline v0::detail {
 

@@ -6,10 +6,10 @@
 #include <string>
 #include <utility>
 
+#include "lib/agent/health/passive_checks.h"
 #include "lib/api/registered_service.h"
-#include "lib/health/passive_checks.h"
-#include "lib/health/web_request.h"
-#include "lib/tls/connection.h"
+#include "lib/net/dial/web_request.h"
+#include "lib/net/tls/connection.h"
 
 namespace discovery::api {
 namespace {

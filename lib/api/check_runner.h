@@ -18,9 +18,9 @@
 #include <discovery/health_checker.h>
 #include <discovery/instance.h>
 
-#include "lib/env/env.h"
-#include "lib/health/checker.h"
-#include "lib/model/local_agent.h"
+#include "lib/agent/health/checker.h"
+#include "lib/foundation/env/env.h"
+#include "lib/model/agent/local_agent.h"
 
 namespace discovery::api {
 

@@ -5,7 +5,7 @@
 #include <discovery/events.h>
 
 #include "lib/api/agent_core.h"
-#include "lib/model/event.h"
+#include "lib/model/agent/event.h"
 
 namespace discovery::api {
 

@@ -8,10 +8,10 @@
 
 #include <discovery/health_checker.h>
 
+#include "lib/agent/health/history.h"
 #include "lib/api/check_runner.h"
-#include "lib/base/process.h"
-#include "lib/env/asio_env.h"
-#include "lib/health/history.h"
+#include "lib/foundation/base/process.h"
+#include "lib/foundation/env/asio_env.h"
 
 namespace discovery::inline v0 {
 namespace {

@@ -6,8 +6,8 @@
 #include <set>
 #include <utility>
 
-#include "lib/base/lifetime.h"
-#include "lib/model/session.h"
+#include "lib/foundation/base/lifetime.h"
+#include "lib/model/kv/session.h"
 
 namespace discovery::api {
 

@@ -4,7 +4,7 @@
 
 #include "lib/api/held_lock.h"
 #include "lib/api/watch_source.h"
-#include "lib/model/session.h"
+#include "lib/model/kv/session.h"
 
 namespace discovery::api {
 namespace {

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "lib/base/go_format.h"
+#include "lib/foundation/base/go_format.h"
 
 namespace discovery::api {
 

@@ -12,7 +12,7 @@
 #include <discovery/session.h>
 
 #include "lib/api/agent_core.h"
-#include "lib/base/lifetime.h"
+#include "lib/foundation/base/lifetime.h"
 
 namespace discovery::api {
 

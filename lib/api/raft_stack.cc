@@ -5,8 +5,8 @@
 #include <optional>
 #include <utility>
 
-#include "lib/raft/host_parts.h"
-#include "lib/raft/tcp_transport.h"
+#include "lib/cluster/raft/host_parts.h"
+#include "lib/cluster/raft/tcp_transport.h"
 
 namespace discovery::api {
 namespace {

@@ -12,10 +12,10 @@
 #include <discovery/watch.h>
 
 #include "lib/api/agent_core.h"
-#include "lib/metrics/registry.h"
+#include "lib/cluster/raft/node.h"
+#include "lib/cluster/raft/router.h"
+#include "lib/foundation/metrics/registry.h"
 #include "lib/node/stack.h"
-#include "lib/raft/node.h"
-#include "lib/raft/router.h"
 
 namespace discovery::api {
 

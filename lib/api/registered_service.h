@@ -10,7 +10,7 @@
 #include <discovery/registry.h>
 
 #include "lib/api/agent_core.h"
-#include "lib/model/local_agent.h"
+#include "lib/model/agent/local_agent.h"
 
 namespace discovery::api {
 

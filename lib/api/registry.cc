@@ -6,7 +6,7 @@
 #include "lib/api/instances.h"
 #include "lib/api/registered_service.h"
 #include "lib/api/watch_source.h"
-#include "lib/model/prepared_query.h"
+#include "lib/model/catalog/prepared_query.h"
 
 namespace discovery::inline v0 {
 

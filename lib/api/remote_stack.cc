@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "lib/remote/connections.h"
+#include "lib/agent/remote/connections.h"
 
 namespace discovery::node {
 

@@ -2,11 +2,11 @@
 
 #include <memory>
 
-#include "lib/metrics/registry.h"
+#include "lib/agent/remote/connections.h"
+#include "lib/agent/remote/remote_agent.h"
+#include "lib/agent/remote/remote_backend.h"
+#include "lib/foundation/metrics/registry.h"
 #include "lib/node/stack.h"
-#include "lib/remote/connections.h"
-#include "lib/remote/remote_agent.h"
-#include "lib/remote/remote_backend.h"
 
 namespace discovery::node {
 

@@ -9,9 +9,9 @@
 
 #include <discovery/resolver.h>
 
-#include "lib/balance/retry_budget.h"
-#include "lib/env/env.h"
-#include "lib/env/posix.h"
+#include "lib/foundation/balance/retry_budget.h"
+#include "lib/foundation/env/env.h"
+#include "lib/foundation/env/posix.h"
 
 namespace discovery::inline v0 {
 namespace {

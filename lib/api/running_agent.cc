@@ -8,9 +8,9 @@
 
 #include <asio/version.hpp>
 
-#include "lib/agent/config.h"
+#include "lib/agent/local/config.h"
 #include "lib/api/remote_stack.h"
-#include "lib/env/log_tap.h"
+#include "lib/foundation/env/log_tap.h"
 #include "lib/node/agent_stack.h"
 
 namespace discovery::api {

@@ -9,7 +9,7 @@
 #include <discovery/metric.h>
 
 #include "lib/api/agent_core.h"
-#include "lib/env/asio_env.h"
+#include "lib/foundation/env/asio_env.h"
 #include "lib/node/stack.h"
 
 namespace discovery::api {

@@ -6,7 +6,7 @@
 
 #include "lib/api/raft_stack.h"
 #include "lib/api/running_agent.h"
-#include "lib/env/sim_env.h"
+#include "lib/foundation/sim/sim_env.h"
 
 namespace discovery::testing::inline v0 {
 namespace {

@@ -13,13 +13,13 @@
 #include <utility>
 #include <vector>
 
-#include "lib/model/cluster.h"
-#include "lib/model/describe_records.h"
-#include "lib/model/intention.h"
-#include "lib/model/prepared_query.h"
+#include "lib/model/catalog/describe_records.h"
+#include "lib/model/catalog/prepared_query.h"
+#include "lib/model/catalog/records.h"
+#include "lib/model/cluster/cluster.h"
+#include "lib/model/kv/txn.h"
+#include "lib/model/mesh/intention.h"
 #include "lib/model/query.h"
-#include "lib/model/records.h"
-#include "lib/model/txn.h"
 
 namespace discovery::model::forms {
 

@@ -5,8 +5,8 @@
 #include <type_traits>
 #include <utility>
 
-#include "lib/model/prepared_query.h"
-#include "lib/model/topology.h"
+#include "lib/model/catalog/prepared_query.h"
+#include "lib/model/mesh/topology.h"
 
 namespace discovery::model {
 namespace {

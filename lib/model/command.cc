@@ -3,13 +3,13 @@
 #include <algorithm>
 #include <utility>
 
-#include "lib/base/go_format.h"
-#include "lib/base/strings.h"
-#include "lib/model/acl.h"
-#include "lib/model/config_entry.h"
+#include "lib/foundation/base/go_format.h"
+#include "lib/foundation/base/strings.h"
+#include "lib/model/acl/acl.h"
+#include "lib/model/agent/local_agent.h"
+#include "lib/model/catalog/records.h"
+#include "lib/model/config/config_entry.h"
 #include "lib/model/extensions.h"
-#include "lib/model/local_agent.h"
-#include "lib/model/records.h"
 
 namespace discovery::model {
 namespace {

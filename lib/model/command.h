@@ -17,13 +17,13 @@
 
 #include <discovery/status.h>
 
-#include "lib/base/large_variant.h"
-#include "lib/codec/describe.h"
-#include "lib/model/describe_records.h"
+#include "lib/foundation/base/large_variant.h"
+#include "lib/foundation/codec/describe.h"
+#include "lib/model/catalog/describe_records.h"
+#include "lib/model/catalog/records.h"
 #include "lib/model/forward.h"
-#include "lib/model/records.h"
-#include "lib/model/session.h"
-#include "lib/model/txn.h"
+#include "lib/model/kv/session.h"
+#include "lib/model/kv/txn.h"
 
 namespace discovery::model {
 

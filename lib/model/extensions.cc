@@ -1,6 +1,6 @@
 #include "lib/model/extensions.h"
 
-#include "lib/model/acl.h"
+#include "lib/model/acl/acl.h"
 
 namespace discovery::model {
 namespace {

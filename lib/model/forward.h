@@ -9,26 +9,26 @@
 
 namespace discovery::model {
 
-struct AclChange;        ///< lib/model/acl.h
+struct AclChange;        ///< lib/model/acl/acl.h
 struct AclPolicy;        ///< likewise
 struct AclRole;          ///< likewise
 struct AclToken;         ///< likewise
 struct AuthMethod;       ///< likewise
 struct BindingRule;      ///< likewise
-struct Authority;        ///< lib/model/authority.h
+struct Authority;        ///< lib/model/mesh/authority.h
 struct AuthorityChange;  ///< likewise
-struct AutopilotConfig;  ///< lib/model/cluster.h
-struct ConfigEntry;      ///< lib/model/config_entry.h
-struct DiscoveryChain;   ///< lib/model/discovery_chain.h
-struct FederationState;  ///< lib/model/cluster.h
-struct GatewayService;   ///< lib/model/topology.h
-struct Intention;        ///< lib/model/intention.h
+struct AutopilotConfig;  ///< lib/model/cluster/cluster.h
+struct ConfigEntry;      ///< lib/model/config/config_entry.h
+struct DiscoveryChain;   ///< lib/model/mesh/discovery_chain.h
+struct FederationState;  ///< lib/model/cluster/cluster.h
+struct GatewayService;   ///< lib/model/mesh/topology.h
+struct Intention;        ///< lib/model/mesh/intention.h
 struct IntentionChange;  ///< likewise
-struct Peering;          ///< lib/model/peering.h
+struct Peering;          ///< lib/model/mesh/peering.h
 struct PeeringChange;    ///< likewise
-struct PreparedQuery;    ///< lib/model/prepared_query.h
+struct PreparedQuery;    ///< lib/model/catalog/prepared_query.h
 struct QueryExecution;   ///< likewise
-struct Topology;         ///< lib/model/topology.h
+struct Topology;         ///< lib/model/mesh/topology.h
 
 using AclPolicyPtr = std::shared_ptr<const AclPolicy>;
 using AclRolePtr = std::shared_ptr<const AclRole>;

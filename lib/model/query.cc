@@ -5,10 +5,10 @@
 #include <string_view>
 #include <vector>
 
-#include "lib/base/strings.h"
-#include "lib/codec/msgpack.h"
-#include "lib/filter/filter.h"
-#include "lib/model/prepared_query.h"
+#include "lib/foundation/base/strings.h"
+#include "lib/foundation/codec/msgpack.h"
+#include "lib/foundation/filter/filter.h"
+#include "lib/model/catalog/prepared_query.h"
 
 namespace discovery::model {
 namespace {

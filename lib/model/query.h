@@ -16,12 +16,12 @@
 
 #include <discovery/types.h>
 
-#include "lib/acl/authorizer.h"
-#include "lib/base/large_variant.h"
+#include "lib/foundation/base/large_variant.h"
+#include "lib/model/acl/authorizer.h"
+#include "lib/model/catalog/records.h"
 #include "lib/model/forward.h"
-#include "lib/model/records.h"
-#include "lib/model/session.h"
-#include "lib/model/txn.h"
+#include "lib/model/kv/session.h"
+#include "lib/model/kv/txn.h"
 
 namespace discovery::model {
 

@@ -1,9 +1,9 @@
 // The single instantiation of the model's large variants.
 
-#include "lib/base/large_variant_impl.h"
+#include "lib/foundation/base/large_variant_impl.h"
 #include "lib/model/command.h"
+#include "lib/model/kv/txn.h"
 #include "lib/model/query.h"
-#include "lib/model/txn.h"
 
 namespace discovery {
 

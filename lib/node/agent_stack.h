@@ -7,9 +7,9 @@
 #include <discovery/env.h>
 #include <discovery/status.h>
 
-#include "lib/agent/config.h"
-#include "lib/dns/lookup.h"
-#include "lib/model/agent_control.h"
+#include "lib/agent/local/config.h"
+#include "lib/frontend/dns/lookup.h"
+#include "lib/model/agent/agent_control.h"
 #include "lib/node/control.h"
 #include "lib/node/stack.h"
 

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "lib/base/strings.h"
-#include "lib/model/authority.h"
+#include "lib/foundation/base/strings.h"
+#include "lib/model/mesh/authority.h"
 
 namespace discovery::node {
 namespace {

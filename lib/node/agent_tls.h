@@ -9,12 +9,12 @@
 #include <optional>
 #include <string>
 
-#include "lib/agent/config.h"
-#include "lib/base/lifetime.h"
-#include "lib/env/env.h"
-#include "lib/rpc/port.h"
-#include "lib/rpc/server_connection.h"
-#include "lib/tls/connection.h"
+#include "lib/agent/local/config.h"
+#include "lib/cluster/rpc/port.h"
+#include "lib/cluster/rpc/server_connection.h"
+#include "lib/foundation/base/lifetime.h"
+#include "lib/foundation/env/env.h"
+#include "lib/net/tls/connection.h"
 
 namespace discovery::node {
 

@@ -4,14 +4,14 @@
 #include <chrono>
 #include <utility>
 
-#include "lib/agent/node_events.h"
-#include "lib/base/and_then.h"
-#include "lib/base/go_format.h"
-#include "lib/base/strings.h"
-#include "lib/base/user_text.h"
-#include "lib/codec/msgpack.h"
-#include "lib/codec/record_reader.h"
-#include "lib/gossip/consul_pool.h"
+#include "lib/agent/local/node_events.h"
+#include "lib/cluster/gossip/consul_pool.h"
+#include "lib/foundation/base/and_then.h"
+#include "lib/foundation/base/go_format.h"
+#include "lib/foundation/base/strings.h"
+#include "lib/foundation/base/user_text.h"
+#include "lib/foundation/codec/msgpack.h"
+#include "lib/foundation/codec/record_reader.h"
 #include "lib/node/settings.h"
 
 namespace discovery::node {

@@ -10,23 +10,23 @@
 #include <discovery/async.h>
 #include <discovery/status.h>
 
-#include "lib/agent/config.h"
-#include "lib/client/datacenters.h"
-#include "lib/env/env.h"
-#include "lib/gossip/serf.h"
+#include "lib/agent/local/config.h"
+#include "lib/cluster/client/datacenters.h"
+#include "lib/cluster/gossip/serf.h"
+#include "lib/cluster/raft/tcp_transport.h"
+#include "lib/cluster/rpc/client.h"
+#include "lib/cluster/rpc/grpc.h"
+#include "lib/cluster/rpc/port.h"
+#include "lib/cluster/rpc/server_methods.h"
+#include "lib/cluster/rpc/service.h"
+#include "lib/cluster/rpc/snapshots.h"
+#include "lib/cluster/server/autopilot.h"
+#include "lib/cluster/server/raft_log.h"
+#include "lib/cluster/server/server.h"
+#include "lib/foundation/env/env.h"
 #include "lib/node/agent_tls.h"
 #include "lib/node/enrolment.h"
 #include "lib/node/pools.h"
-#include "lib/raft/tcp_transport.h"
-#include "lib/rpc/client.h"
-#include "lib/rpc/grpc.h"
-#include "lib/rpc/port.h"
-#include "lib/rpc/server_methods.h"
-#include "lib/rpc/service.h"
-#include "lib/rpc/snapshots.h"
-#include "lib/server/autopilot.h"
-#include "lib/server/raft_log.h"
-#include "lib/server/server.h"
 
 namespace discovery::node {
 

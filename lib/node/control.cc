@@ -6,15 +6,15 @@
 
 #include <discovery/version.h>
 
-#include "lib/base/and_then.h"
-#include "lib/base/go_format.h"
-#include "lib/base/process.h"
-#include "lib/base/strings.h"
-#include "lib/health/dial.h"
+#include "lib/cluster/server/server.h"
+#include "lib/foundation/base/and_then.h"
+#include "lib/foundation/base/go_format.h"
+#include "lib/foundation/base/process.h"
+#include "lib/foundation/base/strings.h"
+#include "lib/net/dial/dial.h"
 #include "lib/node/gauges.h"
 #include "lib/node/identity.h"
 #include "lib/node/settings.h"
-#include "lib/server/server.h"
 
 namespace discovery::node {
 namespace {

@@ -10,17 +10,17 @@
 #include <discovery/status.h>
 #include <discovery/types.h>
 
-#include "lib/agent/config.h"
-#include "lib/auth/tokens.h"
-#include "lib/base/lifetime.h"
-#include "lib/env/env.h"
-#include "lib/env/log_tap.h"
-#include "lib/http/site.h"
-#include "lib/model/agent_control.h"
-#include "lib/model/local_agent.h"
+#include "lib/agent/local/config.h"
+#include "lib/cluster/auth/tokens.h"
+#include "lib/cluster/server/replicated_log.h"
+#include "lib/foundation/base/lifetime.h"
+#include "lib/foundation/env/env.h"
+#include "lib/foundation/env/log_tap.h"
+#include "lib/frontend/http/site.h"
+#include "lib/model/agent/agent_control.h"
+#include "lib/model/agent/local_agent.h"
 #include "lib/node/cluster_member.h"
 #include "lib/node/pools.h"
-#include "lib/server/replicated_log.h"
 
 namespace discovery::server {
 class Server;

@@ -8,16 +8,16 @@
 #include <utility>
 #include <vector>
 
-#include "lib/agent/config.h"
-#include "lib/agent/local_state.h"
-#include "lib/agent/sidecar.h"
-#include "lib/base/strings.h"
-#include "lib/codec/record_reader.h"
-#include "lib/hcl/hcl.h"
-#include "lib/health/probe.h"
-#include "lib/http/v1/agent_bodies.h"
-#include "lib/http/v1/bodies.h"
-#include "lib/model/records.h"
+#include "lib/agent/health/probe.h"
+#include "lib/agent/local/config.h"
+#include "lib/agent/local/local_state.h"
+#include "lib/agent/local/sidecar.h"
+#include "lib/foundation/base/strings.h"
+#include "lib/foundation/codec/record_reader.h"
+#include "lib/foundation/hcl/hcl.h"
+#include "lib/frontend/http/v1/agent_bodies.h"
+#include "lib/frontend/http/v1/bodies.h"
+#include "lib/model/catalog/records.h"
 
 namespace discovery::node {
 namespace {

@@ -6,10 +6,10 @@
 
 #include <discovery/status.h>
 
-#include "lib/agent/config.h"
-#include "lib/env/env.h"
-#include "lib/hcl/hcl.h"
-#include "lib/model/local_agent.h"
+#include "lib/agent/local/config.h"
+#include "lib/foundation/env/env.h"
+#include "lib/foundation/hcl/hcl.h"
+#include "lib/model/agent/local_agent.h"
 
 namespace discovery::node {
 

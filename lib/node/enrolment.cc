@@ -5,15 +5,15 @@
 #include <utility>
 #include <vector>
 
-#include "lib/base/and_then.h"
-#include "lib/base/encoding.h"
-#include "lib/base/go_format.h"
-#include "lib/base/strings.h"
-#include "lib/base/user_text.h"
-#include "lib/codec/json_writer.h"
-#include "lib/env/asio_env.h"
-#include "lib/health/web_request.h"
-#include "lib/tls/certificate.h"
+#include "lib/foundation/base/and_then.h"
+#include "lib/foundation/base/encoding.h"
+#include "lib/foundation/base/go_format.h"
+#include "lib/foundation/base/strings.h"
+#include "lib/foundation/base/user_text.h"
+#include "lib/foundation/codec/json_writer.h"
+#include "lib/foundation/env/asio_env.h"
+#include "lib/net/dial/web_request.h"
+#include "lib/net/tls/certificate.h"
 
 namespace discovery::node {
 namespace {

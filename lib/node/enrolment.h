@@ -8,12 +8,12 @@
 #include <memory>
 #include <string>
 
-#include "lib/agent/config.h"
-#include "lib/base/lifetime.h"
+#include "lib/agent/local/config.h"
+#include "lib/cluster/rpc/enrolment.h"
+#include "lib/cluster/server/server.h"
+#include "lib/foundation/base/lifetime.h"
 #include "lib/node/agent_tls.h"
 #include "lib/node/pools.h"
-#include "lib/rpc/enrolment.h"
-#include "lib/server/server.h"
 
 namespace discovery::node {
 

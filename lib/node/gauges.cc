@@ -17,9 +17,9 @@
 #include <system_error>
 #include <utility>
 
-#include "lib/base/process.h"
-#include "lib/base/strings.h"
-#include "lib/codec/json_writer.h"
+#include "lib/foundation/base/process.h"
+#include "lib/foundation/base/strings.h"
+#include "lib/foundation/codec/json_writer.h"
 
 namespace discovery::node {
 namespace {

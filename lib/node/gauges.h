@@ -5,13 +5,13 @@
 #include <memory>
 #include <string>
 
-#include "lib/dns/forwarder.h"
-#include "lib/dns/tcp_server.h"
-#include "lib/dns/udp_server.h"
-#include "lib/env/env.h"
-#include "lib/http1/server.h"
-#include "lib/metrics/registry.h"
-#include "lib/server/server.h"
+#include "lib/cluster/server/server.h"
+#include "lib/foundation/env/env.h"
+#include "lib/foundation/metrics/registry.h"
+#include "lib/frontend/dns/forwarder.h"
+#include "lib/frontend/dns/tcp_server.h"
+#include "lib/frontend/dns/udp_server.h"
+#include "lib/net/http1/server.h"
 
 namespace discovery::node {
 

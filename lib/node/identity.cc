@@ -6,13 +6,13 @@
 #include <map>
 #include <utility>
 
-#include "lib/base/digest.h"
-#include "lib/base/encoding.h"
-#include "lib/base/strings.h"
-#include "lib/base/user_text.h"
-#include "lib/codec/json_writer.h"
-#include "lib/codec/record_reader.h"
-#include "lib/env/env.h"
+#include "lib/foundation/base/digest.h"
+#include "lib/foundation/base/encoding.h"
+#include "lib/foundation/base/strings.h"
+#include "lib/foundation/base/user_text.h"
+#include "lib/foundation/codec/json_writer.h"
+#include "lib/foundation/codec/record_reader.h"
+#include "lib/foundation/env/env.h"
 
 namespace discovery::node {
 namespace {

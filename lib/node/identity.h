@@ -9,8 +9,8 @@
 #include <discovery/async.h>
 #include <discovery/status.h>
 
-#include "lib/agent/config.h"
-#include "lib/env/env.h"
+#include "lib/agent/local/config.h"
+#include "lib/foundation/env/env.h"
 #include "lib/model/backend.h"
 
 namespace discovery::node {

@@ -5,9 +5,9 @@
 #include <span>
 #include <string_view>
 
-#include "lib/base/encoding.h"
-#include "lib/base/strings.h"
-#include "lib/http/guards.h"
+#include "lib/foundation/base/encoding.h"
+#include "lib/foundation/base/strings.h"
+#include "lib/frontend/http/guards.h"
 #include "lib/node/settings.h"
 
 namespace discovery::node {

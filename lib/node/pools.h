@@ -13,15 +13,15 @@
 #include <discovery/async.h>
 #include <discovery/status.h>
 
-#include "lib/agent/config.h"
-#include "lib/base/lifetime.h"
-#include "lib/env/env.h"
-#include "lib/gossip/consul_pool.h"
-#include "lib/gossip/pool.h"
-#include "lib/metrics/registry.h"
-#include "lib/model/agent_control.h"
+#include "lib/agent/local/config.h"
+#include "lib/cluster/gossip/consul_pool.h"
+#include "lib/cluster/gossip/pool.h"
+#include "lib/foundation/base/lifetime.h"
+#include "lib/foundation/env/env.h"
+#include "lib/foundation/metrics/registry.h"
+#include "lib/model/agent/agent_control.h"
+#include "lib/model/agent/local_agent.h"
 #include "lib/model/backend.h"
-#include "lib/model/local_agent.h"
 
 namespace discovery::node {
 

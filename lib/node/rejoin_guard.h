@@ -5,7 +5,7 @@
 
 #include <discovery/status.h>
 
-#include "lib/env/env.h"
+#include "lib/foundation/env/env.h"
 
 namespace discovery::node {
 

@@ -5,11 +5,11 @@
 #include <utility>
 #include <vector>
 
-#include "lib/base/go_format.h"
-#include "lib/base/strings.h"
-#include "lib/codec/json_writer.h"
-#include "lib/env/env.h"
-#include "lib/health/web_request.h"
+#include "lib/foundation/base/go_format.h"
+#include "lib/foundation/base/strings.h"
+#include "lib/foundation/codec/json_writer.h"
+#include "lib/foundation/env/env.h"
+#include "lib/net/dial/web_request.h"
 #include "lib/node/settings.h"
 
 namespace discovery::node {

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <chrono>
 
-#include "lib/model/authority.h"
-#include "lib/tls/certificate.h"
+#include "lib/model/mesh/authority.h"
+#include "lib/net/tls/certificate.h"
 
 namespace discovery::node {
 

@@ -3,10 +3,10 @@
 #include <deque>
 #include <utility>
 
-#include "lib/env/env.h"
-#include "lib/metrics/registry.h"
-#include "lib/raft/node.h"
-#include "lib/server/server.h"
+#include "lib/cluster/raft/node.h"
+#include "lib/cluster/server/server.h"
+#include "lib/foundation/env/env.h"
+#include "lib/foundation/metrics/registry.h"
 
 namespace discovery::node {
 

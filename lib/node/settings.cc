@@ -8,13 +8,13 @@
 #include <string_view>
 #include <utility>
 
-#include "lib/base/encoding.h"
-#include "lib/health/web_request.h"
-#include "lib/model/authority.h"
-#include "lib/model/cluster.h"
-#include "lib/model/config_entry.h"
-#include "lib/model/local_agent.h"
-#include "lib/tls/connection.h"
+#include "lib/foundation/base/encoding.h"
+#include "lib/model/agent/local_agent.h"
+#include "lib/model/cluster/cluster.h"
+#include "lib/model/config/config_entry.h"
+#include "lib/model/mesh/authority.h"
+#include "lib/net/dial/web_request.h"
+#include "lib/net/tls/connection.h"
 
 namespace discovery::node {
 namespace {

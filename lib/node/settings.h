@@ -8,19 +8,19 @@
 #include <optional>
 #include <string>
 
-#include "lib/agent/config.h"
-#include "lib/agent/local_agent.h"
-#include "lib/auth/tokens.h"
-#include "lib/dns/lookup.h"
-#include "lib/gossip/consul_pool.h"
-#include "lib/gossip/pool.h"
-#include "lib/http/options.h"
-#include "lib/http1/server.h"
-#include "lib/metrics/pusher.h"
-#include "lib/metrics/registry.h"
-#include "lib/raft/node.h"
-#include "lib/server/request_limits.h"
-#include "lib/server/server.h"
+#include "lib/agent/local/config.h"
+#include "lib/agent/local/local_agent.h"
+#include "lib/cluster/auth/tokens.h"
+#include "lib/cluster/gossip/consul_pool.h"
+#include "lib/cluster/gossip/pool.h"
+#include "lib/cluster/raft/node.h"
+#include "lib/cluster/server/request_limits.h"
+#include "lib/cluster/server/server.h"
+#include "lib/foundation/metrics/pusher.h"
+#include "lib/foundation/metrics/registry.h"
+#include "lib/frontend/dns/lookup.h"
+#include "lib/frontend/http/options.h"
+#include "lib/net/http1/server.h"
 
 namespace discovery::node {
 

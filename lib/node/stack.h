@@ -11,12 +11,12 @@
 #include <discovery/env.h>
 #include <discovery/status.h>
 
-#include "lib/env/asio_env.h"
-#include "lib/env/env.h"
-#include "lib/metrics/registry.h"
+#include "lib/foundation/env/asio_env.h"
+#include "lib/foundation/env/env.h"
+#include "lib/foundation/metrics/registry.h"
+#include "lib/model/agent/event.h"
+#include "lib/model/agent/local_agent.h"
 #include "lib/model/backend.h"
-#include "lib/model/event.h"
-#include "lib/model/local_agent.h"
 
 namespace discovery::node {
 

@@ -7,11 +7,11 @@
 #include <string_view>
 #include <utility>
 
-#include "lib/base/encoding.h"
-#include "lib/base/go_format.h"
-#include "lib/base/strings.h"
-#include "lib/codec/json_writer.h"
-#include "lib/health/web_request.h"
+#include "lib/foundation/base/encoding.h"
+#include "lib/foundation/base/go_format.h"
+#include "lib/foundation/base/strings.h"
+#include "lib/foundation/codec/json_writer.h"
+#include "lib/net/dial/web_request.h"
 
 namespace discovery::node {
 namespace {

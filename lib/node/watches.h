@@ -10,11 +10,11 @@
 #include <discovery/status.h>
 #include <discovery/types.h>
 
-#include "lib/agent/config.h"
-#include "lib/env/env.h"
-#include "lib/health/web_request.h"
-#include "lib/http1/message.h"
-#include "lib/model/event.h"
+#include "lib/agent/local/config.h"
+#include "lib/foundation/env/env.h"
+#include "lib/model/agent/event.h"
+#include "lib/net/dial/web_request.h"
+#include "lib/net/http1/message.h"
 
 namespace discovery::node {
 

@@ -11,8 +11,8 @@
 
 #include "lib/api/check_runner.h"
 #include "lib/api/registered_service.h"
-#include "lib/env/asio_env.h"
-#include "lib/env/sim_env.h"
+#include "lib/foundation/env/asio_env.h"
+#include "lib/foundation/sim/sim_env.h"
 
 using namespace discovery;
 using namespace std::chrono_literals;

@@ -13,7 +13,7 @@
 #include <discovery/agent.h>
 #include <discovery/kv_store.h>
 
-#include "tests/tls/test_server.h"
+#include "tests/net/tls/test_server.h"
 
 namespace discovery {
 namespace {

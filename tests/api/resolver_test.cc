@@ -7,7 +7,7 @@
 
 #include <discovery/resolver.h>
 
-#include "tests/balance/fleet.h"
+#include "tests/foundation/balance/fleet.h"
 
 using namespace discovery;
 using namespace std::chrono_literals;

@@ -1,6 +1,6 @@
 #include <catch2/catch.hpp>
 
-#include "lib/base/encoding.h"
+#include "lib/foundation/base/encoding.h"
 #include "tests/daemon/cli_fake_agent.h"
 
 namespace discovery::cli {

@@ -11,7 +11,7 @@
 #include <sstream>
 #include <thread>
 
-#include "lib/base/strings.h"
+#include "lib/foundation/base/strings.h"
 
 namespace discovery::cli::testing {
 

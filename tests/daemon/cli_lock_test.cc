@@ -5,7 +5,7 @@
 #include <catch2/catch.hpp>
 
 #include "daemon/cli/lock_layout.h"
-#include "lib/base/encoding.h"
+#include "lib/foundation/base/encoding.h"
 #include "tests/daemon/cli_fake_agent.h"
 
 namespace discovery::cli {

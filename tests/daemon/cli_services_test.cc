@@ -1,7 +1,7 @@
 #include <catch2/catch.hpp>
 
 #include "daemon/cli/service_definition.h"
-#include "lib/hcl/hcl.h"
+#include "lib/foundation/hcl/hcl.h"
 #include "lib/node/definitions.h"
 #include "tests/daemon/cli_fake_agent.h"
 

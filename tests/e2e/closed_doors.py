@@ -28,7 +28,7 @@ TELLS_ABSENT = ("/v1/agent/check/", "/v1/agent/service/")
 
 
 def routes():
-    with open("lib/http/router.cc", encoding="utf-8") as file:
+    with open("lib/frontend/http/router.cc", encoding="utf-8") as file:
         found = re.findall(r'\{"(/v1/[^"]+)", (k\w+), \w', file.read())
     if len(found) < 100:
         raise Failure(f"only {len(found)} endpoints in the table of routes")

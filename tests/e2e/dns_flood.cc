@@ -24,7 +24,7 @@
 #include <thread>
 #include <vector>
 
-#include "lib/dns/message.h"
+#include "lib/frontend/dns/message.h"
 
 namespace discovery::dns {
 namespace {

@@ -15,9 +15,9 @@
 #include <thread>
 #include <utility>
 
-#include "lib/base/encoding.h"
-#include "lib/env/asio_env.h"
-#include "lib/gossip/pool.h"
+#include "lib/cluster/gossip/pool.h"
+#include "lib/foundation/base/encoding.h"
+#include "lib/foundation/env/asio_env.h"
 
 namespace {
 

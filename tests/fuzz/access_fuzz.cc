@@ -8,8 +8,8 @@
 #include <string>
 #include <string_view>
 
-#include "lib/acl/authorizer.h"
-#include "lib/auth/methods.h"
+#include "lib/cluster/auth/methods.h"
+#include "lib/model/acl/authorizer.h"
 #include "tests/fuzz/readers.h"
 
 namespace {

@@ -18,15 +18,15 @@
 #include <variant>
 #include <vector>
 
-#include "lib/agent/local_agent.h"
-#include "lib/agent/node_events.h"
-#include "lib/base/strings.h"
-#include "lib/env/sim_env.h"
-#include "lib/http/api.h"
+#include "lib/agent/local/local_agent.h"
+#include "lib/agent/local/node_events.h"
+#include "lib/cluster/server/replicated_log.h"
+#include "lib/cluster/server/server.h"
+#include "lib/foundation/base/strings.h"
+#include "lib/foundation/sim/sim_env.h"
+#include "lib/frontend/http/api.h"
 #include "lib/node/settings.h"
-#include "lib/server/replicated_log.h"
-#include "lib/server/server.h"
-#include "tests/http/fakes.h"
+#include "tests/frontend/http/fakes.h"
 
 namespace discovery::fuzz {
 

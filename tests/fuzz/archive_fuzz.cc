@@ -7,8 +7,8 @@
 #include <string>
 #include <string_view>
 
-#include "lib/base/encoding.h"
-#include "lib/raft/snapshot.h"
+#include "lib/cluster/raft/snapshot.h"
+#include "lib/foundation/base/encoding.h"
 
 namespace {
 

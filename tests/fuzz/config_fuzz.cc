@@ -18,9 +18,9 @@
 #include "daemon/config/load.h"
 #include "daemon/config/merge.h"
 #include "daemon/config/resolve.h"
-#include "lib/base/user_text.h"
-#include "lib/hcl/diagnostics.h"
-#include "lib/hcl/hcl.h"
+#include "lib/foundation/base/user_text.h"
+#include "lib/foundation/hcl/diagnostics.h"
+#include "lib/foundation/hcl/hcl.h"
 #include "tests/fuzz/readers.h"
 
 namespace {

@@ -10,16 +10,16 @@
 #include <string_view>
 #include <utility>
 
-#include "lib/agent/definition_store.h"
-#include "lib/agent/node_events.h"
-#include "lib/codec/json_writer.h"
-#include "lib/codec/record_reader.h"
-#include "lib/hcl/hcl.h"
-#include "lib/http/v1/agent_bodies.h"
-#include "lib/http/v1/bodies.h"
+#include "lib/agent/local/definition_store.h"
+#include "lib/agent/local/node_events.h"
+#include "lib/foundation/codec/json_writer.h"
+#include "lib/foundation/codec/record_reader.h"
+#include "lib/foundation/hcl/hcl.h"
+#include "lib/frontend/http/v1/agent_bodies.h"
+#include "lib/frontend/http/v1/bodies.h"
+#include "lib/model/catalog/records.h"
 #include "lib/model/command.h"
-#include "lib/model/records.h"
-#include "lib/model/session.h"
+#include "lib/model/kv/session.h"
 #include "lib/node/definitions.h"
 #include "tests/fuzz/readers.h"
 

@@ -9,8 +9,8 @@
 #include <utility>
 #include <vector>
 
-#include "lib/dns/message.h"
-#include "lib/dns/responder.h"
+#include "lib/frontend/dns/message.h"
+#include "lib/frontend/dns/responder.h"
 #include "lib/model/backend.h"
 
 namespace {

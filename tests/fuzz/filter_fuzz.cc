@@ -6,8 +6,8 @@
 #include <memory>
 #include <string_view>
 
-#include "lib/filter/filter.h"
-#include "lib/model/describe_records.h"
+#include "lib/foundation/filter/filter.h"
+#include "lib/model/catalog/describe_records.h"
 
 namespace {
 

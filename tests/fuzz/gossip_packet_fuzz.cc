@@ -6,9 +6,9 @@
 #include <string>
 #include <string_view>
 
-#include "lib/env/env.h"
-#include "lib/gossip/envelope.h"
-#include "lib/gossip/serf.h"
+#include "lib/cluster/gossip/envelope.h"
+#include "lib/cluster/gossip/serf.h"
+#include "lib/foundation/env/env.h"
 
 namespace {
 

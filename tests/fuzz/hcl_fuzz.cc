@@ -6,7 +6,7 @@
 #include <cstdlib>
 #include <string_view>
 
-#include "lib/hcl/hcl.h"
+#include "lib/foundation/hcl/hcl.h"
 
 namespace {
 

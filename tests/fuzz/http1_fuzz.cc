@@ -14,10 +14,10 @@
 #include <utility>
 #include <vector>
 
-#include "lib/env/sim_env.h"
-#include "lib/http1/normalize.h"
-#include "lib/http1/parser.h"
-#include "lib/http1/server.h"
+#include "lib/foundation/sim/sim_env.h"
+#include "lib/net/http1/normalize.h"
+#include "lib/net/http1/parser.h"
+#include "lib/net/http1/server.h"
 
 namespace {
 

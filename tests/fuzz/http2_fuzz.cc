@@ -11,9 +11,9 @@
 #include <string_view>
 #include <utility>
 
-#include "lib/env/sim_env.h"
-#include "lib/health/grpc_health.h"
-#include "lib/http2/client.h"
+#include "lib/agent/health/grpc_health.h"
+#include "lib/foundation/sim/sim_env.h"
+#include "lib/net/http2/client.h"
 
 namespace {
 

@@ -8,7 +8,7 @@
 #include <string_view>
 #include <utility>
 
-#include "lib/hcl/interpolation.h"
+#include "lib/foundation/hcl/interpolation.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   namespace hcl = discovery::hcl;

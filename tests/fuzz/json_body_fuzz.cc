@@ -7,10 +7,10 @@
 #include <string>
 #include <string_view>
 
-#include "lib/codec/json_writer.h"
-#include "lib/codec/msgpack.h"
-#include "lib/codec/record_reader.h"
-#include "lib/model/describe_records.h"
+#include "lib/foundation/codec/json_writer.h"
+#include "lib/foundation/codec/msgpack.h"
+#include "lib/foundation/codec/record_reader.h"
+#include "lib/model/catalog/describe_records.h"
 
 namespace {
 

@@ -6,9 +6,9 @@
 #include <string>
 #include <string_view>
 
-#include "lib/raft/core.h"
-#include "lib/raft/leveldb_tail.h"
-#include "lib/raft/wire.h"
+#include "lib/cluster/raft/core.h"
+#include "lib/cluster/raft/leveldb_tail.h"
+#include "lib/cluster/raft/wire.h"
 
 namespace {
 

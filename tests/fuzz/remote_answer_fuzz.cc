@@ -9,13 +9,13 @@
 #include <string_view>
 #include <variant>
 
-#include "lib/codec/json_writer.h"
-#include "lib/codec/record_reader.h"
+#include "lib/agent/remote/answers.h"
+#include "lib/agent/remote/question.h"
+#include "lib/agent/remote/registrations.h"
+#include "lib/foundation/codec/json_writer.h"
+#include "lib/foundation/codec/record_reader.h"
 #include "lib/model/backend.h"
-#include "lib/model/describe_records.h"
-#include "lib/remote/answers.h"
-#include "lib/remote/question.h"
-#include "lib/remote/registrations.h"
+#include "lib/model/catalog/describe_records.h"
 
 namespace {
 

@@ -8,9 +8,9 @@
 #include <string>
 #include <string_view>
 
+#include "lib/cluster/server/state_machine.h"
+#include "lib/cluster/state/image.h"
 #include "lib/model/command.h"
-#include "lib/server/state_machine.h"
-#include "lib/state/image.h"
 
 namespace discovery {
 namespace {

@@ -8,9 +8,9 @@
 #include <variant>
 #include <vector>
 
-#include "lib/rpc/methods.h"
-#include "lib/rpc/server_connection.h"
-#include "lib/rpc/yamux.h"
+#include "lib/cluster/rpc/methods.h"
+#include "lib/cluster/rpc/server_connection.h"
+#include "lib/cluster/rpc/yamux.h"
 
 namespace {
 

@@ -8,13 +8,13 @@
 #include <string_view>
 #include <variant>
 
-#include "lib/codec/json_writer.h"
-#include "lib/codec/record_reader.h"
-#include "lib/http/v1/bodies.h"
+#include "lib/cluster/state/catalog.h"
+#include "lib/cluster/state/kv.h"
+#include "lib/cluster/state/reads.h"
+#include "lib/foundation/codec/json_writer.h"
+#include "lib/foundation/codec/record_reader.h"
+#include "lib/frontend/http/v1/bodies.h"
 #include "lib/model/command.h"
-#include "lib/state/catalog.h"
-#include "lib/state/kv.h"
-#include "lib/state/reads.h"
 
 namespace {
 

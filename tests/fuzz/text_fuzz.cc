@@ -11,13 +11,13 @@
 #include <string>
 #include <string_view>
 
-#include "lib/base/encoding.h"
-#include "lib/base/go_format.h"
-#include "lib/http/guards.h"
-#include "lib/http/path.h"
-#include "lib/http/rendering.h"
-#include "lib/model/session.h"
-#include "lib/remote/connections.h"
+#include "lib/agent/remote/connections.h"
+#include "lib/foundation/base/encoding.h"
+#include "lib/foundation/base/go_format.h"
+#include "lib/frontend/http/guards.h"
+#include "lib/frontend/http/path.h"
+#include "lib/frontend/http/rendering.h"
+#include "lib/model/kv/session.h"
 #include "tests/fuzz/readers.h"
 
 namespace {

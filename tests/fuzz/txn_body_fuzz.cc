@@ -9,11 +9,11 @@
 #include <utility>
 #include <variant>
 
-#include "lib/codec/record_reader.h"
-#include "lib/http/v1/bodies.h"
+#include "lib/cluster/state/kv.h"
+#include "lib/cluster/state/txn.h"
+#include "lib/foundation/codec/record_reader.h"
+#include "lib/frontend/http/v1/bodies.h"
 #include "lib/model/command.h"
-#include "lib/state/kv.h"
-#include "lib/state/txn.h"
 
 namespace {
 

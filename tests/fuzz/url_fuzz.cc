@@ -5,8 +5,8 @@
 #include <string>
 #include <string_view>
 
-#include "lib/health/web_request.h"
-#include "lib/http1/proxy.h"
+#include "lib/net/dial/web_request.h"
+#include "lib/net/http1/proxy.h"
 
 namespace {
 

@@ -1,10 +1,10 @@
 // Tokens in a cluster of several servers and datacenters.
 
-#include "lib/model/acl.h"
+#include "lib/model/acl/acl.h"
 
 #include <catch2/catch.hpp>
 
-#include "lib/model/config_entry.h"
+#include "lib/model/config/config_entry.h"
 #include "tests/node/fleet.h"
 
 namespace discovery::node {

@@ -6,10 +6,10 @@
 
 #include <catch2/catch.hpp>
 
-#include "lib/health/checker.h"
-#include "lib/tls/certificate.h"
-#include "tests/env/world.h"
-#include "tests/tls/test_server.h"
+#include "lib/agent/health/checker.h"
+#include "lib/net/tls/certificate.h"
+#include "tests/foundation/env/world.h"
+#include "tests/net/tls/test_server.h"
 
 namespace discovery::node {
 namespace {

@@ -4,8 +4,8 @@
 
 #include <catch2/catch.hpp>
 
-#include "lib/model/prepared_query.h"
-#include "lib/raft/snapshot.h"
+#include "lib/cluster/raft/snapshot.h"
+#include "lib/model/catalog/prepared_query.h"
 #include "tests/node/fleet.h"
 
 namespace discovery::node {

@@ -12,8 +12,8 @@
 
 #include <catch2/catch.hpp>
 
-#include "lib/env/sim_env.h"
-#include "lib/gossip/serf.h"
+#include "lib/cluster/gossip/serf.h"
+#include "lib/foundation/sim/sim_env.h"
 #include "lib/node/agent_stack.h"
 
 namespace discovery::node {

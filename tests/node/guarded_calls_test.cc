@@ -7,7 +7,7 @@
 #include <catch2/catch.hpp>
 
 #include "lib/node/cluster_member.h"
-#include "tests/rpc/calls.h"
+#include "tests/cluster/rpc/calls.h"
 
 namespace discovery::node {
 namespace {

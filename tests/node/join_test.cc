@@ -6,7 +6,7 @@
 
 #include <catch2/catch.hpp>
 
-#include "lib/env/sim_env.h"
+#include "lib/foundation/sim/sim_env.h"
 #include "lib/node/agent_stack.h"
 
 namespace discovery::node {

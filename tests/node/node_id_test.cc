@@ -4,8 +4,8 @@
 
 #include <catch2/catch.hpp>
 
-#include "lib/base/encoding.h"
-#include "lib/env/sim_env.h"
+#include "lib/foundation/base/encoding.h"
+#include "lib/foundation/sim/sim_env.h"
 #include "lib/node/identity.h"
 
 namespace discovery::node {

@@ -5,8 +5,8 @@
 
 #include <catch2/catch.hpp>
 
-#include "lib/base/invariant.h"
-#include "lib/metrics/registry.h"
+#include "lib/foundation/base/invariant.h"
+#include "lib/foundation/metrics/registry.h"
 #include "lib/node/rejoin_guard.h"
 #include "tests/node/fleet.h"
 

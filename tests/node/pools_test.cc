@@ -11,11 +11,11 @@
 
 #include <catch2/catch.hpp>
 
-#include "lib/agent/node_events.h"
+#include "lib/agent/local/node_events.h"
 #include "lib/api/remote_stack.h"
-#include "lib/env/sim_env.h"
-#include "lib/gossip/consul_pool.h"
-#include "lib/gossip/pool.h"
+#include "lib/cluster/gossip/consul_pool.h"
+#include "lib/cluster/gossip/pool.h"
+#include "lib/foundation/sim/sim_env.h"
 #include "lib/node/agent_stack.h"
 
 namespace discovery::node {

@@ -4,7 +4,7 @@
 
 #include <catch2/catch.hpp>
 
-#include "lib/hcl/hcl.h"
+#include "lib/foundation/hcl/hcl.h"
 #include "lib/node/settings.h"
 
 namespace discovery::node {

@@ -11,12 +11,12 @@
 
 #include <catch2/catch.hpp>
 
-#include "lib/env/asio_env.h"
-#include "lib/http/api.h"
-#include "lib/http1/server.h"
-#include "lib/server/replicated_log.h"
-#include "lib/server/server.h"
-#include "tests/http/fakes.h"
+#include "lib/cluster/server/replicated_log.h"
+#include "lib/cluster/server/server.h"
+#include "lib/foundation/env/asio_env.h"
+#include "lib/frontend/http/api.h"
+#include "lib/net/http1/server.h"
+#include "tests/frontend/http/fakes.h"
 
 namespace discovery::node {
 namespace {

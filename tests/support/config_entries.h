@@ -6,7 +6,7 @@
 
 #include <catch2/catch.hpp>
 
-#include "lib/model/config_entry.h"
+#include "lib/model/config/config_entry.h"
 #include "lib/model/query.h"
 
 namespace discovery::test {

@@ -10,7 +10,7 @@
 
 #include <catch2/catch.hpp>
 
-#include "lib/env/posix.h"
+#include "lib/foundation/env/posix.h"
 
 namespace discovery::env {
 

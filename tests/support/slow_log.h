@@ -9,9 +9,9 @@
 #include <utility>
 #include <vector>
 
-#include "lib/env/env.h"
-#include "lib/server/replicated_log.h"
-#include "lib/state/image.h"
+#include "lib/cluster/server/replicated_log.h"
+#include "lib/cluster/state/image.h"
+#include "lib/foundation/env/env.h"
 
 namespace discovery::server {
 

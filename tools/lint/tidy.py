@@ -1,4 +1,4 @@
-"""Runs clang-tidy on one translation unit per folder, and remembers the files that passed."""
+"""Runs clang-tidy on one translation unit per module, and remembers the files that passed."""
 
 import hashlib
 import os
@@ -14,11 +14,13 @@ FLAGS = ["-std=c++20", "-I.", "-Iinclude", "-DASIO_STANDALONE", "-DASIO_NO_DEPRE
 
 
 def batches(paths: list[str]) -> list[list[str]]:
-    """Groups files as the build does: by folder, except for sources that are programs of their own."""
+    """Groups files as the build does: by module or folder, except for sources that are programs of their own."""
     groups: dict[str, list[str]] = defaultdict(list)
     for path in paths:
         shares_unit = path.startswith(("lib/", "daemon/")) or path.endswith(("_test.cc", ".h"))
-        groups[os.path.dirname(path) if shares_unit else path].append(path)
+        module = re.match(r"(lib|tests)/(model|cluster/\w+)/", path)  # these have subfolders by subject
+        folder = module[0] if module else os.path.dirname(path)
+        groups[folder if shares_unit else path].append(path)
     return list(groups.values())
 
 

@@ -1,7 +1,7 @@
 #include <algorithm>
 
 #include "daemon/config/template/functions.h"
-#include "lib/base/strings.h"
+#include "lib/foundation/base/strings.h"
 
 namespace discovery::config::tmpl {
 namespace {

@@ -7,8 +7,8 @@
 #include <cstdint>
 #include <utility>
 
-#include "lib/base/go_format.h"
-#include "lib/base/strings.h"
+#include "lib/foundation/base/go_format.h"
+#include "lib/foundation/base/strings.h"
 
 namespace discovery::config::tmpl {
 namespace {

@@ -7,9 +7,9 @@
 #include <utility>
 
 #include "daemon/config/template/functions.h"
-#include "lib/base/go_format.h"
-#include "lib/base/strings.h"
-#include "lib/filter/filter.h"
+#include "lib/foundation/base/go_format.h"
+#include "lib/foundation/base/strings.h"
+#include "lib/foundation/filter/filter.h"
 
 namespace discovery::config::tmpl {
 namespace {

@@ -4,9 +4,9 @@
 #include <string>
 #include <utility>
 
-#include "lib/base/go_format.h"
-#include "lib/base/strings.h"
-#include "lib/hcl/lexer.h"
+#include "lib/foundation/base/go_format.h"
+#include "lib/foundation/base/strings.h"
+#include "lib/foundation/hcl/lexer.h"
 
 namespace discovery::config::tmpl {
 namespace {

@@ -1,0 +1,204 @@
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include <discovery/types.h>
+
+#include "lib/agent/health/history.h"
+#include "lib/agent/health/passive_checks.h"
+#include "lib/agent/health/probe.h"
+#include "lib/foundation/base/lifetime.h"
+#include "lib/foundation/env/env.h"
+
+namespace discovery::health {
+
+/// Something that is due at a time. It stays where it is while it waits in a TimeHeap.
+struct Timed {
+  const std::string* id = nullptr;  ///< whose it is
+  Duration at{};                    ///< as it was set last; kept when it no longer waits
+
+  bool waits() const noexcept { return place_ != kNowhere; }
+
+ private:
+  friend class TimeHeap;
+  static constexpr std::uint32_t kNowhere = UINT32_MAX;
+  std::uint32_t place_ = kNowhere;
+};
+
+/// Finds what is due first among many, and of what is due at the same time, what was set first. It owns none
+/// of them, and costs three words for each. Pure. Every call costs O(log n). Threads: a value.
+class TimeHeap {
+ public:
+  /// Lets `item` wait until `at`, whether it waited before or not.
+  void set(Timed& item, Duration at);
+  /// Lets it wait no longer; fine if it does not. REQUIRED before a waiting item goes.
+  void erase(Timed& item);
+  /// The one that is due first; null if none waits.
+  Timed* first() const noexcept { return heap_.empty() ? nullptr : heap_.front().item; }
+
+ private:
+  /// One that waits, with what it is compared by: the items lie anywhere in memory.
+  struct Waiting {
+    Duration at;
+    std::uint32_t turn;  // since when it waits, among those that are due at the same time
+    Timed* item;
+  };
+  static bool sooner(const Waiting& a, const Waiting& b) noexcept;
+  void put(std::size_t place, const Waiting& one);
+  /// Moves `one` from `place`, which is free, up or down to where it belongs.
+  void settle(std::size_t place, const Waiting& one);
+
+  std::vector<Waiting> heap_;  // none is due before its parent, at half its place
+  std::uint32_t turns_ = 0;
+};
+
+/// When something is due for each of many checks, so that one timer serves them all. Pure: it is told the
+/// time. Every call costs O(log n), and only a check that is new here costs an allocation.
+class Deadlines {
+ public:
+  Deadlines() = default;
+  Deadlines(const Deadlines&) = delete;
+  Deadlines& operator=(const Deadlines&) = delete;
+
+  /// Sets the deadline of a check, earlier or later than the one it may have had.
+  void set(const std::string& check_id, Duration at);
+  /// Forgets a check; fine if it has no deadline.
+  void clear(std::string_view check_id);
+  /// Whether the check has a deadline.
+  bool contains(std::string_view check_id) const { return times_.find(check_id) != times_.end(); }
+  /// The check's deadline, if it has one.
+  std::optional<Duration> at(std::string_view check_id) const {
+    const auto found = times_.find(check_id);
+    return found == times_.end() ? std::nullopt : std::optional(found->second.at);
+  }
+  std::size_t size() const noexcept { return times_.size(); }
+
+  /// The earliest deadline.
+  std::optional<Duration> next() const;
+  /// Forgets and returns the check with the earliest deadline, if that is `now` or earlier.
+  std::optional<std::string> take_due(Duration now);
+
+ private:
+  std::map<std::string, Timed, std::less<>> times_;
+  TimeHeap order_;
+};
+
+// --- checker -----------------------------------------------------------------------------------------------
+
+/// What a run of a check has shown.
+struct Report {
+  const std::string& check_id;
+  /// The state that the check has now; nothing if its thresholds let it stay as it was.
+  std::optional<Health> health;
+  ProbeResult& seen;
+  Duration latency;
+  const Thresholds& counts;
+};
+
+/// Runs checks of all kinds that look at something at their intervals. One timer and one loop
+/// serve them all. The first run comes within the first interval, at a random time, so that checks that were
+/// registered together don't run together; a run begins an interval after the one before was due, or right
+/// after its end. Times are in steps of kSlot: checks that start together cost few wake-ups, here and at
+/// their target, and find the caches warm. What else the loop has to do comes between kMaxStarts of them.
+///
+/// Threads: one, the loop of `env`. Blocks: never, but that the destructor waits for functions that are
+/// running, having asked them to stop. Nothing is called after destruction.
+class Checker {
+ public:
+  static constexpr Duration kMinInterval = std::chrono::seconds(1);
+  struct Options {
+    std::shared_ptr<const tls::Context> tls{};             ///< null: no TLS
+    std::shared_ptr<const tls::Context> tls_unverified{};  ///< for tls_skip_verify
+    Duration min_interval = kMinInterval;                  ///< shorter ones are made so long
+    std::string docker_host{};                             ///< parse_docker_host()
+    http1::ProxySettings proxies{};                        ///< for HTTP and gRPC checks
+  };
+  using Reported = UniqueFunction<void(const Report&)>;
+
+  static constexpr Duration kSlot = std::chrono::milliseconds(100);
+  static constexpr std::size_t kMaxStarts = 16;
+  /// How many probes may be under way; more wait for their turn.
+  static constexpr std::size_t kMaxRunning = 1024;
+  /// The same of programs and functions.
+  static constexpr std::size_t kMaxHeavy = 64;
+
+  /// `env` must outlive it. `reported` may add and remove checks, also the one that it is told of.
+  Checker(env::Env& env, const Options& options, Reported reported);
+  ~Checker();
+  Checker(const Checker&) = delete;
+  Checker& operator=(const Checker&) = delete;
+
+  /// Runs a check, instead of the one that had its id. `spec.id` must be set. Nothing runs for kinds without
+  /// a probe.
+  void add(const model::CheckSpec& spec, std::size_t max_output);
+  /// The same for a function.
+  void add(CallSpec spec, std::size_t max_output);
+  /// Stops a check; fine if there is none.
+  void remove(std::string_view id);
+  std::size_t size() const noexcept { return checks_.size(); }
+  /// Takes what HTTPS needs from now on, as in Options. `server_name`: see ProbeWorld::tls_server_name.
+  void set_tls(std::shared_ptr<const tls::Context> verified, std::shared_ptr<const tls::Context> unverified,
+               std::string server_name = {});
+
+  /// What is known of a check that runs: when its next run begins, or nothing while one is under way.
+  struct State {
+    std::optional<Duration> next_run;
+    Thresholds counts;
+  };
+  /// Nothing if there is no such check.
+  std::optional<State> state(std::string_view id) const;
+
+ private:
+  enum class Phase : std::uint8_t { kScheduled, kWaiting, kRunning };
+  /// A check; `at` is when the next run is due, or was the one under way.
+  struct Entry : Timed {
+    std::unique_ptr<Probe> probe;
+    Duration interval{};
+    Duration began{};  // the run under way
+    Thresholds counts;
+    Phase phase = Phase::kScheduled;
+    bool is_heavy = false;  // a program, or a function
+  };
+  using Checks = std::map<std::string, Entry, std::less<>>;
+
+  void insert(const std::string& id, std::unique_ptr<Probe> probe, Duration interval,
+              const Thresholds& counts, bool is_heavy);
+  void schedule(Entry& entry, Duration at);
+  void arm();
+  void run_due();
+  /// Starts a run, or lets it wait until others have ended.
+  void begin(Entry& entry);
+  void start(Entry& entry);
+  void finish(Entry& entry, ProbeResult result);
+  void start_waiting();
+  void start_waiting(std::deque<std::string>& ids);
+  bool may_start(const Entry& entry) const;
+  Duration now() const { return env_.clock().monotonic(); }
+
+  env::Env& env_;
+  const Duration min_interval_;
+  Reported reported_;
+  Dialer dialer_;
+  ProbeWorld world_;
+  std::unique_ptr<env::Timer> timer_;
+  std::optional<Duration> armed_;
+  Checks checks_;
+  TimeHeap due_;
+  // Ids; some may have gone. The heavy ones wait apart, since they have a limit of their own.
+  std::deque<std::string> waiting_;
+  std::deque<std::string> waiting_heavy_;
+  std::size_t running_ = 0;
+  std::size_t running_heavy_ = 0;
+  base::Lifetime lifetime_;
+};
+
+}  // namespace discovery::health

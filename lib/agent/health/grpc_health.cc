@@ -1,0 +1,175 @@
+#include "lib/agent/health/grpc_health.h"
+
+#include <array>
+#include <charconv>
+#include <cstdint>
+#include <optional>
+
+#include "lib/foundation/base/encoding.h"
+#include "lib/foundation/base/strings.h"
+#include "lib/net/http1/message.h"
+
+namespace discovery::health {
+namespace {
+
+/// Before each message: whether it is compressed, and its size.
+constexpr std::size_t kPrefix = 5;
+
+// Wire types of protocol buffers (https://protobuf.dev/programming-guides/encoding/).
+constexpr std::uint64_t kVarint = 0;
+constexpr std::uint64_t kFixed64 = 1;
+constexpr std::uint64_t kSized = 2;
+constexpr std::uint64_t kFixed32 = 5;
+
+void append_varint(std::string& out, std::uint64_t value) {
+  for (; value >= 0x80; value >>= 7) out += static_cast<char>(value | 0x80);
+  out += static_cast<char>(value);
+}
+
+std::optional<std::uint64_t> take_varint(std::string_view& bytes) {
+  std::uint64_t value = 0;
+  for (unsigned shift = 0; shift < 64 && !bytes.empty(); shift += 7) {
+    const auto byte = static_cast<std::uint8_t>(bytes.front());
+    bytes.remove_prefix(1);
+    value |= std::uint64_t{byte & 0x7FU} << shift;
+    if (byte < 0x80) return value;
+  }
+  return std::nullopt;
+}
+
+/// How many bytes a field's value takes that is no varint; nothing if that cannot be known.
+std::optional<std::uint64_t> size_of_value(std::uint64_t type, std::string_view& bytes) {
+  if (type == kFixed64) return 8;
+  if (type == kFixed32) return 4;
+  return type == kSized ? take_varint(bytes) : std::nullopt;
+}
+
+/// The field `status` of a HealthCheckResponse: its first one, an enumeration.
+std::optional<std::uint64_t> read_serving_status(std::string_view message) {
+  std::uint64_t status = 0;
+  while (!message.empty()) {
+    const auto key = take_varint(message);
+    if (!key) return std::nullopt;
+    if ((*key & 7) == kVarint) {
+      const auto value = take_varint(message);
+      if (!value) return std::nullopt;
+      if (*key >> 3 == 1) status = *value;
+      continue;
+    }
+    const auto size = size_of_value(*key & 7, message);
+    if (!size || *size > message.size()) return std::nullopt;
+    message.remove_prefix(*size);
+  }
+  return status;
+}
+
+std::string serving_word(std::uint64_t status) {
+  constexpr std::array<std::string_view, 4> kWords = {"UNKNOWN", "SERVING", "NOT_SERVING", "SERVICE_UNKNOWN"};
+  if (status < kWords.size()) return std::string(kWords[status]);
+  return std::to_string(static_cast<std::int32_t>(status));
+}
+
+std::string code_name(std::uint32_t code) {
+  constexpr std::array<std::string_view, 17> kNames = {
+      "OK",       "Canceled",       "Unknown",          "InvalidArgument",   "DeadlineExceeded",
+      "NotFound", "AlreadyExists",  "PermissionDenied", "ResourceExhausted", "FailedPrecondition",
+      "Aborted",  "OutOfRange",     "Unimplemented",    "Internal",          "Unavailable",
+      "DataLoss", "Unauthenticated"};
+  return code < kNames.size() ? std::string(kNames[code]) : "Code(" + std::to_string(code) + ")";
+}
+
+/// What an answer that is not gRPC's counts as.
+std::string_view code_of_http(int status) {
+  switch (status) {
+    case 400:
+      return "Internal";
+    case 401:
+      return "Unauthenticated";
+    case 403:
+      return "PermissionDenied";
+    case 404:
+      return "Unimplemented";
+    case 429:
+    case 502:
+    case 503:
+    case 504:
+      return "Unavailable";
+    default:
+      return "Unknown";
+  }
+}
+
+/// What is wrong with an answer's head; empty: it is gRPC's.
+std::string wrong_head(const http2::Response& response) {
+  std::string wrong;
+  if (response.status != 200) {
+    wrong = "unexpected HTTP status code received from server: " + std::to_string(response.status) + " (" +
+            std::string(http1::reason_phrase(response.status)) + ")";
+  }
+  const std::string* const type = response.field("content-type");
+  if (type != nullptr && type->starts_with("application/grpc")) return wrong;
+  if (!wrong.empty()) wrong += "; ";
+  return wrong + (type == nullptr ? "malformed header: missing HTTP content-type"
+                                  : "transport: received unexpected content-type " + base::go_quote(*type));
+}
+
+Status failure(std::string_view code, std::string_view description) {
+  return {Code::kUnavailable, grpc_error(code, description)};
+}
+
+/// The status in the trailers, as an error unless it is OK.
+Status call_status(const http2::Response& response) {
+  constexpr std::uint32_t kUnknown = 2;
+  const std::string* const text = response.field("grpc-status");
+  std::uint32_t code = kUnknown;
+  if (text != nullptr) {
+    const auto [end, error] = std::from_chars(text->data(), text->data() + text->size(), code);
+    if (error != std::errc() || end != text->data() + text->size())
+      return failure("Internal", "transport: malformed grpc-status: " + base::go_quote(*text));
+  }
+  if (code == 0) return {};
+  const std::string* const message = response.field("grpc-message");
+  return failure(code_name(code), message == nullptr ? std::string() : base::percent_decode(*message));
+}
+
+}  // namespace
+
+std::string grpc_error(std::string_view code, std::string_view description) {
+  return "rpc error: code = " + std::string(code) + " desc = " + std::string(description);
+}
+
+http2::Request grpc_health_request(std::string_view service) {
+  std::string message;
+  if (!service.empty()) {
+    append_varint(message, 1 << 3 | kSized);
+    append_varint(message, service.size());
+    message += service;
+  }
+  http2::Request request;
+  request.method = "POST";
+  request.path = "/grpc.health.v1.Health/Check";
+  request.fields = {
+      {"content-type", "application/grpc"}, {"user-agent", "Consul Health Check"}, {"te", "trailers"}};
+  request.body += '\0';
+  for (const int shift : {24, 16, 8, 0}) request.body += static_cast<char>(message.size() >> shift);
+  request.body += message;
+  return request;
+}
+
+Result<std::string> grpc_serving_status(const http2::Response& response) {
+  if (const std::string wrong = wrong_head(response); !wrong.empty())
+    return failure(code_of_http(response.status), wrong);
+  if (Status status = call_status(response); !status.ok()) return status;
+  const std::string_view body = response.body;
+  if (body.size() < kPrefix) return failure("Internal", "unexpected EOF");
+  if (body.front() != '\0')
+    return failure("Internal", "grpc: compressed flag set with identity or empty encoding");
+  std::uint32_t size = 0;
+  for (const char byte : body.substr(1, 4)) size = size << 8 | static_cast<std::uint8_t>(byte);
+  if (size > body.size() - kPrefix) return failure("Internal", "unexpected EOF");
+  const auto status = read_serving_status(body.substr(kPrefix, size));
+  if (!status) return failure("Internal", "grpc: failed to unmarshal the received message");
+  return serving_word(*status);
+}
+
+}  // namespace discovery::health

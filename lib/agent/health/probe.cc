@@ -1,0 +1,60 @@
+#include "lib/agent/health/probe.h"
+
+#include <utility>
+
+namespace discovery::health {
+
+using model::CheckKind;
+
+std::string_view to_string(Health health) {
+  switch (health) {
+    case Health::kPassing:
+      return "passing";
+    case Health::kWarning:
+      return "warning";
+    case Health::kCritical:
+      break;
+  }
+  return "critical";
+}
+
+Status can_run(CheckKind kind) {
+  if (kind != CheckKind::kOsService) return {};
+  return {Code::kFailedPrecondition, "not implemented"};  // nor is it in Consul, but on Windows
+}
+
+std::unique_ptr<Probe> make_probe(ProbeWorld& world, const model::CheckSpec& spec, std::size_t max_output) {
+  switch (spec.kind()) {
+    case CheckKind::kHttp:
+      return make_http_probe(world, spec, max_output);
+    case CheckKind::kTcp:
+      return make_tcp_probe(world, spec);
+    case CheckKind::kUdp:
+      return make_udp_probe(world, spec);
+    case CheckKind::kH2Ping:
+      return make_h2ping_probe(world, spec);
+    case CheckKind::kGrpc:
+      return make_grpc_probe(world, spec);
+    case CheckKind::kScript:
+      return make_script_probe(world, spec, max_output);
+    case CheckKind::kDocker:
+      return make_docker_probe(world, spec, max_output);
+    case CheckKind::kTtl:
+    case CheckKind::kAlias:
+    case CheckKind::kOsService:
+    case CheckKind::kMaintenance:
+      break;
+  }
+  return nullptr;
+}
+
+// --- bounded probe -----------------------------------------------------------------------------------------
+
+std::unique_ptr<Opening> open_target(ProbeWorld& world, Route route, Duration timeout, Opening::Done done) {
+  if (route.tls && route.tls_server_name.empty()) route.tls_server_name = world.tls_server_name;
+  auto context = route.tls_skip_verify ? world.tls_unverified : world.tls;
+  return std::make_unique<Opening>(world.env, world.dialer, std::move(context), std::move(route), timeout,
+                                   std::move(done));
+}
+
+}  // namespace discovery::health

@@ -1,0 +1,331 @@
+#include "lib/agent/local/guarded_agent.h"
+
+#include <algorithm>
+#include <memory>
+#include <optional>
+#include <utility>
+#include <variant>
+
+#include "lib/agent/local/local_agent.h"
+#include "lib/agent/local/local_state.h"
+#include "lib/agent/local/sidecar.h"
+#include "lib/foundation/base/and_then.h"
+
+namespace discovery::agent {
+namespace {
+
+using acl::Access;
+using acl::Identity;
+using acl::Resource;
+
+/// What an operation gives that is done at once, as those of this process are.
+template <class T>
+Result<T> now(Async<T> operation) {
+  const auto result = std::make_shared<std::optional<Result<T>>>();
+  operation.then([result](Result<T> given) { *result = std::move(given); });
+  return *result ? **std::move(result) : Result<T>(Status(Code::kUnavailable, "the agent is busy"));
+}
+
+bool sees_service(const Identity& who, std::string_view name) {
+  return name.empty() || who.allows(Resource::kService, Access::kRead, name);
+}
+
+bool sees_check(const Identity& who, std::string_view node, const model::HealthCheck& check) {
+  return check.service_name.empty() ? who.allows(Resource::kNode, Access::kRead, node)
+                                    : sees_service(who, check.service_name);
+}
+
+bool sees_all(const Identity& who, std::string_view node) {
+  return who.rights->allows_all(Resource::kService, Access::kRead) &&
+         who.rights->allows(Resource::kNode, Access::kRead, node);
+}
+
+/// Who has a right to no service at all is refused as if the one that he names were there. Others have to
+/// learn that theirs is not: its ID need not be its name.
+Status may_miss_service(const Identity& who, Access wanted, std::string_view id) {
+  return who.rights->allows_any(Resource::kService, wanted) ? Status()
+                                                            : who.denied(Resource::kService, wanted, id);
+}
+
+/// Calls `next` with who asks, which returns an Async<T>, or a Status that it does not come to.
+template <class T, class Next>
+Async<T> as_caller(model::Backend& backend, const Call& call, Next next) {
+  model::Read read;
+  read.call.token = call.token;
+  Async<model::Answer> asked = backend.query(model::GetIdentity{}, std::move(read));
+  const auto go_on = [](const Result<model::Answer>& answer, Next& then) -> Async<T> {
+    if (!answer.ok()) return answer.status();
+    const auto* identities = std::get_if<model::Identities>(&answer->value());
+    if (identities == nullptr || identities->empty()) return Status(Code::kInternal, "nobody knows who asks");
+    return then(*identities->front());
+  };
+  if (asked.ready()) {
+    std::optional<Async<T>> result;
+    asked.then([&](const Result<model::Answer>& answer) { result.emplace(go_on(answer, next)); });
+    return std::move(*result);
+  }
+  struct Held {
+    Async<model::Answer> asked;
+    Next next;
+  };
+  return Async<T>::pending(
+      [go_on, held = std::make_unique<Held>(Held{std::move(asked), std::move(next)})](auto done) mutable {
+        Async<model::Answer> waits = std::move(held->asked);
+        waits.then([go_on, held = std::move(held),
+                    done = std::move(done)](const Result<model::Answer>& answer) mutable {
+          go_on(answer, held->next).then(std::move(done));
+        });
+      });
+}
+
+}  // namespace
+
+GuardedAgent::GuardedAgent(NodeAgent& agent, model::Backend& backend, std::string node, bool conceal)
+    : agent_(agent), backend_(backend), node_(std::move(node)), conceal_(conceal) {}
+
+model::AgentSelf GuardedAgent::self() const { return agent_.self(); }
+
+bool GuardedAgent::conceals(const Identity& who, std::string_view service) const {
+  return conceal_ && !who.rights->allows(Resource::kService, Access::kRead, service);
+}
+
+Status GuardedAgent::may_register(const Identity& who, const model::ServiceSpec& spec) {
+  const model::ServiceInstance& service = spec.service;
+  if (Status status = who.require(Resource::kService, Access::kWrite, service.name); !status.ok())
+    return status;
+  const std::string id = service.id.empty() ? service.name.str() : service.id.str();
+  if (const auto replaced = now(agent_.service(id, {}, {}, {})); replaced.ok()) {
+    if (conceals(who, replaced->service->name)) return acl::permission_denied();
+    Status status = who.require(Resource::kService, Access::kWrite, replaced->service->name);
+    if (!status.ok()) return status;
+  }
+  for (std::size_t at = 0; at < spec.checks.size(); ++at) {  // each takes the place of the one with its ID
+    if (Status status = may_use_check(who, Access::kWrite, check_id_of(spec, at), true); !status.ok())
+      return status;
+  }
+  if (service.kind != model::kConnectProxy || !service.proxy) return {};
+  return who.require(Resource::kService, Access::kWrite, service.proxy->destination_service_name);
+}
+
+Status GuardedAgent::may_use_service(const Identity& who, Access wanted, const std::string& id,
+                                     Status (*unknown)(std::string_view id)) {
+  const auto there = now(agent_.service(id, {}, {}, {}));
+  if (there.ok() && !conceals(who, there->service->name))
+    return who.require(Resource::kService, wanted, there->service->name);
+  if (Status status = may_miss_service(who, wanted, id); !status.ok()) return status;
+  return conceal_ && !who.rights->allows_all(Resource::kService, Access::kRead) ? unknown(id) : Status();
+}
+
+/// Who `registers` needs no check to be there, and has to learn that its ID is taken.
+Status GuardedAgent::may_use_check(const Identity& who, Access wanted, const std::string& id,
+                                   bool registers) {
+  const Result<model::CheckPtr> found = now(agent_.find_check(id));
+  if (!found.ok()) return found.status();
+  const model::CheckPtr& check = *found;
+  if (!check) return conceal_ && !registers && !sees_all(who, node_) ? unknown_check(id) : Status();
+  if (conceal_ && !sees_check(who, node_, *check))
+    return registers ? acl::permission_denied() : unknown_check(id);
+  return check->service_name.empty() ? who.require(Resource::kNode, wanted, node_)
+                                     : who.require(Resource::kService, wanted, check->service_name);
+}
+
+/// A sidecar is a service like any other, but may bring a token of its own.
+Async<Unit> GuardedAgent::may_register_sidecar(model::ServiceSpec parent, Call call) {
+  if (parent.service.id.empty()) parent.service.id = parent.service.name;
+  if (!parent.sidecar->token.empty()) call.token = parent.sidecar->token;
+  return as_caller<Unit>(backend_, call,
+                         [this, sidecar = expand_sidecar(parent)](const Identity& who) -> Async<Unit> {
+                           const Status status = may_register(who, sidecar);
+                           return status.ok() ? Result<Unit>(Unit{}) : Result<Unit>(status);
+                         });
+}
+
+Async<Unit> GuardedAgent::register_service(model::ServiceSpec spec, Call call) {
+  if (spec.token.empty()) spec.token = call.token;  // the catalog is told in the caller's name
+  return as_caller<Unit>(backend_, call,
+                         [this, spec = std::move(spec), call](const Identity& who) mutable -> Async<Unit> {
+                           if (Status status = may_register(who, spec); !status.ok()) return status;
+                           if (!spec.sidecar) return agent_.register_service(std::move(spec), call);
+                           Async<Unit> permitted = may_register_sidecar(spec, call);
+                           return base::and_then_at_once<Unit>(
+                               std::move(permitted), [this, spec = std::move(spec), call](Unit) mutable {
+                                 return agent_.register_service(std::move(spec), call);
+                               });
+                         });
+}
+
+Async<Unit> GuardedAgent::deregister_service(std::string id, Call call) {
+  return as_caller<Unit>(backend_, call, [this, id, call](const Identity& who) -> Async<Unit> {
+    const Status status = may_use_service(who, Access::kWrite, id, unknown_service);
+    return status.ok() ? agent_.deregister_service(id, call) : Async<Unit>(status);
+  });
+}
+
+Async<Unit> GuardedAgent::register_check(model::CheckSpec spec, Call call) {
+  if (spec.token.empty()) spec.token = call.token;
+  return as_caller<Unit>(
+      backend_, call, [this, spec = std::move(spec), call](const Identity& who) mutable -> Async<Unit> {
+        Status status = spec.service_id.empty()
+                            ? who.require(Resource::kNode, Access::kWrite, node_)
+                            : may_use_service(who, Access::kWrite, spec.service_id, unknown_service_of_check);
+        if (status.ok())
+          status = may_use_check(who, Access::kWrite, spec.id.empty() ? spec.name : spec.id, true);
+        return status.ok() ? agent_.register_check(std::move(spec), call) : Async<Unit>(status);
+      });
+}
+
+Async<Unit> GuardedAgent::deregister_check(std::string id, Call call) {
+  return as_caller<Unit>(backend_, call, [this, id, call](const Identity& who) -> Async<Unit> {
+    const Status status = may_use_check(who, Access::kWrite, id);
+    return status.ok() ? agent_.deregister_check(id, call) : Async<Unit>(status);
+  });
+}
+
+Async<Unit> GuardedAgent::update_check(std::string id, std::string status, std::string output, Call call) {
+  return as_caller<Unit>(backend_, call,
+                         [this, id, status, output, call](const Identity& who) -> Async<Unit> {
+                           const Status may = may_use_check(who, Access::kWrite, id);
+                           return may.ok() ? agent_.update_check(id, status, output, call) : Async<Unit>(may);
+                         });
+}
+
+Async<std::vector<model::AgentService>> GuardedAgent::services(std::string filter, Call call) {
+  using Services = std::vector<model::AgentService>;
+  return as_caller<Services>(backend_, call, [this, filter, call](const Identity& who) -> Async<Services> {
+    Result<Services> all = now(agent_.services(filter, call));
+    if (all.ok()) std::erase_if(*all, [&](const auto& one) { return !sees_service(who, one.service->name); });
+    return all;
+  });
+}
+
+Async<model::AgentService> GuardedAgent::service(std::string id, std::string hash, Duration wait, Call call) {
+  return as_caller<model::AgentService>(
+      backend_, call, [this, id, hash, wait, call](const Identity& who) -> Async<model::AgentService> {
+        if (Status status = may_use_service(who, Access::kRead, id, no_service_to_show); !status.ok())
+          return status;
+        // While he waits, another service may take the ID.
+        return base::and_then_at_once<model::AgentService>(
+            agent_.service(id, hash, wait, call),
+            [this, id, who](model::AgentService found) -> Result<model::AgentService> {
+              if (conceals(who, found.service->name)) return no_service_to_show(id);
+              Status shown = who.require(Resource::kService, Access::kRead, found.service->name);
+              if (!shown.ok()) return shown;
+              return found;
+            });
+      });
+}
+
+Async<std::vector<model::CheckPtr>> GuardedAgent::checks(std::string filter, Call call) {
+  using Checks = std::vector<model::CheckPtr>;
+  return as_caller<Checks>(backend_, call, [this, filter, call](const Identity& who) -> Async<Checks> {
+    Result<Checks> all = now(agent_.checks(filter, call));
+    if (all.ok()) std::erase_if(*all, [&](const auto& one) { return !sees_check(who, node_, *one); });
+    return all;
+  });
+}
+
+Async<Unit> GuardedAgent::set_service_maintenance(std::string id, bool enable, std::string reason,
+                                                  Call call) {
+  return as_caller<Unit>(
+      backend_, call, [this, id, enable, reason, call](const Identity& who) -> Async<Unit> {
+        const Status status = may_use_service(who, Access::kWrite, id, unknown_service);
+        return status.ok() ? agent_.set_service_maintenance(id, enable, reason, call) : Async<Unit>(status);
+      });
+}
+
+Async<Unit> GuardedAgent::set_node_maintenance(bool enable, std::string reason, Call call) {
+  return as_caller<Unit>(backend_, call, [this, enable, reason, call](const Identity& who) -> Async<Unit> {
+    const Status status = who.require(Resource::kNode, Access::kWrite, node_);
+    return status.ok() ? agent_.set_node_maintenance(enable, reason, call) : Async<Unit>(status);
+  });
+}
+
+Async<model::CheckHistory> GuardedAgent::check_history(std::string id, Call call) {
+  return as_caller<model::CheckHistory>(
+      backend_, call, [this, id, call](const Identity& who) -> Async<model::CheckHistory> {
+        const Status status = may_use_check(who, Access::kRead, id);
+        return status.ok() ? agent_.check_history(id, call) : Async<model::CheckHistory>(status);
+      });
+}
+
+Async<std::vector<model::ServiceHealth>> GuardedAgent::service_health_by_id(std::string id, Call call) {
+  using Health = std::vector<model::ServiceHealth>;
+  return as_caller<Health>(backend_, call, [this, id, call](const Identity& who) -> Async<Health> {
+    Result<Health> found = now(agent_.service_health_by_id(id, call));
+    if (!found.ok()) return found;
+    if (!found->empty() && conceals(who, found->front().service->name)) found->clear();
+    const Status status = found->empty()
+                              ? may_miss_service(who, Access::kRead, id)
+                              : who.require(Resource::kService, Access::kRead, found->front().service->name);
+    return status.ok() ? std::move(found) : Result<Health>(status);
+  });
+}
+
+Async<std::vector<model::ServiceHealth>> GuardedAgent::service_health_by_name(std::string name, Call call) {
+  using Health = std::vector<model::ServiceHealth>;
+  return as_caller<Health>(backend_, call, [this, name, call](const Identity& who) -> Async<Health> {
+    const Status status = who.require(Resource::kService, Access::kRead, name);
+    return status.ok() ? agent_.service_health_by_name(name, call) : Async<Health>(status);
+  });
+}
+
+Async<std::vector<model::Member>> GuardedAgent::members(bool wan, std::string filter, Call call) {
+  using Members = std::vector<model::Member>;
+  return as_caller<Members>(backend_, call, [this, wan, filter, call](const Identity& who) -> Async<Members> {
+    Result<Members> all = now(agent_.members(wan, filter, call));
+    if (all.ok())
+      std::erase_if(*all,
+                    [&](const auto& one) { return !who.allows(Resource::kNode, Access::kRead, one.name); });
+    return all;
+  });
+}
+
+Async<bool> GuardedAgent::hides_some(Listing listing, const std::string& filter, const Call& call) {
+  return as_caller<bool>(backend_, call, [this, listing, filter](const Identity& who) -> Async<bool> {
+    const auto any = [](const auto& all, auto sees) {
+      return Result<bool>(all.ok() && !std::all_of(all->begin(), all->end(), sees));
+    };
+    if (who.rights->allows_all(Resource::kService, Access::kRead) &&
+        who.rights->allows_all(Resource::kNode, Access::kRead))
+      return Result<bool>(false);
+    if (listing == Listing::kServices)
+      return any(now(agent_.services(filter, {})),
+                 [&](const auto& one) { return sees_service(who, one.service->name); });
+    if (listing == Listing::kChecks)
+      return any(now(agent_.checks(filter, {})),
+                 [&](const auto& one) { return sees_check(who, node_, *one); });
+    return any(now(agent_.members(listing == Listing::kWanMembers, filter, {})),
+               [&](const auto& one) { return who.allows(Resource::kNode, Access::kRead, one.name); });
+  });
+}
+
+Async<model::UserEvent> GuardedEvents::fire(model::UserEvent event, Call call) {
+  return as_caller<model::UserEvent>(
+      backend_, call,
+      [this, event = std::move(event), call](const Identity& who) mutable -> Async<model::UserEvent> {
+        if (!who.allows(Resource::kEvent, Access::kWrite, event.name)) return acl::permission_denied();
+        return events_.fire(std::move(event), std::move(call));
+      });
+}
+
+/// Who waits may be woken by an event that he does not see, and then has the same list at another index.
+Async<model::UserEvents> GuardedEvents::list(model::EventRead read, Call call) {
+  return as_caller<model::UserEvents>(
+      backend_, call, [this, read = std::move(read), call](const Identity& who) mutable {
+        return Async<model::UserEvents>::pending(
+            [who, list = std::make_unique<Async<model::UserEvents>>(
+                      events_.list(std::move(read), std::move(call)))](auto done) mutable {
+              list->then([who, done = std::move(done)](Result<model::UserEvents> found) mutable {
+                if (found.ok()) {
+                  const auto hidden = std::erase_if(found->events, [&](const model::UserEventPtr& event) {
+                    return !who.allows(Resource::kEvent, Access::kRead, event->name);
+                  });
+                  found->filtered = hidden != 0;
+                }
+                done(std::move(found));
+              });
+            });
+      });
+}
+
+}  // namespace discovery::agent

@@ -1,0 +1,578 @@
+#include "lib/agent/remote/connections.h"
+
+#include <algorithm>
+#include <functional>
+#include <string>
+#include <utility>
+
+#include "lib/foundation/base/lifetime.h"
+#include "lib/net/dial/web_request.h"
+
+namespace discovery::remote {
+
+Result<ServerUrl> parse_server_url(std::string_view text) {
+  constexpr std::string_view kUnix = "unix://";
+  ServerUrl url;
+  url.text = text;
+  if (text.starts_with(kUnix)) {
+    url.socket = text.substr(kUnix.size());
+    url.authority = "localhost";
+    if (!url.socket.starts_with('/')) {
+      return invalid_argument("the path of a socket must be absolute, as in unix:///run/consul.sock: " +
+                              url.text);
+    }
+    return url;
+  }
+  Result<health::Url> parsed = health::parse_url(text);
+  if (!parsed.ok()) return invalid_argument(url.text + ": " + std::string(parsed.status().message()));
+  if (!parsed->user_info.empty()) return invalid_argument("a user does not belong into the URL of an agent");
+  if (parsed->target.find('?') != std::string::npos) {
+    return invalid_argument("a query does not belong into the URL of an agent: " + url.text);
+  }
+  url.tls = parsed->tls;
+  url.host = std::move(parsed->host);
+  url.port = parsed->port;
+  url.authority = std::move(parsed->authority);
+  url.prefix = std::move(parsed->target);
+  while (url.prefix.ends_with('/')) url.prefix.pop_back();
+  return url;
+}
+
+// --- connections -------------------------------------------------------------------------------------------
+
+namespace {
+
+/// A turn that has not ended by itself after so many times its length is ended.
+constexpr int kTurnPatience = 2;
+
+}  // namespace
+
+class Connections::Sending final : public Ticket {
+ public:
+  Sending(Connections& pool, Request request, Done done)
+      : pool_(pool), request_(std::move(request)), done_(std::move(done)), timer_(pool.env_.make_timer()) {
+    request_.message.keep_alive = true;
+  }
+  ~Sending() override { leave(); }
+
+  bool sent() const noexcept override { return sent_; }
+  Duration began() const noexcept { return began_; }
+  base::Lifetime::Token token() const { return lifetime_.token(); }
+
+  /// Ends it from the loop, before it has begun.
+  void fail_later(Status why) {
+    timer_->start(Duration::zero(), [this, why = std::move(why)] { fail(why); });
+  }
+
+  void queue() {
+    Lane& lane = pool_.lane(request_.waits);
+    list_ = &lane.queue;
+    place_ = list_->insert(list_->end(), this);
+    if (!request_.waits) start_timer();
+  }
+
+  void begin() {
+    Lane& lane = pool_.lane(request_.waits);
+    if (list_ != nullptr) list_->erase(place_);
+    list_ = &lane.active;
+    place_ = list_->insert(list_->end(), this);
+    began_ = now();
+    if (deadline_ == Duration::zero()) start_timer();
+    if (request_.binds_session) return pool_.env_.post(lifetime_.guard([this] { ask_on_bound(); }));
+    if (auto kept = pool_.take_idle()) {
+      connection_ = std::move(kept);
+      url_ = pool_.current_;
+      reused_ = true;
+      // Never inside the call that asked: what it returns may not be kept yet.
+      pool_.env_.post(lifetime_.guard([this] { ask_on_kept(); }));
+      return;
+    }
+    dial_first();
+  }
+
+  void interrupt(const Status& why, bool may_ask_again) { end({why, sent_, may_ask_again}); }
+
+ private:
+  Duration now() const { return pool_.env_.clock().monotonic(); }
+  Duration left() const { return std::max(deadline_ - now(), Duration(1)); }
+  const ServerUrl& url() const { return pool_.urls_[url_]; }
+
+  void start_timer() {
+    deadline_ = now() + request_.timeout;
+    timer_->start(request_.timeout, [this] {
+      fail({Code::kDeadlineExceeded, where() + "no answer in time"});
+    });
+  }
+
+  std::string where() const {
+    const std::string_view target = request_.message.target;
+    return request_.message.method + " " + url().text + std::string(target.substr(0, target.find('?'))) +
+           ": ";
+  }
+
+  /// What is left is shared among the URLs that are left.
+  Duration connect_timeout() const {
+    const auto others = static_cast<std::int64_t>(pool_.urls_.size() - tried_);
+    return std::min(pool_.options_.limits.connect_timeout, left() / (others + 1));
+  }
+
+  void dial_first() {
+    url_ = pool_.current_;
+    tried_ = 0;
+    dial();
+  }
+
+  void dial() {
+    ++tried_;
+    const Duration timeout = connect_timeout();
+    if (url().host.empty()) {
+      pool_.env_.connect({url().socket, 0}, timeout,
+                         lifetime_.guard([this](Result<std::unique_ptr<env::Stream>> stream) {
+                           on_dialed(std::move(stream));
+                         }));
+      return;
+    }
+    attempt_ = pool_.dialer_.dial(
+        url().host, url().port, timeout,
+        [this](Result<std::unique_ptr<env::Stream>> stream) { on_dialed(std::move(stream)); });
+  }
+
+  void on_dialed(Result<std::unique_ptr<env::Stream>> stream) {
+    if (!stream.ok()) return on_unreachable(stream.status());
+    if (!url().tls) return on_connected(std::move(stream));
+    if (!pool_.tls_) return on_unreachable({Code::kUnavailable, "tls: there is no TLS here"});
+    const std::string& name =
+        pool_.options_.tls_server_name.empty() ? url().host : pool_.options_.tls_server_name;
+    handshake_ =
+        tls::connect(pool_.env_, *std::move(stream), pool_.tls_, {name}, connect_timeout(),
+                     [this](Result<std::unique_ptr<env::Stream>> safe) { on_connected(std::move(safe)); });
+  }
+
+  void on_connected(Result<std::unique_ptr<env::Stream>> stream) {
+    if (!stream.ok()) return on_unreachable(stream.status());
+    if (pool_.current_ != url_) {
+      pool_.current_ = url_;
+      pool_.idle_.clear();  // they lead elsewhere
+    }
+    connection_ = std::make_unique<http1::ClientConnection>(pool_.env_, *std::move(stream), &pool_.buffers_);
+    reused_ = false;
+    ask();
+  }
+
+  void on_unreachable(const Status& why) {
+    if (failure_.ok()) failure_ = {Code::kUnavailable, url().text + ": " + std::string(why.message())};
+    if (tried_ >= pool_.urls_.size()) return fail(failure_);
+    url_ = (url_ + 1) % pool_.urls_.size();
+    dial();
+  }
+
+  void ask_on_kept() {
+    if (connection_->open()) return ask();
+    connection_.reset();  // closed meanwhile
+    dial_first();
+  }
+
+  Status encode(http1::EncodedRequest& into) {
+    request_.message.host = url().authority;
+    http1::ClientRequest message = request_.message;
+    message.target.insert(0, url().prefix);
+    Result<http1::EncodedRequest> encoded = http1::encode(message);
+    if (encoded.ok()) into = std::move(*encoded);
+    return encoded.status();
+  }
+
+  /// Uses a connection that already carries sessions, if one is free and not full.
+  void ask_on_bound() {
+    constexpr int kConnectionFull = 429;
+    auto& all = pool_.bound_;
+    all.remove_if([](const Bound& each) { return !each.busy && !each.connection->open(); });
+    url_ = pool_.current_;
+    const auto bound = std::find_if(all.begin(), all.end(),
+                                    [&](const Bound& each) { return !each.busy && each.url == url_; });
+    if (bound == all.end() || tried_++ >= all.size()) return dial_first();
+    if (Status status = encode(bound->request); !status.ok()) return fail(status);
+    bound->busy = sent_ = true;
+    const http1::ClientLimits limits{.timeout = std::chrono::hours(24),
+                                     .max_body_bytes = pool_.options_.limits.max_answer_bytes};
+    auto on_result = [this, bound, life = token()](Result<http1::ClientResponse> response) {
+      bound->busy = false;
+      if (life.expired()) return;
+      if (!response.ok()) return fail({response.status().code(), where() + response.status().message()});
+      if (response->status != kConnectionFull) return end({std::move(response), true});
+      pool_.bound_.splice(pool_.bound_.end(), pool_.bound_, bound);
+      pool_.env_.post(lifetime_.guard([this] { ask_on_bound(); }));
+    };
+    bound->connection->round_trip(bound->request, limits, std::move(on_result));
+  }
+
+  void ask() {
+    if (Status status = encode(encoded_); !status.ok()) return fail(status);
+    sent_ = true;
+    const http1::ClientLimits limits{.timeout = left(),
+                                     .max_body_bytes = pool_.options_.limits.max_answer_bytes};
+    connection_->round_trip(encoded_, limits, [this](Result<http1::ClientResponse> response) {
+      on_response(std::move(response));
+    });
+  }
+
+  void on_response(Result<http1::ClientResponse> response) {
+    const bool heard = connection_->heard();
+    std::unique_ptr<http1::ClientConnection> connection = std::move(connection_);
+    if (response.ok()) {
+      if (!connection->open()) {
+        connection.reset();
+      } else if (request_.binds_session && response->header("X-Discovery-Session-Bound") == "true") {
+        pool_.bound_.push_front({.url = url_, .connection = std::move(connection)});
+      } else {
+        pool_.keep(url_, std::move(connection));
+      }
+      if (response->truncated) {
+        return fail({Code::kResourceExhausted, where() + "the answer is longer than " +
+                                                   std::to_string(pool_.options_.limits.max_answer_bytes) +
+                                                   " bytes"});
+      }
+      return end({std::move(response), true});
+    }
+    const Code code = response.status().code();
+    // A kept connection may have been closed long ago; that says nothing of the agent.
+    if (code == Code::kUnavailable && std::exchange(reused_, false) && !heard && request_.repeatable) {
+      return dial_first();
+    }
+    fail({code, where() + std::string(response.status().message())});
+  }
+
+  void fail(const Status& why) { end({why, sent_}); }
+
+  void end(Ending ending) {
+    timer_->cancel();
+    Done done = std::move(done_);
+    leave();
+    done(std::move(ending));  // may destroy this
+  }
+
+  /// Gives up its place and its connection.
+  void leave() {
+    lifetime_.end();
+    attempt_.reset();
+    handshake_.reset();
+    connection_.reset();
+    if (list_ == nullptr) return;
+    std::exchange(list_, nullptr)->erase(place_);
+    pool_.begin_next(pool_.lane(request_.waits));
+  }
+
+  Connections& pool_;
+  Request request_;
+  Done done_;
+  std::unique_ptr<env::Timer> timer_;
+  std::list<Sending*>* list_ = nullptr;  // where it stands
+  std::list<Sending*>::iterator place_{};
+  Duration began_{};
+  Duration deadline_{};
+  std::size_t url_ = 0;
+  std::size_t tried_ = 0;
+  Status failure_;
+  bool reused_ = false;
+  bool sent_ = false;
+  http1::EncodedRequest encoded_;
+  std::unique_ptr<health::Dialer::Attempt> attempt_;
+  std::unique_ptr<tls::Handshake> handshake_;
+  std::unique_ptr<http1::ClientConnection> connection_;
+  base::Lifetime lifetime_;
+};
+
+Connections::Connections(env::Env& env, const Options& options, std::vector<ServerUrl> urls,
+                         std::shared_ptr<const tls::Context> tls)
+    : env_(env),
+      options_(options),
+      urls_(std::move(urls)),
+      tls_(std::move(tls)),
+      dialer_(env),
+      short_{.limit = options.limits.max_connections},
+      waiting_{.limit = options.limits.max_waiting},
+      turns_(env.make_timer()) {}
+
+Connections::~Connections() = default;
+
+std::unique_ptr<Connections::Ticket> Connections::send(Request request, Done done) {
+  Lane& own = lane(request.waits);
+  auto sending = std::make_unique<Sending>(*this, std::move(request), std::move(done));
+  if (own.active.size() < own.limit) {
+    sending->begin();
+  } else if (own.queue.size() < options_.limits.max_queued) {
+    sending->queue();
+    arm_turns();
+  } else {
+    sending->fail_later({Code::kResourceExhausted, "too many requests wait for a connection (limit " +
+                                                       std::to_string(options_.limits.max_queued) + ")"});
+  }
+  return sending;
+}
+
+void Connections::begin_next(Lane& lane) {
+  if (lane.queue.empty() || lane.active.size() >= lane.limit) return;
+  lane.queue.front()->begin();
+  arm_turns();
+}
+
+std::unique_ptr<http1::ClientConnection> Connections::take_idle() {
+  if (idle_.empty()) return nullptr;
+  auto connection = std::move(idle_.back().connection);
+  idle_.pop_back();
+  connection->on_close(nullptr);
+  return connection;
+}
+
+void Connections::keep(std::size_t url, std::unique_ptr<http1::ClientConnection> connection) {
+  if (url != current_) return;
+  if (idle_.size() >= options_.limits.max_connections) idle_.pop_front();
+  idle_.push_back({url, std::move(connection)});
+  const auto at = std::prev(idle_.end());
+  at->connection->on_close([this, at] {
+    idle_.erase(at);
+    if (idle_closed_) idle_closed_();
+  });
+}
+
+void Connections::break_off(const Status& why) {
+  idle_.clear();
+  // Who is told may ask anew; those are not meant.
+  std::vector<std::pair<Sending*, base::Lifetime::Token>> ending;
+  for (Sending* sending : waiting_.active) ending.emplace_back(sending, sending->token());
+  for (const auto& [sending, life] : ending) {
+    if (!life.expired()) sending->interrupt(why, false);
+  }
+}
+
+void Connections::try_next_url() {
+  if (urls_.size() < 2) return;
+  current_ = (current_ + 1) % urls_.size();
+  idle_.clear();
+}
+
+void Connections::arm_turns() {
+  if (waiting_.queue.empty() || waiting_.active.empty()) return turns_->cancel();
+  const Duration until = waiting_.active.front()->began() + kTurnPatience * Limits::kTurn;
+  turns_->start(std::max(until - env_.clock().monotonic(), Duration(1)), [this] { end_turns(); });
+}
+
+void Connections::end_turns() {
+  const Duration past = env_.clock().monotonic() - kTurnPatience * Limits::kTurn;
+  for (std::size_t turns = waiting_.queue.size(); turns > 0 && !waiting_.active.empty(); --turns) {
+    Sending* longest = waiting_.active.front();
+    if (longest->began() > past) break;
+    longest->interrupt({Code::kCancelled, "others wait for this connection"}, true);
+  }
+  arm_turns();
+}
+
+// --- link --------------------------------------------------------------------------------------------------
+
+namespace {
+
+constexpr std::uint32_t kMostDoublings = 20;
+
+}  // namespace
+
+struct Link::Calling {
+  /// Ends the call from whatever thread asks for it.
+  struct Cancel {
+    env::Env* env;
+    Link* link;
+    base::Lifetime::Token life;
+    std::uint64_t id;
+    void operator()() const {
+      env->post([call = *this] {
+        if (!call.life.expired()) call.link->cancel(call.id);
+      });
+    }
+  };
+
+  Calling(Done callback, bool is_change) : done(std::move(callback)), changes(is_change) {}
+
+  Done done;
+  const bool changes;
+  std::unique_ptr<Ticket> ticket;
+  std::optional<std::stop_callback<Cancel>> on_stop;
+};
+
+Link::Link(env::Env& env, const Options& options, std::vector<ServerUrl> urls,
+           std::shared_ptr<const tls::Context> tls)
+    : env_(env),
+      options_(options),
+      connections_(env, options, std::move(urls), std::move(tls)),
+      pulse_timer_(env.make_timer()) {
+  connections_.on_idle_closed([this] { suspect(); });  // it may have been started anew
+}
+
+Link::~Link() {
+  lifetime_.end();
+  const auto calls = std::move(calls_);
+  for (const auto& [id, calling] : calls) {
+    const bool sent = calling->ticket && calling->ticket->sent();
+    calling->ticket.reset();
+    calling->done({Status(Code::kCancelled, "the instance is stopping"), sent});
+  }
+}
+
+std::unique_ptr<Link::Ticket> Link::send(Request request, const std::string& token, Done done) {
+  const std::string& shown = token.empty() ? options_.token : token;
+  if (!shown.empty()) request.message.headers.add("X-Consul-Token", shown);
+  return connections_.send(std::move(request),
+                           [this, alive = lifetime_.token(), done = std::move(done)](Ending ending) mutable {
+                             const Status failure = ending.response.status();
+                             const bool sent = ending.sent;
+                             const bool interrupted = ending.interrupted;
+                             done(std::move(ending));
+                             if (!interrupted && !alive.expired()) note(failure, sent);
+                           });
+}
+
+void Link::call(Request request, const Call& call, Done done) {
+  const std::uint64_t id = ++called_;
+  if (request.timeout == Duration::zero()) {
+    request.timeout = call.timeout > Duration::zero() ? call.timeout : options_.limits.call_timeout;
+  }
+  const bool changes = request.message.method != "GET";
+  Calling& calling = *calls_.emplace(id, std::make_unique<Calling>(std::move(done), changes)).first->second;
+  calling.ticket =
+      send(std::move(request), call.token, [this, id](Ending ending) { finish(id, std::move(ending)); });
+  if (call.stop.stop_possible())
+    calling.on_stop.emplace(call.stop, Calling::Cancel{&env_, this, lifetime_.token(), id});
+}
+
+void Link::finish(std::uint64_t id, Ending ending) {
+  const auto found = calls_.find(id);
+  if (found == calls_.end()) return;
+  const std::unique_ptr<Calling> calling = std::move(found->second);
+  calls_.erase(found);
+  tell_if_settled();
+  calling->done(std::move(ending));
+}
+
+void Link::when_settled(UniqueFunction<void()> done) {
+  settled_ = std::move(done);
+  tell_if_settled();
+}
+
+void Link::tell_if_settled() {
+  if (!settled_) return;
+  const bool changing =
+      std::any_of(calls_.begin(), calls_.end(), [](const auto& call) { return call.second->changes; });
+  if (!changing) env_.post(std::exchange(settled_, nullptr));
+}
+
+void Link::cancel(std::uint64_t id) {
+  const auto found = calls_.find(id);
+  if (found == calls_.end()) return;
+  const bool sent = found->second->ticket->sent();
+  finish(id, {Status(Code::kCancelled, "the call was stopped"), sent});
+}
+
+Duration Link::retry_delay(std::uint32_t failures) {
+  const Limits& limits = options_.limits;
+  const std::uint32_t doublings = std::min(failures, kMostDoublings);
+  const Duration whole = std::min(limits.max_retry, limits.min_retry * (std::int64_t{1} << doublings));
+  return whole / 2 + env_.random().below(whole / 2 + Duration(1));
+}
+
+void Link::observe(Observer& observer, Interest interest) {
+  observers_.emplace(++observed_, Observing{&observer, interest});
+  if (interest != Interest::kWatch || watchers_++ > 0) return;
+  arm_pulse(up() ? options_.limits.pulse : Duration::zero());
+}
+
+void Link::forget(Observer& observer) {
+  std::erase_if(observers_, [&](const auto& entry) {
+    const bool found = entry.second.observer == &observer;
+    if (found && entry.second.interest == Interest::kWatch) --watchers_;
+    return found;
+  });
+  if (watched()) return;
+  pulse_timer_->cancel();
+  pulse_.reset();
+  if (state_ == State::kSuspect) state_ = State::kUp;
+}
+
+template <class Tell>
+void Link::tell(Tell tell) {
+  // Who is told may come and go.
+  std::vector<std::uint64_t> told;
+  for (const auto& [number, observing] : observers_) told.push_back(number);
+  for (const std::uint64_t number : told) {
+    const auto found = observers_.find(number);
+    if (found != observers_.end()) tell(*found->second.observer);
+  }
+}
+
+void Link::note(const Status& failure, bool sent) {
+  if (failure.ok()) {
+    heard_at_ = env_.clock().monotonic();
+    return come_up();
+  }
+  const Code code = failure.code();
+  if (code != Code::kUnavailable && code != Code::kDeadlineExceeded) return;
+  // A caller's impatience proves nothing, nor does one connection of several.
+  if (sent || code == Code::kDeadlineExceeded || connections_.waiting() > 0) return suspect();
+  go_down(failure);
+}
+
+void Link::come_up() {
+  failures_ = 0;
+  if (state_ == State::kUp) return;
+  if (state_ == State::kDown) env_.log().write(Level::kInfo, "remote", "the agent answers again");
+  state_ = State::kUp;
+  pulse_.reset();
+  if (watched()) arm_pulse(options_.limits.pulse);
+  tell([](Observer& observer) { observer.on_up(); });
+}
+
+void Link::suspect() {
+  if (state_ != State::kUp || !watched()) return;
+  state_ = State::kSuspect;
+  if (!pulse_) send_pulse();
+}
+
+void Link::go_down(const Status& why) {
+  const bool news = state_ != State::kDown;
+  state_ = State::kDown;
+  why_ = why;
+  if (watched() && !pulse_) arm_pulse(retry_delay(failures_++));
+  if (!news) return;
+  env_.log().write(Level::kWarn, "remote", "the agent cannot be reached: " + std::string(why.message()));
+  connections_.break_off(why);
+  tell([&why](Observer& observer) { observer.on_down(why); });
+}
+
+void Link::arm_pulse(Duration delay) {
+  pulse_timer_->start(delay, [this] { on_pulse_time(); });
+}
+
+void Link::on_pulse_time() {
+  if (pulse_) return;
+  const Duration silent = env_.clock().monotonic() - heard_at_;
+  if (state_ == State::kUp && silent < options_.limits.pulse)
+    return arm_pulse(options_.limits.pulse - silent);
+  send_pulse();
+}
+
+void Link::send_pulse() {
+  Request request;
+  request.message.target = "/v1/status/leader";
+  request.timeout = options_.limits.pulse_timeout;
+  pulse_ = connections_.send(std::move(request), [this](const Ending& ending) { on_pulse(ending); });
+}
+
+void Link::on_pulse(const Ending& ending) {
+  pulse_.reset();
+  if (!ending.response.ok()) {
+    connections_.try_next_url();
+    return go_down(ending.response.status());
+  }
+  heard_at_ = env_.clock().monotonic();
+  if (state_ == State::kUp)
+    return arm_pulse(options_.limits.pulse + env_.random().below(options_.limits.pulse / 4));
+  come_up();
+}
+
+}  // namespace discovery::remote

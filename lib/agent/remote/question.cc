@@ -1,0 +1,470 @@
+#include "lib/agent/remote/question.h"
+
+#include <algorithm>
+#include <functional>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "lib/agent/remote/spelling.h"
+#include "lib/foundation/base/digest.h"
+#include "lib/foundation/base/encoding.h"
+#include "lib/foundation/codec/json_writer.h"
+#include "lib/foundation/codec/record_reader.h"
+#include "lib/model/catalog/prepared_query.h"
+
+namespace discovery::remote {
+namespace {
+
+constexpr std::string_view kMagic = "discovery-answer 1 ";
+constexpr std::string_view kEnd = ".answer";
+constexpr std::size_t kDigest = 64;
+constexpr std::size_t kMaxHeader = 64U << 10;
+
+/// The second line.
+struct Header {
+  std::string question;
+  std::int64_t at_ms = 0;
+  Index index = 0;
+  std::int64_t status = 200;
+};
+
+template <class Archive, codec::Described<Header> R>
+void describe(Archive& archive, R& header) {
+  archive.bytes("Question", header.question);
+  archive.field("AtMs", header.at_ms);
+  archive.field("Index", header.index);
+  archive.field("Status", header.status);
+}
+
+std::string name_of(std::string_view question) {
+  return base::sha256_hex(question).substr(0, kDigest / 2) + std::string(kEnd);
+}
+
+Status damaged(std::string_view why) {
+  return {Code::kDataLoss, "a kept answer is damaged: " + std::string(why)};
+}
+
+}  // namespace
+
+std::string encode_kept(std::string_view question, const KeptAnswer& answer) {
+  const auto at = std::chrono::duration_cast<std::chrono::milliseconds>(answer.at.time_since_epoch());
+  std::string rest = codec::to_json(Header{std::string(question), at.count(), answer.index, answer.status});
+  rest += '\n';
+  rest += *answer.body;
+  return std::string(kMagic) + base::sha256_hex(rest) + '\n' + rest;
+}
+
+Result<KeptAnswer> decode_kept(std::string_view question, std::string_view text) {
+  if (!text.starts_with(kMagic)) return damaged("it is of no known format");
+  text.remove_prefix(kMagic.size());
+  if (text.size() <= kDigest || text[kDigest] != '\n') return damaged("it ends too early");
+  const std::string_view digest = text.substr(0, kDigest);
+  text.remove_prefix(kDigest + 1);
+  if (base::sha256_hex(text) != digest) return damaged("its checksum is another");
+  const std::size_t line = text.find('\n');
+  if (line == std::string_view::npos) return damaged("it has no body");
+  Header header;
+  if (Status status = codec::from_json(text.substr(0, line), header); !status.ok())
+    return damaged(status.message());
+  if (header.question != question) return damaged("it answers another question");
+  if (header.status != 200 && header.status != 404) return damaged("it was no answer");
+  KeptAnswer answer;
+  answer.at =
+      std::chrono::system_clock::time_point(std::chrono::duration_cast<std::chrono::system_clock::duration>(
+          std::chrono::milliseconds(header.at_ms)));
+  answer.index = header.index;
+  answer.status = static_cast<int>(header.status);
+  answer.body = std::make_shared<const std::string>(text.substr(line + 1));
+  return answer;
+}
+
+/// What a worker does with files.
+struct AnswerFiles::Job {
+  env::Files& files;
+  std::vector<std::pair<std::string, std::string>> contents{};  // path and text
+  std::vector<std::string> removals{};
+  Status failure{};
+
+  void run() {
+    for (const std::string& path : removals) {
+      if (Status status = files.remove(path); !status.ok() && status.code() != Code::kNotFound)
+        failure = status;
+    }
+    for (const auto& [path, text] : contents) {
+      if (Status status = files.replace(path, text); !status.ok()) failure = status;
+    }
+  }
+};
+
+AnswerFiles::AnswerFiles(env::Env& env, std::string directory, const Limits& limits)
+    : env_(env),
+      directory_(std::move(directory)),
+      limits_(limits),
+      timer_(env.make_timer()),
+      workers_(env.make_waiting_workers(64)) {
+  Status status = env.files().make_directory(directory_);
+  Result<std::vector<std::string>> names = std::vector<std::string>();
+  if (status.ok()) status = env.files().remove_leftovers(directory_);
+  if (status.ok()) names = env.files().list(directory_);
+  if (status.ok()) status = names.status();
+  usable_ = status.ok();
+  if (!usable_) {
+    log(Level::kError, "no answers are kept: " + std::string(status.message()));
+    return;
+  }
+  for (const std::string& name : *names) {
+    if (name.ends_with(kEnd)) names_.insert(name);
+  }
+}
+
+AnswerFiles::~AnswerFiles() {
+  workers_.reset();  // what was being written may not have been
+  dirty_.merge(being_written_);
+  Job job{env_.files()};
+  for (const auto& [question, answer] : dirty_) {
+    if (job.contents.size() == kLastWrites) break;
+    job.contents.emplace_back(path_of(name_of(question)), encode_kept(question, answer));
+  }
+  job.run();
+}
+
+void AnswerFiles::remember(const std::string& name) {
+  used_[name] = ++uses_;
+  names_.insert(name);
+  doomed_.erase(name);
+  if (names_.size() <= limits_.max_cached_answers) return;
+  // One of an earlier process goes, or the one that was not used for the longest time.
+  const std::string* victim = nullptr;
+  std::uint64_t victim_use = uses_;
+  for (const std::string& other : names_) {
+    const auto found = used_.find(other);
+    const std::uint64_t use = found == used_.end() ? 0 : found->second;
+    if (use < victim_use) {
+      victim = &other;
+      victim_use = use;
+    }
+    if (use == 0) break;
+  }
+  if (victim == nullptr) return;
+  doomed_.insert(*victim);
+  used_.erase(*victim);
+  names_.erase(*victim);
+}
+
+void AnswerFiles::keep(const std::string& question, KeptAnswer answer) {
+  if (!usable_) return;
+  const std::string name = name_of(question);
+  if (answer.body->size() > limits_.max_cached_bytes) {
+    dirty_.erase(question);
+    if (names_.erase(name) > 0) doomed_.insert(name);
+    used_.erase(name);
+  } else {
+    remember(name);
+    dirty_.insert_or_assign(question, std::move(answer));
+  }
+  arm();
+}
+
+void AnswerFiles::arm() {
+  if (writing_ || (dirty_.empty() && doomed_.empty())) return;
+  writing_ = true;
+  timer_->start(kDelay, [this] { write(); });
+}
+
+void AnswerFiles::write() {
+  being_written_ = std::exchange(dirty_, {});
+  auto job = std::make_shared<Job>(Job{env_.files()});
+  for (const std::string& name : std::exchange(doomed_, {})) job->removals.push_back(path_of(name));
+  auto answers = std::make_shared<const std::map<std::string, KeptAnswer>>(being_written_);
+  const auto done = [this, job] {
+    writing_ = false;
+    being_written_.clear();
+    if (!job->failure.ok() && !std::exchange(complained_, true)) {
+      log(Level::kWarn, "an answer cannot be kept: " + std::string(job->failure.message()));
+    }
+    if (job->failure.ok()) complained_ = false;
+    arm();
+  };
+  const auto work = [job, answers, folder = directory_ + "/"] {
+    for (const auto& [question, answer] : *answers) {
+      job->contents.emplace_back(folder + name_of(question), encode_kept(question, answer));
+    }
+    job->run();
+  };
+  if (workers_->run(work, done).ok()) return;
+  dirty_.merge(being_written_);  // later then; what has come since is newer
+  being_written_.clear();
+  writing_ = false;
+  arm();
+}
+
+void AnswerFiles::load(const std::string& question, Loaded done) {
+  struct Loading {
+    Result<KeptAnswer> answer;
+    Loaded done;
+  };
+  auto loading = std::make_shared<Loading>(
+      Loading{Status(Code::kNotFound, "nothing was kept of this question"), std::move(done)});
+  const std::string name = name_of(question);
+  const auto later = [this, loading] {
+    const Status status = loading->answer.status();
+    if (status.code() == Code::kDataLoss) log(Level::kWarn, std::string(status.message()));
+    loading->done(std::move(loading->answer));
+  };
+  const auto known = [&](const std::map<std::string, KeptAnswer>& answers) {
+    const auto found = answers.find(question);
+    if (found != answers.end()) loading->answer = found->second;
+    return found != answers.end();
+  };
+  const bool at_hand = known(dirty_) || known(being_written_);
+  if (at_hand || !names_.contains(name)) {
+    if (!workers_->run([] {}, later).ok())
+      env_.post([loading] { loading->done(std::move(loading->answer)); });
+    return;
+  }
+  used_[name] = ++uses_;
+  const std::size_t limit = limits_.max_cached_bytes + kMaxHeader;
+  auto read = [loading, question, limit, &files = env_.files(), path = path_of(name)] {
+    const Result<std::string> text = files.read(path, limit);
+    loading->answer = text.ok() ? decode_kept(question, *text) : Result<KeptAnswer>(text.status());
+  };
+  if (!workers_->run(std::move(read), later).ok()) {
+    env_.post([loading] { loading->done(Status(Code::kResourceExhausted, "too much is being read")); });
+  }
+}
+
+// --- question ----------------------------------------------------------------------------------------------
+
+namespace {
+
+/// Those who wait for an agent to come back do not come all at once.
+constexpr Duration kSpread = std::chrono::milliseconds(50);
+
+/// What tells an answer from the one before. Prepared queries find the same in another order each time: that
+/// is no news.
+std::size_t digest_of(const std::string& body, const model::Value& value) {
+  const std::hash<std::string_view> hash;
+  const auto* executions = std::get_if<model::QueryExecutions>(&value);
+  if (executions == nullptr) return hash(body);
+  std::size_t sum = executions->size();
+  for (const model::QueryExecutionPtr& found : *executions) {
+    for (const model::CheckServiceNode& node : found->nodes) sum += hash(codec::to_json(node));
+  }
+  return sum;
+}
+
+}  // namespace
+
+Question::Question(World world, std::string name, model::Query query, model::Read read)
+    : world_(world),
+      name_(std::move(name)),
+      query_(std::make_shared<const model::Query>(std::move(query))),
+      read_(std::move(read)),
+      timer_(env().make_timer()),
+      grace_(env().make_timer()) {}
+
+Question::~Question() { world_.link.forget(*this); }
+
+void Question::start() {
+  world_.link.observe(*this);
+  if (!world_.link.up()) {
+    phase_ = Phase::kAwaitingLink;
+    return trouble(world_.link.why_down());
+  }
+  grace_->start(limits().grace, [this] { show_kept(); });
+  ask();
+}
+
+void Question::add(const WatchingPtr& watching) {
+  watchers_.push_back(watching);
+  const std::lock_guard lock(watching->mutex);
+  if (watching->sink != nullptr && !trouble_.ok()) watching->sink->on_error(trouble_);
+  if (watching->sink != nullptr && latest_) watching->sink->on_answer(*latest_);
+}
+
+bool Question::remove(const WatchingPtr& watching) {
+  std::erase(watchers_, watching);
+  return watchers_.empty();
+}
+
+void Question::ask() {
+  phase_ = Phase::kAsking;
+  model::Read read = read_;
+  read.min_index = wait_index_;
+  const bool waits = wait_index_ > 0;
+  wait_ = !waits ? Duration::zero() : world_.link.connections().crowded() ? Limits::kTurn : limits().wait;
+  read.wait = wait_;
+  const std::string& datacenter =
+      read.call.datacenter.empty() ? world_.link.options().datacenter : read.call.datacenter;
+  Result<http1::ClientRequest> message = spell(*query_, read, datacenter);
+  if (!message.ok()) return fail(message.status());
+  asked_at_ = now();
+  // One that waits is not repeated by itself: another agent's indexes are others.
+  Request request{
+      .message = *std::move(message), .repeatable = !waits, .waits = waits, .timeout = limits().call_timeout};
+  if (waits) request.timeout = patience(wait_);
+  ticket_ = world_.link.send(std::move(request), read_.call.token,
+                             [this](Ending ending) { on_ending(std::move(ending)); });
+}
+
+void Question::pause(Duration delay) {
+  phase_ = Phase::kPausing;
+  timer_->start(delay, [this] { ask(); });
+}
+
+void Question::on_ending(Ending ending) {
+  ticket_.reset();
+  if (ending.interrupted) return ask();
+  if (!ending.response.ok()) {
+    // After that the agent may be another: what it has is asked for, not what is new.
+    wait_index_ = 0;
+    lost_ = ending.response.status();
+    const bool about_the_agent =
+        lost_.code() == Code::kUnavailable || lost_.code() == Code::kDeadlineExceeded;
+    if (!about_the_agent) return fail(lost_);
+    phase_ = Phase::kAwaitingLink;
+    ++losses_;
+    return;
+  }
+  http1::ClientResponse& response = *ending.response;
+  AnswerHead head = read_head(response);
+  head.has_index = head.has_index && can_wait(*query_);
+  const bool is_answer = response.status == 404 && may_be_missing(*query_);
+  if (const Status failure = failure_of(response, false); !failure.ok() && !is_answer) return fail(failure);
+  phase_ = Phase::kDecoding;
+  KeptAnswer raw{env().clock().wall(), head.meta.index, response.status,
+                 std::make_shared<const std::string>(std::move(response.body))};
+  const auto body = raw.body;
+  const int status = raw.status;
+  world_.decoding.decode(query_, status, body,
+                         lifetime_.guard([this, head, raw = std::move(raw)](auto decoded) mutable {
+                           on_decoded(head, std::move(raw), std::move(decoded));
+                         }));
+}
+
+/// Where an answer stands in the history that was shown so far.
+Meta Question::place(const AnswerHead& head, std::size_t digest) {
+  Meta meta = head.meta;
+  const Index before = latest_ ? latest_->meta.index : 0;
+  const bool same = latest_ && digest == digest_;
+  if (!head.has_index) {
+    meta.index = same && before > 0 ? before : before + 1;
+  } else if (meta.index < before || (meta.index == before && !same && wait_ == Duration::zero())) {
+    ++epoch_;  // of another agent, or of one that has begun anew
+  }
+  digest_ = digest;
+  meta.epoch = epoch_;
+  return meta;
+}
+
+void Question::on_decoded(const AnswerHead& head, KeptAnswer raw,
+                          Result<std::shared_ptr<const model::SharedAnswer>> decoded) {
+  if (!decoded.ok()) return fail(decoded.status());
+  grace_->cancel();
+  failures_ = 0;
+  losses_ = 0;
+  const bool recovers = !std::exchange(trouble_, {}).ok();
+  const std::uint64_t epoch_before = epoch_;
+  const Meta meta = place(head, digest_of(*raw.body, (*decoded)->value()));
+  const bool fell = epoch_ != epoch_before;
+  const bool moved = !latest_ || fell || meta.index > latest_->meta.index;
+  const bool was_live = latest_ && latest_->meta.live;
+  heard_at_ = raw.at;
+  if (world_.files != nullptr) world_.files->keep(name_, std::move(raw));
+  if (moved && latest_) latest_->shared->supersede();
+  // Asked first: who is shown the answer may take its time.
+  if (head.has_index) {
+    wait_index_ = fell ? 0 : meta.index;
+    go_on(fell, moved);
+  } else {
+    pause(limits().poll + env().random().below(limits().poll / 8 + Duration(1)));
+  }
+  if (moved || recovers || !was_live) show({meta, *std::move(decoded)});
+}
+
+/// Asks on: at once after news or a wait, else the later the more often it told nothing new.
+void Question::go_on(bool fell, bool progress) {
+  const bool waited = wait_ > Duration::zero() && now() - asked_at_ >= wait_ / 2;
+  if (fell) fell_at_ = now();
+  if ((progress && !fell) || waited) {
+    // Where indexes rise and fall in turn, two agents answer; rising again is nothing new then.
+    if (now() - fell_at_ > 2 * limits().max_retry) stalls_ = 0;
+    return ask();
+  }
+  pause(world_.link.retry_delay(stalls_++));
+}
+
+/// The agent has answered that it cannot, or nonsense.
+void Question::fail(const Status& why) {
+  wait_index_ = 0;
+  pause(world_.link.retry_delay(failures_++));
+  trouble(why);
+}
+
+void Question::on_up() {
+  if (phase_ != Phase::kAwaitingLink) return;
+  if (losses_ < 2) return pause(env().random().below(kSpread));
+  pause(world_.link.retry_delay(losses_));  // it answers others, but not this
+  trouble(lost_);
+}
+
+void Question::on_down(const Status& why) {
+  if (phase_ == Phase::kPausing) {  // it would only fail
+    timer_->cancel();
+    phase_ = Phase::kAwaitingLink;
+  }
+  wait_index_ = 0;
+  trouble(why);
+}
+
+void Question::trouble(const Status& why) {
+  const bool first = trouble_.ok();
+  const bool news = first || trouble_.code() != why.code();
+  trouble_ = why;
+  if (news) {
+    tell([&](model::Sink& sink) { sink.on_error(why); });
+  }
+  if (latest_ && latest_->meta.live) {
+    model::Answer last = *latest_;
+    last.meta.live = false;
+    last.meta.as_of = heard_at_;
+    return show(std::move(last));
+  }
+  const bool unreachable = why.code() == Code::kUnavailable || why.code() == Code::kDeadlineExceeded;
+  if (unreachable) show_kept();
+}
+
+void Question::show_kept() {
+  if (latest_ || world_.files == nullptr || std::exchange(kept_asked_for_, true)) return;
+  world_.files->load(name_, lifetime_.guard([this](Result<KeptAnswer> loaded) {
+    if (!loaded.ok()) return;
+    const auto body = loaded->body;
+    const int status = loaded->status;
+    auto publish = [this, kept = *std::move(loaded)](auto decoded) {
+      if (latest_ || !decoded.ok()) return;
+      Meta meta{.index = kept.index, .epoch = epoch_, .live = false, .as_of = kept.at};
+      heard_at_ = kept.at;
+      digest_ = digest_of(*kept.body, (*decoded)->value());
+      show({meta, *std::move(decoded)});
+    };
+    world_.decoding.decode(query_, status, body, lifetime_.guard(std::move(publish)));
+  }));
+}
+
+void Question::show(model::Answer answer) {
+  latest_ = std::move(answer);
+  const model::Answer shown = *latest_;  // who is shown it may bring about the next one
+  tell([&](model::Sink& sink) { sink.on_answer(shown); });
+}
+
+template <class Tell>
+void Question::tell(Tell tell) {
+  const std::vector<WatchingPtr> told = watchers_;
+  for (const WatchingPtr& watching : told) {
+    const std::lock_guard lock(watching->mutex);
+    if (watching->sink != nullptr) tell(*watching->sink);
+  }
+}
+
+}  // namespace discovery::remote

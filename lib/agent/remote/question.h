@@ -1,0 +1,189 @@
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <set>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include <discovery/async.h>
+#include <discovery/types.h>
+
+#include "lib/agent/remote/answers.h"
+#include "lib/agent/remote/connections.h"
+#include "lib/foundation/base/lifetime.h"
+#include "lib/foundation/env/env.h"
+#include "lib/model/backend.h"
+
+namespace discovery::remote {
+
+/// An answer as it came, to be shown when the agent cannot be asked.
+struct KeptAnswer {
+  std::chrono::system_clock::time_point at{};  ///< when it came
+  Index index = 0;                             ///< 0: none was given
+  int status = 200;
+  std::shared_ptr<const std::string> body{};
+};
+
+/// \name The text of a file
+/// One line with the format's version and the SHA-256 digest of the rest, one line of JSON with the question
+/// and what is known of the answer, and the body as it came.
+/// @{
+std::string encode_kept(std::string_view question, const KeptAnswer& answer);
+/// kDataLoss: it is damaged, of another version, or the answer to another question. Pure.
+Result<KeptAnswer> decode_kept(std::string_view question, std::string_view text);
+/// @}
+
+/// The latest answer of each question, in files of one directory. Writing waits for kDelay, so that only the
+/// latest of many answers is written; both reading and writing happen off the loop.
+///
+/// Threads: the loop's. Blocks: only when it is made, and when it goes.
+class AnswerFiles {
+ public:
+  using Loaded = UniqueFunction<void(Result<KeptAnswer>)>;
+
+  static constexpr Duration kDelay = std::chrono::seconds(1);
+  /// So many answers that wait for their time are still written when it goes.
+  static constexpr std::size_t kLastWrites = 32;
+
+  /// Makes the directory; what is wrong with it is logged, and then nothing is kept.
+  AnswerFiles(env::Env& env, std::string directory, const Limits& limits);
+  ~AnswerFiles();
+  AnswerFiles(const AnswerFiles&) = delete;
+  AnswerFiles& operator=(const AnswerFiles&) = delete;
+
+  /// Keeps the answer instead of the one before. One that is too long is not kept, and none then.
+  void keep(const std::string& question, KeptAnswer answer);
+  /// Calls `done`, never inside this call, with what was kept. kNotFound, kDataLoss. Not called any more once
+  /// this is gone.
+  void load(const std::string& question, Loaded done);
+
+ private:
+  struct Job;
+
+  std::string path_of(const std::string& name) const { return directory_ + "/" + name; }
+  void remember(const std::string& name);
+  void arm();
+  void write();
+  void log(Level level, const std::string& text) { env_.log().write(level, "remote", text); }
+
+  env::Env& env_;
+  const std::string directory_;
+  const Limits limits_;
+  bool usable_ = false;
+  std::set<std::string> names_;                // of the files that are there
+  std::map<std::string, std::uint64_t> used_;  // those of this process, by when they were used last
+  std::uint64_t uses_ = 0;
+  std::map<std::string, KeptAnswer> dirty_;  // by question
+  std::map<std::string, KeptAnswer> being_written_;
+  std::set<std::string> doomed_;  // names of files to be removed
+  bool writing_ = false;
+  bool complained_ = false;
+  std::unique_ptr<env::Timer> timer_;
+  std::unique_ptr<env::Workers> workers_;
+};
+
+// --- question ----------------------------------------------------------------------------------------------
+
+/// Who sees the answers of a question. Threads: `sink` is guarded by `mutex`, which is held while it is
+/// called.
+struct Watching {
+  explicit Watching(model::Sink& watcher) : sink(&watcher) {}
+
+  std::recursive_mutex mutex;
+  model::Sink* sink;  ///< null: the watch has ended
+};
+using WatchingPtr = std::shared_ptr<Watching>;
+
+/// One question that is watched by any number of sinks: a blocking query that is asked again with each
+/// answer's index (https://developer.hashicorp.com/consul/api-docs/features/blocking). When the agent cannot
+/// be asked, what was seen last is shown once more, as not live.
+///
+/// Threads: the loop's. Blocks: never.
+class Question final : private Link::Observer {
+ public:
+  /// What all questions of a backend share; outlives them.
+  struct World {
+    Link& link;
+    Decoding& decoding;
+    AnswerFiles* files;  ///< null: nothing is kept
+  };
+
+  /// `name` is what its answer is kept under. `read` says how it is asked, but for the index.
+  Question(World world, std::string name, model::Query query, model::Read read);
+  ~Question() override;
+  Question(const Question&) = delete;
+  Question& operator=(const Question&) = delete;
+
+  /// Begins to ask.
+  void start();
+  /// Shows `watching` what there is, and what comes. Not inside of Backend::watch().
+  void add(const WatchingPtr& watching);
+  /// Returns whether nobody watches any more.
+  bool remove(const WatchingPtr& watching);
+  /// What was seen last; as not live if the agent cannot be asked. None: nothing was seen.
+  const std::optional<model::Answer>& latest() const noexcept { return latest_; }
+  /// When the agent vouched for it last.
+  std::chrono::system_clock::time_point heard_at() const noexcept { return heard_at_; }
+
+ private:
+  enum class Phase : std::uint8_t {
+    kAsking,
+    kDecoding,
+    kPausing,       ///< until the timer fires
+    kAwaitingLink,  ///< until it is known again how the agent stands
+  };
+
+  void on_up() override;
+  void on_down(const Status& why) override;
+
+  void ask();
+  void pause(Duration delay);
+  void on_ending(Ending ending);
+  void on_decoded(const AnswerHead& head, KeptAnswer raw,
+                  Result<std::shared_ptr<const model::SharedAnswer>> decoded);
+  Meta place(const AnswerHead& head, std::size_t digest);
+  void go_on(bool fell, bool progress);
+  void fail(const Status& why);
+  void trouble(const Status& why);
+  void show_kept();
+  void show(model::Answer answer);
+  template <class Tell>
+  void tell(Tell tell);
+
+  env::Env& env() const { return world_.link.env(); }
+  const Limits& limits() const { return world_.link.options().limits; }
+  Duration now() const { return env().clock().monotonic(); }
+
+  const World world_;
+  const std::string name_;
+  const std::shared_ptr<const model::Query> query_;
+  const model::Read read_;
+  std::vector<WatchingPtr> watchers_;
+  Phase phase_ = Phase::kPausing;
+  Index wait_index_ = 0;  // what the present question waits beyond; 0: it does not wait
+  Duration asked_at_{};
+  Duration wait_{};
+  Duration fell_at_{};  // when an index fell
+  std::unique_ptr<Link::Ticket> ticket_;
+  std::unique_ptr<env::Timer> timer_;
+  std::unique_ptr<env::Timer> grace_;
+  std::optional<model::Answer> latest_;
+  std::chrono::system_clock::time_point heard_at_{};
+  std::uint64_t epoch_ = 1;
+  std::size_t digest_ = 0;  // of the latest answer
+  Status trouble_;          // ok: the agent answers
+  Status lost_;             // why the latest question was not answered
+  bool kept_asked_for_ = false;
+  std::uint32_t failures_ = 0;  // answers in a row that were none
+  std::uint32_t losses_ = 0;    // questions in a row that got no answer
+  std::uint32_t stalls_ = 0;    // answers in a row that came at once and told nothing new
+  base::Lifetime lifetime_;
+};
+
+}  // namespace discovery::remote

@@ -1,0 +1,101 @@
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "lib/foundation/env/env.h"
+#include "lib/model/acl/authorizer.h"
+#include "lib/model/backend.h"
+
+namespace discovery::auth {
+
+/// Makes the identities of one agent's callers: those who may do the same share their rights, and so their
+/// answers. And learns what they make use of.
+///
+/// Threads: the loop's. Blocks: never.
+class Identities {
+ public:
+  /// So many distinct uses are learnt at a time, and for at most so long.
+  static constexpr std::size_t kMostUses = 100'000;
+  static constexpr Duration kLongestLesson = std::chrono::hours(24);
+
+  explicit Identities(env::Env& env) : timer_(env.make_timer()) {}
+
+  acl::IdentityPtr make(std::string accessor, const acl::Rules& rules, bool default_allow);
+  /// Whom a request is decided for. While uses are learnt he has a witness, and answers of his own.
+  acl::IdentityPtr asking(const acl::IdentityPtr& who) { return lesson_ ? witnessed(*who) : who; }
+  /// As model::AgentControl says, of this agent alone.
+  Async<acl::Uses> learn(Duration duration);
+
+ private:
+  class Lesson;
+  struct Rights {
+    std::uint64_t number = 0;
+    std::weak_ptr<const acl::Authorizer> authorizer;
+  };
+
+  acl::IdentityPtr witnessed(const acl::Identity& who);
+  void end_lesson(const Status& why);
+
+  std::map<std::string, Rights> rights_;  ///< by their signatures
+  std::size_t sweep_at_ = 0;              ///< with so many of them those go that nobody has
+  std::uint64_t last_number_ = 0;
+  std::shared_ptr<Lesson> lesson_;
+  std::map<std::pair<std::string, std::uint64_t>, acl::IdentityPtr> witnessed_;
+  Async<acl::Uses>::Callback learnt_;
+  const std::unique_ptr<env::Timer> timer_;
+};
+
+/// What tokens may do that others keep: the servers, for a client agent; the primary datacenter, or the
+/// leader, for a server. They are asked, and believed for a while.
+///
+/// Threads: the loop's. Blocks: never.
+class Tokens {
+ public:
+  /// As the keys of `acl` (https://developer.hashicorp.com/consul/docs/agent/config/config-files#acl).
+  struct Options {
+    bool enabled = false;
+    bool default_allow = true;
+    std::string down_policy = "extend-cache";
+    Duration ttl = std::chrono::seconds(30);
+    std::string agent_recovery{};
+    std::string datacenter{}, node{};
+    Duration patience{};  ///< then the others count as down; 0: when a call gives up
+  };
+
+  /// So many tokens are remembered.
+  static constexpr std::size_t kMostKnown = 4096;
+
+  /// `keepers` has answered all before this goes; `identities` outlives it.
+  Tokens(env::Env& env, model::Backend& keepers, Identities& identities, Options options)
+      : env_(env), keepers_(keepers), identities_(identities), options_(std::move(options)) {}
+
+  /// Null if everybody may do everything. kUnauthenticated, kPermissionDenied.
+  Async<acl::IdentityPtr> identify(const std::string& secret);
+
+  void set_recovery_token(std::string secret) { options_.agent_recovery = std::move(secret); }
+
+ private:
+  struct Known {
+    acl::IdentityPtr identity;
+    model::AclTokenPtr token;
+    Duration until{};
+  };
+
+  Result<acl::IdentityPtr> take(const std::string& secret, const Result<model::Answer>& records);
+  Known* find(const std::string& secret);
+
+  env::Env& env_;
+  model::Backend& keepers_;
+  Identities& identities_;
+  Options options_;
+  std::map<std::string, Known> known_;
+};
+
+/// The answer to model::GetIdentity.
+model::Answer as_answer(acl::IdentityPtr who);
+
+}  // namespace discovery::auth

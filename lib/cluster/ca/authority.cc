@@ -1,0 +1,585 @@
+#include "lib/cluster/ca/authority.h"
+
+#include <algorithm>
+#include <array>
+#include <cstddef>
+#include <cstdio>
+#include <optional>
+#include <utility>
+
+#include "lib/cluster/state/cluster.h"
+#include "lib/foundation/base/strings.h"
+#include "lib/foundation/env/env.h"
+#include "lib/foundation/hcl/hcl.h"
+#include "lib/model/mesh/authority.h"
+
+namespace discovery::mesh {
+namespace {
+
+using namespace std::chrono_literals;
+
+/// Names of certificates are kept short: of an id they have its beginning.
+constexpr std::size_t kNamePart = 8;
+/// Certificates are valid from a little before they were made, for those whose clocks are slow.
+constexpr auto kClockDrift = 1min;
+
+std::string with_newline(std::string pem) {
+  if (!pem.ends_with('\n')) pem += '\n';
+  return pem;
+}
+
+/// What a root's own texts say of it.
+Result<model::CaRoot> describe_root(std::string certificate, const std::string& cluster_id) {
+  const Result<tls::CertificateFacts> facts = tls::inspect_certificate(certificate);
+  if (!facts.ok()) return facts.status();
+  if (!facts->authority) return invalid_argument("the root certificate may not sign others");
+  model::CaRoot root;
+  root.id = facts->fingerprint;
+  root.name = "Consul CA Primary Cert";
+  root.serial_number = facts->serial;
+  root.signing_key_id = facts->key_id;
+  root.external_trust_domain = cluster_id;
+  root.not_before = format_time(facts->not_before);
+  root.not_after = format_time(facts->not_after);
+  root.root_cert = with_newline(std::move(certificate));
+  root.private_key_type = facts->key_type;
+  root.private_key_bits = facts->key_bits;
+  return root;
+}
+
+Result<std::string> self_signed(const RootPlan& plan, const std::string& private_key) {
+  tls::RootSubject subject;
+  subject.common_name = "pri-" + plan.unique.substr(0, kNamePart) + ".consul.ca." +
+                        plan.cluster_id.substr(0, kNamePart) + ".consul";
+  subject.uri = "spiffe://" + plan.cluster_id + ".consul";
+  subject.serial_number = plan.serial_number;
+  subject.not_before = std::chrono::floor<std::chrono::seconds>(plan.now);
+  subject.not_after = subject.not_before + std::chrono::floor<std::chrono::seconds>(plan.rules.root_ttl);
+  return tls::make_root_certificate(subject, private_key);
+}
+
+/// A text without a key is shown, since it is none.
+Status no_key(const std::string& text) {
+  const bool is_pem = text.find("-----BEGIN ") != std::string::npos;
+  return invalid_argument(
+      "error generating CA: error parsing private key" +
+      (is_pem ? ": it cannot be read" : " " + base::go_quote(text) + ": no PEM-encoded data found"));
+}
+
+Status wrong_place(std::string_view what, const std::string& theirs, const std::string& ours) {
+  return invalid_argument("SPIFFE ID in CSR from a different " + std::string(what) + ": " + theirs +
+                          ", we are " + ours);
+}
+
+/// Whether it is for this authority to sign for them.
+/// Whether somebody may speak for whom he names.
+Status permit(const acl::Identity& caller, const model::SpiffeId& id) {
+  using Kind = model::SpiffeId::Kind;
+  switch (id.kind) {
+    case Kind::kService:
+      return caller.require(acl::Resource::kService, acl::Access::kWrite, id.name);
+    case Kind::kAgent:
+      return caller.require(acl::Resource::kNode, acl::Access::kWrite, id.name);
+    case Kind::kMeshGateway:
+      return caller.require(acl::Resource::kMesh, acl::Access::kWrite);
+    default:
+      return caller.require(acl::Resource::kAcl, acl::Access::kWrite);
+  }
+}
+
+Status check_names(const LeafOrder& order, tls::RequestedNames& names) {
+  using Kind = model::SpiffeId::Kind;
+  if (names.uris.size() != 1)
+    return invalid_argument("CSR SAN contains an invalid number of URIs: " +
+                            std::to_string(names.uris.size()));
+  if (!names.emails.empty()) return invalid_argument("CSR SAN does not allow specifying email addresses");
+  const std::optional<model::SpiffeId> id = model::parse_spiffe_id(names.uris[0]);
+  if (!id) return invalid_argument("SPIFFE ID is not in the expected format: " + names.uris[0]);
+  if (id->kind == Kind::kAuthority)
+    return invalid_argument("SPIFFE ID in CSR must be a service, mesh-gateway, or agent ID");
+  if (order.caller) {
+    if (Status status = permit(*order.caller, *id); !status.ok()) return status;
+  }
+  if (id->kind == Kind::kAgent) {
+    // An agent may ask before it knows whose mesh it is in.
+    names.uris[0].replace(names.uris[0].find("://") + 3, id->trust_domain.size(), order.trust_domain);
+    return {};
+  }
+  if (id->datacenter != order.datacenter) return wrong_place("datacenter", id->datacenter, order.datacenter);
+  if (!base::equal_ignoring_case(id->trust_domain, order.trust_domain))
+    return wrong_place("trust domain", id->trust_domain, order.trust_domain);
+  return {};
+}
+
+}  // namespace
+
+std::string format_time(std::chrono::sys_seconds time) {
+  const auto day = std::chrono::floor<std::chrono::days>(time);
+  const std::chrono::year_month_day date(day);
+  const std::chrono::hh_mm_ss clock(time - day);
+  std::array<char, 32> text{};
+  const int size =
+      std::snprintf(text.data(), text.size(), "%04d-%02u-%02uT%02d:%02d:%02dZ", static_cast<int>(date.year()),
+                    static_cast<unsigned>(date.month()), static_cast<unsigned>(date.day()),
+                    static_cast<int>(clock.hours().count()), static_cast<int>(clock.minutes().count()),
+                    static_cast<int>(clock.seconds().count()));
+  return {text.data(), static_cast<std::size_t>(size)};
+}
+
+Result<MadeRoot> make_root(const RootPlan& plan) {
+  MadeRoot made;
+  made.key.id = plan.rules.key_id();
+  made.key.private_key = plan.rules.private_key;
+  if (made.key.private_key.empty()) {
+    auto key = tls::make_private_key(plan.rules.private_key_type, plan.rules.private_key_bits);
+    if (!key.ok()) return key.status();
+    made.key.private_key = *std::move(key);
+  }
+  made.key.root_cert = plan.rules.root_cert;
+  if (made.key.root_cert.empty()) {
+    auto certificate = self_signed(plan, made.key.private_key);
+    if (certificate.status().code() == Code::kInvalidArgument) return no_key(made.key.private_key);
+    if (!certificate.ok()) return certificate.status();
+    made.key.root_cert = *std::move(certificate);
+  } else if (Status match = tls::check_key_pair(made.key.root_cert, made.key.private_key); !match.ok()) {
+    return match;
+  }
+  Result<model::CaRoot> root = describe_root(made.key.root_cert, plan.cluster_id);
+  if (!root.ok()) return root.status();
+  made.root = *std::move(root);
+  return made;
+}
+
+Status cross_sign(MadeRoot& made, const MadeRoot& old, std::uint64_t serial_number, Moment now) {
+  constexpr auto kWeek = 24h * 7;
+  const auto from = std::chrono::floor<std::chrono::seconds>(now - kClockDrift);
+  auto certificate = tls::cross_sign(made.key.root_cert, {old.key.root_cert, old.key.private_key},
+                                     {serial_number, from, from + kWeek});
+  if (!certificate.ok()) return certificate.status();
+  auto& between = made.root.intermediate_certs;
+  between.insert(between.begin(), *std::move(certificate));
+  return {};
+}
+
+Result<std::string> sign_leaf(LeafOrder& order) {
+  const std::string now = format_time(std::chrono::floor<std::chrono::seconds>(order.now));
+  if (order.root.not_after < now)
+    return Status(Code::kFailedPrecondition,
+                  "root expired: certificate expired, expiration date: " + order.root.not_after);
+  const auto from = std::chrono::floor<std::chrono::seconds>(order.now - kClockDrift);
+  if (!order.issuer) {
+    auto issuer = tls::load_issuer({order.root.root_cert, order.signing_key});
+    if (!issuer.ok()) return issuer.status();
+    order.issuer = *std::move(issuer);
+  }
+  auto leaf = tls::sign_leaf(
+      order.request, *order.issuer,
+      {order.serial_number, from, from + std::chrono::floor<std::chrono::seconds>(order.lifetime)},
+      [&](tls::RequestedNames& names) { return check_names(order, names); });
+  if (!leaf.ok()) return leaf.status();
+  for (const std::string& certificate : order.root.intermediate_certs) *leaf += with_newline(certificate);
+  return leaf;
+}
+
+// --- authority ---------------------------------------------------------------------------------------------
+
+namespace {
+
+using namespace std::chrono_literals;
+using Verb = model::AuthorityVerb;
+
+/// So many certificates are signed at a time; more wait for a thread.
+constexpr std::size_t kMaxSigning = 1024;
+
+Status internal(std::string text) { return {Code::kInternal, std::move(text)}; }
+std::string text_of(const Status& status) { return std::string(status.message()); }
+
+/// A provider other than the built-in one. That it is not served is said where Consul would take it.
+Status refuse_provider(const model::CaConfig& config) {
+  const auto parsed = hcl::parse_json(config.config.json.empty() ? "{}" : config.config.json);
+  const auto has = [&](std::string_view name) { return parsed.ok() && parsed->find(name) != nullptr; };
+  if (config.provider == "vault" && !has("Token") && !has("AuthMethod"))
+    return internal(
+        "error configuring provider: must provide a Vault token or configure a Vault auth method");
+  if (config.provider == "vault" || config.provider == "aws-pca")
+    return internal("error configuring provider: " + config.provider +
+                    " is not supported by this agent, whose certificates come from the provider consul");
+  return internal("could not initialize provider: unknown CA provider " + base::go_quote(config.provider));
+}
+
+/// The key of a root; of states that earlier versions have written it is the root's own.
+std::string signing_key(const model::CaRoot& root, const std::vector<model::CaKey>& keys) {
+  for (const model::CaKey& key : keys) {
+    if (key.root_cert == root.root_cert) return key.private_key;
+  }
+  return root.signing_key;
+}
+
+/// The built-in provider needs no state; clients try out with this member that a provider's is kept.
+std::optional<model::Labels> state_in(const codec::Opaque& config) {
+  const auto said = hcl::parse_json(config.json);
+  const hcl::Value* const given = said.ok() ? said->find("test_state") : nullptr;
+  if (given == nullptr || given->as_object() == nullptr) return std::nullopt;
+  model::Labels state;
+  for (const hcl::Member& member : *given->as_object()) {
+    if (const std::string* text = member.value.as_string()) state.set(member.key, *text);
+  }
+  return state;
+}
+
+}  // namespace
+
+struct CertificateAuthority::Job {
+  Job(Change change, Async<model::Outcome>::Callback callback)
+      : asked(std::move(change)), done(std::move(callback)) {}
+  ~Job() { end(Status(Code::kCancelled, "the server ends")); }
+  Job(const Job&) = delete;
+  Job& operator=(const Job&) = delete;
+
+  void end(Result<model::Outcome> result) {
+    if (under_way) --*std::exchange(under_way, nullptr);
+    if (done) std::exchange(done, nullptr)(std::move(result));
+  }
+  /// Counts it there until it ends, which may be after the authority has gone.
+  void count(std::shared_ptr<UnderWay> as) {
+    ++*as;
+    under_way = std::move(as);
+  }
+
+  Change asked;
+  Async<model::Outcome>::Callback done;
+  std::shared_ptr<UnderWay> under_way;
+  Duration until{};       ///< it may wait so long for its turn
+  bool has_turn = false;  ///< it has only to wait for it
+};
+
+CertificateAuthority::CertificateAuthority(env::Env& env, const state::Store& state, Options options,
+                                           Propose propose)
+    : env_(env),
+      state_(state),
+      options_(std::move(options)),
+      propose_(std::move(propose)),
+      no_thread_(env.make_timer()),
+      admitting_(env.make_timer()),
+      pruning_(env.make_timer()) {
+  prune_later();
+}
+
+CertificateAuthority::~CertificateAuthority() {
+  root_workers_.reset();
+  leaf_workers_.reset();
+  admissions_.clear();
+  finish({Code::kCancelled, "the server ends"});
+}
+
+void CertificateAuthority::await(Done done) {
+  const model::AuthorityPtr authority = state::find_authority(state_.snapshot());
+  if (authority && authority->active_root() != nullptr) return done({});
+  if (waiting_.size() >= kMaxWaiting)
+    return done({Code::kResourceExhausted, "too many wait for the mesh's first certificate"});
+  waiting_.push_back(std::move(done));
+  if (waiting_.size() == 1) make_first();
+}
+
+void CertificateAuthority::make_first() {
+  model::CaConfig config;
+  if (const model::AuthorityPtr begun = state::find_authority(state_.snapshot())) config = begun->config;
+  if (config.index.modify == 0) {
+    config.config = options_.config.empty() ? model::first_ca_config({}) : options_.config;
+    config.cluster_id = options_.cluster_id;
+  }
+  if (config.cluster_id.empty()) config.cluster_id = env::random_uuid(env_.random());
+  const Result<model::CaRules> rules = model::check_ca_rules(config.config);
+  const auto later = [this](Status failure) {
+    no_thread_->start(Duration::zero(), [this, failure = std::move(failure)] { finish(failure); });
+  };
+  if (!rules.ok()) return later(internal("error configuring provider: " + text_of(rules.status())));
+  RootPlan plan{.rules = *rules,
+                .cluster_id = config.cluster_id,
+                .unique = env::random_uuid(env_.random()),
+                .now = env_.clock().wall()};
+  auto made = std::make_shared<Result<MadeRoot>>(internal("not made"));
+  Status begun = root_workers().run(
+      [made, plan = std::move(plan)] { *made = make_root(plan); },
+      [this, made, config = std::move(config)]() mutable { install_first(*made, std::move(config)); });
+  if (!begun.ok()) later(std::move(begun));
+}
+
+/// The key comes first: a root whose key is lost would be of no use.
+void CertificateAuthority::install_first(const Result<MadeRoot>& made, model::CaConfig config) {
+  if (!made.ok()) return finish(made.status());
+  // A configuration that is there already was made by others, whose indexes go on.
+  const Index as_of = config.index.modify == 0 ? options_.as_of : 0;
+  Change roots{.verb = Verb::kSetRootsAndConfig,
+               .index = state_.snapshot().index(state::kAuthorityRow),
+               .roots = {made->root},
+               .config = std::move(config),
+               .as_of = as_of};
+  propose_({.verb = Verb::kSetKey, .key = made->key, .as_of = as_of})
+      .then([this, roots = std::make_unique<Change>(std::move(roots))](const Result<model::Outcome>& set) {
+        if (!set.ok()) return finish(set.status());
+        propose_(std::move(*roots)).then([this](const Result<model::Outcome>& outcome) {
+          finish(outcome.status());
+        });
+      });
+}
+
+void CertificateAuthority::finish(const Status& status) {
+  for (Done& done : std::exchange(waiting_, {})) done(status);
+}
+
+Async<model::Outcome> CertificateAuthority::carry_out(Change change) {
+  return Async<model::Outcome>::pending(
+      [this, change = std::make_unique<Change>(std::move(change))](auto done) mutable {
+        auto job = std::make_shared<Job>(std::move(*change), std::move(done));
+        await([this, job = job](const Status& there) {
+          if (!there.ok()) return job->end(there);
+          if (job->asked.verb == Verb::kConfigure) return configure(job);
+          job->until = env_.clock().monotonic() + kMaxDelay;
+          admit(job);
+        });
+      });
+}
+
+/// Goes on where a change was made, and ends the job where it was not.
+void CertificateAuthority::propose(JobPtr job, Change change, Next next) {
+  propose_(std::move(change))
+      .then([job = std::move(job), next = std::move(next)](const Result<model::Outcome>& outcome) mutable {
+        if (!outcome.ok()) return job->end(outcome.status());
+        if (!outcome->result) return job->end(internal("could not atomically update roots and config"));
+        next(*outcome);
+      });
+}
+
+/// Signing is limited by its rate, or by how much of it is done at a time.
+void CertificateAuthority::admit(const JobPtr& job) {
+  constexpr Duration kLookAgain = 10ms;
+  if (job->has_turn) return sign(job);
+  const auto rules = model::read_ca_rules(state::find_authority(state_.snapshot())->config.config);
+  const Duration now = env_.clock().monotonic();
+  const auto refuse = [&] { job->end(Status(Code::kUnavailable, "Rate limit reached, try again later")); };
+  if (admissions_.size() >= kMaxWaiting) return refuse();
+  if (rules.ok() && rules->requests_per_second > 0) {
+    const Duration turn = std::max(next_turn_, now);
+    if (turn > job->until) return refuse();
+    next_turn_ = turn + Duration(static_cast<std::int64_t>(1e9 / rules->requests_per_second));
+    job->has_turn = true;
+    return turn == now ? sign(job) : admit_later(job, turn);
+  }
+  if (!rules.ok() || rules->concurrent_requests == 0 || *signing_ < rules->concurrent_requests)
+    return sign(job);
+  if (now + kLookAgain > job->until) return refuse();
+  admit_later(job, now + kLookAgain);
+}
+
+void CertificateAuthority::admit_later(JobPtr job, Duration at) {
+  admissions_.emplace(at, std::move(job));
+  arm_admissions();
+}
+
+void CertificateAuthority::arm_admissions() {
+  if (admissions_.empty()) return;
+  const Duration left = admissions_.begin()->first - env_.clock().monotonic();
+  admitting_->start(std::max(left, Duration::zero()), [this] {
+    const Duration now = env_.clock().monotonic();
+    while (!admissions_.empty() && admissions_.begin()->first <= now) {
+      JobPtr next = std::move(admissions_.begin()->second);
+      admissions_.erase(admissions_.begin());
+      admit(next);
+    }
+    arm_admissions();
+  });
+}
+
+void CertificateAuthority::sign(const JobPtr& job) {
+  job->count(signing_);
+  propose(job, {.verb = Verb::kIncrementSerial}, [this, job](const model::Outcome& serial) {
+    const state::Snapshot snapshot = state_.snapshot();
+    const model::AuthorityPtr authority = state::find_authority(snapshot);
+    const auto rules = model::read_ca_rules(authority->config.config);
+    const model::CaRoot& root = *authority->active_root();
+    LeafOrder order{.request = std::move(job->asked.request),
+                    .root = root,
+                    .signing_key = signing_key(root, state::ca_keys(snapshot)),
+                    .trust_domain = authority->trust_domain(),
+                    .datacenter = options_.datacenter,
+                    .serial_number = serial.number,
+                    .lifetime = rules.ok() ? rules->leaf_ttl : model::CaRules().leaf_ttl,
+                    .now = env_.clock().wall(),
+                    .caller = job->asked.caller,
+                    .issuer = issuer_root_ == root.id ? issuer_ : nullptr};
+    auto held = std::make_shared<LeafOrder>(std::move(order));
+    auto signed_leaf = std::make_shared<Result<std::string>>(internal("not signed"));
+    if (!leaf_workers_) leaf_workers_ = env_.make_workers(kMaxSigning);
+    const Status begun = leaf_workers_->run(
+        [signed_leaf, held] { *signed_leaf = sign_leaf(*held); },
+        [this, job, signed_leaf, held] {
+          issuer_ = held->issuer;
+          issuer_root_ = held->root.id;
+          if (!signed_leaf->ok()) return job->end(signed_leaf->status());
+          propose(job, {.verb = Verb::kIncrementLeafIndex}, [job, signed_leaf](model::Outcome outcome) {
+            outcome.details = std::make_shared<const model::SharedAnswer>(model::Names{**signed_leaf});
+            job->end(std::move(outcome));
+          });
+        });
+    if (!begun.ok()) job->end(begun);
+  });
+}
+
+void CertificateAuthority::configure(const JobPtr& job) {
+  if (*reconfiguring_ > 0) return job->end(internal("CA is already in state \"RECONFIGURING\""));
+  job->count(reconfiguring_);
+  model::CaConfig config = state::find_authority(state_.snapshot())->config;
+  auto said = hcl::parse_json(config.config.json.empty() ? "{}" : config.config.json);
+  constexpr std::string_view kIntermediateTtl = "IntermediateCertTTL";
+  if (!said.ok() || said->as_object() == nullptr || said->find(kIntermediateTtl) != nullptr)
+    return consider(job);
+  // As Consul does, which once did not have it.
+  said->as_object()->push_back({std::string(kIntermediateTtl), hcl::Value(std::string("8760h0m0s"))});
+  config.config = model::canonical_config(*said);
+  propose(job, {.verb = Verb::kSetConfig, .config = std::move(config)},
+          [this, job](const model::Outcome&) { consider(job); });
+}
+
+/// Whether the new configuration needs another root.
+void CertificateAuthority::consider(const JobPtr& job) {
+  const state::Snapshot snapshot = state_.snapshot();
+  const model::AuthorityPtr authority = state::find_authority(snapshot);
+  const model::CaConfig& now = authority->config;
+  model::CaConfig& wanted = *job->asked.config;
+  if (!wanted.state.empty() && wanted.state != now.state)
+    return job->end(invalid_argument(
+        "Provider State is read-only. It must be omitted or identical to the current value"));
+  wanted.cluster_id = now.cluster_id;
+  wanted.index = {};
+  if (wanted.provider == now.provider && wanted.config == now.config) return job->end(model::Outcome());
+  if (wanted.provider != model::kBuiltInProvider) return job->end(refuse_provider(wanted));
+  wanted.state = state_in(wanted.config).value_or(now.state);
+  const Result<model::CaRules> rules = model::check_ca_rules(wanted.config);
+  if (!rules.ok()) return job->end(internal("error configuring provider: " + text_of(rules.status())));
+
+  const std::vector<model::CaKey> keys = state::ca_keys(snapshot);
+  const std::string id = rules->key_id();
+  const auto kept = std::find_if(keys.begin(), keys.end(), [&](const auto& key) { return key.id == id; });
+  if (kept != keys.end() && kept->root_cert == authority->active_root()->root_cert)
+    return propose(job, {.verb = Verb::kSetConfig, .config = wanted},
+                   [job](const model::Outcome& outcome) { job->end(outcome); });
+  rotate(job, {.rules = *rules,
+               .cluster_id = now.cluster_id,
+               .unique = env::random_uuid(env_.random()),
+               .serial_number = 0,
+               .now = env_.clock().wall()});
+}
+
+void CertificateAuthority::rotate(const JobPtr& job, RootPlan plan) {
+  const auto current = model::read_ca_rules(state::find_authority(state_.snapshot())->config.config);
+  const bool alone = current.ok() && current->disable_cross_signing;
+  const bool forced = job->asked.config->force_without_cross_signing;
+  if (alone && !forced)
+    return job->end(
+        internal("The current CA Provider does not support cross-signing. You can try again with "
+                 "ForceWithoutCrossSigningSet but this may cause disruption - see documentation for more."));
+  if (!plan.rules.root_cert.empty()) return replace_root(job, std::move(plan));
+  propose(job, {.verb = Verb::kIncrementSerial},
+          [this, job, held = std::make_unique<RootPlan>(std::move(plan))](const model::Outcome& serial) {
+            held->serial_number = serial.number;
+            replace_root(job, std::move(*held));
+          });
+}
+
+void CertificateAuthority::replace_root(const JobPtr& job, RootPlan plan) {
+  auto made = std::make_shared<Result<MadeRoot>>(internal("not made"));
+  const Status begun = root_workers().run(
+      [made, plan = std::move(plan)] { *made = make_root(plan); },
+      [this, job, made] {
+        if (!made->ok())
+          return job->end(internal("error generating CA root certificate: " + text_of(made->status())));
+        if (job->asked.config->force_without_cross_signing) return install(job, **made);
+        propose(job, {.verb = Verb::kIncrementSerial},
+                [this, job, made](const model::Outcome& serial) { vouch(job, made, serial.number); });
+      });
+  if (!begun.ok()) job->end(begun);
+}
+
+/// Lets the old root sign the new one.
+void CertificateAuthority::vouch(const JobPtr& job, const std::shared_ptr<Result<MadeRoot>>& made,
+                                 std::uint64_t serial) {
+  const state::Snapshot snapshot = state_.snapshot();
+  const model::AuthorityPtr authority = state::find_authority(snapshot);
+  MadeRoot old{*authority->active_root(), {}};
+  old.key.root_cert = old.root.root_cert;
+  old.key.private_key = signing_key(old.root, state::ca_keys(snapshot));
+  auto status = std::make_shared<Status>();
+  const Status begun =
+      root_workers().run([made, status, old = std::move(old), serial,
+                          now = env_.clock().wall()] { *status = cross_sign(**made, old, serial, now); },
+                         [this, job, made, status] {
+                           if (!status->ok()) return job->end(internal(text_of(*status)));
+                           install(job, **made);
+                         });
+  if (!begun.ok()) job->end(begun);
+}
+
+env::Workers& CertificateAuthority::root_workers() {
+  if (!root_workers_) root_workers_ = env_.make_waiting_workers(2);
+  return *root_workers_;
+}
+
+/// The old roots stay, so that certificates that they have signed are trusted until they end.
+void CertificateAuthority::install(const JobPtr& job, const MadeRoot& made) {
+  const state::Snapshot snapshot = state_.snapshot();
+  const model::AuthorityPtr authority = state::find_authority(snapshot);
+  std::string old_key;
+  for (const model::CaKey& key : state::ca_keys(snapshot)) {
+    if (key.root_cert == authority->active_root()->root_cert) old_key = key.id;
+  }
+  Change change{.verb = Verb::kSetRootsAndConfig,
+                .index = snapshot.index(state::kAuthorityRow),
+                .roots = authority->roots,
+                .config = job->asked.config};
+  change.config->index = authority->config.index;
+  // It may have been a root before.
+  std::erase_if(change.roots, [&](const model::CaRoot& root) { return root.id == made.root.id; });
+  const std::string now = format_time(std::chrono::floor<std::chrono::seconds>(env_.clock().wall()));
+  for (model::CaRoot& root : change.roots) {
+    if (std::exchange(root.active, false)) root.rotated_out_at = now;
+  }
+  change.roots.push_back(made.root);
+  const std::string new_key = made.key.id;
+  propose(job, {.verb = Verb::kSetKey, .key = made.key},
+          [this, job, change = std::make_shared<Change>(std::move(change)), old_key,
+           new_key](const model::Outcome&) {
+            propose(job, std::move(*change), [this, job, old_key, new_key](const model::Outcome& outcome) {
+              prune_later();
+              if (old_key.empty() || old_key == new_key) return job->end(outcome);
+              model::CaKey key;
+              key.id = old_key;
+              propose(job, {.verb = Verb::kDeleteKey, .key = std::move(key)},
+                      [job, outcome](const model::Outcome&) { job->end(outcome); });
+            });
+          });
+}
+
+void CertificateAuthority::prune_later() {
+  const model::AuthorityPtr authority = state::find_authority(state_.snapshot());
+  if (authority && authority->roots.size() > 1) pruning_->start(kPruneInterval, [this] { prune(); });
+}
+
+/// A root is needed as long as a leaf may be valid that it has signed; and once more as long, to be safe.
+void CertificateAuthority::prune() {
+  const state::Snapshot snapshot = state_.snapshot();
+  const model::AuthorityPtr authority = state::find_authority(snapshot);
+  const auto rules = model::read_ca_rules(authority->config.config);
+  const Duration kept = 2 * (rules.ok() ? rules->leaf_ttl : model::CaRules().leaf_ttl);
+  const std::string oldest =
+      format_time(std::chrono::floor<std::chrono::seconds>(env_.clock().wall() - kept));
+  Change change{
+      .verb = Verb::kSetRoots, .index = snapshot.index(state::kAuthorityRow), .roots = authority->roots};
+  std::erase_if(change.roots, [&](const model::CaRoot& root) {
+    return !root.active && !root.rotated_out_at.empty() && root.rotated_out_at < oldest;
+  });
+  if (change.roots.size() == authority->roots.size() || *reconfiguring_ > 0) return prune_later();
+  propose_(std::move(change)).then([this](const Result<model::Outcome>&) { prune_later(); });
+}
+
+}  // namespace discovery::mesh

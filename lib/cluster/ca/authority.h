@@ -1,0 +1,163 @@
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include <discovery/async.h>
+#include <discovery/status.h>
+
+#include "lib/cluster/state/store.h"
+#include "lib/foundation/env/env.h"
+#include "lib/model/backend.h"
+#include "lib/model/mesh/authority.h"
+#include "lib/net/tls/certificate.h"
+
+namespace discovery::mesh {
+
+// --- certificates ------------------------------------------------------------------------------------------
+// What the mesh's authority signs. All of it is computed from what is handed in, which takes a while:
+// functions block as those of lib/net/tls/certificate.h do, and have their errors. Threads: any.
+
+using Moment = std::chrono::system_clock::time_point;
+
+/// A root with its key.
+struct MadeRoot {
+  model::CaRoot root;
+  model::CaKey key;
+};
+
+/// How a root is to be made.
+struct RootPlan {
+  model::CaRules rules;
+  std::string cluster_id;
+  std::string unique;  ///< tells roots of one cluster apart
+  std::uint64_t serial_number = model::kFirstRootSerial;
+  Moment now{};
+};
+
+/// Makes a root, with its key or that of the rules, or takes that of the rules. kInvalidArgument with
+/// Consul's text: these are none. Blocks: some seconds for a long RSA key.
+Result<MadeRoot> make_root(const RootPlan& plan);
+
+/// Lets those trust `made` who know only the root before it: signs it with `old`, for a week.
+Status cross_sign(MadeRoot& made, const MadeRoot& old, std::uint64_t serial_number, Moment now);
+
+/// A request for a leaf, and who may sign it.
+struct LeafOrder {
+  std::string request;
+  model::CaRoot root;
+  std::string signing_key;
+  std::string trust_domain;
+  std::string datacenter;
+  std::uint64_t serial_number = 0;
+  Duration lifetime{};
+  Moment now{};
+  acl::IdentityPtr caller{};  ///< who must have the right to speak for whom the request names; null: anybody
+  tls::LoadedIssuerPtr issuer{};  ///< the root with its key, if it was read before; else it is then
+};
+
+/// Checks whom a request names, and signs. The certificate, and those between it and the roots that are known
+/// already. kInvalidArgument with Consul's text.
+Result<std::string> sign_leaf(LeafOrder& order);
+
+/// RFC 3339, in UTC.
+std::string format_time(std::chrono::sys_seconds time);
+
+// --- authority ---------------------------------------------------------------------------------------------
+
+/// The leader's duties for the mesh's authority: the first root, which is made when somebody first wants to
+/// see it, so that an agent whose mesh nobody looks at spends neither the megabytes of OpenSSL nor the time
+/// of a key; roots that follow it; and signing. Keys are made and used off the loop.
+///
+/// Threads: the loop's. Blocks: the destructor, while a key is being made.
+class CertificateAuthority {
+ public:
+  using Change = model::AuthorityChange;
+  /// Puts a change into the log. Its result must not come once this has gone.
+  using Propose = std::function<Async<model::Outcome>(Change)>;
+  using Done = UniqueFunction<void(Status)>;
+
+  struct Options {
+    std::string datacenter;
+    std::string cluster_id;  ///< a UUID; empty: by chance
+    codec::Opaque config;    ///< of the first authority; empty: that of a fresh cluster of Consul's
+    Index as_of = 1;         ///< at which index the first one counts as made
+  };
+
+  /// `state` outlives it.
+  CertificateAuthority(env::Env& env, const state::Store& state, Options options, Propose propose);
+  /// Whoever waits gets kCancelled.
+  ~CertificateAuthority();
+  CertificateAuthority(const CertificateAuthority&) = delete;
+  CertificateAuthority& operator=(const CertificateAuthority&) = delete;
+
+  /// How many may wait at a time, for the first root or for certificates; others get kResourceExhausted.
+  static constexpr std::size_t kMaxWaiting = 16384;
+  /// How long a request may wait for its turn, where the rate of signing is limited.
+  static constexpr Duration kMaxDelay = std::chrono::milliseconds(500);
+  /// Roots that no valid certificate can need any more are looked for so often.
+  static constexpr Duration kPruneInterval = std::chrono::hours(1);
+
+  /// Calls `done` from the loop once there is an authority in the state, or with why there is none: the
+  /// errors of make_root(); then the next call tries again.
+  void await(Done done);
+
+  /// Does what the leader is asked for, as AuthorityVerb says. Errors have Consul's texts: kInvalidArgument
+  /// if the state of a provider was to be changed, kUnavailable over the limit of certificates, kInternal for
+  /// all else that is wrong.
+  Async<model::Outcome> carry_out(Change change);
+
+ private:
+  /// One change that is carried out; destroyed, it tells that it was not.
+  struct Job;
+  using JobPtr = std::shared_ptr<Job>;
+  /// How many jobs of a kind there are.
+  using UnderWay = std::int64_t;
+  using Next = UniqueFunction<void(const model::Outcome&)>;
+
+  env::Workers& root_workers();
+  void make_first();
+  void install_first(const Result<MadeRoot>& made, model::CaConfig config);
+  void finish(const Status& status);
+
+  void propose(JobPtr job, Change change, Next next);
+
+  void admit(const JobPtr& job);
+  void admit_later(JobPtr job, Duration at);
+  void arm_admissions();
+  void sign(const JobPtr& job);
+
+  void configure(const JobPtr& job);
+  void consider(const JobPtr& job);
+  void rotate(const JobPtr& job, RootPlan plan);
+  void replace_root(const JobPtr& job, RootPlan plan);
+  void vouch(const JobPtr& job, const std::shared_ptr<Result<MadeRoot>>& made, std::uint64_t serial);
+  void install(const JobPtr& job, const MadeRoot& made);
+
+  void prune_later();
+  void prune();
+
+  env::Env& env_;
+  const state::Store& state_;
+  const Options options_;
+  const Propose propose_;
+  std::vector<Done> waiting_;                   ///< for the first root
+  std::multimap<Duration, JobPtr> admissions_;  ///< by when it is their turn
+  Duration next_turn_{};
+  tls::LoadedIssuerPtr issuer_;  ///< the root that has signed last, with its key
+  std::string issuer_root_;      ///< its id
+  const std::shared_ptr<UnderWay> signing_ = std::make_shared<UnderWay>(0);
+  const std::shared_ptr<UnderWay> reconfiguring_ = std::make_shared<UnderWay>(0);  ///< at most one
+  std::unique_ptr<env::Workers> root_workers_, leaf_workers_;  ///< null until they are needed
+  const std::unique_ptr<env::Timer> no_thread_;                ///< tells of there being none
+  const std::unique_ptr<env::Timer> admitting_, pruning_;
+};
+
+}  // namespace discovery::mesh

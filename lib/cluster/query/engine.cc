@@ -1,0 +1,478 @@
+#include "lib/cluster/query/engine.h"
+
+#include <algorithm>
+#include <bit>
+#include <chrono>
+#include <cstdint>
+#include <string>
+#include <utility>
+
+#include "lib/cluster/query/evaluation.h"
+#include "lib/cluster/query/shared_question.h"
+#include "lib/cluster/state/kv.h"
+#include "lib/cluster/state/txn.h"
+#include "lib/foundation/base/go_format.h"
+
+namespace discovery::query {
+
+namespace {
+
+/// Forms of kept answers are rendered after these were kept, so a while later they are counted again.
+constexpr Duration kEvictionDelay = std::chrono::milliseconds(200);
+
+}  // namespace
+
+Engine::Engine(env::Env& env, const state::Store& store, const Limits& limits)
+    : env_(env),
+      store_(store),
+      limits_(limits),
+      answer_bytes_(std::make_shared<std::atomic<std::size_t>>(0)),
+      eviction_(env.make_timer()),
+      timer_(env.make_timer()),
+      guard_(std::make_shared<Guard>(env, this)),
+      workers_(env.make_workers(limits.max_long_queries)) {}
+
+Engine::~Engine() {
+  guard_->engine = nullptr;
+  for (const auto& [canonical, shared] : shared_) {
+    if (shared->flight) shared->flight->stop = true;
+  }
+  workers_.reset();
+  for (const auto& [canonical, shared] : shared_) shared->flight.reset();
+  while (!waiters_.empty()) {
+    finish(waiters_.begin()->second, Status(Code::kCancelled, "the agent is shutting down"));
+  }
+}
+
+Statistics Engine::statistics() const noexcept {
+  Statistics now = statistics_;
+  now.answer_bytes = answer_bytes_->load(std::memory_order_relaxed);
+  return now;
+}
+
+bool Engine::takes_long(const Shared& shared) const {
+  return query::takes_long(shared.question, store_.snapshot());
+}
+
+Status Engine::refresh(Shared& shared) {
+  Result<Evaluated> evaluated = evaluate(shared.question, store_, std::atomic<bool>(false));
+  ++statistics_.evaluations;
+  if (!evaluated.ok()) return evaluated.status();
+  shared.answer = std::make_shared<const model::SharedAnswer>(std::move(evaluated->value), answer_bytes_,
+                                                              evaluated->filtered);
+  shared.index = std::move(evaluated->index);
+  shared.subscription = registry_.subscribe(evaluated->touched, shared);
+  return {};
+}
+
+Result<model::Answer> Engine::answer_now(Shared& shared, const Meta& meta) {
+  if (shared.answer) {
+    ++statistics_.shared;
+  } else if (Status status = refresh(shared); !status.ok()) {
+    return status;
+  }
+  model::Answer answer{meta, shared.answer};
+  answer.meta.index = shared.index.resolve(store_.snapshot());
+  return answer;
+}
+
+Engine::Shared& Engine::shared_for(const model::Query& query, const model::Read& read) {
+  std::string key = model::canonical(query, read);
+  if (const auto found = shared_.find(key); found != shared_.end()) return *found->second;
+  auto shared = std::make_shared<Shared>(*this, std::move(key), query, read);
+  const std::string_view canonical = shared->canonical;
+  return *shared_.emplace(canonical, std::move(shared)).first->second;
+}
+
+void Engine::forget(Shared& shared) {
+  use(shared);
+  if (shared.waking) to_wake_.remove(&shared);
+  if (shared.to_launch) to_launch_.erase(*shared.to_launch);
+  shared_.erase(shared_.find(shared.canonical));
+}
+
+/// Nobody waits any more: keeps the answer for the next who asks, or lets the question go if it has none. May
+/// forget the question.
+void Engine::keep(Shared& shared) {
+  if (!shared.waiters.empty()) return;
+  if (shared.flight) {
+    // In vain, unless it is over already. Who asks while it is not gets a flight of its own.
+    shared.flight->stop = true;
+    shared.overtaken = true;
+    return;
+  }
+  if (!shared.answer) return forget(shared);
+  if (shared.idle) {
+    idle_.splice(idle_.end(), idle_, *shared.idle);
+  } else {
+    shared.idle = idle_.insert(idle_.end(), &shared);
+  }
+  evict();
+}
+
+/// Somebody waits again.
+void Engine::use(Shared& shared) {
+  if (!shared.idle) return;
+  idle_.erase(*shared.idle);
+  shared.idle.reset();
+}
+
+void Engine::evict() {
+  while (!idle_.empty() &&
+         (idle_.size() > limits_.max_kept_answers || *answer_bytes_ > limits_.max_answer_bytes)) {
+    forget(*idle_.front());
+  }
+  if (idle_.empty() || std::exchange(eviction_due_, true)) return;
+  eviction_->start(kEvictionDelay, [this] {
+    eviction_due_ = false;
+    if (*answer_bytes_ > limits_.max_answer_bytes) evict();
+  });
+}
+
+Async<model::Answer> Engine::query(model::Query query, model::Read read, const Meta& meta) {
+  if (const auto* key = std::get_if<model::GetKey>(&query); key != nullptr && read.min_index == 0) {
+    // The most frequent question of all is cheaper to answer than to look up.
+    ++statistics_.evaluations;
+    state::KeyRow row = state::read_key_now(key->key, store_.snapshot());
+    model::KvEntries entries;
+    if (row.entry) entries.push_back(std::move(row.entry));
+    model::Answer answer{meta, std::make_shared<const model::SharedAnswer>(std::move(entries))};
+    answer.meta.index = row.index;
+    return answer;
+  }
+  if (const auto* txn = std::get_if<model::ReadTxn>(&query)) {
+    // Few ask the same, and nobody waits for a change of it: a short one is not kept.
+    const state::Snapshot snapshot = store_.snapshot();
+    if (!query::takes_long(query, snapshot)) {
+      ++statistics_.evaluations;
+      model::Value results = state::read_txn(*txn, snapshot);
+      const bool filtered = read.viewer && hide(query, results, *read.viewer);
+      return model::Answer{
+          meta, std::make_shared<const model::SharedAnswer>(std::move(results), nullptr, filtered)};
+    }
+  }
+  Shared& shared = shared_for(query, read);
+  std::weak_ptr<Shared> known = shared.weak_from_this();
+  if (shared.answer || (!shared.flight && !takes_long(shared))) {
+    const Index min_index = read.min_index;
+    Result<model::Answer> answer = answer_now(shared, meta);
+    const bool answered = !answer.ok() || min_index == 0 || answer->meta.index > min_index;
+    keep(shared);
+    if (answered) return answer;
+  } else if (!shared.flight && shared.waiters.empty()) {
+    forget(shared);  // until it is asked for in earnest
+  }
+  return Async<model::Answer>::pending(
+      [guard = guard_, asked = std::make_unique<Asked>(
+                           Asked{std::move(known), std::move(query), std::move(read), meta})](Done done) {
+        Engine* engine = guard->engine;
+        if (engine == nullptr) return done(Status(Code::kCancelled, "the agent is shutting down"));
+        engine->wait(*asked, std::move(done));
+      });
+}
+
+/// Frees a long answer, with its many rows, off the loop if it was let go of there.
+struct Engine::Disposal {
+  std::shared_ptr<Guard> guard;
+
+  void operator()(const model::SharedAnswer* answer) const {
+    std::unique_ptr<const model::SharedAnswer> doomed(answer);
+    Engine* engine = guard->engine;
+    if (engine == nullptr || !guard->env.on_loop()) return;
+    doomed->leave_ledger();
+    // Refused, it is freed here.
+    (void)engine->workers_->run([doomed = std::move(doomed)]() mutable { doomed.reset(); }, nullptr);
+  }
+};
+
+Engine::AnswerPtr Engine::make_long_answer(Evaluated& evaluated) {
+  return {new model::SharedAnswer(std::move(evaluated.value), answer_bytes_, evaluated.filtered),
+          Disposal{guard_}};
+}
+
+/// Has a worker evaluate a question. kResourceExhausted.
+Status Engine::launch(Shared& shared) {
+  auto flight = std::make_shared<Flight>();
+  Status status = workers_->run(
+      // The store and the question outlive this: the engine waits for it before it goes.
+      [this, flight, &question = shared.question] {
+        flight->result = evaluate(question, store_, flight->stop);
+        if (flight->result.ok()) flight->answer = make_long_answer(*flight->result);
+      },
+      [this, &shared] { land(shared); });
+  if (!status.ok()) {
+    return {Code::kResourceExhausted,
+            "too many long queries at a time (limit " + std::to_string(limits_.max_long_queries) + ")"};
+  }
+  // What is committed from now on may or may not be in its snapshot.
+  shared.subscription = registry_.subscribe(interests(shared.question), shared);
+  shared.overtaken = false;
+  if (!shared.flight_end) shared.flight_end = env_.make_timer();
+  shared.flight_end->start(limits_.max_evaluation, [flight] { flight->stop = flight->too_long = true; });
+  shared.flight = std::move(flight);
+  ++shared.flights;
+  use(shared);
+  return {};
+}
+
+/// For those who wait already, and who are not to be refused for the crowd that others make.
+void Engine::launch_or_queue(Shared& shared) {
+  if (shared.to_launch || launch(shared).ok()) return;
+  shared.to_launch = to_launch_.insert(to_launch_.end(), &shared);
+}
+
+void Engine::land(Shared& shared) {
+  const std::shared_ptr<Flight> flight = std::move(shared.flight);
+  shared.flight_end.reset();
+  if (flight->too_long && !flight->result.ok()) {
+    ++statistics_.ended;
+    flight->result = Status(Code::kResourceExhausted, "the query takes longer than " +
+                                                          base::format_go_duration(limits_.max_evaluation));
+  }
+  ++statistics_.evaluations;
+  ++statistics_.long_evaluations;
+  const bool current = !shared.overtaken;
+  using Answered = Result<model::Answer>;
+  Answered answer = flight->result.ok() ? Answered(model::Answer{{}, std::move(flight->answer)})
+                                        : Answered(flight->result.status());
+  if (answer.ok()) {
+    if (current) {
+      shared.answer = answer->shared;
+      shared.index = std::move(flight->result->index);
+      shared.subscription = registry_.subscribe(flight->result->touched, shared);
+      answer->meta.index = shared.index.resolve(store_.snapshot());
+    } else {
+      answer->shared->supersede();
+      answer->meta.index = flight->result->index_then;
+    }
+  }
+  std::vector<std::uint64_t> woken;
+  bool some_wait = false;
+  shared.waiters.for_each([&](const Waiter& waiter) {
+    const bool asked_before = current || waiter.since_flight <= shared.flights;
+    if (asked_before && (!answer.ok() || waiter.wants(answer->meta.index))) {
+      woken.push_back(waiter.id);
+    } else {
+      some_wait = true;
+    }
+  });
+  if (!current && some_wait) launch_or_queue(shared);
+  if (woken.empty()) keep(shared);
+  hand_out(answer, std::move(woken));
+  while (!to_launch_.empty()) {
+    Shared& next = *to_launch_.front();
+    if (!launch(next).ok()) break;
+    to_launch_.erase(*std::exchange(next.to_launch, {}));
+  }
+}
+
+void Engine::on_commit(const state::Touched& touched) { registry_.notify(touched); }
+
+void Engine::on_restore(std::uint64_t epoch) {
+  for (auto& [id, waiter] : waiters_) {
+    waiter.min_index = 0;  // indexes of another epoch say nothing
+    waiter.meta.epoch = epoch;
+  }
+  registry_.notify_all();
+}
+
+namespace {
+
+/// How many waiters one turn of the loop answers before it lets others have theirs. One takes about 10 µs,
+/// sending included.
+constexpr std::size_t kWakeBatch = 4;
+/// How many cancelled ones a turn ends. One takes about 10 µs, closing its connection included.
+constexpr std::size_t kCancelBatch = 4;
+/// Waits that end within about such a part of their length end together, as one slot.
+constexpr std::int64_t kSlotsInWait = 4096;
+
+}  // namespace
+
+void Engine::wait(const Asked& asked, Done done) {
+  const auto& [known, query, read, meta] = asked;
+  if (waiters_.size() >= limits_.max_waiting) {
+    ++statistics_.refused;
+    return done(Status(Code::kResourceExhausted, "too many blocking queries at a time (limit " +
+                                                     std::to_string(limits_.max_waiting) + ")"));
+  }
+  std::shared_ptr<Shared> found = known.lock();
+  Shared& shared = found ? *found : shared_for(query, read);
+  found.reset();  // the engine has it
+  if (!shared.answer && (shared.flight || takes_long(shared)))
+    return wait_for_flight(shared, read, meta, std::move(done));
+  Result<model::Answer> answer = answer_now(shared, meta);  // a commit may have come since
+  if (!answer.ok() || read.min_index == 0 || answer->meta.index > read.min_index) {
+    keep(shared);
+    return done(std::move(answer));
+  }
+  use(shared);
+  park(shared, read, meta, std::move(done));
+}
+
+void Engine::wait_for_flight(Shared& shared, const model::Read& read, const Meta& meta, Done done) {
+  if (!shared.flight && !shared.to_launch) {
+    if (Status status = launch(shared); !status.ok()) {
+      ++statistics_.refused;
+      keep(shared);
+      return done(std::move(status));
+    }
+    park(shared, read, meta, std::move(done)).since_flight = shared.flights;  // the one launched for it
+    return;
+  }
+  park(shared, read, meta, std::move(done));
+}
+
+Engine::Waiter& Engine::park(Shared& shared, const model::Read& read, const Meta& meta, Done done) {
+  const std::uint64_t id = next_waiter_++;
+  Waiter& waiter = waiters_.try_emplace(id, id, shared).first->second;
+  waiter.min_index = read.min_index;
+  waiter.since_flight = shared.flights + 1;
+  waiter.meta = meta;
+  waiter.done = std::move(done);
+  shared.waiters.push_back(waiter.in_question);
+  statistics_.waiting = waiters_.size();
+  if (read.min_index != 0) {
+    wait_at_most(
+        waiter, read.wait == Duration::zero() ? limits_.default_wait : std::min(read.wait, limits_.max_wait));
+  }
+  if (read.call.stop.stop_possible()) waiter.on_stop.emplace(read.call.stop, Waiter::Cancel{guard_, id});
+  return waiter;
+}
+
+/// And up to a sixteenth more, so that a crowd does not come back at once.
+void Engine::wait_at_most(Waiter& waiter, Duration wait) {
+  const auto slot = static_cast<std::int64_t>(
+      std::bit_floor(static_cast<std::uint64_t>(std::max<std::int64_t>(0, wait.count() / kSlotsInWait))));
+  wait += env_.random().below(wait / 16 - Duration(slot));
+  const std::int64_t due = (env_.clock().monotonic() + wait).count();
+  waiter.due = Duration(slot == 0 ? due : (due + slot - 1) / slot * slot);
+  deadlines_[waiter.due].push_back(waiter.in_slot);
+  arm_timer();
+}
+
+void Engine::leave_slot(Waiter& waiter) {
+  if (!waiter.in_slot.linked()) return;
+  waiter.in_slot.unlink();
+  if (const auto slot = deadlines_.find(waiter.due); slot->second.empty()) deadlines_.erase(slot);
+}
+
+void Engine::finish(Waiter& waiter, Result<model::Answer> result) {
+  Shared& shared = *waiter.shared;
+  leave_slot(waiter);
+  Done done = std::move(waiter.done);
+  waiters_.erase(waiters_.find(waiter.id));
+  statistics_.waiting = waiters_.size();
+  keep(shared);
+  if (result.ok() && update_meta_) update_meta_(result->meta);
+  done(std::move(result));
+}
+
+void Engine::schedule_wake(Shared& shared) {
+  if (shared.waking) return;
+  shared.waking = true;
+  to_wake_.push_back(&shared);
+  post_wake();
+}
+
+void Engine::post_wake() {
+  if (to_wake_.empty() || std::exchange(wake_posted_, true)) return;
+  env_.post([guard = guard_] {
+    if (Engine* engine = guard->engine) engine->wake();
+  });
+}
+
+/// One question a turn, or a few that are for a single key: a commit may concern thousands.
+void Engine::wake() {
+  wake_posted_ = false;
+  const auto enough = statistics_.wakeups + kWakeBatch;
+  for (std::size_t left = kWakeBatch; left > 0 && statistics_.wakeups < enough && !to_wake_.empty(); --left) {
+    Shared& shared = *to_wake_.front();
+    to_wake_.pop_front();
+    shared.waking = false;
+    post_wake();
+    if (!std::holds_alternative<model::GetKey>(shared.question.query)) return wake(shared);
+    wake(shared);
+  }
+}
+
+void Engine::wake(Shared& shared) {
+  if (shared.flight) return;
+  if (!shared.answer && takes_long(shared)) return launch_or_queue(shared);
+  const Result<model::Answer> answer = answer_now(shared, Meta());
+  std::vector<std::uint64_t> woken;
+  shared.waiters.for_each([&](const Waiter& waiter) {
+    if (!answer.ok() || waiter.wants(answer->meta.index)) woken.push_back(waiter.id);
+  });
+  hand_out(answer, std::move(woken));
+}
+
+void Engine::hand_out(const Result<model::Answer>& answer, std::vector<std::uint64_t> woken,
+                      std::size_t from) {
+  const std::size_t end = std::min(woken.size(), from + kWakeBatch);
+  for (std::size_t at = from; at < end; ++at) {
+    const auto found = waiters_.find(woken[at]);
+    if (found == waiters_.end()) continue;  // gone while others were answered
+    ++statistics_.wakeups;
+    Result<model::Answer> own = answer;
+    if (own.ok()) {
+      const Index index = own->meta.index;
+      own->meta = found->second.meta;
+      own->meta.index = index;
+    }
+    finish(found->second, std::move(own));
+  }
+  if (end == woken.size()) return;
+  env_.post([guard = guard_, answer, rest = std::move(woken), end]() mutable {
+    if (Engine* engine = guard->engine) engine->hand_out(answer, std::move(rest), end);
+  });
+}
+
+void Engine::arm_timer() {
+  const Duration first = deadlines_.begin()->first;
+  if (timer_at_ != Duration::zero() && timer_at_ <= first) return;
+  timer_at_ = first;
+  timer_->start(std::max(Duration::zero(), first - env_.clock().monotonic()), [this] { on_timer(); });
+}
+
+void Engine::on_timer() {
+  timer_at_ = Duration::zero();
+  const Duration now = env_.clock().monotonic();
+  while (!deadlines_.empty() && deadlines_.begin()->first <= now) {
+    Waiter& waiter = *deadlines_.begin()->second.front();
+    Shared& shared = *waiter.shared;
+    if (shared.answer || (!shared.flight && !takes_long(shared))) {
+      finish(waiter, answer_now(shared, waiter.meta));
+      continue;
+    }
+    // It has waited long enough: the next answer is its, whatever that is.
+    leave_slot(waiter);
+    waiter.min_index = 0;
+    if (!shared.flight && !shared.waking) launch_or_queue(shared);
+  }
+  if (!deadlines_.empty()) arm_timer();
+}
+
+/// Later, since whoever asks for it may be anywhere in its work, and a few a turn, since ten thousand clients
+/// may go at once.
+void Engine::cancel_soon(std::uint64_t id) {
+  to_cancel_.push_back(id);
+  if (to_cancel_.size() == 1) post_cancels();
+}
+
+void Engine::post_cancels() {
+  env_.post([guard = guard_] {
+    if (Engine* engine = guard->engine) engine->cancel_some();
+  });
+}
+
+void Engine::cancel_some() {
+  for (std::size_t left = kCancelBatch; left > 0 && !to_cancel_.empty(); --left) {
+    const auto found = waiters_.find(to_cancel_.front());
+    if (found != waiters_.end()) finish(found->second, Status(Code::kCancelled, "the query was cancelled"));
+    // Only now: what the answer leads to may want to cancel another, and that one waits for its turn.
+    to_cancel_.pop_front();
+  }
+  if (!to_cancel_.empty()) post_cancels();
+}
+
+}  // namespace discovery::query

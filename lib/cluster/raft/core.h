@@ -1,0 +1,421 @@
+#pragma once
+
+#include <algorithm>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include <discovery/status.h>
+#include <discovery/types.h>
+
+#include "lib/cluster/raft/log.h"
+#include "lib/cluster/raft/log_store.h"
+#include "lib/cluster/raft/wire.h"
+#include "lib/foundation/balance/policy.h"
+#include "lib/foundation/base/text.h"
+
+namespace discovery::raft {
+
+/// What a leader knows of another server's log. It looks for the place up to which both are alike, entry by
+/// entry (kProbe); then it sends ahead of the answers (kReplicate); who lacks what is gone from the leader's
+/// log gets a snapshot (kSnapshot). Pure.
+class Progress {
+ public:
+  enum class State : std::uint8_t { kProbe, kReplicate, kSnapshot };
+
+  Progress(std::string id, Index next) : id_(std::move(id)), next_(next) {}
+
+  const std::string& id() const noexcept { return id_; }
+  State state() const noexcept { return state_; }
+  /// The last entry that is known to be on its disk.
+  Index match() const noexcept { return match_; }
+  /// The next entry to send.
+  Index next() const noexcept { return next_; }
+
+  /// Whether to send more now, when `waiting` bytes of entries are there for it. Two requests are under way
+  /// at a time, so that entries gather to batches while it writes the ones before; more of them only if they
+  /// are full, up to a window.
+  bool wants(std::uint64_t waiting, std::size_t batch, std::size_t window) const noexcept {
+    if (paused || loading || state_ == State::kSnapshot) return false;
+    if (state_ == State::kProbe) return in_flight_.empty();
+    return in_flight_.size() < 2 || (waiting >= batch && in_flight_bytes_ < window);
+  }
+  void sent(Index last, std::size_t bytes) {
+    in_flight_.push_back({last, bytes});
+    in_flight_bytes_ += bytes;
+    if (state_ == State::kReplicate) next_ = last + 1;
+  }
+  /// A snapshot up to `last` is on its way.
+  void sent_snapshot(Index last) {
+    start_over(State::kSnapshot, next_);
+    snapshot_ = last;
+  }
+
+  void accepted(Index last) {
+    match_ = std::max(match_, last);
+    next_ = std::max(next_, match_ + 1);
+    if (state_ == State::kSnapshot && match_ < snapshot_) return;
+    if (state_ != State::kReplicate) return start_over(State::kReplicate, match_ + 1);
+    while (!in_flight_.empty() && in_flight_.front().last <= match_) {
+      in_flight_bytes_ -= in_flight_.front().bytes;
+      in_flight_.pop_front();
+    }
+  }
+  /// It lacks the entry `previous`, and has nothing in common with the leader behind `last`.
+  void mismatched(Index previous, Index last) {
+    if (state_ == State::kReplicate) {
+      start_over(State::kProbe, match_ + 1);
+    } else if (state_ == State::kProbe && previous + 1 == next_) {
+      start_over(State::kProbe, std::max<Index>(1, std::min(previous, last + 1)));
+      match_ = std::min(match_, next_ - 1);  // it has lost what it had: somebody has given it an empty disk
+    }
+  }
+  /// A request was not answered. Nothing more is sent until somebody ends the pause.
+  void lost() {
+    start_over(State::kProbe, state_ == State::kReplicate ? match_ + 1 : next_);
+    paused = true;
+  }
+
+  bool paused = false;      ///< it does not answer: nothing is sent until the next heartbeat
+  bool loading = false;     ///< the entries that it needs are being read from the disk
+  Index commit = 0;         ///< up to where it knows what is committed
+  Time answered{};          ///< when the latest request was sent that it has answered
+  std::uint64_t round = 0;  ///< the latest round of reads that it has confirmed
+
+ private:
+  struct InFlight {
+    Index last = 0;
+    std::size_t bytes = 0;
+  };
+
+  void start_over(State state, Index next) {
+    state_ = state;
+    next_ = next;
+    in_flight_.clear();
+    in_flight_bytes_ = 0;
+    commit = 0;
+  }
+
+  std::string id_;
+  State state_ = State::kProbe;
+  Index match_ = 0, next_ = 1, snapshot_ = 0;
+  std::deque<InFlight> in_flight_;  ///< of them in kProbe at most one
+  std::size_t in_flight_bytes_ = 0;
+};
+
+// --- core --------------------------------------------------------------------------------------------------
+// Consensus: Raft (https://raft.github.io/raft.pdf) by the rules that hashicorp/raft's servers keep among
+// themselves, so that they can be members of the same cluster. All of it is in a pure class that is told
+// what happens and says what to do; lib/cluster/raft/node.h does it.
+//
+// Beyond the paper: nobody stands who would not win (pre-vote); nobody votes against a leader whom it hears;
+// a leader that hears no majority any more gives up, and until then answers reads without asking (lease);
+// members change one at a time.
+
+struct CoreOptions {
+  std::string id{};
+  /// A follower that hears nothing for this long, and up to as long again, stands for election; a leader that
+  /// hears no majority for this long gives up. Heartbeats are ten times as frequent. All servers should have
+  /// about the same; a follower has more patience with a leader whose heartbeats are slower.
+  Duration election_timeout = std::chrono::seconds(1);
+  /// Heartbeats are at least this frequent, however patient followers are; 0: only as above.
+  Duration heartbeat{};
+  /// How long followers may wait to hear that something is committed if there is nothing else to tell them.
+  Duration commit_delay = std::chrono::milliseconds(10);
+  std::size_t batch_bytes = std::size_t{1} << 20;   ///< of entries in one message
+  std::size_t window_bytes = std::size_t{8} << 20;  ///< of entries on their way to one server
+  std::size_t write_bytes = std::size_t{8} << 20;   ///< of entries that go to the disk together
+  std::size_t kept_bytes = std::size_t{16} << 20;   ///< of entries in memory, for followers that are late
+  /// Of entries that were not applied yet; beyond it nothing new is taken, from callers or from a leader.
+  std::size_t max_unapplied_bytes = std::size_t{256} << 20;
+};
+
+/// \name What comes out of a Core
+/// @{
+
+/// What the disk has to do, in this order. There is one at a time: the next one has gathered when
+/// Core::written() says that this one is safe.
+struct Write {
+  std::optional<HardState> hard_state{};
+  std::optional<SnapshotRequest> snapshot{};  ///< becomes the latest one, and all entries go
+  std::optional<Index> cut_behind{};
+  std::vector<Entry> entries{};
+};
+/// Entries that are not in memory any more, to be read for a follower; see Core::loaded().
+struct Load {
+  std::string to{};
+  Index from = 0;
+  std::size_t bytes = 0;
+};
+/// The answer to Core::read(). The state may be read when the entry `index` was applied; 0: nobody is known
+/// to lead.
+struct ReadAnswer {
+  std::uint64_t id = 0;
+  Index index = 0;
+};
+
+/// Whoever drives a Core takes this after each call, and does all of it.
+struct Output {
+  std::vector<Message> messages{};
+  std::optional<Write> write{};
+  std::optional<SnapshotRequest> restore{};  ///< takes the state's place, before what follows is applied
+  std::vector<Entry> committed{};            ///< to be applied, in this order
+  std::vector<ReadAnswer> reads{};
+  std::vector<Load> loads{};
+  bool changed = false;  ///< who leads, the own role, the term, or who belongs to the cluster
+  /// The leader's log contradicts what was accepted here: this server has a state that it put in the place of
+  /// another (Core::replace()) and nobody else has got. It can take no part with that.
+  bool forsaken = false;
+};
+/// @}
+
+enum class Role : std::uint8_t { kFollower, kPreCandidate, kCandidate, kLeader };
+
+/// One server's part in the agreement. Pure: it is told the time, and its random numbers follow from a seed.
+/// Threads: not shared.
+class Core {
+ public:
+  /// Goes on with what the disk has: `log` with all entries that are there. `snapshot` is the latest one.
+  Core(CoreOptions options, HardState hard, SnapshotMark snapshot, Log log, std::uint64_t seed, Time now);
+
+  /// \name What happens
+  /// After each of them take() is to be called.
+  /// @{
+  void receive(Time now, Message message);
+  /// It is next_wake(), or later.
+  void wake(Time now);
+  Time next_wake() const noexcept;
+  /// The write is safe on the disk.
+  void written(Time now);
+  /// The disk was full: nothing of the write counts, and it will be given out again later. What nobody else
+  /// can have is taken back: last() says how much stays.
+  void not_written(Time now);
+  /// All entries up to here were applied.
+  void applied(Index index);
+  /// The last entry in the latest snapshot.
+  Index snapshot_index() const noexcept { return snapshot_.last.index; }
+  /// A snapshot of the state is safe on the disk.
+  void snapshot_saved(SnapshotMark mark) {
+    if (mark.last > snapshot_.last) snapshot_ = std::move(mark);
+  }
+  /// The disk has no entries up to here any more; they are in a snapshot.
+  void dropped(Index until) { log_.drop_until(until); }
+  /// What a Load asked for; nothing if it is not there.
+  void loaded(Time now, std::string_view to, std::vector<Entry> entries);
+  /// @}
+
+  /// \name What somebody wants
+  /// After each of them take() is to be called; several may come before it, and then go together.
+  /// @{
+  /// Puts an entry into the log, and returns its index. It is accepted if it comes out to be applied with the
+  /// same term. kNotLeader, kUnavailable (leadership is being handed over), kResourceExhausted.
+  Result<Index> propose(Time now, EntryType type, base::Text data, base::Text extensions = {});
+  /// Changes who belongs to the cluster. Errors: as propose() and changed(), and kFailedPrecondition while
+  /// another change is under way.
+  Result<Index> change(Time now, const Change& change);
+  /// Puts a state in the place of that which the log has made, behind its last entry and behind `from`.
+  /// Others get it as a snapshot. Returns the index of an entry that follows it: once that is accepted, so is
+  /// the state. kNotLeader, kUnavailable, and kFailedPrecondition unless all that is in the log was accepted
+  /// and applied.
+  Result<Index> replace(Time now, std::shared_ptr<const std::string> state, Index from);
+  /// Asks from which entry on a read sees all that was accepted before this call.
+  void read(Time now, std::uint64_t id);
+  /// Lets somebody else lead: the given one, or the one with most of the log. It has an election timeout for
+  /// it; see transferring(). kNotLeader, kNotFound, kFailedPrecondition.
+  Status transfer(Time now, std::string_view to = {});
+  /// Whether this server may lead. One that cannot apply what the log has must not.
+  void set_electable(bool electable) { electable_ = electable; }
+  /// @}
+
+  Output take();
+
+  Role role() const noexcept { return role_; }
+  std::uint64_t term() const noexcept { return hard_.term; }
+  /// The id of the leader; empty if none is known.
+  const std::string& leader() const noexcept { return leader_; }
+  /// Whether it leads, and all that was accepted before has come out to be applied.
+  bool ready() const noexcept { return role_ == Role::kLeader && commit_ >= term_start_; }
+  /// Until then nobody else can lead, so that reads need not ask. 0: there is no such time.
+  Time lease_until() const;
+  bool transferring() const noexcept { return transfer_.has_value(); }
+  Index commit() const noexcept { return commit_; }
+  Position last() const noexcept { return log_.last(); }
+  const Log& log() const noexcept { return log_; }
+  const Configuration& configuration() const noexcept { return log_.configuration(); }
+  /// Whom it sends the log to, while it leads.
+  const std::vector<Progress>& followers() const noexcept { return followers_; }
+  /// When it last heard from a leader, or from a quorum as the leader; 0: never. REQUIRES: it does not lead.
+  Time last_contact() const noexcept { return contact_; }
+  const CoreOptions& options() const noexcept { return options_; }
+
+  /// More terms and entries than this nobody has seen; who names one is no server.
+  static constexpr std::uint64_t kMaxNumber = std::uint64_t{1} << 62;
+  /// Reads that wait at a time, for one server; more are answered with 0.
+  static constexpr std::size_t kMaxReads = 65536;
+
+ private:
+  /// A message that says something that the disk must know first.
+  struct Waiting {
+    Index entries = 0;           ///< up to here
+    std::uint64_t promises = 0;  ///< the terms and votes so far
+    Message message{};
+  };
+  /// What is with the disk.
+  struct Writing {
+    Time began{};
+    Index behind = 0, last = 0;
+    std::uint64_t promises = 0;
+    std::optional<Index> cut{};
+    std::optional<SnapshotRequest> snapshot{};
+  };
+  struct Read {
+    std::uint64_t id = 0, round = 0;
+    Index index = 0;
+    std::string from{};  ///< a follower; empty: a caller here
+    Ticket ticket{};
+  };
+  struct Transfer {
+    std::string to{};
+    Time deadline{};
+  };
+
+  /// \name The rules that all safety hangs on
+  /// @{
+  /// Whether an entry is in this log, as in that of whoever leads: what is committed is alike everywhere.
+  bool has(const Position& entry) const noexcept {
+    return entry.index <= commit_ || log_.term(entry.index) == entry.term;
+  }
+  /// Whether a leader has another entry where this server has one that it took for committed.
+  bool contradicts(const Position& entry) const noexcept {
+    return entry.index <= commit_ && log_.term(entry.index).value_or(entry.term) != entry.term;
+  }
+  /// Whether a candidate has all that may be committed.
+  bool is_complete(const Position& candidate) const noexcept { return candidate >= log_.last(); }
+  /// Whether the vote of this term is still there for somebody.
+  bool may_vote_for(std::string_view candidate) const noexcept {
+    return hard_.voted_for.empty() || hard_.voted_for == candidate;
+  }
+  /// Whether this server has promised a leader not to help others into its place.
+  bool has_promised(std::string_view candidate) const noexcept {
+    return role_ == Role::kLeader || (now_ < promised_until_ && promised_to_ != candidate);
+  }
+  /// Whether a majority's having an entry makes it committed: entries of former terms may yet be replaced.
+  bool counts(Index index) const noexcept { return index >= term_start_; }
+  /// Whether the disk has all entries up to here.
+  bool is_safe(Index index) const noexcept { return index <= durable_; }
+  /// Whether the disk has the term, and the vote in it.
+  bool is_promise_safe() const noexcept { return promises_ == safe_promises_; }
+  /// Whether the configuration is one that cannot be taken back any more.
+  bool is_settled() const noexcept { return log_.configuration_index() <= commit_; }
+  /// @}
+
+  void handle(Message& message, AppendRequest& request);
+  void handle(Message& message, AppendReply& reply);
+  void handle(Message& message, VoteRequest& request);
+  void handle(Message& message, VoteReply& reply);
+  void handle(Message& message, SnapshotRequest& request);
+  void handle(Message& message, SnapshotReply& reply);
+  void handle(Message& message, TimeoutNow& request);
+  void handle(Message& message, ReadRequest& request);
+  void handle(Message& message, ReadReply& reply);
+  void handle(Message& /*message*/, CommandRequest& /*request*/) {}
+  void handle(Message& /*message*/, CommandReply& /*reply*/) {}
+
+  template <class Body>
+  void answer(const Message& request, Body body, Index needs = 0);
+  void post(Message message, Index needs);
+
+  // Following, and standing for election.
+  void promise(std::uint64_t term, std::string vote);
+  void follow(std::uint64_t term, const std::string& leader);
+  void hear_leader(const Message& message, bool heartbeat);
+  Duration patience() const noexcept;
+  Duration up_to(Duration limit);
+  Duration heartbeat_interval() const noexcept;
+  bool may_lead() const;
+  /// Whether there is no other vote than its own.
+  bool is_alone() const { return configuration().voters() == 1 && configuration().votes(options_.id); }
+  void campaign();
+  void stand(bool transfer);
+  void ask_for_votes(VoteRequest request);
+  void count_votes();
+  bool is_sound(const Message& message, const AppendRequest& request) const;
+  void cut_behind(Index index);
+  void forsake(Index behind);
+  void commit_up_to(Index index);
+
+  // Leading.
+  void lead();
+  void stop_leading();
+  Index append(EntryType type, base::Text data, base::Text extensions = {});
+  Status may_append(std::size_t bytes) const;
+  void meet_members();
+  Progress* follower(std::string_view id);
+  const Progress* follower(std::string_view id) const;
+  void tend();
+  void send_heartbeats();
+  void replicate(Progress& to);
+  void send_entries(Progress& to, std::vector<Entry> entries);
+  void tell_commit(Progress& to);
+  void advance_commit();
+  void finish_change();
+  void ask_to_stand(const Progress& successor);
+  Time last_majority() const;
+  void serve_reads();
+  void answer_read(const Read& read, Index index);
+  void ask_leader();
+
+  bool has_to_write() const noexcept;
+  void begin_write();
+
+  const CoreOptions options_;
+  balance::Draw draw_;
+  Time now_;
+  HardState hard_;
+  SnapshotMark snapshot_;
+  Log log_;
+  Role role_ = Role::kFollower;
+  std::string leader_;
+  bool electable_ = true;
+  Index commit_ = 0;
+  Index given_ = 0;    ///< the last entry that came out to be applied
+  Index applied_ = 0;  ///< and the last one that was
+
+  std::uint64_t promises_ = 0, safe_promises_ = 0;  ///< how often the term or vote has changed; on the disk
+  Index handed_ = 0;                                ///< the last entry that the disk was given
+  Index durable_ = 0;                               ///< the last one that is safe there
+  std::optional<Index> cut_;                        ///< what it has to take back before it gets more
+  std::optional<SnapshotRequest> install_;
+  std::optional<Writing> writing_;
+  std::deque<Waiting> waiting_;
+  Time full_until_{};  ///< the disk was full, and is not asked before
+
+  Time election_at_{};
+  Time contact_{}, heartbeat_{};  ///< when the leader was last heard, and its last heartbeat
+  Duration pace_{};               ///< of its heartbeats
+  Time promised_until_{};
+  std::string promised_to_;
+  std::vector<std::string> votes_;
+
+  Index term_start_ = 0;  ///< the first entry of the own term
+  Time led_since_{}, heartbeat_at_ = kNever, commit_at_ = kNever;
+  std::vector<Progress> followers_;
+  std::optional<Transfer> transfer_;
+  bool has_lease_ = false;
+  std::uint64_t round_ = 0;  ///< the latest round of heartbeats that was sent for reads
+  std::deque<Read> reads_;
+
+  std::vector<std::uint64_t> own_reads_, asked_reads_;  ///< of a follower: to ask the leader for; asked
+  std::uint64_t read_request_;                          ///< the latest one
+
+  Output output_;
+};
+
+}  // namespace discovery::raft

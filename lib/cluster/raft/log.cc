@@ -1,0 +1,235 @@
+#include "lib/cluster/raft/log.h"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include "lib/foundation/codec/msgpack.h"
+
+namespace discovery::raft {
+namespace {
+
+Status check(const Configuration& configuration) {
+  const auto& servers = configuration.servers;
+  if (servers.size() > Configuration::kMaxServers)
+    return {Code::kResourceExhausted,
+            "a cluster has at most " + std::to_string(Configuration::kMaxServers) + " servers"};
+  for (auto server = servers.begin(); server != servers.end(); ++server) {
+    if (server->id.empty() || server->address.empty())
+      return invalid_argument("a server needs an id and an address");
+    const bool twice = std::any_of(servers.begin(), server, [&](const Server& other) {
+      return other.id == server->id || other.address == server->address;
+    });
+    if (twice)
+      return invalid_argument("two servers have the id " + server->id + " or the address " + server->address);
+  }
+  return {};
+}
+
+}  // namespace
+
+const Server* Configuration::find(std::string_view id) const noexcept {
+  const auto found =
+      std::find_if(servers.begin(), servers.end(), [&](const Server& server) { return server.id == id; });
+  return found == servers.end() ? nullptr : &*found;
+}
+
+bool Configuration::votes(std::string_view id) const noexcept {
+  const Server* server = find(id);
+  return server != nullptr && server->votes();
+}
+
+std::size_t Configuration::voters() const noexcept {
+  return static_cast<std::size_t>(
+      std::count_if(servers.begin(), servers.end(), [](const Server& server) { return server.votes(); }));
+}
+
+Result<Configuration> changed(Configuration from, const Change& change) {
+  auto& servers = from.servers;
+  const auto at =
+      std::find_if(servers.begin(), servers.end(), [&](const Server& each) { return each.id == change.id; });
+  const bool adds = change.kind == Change::Kind::kAddVoter || change.kind == Change::Kind::kAddNonVoter;
+  if (!adds && at == servers.end())
+    return Status(Code::kNotFound, "no server of this cluster has the id " + change.id);
+  if (change.kind == Change::Kind::kRemove) {
+    servers.erase(at);
+  } else if (change.kind == Change::Kind::kDemote) {
+    at->suffrage = Server::kNonVoter;
+  } else if (change.kind == Change::Kind::kMove) {
+    for (Server& other : servers)
+      if (other.address == change.address) other.address = at->address;
+    at->address = change.address;
+  } else if (at == servers.end()) {
+    const bool votes = change.kind == Change::Kind::kAddVoter;
+    servers.push_back({votes ? Server::kVoter : Server::kNonVoter, change.id, change.address});
+  } else {
+    at->address = change.address;
+    if (change.kind == Change::Kind::kAddVoter) at->suffrage = Server::kVoter;
+  }
+  if (Status status = check(from); !status.ok()) return status;
+  if (from.voters() == 0)
+    return Status(Code::kFailedPrecondition, change.id + " is the last one that votes: it must stay");
+  return from;
+}
+
+// As Go's encoder has it: names in their order.
+std::string encode(const Configuration& configuration) {
+  std::string out;
+  codec::MsgpackWriter writer(out);
+  writer.map(1);
+  writer.raw("Servers");
+  writer.array(configuration.servers.size());
+  for (const Server& server : configuration.servers) {
+    writer.map(3);
+    writer.raw("Address");
+    writer.raw(server.address);
+    writer.raw("ID");
+    writer.raw(server.id);
+    writer.raw("Suffrage");
+    writer.integer(server.suffrage);
+  }
+  return out;
+}
+
+Result<Configuration> decode_configuration(std::string_view data) {
+  Configuration configuration;
+  if (Status status = codec::from_msgpack(data, configuration); !status.ok()) return status;
+  if (Status status = check(configuration); !status.ok()) return status;
+  if (configuration.voters() == 0) return invalid_argument("nobody in the configuration has a vote");
+  return configuration;
+}
+
+// --- log ---------------------------------------------------------------------------------------------------
+
+Log::Log(SnapshotMark base) : terms_{base.last}, last_(base.last) {
+  configurations_.push_back({base.configuration_index, std::move(base.configuration)});
+}
+
+std::optional<std::uint64_t> Log::term(Index index) const noexcept {
+  if (index < base().index || index > last_.index) return std::nullopt;
+  auto run = terms_.end();
+  while ((--run)->index > index) {  // it is one of the last ones, as a rule
+  }
+  return run->term;
+}
+
+Index Log::last_up_to(Index index, std::uint64_t term) const noexcept {
+  index = std::min(index, last_.index);
+  for (auto run = terms_.rbegin(); run != terms_.rend(); ++run) {
+    if (run->index > index) continue;
+    if (run->term <= term) return index;
+    index = run->index == 0 ? 0 : run->index - 1;
+  }
+  return index;
+}
+
+bool Log::readable(const Entry& entry) {
+  return entry.type != EntryType::kConfiguration || decode_configuration(entry.data).ok();
+}
+
+void Log::append(Entry entry) {
+  if (entry.term != last_.term) terms_.push_back({entry.term, entry.index});
+  last_ = {entry.term, entry.index};
+  if (entry.type == EntryType::kConfiguration) {
+    if (auto members = decode_configuration(entry.data); members.ok())
+      configurations_.push_back({entry.index, *std::move(members)});
+  }
+  written_ += entry.data.size() + entry.extensions.size() + kEntryOverhead;
+  kept_.push_back({std::move(entry), written_});
+}
+
+void Log::cut_behind(Index index) {
+  if (index >= last_.index) return;
+  last_ = {term(index).value_or(0), index};
+  while (terms_.size() > 1 && terms_.back().index > index) terms_.pop_back();
+  while (!kept_.empty() && kept_.back().entry.index > index) kept_.pop_back();
+  while (configurations_.size() > 1 && configurations_.back().index > index) configurations_.pop_back();
+  if (!kept_.empty()) written_ = kept_.back().end;
+}
+
+void Log::drop_until(Index index) {
+  const auto known = term(index);
+  if (!known || index == base().index) return;
+  const auto next =
+      std::find_if(terms_.begin(), terms_.end(), [&](const Position& run) { return run.index > index; });
+  terms_.erase(terms_.begin(), next - 1);
+  terms_.front() = {*known, index};
+}
+
+void Log::release(Index index, std::size_t keep) {
+  while (!kept_.empty() && kept_.front().entry.index <= index && written_ - kept_.front().end >= keep)
+    kept_.pop_front();
+  while (configurations_.size() > 1 && configurations_[1].index <= index)
+    configurations_.erase(configurations_.begin());
+}
+
+std::vector<Entry> Log::copy(Index from, Index to, std::size_t bytes) const {
+  std::vector<Entry> entries;
+  if (from < first_kept() || from > std::min(to, last_.index)) return entries;
+  auto at = kept_.begin() + static_cast<std::ptrdiff_t>(from - first_kept());
+  const std::uint64_t limit = written_ - bytes_behind(from - 1) + bytes;
+  do {
+    entries.push_back(at->entry);
+    ++at;
+  } while (at != kept_.end() && at->entry.index <= to && at->end <= limit);
+  return entries;
+}
+
+std::uint64_t Log::bytes_behind(Index index) const noexcept {
+  if (index >= last_.index || kept_.empty()) return 0;
+  if (index >= first_kept()) return written_ - kept_[index - first_kept()].end;
+  const Kept& first = kept_.front();
+  return written_ - first.end + first.entry.data.size() + first.entry.extensions.size() + kEntryOverhead;
+}
+
+bool Log::may_vote(std::string_view id, Index commit) const noexcept {
+  for (auto each = configurations_.rbegin(); each != configurations_.rend(); ++each) {
+    if (each->members.votes(id)) return true;
+    if (each->index <= commit) break;
+  }
+  return false;
+}
+
+SnapshotMark Log::mark(Index index) const {
+  auto members = configurations_.rbegin();
+  while (members->index > index && members + 1 != configurations_.rend()) ++members;
+  return {{term(index).value_or(0), index}, members->members, members->index};
+}
+
+Result<Log> recover_log(const SnapshotMark& snapshot, LogStore& store) {
+  const Index first = store.first_index();
+  const Index last = store.last_index();
+  const Position covered = snapshot.last;
+  if (last == 0) return Log(snapshot);
+  if (first > covered.index + 1)
+    return Status(Code::kDataLoss, "the log begins with entry " + std::to_string(first) + ", but entry " +
+                                       std::to_string(covered.index + 1) +
+                                       " is needed behind the last good snapshot");
+  SnapshotMark base = snapshot;
+  std::optional<Log> log;
+  if (first == covered.index + 1) log.emplace(base);
+  // Whether the snapshot was taken of this log. Else it came from a leader, and a crash came before the drop.
+  bool same = last >= covered.index;
+  Status unreadable;
+  const Status read = store.read(first, last, [&](Entry entry) {
+    const Position at{entry.term, entry.index};
+    if (at.index == covered.index && at.term != covered.term) same = false;
+    if (!Log::readable(entry))
+      unreadable = Status(Code::kDataLoss, "entry " + std::to_string(at.index) + " names no members");
+    if (!same || !unreadable.ok()) return false;
+    if (!log) {
+      base.last = at.index == 1 ? Position() : at;
+      log.emplace(base);
+    }
+    if (at.index > log->last().index) log->append(std::move(entry));
+    log->release(std::min(at.index, covered.index), 0);
+    return true;
+  });
+  if (!read.ok()) return read;
+  if (!unreadable.ok()) return unreadable;
+  if (same) return *std::move(log);
+  if (Status status = store.drop_until(last); !status.ok()) return status;
+  return Log(snapshot);
+}
+
+}  // namespace discovery::raft

@@ -1,0 +1,98 @@
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <span>
+#include <string>
+#include <string_view>
+
+#include <discovery/status.h>
+#include <discovery/types.h>
+
+#include "lib/foundation/base/text.h"
+#include "lib/foundation/env/env.h"
+
+namespace discovery::raft {
+
+// --- log store ---------------------------------------------------------------------------------------------
+// Where the entries of the replicated log are kept, and what a server must remember of its votes. The log is
+// behind an interface: what it needs of a store is little, and a host may have one already.
+
+/// What an entry is for. The numbers are those of hashicorp/raft, which has two more for what it wrote once.
+enum class EntryType : std::uint8_t { kCommand = 0, kNoop = 1, kBarrier = 4, kConfiguration = 5 };
+
+/// An entry of the log. Copies share the data, which are made once and then go to the disk and to all others.
+struct Entry {
+  Index index = 0;
+  std::uint64_t term = 0;
+  EntryType type = EntryType::kCommand;
+  base::Text data{};
+  base::Text extensions{};  ///< hashicorp/raft's, of a command that comes in pieces
+
+  friend bool operator==(const Entry&, const Entry&) = default;
+};
+
+/// Entries without a gap between the first and the last. Whatever a call says it has done is done for good.
+///
+/// kResourceExhausted (no space): nothing was done, and the call may be made again. After any other failure
+/// of a write nobody knows what the disk has: all further writes fail with the same status.
+/// Threads: one at a time, but for chores. Blocking: all calls that are not noexcept.
+class LogStore {
+ public:
+  virtual ~LogStore() = default;
+
+  /// 0 if there are no entries, as last_index().
+  virtual Index first_index() const noexcept = 0;
+  virtual Index last_index() const noexcept = 0;
+
+  /// Adds entries behind the last one; the first ones of an empty log may have any index.
+  virtual Status append(std::span<const Entry> entries) = 0;
+  /// Shows the entries from one index to another, both included, until `take` returns false. kDataLoss: one
+  /// of them is damaged or missing.
+  virtual Status read(Index from, Index to, const std::function<bool(Entry)>& take) = 0;
+  /// Forgets entries up to an index, or fewer of them if that is cheaper.
+  virtual Status drop_until(Index index) = 0;
+  /// Takes back the entries behind an index.
+  virtual Status cut_behind(Index index) = 0;
+
+  /// Work for which no append should wait, such as giving back the space of what was dropped. The store is
+  /// right whether it is done or not. Threads: one may do it, and any may ask, beside all other calls.
+  virtual bool has_chores() const noexcept { return false; }
+  virtual void do_chores() {}
+};
+
+/// A store with what was noticed when it was opened and somebody should know; empty if nothing was.
+struct OpenedLog {
+  std::unique_ptr<LogStore> store;
+  std::string notice;
+};
+
+/// The log in files of its own, which only grow at their ends: one synced write a call of append(). A write
+/// that a crash has cut off is taken back, as nobody was told that it was done. kDataLoss, with what to do:
+/// something is damaged that was once safe.
+/// `directory` is there, and nobody else uses it. `files` outlives the store.
+Result<OpenedLog> open_file_log(env::Files& files, const std::string& directory);
+
+/// The log in a LevelDB (https://github.com/google/leveldb) of its own, on the files of the operating system.
+/// Errors: as open_file_log().
+Result<OpenedLog> open_leveldb_log(const std::string& directory);
+
+/// What a server must not forget between two elections.
+struct HardState {
+  std::uint64_t term = 0;
+  std::string voted_for{};  ///< in that term; empty: for nobody
+
+  friend bool operator==(const HardState&, const HardState&) = default;
+};
+
+/// Which form the data of a server have. It goes up when older versions cannot read them any more.
+inline constexpr std::uint64_t kDataFormat = 1;
+
+/// Reads the file that save_hard_state() writes; a default one if there is none. kDataLoss: it is damaged;
+/// kFailedPrecondition: a newer version has written here. The message says what to do.
+Result<HardState> load_hard_state(env::Files& files, const std::string& path);
+/// Safe on the disk when it returns. Errors: as env::Files::replace().
+Status save_hard_state(env::Files& files, const std::string& path, const HardState& state);
+
+}  // namespace discovery::raft

@@ -1,0 +1,336 @@
+#pragma once
+
+/// \file
+/// A server of a Raft cluster in the world: the core (lib/cluster/raft/core.h) with a disk, a clock and
+/// connections. It does what the core says and tells it what came of that; what may be said and done when is
+/// decided there.
+
+#include <atomic>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <set>
+#include <span>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include <discovery/async.h>
+#include <discovery/status.h>
+
+#include "lib/cluster/raft/core.h"
+#include "lib/cluster/raft/log_store.h"
+#include "lib/cluster/raft/snapshot.h"
+#include "lib/foundation/base/lifetime.h"
+#include "lib/foundation/env/env.h"
+
+namespace discovery::raft {
+
+/// Brings messages to other servers. Threads: the loop's.
+class Transport {
+ public:
+  using Receive = UniqueFunction<void(Message)>;
+
+  virtual ~Transport() = default;
+  /// What comes in goes to `receive`, never inside a call of send(). Once, and before all else.
+  virtual void start(std::string id, Receive receive) = 0;
+  /// Sends a request to where `to` says, or an answer to whoever has asked: its ticket is that of the
+  /// request. Each request but TimeoutNow gets an answer, which may be lost_answer().
+  virtual void send(const Server& to, Message message) = 0;
+  /// Where `server` is reached now, which the Raft configuration may not say yet.
+  virtual const std::string& address_of(const Server& server) const { return server.address; }
+};
+
+class SnapshotTransfer;
+
+/// Somebody who waits for an entry that he has proposed.
+class Proposal {
+ public:
+  virtual ~Proposal() = default;
+  /// The entry does not come here. kNotLeader, kUnavailable, kResourceExhausted, kCancelled: nothing was
+  /// changed; kUnknownOutcome: it may be accepted yet.
+  virtual void fail(Status why) = 0;
+};
+
+/// A command that was accepted.
+struct Accepted {
+  const Entry* entry = nullptr;
+  Proposal* own = nullptr;  ///< what propose() was given with it here, or null
+};
+
+/// Whom the log is for. Its calls come from the loop, in order, and never inside a call of Node but start().
+/// They may call the node, and must not destroy it.
+class Consumer {
+ public:
+  /// Applies accepted commands in their order, and takes from the front of `commands` what it has applied.
+  /// What a command fails with is no failure here: it is alike everywhere. kResourceExhausted: there is no
+  /// memory, and what is left comes again; anything else, as kDataLoss: this server cannot read a command,
+  /// and must go no further.
+  virtual Status apply(std::span<const Accepted>& commands) = 0;
+  /// What writes the state with all that was applied so far. It is called on another thread, while others go
+  /// on to change the state, and destroyed there. Null: not now.
+  virtual WriteState snapshot() = 0;
+  /// Replaces the state. `last` is the last entry that is in it. kDataLoss.
+  virtual Status restore(Index last, std::string_view state) = 0;
+  /// This server leads, and all that was accepted before was applied here; or it leads no more.
+  virtual void lead(bool leads) = 0;
+  /// The term, the leader or the members are others than before.
+  virtual void changed() {}
+  /// A CommandRequest or CommandReply has come: they belong to a Router, if there is one.
+  virtual void receive(Message&& /*message*/) {}
+
+ protected:
+  ~Consumer() = default;
+};
+
+/// Totals since a node started, for metrics.
+struct NodeStats {
+  std::uint64_t elections = 0;    ///< terms in which it was a candidate
+  std::uint64_t leaderships = 0;  ///< terms in which it led
+  std::uint64_t restores = 0;     ///< snapshots installed while running
+  Duration last_restore{};        ///< time taken by the latest restore, at startup or later
+  Duration busy{};                ///< time spent driving the core, `applying` included
+  Duration applying{};            ///< time spent in the state machine
+};
+
+struct NodeOptions {
+  CoreOptions core{};       ///< with the server's id
+  std::string directory{};  ///< of its own
+  /// Who belongs to a cluster that begins; alike on all its first servers. Where there are data they say
+  /// that. Empty: waits to be added to one.
+  std::vector<Server> bootstrap{};
+  /// False: `bootstrap` counts only for data that are there and name nobody, as a server that was always
+  /// alone has written them.
+  bool bootstraps_new = true;
+  /// Who belongs to the cluster from now on, whatever the data say: an operator's way out where a majority
+  /// is lost for good. Alike on all of them, and none may run meanwhile. Empty: as the data say.
+  std::vector<Server> recover{};
+  Index last_index = 0;  ///< a new log's first command follows this one; only for a server that is alone
+  /// Opens the store of entries in a directory. Empty: files of our own.
+  std::function<Result<OpenedLog>(const std::string& directory)> open_store{};
+  std::shared_ptr<SnapshotStore> snapshots{};  ///< null: files in `directory`
+  /// Bytes a second at which a state goes to a server of our own kind; 0: as fast as it can.
+  std::uint64_t snapshot_rate = std::uint64_t{64} << 20;
+  /// So many bytes of entries make a snapshot, once they take about as long to replay as the last one takes
+  /// to restore; four a second at most.
+  std::uint64_t snapshot_bytes = std::uint64_t{4} << 20;
+  Duration timeout = std::chrono::seconds(30);  ///< for whoever names none
+  /// Told once why this server takes no part any more: its disk, or a command that it cannot read.
+  std::function<void(Status)> on_fatal{};
+};
+
+/// Threads: the loop's. Blocks: start() only.
+class Node {
+ public:
+  /// `transport` may be null for a server that is alone. All outlive the node.
+  Node(env::Env& env, NodeOptions options, Consumer& consumer, Transport* transport);
+  /// Those who wait are told that it has stopped.
+  ~Node();
+  Node(const Node&) = delete;
+  Node& operator=(const Node&) = delete;
+
+  /// Brings the state back and takes up its part. A server that is alone leads when this returns, unless its
+  /// disk is full. kDataLoss, kFailedPrecondition (a newer version's data) and what the disk says; the
+  /// message says what to do.
+  Status start();
+
+  /// Puts a command into the log. `own` comes back to Consumer::apply(), or fails, after `timeout` at the
+  /// latest (0: the node's own).
+  void propose(base::Text data, Duration timeout, std::unique_ptr<Proposal> own);
+  /// Calls `passed` when all that was accepted before this call can be read here, on any server.
+  /// kUnavailable: until `timeout` there was no leader whom a majority confirms.
+  void barrier(Duration timeout, UniqueFunction<void(Status)> passed);
+  /// Completes all pending barriers with `why`.
+  void cancel_barriers(const Status& why);
+  /// Whether all that was accepted can be read here at once: it leads, and nobody else can.
+  bool reads_at_once() const;
+
+  /// Where its files are.
+  const std::string& directory() const noexcept { return options_.directory; }
+
+  /// Changes who belongs to the cluster; `done` is called when that is accepted, or will not be. A new voter
+  /// has no vote until it has the log: else nothing might be accepted meanwhile. A change waits for the one
+  /// that is under way. Errors: as Core::change(), and kUnknownOutcome.
+  void change(const Change& change, UniqueFunction<void(Status)> done);
+  /// Puts a state in the place of that of all servers, behind what was proposed before, and behind the index
+  /// `from`. `done` is called when that is accepted, and applied here. Errors: as propose().
+  void replace(std::string state, Index from, UniqueFunction<void(Status)> done);
+  /// Hands leadership over, see Core::transfer(); `done` is called when this server leads no more. Errors
+  /// as there, and kUnavailable: nobody has taken over in time.
+  void transfer(std::string_view to, UniqueFunction<void(Status)> done);
+
+  const Core& core() const noexcept { return *core_; }
+  const NodeStats& stats() const noexcept { return stats_; }
+  bool leads() const noexcept { return leads_; }
+  Index applied() const noexcept { return applied_; }
+  /// Whether nobody waits for a command or a change of members.
+  bool idle() const noexcept { return waiting_.empty() && !replacement_; }
+  /// Why it takes no part any more; ok if it does.
+  const Status& broken() const noexcept { return broken_; }
+  /// The leader as the configuration has it; null if none is known.
+  const Server* leader() const { return core_->configuration().find(core_->leader()); }
+
+ private:
+  struct Waiting {
+    Index index = 0;
+    std::uint64_t term = 0;
+    Time due{};
+    std::unique_ptr<Proposal> own{};
+  };
+  struct Reader {
+    std::uint64_t id = 0;
+    Time due{};
+    UniqueFunction<void(Status)> passed{};
+    Index index = 0;    ///< 0: not known yet
+    bool asked = true;  ///< else it is to be asked for again
+    bool failed = false;
+  };
+  /// A server that will have a vote once it has the log.
+  struct Staged {
+    Change change{};
+    Index goal = 0;  ///< the last entry when it was looked at last
+    int rounds = 0;  ///< how often it has reached its goal
+    UniqueFunction<void(Status)> done{};
+  };
+  /// A state that waits for the end of what is under way.
+  struct Replacement {
+    std::shared_ptr<const std::string> state{};
+    Index from = 0;
+    UniqueFunction<void(Status)> done{};
+  };
+  /// What the disk does in one go.
+  struct Job {
+    std::optional<Write> write{};
+    std::vector<Load> loads{};
+    Index drop_until = 0;
+    Status result{};
+    Status compacted{}, read{};  ///< failures that do not stop the server
+    Index first = 0;
+    std::vector<std::vector<Entry>> loaded{};
+  };
+  /// What is to be applied: a state, or an entry.
+  struct Step {
+    std::optional<SnapshotRequest> restore{};
+    Entry entry{};
+  };
+  class OwnProposal;
+
+  std::string path(std::string_view name) const { return options_.directory + "/" + std::string(name); }
+  void note(Level level, const std::string& message) { env_.log().write(level, "raft", message); }
+  Time now() const { return env_.clock().monotonic(); }
+
+  Result<SnapshotMark> recover_state();
+  Status bootstrap(SnapshotMark& mark, std::uint64_t term);
+  Status impose_members(Log& log);
+
+  void settle_soon();
+  void settle();
+  void arm();
+  void receive(Message message);
+  void send(Message message);
+  void send_snapshot(Message message);
+  bool answers(std::string_view id) const;
+
+  void report_role();
+  void report_followers();
+  void report_failure(std::string_view action, const Status& status);
+
+  void begin_job();
+  void run(Job& job);
+  Status write(const Write& write);
+  Status make_room(const Write& write);
+  void keep_reserve();
+  void land(Job& job);
+  void begin_chores();
+
+  void apply();
+  Status restore_next();
+  Status apply_commands(std::size_t& room);
+  void finish(const Entry& entry);
+  void wait(Index index, Time due, std::unique_ptr<Proposal> own);
+  /// Who waits for an entry, or null; `from` goes on to where those for later ones begin at the earliest.
+  Proposal* own(const Entry& entry, std::deque<Waiting>::const_iterator& from) const;
+  template <class Which>
+  void fail_waiting(Which&& which, const Status& why);
+  void take_answers(const std::vector<ReadAnswer>& answers);
+  void ask_again();
+  void answer_readers();
+  void replace_now();
+  void promote_staged();
+  bool changes_members() const;
+  void change_next();
+  void finish_transfer();
+  void follow_leadership();
+  void watch();
+  void end_late();
+  bool log_piles_up() const;
+  bool replay_is_long() const;
+  void snapshot_if_due();
+  void take_snapshot();
+  void break_down(const Status& why);
+  void end_all(Status why, const Status& unknown);
+
+  env::Env& env_;
+  const NodeOptions options_;
+  Consumer& consumer_;
+  Transport* const transport_;
+  const std::shared_ptr<SnapshotStore> snapshots_;
+  const std::unique_ptr<SnapshotTransfer> transfer_;  ///< null without a transport
+  std::unique_ptr<LogStore> store_;
+  std::unique_ptr<Core> core_;
+  Status broken_;
+
+  bool starting_ = false;
+  bool settling_ = false;  ///< a turn is under way or posted
+  bool job_runs_ = false;
+  bool installing_ = false;     ///< it writes a snapshot from a leader
+  std::optional<Write> write_;  ///< what waits for the disk
+  std::vector<Load> loads_;
+  Index drop_until_ = 0;
+
+  std::deque<Step> steps_;
+  Index applied_ = 0;
+  std::deque<Waiting> waiting_;  ///< by their indexes
+  std::vector<Reader> readers_;  ///< by their ids
+  std::uint64_t last_reader_ = 0;
+  bool asks_again_ = false;  ///< for those whose reads nobody could answer
+  bool watching_ = false;    ///< for those whose time is over
+  std::vector<Staged> staged_;
+  std::vector<Staged> queued_;  ///< changes that wait for another one
+  UniqueFunction<void(Status)> handed_over_;
+  std::optional<Replacement> replacement_;
+  bool leads_ = false;
+  std::uint64_t ready_in_ = 0;  ///< the term of the latest leadership here
+  Index ready_at_ = 0;          ///< what was accepted before it
+
+  std::uint64_t bytes_since_snapshot_ = 0;
+  std::uint64_t bytes_between_snapshots_ = 0;  ///< of entries that are kept for the older one
+  std::uint64_t state_bytes_ = 0;              ///< of the last snapshot
+  bool snapshotting_ = false;                  ///< snapshots are being written or read
+  std::vector<Message> snapshot_requests_;     ///< waiting for the snapshot that is being loaded
+  Time burst_counts_until_{};
+  Time no_snapshot_before_{};         ///< after the last one
+  std::atomic<bool> ending_ = false;  ///< a snapshot that is being written is of no use any more
+
+  NodeStats stats_;
+  Role reported_role_ = Role::kFollower;
+  std::uint64_t reported_term_ = 0;
+  std::string reported_leader_;
+  Time role_since_{}, next_failure_report_{};
+  std::set<std::string> unreachable_;  ///< IDs of followers that were logged as such
+
+  Time armed_ = kNever;
+  base::Lifetime lifetime_;
+  const std::unique_ptr<env::Timer> timer_, late_, again_;
+  env::DelayedTasks later_;
+  // Their work uses what is above.
+  const std::unique_ptr<env::Workers> disk_;
+  const std::unique_ptr<env::Workers> snapshot_worker_, chores_;
+};
+
+}  // namespace discovery::raft

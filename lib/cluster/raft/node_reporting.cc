@@ -1,0 +1,54 @@
+// Log lines about elections, unreachable followers and storage failures.
+
+#include <string>
+
+#include "lib/cluster/raft/node.h"
+
+namespace discovery::raft {
+
+void Node::report_role() {
+  const Role role = core_->role();
+  if (role == reported_role_ && core_->term() == reported_term_ && core_->leader() == reported_leader_)
+    return;
+  const std::string term = "term=" + std::to_string(core_->term());
+  if (role == Role::kCandidate) {
+    ++stats_.elections;
+    note(Level::kInfo, "entering candidate state: " + term);
+  } else if (role == Role::kLeader) {
+    ++stats_.leaderships;
+    note(Level::kInfo, "election won: " + term);
+  } else if (role == Role::kPreCandidate) {
+    note(Level::kWarn, "heartbeat timeout reached, starting election: " + term);
+  } else {
+    note(Level::kInfo, "entering follower state: " + term + " leader-id=" + core_->leader());
+  }
+  reported_role_ = role;
+  reported_term_ = core_->term();
+  reported_leader_ = core_->leader();
+  role_since_ = now();
+  unreachable_.clear();
+}
+
+/// One line when a follower stops answering, and one when it answers again.
+void Node::report_followers() {
+  if (now() - role_since_ < options_.core.election_timeout) return;
+  for (const Progress& follower : core_->followers()) {
+    const Server* const server = core_->configuration().find(follower.id());
+    if (server == nullptr) continue;
+    if (answers(server->id)) {
+      if (unreachable_.erase(server->id) > 0) note(Level::kInfo, "contact restored: server-id=" + server->id);
+    } else if (unreachable_.insert(server->id).second) {
+      note(Level::kWarn, "failed to contact: server-id=" + server->id + " address=" + server->address);
+    }
+  }
+}
+
+/// Rate-limited, because the core retries with every heartbeat.
+void Node::report_failure(std::string_view action, const Status& status) {
+  constexpr Duration kReportInterval = std::chrono::seconds(10);
+  if (status.ok() || now() < next_failure_report_) return;
+  next_failure_report_ = now() + kReportInterval;
+  note(Level::kError, "failed to " + std::string(action) + ": " + status.message());
+}
+
+}  // namespace discovery::raft

@@ -1,0 +1,102 @@
+#pragma once
+
+/// \file
+/// Snapshots of a replicated state, in the archive that Consul saves and restores: a compressed tar of
+/// meta.json, state.bin and SHA256SUMS (https://developer.hashicorp.com/consul/api-docs/snapshot). The same
+/// files are what a server starts from, so that a copy of one is a backup.
+
+#include <atomic>
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include <discovery/status.h>
+#include <discovery/types.h>
+
+#include "lib/cluster/raft/log.h"
+#include "lib/foundation/env/env.h"
+
+namespace discovery::raft {
+
+/// What a snapshot says of itself: hashicorp/raft's SnapshotMeta.
+struct SnapshotMeta {
+  std::int64_t version = 1;
+  std::string id;   ///< "term-index-milliseconds"
+  Index index = 0;  ///< of the last entry in it
+  std::uint64_t term = 0;
+  std::vector<Server> servers;
+  Index configuration_index = 0;
+  std::int64_t size = 0;  ///< of the state
+};
+
+/// Takes the next bytes of a state. False: no more are wanted.
+using StateSink = std::function<bool(std::string_view)>;
+/// Gives a state to a sink, piece by piece; false: not all of it. Threads: any.
+using WriteState = std::function<bool(const StateSink&)>;
+
+struct Snapshot {
+  SnapshotMeta meta;
+  std::string state;
+};
+
+/// The archive of a state; what `meta` says of id and size is filled in. `now` is its time. Blocking: for
+/// long, if there is much. kResourceExhausted: there is no memory for it; kCancelled: it was not given whole.
+Result<std::string> make_archive(SnapshotMeta meta, std::chrono::system_clock::time_point now,
+                                 const WriteState& write_state);
+
+/// What makes a server's own snapshots hurry.
+struct Pace {
+  std::atomic<bool> haste = false;
+  std::atomic<std::uint64_t> last_size = 0;  ///< of the state before: a small one is better over soon
+};
+
+/// The same into a file, whose end is not synced. It leaves disk and processor to others most of the time,
+/// unless `pace` says otherwise, which is told the size. Errors: the file's as well.
+Status write_archive(env::File& file, SnapshotMeta meta, std::chrono::system_clock::time_point now,
+                     const WriteState& write_state, Pace* pace = nullptr);
+
+/// What an archive holds. kInvalidArgument with Consul's text: it is none, or damaged. `check_sums`: whether
+/// the digests in it are looked at, as who brings it may mean; damage shows without them.
+Result<Snapshot> read_archive(std::string_view archive, bool check_sums = true);
+
+/// The snapshots of one server. Threads: one at a time. Blocking: all calls.
+class SnapshotStore {
+ public:
+  /// So many stay.
+  static constexpr std::size_t kKept = 2;
+
+  virtual ~SnapshotStore() = default;
+  /// Makes the place for them, and removes what a crash has left.
+  virtual Status open() = 0;
+  /// The latest one that is whole; nothing if there is none. `damaged` gets what is wrong with later ones.
+  virtual Result<std::optional<Snapshot>> load(std::vector<std::string>& damaged) = 0;
+  /// Adds one. It counts from the moment when it is whole and safe on the disk; then all but `kept` go.
+  /// Returns the index of the oldest that stays. kCancelled: the state was not given whole.
+  virtual Result<Index> save(SnapshotMeta meta, std::chrono::system_clock::time_point now,
+                             const WriteState& write_state, std::size_t kept) = 0;
+  /// Whether save(), also one under way, is to be over soon rather than unfelt. Threads: any.
+  virtual void hurry(bool /*wanted*/) noexcept {}
+};
+
+/// Snapshots as archives in a directory that nobody else uses.
+class SnapshotFiles final : public SnapshotStore {
+ public:
+  /// `files` outlives it.
+  SnapshotFiles(env::Files& files, std::string directory) : files_(files), directory_(std::move(directory)) {}
+
+  Status open() override;
+  Result<std::optional<Snapshot>> load(std::vector<std::string>& damaged) override;
+  Result<Index> save(SnapshotMeta meta, std::chrono::system_clock::time_point now,
+                     const WriteState& write_state, std::size_t kept) override;
+  void hurry(bool wanted) noexcept override { pace_.haste.store(wanted, std::memory_order_relaxed); }
+
+ private:
+  env::Files& files_;
+  const std::string directory_;
+  Pace pace_;
+};
+
+}  // namespace discovery::raft

@@ -1,0 +1,470 @@
+#include "lib/cluster/rpc/client.h"
+
+#include <algorithm>
+#include <functional>
+#include <map>
+#include <optional>
+#include <stop_token>
+#include <string_view>
+#include <utility>
+
+#include "lib/cluster/rpc/methods.h"
+#include "lib/cluster/rpc/sharing.h"
+#include "lib/foundation/codec/msgpack.h"
+#include "lib/foundation/codec/record_reader.h"
+#include "lib/foundation/env/env.h"
+#include "lib/model/backend.h"
+
+namespace discovery::rpc {
+namespace {
+
+/// How long a blocking query waits that does not say it, and what its answer may take beyond the wait.
+constexpr Duration kDefaultWait = std::chrono::minutes(5);
+constexpr Duration kGrace = std::chrono::seconds(7);
+/// Before the first repetition; twice as long before each further one, up to the second.
+constexpr Duration kFirstPause = std::chrono::milliseconds(50);
+constexpr Duration kLongestPause = std::chrono::seconds(2);
+/// So long a server that is gone from the list may still answer a change.
+constexpr Duration kLastWord = std::chrono::seconds(2);
+/// So long it is believed who leads, and so long he may take before he is asked through another server.
+constexpr Duration kLeaderKnown = std::chrono::minutes(1);
+constexpr Duration kLeaderPatience = std::chrono::seconds(1);
+
+bool says(const std::string& text, std::string_view phrase) { return text.find(phrase) != std::string::npos; }
+
+/// Whether a server could not even begin with a call, so that it may be made again, also elsewhere.
+bool was_not_begun(const Ending& ending) {
+  if (!ending.answered || ending.reply.ok()) return false;
+  const std::string text = ending.reply.status().message();
+  return ending.reply.status().code() == Code::kNotLeader || says(text, "No cluster leader") ||
+         says(text, "please resubmit call for rechunking") ||
+         says(text, "rate limit exceeded, try again later or against a different server");
+}
+
+Status gone() { return {Code::kCancelled, "the instance is stopping"}; }
+Ending unanswered() { return {Status(Code::kUnavailable, "EOF"), true}; }
+
+/// The part of the reply to Status.RaftStats that Consul's servers lack.
+struct ServerFeatures {
+  unsigned level = 0;
+};
+template <class Archive, codec::Described<ServerFeatures> R>
+void describe(Archive& archive, R& features) {
+  archive.field("FeatureLevel", features.level);
+}
+
+/// The arguments of Session.Renew: older servers want the id in one place, newer ones in the other.
+std::string renewal(const std::string& id, const Call& call) {
+  std::string arguments;
+  codec::MsgpackWriter writer(arguments);
+  writer.map(4);
+  writer.field("Datacenter", call.datacenter);
+  writer.field("Session", id);
+  writer.field("SessionID", id);
+  writer.field("Token", call.token);
+  return arguments;
+}
+
+}  // namespace
+
+class Client::Impl : public std::enable_shared_from_this<Impl> {
+ public:
+  using Done = UniqueFunction<void(Ending)>;
+
+  /// What is to be called, wherever that works.
+  struct Request {
+    std::string method{};
+    std::string arguments{};
+    bool writes = false;
+    Duration waits{};  ///< for how long the server may wait before it answers
+    /// The arguments for a wait of so much less, and beyond a later index, if any; null: it does not wait.
+    std::function<std::string(Duration passed, Index again)> shorten{};
+    bool repeats = false;     ///< see RequestHead
+    bool for_leader = false;  ///< see Options::asks_leader
+  };
+
+  Impl(env::Env& env, Options options) : env_(env), options_(std::move(options)) {
+    if (!options_.dial) {
+      options_.dial = [this](const std::string& address, ServerConnection::Opened done) {
+        const auto to = env::Endpoint::parse(address, 0);
+        if (!to) return done(invalid_argument("no address of a server: " + address));
+        env_.connect(*to, options_.connect_timeout, std::move(done));
+      };
+    }
+  }
+
+  /// Ends everything; who waits is told so.
+  void end() {
+    over_ = true;
+    watches_.reset();
+    while (!calls_.empty()) {
+      const auto& [number, calling] = *calls_.begin();
+      finish(number, calling.request.writes && calling.ticket ? unanswered() : Ending{gone()});
+    }
+    connections_.clear();
+  }
+
+  env::Env& env() const noexcept { return env_; }
+  SharedWatches& watches() noexcept { return *watches_; }
+  const Options& options() const noexcept { return options_; }
+  std::string server() const { return servers_.empty() ? std::string() : servers_.front(); }
+
+  void set_servers(std::vector<std::string> addresses) {
+    servers_ = std::move(addresses);
+    const auto is_server = [&](const std::string& address) {
+      return std::find(servers_.begin(), servers_.end(), address) != servers_.end();
+    };
+    if (!is_server(leader_)) leader_.clear();
+    for (auto& [number, calling] : calls_) {
+      const bool astray = calling.ticket && !is_server(calling.server);
+      if (astray && calling.request.writes) {
+        calling.timer->start(kLastWord, [this, number = number] { finish(number, unanswered()); });
+      } else if (astray || !calling.ticket) {  // who waits for somebody to ask need not wait any more
+        calling.ticket.reset();
+        begin(number);
+      }
+    }
+    std::erase_if(connections_,
+                  [&](const auto& known) { return !is_server(known.first) && known.second->calls() == 0; });
+  }
+
+  void call(Request request, const Call& how, Done done) {
+    if (over_) return done({gone()});
+    if (Status refused = options_.admit ? options_.admit() : Status(); !refused.ok())
+      return done({std::move(refused)});
+    const std::uint64_t number = ++last_number_;
+    Calling& calling = calls_[number];
+    calling.request = std::move(request);
+    calling.timeout = how.timeout > Duration::zero() ? how.timeout
+                      : calling.request.waits > Duration::zero()
+                          ? calling.request.waits + calling.request.waits / 16 + kGrace
+                          : options_.timeout;
+    start_clock(calling);
+    calling.done = std::make_shared<Done>(std::move(done));
+    calling.timer = env_.make_timer();
+    if (how.stop.stop_possible()) {
+      calling.stop.emplace(how.stop, [weak = weak_from_this(), env = &env_, number] {
+        env->post([weak, number] {
+          const auto self = weak.lock();
+          if (self && self->calls_.contains(number))
+            self->finish(number, {Status(Code::kCancelled, "the call was given up")});
+        });
+      });
+    }
+    begin(number);
+  }
+
+  /// An older server would drop unknown fields of a command silently, so it is asked for its level first.
+  void apply(const model::Command& command, Call call_as, Async<model::Outcome>::Callback done) {
+    const unsigned needed = model::feature_level_of(command);
+    if (needed == 0) return send_command(command, std::move(call_as), std::move(done));
+    constexpr const char* kEmptyMap = "\x80";
+    call({.method = "Status.RaftStats", .arguments = kEmptyMap}, call_as,
+         [this, command, call_as, needed, done = std::move(done)](const Ending& ending) mutable {
+           if (!ending.reply.ok()) return done(failure_of(ending, false));
+           ServerFeatures features;
+           if (Status status = codec::from_msgpack(*ending.reply, features); !status.ok())
+             return done(status);
+           if (features.level < needed) return done(model::feature_level_missing(command, server()));
+           send_command(command, std::move(call_as), std::move(done));
+         });
+  }
+
+  void send_command(const model::Command& command, Call call_as, Async<model::Outcome>::Callback done) {
+    const ChangeMethod* method = method_of(command);
+    if (method == nullptr) return done(invalid_argument("there is no RPC method for this change"));
+    if (call_as.datacenter.empty()) call_as.datacenter = model::datacenter_of(command);
+    complete(call_as);
+    Request request{.method = std::string(method->name), .writes = true};
+    method->write_arguments(request.arguments, command, call_as);
+    call(std::move(request), call_as,
+         [method, losing = losing_of(command), done = std::move(done)](Ending ending) mutable {
+           if (!ending.reply.ok()) return done(failure_of(ending, true));
+           Result<model::Outcome> outcome = method->read_reply(*ending.reply, losing);
+           if (!outcome.ok()) return done(Status(Code::kUnknownOutcome, outcome.status().message()));
+           if (ending.index != 0) outcome->index = ending.index;  // only ours say it
+           done(std::move(outcome));
+         });
+  }
+
+  void query(bool repeats, model::Query query, model::Read read, SharedWaits::Answered done) {
+    const QueryMethod* method = method_of(query);
+    if (method == nullptr) return done(invalid_argument("there is no RPC method for this question"), false);
+    const auto* authority = std::get_if<model::GetAuthority>(&query);
+    const bool has_second_part = authority != nullptr && authority->with_configuration;
+    complete(read.call);
+    if (read.min_index > 0 && read.wait <= Duration::zero()) read.wait = kDefaultWait;
+    Request request{.method = std::string(method->name),
+                    .waits = read.min_index > 0 ? read.wait : Duration::zero()};
+    request.for_leader = options_.asks_leader && read.min_index == 0 &&
+                         read.consistency != Consistency::kStale &&
+                         read.call.datacenter == options_.datacenter;
+    method->write_arguments(request.arguments, query, read);
+    if (read.min_index > 0) {
+      request.shorten = [method, query, rest = read, wait = read.wait](Duration passed, Index again) mutable {
+        std::string arguments;
+        rest.min_index = std::max(rest.min_index, again);
+        rest.wait = std::max(wait - passed, Duration(1));
+        method->write_arguments(arguments, query, rest);
+        return arguments;
+      };
+      request.repeats = repeats && !has_second_part && read.consistency != Consistency::kConsistent;
+    }
+    call(std::move(request), read.call,
+         [this, method, query = std::move(query), call_as = read.call, has_second_part,
+          done = std::move(done)](Ending ending) mutable {
+           if (!ending.reply.ok()) return done(nothing_or_failure(*method, query, ending), false);
+           Result<model::Answer> answer = method->read_reply(*ending.reply, query);
+           if (!answer.ok()) return done(std::move(answer), ending.again != 0);
+           answer->meta.epoch = 1;
+           answer->reply_bytes = ending.reply->size();
+           answer->shared->supersede();  // nobody will say when it is
+           if (!has_second_part) return done(std::move(answer), ending.again != 0);
+           add_configuration(*std::move(answer), call_as, std::move(done));
+         });
+  }
+
+  /// The same, by one call for all who wait alike.
+  void share(model::Query asked, model::Read read, Async<model::Answer>::Callback done) {
+    // A shared answer may have left the server before this query began, which is not linearizable.
+    if (read.min_index == 0 || read.call.timeout > Duration::zero() ||
+        read.consistency == Consistency::kConsistent) {
+      return query(
+          false, std::move(asked), std::move(read),
+          [done = std::move(done)](Result<model::Answer> answer, bool) mutable { done(std::move(answer)); });
+    }
+    if (read.wait <= Duration::zero()) read.wait = kDefaultWait;
+    waits_.wait(asked, read, std::move(done));
+  }
+
+  /// It has a method of its own, which takes another right.
+  void add_configuration(model::Answer authority, const Call& call_as, SharedWaits::Answered done) {
+    Request request{.method = std::string(kAuthorityConfiguration)};
+    model::Read read;
+    read.call = call_as;
+    method_of(model::GetAuthority{})->write_arguments(request.arguments, model::GetAuthority{}, read);
+    call(std::move(request), call_as,
+         [authority = std::move(authority), done = std::move(done)](const Ending& ending) mutable {
+           if (!ending.reply.ok()) return done(ending.reply.status(), false);
+           done(with_configuration(authority, *ending.reply), false);
+         });
+  }
+
+  void renew_session(const std::string& id, Call call_as, Async<model::SessionPtr>::Callback done) {
+    complete(call_as);
+    call({.method = "Session.Renew", .arguments = renewal(id, call_as)}, call_as,
+         [id, done = std::move(done)](Ending ending) mutable {
+           if (!ending.reply.ok()) return done(failure_of(ending, false));
+           const model::Query as_asked = model::GetSession{id};
+           const Result<model::Answer> answer = method_of(as_asked)->read_reply(*ending.reply, as_asked);
+           if (!answer.ok()) return done(answer.status());
+           const auto& found = std::get<model::Sessions>(answer->value());
+           if (found.empty()) return done(Status(Code::kNotFound, "Session id '" + id + "' not found"));
+           done(found.front());
+         });
+  }
+
+  /// Some methods fail where a Backend finds nothing.
+  static Result<model::Answer> nothing_or_failure(const QueryMethod& method, const model::Query& query,
+                                                  const Ending& ending) {
+    if (method.missing.empty() || !ending.reply.status().message().ends_with(method.missing))
+      return failure_of(ending, false);
+    model::Value nothing = model::PreparedQueries();
+    if (std::holds_alternative<model::ExecutePreparedQuery>(query)) nothing = model::QueryExecutions();
+    if (std::holds_alternative<model::ListIntentions>(query)) nothing = model::Intentions();
+    if (std::holds_alternative<model::GetAclRecord>(query)) nothing = model::AclRecords();
+    model::Answer answer{{.index = 1, .epoch = 1, .known_leader = true},
+                         std::make_shared<const model::SharedAnswer>(std::move(nothing))};
+    answer.shared->supersede();
+    return answer;
+  }
+
+  static Status failure_of(const Ending& ending, bool writes) {
+    const Status& failure = ending.reply.status();
+    if (ending.answered) {
+      const Code code = ending.has_code ? failure.code() : model::code_of_failure(failure.message(), writes);
+      return {code, std::string(model::kRelayedFailure) + failure.message()};
+    }
+    if (writes && ending.sent && failure.code() != Code::kCancelled)
+      return {Code::kUnknownOutcome, std::string(model::kRelayedFailure) + failure.message()};
+    return failure;
+  }
+
+ private:
+  struct Calling {
+    Request request{};
+    Duration timeout{}, until{}, hold_until{};
+    Duration asked{};  ///< when it went to `server`
+    std::string server{};
+    bool shortcut = false;  ///< `server` is asked because he leads
+    Duration pause = kFirstPause;
+    Index again = 0;  ///< where the server has asked again
+    std::shared_ptr<Done> done{};
+    std::unique_ptr<env::Timer> timer{};
+    std::optional<std::stop_callback<std::function<void()>>> stop{};
+    std::unique_ptr<ServerConnection::Ticket> ticket{};
+  };
+
+  void complete(Call& call_as) const {
+    if (call_as.datacenter.empty()) call_as.datacenter = options_.datacenter;
+  }
+
+  void start_clock(Calling& calling) const {
+    calling.asked = env_.clock().monotonic();
+    calling.until = calling.asked + calling.timeout;
+    calling.hold_until = calling.asked + options_.hold;
+  }
+
+  void begin(std::uint64_t number) {
+    Calling& calling = calls_.at(number);
+    const Duration now = env_.clock().monotonic();
+    if (!calling.server.empty() && calling.request.shorten) {
+      calling.request.arguments =
+          calling.request.shorten(calling.timeout - (calling.until - now), calling.again);
+      calling.request.repeats = false;  // it would repeat the shorter wait
+    }
+    if (servers_.empty()) {  // set_servers() begins anew
+      calling.timer->start(std::max(std::min(calling.hold_until, calling.until) - now, Duration::zero()),
+                           [this, number] { finish(number, {Status(Code::kUnavailable, options_.nobody)}); });
+      return;
+    }
+    calling.timer->cancel();
+    const RequestHead head{.method = calling.request.method,
+                           .repeats = calling.request.repeats,
+                           .wants_leader = calling.request.for_leader && now >= leader_until_};
+    calling.shortcut = calling.request.for_leader && !head.wants_leader && calling.server.empty() &&
+                       !leader_.empty() && leader_ != servers_.front() &&
+                       calling.until - now > 2 * kLeaderPatience;
+    const std::string& server = calling.server = calling.shortcut ? leader_ : servers_.front();
+    calling.asked = now;
+    auto& connection = connections_[server];
+    if (!connection) {
+      connection = std::make_unique<ServerConnection>(env_, options_.dial, server, options_.connection);
+    }
+    const Duration timeout =
+        calling.shortcut ? kLeaderPatience : std::max(calling.until - now, Duration::zero());
+    calling.ticket =
+        connection->call(head, calling.request.arguments, timeout,
+                         [this, number](Ending ending) { on_ending(number, std::move(ending)); });
+  }
+
+  /// Empty, or who is none of the servers: nobody is asked as the leader for a while.
+  void note_leader(const std::string& address) {
+    leader_ = std::ranges::count(servers_, address) > 0 ? address : std::string();
+    leader_until_ = env_.clock().monotonic() + kLeaderKnown;
+  }
+
+  void on_ending(std::uint64_t number, Ending ending) {
+    Calling& calling = calls_.at(number);
+    if (ending.again != 0 && calling.request.repeats) return go_on(calling, std::move(ending));
+    if (!ending.leader.empty()) note_leader(ending.leader);
+    const Code code = ending.reply.status().code();
+    const bool lost = !ending.answered && !(calling.request.writes && ending.sent) &&
+                      (code == Code::kUnavailable || code == Code::kDeadlineExceeded);
+    if (ending.reply.ok() || !(lost || was_not_begun(ending))) return finish(number, std::move(ending));
+    if (calling.shortcut) {
+      note_leader({});
+      calling.ticket.reset();
+      return begin(number);
+    }
+    // Somebody else may do better.
+    if (!servers_.empty() && servers_.front() == calling.server)
+      std::rotate(servers_.begin(), servers_.begin() + 1, servers_.end());
+    const Duration now = env_.clock().monotonic();
+    // The time for which a blocking query was with a server is no time without one.
+    if (calling.request.shorten && !ending.answered && ending.sent && now - calling.asked > kLongestPause) {
+      calling.hold_until = now + options_.hold;
+      calling.pause = kFirstPause;
+    }
+    const Duration pause = calling.pause / 2 + env_.random().below(calling.pause / 2);
+    calling.pause = std::min(2 * calling.pause, kLongestPause);
+    if (now + pause >= std::min(calling.hold_until, calling.until)) return finish(number, std::move(ending));
+    calling.ticket.reset();
+    calling.timer->start(pause, [this, number] { begin(number); });
+  }
+
+  /// From here on it is as a call that was just made.
+  void go_on(Calling& calling, Ending ending) {
+    start_clock(calling);
+    calling.again = ending.again;
+    const std::shared_ptr<Done> done = calling.done;  // it may end the call
+    (*done)(std::move(ending));
+  }
+
+  void finish(std::uint64_t number, Ending ending) {
+    ending.again = 0;
+    if (options_.on_failure && !ending.reply.ok() && ending.reply.status().code() != Code::kCancelled)
+      options_.on_failure();
+    const auto at = calls_.find(number);
+    auto ended = calls_.extract(at);
+    ended.mapped().stop.reset();
+    (*ended.mapped().done)(std::move(ending));
+  }
+
+  env::Env& env_;
+  Options options_;
+  bool over_ = false;
+  std::vector<std::string> servers_;  ///< the first is asked
+  std::string leader_;                ///< one of them, or empty
+  Duration leader_until_{};
+  std::map<std::string, std::unique_ptr<ServerConnection>> connections_;
+  std::uint64_t last_number_ = 0;
+  std::map<std::uint64_t, Calling> calls_;
+  SharedWaits waits_{env_, std::bind_front(&Impl::query, this, true)};
+  std::optional<SharedWatches> watches_{std::in_place, env_, std::bind_front(&Impl::share, this)};
+};
+
+Client::Client(env::Env& env, Options options) : impl_(std::make_shared<Impl>(env, std::move(options))) {}
+
+Client::~Client() { impl_->end(); }
+
+void Client::set_servers(std::vector<std::string> addresses) { impl_->set_servers(std::move(addresses)); }
+
+std::string Client::server() const { return impl_->server(); }
+
+const Client::Options& Client::options() const { return impl_->options(); }
+
+template <class T, class Work>
+Async<T> Client::on_loop(Work work) {
+  return env::on_loop<T>(impl_->env(), std::weak_ptr<const void>(impl_), gone(),
+                         [impl = impl_.get(), work = std::move(work)](
+                             typename Async<T>::Callback done) mutable { work(*impl, std::move(done)); });
+}
+
+Async<model::Outcome> Client::apply(model::Command command, Call call) {
+  return on_loop<model::Outcome>(
+      [command = std::move(command), call = std::move(call)](Impl& impl, auto done) mutable {
+        impl.apply(command, std::move(call), std::move(done));
+      });
+}
+
+Async<model::Answer> Client::query(model::Query query, model::Read read) {
+  return on_loop<model::Answer>(
+      [query = std::move(query), read = std::move(read)](Impl& impl, auto done) mutable {
+        impl.share(std::move(query), std::move(read), std::move(done));
+      });
+}
+
+Async<model::SessionPtr> Client::renew_session(std::string id, Call call) {
+  return on_loop<model::SessionPtr>(
+      [id = std::move(id), call = std::move(call)](Impl& impl, auto done) mutable {
+        impl.renew_session(id, std::move(call), std::move(done));
+      });
+}
+
+std::unique_ptr<model::WatchHandle> Client::watch(model::Query query, model::Read read, model::Sink& sink) {
+  return impl_->watches().watch(std::move(query), std::move(read), sink);
+}
+
+Async<std::string> Client::call(std::string method, std::string arguments, Call call) {
+  return on_loop<std::string>([method = std::move(method), arguments = std::move(arguments),
+                               call = std::move(call)](Impl& impl, auto done) mutable {
+    impl.call({.method = std::move(method), .arguments = std::move(arguments), .writes = true}, call,
+              [done = std::move(done)](Ending ending) mutable {
+                if (!ending.reply.ok()) return done(Impl::failure_of(ending, true));
+                done(std::move(ending.reply));
+              });
+  });
+}
+
+}  // namespace discovery::rpc

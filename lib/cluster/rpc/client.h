@@ -1,0 +1,82 @@
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+#include <functional>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include <discovery/status.h>
+
+#include "lib/cluster/rpc/server_connection.h"
+#include "lib/foundation/env/env.h"
+#include "lib/model/backend.h"
+
+namespace discovery::rpc {
+
+/// A Backend that asks servers by RPC, of Consul's or our own: one of a list, and another one if that fails.
+/// A server that does not lead reaches the leader through it, and a client agent everybody.
+///
+/// A call waits for a while for a server to be known, and for a leader, before it fails with what Consul says
+/// then. A read is repeated elsewhere when a connection breaks; a change that may have been made gives
+/// kUnknownOutcome. Failures of servers come with kRelayedFailure before their text. Watches and waits of the
+/// same question share one blocking query.
+///
+/// What no method is there for gives kInvalidArgument. Outcome::index is 0 where Consul's servers answer.
+///
+/// Threads: apply(), query(), renew_session() and watch() any, as model::Backend says; the rest the loop's.
+/// It must end on the loop, before its env; calls under way end with kCancelled, changes with
+/// kUnknownOutcome. Blocks: never.
+class Client final : public model::Backend {
+ public:
+  struct Options {
+    /// Where a call's own is empty; empty: that of the server.
+    std::string datacenter{};
+    /// Empty: plain TCP to an IP address with a port.
+    ServerConnection::Dial dial{};
+    Duration connect_timeout = std::chrono::seconds(3);  ///< then another server is tried
+    Duration timeout = std::chrono::seconds(60);         ///< of a call that does not wait
+    /// How long a call waits for a leader, a server to ask or one that has time.
+    Duration hold = std::chrono::seconds(7);
+    std::string nobody = "No known Consul servers";  ///< what is said when there was none for so long
+    ServerConnection::Limits connection{};
+    /// Reads that only the leader answers, and that do not wait, go to him without a server between, where
+    /// servers tell who he is. If he fails or takes more than a second they go the usual way, and for a
+    /// minute all others do.
+    bool asks_leader = false;
+    /// Called before each call, which fails with a status that is not ok.
+    std::function<Status()> admit{};
+    /// Called for each admitted call that fails, unless its caller cancelled it.
+    std::function<void()> on_failure{};
+  };
+
+  Client(env::Env& env, Options options);
+  ~Client() override;
+  Client(const Client&) = delete;
+  Client& operator=(const Client&) = delete;
+
+  /// Whom to ask, as "address:port", the first first. Reads that are with others are asked anew; changes
+  /// have a moment to be answered there.
+  void set_servers(std::vector<std::string> addresses);
+  /// Who is asked now; empty: nobody is known.
+  std::string server() const;
+  /// Its options, with a way to dial.
+  const Options& options() const;
+
+  Async<model::Outcome> apply(model::Command command, Call call) override;
+  Async<model::Answer> query(model::Query query, model::Read read) override;
+  Async<model::SessionPtr> renew_session(std::string id, Call call) override;
+  std::unique_ptr<model::WatchHandle> watch(model::Query query, model::Read read, model::Sink& sink) override;
+
+  /// Calls a method that is no question or change, with its arguments. The reply is as it came.
+  Async<std::string> call(std::string method, std::string arguments, Call call);
+
+ private:
+  class Impl;
+  template <class T, class Work>
+  Async<T> on_loop(Work work);
+  std::shared_ptr<Impl> impl_;
+};
+
+}  // namespace discovery::rpc

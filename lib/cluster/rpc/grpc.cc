@@ -1,0 +1,345 @@
+#include "lib/cluster/rpc/grpc.h"
+
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "lib/cluster/rpc/port.h"
+#include "lib/foundation/base/encoding.h"
+#include "lib/foundation/base/lifetime.h"
+#include "lib/foundation/codec/protobuf.h"
+#include "lib/model/backend.h"
+#include "lib/model/catalog/describe_records.h"
+#include "lib/model/catalog/protobuf_records.h"
+#include "lib/net/http2/client.h"
+
+namespace discovery::rpc {
+namespace {
+
+using Reply = http2::ServerConnection::Reply;
+
+/// A subscriber that has so much to read yet is told only what there is once it has.
+constexpr std::size_t kMostUnsent = std::size_t{1} << 20;
+
+/// Codes of gRPC (https://grpc.io/docs/guides/status-codes/).
+enum class Grpc : std::uint8_t {
+  kUnknown = 2,
+  kInvalidArgument = 3,
+  kPermissionDenied = 7,
+  kFailedPrecondition = 9,
+  kAborted = 10,
+  kUnimplemented = 12,
+  kUnavailable = 14
+};
+
+enum class Topic : std::uint8_t { kUnknown = 0, kHealth = 1, kConnectHealth = 2 };
+
+struct NamedSubject {
+  std::string key;
+  std::string peer{};
+};
+template <class Archive, codec::Described<NamedSubject> R>
+void describe_wire(Archive& archive, R& subject) {
+  archive.field(1, subject.key);
+  archive.field(4, subject.peer);
+}
+
+struct SubscribeRequest {
+  Topic topic = Topic::kUnknown;
+  std::string token;
+  std::uint64_t index = 0;
+  std::string datacenter;
+  std::optional<NamedSubject> subject;
+};
+template <class Archive, codec::Described<SubscribeRequest> R>
+void describe_wire(Archive& archive, R& request) {
+  archive.field(1, request.topic);
+  archive.field(3, request.token);
+  archive.field(4, request.index);
+  archive.field(5, request.datacenter);
+  archive.field(10, request.subject);
+}
+
+/// A message behind its prefix: that it is not compressed, and its size.
+std::string frame(std::string_view message) {
+  std::string out(1, '\0');
+  for (int shift = 24; shift >= 0; shift -= 8) out += static_cast<char>(message.size() >> shift & 0xFFU);
+  out += message;
+  return out;
+}
+
+/// The only message of a request's body; none if it is not whole, or compressed.
+std::optional<std::string_view> message_of(std::string_view body) {
+  constexpr std::size_t kPrefix = 5;
+  if (body.size() < kPrefix || body[0] != '\0') return std::nullopt;
+  std::size_t size = 0;
+  for (const char byte : body.substr(1, 4)) size = size << 8U | static_cast<unsigned char>(byte);
+  body.remove_prefix(kPrefix);
+  return body.size() == size ? std::optional(body) : std::nullopt;
+}
+
+/// \name Events, each with the index at which it is true
+/// @{
+std::string mark(Index index, unsigned what) {
+  std::string event;
+  codec::ProtobufWriter writer(event);
+  writer.field(1, index);
+  writer.number(what, 1);
+  return event;
+}
+std::string end_of_snapshot(Index index) { return mark(index, 2); }
+std::string new_snapshot(Index index) { return mark(index, 3); }
+
+std::string health_event(Index index, const model::CheckServiceNode& row, bool gone) {
+  std::string change, event;
+  codec::ProtobufWriter health(change), writer(event);
+  health.field(1, gone);
+  health.bytes(2, codec::to_protobuf(row));
+  writer.field(1, index);
+  writer.bytes(10, change);
+  return event;
+}
+
+/// Several of the same index are seen together.
+std::string batch(Index index, const std::vector<std::string>& events) {
+  if (events.size() == 1) return events.front();
+  std::string list, event;
+  codec::ProtobufWriter members(list), writer(event);
+  for (const std::string& one : events) members.bytes(1, one);
+  writer.field(1, index);
+  writer.bytes(4, list);
+  return event;
+}
+/// @}
+
+void refuse(Reply reply, Grpc code, std::string message) {
+  reply.refuse({{":status", "200"},
+                {"content-type", "application/grpc"},
+                {"grpc-status", std::to_string(static_cast<int>(code))},
+                {"grpc-message", std::move(message)}});
+}
+
+constexpr std::string_view kTransferPath =
+    "/hashicorp.consul.internal.operator.OperatorService/TransferLeader";
+constexpr std::string_view kTokenField = "x-consul-token";
+
+/// One call on a connection of its own. Its timer holds it until it is done.
+struct GrpcCall : std::enable_shared_from_this<GrpcCall> {
+  static constexpr Duration kTimeout = std::chrono::seconds(30);
+  static constexpr char kGreeting = static_cast<char>(Protocol::kGrpc);
+
+  void greet(env::Env& env, Result<std::unique_ptr<env::Stream>> opened) {
+    if (!opened.ok()) return end(opened.status());
+    stream = *std::move(opened);
+    const std::string_view pieces[] = {{&kGreeting, 1}};
+    stream->write(pieces, [this, &env](const Status& written) { written.ok() ? ask(env) : end(written); });
+  }
+  void ask(env::Env& env) {
+    auto opened = http2::ClientConnection::open(env, std::move(stream), {});
+    if (!opened.ok()) return end(opened.status());
+    connection = *std::move(opened);
+    connection->ask(std::move(request), [this](const Result<http2::Response>& response) {
+      if (!response.ok()) return end(response.status());
+      const std::string* const code = response->field("grpc-status");
+      if (code != nullptr && *code == "0") return end(Unit());
+      const std::string* const said = response->field("grpc-message");
+      const std::string why =
+          said == nullptr ? "the server's answer makes no sense" : base::percent_decode(*said);
+      end(Status(model::code_of_failure(why, true), why));
+    });
+  }
+  void end(Result<Unit> result) {
+    const auto self = shared_from_this();
+    timer->cancel();
+    if (done) std::exchange(done, nullptr)(std::move(result));
+  }
+
+  http2::Request request;
+  Async<Unit>::Callback done;
+  std::unique_ptr<env::Timer> timer;
+  std::unique_ptr<env::Stream> stream;
+  std::unique_ptr<http2::ClientConnection> connection;
+};
+
+}  // namespace
+
+/// One subscription. Records of the state are shared and never change, so that what is new is another record.
+class GrpcService::Subscriber final : private model::Sink {
+ public:
+  Subscriber(GrpcService& owner, std::uint64_t number, const SubscribeRequest& request, Reply reply)
+      : owner_(owner), number_(number), resumes_(request.index > 0), reply_(std::move(reply)) {
+    reply_.begin({{":status", "200"}, {"content-type", "application/grpc"}});
+    reply_.watch([this] { show(); }, [this] { owner_.drop(number_); });
+    model::ListServiceHealth query;
+    query.service = request.subject->key;
+    query.peer = request.subject->peer;
+    if (request.topic == Topic::kConnectHealth) query.role = model::ServiceRole::kConnect;
+    model::Read read;
+    read.consistency = Consistency::kStale;  // any server will do
+    read.call.token = request.token;
+    read.call.datacenter = request.datacenter;
+    watch_ = owner_.backend_.watch(std::move(query), std::move(read), *this);
+  }
+
+ private:
+  using Rows = std::map<std::pair<std::string_view, std::string_view>, const model::CheckServiceNode*>;
+
+  void on_answer(const model::Answer& answer) override {
+    latest_ = answer;
+    if (reply_.unsent() < kMostUnsent) show();
+  }
+  void on_error(const Status& status) override {
+    const bool forbidden =
+        status.code() == Code::kPermissionDenied || status.code() == Code::kUnauthenticated;
+    end(forbidden ? Grpc::kPermissionDenied : Grpc::kUnavailable, status.message());
+  }
+
+  void end(Grpc code, const std::string& why) {
+    reply_.end({{"grpc-status", std::to_string(static_cast<int>(code))}, {"grpc-message", why}});
+    owner_.env_.post([&owner = owner_, number = number_, life = lifetime_.token()] {
+      if (!life.expired()) owner.drop(number);
+    });
+  }
+
+  static Rows by_name(const model::Answer& answer) {
+    Rows rows;
+    for (const model::CheckServiceNode& row : std::get<model::CheckServiceNodes>(answer.value()))
+      rows.emplace(std::pair(row.node->name.view(), row.service->id.view()), &row);
+    return rows;
+  }
+
+  /// Sends what the subscriber does not know yet.
+  void show() {
+    if (!latest_ || (shown_ && shown_->shared == latest_->shared)) return;
+    if (shown_ && shown_->meta.epoch != latest_->meta.epoch)
+      return end(Grpc::kAborted, "the state was replaced, subscribe again");
+    const Index index = std::max<Index>(latest_->meta.index, 1);
+    if (!shown_) {
+      if (resumes_) reply_.send(frame(new_snapshot(index)));
+      for (const model::CheckServiceNode& row : std::get<model::CheckServiceNodes>(latest_->value()))
+        reply_.send(frame(health_event(index, row, false)));
+      reply_.send(frame(end_of_snapshot(index)));
+    } else if (const std::vector<std::string> events = changes(index); !events.empty()) {
+      reply_.send(frame(batch(index, events)));
+    }
+    shown_ = latest_;
+  }
+
+  std::vector<std::string> changes(Index index) const {
+    std::vector<std::string> events;
+    const Rows before = by_name(*shown_);
+    const Rows now = by_name(*latest_);
+    for (const auto& [name, row] : before)
+      if (!now.contains(name)) events.push_back(health_event(index, *row, true));
+    for (const auto& [name, row] : now) {
+      const auto old = before.find(name);
+      const bool same = old != before.end() && old->second->node == row->node &&
+                        old->second->service == row->service && old->second->checks == row->checks;
+      if (!same) events.push_back(health_event(index, *row, false));
+    }
+    return events;
+  }
+
+  GrpcService& owner_;
+  const std::uint64_t number_;
+  const bool resumes_;
+  base::Lifetime lifetime_;
+  std::optional<model::Answer> latest_;
+  std::optional<model::Answer> shown_;
+  Reply reply_;
+  std::unique_ptr<model::WatchHandle> watch_;
+};
+
+GrpcService::GrpcService(env::Env& env, model::Backend& backend, ClusterCalls& cluster)
+    : env_(env), backend_(backend), cluster_(cluster) {}
+
+GrpcService::~GrpcService() = default;
+
+void GrpcService::accept(std::unique_ptr<env::Stream> stream) {
+  const std::uint64_t number = ++last_number_;
+  auto opened = http2::ServerConnection::open(
+      env_, std::move(stream), {},
+      [this](const http2::Incoming& request, Reply reply) { serve(request, std::move(reply)); },
+      [this, number] { connections_.erase(number); });
+  if (!opened.ok()) {
+    return env_.log().write(Level::kError, "rpc",
+                            "agents cannot subscribe to services: " + opened.status().to_string());
+  }
+  connections_.emplace(number, *std::move(opened));
+}
+
+void GrpcService::serve(const http2::Incoming& request, Reply reply) {
+  if (request.path == kTransferPath) return transfer(request, std::move(reply));
+  // By this code Consul's agents know that their proxies need not wait for peers.
+  if (request.path.starts_with("/hashicorp.consul.internal.peering.PeeringService/"))
+    return refuse(std::move(reply), Grpc::kFailedPrecondition,
+                  "peering must be enabled to use this endpoint");
+  if (request.path != "/subscribe.StateChangeSubscription/Subscribe") {
+    const std::string_view path = request.path;
+    const std::size_t slash = std::min(path.rfind('/'), path.size());
+    return refuse(std::move(reply), Grpc::kUnimplemented,
+                  "unknown service " + std::string(path.substr(std::min<std::size_t>(path.size(), 1),
+                                                               slash > 0 ? slash - 1 : 0)));
+  }
+  SubscribeRequest wanted;
+  const auto message = message_of(request.body);
+  codec::ProtobufReader reader(message.value_or(std::string_view()));
+  describe_wire(reader, wanted);
+  if (!message || !reader.ok())
+    return refuse(std::move(reply), Grpc::kInvalidArgument, "the request cannot be read");
+  if ((wanted.topic != Topic::kHealth && wanted.topic != Topic::kConnectHealth) || !wanted.subject)
+    return refuse(std::move(reply), Grpc::kInvalidArgument, "nothing is published about this topic");
+  const std::uint64_t number = ++last_number_;
+  subscribers_.emplace(number, std::make_unique<Subscriber>(*this, number, wanted, std::move(reply)));
+}
+
+void GrpcService::drop(std::uint64_t number) { subscribers_.erase(number); }
+
+void GrpcService::transfer(const http2::Incoming& request, Reply reply) {
+  std::string id;
+  const auto message = message_of(request.body);
+  codec::ProtobufReader reader(message.value_or(std::string_view()));
+  reader.field(1, id);
+  if (!message || !reader.ok())
+    return refuse(std::move(reply), Grpc::kInvalidArgument, "the request cannot be read");
+  Call call;
+  for (const http2::Field& field : request.fields)
+    if (field.name == kTokenField) call.token = field.value;
+  cluster_.transfer_leadership(std::move(id), std::move(call))
+      .then([reply = std::move(reply)](const Result<Unit>& done) mutable {
+        if (!done.ok()) return refuse(std::move(reply), Grpc::kUnknown, done.status().message());
+        std::string success;
+        codec::ProtobufWriter(success).field(1, true);
+        reply.begin({{":status", "200"}, {"content-type", "application/grpc"}});
+        reply.send(frame(success));
+        reply.end({{"grpc-status", "0"}});
+      });
+}
+
+Async<Unit> ask_to_transfer(env::Env& env, const ServerConnection::Dial& dial, std::string address,
+                            const std::string& id, const Call& call) {
+  std::string message;
+  codec::ProtobufWriter(message).field(1, id);
+  auto asking = std::make_shared<GrpcCall>();
+  asking->request = {.method = "POST",
+                     .authority = std::move(address),
+                     .path = std::string(kTransferPath),
+                     .fields = {{"content-type", "application/grpc"},
+                                {"te", "trailers"},
+                                {std::string(kTokenField), call.token}},
+                     .body = frame(message)};
+  return Async<Unit>::pending([&env, dial, asking](Async<Unit>::Callback done) {
+    asking->done = std::move(done);
+    asking->timer = env.make_timer();
+    asking->timer->start(GrpcCall::kTimeout,
+                         [asking] { asking->end(Status(Code::kDeadlineExceeded, "i/o timeout")); });
+    dial(asking->request.authority,
+         [&env, weak = std::weak_ptr(asking)](Result<std::unique_ptr<env::Stream>> stream) {
+           if (const auto self = weak.lock()) self->greet(env, std::move(stream));
+         });
+  });
+}
+
+}  // namespace discovery::rpc

@@ -1,0 +1,53 @@
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <memory>
+
+#include "lib/cluster/rpc/server_connection.h"
+#include "lib/cluster/rpc/server_methods.h"
+#include "lib/foundation/env/env.h"
+#include "lib/model/backend.h"
+#include "lib/net/http2/server.h"
+
+namespace discovery::rpc {
+
+/// What Consul's agents ask over gRPC on the servers' port: subscriptions to the health of services, from
+/// which they answer their own blocking queries (subscribe.StateChangeSubscription/Subscribe). A subscriber
+/// gets all instances, and then each one that changes, whole. And that another server shall lead.
+///
+/// Threads: the loop's. Blocks: never, but for loading nghttp2, once in a process.
+class GrpcService {
+ public:
+  /// All of it outlives this.
+  GrpcService(env::Env& env, model::Backend& backend, ClusterCalls& cluster);
+  ~GrpcService();
+  GrpcService(const GrpcService&) = delete;
+  GrpcService& operator=(const GrpcService&) = delete;
+
+  /// Takes a connection behind its first byte.
+  void accept(std::unique_ptr<env::Stream> stream);
+
+  std::size_t subscribers() const noexcept { return subscribers_.size(); }
+
+ private:
+  class Subscriber;
+
+  void serve(const http2::Incoming& request, http2::ServerConnection::Reply reply);
+  void transfer(const http2::Incoming& request, http2::ServerConnection::Reply reply);
+  void drop(std::uint64_t number);
+
+  env::Env& env_;
+  model::Backend& backend_;
+  ClusterCalls& cluster_;
+  std::uint64_t last_number_ = 0;
+  std::map<std::uint64_t, std::unique_ptr<Subscriber>> subscribers_;
+  std::map<std::uint64_t, std::unique_ptr<http2::ServerConnection>> connections_;
+};
+
+/// Asks the server at an address that another one shall lead, that with the id if it is not empty.
+/// kUnavailable, kDeadlineExceeded, and what the server says. `env` outlives the operation.
+Async<Unit> ask_to_transfer(env::Env& env, const ServerConnection::Dial& dial, std::string address,
+                            const std::string& id, const Call& call);
+
+}  // namespace discovery::rpc

@@ -1,0 +1,247 @@
+#include "lib/cluster/rpc/server_connection.h"
+
+#include <algorithm>
+#include <optional>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "lib/cluster/rpc/port.h"
+#include "lib/foundation/codec/msgpack.h"
+
+namespace discovery::rpc {
+namespace {
+
+constexpr std::size_t kLeastRoom = 512;
+constexpr std::size_t kMostRoom = std::size_t{64} << 10;
+
+}  // namespace
+
+template <class Archive, codec::Described<RequestHead> R>
+void describe(Archive& archive, R& head) {
+  archive.field("Repeats", head.repeats, {.omit_empty = true});
+  archive.field("Seq", head.number);
+  archive.field("ServiceMethod", head.method);
+  archive.field("WantsDetails", head.wants_details, {.omit_empty = true});
+  archive.field("WantsLeader", head.wants_leader, {.omit_empty = true});
+}
+
+template <class Archive, codec::Described<ResponseHead> R>
+void describe(Archive& archive, R& head) {
+  auto code = static_cast<std::uint8_t>(head.code);
+  archive.field("Again", head.again, {.omit_empty = true});
+  archive.field("Code", code, {.omit_empty = true});
+  archive.field("EntryIndex", head.index, {.omit_empty = true});
+  archive.field("Error", head.error);
+  archive.field("Leader", head.leader, {.omit_empty = true});
+  archive.field("Seq", head.number);
+  archive.field("ServiceMethod", head.method);
+  if constexpr (!std::is_const_v<R>) {
+    if (code <= static_cast<std::uint8_t>(Code::kInternal)) head.code = static_cast<Code>(code);
+  }
+}
+
+void append(std::string& out, const RequestHead& head) { codec::append_msgpack(out, head); }
+void append(std::string& out, const ResponseHead& head) { codec::append_msgpack(out, head); }
+
+Status take(std::string_view& message, RequestHead& head) { return codec::take_msgpack(message, head); }
+Status take(std::string_view& message, ResponseHead& head) { return codec::take_msgpack(message, head); }
+
+std::span<char> MessageReader::room() {
+  bytes_.erase(0, begin_);
+  end_ -= std::exchange(begin_, 0);
+  bytes_.resize(end_ + std::clamp(missing_, kLeastRoom, kMostRoom));
+  return std::span(bytes_).subspan(end_);
+}
+
+void MessageReader::filled(std::size_t bytes) {
+  end_ += bytes;
+  bytes_.resize(end_);
+}
+
+Result<std::optional<std::string>> MessageReader::next() {
+  const Result<std::size_t> missing = scanner_.scan(std::string_view(bytes_).substr(begin_, size()));
+  if (!missing.ok()) return missing.status();
+  missing_ = *missing;
+  if (size() + missing_ > max_bytes_ + kMostRoom) return invalid_argument("a message that is too long");
+  if (missing_ > 0) return std::optional<std::string>();
+  const std::size_t length = std::exchange(scanner_, raft::ValueScanner(kValues)).size();
+  if (length < bytes_.size())
+    return std::optional(bytes_.substr(std::exchange(begin_, begin_ + length), length));
+  end_ = 0;  // it is all that there is, and nobody writes behind it
+  return std::optional(std::exchange(bytes_, {}));
+}
+
+// --- server connection -------------------------------------------------------------------------------------
+
+class ServerConnection::Call final : public Ticket {
+ public:
+  Call(ServerConnection& owner, std::uint64_t place, std::string request, Duration timeout, Done done)
+      : number(place),
+        owner_(owner),
+        at_(owner.calls_.insert(owner.calls_.end(), this)),
+        request_(std::move(request)),
+        reader_(owner.limits_.max_reply_bytes),
+        timeout_(timeout),
+        done_(std::move(done)),
+        timer_(owner.env_.make_timer()) {
+    await();
+  }
+  ~Call() override {
+    if (!done_) return;
+    leave();
+  }
+
+  const std::uint64_t number;  ///< calls are in its order
+
+  /// The connection is there. False: it takes no more.
+  bool begin(Mux& mux) {
+    if (sent()) return true;
+    connection_ = owner_.connections_;
+    if (owner_.spare_.empty()) {
+      stream_ = mux.open();
+    } else {
+      stream_ = std::move(owner_.spare_.back());
+      owner_.spare_.pop_back();
+    }
+    if (!stream_) return false;
+    const std::string_view pieces[] = {request_};
+    stream_->write(pieces, [](const Status&) {});  // a failure shows in what is read
+    read();
+    return true;
+  }
+  void fail(const Status& why) { end({why, sent()}); }
+
+ private:
+  static constexpr std::size_t kMostSpare = 256;
+
+  bool sent() const noexcept { return stream_ != nullptr; }
+
+  void await() {
+    timer_->start(timeout_, [this] { fail({Code::kDeadlineExceeded, "i/o timeout"}); });
+  }
+
+  void read() {
+    stream_->read_some(reader_.room(), [this](const Result<std::size_t>& size) {
+      if (!size.ok()) return fail(size.status());
+      if (*size == 0) return fail({Code::kUnavailable, "EOF"});
+      reader_.filled(*size);
+      Result<std::optional<std::string>> message = reader_.next();
+      if (!message.ok()) return fail({Code::kUnavailable, message.status().message()});
+      if (!*message) return read();
+      take_answer(**std::move(message));
+    });
+  }
+
+  void take_answer(std::string message) {
+    ResponseHead head;
+    std::string_view reply = message;
+    if (Status status = take(reply, head); !status.ok()) return fail({Code::kUnavailable, status.message()});
+    Ending ending{std::string(), true, true, head.index};
+    ending.leader = std::move(head.leader);
+    // After a failure the server may have closed the stream.
+    const bool is_clean = head.error.empty() && reader_.size() == 0 && connection_ == owner_.connections_;
+    if (head.error.empty()) {
+      message.erase(0, message.size() - reply.size());
+      ending.reply = std::move(message);
+    } else {
+      // Of others than ours the text alone says what it is about; see code_of_failure().
+      ending.reply = Status(head.code == Code::kOk ? Code::kInternal : head.code, std::move(head.error));
+      ending.has_code = head.code != Code::kOk;
+    }
+    if (is_clean && head.again != 0) {
+      ending.again = head.again;
+      await();
+      read();
+      return Done(done_)(std::move(ending));  // a copy, as it may destroy this
+    }
+    if (is_clean && owner_.spare_.size() < kMostSpare) {
+      owner_.spare_.push_back(std::move(stream_));
+    } else {
+      stream_->shutdown_send();
+    }
+    end(std::move(ending));
+  }
+
+  void leave() {
+    owner_.calls_.erase(at_);
+    if (owner_.calls_.empty()) owner_.rest();
+  }
+
+  /// What is called may destroy this.
+  void end(Ending ending) {
+    timer_->cancel();
+    leave();
+    std::exchange(done_, nullptr)(std::move(ending));
+  }
+
+  ServerConnection& owner_;
+  const std::list<Call*>::iterator at_;
+  const std::string request_;
+  MessageReader reader_;
+  const Duration timeout_;
+  Done done_;
+  const std::unique_ptr<env::Timer> timer_;
+  std::unique_ptr<env::Stream> stream_;  ///< null: there is no connection yet
+  std::uint64_t connection_ = 0;         ///< that it belongs to
+};
+
+ServerConnection::ServerConnection(env::Env& env, const Dial& dial, std::string address, const Limits& limits)
+    : env_(env), dial_(dial), address_(std::move(address)), limits_(limits), idle_(env.make_timer()) {}
+
+ServerConnection::~ServerConnection() = default;
+
+std::unique_ptr<ServerConnection::Ticket> ServerConnection::call(RequestHead head,
+                                                                 const std::string& arguments,
+                                                                 Duration timeout, Done done) {
+  head.number = ++last_number_;
+  head.wants_details = true;
+  std::string request;
+  append(request, head);
+  request += arguments;
+  auto call = std::make_unique<Call>(*this, last_number_, std::move(request), timeout, std::move(done));
+  idle_->cancel();
+  if (mux_ && !call->begin(*mux_)) mux_.reset();
+  if (!mux_ && !dialing_) dial();
+  return call;
+}
+
+/// Not at once: who dials may fail at once.
+void ServerConnection::dial() {
+  dialing_ = true;
+  env_.post([this, life = lifetime_.token()] {
+    if (life.expired()) return;
+    dial_(address_, [this, life](Result<std::unique_ptr<env::Stream>> stream) {
+      if (life.expired()) return;
+      dialing_ = false;
+      if (!stream.ok()) return fail_all(stream.status());
+      connected(*std::move(stream));
+    });
+  });
+}
+
+void ServerConnection::connected(std::unique_ptr<env::Stream> stream) {
+  const Mux::Options options{.side = Yamux::Side::kDialler,
+                             .greeting = std::string(1, static_cast<char>(Protocol::kManyCalls)),
+                             .max_streams = 0};
+  ++connections_;
+  spare_.clear();
+  mux_ = std::make_unique<Mux>(
+      env_, std::move(stream), options, [](std::unique_ptr<env::Stream>) {},
+      [this](const Status&) { mux_.reset(); });  // calls see it at their streams
+  for (Call* call : calls_) call->begin(*mux_);
+  if (calls_.empty()) rest();
+}
+
+/// Who is told may call again, cancel others' calls, or end all of this.
+void ServerConnection::fail_all(const Status& why) {
+  const auto life = lifetime_.token();
+  const std::uint64_t last = last_number_;
+  while (!life.expired() && !calls_.empty() && calls_.front()->number <= last) calls_.front()->fail(why);
+}
+
+void ServerConnection::rest() {
+  if (mux_) idle_->start(limits_.idle, [this] { mux_.reset(); });
+}
+
+}  // namespace discovery::rpc

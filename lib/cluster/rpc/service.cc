@@ -1,0 +1,343 @@
+#include "lib/cluster/rpc/service.h"
+
+#include <algorithm>
+#include <chrono>
+#include <optional>
+#include <stop_token>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "lib/cluster/rpc/methods.h"
+#include "lib/cluster/rpc/server_connection.h"
+#include "lib/cluster/rpc/server_methods.h"
+#include "lib/foundation/codec/msgpack.h"
+
+namespace discovery::rpc {
+namespace {
+
+/// What may come ahead of its turn; then the caller has to wait.
+constexpr std::size_t kMostAhead = std::size_t{64} << 10;
+/// Longer answers are written by a worker.
+constexpr std::size_t kLongAnswer = 512;
+constexpr std::size_t kMaxWriters = 64;
+
+/// Longer than that of callers, whose own pings then do for both.
+constexpr Duration kPingInterval = std::chrono::seconds(45);
+
+/// A query is asked again only if it has waited so long. What changes more often goes at its caller's pace.
+constexpr Duration kCalm = std::chrono::milliseconds(100);
+/// And only if its arguments, which are kept meanwhile and count in no ledger, are no longer than this.
+constexpr std::size_t kMostRepeated = 4096;
+
+constexpr char kNoReply = '\x80';  // an empty map
+
+/// A stream of which a method cannot be found, or its arguments not be read, is closed behind the answer.
+enum class Then : bool { kGoOn, kClose };
+
+Status unknown_method(std::string_view name) {
+  const std::string_view service = name.substr(0, std::min(name.find('.'), name.size()) + 1);
+  const bool known = knows_service(service);
+  return {Code::kNotFound,
+          std::string(known ? "rpc: can't find method " : "rpc: can't find service ") + std::string(name)};
+}
+
+/// The arguments of Session.Renew.
+struct Renewal {
+  std::string session;
+  std::string token;
+  std::string datacenter;
+};
+template <class Archive, codec::Described<Renewal> R>
+void describe(Archive& archive, R& renewal) {
+  archive.field("Datacenter", renewal.datacenter);
+  archive.field("SessionID", renewal.session);
+  archive.field("Token", renewal.token);
+}
+
+}  // namespace
+
+/// One stream of calls.
+class Service::Caller : public std::enable_shared_from_this<Caller> {
+ public:
+  Caller(Service& service, std::uint64_t number, std::unique_ptr<env::Stream> stream)
+      : service_(service),
+        number_(number),
+        reader_(service.options_.max_request_bytes),
+        stream_(std::move(stream)) {}
+
+  void read() {
+    stream_->read_some(reader_.room(), [this](const Result<std::size_t>& size) {
+      const auto self = shared_from_this();
+      if (!size.ok() || *size == 0) return end();
+      reader_.filled(*size);
+      if (!busy_) begin_next();
+      if (ended_) return;
+      if (!count_incoming()) return end();
+      waits_ = busy_ && reader_.size() > kMostAhead;
+      if (!waits_) read();
+    });
+  }
+
+  /// The other side is gone, or is to go: nothing is waited for any more.
+  void end() {
+    if (std::exchange(ended_, true)) return;
+    stop_.request_stop();
+    service_.incoming_->remove(std::exchange(incoming_, 0));
+    service_.outgoing_.remove(std::exchange(outgoing_, 0));
+    service_.callers_.erase(number_);
+  }
+
+ private:
+  /// False: all callers together send too much.
+  bool count_incoming() {
+    service_.incoming_->remove(std::exchange(incoming_, reader_.size()));
+    return service_.incoming_->add(incoming_);
+  }
+
+  void begin_next() {
+    if (closing_) return;
+    Result<std::optional<std::string>> message = reader_.next();
+    if (!message.ok()) return end();
+    if (!*message) return;
+    message_ = **std::move(message);
+    std::string_view arguments = message_;
+    head_ = {};
+    again_ = 0;
+    if (!take(arguments, head_).ok()) return end();
+    busy_ = true;
+    dispatch(arguments);
+  }
+
+  void dispatch(std::string_view arguments) {
+    if (service_.draining_) return fail({Code::kUnavailable, "No cluster leader"});
+    if (const QueryMethod* method = find_query_method(head_.method)) return ask(*method, arguments);
+    if (const ChangeMethod* method = find_change_method(head_.method)) return change(*method, arguments);
+    if (head_.method == "Session.Renew") return renew_session(arguments);
+    const ServerMethod* method = find_server_method(head_.method);
+    if (method == nullptr) return fail(unknown_method(head_.method), Then::kClose);
+    method->serve(service_.server_, arguments, [weak = weak_from_this()](Result<std::string> reply) {
+      const auto self = weak.lock();
+      if (!self || self->ended_) return;
+      reply.ok() ? self->answer({}, *std::move(reply)) : self->fail(reply.status());
+    });
+  }
+
+  void ask(const QueryMethod& method, std::string_view arguments) {
+    Result<Question> question = method.read_arguments(arguments);
+    if (!question.ok()) return fail(question.status(), Then::kClose);
+    model::Read& read = question->read;
+    read.wait = std::min(read.wait, service_.options_.max_wait);
+    Showing showing = std::move(question->showing);
+    showing.draw = service_.env_.random().next();
+    showing.datacenter = read.call.datacenter.empty() ? service_.options_.datacenter : read.call.datacenter;
+    showing.default_allow = service_.options_.default_allow;
+    if (auto* topology = std::get_if<model::GetTopology>(&question->query)) {
+      topology->datacenter = showing.datacenter;
+      topology->default_allow = showing.default_allow;
+    }
+    if (auto* upstreams = std::get_if<model::ListUpstreams>(&question->query))
+      upstreams->default_allow = showing.default_allow;
+    if (read.min_index > 0) {
+      stop_ = std::stop_source();
+      read.call.stop = stop_.get_token();
+      if (again_ != 0) read.min_index = again_;
+    }
+    if (head_.repeats && read.min_index > 0 && arguments.size() <= kMostRepeated) {
+      if (again_ == 0) arguments_ = arguments;
+      again_ = read.min_index;
+      asked_ = service_.env_.clock().monotonic();
+    }
+    std::string().swap(message_);
+    const bool has_token = !read.call.token.empty();
+    service_.backend_.query(std::move(question->query), std::move(read))
+        .then([weak = weak_from_this(), method = &method, has_token,
+               showing = std::move(showing)](const Result<model::Answer>& answered) {
+          const auto self = weak.lock();
+          if (!self || self->ended_) return;
+          if (!answered.ok()) return self->fail(answered.status());
+          if (!method->missing.empty() && model::value_rows(answered->value()) == 0)
+            return self->fail({Code::kNotFound, std::string(method->missing)});
+          if (has_token || !answered->shared->filtered()) return self->show(*method, *answered, showing);
+          // Strangers are not told that there is more, and Consul's agents pass on what they are told.
+          model::Answer masked = *answered;
+          masked.shared = std::make_shared<const model::SharedAnswer>(answered->value());
+          self->show(*method, masked, showing);
+        });
+  }
+
+  void show(const QueryMethod& method, const model::Answer& answered, const Showing& showing) {
+    const Index index = answered.meta.index;
+    const bool goes_on = again_ != 0 && index > again_ && service_.env_.clock().monotonic() - asked_ >= kCalm;
+    const Index again = goes_on ? index : 0;
+    if (model::value_rows(answered.value()) > kLongAnswer) {
+      const auto reply = std::make_shared<std::string>();
+      const Status begun = service_.workers_->run(
+          [reply, method = &method, answered, showing] { method->write_reply(*reply, answered, showing); },
+          [weak = weak_from_this(), reply, again] {
+            const auto self = weak.lock();
+            if (self && !self->ended_) self->answer({.again = again}, std::move(*reply));
+          });
+      if (begun.ok()) return;
+    }
+    std::string reply;
+    method.write_reply(reply, answered, showing);
+    answer({.again = again}, std::move(reply));
+  }
+
+  void change(const ChangeMethod& method, std::string_view arguments) {
+    Result<Change> wanted = method.read_arguments(arguments);
+    if (!wanted.ok()) return fail(wanted.status(), Then::kClose);
+    std::string().swap(message_);
+    const Losing losing = losing_of(wanted->command);
+    service_.backend_.apply(std::move(wanted->command), std::move(wanted->call))
+        .then([weak = weak_from_this(), method = &method, losing](const Result<model::Outcome>& outcome) {
+          const auto self = weak.lock();
+          if (!self || self->ended_) return;
+          if (!outcome.ok()) {
+            const Status& failure = outcome.status();
+            const bool refused = failure.code() == Code::kFailedPrecondition && !method->refusal.empty();
+            if (!refused) return self->fail(failure);
+            return self->fail({failure.code(), std::string(method->refusal) + failure.message()});
+          }
+          std::string reply;
+          method->write_reply(reply, *outcome, losing);
+          self->answer({.index = outcome->index}, std::move(reply));
+        });
+  }
+
+  void renew_session(std::string_view arguments) {
+    Renewal renewal;
+    if (Status status = codec::from_msgpack(arguments, renewal); !status.ok())
+      return fail(status, Then::kClose);
+    Call call;
+    call.token = std::move(renewal.token);
+    call.datacenter = std::move(renewal.datacenter);
+    service_.backend_.renew_session(std::move(renewal.session), std::move(call))
+        .then([weak = weak_from_this()](Result<model::SessionPtr> session) {
+          const auto self = weak.lock();
+          if (!self || self->ended_) return;
+          // Who is not there is no failure, but an empty list.
+          model::Sessions found;
+          if (session.ok()) {
+            found.push_back(*std::move(session));
+          } else if (session.status().code() != Code::kNotFound) {
+            return self->fail(session.status());
+          }
+          const Index index = found.empty() ? 1 : found.front()->index.modify;
+          const model::Answer answered{Meta{.index = index, .known_leader = true},
+                                       std::make_shared<const model::SharedAnswer>(std::move(found))};
+          std::string reply;
+          find_query_method("Session.Get")->write_reply(reply, answered, {});
+          self->answer({}, std::move(reply));
+        });
+  }
+
+  void fail(const Status& failure, Then then = Then::kGoOn) {
+    ResponseHead head{.error = failure.message(), .code = failure.code()};
+    if (head.error.empty()) head.error = to_string(failure.code());
+    answer(std::move(head), std::string(1, kNoReply), then);
+  }
+
+  void answer(ResponseHead head, std::string reply, Then then = Then::kGoOn) {
+    again_ = head.again;
+    if (again_ == 0) std::string().swap(arguments_);
+    head.method = again_ == 0 ? std::move(head_.method) : head_.method;
+    head.number = head_.number;
+    if (head_.wants_leader) head.leader = service_.leader();
+    if (!head_.wants_details) {
+      head.code = Code::kOk;
+      head.index = 0;
+    }
+    message_.clear();
+    append(message_, head);
+    reply_ = std::move(reply);
+    outgoing_ = reply_.size();
+    if (!service_.outgoing_.add(outgoing_)) return end();
+    const std::string_view pieces[] = {message_, reply_};
+    stream_->write(pieces, [this, then](const Status& status) {
+      const auto self = shared_from_this();
+      if (!status.ok()) return end();
+      service_.outgoing_.remove(std::exchange(outgoing_, 0));
+      std::string().swap(message_);
+      std::string().swap(reply_);
+      if (again_ != 0) return dispatch(arguments_);
+      busy_ = false;
+      if (then == Then::kClose) {
+        closing_ = true;
+        return stream_->shutdown_send();
+      }
+      begin_next();
+      if (ended_ || !waits_) return;
+      waits_ = busy_ && reader_.size() > kMostAhead;
+      if (!waits_) read();
+    });
+  }
+
+  Service& service_;
+  const std::uint64_t number_;
+  MessageReader reader_;
+  RequestHead head_;
+  std::string message_;  ///< the call, then the head of its answer
+  std::string reply_;
+  /// \name Of a query that repeats
+  /// @{
+  std::string arguments_;
+  Index again_ = 0;  ///< the index that it waits beyond
+  Duration asked_{};
+  /// @}
+  std::size_t incoming_ = 0;  ///< what counts in the ledgers
+  std::size_t outgoing_ = 0;
+  std::stop_source stop_{std::nostopstate};
+  bool busy_ = false;     ///< a call is under way
+  bool waits_ = false;    ///< nothing is read until it is done
+  bool closing_ = false;  ///< nothing more is answered
+  bool ended_ = false;
+  const std::unique_ptr<env::Stream> stream_;
+};
+
+Service::Service(env::Env& env, model::Backend& backend, ServerCalls& server, Options options)
+    : env_(env),
+      backend_(backend),
+      server_(server),
+      options_(std::move(options)),
+      incoming_(std::make_shared<Ledger>(options_.max_incoming_bytes)),
+      outgoing_(options_.max_outgoing_bytes),
+      workers_(env.make_workers(kMaxWriters)) {}
+
+Service::~Service() {
+  connections_.clear();
+  const auto callers = std::exchange(callers_, {});
+  for (const auto& [number, caller] : callers) caller->end();
+}
+
+std::string Service::leader() {
+  std::string address;
+  Async<model::Answer> known = backend_.query(model::GetLeader{}, {});
+  if (!known.ready()) return address;
+  known.then([&](const Result<model::Answer>& answer) {
+    if (answer.ok()) address = std::get<model::Names>(answer->value()).front();
+  });
+  return address;
+}
+
+void Service::accept(std::unique_ptr<env::Stream> stream) {
+  const std::uint64_t number = ++last_number_;
+  const auto caller = std::make_shared<Caller>(*this, number, std::move(stream));
+  callers_.emplace(number, caller);
+  caller->read();
+}
+
+void Service::accept_multiplexed(std::unique_ptr<env::Stream> connection) {
+  const std::uint64_t number = ++last_number_;
+  const Mux::Options options{.side = Yamux::Side::kListener,
+                             .max_streams = options_.max_streams,
+                             .unread = incoming_,
+                             .ping_interval = kPingInterval};
+  connections_.emplace(number, std::make_unique<Mux>(
+                                   env_, std::move(connection), options,
+                                   [this](std::unique_ptr<env::Stream> stream) { accept(std::move(stream)); },
+                                   [this, number](const Status&) { connections_.erase(number); }));
+}
+
+}  // namespace discovery::rpc

@@ -1,0 +1,68 @@
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <string>
+
+#include "lib/cluster/rpc/mux.h"
+#include "lib/cluster/rpc/server_methods.h"
+#include "lib/foundation/env/env.h"
+#include "lib/model/backend.h"
+
+namespace discovery::rpc {
+
+/// Answers calls of Consul's RPC methods (methods.h) from a Backend: the server's side. On each stream one
+/// call follows the other; who goes away stops what it waits for.
+///
+/// Threads: the loop's. Blocks: never.
+class Service {
+ public:
+  struct Options {
+    std::string datacenter = "dc1";                        ///< the server's own
+    bool default_allow = true;                             ///< what counts where no intention says otherwise
+    std::size_t max_request_bytes = std::size_t{8} << 20;  ///< of one call
+    std::size_t max_streams = 16'384;                      ///< of one connection; each waits for one answer
+    std::size_t max_incoming_bytes = std::size_t{256} << 20;  ///< of all calls that are coming in
+    std::size_t max_outgoing_bytes = std::size_t{512} << 20;  ///< of all answers that callers have not taken
+    Duration max_wait = std::chrono::minutes(10);             ///< of a blocking query
+  };
+
+  /// All of it outlives the service.
+  Service(env::Env& env, model::Backend& backend, ServerCalls& server, Options options);
+  ~Service();
+  Service(const Service&) = delete;
+  Service& operator=(const Service&) = delete;
+
+  /// Takes a connection behind its first byte, with calls as they are, or with many streams of them.
+  void accept(std::unique_ptr<env::Stream> stream);
+  void accept_multiplexed(std::unique_ptr<env::Stream> connection);
+
+  /// Refuses all further calls in words that send callers to another server: this one is about to stop.
+  void drain() noexcept { draining_ = true; }
+
+  /// How many streams are open.
+  std::size_t callers() const noexcept { return callers_.size(); }
+
+ private:
+  class Caller;
+
+  /// His address; empty: nobody is known.
+  std::string leader();
+
+  env::Env& env_;
+  model::Backend& backend_;
+  ServerCalls& server_;
+  const Options options_;
+  const std::shared_ptr<Ledger> incoming_;
+  Ledger outgoing_;
+  const std::unique_ptr<env::Workers> workers_;
+  std::uint64_t last_number_ = 0;
+  bool draining_ = false;
+  std::map<std::uint64_t, std::shared_ptr<Caller>> callers_;
+  std::map<std::uint64_t, std::unique_ptr<Mux>> connections_;
+};
+
+}  // namespace discovery::rpc

@@ -1,0 +1,304 @@
+#include "lib/cluster/rpc/sharing.h"
+
+#include <algorithm>
+#include <chrono>
+#include <mutex>
+#include <utility>
+#include <vector>
+
+#include "lib/foundation/base/lifetime.h"
+#include "lib/model/catalog/prepared_query.h"
+
+namespace discovery::rpc {
+namespace {
+
+/// After a failure; twice as long with each further one.
+constexpr Duration kFirstRetry = std::chrono::milliseconds(100);
+constexpr Duration kLongestRetry = std::chrono::seconds(10);
+/// When an answer comes at once and says nothing new, the next one is asked for only after this.
+constexpr Duration kNothingNew = std::chrono::milliseconds(100);
+constexpr Duration kPolling = std::chrono::seconds(1);
+
+/// By so much the other side may have begun a wait before its word of that is here.
+constexpr Duration kHeadStart = std::chrono::milliseconds(100);
+
+std::string flight_key(const model::Query& query, const model::Read& read) {
+  return std::to_string(read.min_index) + ' ' + sharing_key(query, read);
+}
+
+/// What a prepared query has found, whatever the order.
+std::set<std::string> findings(const model::Answer& answer) {
+  std::set<std::string> rows;
+  for (const model::QueryExecutionPtr& found : std::get<model::QueryExecutions>(answer.value())) {
+    for (const model::CheckServiceNode& row : found->nodes) {
+      std::string text = row.node->datacenter + "/" + row.node->name + "/" + row.service->id + "/" +
+                         std::to_string(std::max(row.node->index.modify, row.service->index.modify));
+      for (const model::CheckPtr& check : row.checks) text += "/" + std::to_string(check->index.modify);
+      rows.insert(std::move(text));
+    }
+  }
+  return rows;
+}
+
+/// Who sees the answers of a question. Threads: `sink` is guarded by `mutex`, which is held while it is
+/// called.
+struct Watcher {
+  explicit Watcher(model::Sink& watcher) : sink(&watcher) {}
+
+  std::recursive_mutex mutex;
+  model::Sink* sink;  ///< null: the watch has ended
+};
+using WatcherPtr = std::shared_ptr<Watcher>;
+
+/// One question that is watched by any number of sinks: a blocking query that is asked again with each
+/// answer's index.
+///
+/// Threads: the loop's. Blocks: never.
+class WatchedQuestion {
+ public:
+  WatchedQuestion(env::Env& env, Ask ask, model::Query query, model::Read read);
+  ~WatchedQuestion();
+  WatchedQuestion(const WatchedQuestion&) = delete;
+  WatchedQuestion& operator=(const WatchedQuestion&) = delete;
+
+  /// Shows `watcher` what there is, and what comes. Not inside of Backend::watch().
+  void add(const WatcherPtr& watcher);
+  /// Returns whether nobody watches any more.
+  bool remove(const WatcherPtr& watcher);
+
+ private:
+  void ask();
+  void ask_in(Duration delay);
+  void on_answer(Result<model::Answer> answer);
+  template <class Tell>
+  void tell(Tell tell);
+
+  env::Env& env_;
+  const Ask ask_;
+  const model::Query query_;
+  model::Read read_;
+  std::stop_source stop_;
+  std::vector<WatcherPtr> watchers_;
+  std::optional<model::Answer> latest_;
+  std::uint64_t epoch_ = 1;
+  Duration pause_{};  ///< after a failure
+  const std::unique_ptr<env::Timer> timer_;
+  base::Lifetime lifetime_;
+};
+
+WatchedQuestion::WatchedQuestion(env::Env& env, Ask ask, model::Query query, model::Read read)
+    : env_(env),
+      ask_(std::move(ask)),
+      query_(std::move(query)),
+      read_(std::move(read)),
+      timer_(env.make_timer()) {
+  read_.min_index = 0;
+  read_.call.stop = stop_.get_token();
+  ask_in(Duration::zero());
+}
+
+WatchedQuestion::~WatchedQuestion() { stop_.request_stop(); }
+
+void WatchedQuestion::add(const WatcherPtr& watcher) {
+  watchers_.push_back(watcher);
+  if (!latest_) return;
+  const std::lock_guard lock(watcher->mutex);
+  if (watcher->sink != nullptr) watcher->sink->on_answer(*latest_);
+}
+
+bool WatchedQuestion::remove(const WatcherPtr& watcher) {
+  std::erase(watchers_, watcher);
+  return watchers_.empty();
+}
+
+void WatchedQuestion::ask_in(Duration delay) {
+  timer_->start(delay, [this] { ask(); });
+}
+
+void WatchedQuestion::ask() {
+  ask_(query_, read_,
+       lifetime_.guard([this](Result<model::Answer> answer) { on_answer(std::move(answer)); }));
+}
+
+void WatchedQuestion::on_answer(Result<model::Answer> answer) {
+  if (!answer.ok()) {
+    const bool is_news = pause_ == Duration::zero();
+    pause_ = std::clamp(2 * pause_, kFirstRetry, kLongestRetry);
+    read_.min_index = 0;  // the end of an outage is news, whatever has changed
+    ask_in(pause_ / 2 + env_.random().below(pause_ / 2));
+    if (is_news) tell([&](model::Sink& sink) { sink.on_error(answer.status()); });
+    return;
+  }
+  const bool recovered = std::exchange(pause_, Duration::zero()) > Duration::zero();
+  const Index before = latest_ ? latest_->meta.index : 0;
+  const bool polls = std::holds_alternative<model::ExecutePreparedQuery>(query_);
+  if (polls) answer->meta.index = before + (latest_ && findings(*latest_) == findings(*answer) ? 0 : 1);
+  const Index index = answer->meta.index = std::max<Index>(answer->meta.index, 1);
+  if (!polls) read_.min_index = index;
+  const bool fell = index < before;
+  if (fell) ++epoch_;  // the state was replaced
+  const bool is_new = !latest_ || index != before || recovered;
+  Duration delay = polls ? std::max(read_.pace, kPolling) : read_.pace;
+  if (is_new) {
+    answer->meta.epoch = epoch_;
+    if (latest_) latest_->shared->supersede();
+    latest_ = *std::move(answer);
+  } else {
+    delay = std::max(delay, kNothingNew);
+  }
+  ask_in(delay);
+  if (is_new) tell([shown = *latest_](model::Sink& sink) { sink.on_answer(shown); });
+}
+
+template <class Tell>
+void WatchedQuestion::tell(Tell tell) {
+  const auto life = lifetime_.token();
+  const std::vector<WatcherPtr> watchers = watchers_;
+  for (const WatcherPtr& watcher : watchers) {
+    if (life.expired()) return;
+    const std::lock_guard lock(watcher->mutex);
+    if (watcher->sink != nullptr) tell(*watcher->sink);
+  }
+}
+
+}  // namespace
+
+std::string sharing_key(const model::Query& query, const model::Read& read) {
+  const Call& call = read.call;
+  return std::to_string(call.datacenter.size()) + ':' + call.datacenter + std::to_string(call.token.size()) +
+         ':' + call.token + std::to_string(static_cast<int>(read.consistency)) + canonical(query, read);
+}
+
+struct SharedWatches::Questions {
+  env::Env& env;
+  const Ask ask;
+  std::map<std::string, std::unique_ptr<WatchedQuestion>> by_key{};
+};
+
+/// A sink at a question.
+class SharedWatches::Handle final : public model::WatchHandle {
+ public:
+  Handle(const std::shared_ptr<Questions>& questions, model::Query query, model::Read read, model::Sink& sink)
+      : env_(questions->env),
+        questions_(questions),
+        key_(sharing_key(query, read)),
+        watcher_(std::make_shared<Watcher>(sink)) {
+    env_.post([weak = questions_, key = key_, query = std::move(query), read = std::move(read),
+               watcher = watcher_] {
+      const auto all = weak.lock();
+      if (!all) return;
+      auto& question = all->by_key[key];
+      if (!question) question = std::make_unique<WatchedQuestion>(all->env, all->ask, query, read);
+      question->add(watcher);
+    });
+  }
+  ~Handle() override {
+    {
+      // Waits for a running call, unless that is what ends the watch.
+      const std::lock_guard lock(watcher_->mutex);
+      watcher_->sink = nullptr;
+    }
+    env_.post([weak = std::move(questions_), key = std::move(key_), watcher = std::move(watcher_)] {
+      const auto all = weak.lock();
+      if (!all) return;
+      const auto found = all->by_key.find(key);
+      if (found != all->by_key.end() && found->second->remove(watcher)) all->by_key.erase(found);
+    });
+  }
+
+ private:
+  env::Env& env_;
+  std::weak_ptr<Questions> questions_;
+  std::string key_;
+  WatcherPtr watcher_;
+};
+
+SharedWatches::SharedWatches(env::Env& env, Ask ask)
+    : questions_(std::make_shared<Questions>(Questions{env, std::move(ask)})) {}
+
+std::unique_ptr<model::WatchHandle> SharedWatches::watch(model::Query query, model::Read read,
+                                                         model::Sink& sink) {
+  return std::make_unique<Handle>(questions_, std::move(query), std::move(read), sink);
+}
+
+void SharedWaits::wait(const model::Query& query, const model::Read& read,
+                       Async<model::Answer>::Callback done) {
+  const std::uint64_t number = ++last_number_;
+  Waiter& waiter = waiters_[number];
+  waiter.due = env_.clock().monotonic() + read.wait;
+  waiter.done = std::move(done);
+  waiter.stop.emplace(read.call.stop, [this, number, life = lifetime_.token()] {
+    env_.post([this, number, life] {
+      if (!life.expired()) give_up(number);
+    });
+  });
+  board(number, flight_key(query, read), query, read);
+}
+
+void SharedWaits::board(std::uint64_t number, const std::string& key, const model::Query& query,
+                        const model::Read& read) {
+  Waiter& waiter = waiters_.at(number);
+  std::shared_ptr<Flight>& open = open_[key];
+  const bool begins = !open || open->due > waiter.due;
+  if (begins) open = std::make_shared<Flight>(Flight{key, query, read, waiter.due});
+  const std::shared_ptr<Flight> flight = waiter.flight = open;
+  flight->waiters.insert(number);
+  flight->lingering.reset();
+  if (!begins) return;
+  flight->read.wait = std::max(flight->due - env_.clock().monotonic(), Duration(1));
+  flight->read.call.stop = flight->stop.get_token();
+  ask_(flight->query, flight->read,
+       [this, flight](const Result<model::Answer>& answer, bool goes_on) { land(flight, answer, goes_on); });
+}
+
+void SharedWaits::land(const std::shared_ptr<Flight>& flight, const Result<model::Answer>& answer,
+                       bool goes_on) {
+  close(*flight);
+  flight->lingering.reset();
+  const Duration now = env_.clock().monotonic();
+  const bool nothing_new = answer.ok() && answer->meta.index == flight->read.min_index && now >= flight->due;
+  std::vector<Async<model::Answer>::Callback> answered;
+  for (const std::uint64_t number : std::exchange(flight->waiters, {})) {
+    if (nothing_new && waiters_.at(number).due > now) {
+      board(number, flight->key, flight->query, flight->read);
+    } else {
+      answered.push_back(std::move(waiters_.extract(number).mapped().done));
+    }
+  }
+  if (goes_on && answer.ok() && !answered.empty()) {
+    go_on(flight, answer->meta.index);
+  } else if (goes_on) {
+    abandon(*flight);
+  }
+  for (auto& done : answered) done(answer);  // may end all of this
+}
+
+void SharedWaits::go_on(const std::shared_ptr<Flight>& flight, Index index) {
+  flight->read.min_index = index;
+  flight->key = flight_key(flight->query, flight->read);
+  flight->due = env_.clock().monotonic() + flight->read.wait - kHeadStart;
+  if (!open_.try_emplace(flight->key, flight).second) return abandon(*flight);
+  flight->lingering = env_.make_timer();
+  flight->lingering->start(kLinger, [this, &unwanted = *flight] { abandon(unwanted); });
+}
+
+void SharedWaits::give_up(std::uint64_t number) {
+  auto waiter = waiters_.extract(number);
+  if (waiter.empty()) return;
+  Flight& flight = *waiter.mapped().flight;
+  flight.waiters.erase(number);
+  if (flight.waiters.empty()) abandon(flight);
+  waiter.mapped().done(Status(Code::kCancelled, "the call was given up"));
+}
+
+void SharedWaits::abandon(Flight& flight) {
+  close(flight);
+  flight.stop.request_stop();
+}
+
+void SharedWaits::close(const Flight& flight) {
+  const auto open = open_.find(flight.key);
+  if (open != open_.end() && open->second.get() == &flight) open_.erase(open);
+}
+
+}  // namespace discovery::rpc

@@ -1,0 +1,343 @@
+#include "lib/cluster/rpc/snapshots.h"
+
+#include <algorithm>
+#include <optional>
+#include <span>
+#include <string_view>
+#include <utility>
+
+#include "lib/cluster/raft/wire.h"
+#include "lib/cluster/rpc/port.h"
+#include "lib/foundation/codec/msgpack.h"
+#include "lib/model/backend.h"
+
+namespace discovery::rpc {
+namespace {
+
+constexpr std::size_t kPieceBytes = std::size_t{256} << 10;
+constexpr std::size_t kMostHead = std::size_t{64} << 10;
+/// A server says nothing until its archive is written, which takes minutes a gigabyte while it gives way.
+constexpr Duration kSnapshotTimeout = std::chrono::hours(1);
+
+enum class Order : std::uint8_t { kSave = 0, kRestore = 1 };
+
+struct SnapshotHead {
+  std::string datacenter{};
+  std::string token{};
+  bool stale = false;
+  Order order = Order::kSave;
+};
+template <class Archive, codec::Described<SnapshotHead> R>
+void describe(Archive& archive, R& head) {
+  auto order = static_cast<std::uint8_t>(head.order);
+  archive.field("AllowStale", head.stale);
+  archive.field("Datacenter", head.datacenter);
+  archive.field("Op", order);
+  archive.field("Token", head.token);
+  if constexpr (!std::is_const_v<R>) head.order = order == 0 ? Order::kSave : Order::kRestore;
+}
+
+struct SnapshotAnswer {
+  std::string error;
+  Index index = 0;
+  bool known_leader = false;
+};
+template <class Archive, codec::Described<SnapshotAnswer> R>
+void describe(Archive& archive, R& answer) {
+  archive.field("Error", answer.error);
+  archive.field("Index", answer.index);
+  archive.field("KnownLeader", answer.known_leader);
+}
+
+/// The size of the one value at the beginning of what has come; 0 while it is not whole.
+Result<std::size_t> head_size(std::string_view bytes) {
+  raft::ValueScanner scanner(1);
+  const Result<std::size_t> missing = scanner.scan(bytes);
+  if (!missing.ok()) return missing.status();
+  if (bytes.size() + *missing > kMostHead && scanner.size() == 0)
+    return invalid_argument("a request that is too long");
+  return *missing > 0 ? std::size_t{0} : scanner.size();
+}
+
+}  // namespace
+
+class Snapshots::Session : public std::enable_shared_from_this<Session> {
+ public:
+  Session(Snapshots& owner, std::uint64_t number, std::unique_ptr<env::Stream> stream)
+      : owner_(owner),
+        number_(number),
+        piece_(kMostHead, '\0'),
+        timer_(owner.env_.make_timer()),
+        stream_(std::move(stream)) {}
+
+  void read() {
+    timer_->start(owner_.limits_.silence, [this] { end(); });
+    stream_->read_some(piece_, [this](const Result<std::size_t>& size) {
+      const auto self = shared_from_this();
+      if (!size.ok()) return end();
+      if (*size == 0) return has_head_ ? restore() : end();
+      bytes_.append(piece_, 0, *size);
+      if (!has_head_ && !take_head()) return;
+      if (bytes_.size() > owner_.limits_.max_archive_bytes) {
+        return answer(Status(Code::kResourceExhausted,
+                             "the snapshot is too large: raise limits.snapshot_max_size at the servers"));
+      }
+      read();
+    });
+  }
+
+ private:
+  void end() { owner_.sessions_.erase(number_); }
+
+  /// Whether more is to be read.
+  bool take_head() {
+    const Result<std::size_t> size = head_size(bytes_);
+    if (!size.ok()) return end(), false;
+    if (*size == 0) return true;
+    if (!codec::from_msgpack(std::string_view(bytes_).substr(0, *size), head_).ok()) return end(), false;
+    has_head_ = true;
+    bytes_.erase(0, *size);
+    if (head_.order == Order::kRestore) return true;
+    save();
+    return false;
+  }
+
+  Call call() {
+    Call call;
+    call.datacenter = head_.datacenter;
+    call.token = head_.token;
+    return call;
+  }
+
+  void save() {
+    timer_->cancel();
+    owner_.server_.save_state(call(), head_.stale)
+        .then([weak = weak_from_this()](Result<model::SavedState> saved) {
+          const auto self = weak.lock();
+          if (!self) return;
+          if (!saved.ok()) return self->answer(saved.status());
+          self->bytes_ = std::move(saved->archive);
+          self->more_ = std::move(saved->more);
+          self->answer({}, saved->index, saved->known_leader);
+        });
+  }
+
+  void restore() {
+    timer_->cancel();
+    owner_.server_.restore_state(std::exchange(bytes_, {}), call())
+        .then([weak = weak_from_this()](const Result<Unit>& restored) {
+          if (const auto self = weak.lock()) self->answer(restored.status());
+        });
+  }
+
+  void answer(const Status& status, Index index = 0, bool known_leader = true) {
+    if (!status.ok()) bytes_.clear();
+    answer_ = codec::to_msgpack(
+        SnapshotAnswer{status.message(), std::max<Index>(index, 1), status.ok() && known_leader});
+    write(answer_);
+  }
+
+  void write_next() {
+    const std::string_view piece = std::string_view(bytes_).substr(written_, kPieceBytes);
+    written_ += piece.size();
+    if (!piece.empty()) return write(piece);
+    if (more_) return fetch();
+    stream_->shutdown_send();
+    std::string().swap(bytes_);
+    linger();
+  }
+
+  /// The protocol cannot tell of a failure from here on; the archive's checksums do.
+  void fetch() {
+    more_().then([weak = weak_from_this()](Result<std::string> piece) {
+      const auto self = weak.lock();
+      if (!self) return;
+      if (!piece.ok()) return self->end();
+      if (piece->empty()) self->more_ = nullptr;
+      self->bytes_ = *std::move(piece);
+      self->written_ = 0;
+      self->write_next();
+    });
+  }
+
+  /// Until the other end has finished too, or the time of the last write is up. Closing with anything unread,
+  /// such as the farewell of TLS, resets the connection, and what is still on its way is lost.
+  void linger() {
+    stream_->read_some(piece_, [this](const Result<std::size_t>& size) {
+      const auto self = shared_from_this();
+      size.ok() && *size > 0 ? linger() : end();
+    });
+  }
+
+  void write(std::string_view piece) {
+    timer_->start(owner_.limits_.silence, [this] { end(); });
+    const std::string_view pieces[] = {piece};
+    stream_->write(pieces, [this](const Status& status) {
+      const auto self = shared_from_this();
+      status.ok() ? write_next() : end();
+    });
+  }
+
+  Snapshots& owner_;
+  const std::uint64_t number_;
+  SnapshotHead head_;
+  bool has_head_ = false;
+  std::string piece_;
+  std::string bytes_;  ///< that came, or are to go
+  std::string answer_;
+  std::function<Async<std::string>()> more_;
+  std::size_t written_ = 0;
+  const std::unique_ptr<env::Timer> timer_;
+  const std::unique_ptr<env::Stream> stream_;
+};
+
+Snapshots::Snapshots(env::Env& env, ServerCalls& server, const Limits& limits)
+    : env_(env), server_(server), limits_(limits) {}
+
+Snapshots::~Snapshots() = default;
+
+void Snapshots::accept(std::unique_ptr<env::Stream> stream) {
+  if (sessions_.size() >= limits_.max_connections) return;
+  const std::uint64_t number = ++last_number_;
+  const auto session = std::make_shared<Session>(*this, number, std::move(stream));
+  sessions_.emplace(number, session);
+  session->read();
+}
+
+namespace {
+
+/// One state on its way, in one direction or the other. It holds itself while somebody waits for a piece.
+class Transfer : public std::enable_shared_from_this<Transfer> {
+ public:
+  using Done = UniqueFunction<void(Result<model::SavedState>)>;
+
+  Transfer(env::Env& env, const SnapshotHead& head, std::string archive, Duration timeout, Done done)
+      : order_(head.order),
+        out_(std::string(1, static_cast<char>(Protocol::kSnapshot)) + codec::to_msgpack(head)),
+        archive_(std::move(archive)),
+        piece_(kPieceBytes, '\0'),
+        done_(std::move(done)),
+        timer_(env.make_timer()),
+        timeout_(timeout) {}
+
+  void begin(const ServerConnection::Dial& dial, const std::string& address) {
+    const auto self = shared_from_this();
+    limit_time();
+    dial(address, [self](Result<std::unique_ptr<env::Stream>> stream) {
+      if (!self->done_) return;
+      if (!stream.ok()) return self->end(stream.status());
+      self->stream_ = *std::move(stream);
+      self->send();
+      self->read();
+    });
+  }
+
+ private:
+  void limit_time() {
+    timer_->start(timeout_,
+                  [self = shared_from_this()] { self->end(Status(Code::kDeadlineExceeded, "i/o timeout")); });
+  }
+
+  void send() {
+    const std::string_view pieces[] = {out_, archive_};
+    stream_->write(pieces, [self = shared_from_this()](const Status& status) {
+      // The server reads to the end; a failure shows in what is read.
+      if (status.ok() && self->stream_) self->stream_->shutdown_send();
+    });
+  }
+
+  void read() {
+    stream_->read_some(piece_, [self = shared_from_this()](const Result<std::size_t>& size) {
+      if (!self->done_) return;
+      if (!size.ok()) return self->end(self->lost(size.status().message()));
+      if (*size == 0) return self->hand_over(/*last=*/true);
+      self->in_.append(self->piece_, 0, *size);
+      self->in_.size() < model::SavedState::kPieceBytes ? self->read() : self->hand_over(/*last=*/false);
+    });
+  }
+
+  Status lost(const std::string& why) const {
+    return {order_ == Order::kRestore ? Code::kUnknownOutcome : Code::kUnavailable, why};
+  }
+
+  Status take_head() {
+    const Result<std::size_t> size = head_size(in_);
+    SnapshotAnswer answer;
+    if (!size.ok() || *size == 0 || !codec::from_msgpack(std::string_view(in_).substr(0, *size), answer).ok())
+      return lost("EOF");
+    if (!answer.error.empty())
+      return {model::code_of_failure(answer.error, order_ == Order::kRestore), answer.error};
+    in_.erase(0, *size);
+    answer_ = std::move(answer);
+    return {};
+  }
+
+  void hand_over(bool last) {
+    if (Status status = answer_ ? Status() : take_head(); !status.ok()) return end(std::move(status));
+    model::SavedState saved{std::exchange(in_, {}), answer_->index, nullptr, answer_->known_leader};
+    if (last) return end(std::move(saved));
+    saved.more = [self = shared_from_this()] { return self->next(); };
+    timer_->cancel();
+    std::exchange(done_, nullptr)(std::move(saved));
+  }
+
+  Async<std::string> next() {
+    if (!stream_) return std::string();
+    return Async<std::string>::pending([self = shared_from_this()](Async<std::string>::Callback done) {
+      self->done_ = [done = std::move(done)](Result<model::SavedState> piece) mutable {
+        piece.ok() ? done(std::move(piece->archive)) : done(piece.status());
+      };
+      self->limit_time();
+      self->read();
+    });
+  }
+
+  void end(Result<model::SavedState> result) {
+    if (!done_) return;
+    const auto self = shared_from_this();
+    timer_->cancel();
+    stream_.reset();
+    std::exchange(done_, nullptr)(std::move(result));
+  }
+
+  const Order order_;
+  const std::string out_;
+  const std::string archive_;
+  std::string piece_, in_;
+  std::optional<SnapshotAnswer> answer_;  ///< once it has come
+  Done done_;
+  const std::unique_ptr<env::Timer> timer_;
+  const Duration timeout_;
+  std::unique_ptr<env::Stream> stream_;
+};
+
+void transfer(env::Env& env, const ServerConnection::Dial& dial, const std::string& address,
+              SnapshotHead head, std::string archive, const Call& call, Transfer::Done done) {
+  head.datacenter = call.datacenter;
+  head.token = call.token;
+  const Duration timeout = call.timeout > Duration::zero() ? call.timeout : kSnapshotTimeout;
+  std::make_shared<Transfer>(env, head, std::move(archive), timeout, std::move(done))->begin(dial, address);
+}
+
+}  // namespace
+
+Async<model::SavedState> fetch_snapshot(env::Env& env, const ServerConnection::Dial& dial,
+                                        std::string address, const Call& call, bool stale) {
+  return Async<model::SavedState>::pending(
+      [&env, dial, address = std::move(address), call, stale](auto done) mutable {
+        transfer(env, dial, address, {.stale = stale, .order = Order::kSave}, {}, call, std::move(done));
+      });
+}
+
+Async<Unit> send_snapshot(env::Env& env, const ServerConnection::Dial& dial, std::string address,
+                          std::string archive, const Call& call) {
+  return Async<Unit>::pending(
+      [&env, dial, address = std::move(address), archive = std::move(archive), call](auto done) mutable {
+        transfer(env, dial, address, {.order = Order::kRestore}, std::move(archive), call,
+                 [done = std::move(done)](const Result<model::SavedState>& result) mutable {
+                   done(result.ok() ? Result<Unit>(Unit()) : result.status());
+                 });
+      });
+}
+
+}  // namespace discovery::rpc

@@ -1,0 +1,58 @@
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <string>
+
+#include <discovery/async.h>
+#include <discovery/types.h>
+
+#include "lib/cluster/rpc/server_connection.h"
+#include "lib/cluster/rpc/server_methods.h"
+#include "lib/foundation/env/env.h"
+
+namespace discovery::rpc {
+
+/// Saves and restores whole states for others, each over a connection of its own: a request, and an archive
+/// behind it or behind the answer.
+///
+/// Threads: the loop's. Blocks: never.
+class Snapshots {
+ public:
+  struct Limits {
+    std::size_t max_archive_bytes = std::size_t{1} << 30;  ///< of one that is restored
+    std::size_t max_connections = 4;                       ///< at a time; a further one is closed
+    Duration silence = std::chrono::seconds(60);           ///< within an archive
+  };
+
+  /// All of it outlives this.
+  Snapshots(env::Env& env, ServerCalls& server, const Limits& limits);
+  ~Snapshots();
+  Snapshots(const Snapshots&) = delete;
+  Snapshots& operator=(const Snapshots&) = delete;
+
+  /// Takes a connection behind its first byte.
+  void accept(std::unique_ptr<env::Stream> stream);
+
+ private:
+  class Session;
+
+  env::Env& env_;
+  ServerCalls& server_;
+  const Limits limits_;
+  std::uint64_t last_number_ = 0;
+  std::map<std::uint64_t, std::shared_ptr<Session>> sessions_;
+};
+
+/// Asks the server at an address for its state, which may be `stale`. Errors: kUnavailable,
+/// kDeadlineExceeded, and what the server says. `env` outlives the operation.
+Async<model::SavedState> fetch_snapshot(env::Env& env, const ServerConnection::Dial& dial,
+                                        std::string address, const Call& call, bool stale = false);
+/// Gives it another state. kUnknownOutcome: it may have taken it.
+Async<Unit> send_snapshot(env::Env& env, const ServerConnection::Dial& dial, std::string address,
+                          std::string archive, const Call& call);
+
+}  // namespace discovery::rpc

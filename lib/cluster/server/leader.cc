@@ -1,0 +1,269 @@
+#include "lib/cluster/server/leader.h"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include "lib/cluster/state/config_entries.h"
+#include "lib/cluster/state/kv.h"
+#include "lib/model/config/config_entry.h"
+
+namespace discovery::server {
+
+void LockDelays::set(std::string key, Duration delay) {
+  forget_past();
+  const Duration until = clock_.monotonic() + delay;
+  Duration& end = until_[key];
+  if (end >= until) return;
+  end = until;
+  order_.emplace(until, std::move(key));
+}
+
+bool LockDelays::holds(std::string_view key) {
+  if (until_.empty()) return false;
+  forget_past();
+  return until_.find(key) != until_.end();
+}
+
+void LockDelays::forget_past() {
+  const Duration now = clock_.monotonic();
+  while (!order_.empty() && order_.begin()->first <= now) {
+    const auto found = until_.find(order_.begin()->second);
+    if (found != until_.end() && found->second <= now) until_.erase(found);
+    order_.erase(order_.begin());
+  }
+}
+
+namespace {
+
+std::uint32_t milliseconds_up(Duration duration) {
+  return static_cast<std::uint32_t>(std::chrono::ceil<std::chrono::milliseconds>(duration).count());
+}
+
+/// What one turn of the loop may do, and what it takes to look at a session, and to end one: each stands for
+/// about 0.2 µs. The rest has turns of its own, since a hundred thousand sessions may be due at once.
+constexpr std::size_t kTurn = 1'000;
+constexpr std::size_t kLook = 1;
+constexpr std::size_t kEnd = 50;
+
+}  // namespace
+
+SessionTimers::SessionTimers(env::Env& env, UniqueFunction<void(const model::SessionKey&)> expire)
+    : env_(env), expire_(std::move(expire)), timer_(env.make_timer()) {}
+
+Duration SessionTimers::due_from_now(const Entry& entry) const {
+  return env_.clock().monotonic() + model::kSessionTtlMultiplier * std::chrono::milliseconds(entry.ttl_ms);
+}
+
+void SessionTimers::add(const model::Session& session) {
+  const Duration ttl = std::min(model::ttl_of(session), model::kMaxSessionTtl);
+  if (ttl <= Duration::zero()) return;
+  const auto key = model::SessionKey::parse(session.id);
+  if (!key) return;
+  Entry& entry = sessions_[*key];
+  entry = {.due = {}, .ttl_ms = milliseconds_up(ttl), .slot = 0, .ending = 0};
+  file(*key, entry, due_from_now(entry));
+  arm();
+}
+
+void SessionTimers::remove(const model::Session& session) {
+  if (const auto key = model::SessionKey::parse(session.id)) sessions_.erase(*key);
+}
+
+bool SessionTimers::renew(const model::SessionKey& key) {
+  const auto found = sessions_.find(key);
+  if (found == sessions_.end()) return true;
+  if (found->second.ending != 0) return false;
+  found->second.due = due_from_now(found->second);
+  return true;
+}
+
+/// The slot is the one before its time is over, so that no session ends late.
+void SessionTimers::file(const model::SessionKey& key, Entry& entry, Duration due) {
+  constexpr std::uint32_t kMask = 0x7fffffff;
+  entry.due = due;
+  entry.slot = std::max<std::uint32_t>(static_cast<std::uint32_t>(due / kTick), 1) & kMask;
+  slots_[entry.slot].push_back(key);
+}
+
+void SessionTimers::arm() {
+  if (slots_.empty()) return;
+  const std::uint32_t first = slots_.begin()->first;
+  if (armed_ != 0 && armed_ <= first) return;
+  armed_ = first;
+  timer_->start(std::max(Duration::zero(), first * kTick - env_.clock().monotonic()), [this] { on_timer(); });
+}
+
+void SessionTimers::on_timer() {
+  armed_ = 0;
+  const auto now = static_cast<std::uint32_t>(env_.clock().monotonic() / kTick);
+  for (std::size_t spent = 0; spent < kTurn && !slots_.empty() && slots_.begin()->first <= now;) {
+    const auto slot = slots_.begin();
+    if (slot->second.empty()) {
+      slots_.erase(slot);
+      continue;
+    }
+    const model::SessionKey key = slot->second.back();
+    slot->second.pop_back();
+    spent += look_at(slot->first, key);
+  }
+  arm();
+}
+
+/// How much of a turn that took.
+std::size_t SessionTimers::look_at(std::uint32_t slot, const model::SessionKey& key) {
+  const auto found = sessions_.find(key);
+  if (found == sessions_.end() || found->second.slot != slot) return kLook;  // ended, or filed anew
+  Entry& entry = found->second;
+  const Duration now = env_.clock().monotonic();
+  if (entry.due >= now + kTick) {
+    file(key, entry, entry.due);
+    return kLook;
+  }
+  entry.ending = 1;
+  file(key, entry, now + kRetry);
+  expire_(key);
+  return kEnd;
+}
+
+void CoordinateBatch::add(model::NodeCoordinate update) {
+  if (gathered_.updates.empty()) timer_->start(kLongestWait, [this] { write(); });
+  gathered_.updates.push_back(std::move(update));
+  if (gathered_.updates.size() == kFull) write();
+}
+
+void CoordinateBatch::write() {
+  timer_->cancel();
+  log_.propose(model::encode(std::exchange(gathered_, {})), {}).then([](const Result<model::Outcome>&) {});
+}
+
+Leader::Leader(env::Env& env, const state::Store& state, Options options, Propose propose)
+    : env_(env),
+      state_(state),
+      options_(std::move(options)),
+      propose_(std::move(propose)),
+      timers_(env, [this](const model::SessionKey& key) { expire(key); }),
+      delays_(env.clock()),
+      registering_(env.make_timer()),
+      releasing_(env.make_timer()),
+      reaping_(env.make_timer()),
+      authority_(env, state,
+                 {.datacenter = options_.self.datacenter,
+                  .cluster_id = options_.ca_cluster_id,
+                  .config = options_.ca_config,
+                  // Consul's servers, which may be among the others, know no such thing.
+                  .as_of = options_.cluster ? 0 : std::max<Index>(options_.began_after, 1)},
+                 [this](model::AuthorityChange change) {
+                   return this->propose(model::AuthorityCommand{
+                       std::make_shared<const model::AuthorityChange>(std::move(change))});
+                 }),
+      upkeep_(env, state, options_.self.datacenter, options_.acl, options_.autopilot,
+              [this](model::Command command) { return this->propose(std::move(command)); }) {
+  if (options_.primary)
+    replication_.emplace(env_, state_, *options_.primary, std::bind_front(&Leader::propose, this));
+  if (options_.cluster) {
+    coordinates_.emplace(env_, options_.cluster->log);
+    membership_.emplace(env_, state_, *options_.cluster, options_.self.datacenter, options_.self.node,
+                        [this](model::Command command) { return this->propose(std::move(command)); });
+  }
+}
+
+void Leader::begin() {
+  upkeep_.begin();
+  write_first_entries();
+  register_self();
+  if (membership_) membership_->begin();
+  const state::Snapshot snapshot = state_.snapshot();
+  snapshot.table<state::SessionTable>().scan(
+      "", [&](const state::SessionTable::Leaf& leaf) { timers_.add(*leaf.value()); });
+  snapshot.table<state::TombstoneTable>().scan("", [&](const state::TombstoneTable::Leaf& leaf) {
+    reap_later(leaf.value());
+    return false;
+  });
+  let_go();
+}
+
+void Leader::on_commit(Index index, const state::Touched& touched, const state::Aftermath& aftermath) {
+  upkeep_.on_commit(touched);
+  for (const model::SessionPtr& session : aftermath.made) timers_.add(*session);
+  for (const model::SessionPtr& session : aftermath.ended) timers_.remove(*session);
+  for (const state::Aftermath::LockDelay& lost : aftermath.delays) delays_.set(lost.key, lost.delay);
+  if (aftermath.buried) reap_later(index);
+  if (aftermath.keys_left && !std::exchange(letting_go_, true))
+    releasing_->start(Duration::zero(), [this] { let_go(); });
+}
+
+/// Its result is dropped if it comes after this has gone.
+Async<model::Outcome> Leader::propose(model::Command command) {
+  auto proposal = std::make_unique<Async<model::Outcome>>(propose_(std::move(command)));
+  if (proposal->ready()) return std::move(*proposal);
+  return Async<model::Outcome>::pending(
+      [alive = lifetime_.token(), proposal = std::move(proposal)](auto done) mutable {
+        proposal->then([alive, done = std::move(done)](Result<model::Outcome> outcome) mutable {
+          if (!alive.expired()) done(std::move(outcome));
+        });
+      });
+}
+
+void Leader::register_self() {
+  propose(options_.self).then([this](const Result<model::Outcome>& outcome) {
+    if (outcome.ok()) return;
+    env_.log().write(Level::kWarn, "leader",
+                     "this server could not be registered in the catalog: " + outcome.status().to_string());
+    registering_->start(kRetry, [this] { register_self(); });
+  });
+}
+
+/// Those that there are already stay as they are.
+void Leader::write_first_entries() {
+  const state::Snapshot snapshot = state_.snapshot();
+  for (const model::ConfigEntryPtr& entry : options_.config_entries) {
+    if (state::find_config_entry(snapshot, entry->kind->name, entry->name)) continue;
+    propose(model::ConfigEntryCommand{model::ConfigVerb::kSetIfIndex, entry})
+        .then([this, entry](const Result<model::Outcome>& outcome) {
+          if (outcome.ok()) return;
+          env_.log().write(
+              Level::kError, "leader",
+              "the configuration entry " + std::string(entry->kind->name) + "/" + entry->name +
+                  " of config_entries.bootstrap was not written: " + outcome.status().to_string());
+        });
+  }
+}
+
+void Leader::reap_later(Index index) {
+  if (std::exchange(buried_at_, index) != 0) return;
+  reaping_->start(kKeepTombstones, [this] {
+    const Index up_to = std::exchange(buried_at_, 0);
+    propose(model::ReapTombstonesCommand{up_to}).then([this, up_to](const Result<model::Outcome>& outcome) {
+      if (!outcome.ok()) reap_later(up_to);
+    });
+  });
+}
+
+/// A session was not renewed. If this fails, its timer comes again.
+void Leader::expire(const model::SessionKey& key) {
+  const model::SessionPtr session = state::find_session(state_.snapshot(), key);
+  if (!session) return;
+  model::SessionCommand command;
+  command.verb = model::SessionVerb::kDestroy;
+  command.session.id = session->id;
+  propose(std::move(command)).then([](const Result<model::Outcome>&) {});
+}
+
+/// Sessions that have ended with more keys than one command lets go of: a part of them a turn.
+void Leader::let_go() {
+  model::SessionCommand rest;
+  rest.verb = model::SessionVerb::kDestroy;
+  state_.snapshot().table<state::EndedSessionTable>().scan("",
+                                                           [&](const state::EndedSessionTable::Leaf& leaf) {
+                                                             rest.session.id = leaf.value()->id;
+                                                             return false;
+                                                           });
+  letting_go_ = !rest.session.id.empty();
+  if (!letting_go_) return;
+  propose(std::move(rest)).then([this](const Result<model::Outcome>& outcome) {
+    releasing_->start(outcome.ok() ? Duration::zero() : kRetry, [this] { let_go(); });
+  });
+}
+
+}  // namespace discovery::server

@@ -1,0 +1,120 @@
+#pragma once
+
+#include <algorithm>
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include <discovery/async.h>
+#include <discovery/status.h>
+
+#include "lib/foundation/base/lifetime.h"
+#include "lib/foundation/env/env.h"
+#include "lib/model/backend.h"
+
+namespace discovery::server {
+
+/// Nobody leads. Consul's text: clients look for it.
+Status no_leader();
+/// Likewise: a datacenter is not known.
+Status no_path();
+
+/// The way of requests that only a leader can answer, from a server that follows. As long as nobody leads
+/// they wait, for a while. What a leader has refused is asked again, as he has changed nothing; what became
+/// of a write that he has not answered nobody knows, so that it is not repeated. Threads: the loop's.
+class LeaderRoute {
+ public:
+  /// The state as the server at an RPC address has it. When it goes, it answers those who wait for it.
+  using Dial = std::function<std::unique_ptr<model::Backend>(const std::string& address)>;
+
+  /// Without `dial` there are no other servers, and nobody waits. `self` is this server's own state.
+  LeaderRoute(env::Env& env, model::Backend& self, Dial dial, Duration hold_timeout);
+  ~LeaderRoute();
+  LeaderRoute(const LeaderRoute&) = delete;
+  LeaderRoute& operator=(const LeaderRoute&) = delete;
+
+  /// This server leads (`here`), or the one at `address`, or nobody who is known.
+  void lead_to(bool here, const std::string& address);
+
+  /// Asks whoever leads. `question` may be called several times, always with somebody else or after a while.
+  template <class T>
+  Async<T> ask(std::function<Async<T>(model::Backend& leader)> question) {
+    if (!dial_) return no_leader();
+    return Async<T>::pending(
+        [this, question = std::move(question)](typename Async<T>::Callback done) mutable {
+          attempt(std::make_shared<Question<T>>(
+              Question<T>{std::move(question), std::move(done), env_.clock().monotonic() + hold_timeout_}));
+        });
+  }
+
+  /// Requests that wait at a time. Further ones are told at once.
+  static constexpr std::size_t kMostWaiting = 16384;
+
+ private:
+  /// Longer than a failed attempt to connect.
+  static constexpr Duration kMinBlockedTime = std::chrono::milliseconds(3500);
+
+  template <class T>
+  struct Question {
+    std::function<Async<T>(model::Backend&)> ask;
+    typename Async<T>::Callback done;
+    Duration due;
+  };
+  struct Held {
+    Duration due{};    ///< then it is told that nobody leads
+    Duration again{};  ///< then it is tried again, though nothing has changed
+    UniqueFunction<void(bool in_vain)> go{};
+  };
+
+  template <class T>
+  void attempt(std::shared_ptr<Question<T>> question) {
+    if (leader_ == nullptr) return wait(std::move(question), false);
+    const bool elsewhere = leader_ != &self_;
+    question->ask(*leader_).then([this, elsewhere, question, reign = reign_, asked = env_.clock().monotonic(),
+                                  life = lifetime_.token()](Result<T> result) mutable {
+      if (result.ok() || life.expired()) return question->done(std::move(result));
+      const Code code = result.status().code();
+      const bool replaced = reign != reign_;
+      const bool refused = code == Code::kNotLeader || (elsewhere && code == Code::kUnavailable) ||
+                           (elsewhere && replaced && code == Code::kCancelled);
+      const Duration now = env_.clock().monotonic();
+      // The time for which a blocking query was with a leader is no time without one.
+      if (now - asked > std::max<Duration>(hold_timeout_ / 2, kMinBlockedTime))
+        question->due = now + hold_timeout_;
+      if (!refused || now >= question->due) return question->done(std::move(result));
+      wait(std::move(question), true);
+    });
+  }
+  template <class T>
+  void wait(std::shared_ptr<Question<T>> question, bool refused) {
+    const Duration due = question->due;
+    hold(due, refused, [this, question = std::move(question)](bool in_vain) mutable {
+      in_vain ? question->done(no_leader()) : attempt(std::move(question));
+    });
+  }
+  void hold(Duration due, bool refused, UniqueFunction<void(bool in_vain)> go);
+  void go_on(bool all);
+  void arm(Duration next);
+
+  env::Env& env_;
+  model::Backend& self_;
+  const Dial dial_;
+  const Duration hold_timeout_;  ///< how long a request waits for a leader
+  base::Lifetime lifetime_;
+  std::string address_;  ///< of the leader, if it is another server
+  std::unique_ptr<model::Backend> remote_;
+  std::uint64_t reign_ = 0;  ///< counts who has led
+  /// Those before it, who may have something to answer yet.
+  std::vector<std::unique_ptr<model::Backend>> former_;
+  model::Backend* leader_ = nullptr;
+  std::vector<Held> held_;
+  Duration armed_ = Duration::max();
+  const std::unique_ptr<env::Timer> timer_, farewell_;
+};
+
+}  // namespace discovery::server

@@ -1,0 +1,225 @@
+#include "lib/cluster/server/raft_log.h"
+
+#include <new>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "lib/foundation/codec/protobuf.h"
+#include "lib/model/command.h"
+
+namespace discovery::server {
+namespace {
+
+/// What an entry's extensions say of the piece that it is.
+struct ChunkInfo {
+  std::uint64_t command = 0;
+  std::uint32_t number = 0, count = 0;
+  std::string next{};  ///< extensions of the whole command, which has none
+};
+template <class Archive, class R>
+void describe_wire(Archive& archive, R& info) {
+  archive.field(1, info.command);
+  archive.field(2, info.number);
+  archive.field(3, info.count);
+  archive.field(4, info.next);
+}
+
+/// Consul's pieces have half a mebibyte each.
+constexpr std::uint32_t kMostPieces = 4096;
+
+/// What Consul's leaders log where `raft_logstore.verification` is on. Its extensions are a checksum.
+constexpr std::string_view kCheckpoint = "\xa9\xc0";
+constexpr std::string_view kChecksumMark = "\x03\xa5\x92\x03\xd6\xf9\xd1\xaf";
+
+bool is_checkpoint(const raft::Entry& entry) {
+  return entry.data.view() == kCheckpoint && entry.extensions.view().starts_with(kChecksumMark);
+}
+
+}  // namespace
+
+Result<std::optional<base::Text>> Chunks::add(const raft::Entry& entry) {
+  if (std::exchange(term_, entry.term) != entry.term) clear();
+  if (entry.extensions.empty() || is_checkpoint(entry)) return std::optional(entry.data);
+  ChunkInfo info;
+  codec::ProtobufReader reader(entry.extensions);
+  describe_wire(reader, info);
+  const auto broken = [&](const char* why) {
+    return Status(Code::kDataLoss, "entry " + std::to_string(entry.index) + " " + why);
+  };
+  if (!reader.ok() || info.number >= info.count || info.count > kMostPieces || !info.next.empty())
+    return broken("is a piece of something that is unknown here");
+  Command& command = commands_[info.command];
+  if (command.pieces.empty()) {
+    command.pieces.resize(info.count);
+    command.missing = info.count;
+  }
+  if (command.pieces.size() != info.count || command.pieces[info.number])
+    return broken("is a piece that does not belong to the others");
+  if (bytes_ + entry.data.size() > kMostBytes) return broken("is one of too many pieces");
+  if (command.missing > 1) {
+    --command.missing;
+    bytes_ += entry.data.size();
+    command.pieces[info.number] = entry.data;
+    return std::optional<base::Text>();
+  }
+  std::string whole;
+  for (const auto& piece : command.pieces) whole += (piece ? *piece : entry.data).view();
+  std::optional<base::Text> result(whole);  // where there is no memory for it, the entry comes again
+  bytes_ -= whole.size() - entry.data.size();
+  commands_.erase(info.command);
+  return result;
+}
+
+// --- raft log ----------------------------------------------------------------------------------------------
+
+raft::WriteState writer_of(state::Snapshot snapshot) {
+  return std::bind_front(&state::Image::write, std::make_shared<state::Image>(std::move(snapshot)));
+}
+
+/// Somebody who waits for a command.
+class RaftLog::Pending final : public raft::Proposal {
+ public:
+  explicit Pending(Async<model::Outcome>::Callback done) : done_(std::move(done)) {}
+  void fail(Status why) override { done_(std::move(why)); }
+  void end(Index index, Result<model::CommandResult> result) {
+    if (!result.ok()) return done_(result.status());
+    done_(model::Outcome{index, result->won, std::move(result->details), std::move(result->id),
+                         result->number});
+  }
+
+ private:
+  Async<model::Outcome>::Callback done_;
+};
+
+RaftLog::RaftLog(env::Env& env, raft::NodeOptions options, raft::Transport* transport)
+    : env_(env), options_(std::move(options)), transport_(transport) {
+  raft::Consumer& consumer = *this;
+  node_ = std::make_unique<raft::Node>(env_, options_, consumer, transport_);
+}
+
+RaftLog::~RaftLog() = default;
+
+Status RaftLog::start(ReplicatedLog::Consumer& consumer) {
+  consumer_ = &consumer;
+  return node_->start();
+}
+
+bool RaftLog::has_cluster() const {
+  const raft::Core& core = node_->core();
+  return core.last().index > 0 || core.term() > 0 || !core.configuration().servers.empty();
+}
+
+/// A node that has nothing yet gives way to one that begins.
+Status RaftLog::bootstrap(std::vector<raft::Server> servers) {
+  if (has_cluster()) return {Code::kFailedPrecondition, "this server belongs to a cluster already"};
+  options_.bootstrap = std::move(servers);
+  options_.bootstraps_new = true;
+  node_.reset();
+  raft::Consumer& consumer = *this;
+  node_ = std::make_unique<raft::Node>(env_, options_, consumer, transport_);
+  return node_->start();
+}
+
+Async<model::Outcome> RaftLog::propose(std::string entry, Duration timeout) {
+  return Async<model::Outcome>::pending(
+      [this, timeout, entry = base::Text(entry)](Async<model::Outcome>::Callback done) mutable {
+        node_->propose(std::move(entry), timeout, std::make_unique<Pending>(std::move(done)));
+      });
+}
+
+Async<Unit> RaftLog::read_barrier() {
+  // Where there are others the lease would do as well, if no clock ever stood still.
+  if (node_->core().configuration().voters() == 1 && node_->reads_at_once() && node_->idle()) return Unit{};
+  return Async<Unit>::pending([this](Async<Unit>::Callback done) {
+    node_->barrier({}, [done = std::move(done)](Status passed) mutable {
+      passed.ok() ? done(Unit{}) : done(std::move(passed));
+    });
+  });
+}
+
+Async<state::LeftOut> RaftLog::replace_state(std::string image, Index from) {
+  return Async<state::LeftOut>::pending([this, image = std::move(image), from](auto done) mutable {
+    node_->replace(std::move(image), from, [this, done = std::move(done)](Status replaced) mutable {
+      replaced.ok() ? done(left_out_) : done(std::move(replaced));
+    });
+  });
+}
+
+std::string RaftLog::leader_address() const {
+  const raft::Server* const leader = node_->broken().ok() ? node_->leader() : nullptr;
+  if (leader == nullptr) return {};
+  return transport_ != nullptr ? transport_->address_of(*leader) : leader->address;
+}
+
+Duration RaftLog::last_contact() const {
+  const raft::Core& core = node_->core();
+  const Duration now = env_.clock().monotonic();
+  if (core.role() != raft::Role::kLeader) return now - std::max(core.last_contact(), started_);
+  // A leader that resumes from a pause may answer before it notices that it was deposed.
+  const Duration overdue = now - std::min(now, core.next_wake());
+  return !core.followers().empty() && overdue > core.options().election_timeout ? overdue : Duration::zero();
+}
+
+model::LogStanding RaftLog::standing() const {
+  const raft::Core& core = node_->core();
+  const bool heard = core.role() == raft::Role::kLeader || core.last_contact() > Duration::zero();
+  return {heard ? std::optional(last_contact()) : std::nullopt, core.last().term, core.last().index,
+          model::kFeatureLevel};
+}
+
+std::vector<std::string> RaftLog::peer_addresses() const {
+  std::vector<std::string> addresses;
+  for (const raft::Server& server : node_->core().configuration().servers)
+    addresses.push_back(server.address);
+  return addresses;
+}
+
+// --- what the node asks for -----------------------------------------------------------------------------
+
+Status RaftLog::apply(std::span<const raft::Accepted>& commands) {
+  for (; !commands.empty(); commands = commands.subspan(1)) {
+    const raft::Entry& entry = *commands.front().entry;
+    auto* const own = static_cast<Pending*>(commands.front().own);
+    std::optional<Result<model::CommandResult>> result;
+    try {
+      const Result<std::optional<base::Text>> command = chunks_.add(entry);
+      if (!command.ok()) return command.status();
+      if (!*command) continue;
+      result = consumer_->apply_entry(entry.index, **command);
+    } catch (const std::bad_alloc&) {
+      return {Code::kResourceExhausted, "there is no memory for a command"};
+    }
+    if (!result->ok() && result->status().code() == Code::kDataLoss) return result->status();
+    if (own != nullptr) own->end(entry.index, *std::move(result));
+  }
+  return {};
+}
+
+/// Pieces of a command are not in the state: there is no snapshot as long as some wait for others.
+raft::WriteState RaftLog::snapshot() {
+  if (chunks_.pending()) return nullptr;
+  return writer_of(consumer_->snapshot());
+}
+
+Status RaftLog::restore(Index last, std::string_view state) {
+  chunks_.clear();
+  Result<state::LeftOut> left_out = consumer_->restore(last, state);
+  if (!left_out.ok()) return left_out.status();
+  left_out_ = *std::move(left_out);
+  for (const auto& [kind, count] : left_out_)
+    env_.log().write(
+        Level::kWarn, "raft",
+        "the state has " + std::to_string(count) + " " + kind + ", which this version does not keep");
+  return {};
+}
+
+void RaftLog::lead(bool leads) {
+  consumer_->lead(leads);
+  // Callers forward their requests instead: a Consul leader would never answer a follower's barrier.
+  if (!leads) node_->cancel_barriers({Code::kNotLeader, "leadership lost"});
+}
+
+void RaftLog::changed() { consumer_->changed(); }
+
+}  // namespace discovery::server

@@ -1,0 +1,106 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include <discovery/status.h>
+
+#include "lib/cluster/raft/log_store.h"
+#include "lib/cluster/raft/node.h"
+#include "lib/cluster/server/replicated_log.h"
+#include "lib/foundation/base/text.h"
+#include "lib/foundation/env/env.h"
+#include "lib/model/cluster/cluster.h"
+
+namespace discovery::server {
+
+/// Commands that come in pieces, an entry of the log each: hashicorp/go-raftchunking's, which Consul's
+/// leaders make of keys with long values. Pure.
+class Chunks {
+ public:
+  /// Takes an entry. The whole command if it was the last piece, or no piece at all; nothing while others are
+  /// missing. kDataLoss: it is none that can be understood.
+  Result<std::optional<base::Text>> add(const raft::Entry& entry);
+  /// Whether some are waited for.
+  bool pending() const noexcept { return !commands_.empty(); }
+  void clear() {
+    commands_.clear();
+    bytes_ = 0;
+  }
+
+  /// Of all pieces that wait; who sends more loses the others.
+  static constexpr std::size_t kMostBytes = std::size_t{64} << 20;
+
+ private:
+  struct Command {
+    std::vector<std::optional<base::Text>> pieces;
+    std::size_t missing = 0;
+  };
+  std::map<std::uint64_t, Command> commands_;  ///< by their numbers
+  std::uint64_t term_ = 0;  ///< that they are from: nobody finishes what a former leader began
+  std::size_t bytes_ = 0;   ///< of all pieces
+};
+
+// --- raft log ----------------------------------------------------------------------------------------------
+
+/// The log of a server that agrees with others (lib/cluster/raft/node.h). Threads: the loop's.
+class RaftLog final : public ReplicatedLog, private raft::Consumer {
+ public:
+  /// `transport` may be null for a server that is alone; else it outlives this.
+  RaftLog(env::Env& env, raft::NodeOptions options, raft::Transport* transport);
+  ~RaftLog() override;
+  RaftLog(const RaftLog&) = delete;
+  RaftLog& operator=(const RaftLog&) = delete;
+
+  /// Begins a cluster with these servers, alike on all of them. kFailedPrecondition: there is one already.
+  Status bootstrap(std::vector<raft::Server> servers);
+  /// Whether this server knows of a cluster, or has ever.
+  bool has_cluster() const;
+
+  /// How this server's log stands, as it tells others.
+  model::LogStanding standing() const;
+
+  raft::Node& node() noexcept { return *node_; }
+  const raft::Node& node() const noexcept { return *node_; }
+
+  /// Errors: as raft::Node::start().
+  Status start(ReplicatedLog::Consumer& consumer) override;
+  Async<model::Outcome> propose(std::string entry, Duration timeout) override;
+  Async<Unit> read_barrier() override;
+  Async<state::LeftOut> replace_state(std::string image, Index from) override;
+  std::string leader_address() const override;
+  Duration last_contact() const override;
+  Index last_index() const noexcept override { return node_->applied(); }
+  std::uint64_t term() const noexcept override { return node_->core().term(); }
+  std::vector<std::string> peer_addresses() const override;
+
+ private:
+  class Pending;
+
+  Status apply(std::span<const raft::Accepted>& commands) override;
+  raft::WriteState snapshot() override;
+  Status restore(Index last, std::string_view state) override;
+  void lead(bool leads) override;
+  void changed() override;
+
+  env::Env& env_;
+  const Duration started_ = env_.clock().monotonic();
+  raft::NodeOptions options_;
+  raft::Transport* const transport_;
+  ReplicatedLog::Consumer* consumer_ = nullptr;
+  Chunks chunks_;
+  state::LeftOut left_out_;  ///< of the latest state that took the place of another
+  std::unique_ptr<raft::Node> node_;
+};
+
+/// What writes the image of a state, as often as it is called.
+raft::WriteState writer_of(state::Snapshot snapshot);
+
+}  // namespace discovery::server

@@ -1,0 +1,120 @@
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include <discovery/async.h>
+#include <discovery/types.h>
+
+#include "lib/cluster/state/image.h"
+#include "lib/cluster/state/store.h"
+#include "lib/model/backend.h"
+
+namespace discovery::server {
+
+/// The one order of all commands, as the bytes that model::encode() makes of them. Whoever implements it
+/// decides what "accepted" takes (a quorum's disks, or nothing); an accepted entry is applied everywhere, at
+/// the same index. Threads: the loop's.
+class ReplicatedLog {
+ public:
+  /// Whose log it is. While it calls the log it is called for two things only: apply_entry() by propose(),
+  /// lead() by start().
+  class Consumer {
+   public:
+    /// Applies an accepted entry. They come in order, each once. A failure is a result too: it is the same on
+    /// every server. kDataLoss: this server cannot read it, and must neither go on nor lead.
+    virtual Result<model::CommandResult> apply_entry(Index index, std::string_view entry) = 0;
+    /// The state with all that was applied so far. It is written while others go on to change it, and on any
+    /// thread.
+    virtual state::Snapshot snapshot() const = 0;
+    /// Replaces the state by that of an image (lib/cluster/state/image.h), at the index of the last entry in
+    /// it, and says what was left out. kDataLoss.
+    virtual Result<state::LeftOut> restore(Index last_index, std::string_view image) = 0;
+    /// This server leads from now on, and all that was accepted before has been applied here; or it leads no
+    /// more.
+    virtual void lead(bool leads) = 0;
+    /// Another server leads, or none, or other ones belong to the cluster.
+    virtual void changed() {}
+
+   protected:
+    ~Consumer() = default;
+  };
+
+  virtual ~ReplicatedLog() = default;
+
+  /// Takes up its work for `consumer`, which outlives it. Once, and before all else. The message of a failure
+  /// says what to do.
+  virtual Status start(Consumer& consumer) = 0;
+
+  /// Puts an entry into the order and completes when it was applied here, or after `timeout` (0: the log's
+  /// own). kNotLeader, kUnavailable, kResourceExhausted; kUnknownOutcome: it may be accepted yet; else what
+  /// applying it returned.
+  virtual Async<model::Outcome> propose(std::string entry, Duration timeout) = 0;
+
+  /// Completes when all that was accepted before the call can be read here, by a leader that a quorum
+  /// confirmed. kNotLeader: this server lost its leadership meanwhile.
+  virtual Async<Unit> read_barrier() = 0;
+
+  /// Replaces the state of all servers by that of a good image, as a change of its own behind all that were
+  /// proposed before, and behind the index `from`, which is the image's: what is in it must not be newer than
+  /// what comes next. Completes with what was left out. Errors: as propose().
+  virtual Async<state::LeftOut> replace_state(std::string image, Index from) = 0;
+
+  /// The leader's RPC address, or empty.
+  virtual std::string leader_address() const = 0;
+  /// How long ago this server heard from the leader, led, or else started; 0: it leads.
+  virtual Duration last_contact() const { return {}; }
+  /// The index of the last command in the order, as far as it is known here, and the term that it is from.
+  virtual Index last_index() const noexcept = 0;
+  virtual std::uint64_t term() const noexcept = 0;
+  /// The RPC addresses of all servers of the cluster.
+  virtual std::vector<std::string> peer_addresses() const = 0;
+};
+
+// --- memory log --------------------------------------------------------------------------------------------
+
+/// The log of a lone server whose data live in memory only: an entry is accepted when it is proposed. Nothing
+/// is kept of it once it was applied; the state is all there is.
+class MemoryLog final : public ReplicatedLog {
+ public:
+  /// `address` is the server's own RPC address, `last_index` the index that the first entry follows.
+  explicit MemoryLog(std::string address, Index last_index = 0)
+      : address_(std::move(address)), last_index_(last_index) {}
+
+  Status start(Consumer& consumer) override {
+    consumer_ = &consumer;
+    consumer.lead(true);
+    return {};
+  }
+  Async<model::Outcome> propose(std::string entry, Duration /*timeout*/) override {
+    const Index index = ++last_index_;
+    Result<model::CommandResult> result = consumer_->apply_entry(index, entry);
+    if (!result.ok()) return result.status();
+    return model::Outcome{index, result->won, std::move(result->details), std::move(result->id),
+                          result->number};
+  }
+  Async<Unit> read_barrier() override { return Unit{}; }
+  Async<state::LeftOut> replace_state(std::string image, Index from) override {
+    const Index index = std::max(last_index_, from) + 1;
+    Result<state::LeftOut> left_out = consumer_->restore(index, image);
+    if (!left_out.ok()) return left_out.status();
+    last_index_ = index;
+    return *std::move(left_out);
+  }
+  std::string leader_address() const override { return address_; }
+  Index last_index() const noexcept override { return last_index_; }
+  std::uint64_t term() const noexcept override { return 2; }  // as Consul's, in development mode
+  std::vector<std::string> peer_addresses() const override { return {address_}; }
+
+ private:
+  const std::string address_;
+  Index last_index_;
+  Consumer* consumer_ = nullptr;
+};
+
+}  // namespace discovery::server

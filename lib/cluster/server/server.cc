@@ -1,0 +1,471 @@
+#include "lib/cluster/server/server.h"
+
+#include <algorithm>
+#include <memory>
+#include <new>
+#include <optional>
+#include <utility>
+#include <variant>
+
+#include "lib/cluster/server/decisions.h"
+#include "lib/cluster/state/acl.h"
+#include "lib/cluster/state/cluster.h"
+#include "lib/cluster/state/kv.h"
+#include "lib/cluster/state/prepared_queries.h"
+#include "lib/foundation/base/and_then.h"
+#include "lib/foundation/base/go_format.h"
+#include "lib/foundation/base/invariant.h"
+#include "lib/foundation/base/strings.h"
+#include "lib/foundation/codec/tree.h"
+#include "lib/foundation/env/env.h"
+#include "lib/model/acl/acl.h"
+#include "lib/model/catalog/prepared_query.h"
+
+namespace discovery::server {
+namespace {
+
+/// After which it is looked again whether memory that is still being read can be freed.
+constexpr Duration kReaderPause = std::chrono::milliseconds(50);
+
+/// What is in the log must be applied: whether that can be is asked before, where it may take much.
+constexpr std::size_t kLargeEntry = std::size_t{256} << 10;
+/// Coordinates with longer names are not batched: the size of an entry is checked here, and that of a batch
+/// is not.
+constexpr std::size_t kMostBatched = 1024;
+
+bool has_memory_for(std::size_t entry_size) {
+  constexpr std::size_t kTimesItsSize = 16;  // as records of the state, and while it is read
+  // Volatile, or the compiler removes the allocation and assumes that it succeeded.
+  void* const volatile probe = ::operator new(kTimesItsSize* entry_size, std::nothrow);
+  const bool available = probe != nullptr;
+  ::operator delete(probe);
+  return available;
+}
+
+/// How many snapshots are made or read at a time.
+constexpr std::size_t kMaxArchives = 4;
+constexpr std::size_t kMaxArchiveReaders = 64;
+
+/// The server itself in the catalog.
+model::RegisterCommand own_entry(const ServerOptions& options) {
+  model::RegisterCommand self;
+  self.datacenter = options.datacenter;
+  self.id = options.node.id;
+  self.node = options.node.name;
+  self.address = options.node.address;
+  self.tagged_addresses = options.node.tagged_addresses;
+  self.node_meta = options.node.meta;
+  model::ServiceInstance& service = self.service.emplace();
+  service.id = model::kConsulService;
+  service.name = model::kConsulService;
+  service.port = options.rpc_port;
+  service.meta = options.service_meta;
+  model::HealthCheck& alive = self.check.emplace();
+  alive.node = options.node.name;
+  alive.check_id = model::kSerfHealth;
+  alive.name = "Serf Health Status";
+  alive.status = model::kPassing;
+  alive.output = "Agent alive and reachable";
+  return self;
+}
+
+/// A server that leads is well, and the first time that it does nobody else notes since when.
+void note_own_health(const ServerOptions& options, Chronicle& chronicle, Chronicle::Time now) {
+  const model::RegisterCommand self = own_entry(options);
+  if (chronicle.changed_at(self.node, model::kSerfHealth)) return;
+  state::Aftermath began;
+  began.moved.push_back({nullptr, std::make_shared<const model::HealthCheck>(*self.check)});
+  chronicle.note(began, now);
+}
+
+bool is_lock(const model::TxnOperation& operation) {
+  const auto* kv = std::get_if<model::KvOperation>(&operation);
+  return kv != nullptr && kv->verb == model::Verb::kLock;
+}
+
+bool wants_lock(const model::Command& command) {
+  if (const auto* kv = std::get_if<model::KvOperation>(&command)) return kv->verb == model::Verb::kLock;
+  const auto* txn = std::get_if<model::TxnCommand>(&command);
+  return txn != nullptr && std::any_of(txn->operations.begin(), txn->operations.end(), is_lock);
+}
+
+/// Sessions end with their node, and with a check that turns critical or goes.
+bool may_end_sessions(const model::Command& command) {
+  if (const auto* session = std::get_if<model::SessionCommand>(&command))
+    return session->verb == model::SessionVerb::kDestroy;
+  if (const auto* txn = std::get_if<model::TxnCommand>(&command)) {
+    return std::any_of(txn->operations.begin(), txn->operations.end(),
+                       [](const auto& kind) { return !std::holds_alternative<model::KvOperation>(kind); });
+  }
+  if (const auto* entity = std::get_if<model::RegisterCommand>(&command)) {
+    return std::any_of(entity->checks.begin(), entity->checks.end(),
+                       [](const model::HealthCheck& check) { return check.status == model::kCritical; });
+  }
+  return std::holds_alternative<model::DeregisterCommand>(command);
+}
+
+/// Each server would stop at an entry that it cannot read, and at each start again. So it is read here first,
+/// unless it is of the kinds that come by the thousand, for which fuzz targets hold the same.
+Status check_readable(const model::Command& command, std::string_view entry) {
+  if (std::holds_alternative<model::KvOperation>(command) ||
+      std::holds_alternative<model::TxnCommand>(command) ||
+      std::holds_alternative<model::RegisterCommand>(command))
+    return {};
+  const Status status = model::decode_command(entry).status();
+  if (status.code() != Code::kDataLoss) return {};
+  return invalid_argument("this change is refused, as it could not be read from the log: " +
+                          status.message());
+}
+
+template <class Command>
+Status check(Command& command) {
+  if constexpr (requires { model::validate(command); }) {
+    return model::validate(command);
+  } else {
+    return {};
+  }
+}
+
+/// Which operations want a lock that is delayed.
+void note_delayed(const model::TxnCommand& txn, LockDelays& delays, std::vector<model::TxnError>& errors) {
+  for (std::size_t at = 0; at < txn.operations.size(); ++at) {
+    if (!is_lock(txn.operations[at])) continue;
+    const std::string& key = std::get<model::KvOperation>(txn.operations[at]).key;
+    if (delays.holds(key))
+      errors.push_back({at, "failed to lock key " + base::go_quote(key) + " due to lock delay"});
+  }
+  std::stable_sort(errors.begin(), errors.end(),
+                   [](const auto& a, const auto& b) { return a.operation < b.operation; });
+}
+
+/// Fills in what a transaction leaves open. What is wrong with it is an outcome too; the log never sees it.
+std::optional<model::Outcome> complete(model::TxnCommand& txn, const std::string& datacenter,
+                                       LockDelays& delays) {
+  for (model::TxnOperation& operation : txn.operations) {
+    auto* node = std::get_if<model::NodeOperation>(&operation);
+    if (node != nullptr && node->node.datacenter.empty()) node->node.datacenter = datacenter;
+  }
+  model::TxnResults results;
+  results.errors = model::complete(txn.operations);
+  note_delayed(txn, delays, results.errors);
+  if (results.errors.empty()) return std::nullopt;
+  return model::Outcome{.result = false,
+                        .details = std::make_shared<const model::SharedAnswer>(std::move(results))};
+}
+
+/// Checks belong to the service that comes with them, or to one that the node has.
+Status check_services_of_checks(const model::RegisterCommand& command, const state::Snapshot& snapshot) {
+  for (const model::HealthCheck& check : command.checks) {
+    const model::Text& id = check.service_id;
+    if (id.empty() || (command.service && command.service->id == id)) continue;
+    if (snapshot.table<state::ServiceTable>().find(state::table_key({command.node, id})) != nullptr) continue;
+    return invalid_argument("Unknown service ID '" + id + "' for check ID '" + check.check_id + "'");
+  }
+  return {};
+}
+
+}  // namespace
+
+Server::Server(env::Env& env, ServerOptions options, std::unique_ptr<ReplicatedLog> log)
+    : env_(env),
+      options_(std::move(options)),
+      machine_([this](Index index, const state::Touched& touched,
+                      const state::Aftermath& aftermath) { on_commit(index, touched, aftermath); },
+               options_.neighbours == nullptr),
+      engine_(env, machine_.store(), options_.query_limits),
+      access_(env, machine_.store(), *this, options_.acl, options_.datacenter, options_.node.name.str()),
+      logins_(
+          env, machine_.store(), options_.datacenter,
+          [this](model::Command command) { return apply_here(std::move(command), {}); }, options_.proxies),
+      tidying_(env.make_timer()),
+      archivist_(env.make_background_workers(kMaxArchives)),
+      archive_readers_(env.make_waiting_workers(kMaxArchiveReaders)),
+      archive_enders_(env.make_background_workers(kMaxArchiveReaders)),
+      stepping_down_(env.make_timer()),
+      route_(env, *this, options_.dial, options_.hold_timeout),
+      log_(std::move(log)) {
+  engine_.on_late_answer([this](Meta& meta) {
+    const Meta current = current_meta();
+    meta.known_leader = current.known_leader;
+    meta.last_contact = current.last_contact;
+  });
+}
+
+Server::~Server() = default;
+
+Status Server::start() {
+  if (!options_.acl.primary.empty() && !options_.wan)
+    return invalid_argument("primary_datacenter: a server in memory is alone, and gets no ACLs from " +
+                            options_.acl.primary + "; give it a data_dir");
+  if (options_.raft_log != nullptr && options_.neighbours != nullptr) {
+    autopilot_ = std::make_unique<Autopilot>(env_, machine_.store(), *options_.raft_log, *options_.neighbours,
+                                             options_.datacenter);
+  }
+  Status status = log_->start(*this);
+  live_ = true;
+  if (status.ok() && autopilot_) autopilot_->start();
+  return status;
+}
+
+/// Of another server: one that is about to lead itself is nobody's leader yet.
+std::string Server::leader_address() const {
+  std::string address = log_->leader_address();
+  return address == options_.rpc_address ? std::string() : address;
+}
+
+void Server::changed() {
+  if (autopilot_) autopilot_->on_raft_change();
+  route_.lead_to(leader_ != nullptr, leader_address());
+}
+
+void Server::lead(bool leads) {
+  if (leads != (leader_ != nullptr))
+    env_.log().write(Level::kInfo, "agent.server",
+                     leads ? "cluster leadership acquired" : "cluster leadership lost");
+  leader_.reset();
+  if (!leads || !unreadable_.ok()) return changed();
+  std::optional<Membership::Parts> cluster;
+  if (autopilot_) cluster.emplace(Membership::Parts{*options_.raft_log, *options_.neighbours, *autopilot_});
+  std::optional<Replication::Source> primary;
+  if (!options_.acl.primary.empty()) primary.emplace(Replication::Source{options_.wan(), access_.options()});
+  leader_ =
+      std::make_unique<Leader>(env_, machine_.store(),
+                               Leader::Options{options_.config_entries, own_entry(options_),
+                                               options_.ca_cluster_id, options_.ca_config, options_.acl,
+                                               log_->last_index(), cluster, options_.autopilot, primary},
+                               [this](model::Command command) { return apply_here(std::move(command), {}); });
+  leader_->begin();
+  note_own_health(options_, *chronicle_, env_.clock().wall());
+  changed();
+}
+
+/// What cannot be read is never skipped: the state would differ from the others'. Reads that need no leader
+/// go on.
+Result<model::CommandResult> Server::apply_entry(Index index, std::string_view entry) {
+  if (!unreadable_.ok()) return unreadable_;
+  base::check_invariant(index >= std::exchange(applied_, index),
+                        "the state never goes back to an earlier entry");
+  constexpr char kResourceOperation = 42;
+  if (entry.starts_with(kResourceOperation)) {
+    env_.log().write(Level::kWarn, "server",
+                     "entry " + std::to_string(index) +
+                         " of the log is passed over: it is a ResourceOperation (type 42), and resources are "
+                         "not kept here");
+  }
+  const std::size_t known_gaps = machine_.unknown_fields().size();
+  Result<model::CommandResult> result = machine_.apply(index, entry);
+  if (machine_.unknown_fields().size() > known_gaps) {
+    std::string names;
+    for (const std::string& name : machine_.unknown_fields()) names += " " + name;
+    env_.log().write(Level::kWarn, "server",
+                     "entry " + std::to_string(index) +
+                         " of the log says more than this version understands; unknown are:" + names);
+  }
+  if (result.ok() || result.status().code() != Code::kDataLoss) return result;
+  unreadable_ = result.status();
+  env_.log().write(Level::kError, "server",
+                   "entry " + std::to_string(index) +
+                       " of the log stops this server, which neither leads nor " +
+                       "follows from here on; a newer version may read it: " + result.status().to_string());
+  stepping_down_->start(Duration::zero(), [this] { leader_.reset(); });
+  return result;
+}
+
+bool Server::hands_over() const {
+  return options_.raft_log != nullptr && options_.raft_log->node().core().transferring();
+}
+
+/// Whether another server may lead by now: this one has stood still, or is cut off.
+bool Server::lacks_lease() const {
+  if (options_.raft_log == nullptr) return false;
+  const raft::Node& node = options_.raft_log->node();
+  return !node.core().followers().empty() && !node.reads_at_once();
+}
+
+bool Server::is_local(const std::string& datacenter) const {
+  return datacenter.empty() || datacenter == options_.datacenter;
+}
+
+Async<model::Outcome> Server::apply(model::Command command, Call call) {
+  if (env_.on_loop()) return apply_for_caller(std::move(command), call);
+  return env::on_loop<model::Outcome>(
+      env_, lifetime_.token(), stopped(),
+      [this, command = std::move(command), call = std::move(call)](auto done) mutable {
+        apply_for_caller(std::move(command), call).then(std::move(done));
+      });
+}
+
+Async<model::Outcome> Server::apply_here(model::Command&& command, const Call& call) {
+  if (!is_local(call.datacenter) || !is_local(datacenter_of(command))) return no_path();
+  if (!leader_) {
+    return route_.ask<model::Outcome>(
+        [command = std::move(command), call](model::Backend& leader) { return leader.apply(command, call); });
+  }
+  if (const auto* authority = std::get_if<model::AuthorityCommand>(&command);
+      authority != nullptr && !model::is_logged(authority->change->verb)) {
+    if (!options_.connect_enabled) return no_mesh();
+    return leader_->authority().carry_out(*authority->change);
+  }
+  if (!leader_->settled() && wants_lock(command)) return apply_behind_barrier(std::move(command), call);
+  if (Status status = prepare(command); !status.ok()) return status;
+  Decision early = decide(command);
+  if (!early.ok()) return early.status();
+  if (*early) return **std::move(early);
+  if (Status status = check_feature_level(command); !status.ok()) return status;
+  std::string entry = model::encode(command);
+  // No server could read it, and each would stop there.
+  if (entry.size() > codec::kMaxTreeBytes)
+    return Status(Code::kResourceExhausted, "the change is too large: " + std::to_string(entry.size()) +
+                                                " bytes (limit " + std::to_string(codec::kMaxTreeBytes) +
+                                                ")");
+  if (entry.size() >= kLargeEntry && !has_memory_for(entry.size())) {
+    ++refused_for_memory_;
+    return Status(Code::kResourceExhausted, "there is no memory for such a large change");
+  }
+  if (Status status = check_readable(command, entry); !status.ok()) return status;
+  const bool ends_sessions = may_end_sessions(command);
+  const Duration began = env_.clock().monotonic();
+  Async<model::Outcome> proposal = log_->propose(std::move(entry), call.timeout);
+  if (!proposal.ready() && ends_sessions) leader_->note_ending();
+  return metrics_.time_write(command, began, std::move(proposal));
+}
+
+/// For a lock that is wanted while commands are under way that may end its holder's session.
+Async<model::Outcome> Server::apply_behind_barrier(model::Command command, const Call& call) {
+  struct Held {
+    model::Command command;
+    Call call;
+  };
+  return Async<model::Outcome>::pending(
+      [this, held = std::make_unique<Held>(Held{std::move(command), call})](auto done) mutable {
+        if (!leader_) return done(no_leader());
+        log_->read_barrier().then([this, endings = leader_->endings(), held = std::move(held),
+                                   done = std::move(done)](const Result<Unit>& passed) mutable {
+          if (!passed.ok() && !deposed(passed.status())) return done(passed.status());
+          if (leader_) leader_->settle(endings);
+          apply_here(std::move(held->command), held->call).then(std::move(done));
+        });
+      });
+}
+
+/// Checks a command, and decides what depends on chance or configuration.
+Status Server::prepare(model::Command& command) {
+  if (Status status = std::visit([](auto& kind) { return check(kind); }, command); !status.ok())
+    return status;
+  if (auto* entity = std::get_if<model::RegisterCommand>(&command)) {
+    entity->datacenter = options_.datacenter;
+    if (Status status = check_services_of_checks(*entity, machine_.store().snapshot()); !status.ok())
+      return status;
+  }
+  auto* session = std::get_if<model::SessionCommand>(&command);
+  if (session == nullptr) return {};
+  if (Status status = model::validate(*session, options_.session_ttl_min); !status.ok()) return status;
+  if (session->verb == model::SessionVerb::kCreate) session->session.id = new_session_id();
+  return {};
+}
+
+/// What is known before it comes to the log: what loses, what changes nothing, and what waits for its like.
+Decision Server::decide(model::Command& command) {
+  if (const auto* kv = std::get_if<model::KvOperation>(&command)) {  // most writes: no snapshot for them
+    const bool delayed = kv->verb == model::Verb::kLock && leader_->delays().holds(kv->key);
+    return delayed ? std::optional(model::Outcome{.result = false}) : std::nullopt;
+  }
+  if (auto* txn = std::get_if<model::TxnCommand>(&command))
+    return complete(*txn, options_.datacenter, leader_->delays());
+  if (auto* places = std::get_if<model::UpdateCoordinatesCommand>(&command);
+      places && leader_->coordinates() && model::encode(command).size() <= kMostBatched) {
+    for (model::NodeCoordinate& update : places->updates) leader_->coordinates()->add(std::move(update));
+    return std::optional(model::Outcome());
+  }
+  const state::Snapshot state = machine_.store().snapshot();
+  const Deciding known{state, env_.clock().wall(), env_.random()};
+  if (auto* entry = std::get_if<model::ConfigEntryCommand>(&command)) return complete(*entry, known);
+  if (auto* intention = std::get_if<model::IntentionCommand>(&command)) return complete(*intention, known);
+  if (auto* addresses = std::get_if<model::VirtualAddressCommand>(&command))
+    return complete(*addresses, known);
+  if (auto* query = std::get_if<model::PreparedQueryCommand>(&command)) return complete(*query, known);
+  if (auto* acl = std::get_if<model::AclCommand>(&command)) return complete(*acl, known);
+  return std::optional<model::Outcome>();
+}
+
+Status Server::check_feature_level(const model::Command& command) {
+  const unsigned needed = model::feature_level_of(command);
+  if (needed == 0 || !autopilot_) return {};
+  for (const model::ClusterServer& server : autopilot_->cluster().servers) {
+    if (server.log.feature_level < needed) return model::feature_level_missing(command, server.address);
+  }
+  return {};
+}
+
+model::Text Server::new_session_id() {
+  while (true) {
+    std::string id = env::random_uuid(env_.random());
+    const auto key = model::SessionKey::parse(id);
+    if (key && !state::find_session(machine_.store().snapshot(), *key)) return id;
+  }
+}
+
+Result<state::LeftOut> Server::restore(Index last_index, std::string_view image) {
+  Result<state::LeftOut> left_out = machine_.restore(last_index, image);
+  if (!left_out.ok()) return left_out;
+  unreadable_ = {};
+  applied_ = last_index;
+  access_.forget();
+  engine_.on_restore(++epoch_);
+  if (leader_) lead(true);  // its duties begin anew
+  return left_out;
+}
+
+void Server::on_commit(Index index, const state::Touched& touched, const state::Aftermath& aftermath) {
+  for (const state::Subject& subject : touched) {
+    if (subject.topic == state::Topic::kAcl) access_.forget();
+  }
+  if (leader_) leader_->on_commit(index, touched, aftermath);
+  // First: who is woken may want to know since when.
+  if (live_) chronicle_->note(aftermath, env_.clock().wall());
+  engine_.on_commit(touched);
+  if (machine_.store().pending_garbage() > 0) tidy_in(Duration::zero());
+}
+
+/// Frees memory that a commit took out, because it would have taken long: a part of it a turn.
+void Server::tidy_in(Duration pause) {
+  if (std::exchange(tidying_due_, true)) return;
+  tidying_->start(pause, [this] {
+    tidying_due_ = false;
+    const bool freed = machine_.tidy();
+    // What is not freed now is still being read.
+    if (machine_.store().pending_garbage() > 0) tidy_in(freed ? Duration::zero() : kReaderPause);
+  });
+}
+
+Async<model::SessionPtr> Server::renew_session(std::string id, Call call) {
+  if (env_.on_loop()) return renew_here(id, call);
+  return env::on_loop<model::SessionPtr>(env_, lifetime_.token(), stopped(),
+                                         [this, id = std::move(id), call = std::move(call)](auto done) {
+                                           renew_here(id, call).then(std::move(done));
+                                         });
+}
+
+Async<model::SessionPtr> Server::renew_here(const std::string& id, const Call& call) {
+  if (!is_local(call.datacenter)) return no_path();
+  if (!leader_) {
+    return route_.ask<model::SessionPtr>(
+        [id, call](model::Backend& leader) { return leader.renew_session(id, call); });
+  }
+  const auto key = model::SessionKey::parse(id);
+  model::SessionPtr session = key ? state::find_session(machine_.store().snapshot(), *key) : nullptr;
+  // Where this is said before the token is looked at, one that is unknown tells which sessions there are.
+  if (!session && !options_.acl.conceal) return session_not_found(id);
+  return base::and_then_at_once<model::SessionPtr>(
+      identify(call.token),
+      [this, id, key,
+       session = std::move(session)](const acl::IdentityPtr& who) -> Result<model::SessionPtr> {
+        if (!session) return session_not_found(id);
+        if (Status status = who ? access_.permit(*who, *session, id) : Status(); !status.ok()) return status;
+        if (!leader_) return no_leader();
+        if (!leader_->renew(*key)) return session_not_found(session->id.str());
+        return session;
+      });
+}
+
+}  // namespace discovery::server

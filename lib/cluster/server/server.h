@@ -1,0 +1,177 @@
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "lib/cluster/query/engine.h"
+#include "lib/cluster/server/access_control.h"
+#include "lib/cluster/server/leader.h"
+#include "lib/cluster/server/leader_route.h"
+#include "lib/cluster/server/logins.h"
+#include "lib/cluster/server/replicated_log.h"
+#include "lib/cluster/server/request_metrics.h"
+#include "lib/cluster/server/state_machine.h"
+#include "lib/foundation/base/lifetime.h"
+#include "lib/foundation/env/env.h"
+#include "lib/model/agent/agent_control.h"
+#include "lib/model/backend.h"
+
+namespace discovery::server {
+
+/// What a server is told about itself.
+struct ServerOptions {
+  std::string datacenter = "dc1";
+  model::Node node;               ///< its own entry in the catalog
+  std::uint16_t rpc_port = 8300;  ///< the port that the service "consul" shows
+  std::string rpc_address{};      ///< where others reach it, as its log says it
+  model::Labels service_meta;     ///< of the service "consul"
+  query::Limits query_limits;
+  Duration session_ttl_min = model::kMinSessionTtl;  ///< a session may not ask for a shorter TTL
+  bool connect_enabled = true;                       ///< whether there is a mesh
+  std::string ca_cluster_id;                         ///< of its trust domain; empty: by chance
+  model::ConfigEntries config_entries;               ///< that a new cluster begins with
+  codec::Opaque ca_config;                           ///< of its authority; empty: as in a fresh cluster
+  AclOptions acl;                                    ///< who is let in
+  model::AutopilotConfigPtr autopilot{};             ///< that a new cluster begins with; null: the usual
+
+  /// \name Of one of several servers
+  /// @{
+  LeaderRoute::Dial dial{};          ///< the way to the others; none: it is alone
+  RaftLog* raft_log = nullptr;       ///< its log
+  Neighbours* neighbours = nullptr;  ///< outlives it
+  /// The way to other datacenters, from start() on.
+  std::function<model::Backend&()> wan{};
+  Duration hold_timeout = std::chrono::seconds(7);  ///< how long a request waits for a leader
+  /// @}
+
+  metrics::Registry* metrics = nullptr;  ///< outlives the server; null: nothing is measured
+  http1::ProxySettings proxies{};        ///< for requests to identity providers
+};
+
+/// The Backend that holds the state itself: commands go through its log into its state machine, queries are
+/// evaluated on snapshots of its state. What takes a leader goes to whoever leads. Threads: apply(), query()
+/// and watch() any; the rest the loop's. It must end on the loop, before its env.
+class Server final : public model::Backend, private ReplicatedLog::Consumer {
+ public:
+  Server(env::Env& env, ServerOptions options, std::unique_ptr<ReplicatedLog> log);
+  ~Server() override;
+  Server(const Server&) = delete;
+  Server& operator=(const Server&) = delete;
+
+  /// Takes part in the log, and has a Leader whenever it leads.
+  Status start();
+
+  Async<model::Outcome> apply(model::Command command, Call call) override;
+  Async<model::Answer> query(model::Query query, model::Read read) override;
+  Async<model::SessionPtr> renew_session(std::string id, Call call) override;
+  std::unique_ptr<model::WatchHandle> watch(model::Query query, model::Read read, model::Sink& sink) override;
+
+  /// As model::AgentControl says. Threads: the loop's.
+  Async<model::SavedState> save_state(const Call& call);
+  Async<state::LeftOut> restore_state(std::string archive, const Call& call);
+
+  /// Who may do what, and the ways to a token. Threads: the loop's.
+  AccessControl& access() noexcept { return access_; }
+  Logins& logins() noexcept { return logins_; }
+  /// Who has a token, as AccessControl::resolve() says. Threads: the loop's.
+  Async<acl::IdentityPtr> identify(const std::string& secret) {
+    return metrics_.time_token([&] { return access_.resolve(secret, !leader_); });
+  }
+
+  /// Asks this server's own state for the agent's own figures: nobody's rights are looked at, and no other
+  /// server is asked. Threads: the loop's.
+  Async<model::Answer> ask_itself(model::Query query);
+
+  /// How the log stands. Threads: the loop's.
+  const ReplicatedLog& log() const noexcept { return *log_; }
+  /// Null: the mesh has no CA yet. Threads: the loop's.
+  model::AuthorityPtr authority() const;
+  /// Null: it does not lead. Threads: the loop's.
+  const Leader* leader() const noexcept { return leader_.get(); }
+  /// The servers that agree with each other; null: it is alone. Threads: the loop's.
+  const model::ClusterState* cluster() { return autopilot_ ? &autopilot_->cluster() : nullptr; }
+  /// Something has happened to a member of the datacenter's pool. Threads: the loop's.
+  void on_member(std::string_view name) {
+    if (leader_) leader_->on_member(name);
+    changed();  // the leader's address may be another
+  }
+  /// When things happened here. Threads: any.
+  std::shared_ptr<const model::Chronicle> chronicle() const noexcept { return chronicle_; }
+  /// How many changes were refused since there was no memory for them. Threads: the loop's.
+  std::uint64_t refused_for_memory() const noexcept { return refused_for_memory_; }
+  query::Statistics query_statistics() const noexcept { return engine_.statistics(); }
+  /// See state::Store::pending_garbage(). Threads: the loop's.
+  std::size_t pending_garbage() const noexcept { return machine_.store().pending_garbage(); }
+
+ private:
+  class Watch;
+  Async<model::Outcome> apply_for_caller(model::Command&& command, const Call& call);
+  Async<model::Outcome> change_acls(model::AclCommand command, const Call& call);
+  Async<model::Outcome> apply_as(const acl::IdentityPtr& who, model::Command command, const Call& call);
+  Result<std::optional<model::Outcome>> refuse_operations(const acl::Identity& who, model::TxnCommand& txn);
+  Status take_up(model::AclCommand& command, const Call& call);
+  Async<model::Answer> query_for_caller(model::Query&& query, model::Read&& read);
+  Async<model::Answer> ask_primary(model::Query query, model::Read read);
+  Async<model::Answer> query_if_permitted(acl::IdentityPtr who, model::Query&& query, model::Read&& read);
+  Async<model::Answer> read_txn_as(acl::IdentityPtr who, model::ReadTxn txn, model::Read read);
+  Async<model::Answer> query_as(acl::IdentityPtr who, model::Query&& query, model::Read&& read);
+  Async<model::Outcome> apply_here(model::Command&& command, const Call& call);
+  Async<model::Outcome> apply_behind_barrier(model::Command command, const Call& call);
+  Status prepare(model::Command& command);
+  Result<std::optional<model::Outcome>> decide(model::Command& command);
+  Status check_feature_level(const model::Command& command);
+  model::Text new_session_id();
+  Async<model::SessionPtr> renew_here(const std::string& id, const Call& call);
+  Result<model::CommandResult> apply_entry(Index index, std::string_view entry) override;
+  state::Snapshot snapshot() const override { return machine_.store().snapshot(); }
+  Result<state::LeftOut> restore(Index last_index, std::string_view image) override;
+  void lead(bool leads) override;
+  void changed() override;
+  std::string leader_address() const;
+  void on_commit(Index index, const state::Touched& touched, const state::Aftermath& aftermath);
+  void tidy_in(Duration pause);
+  Async<model::Answer> query_here(model::Query&& query, model::Read&& read);
+  Async<model::Answer> query_behind(Async<Unit> barrier, model::Query query, model::Read read);
+  Async<model::Answer> query_with_authority(model::Query query, model::Read read);
+  Async<model::Answer> evaluate_confirmed(model::Query query, model::Read read);
+  Meta current_meta() const;
+  /// Whether a barrier failed because leadership moved, so that the request is to be forwarded.
+  bool deposed(const Status& barrier) const { return barrier.code() == Code::kNotLeader && !leader_; }
+  static Status stopped() { return {Code::kCancelled, "the server has stopped"}; }
+  static Status no_mesh() {
+    return {Code::kInternal, "Connect must be enabled in order to use this endpoint"};
+  }
+  bool hands_over() const;
+  bool lacks_lease() const;
+  bool is_local(const std::string& datacenter) const;
+
+  env::Env& env_;
+  const ServerOptions options_;
+  RequestMetrics metrics_{options_.metrics};
+  StateMachine machine_;
+  Index applied_ = 0;
+  query::Engine engine_;
+  AccessControl access_;
+  Logins logins_;
+  const std::shared_ptr<Chronicle> chronicle_ = std::make_shared<Chronicle>();
+  const std::unique_ptr<env::Timer> tidying_;
+  bool tidying_due_ = false;
+  const std::unique_ptr<env::Workers> archivist_;
+  const std::unique_ptr<env::Workers> archive_readers_;
+  const std::shared_ptr<env::Workers> archive_enders_;  ///< shared: a download may outlive this
+  bool live_ = false;        ///< what is applied happens now, and is not read back from the log
+  std::uint64_t epoch_ = 1;  ///< changes when the state is replaced
+  std::uint64_t refused_for_memory_ = 0;
+  Status unreadable_;  ///< why nothing more of the log is applied here
+  const std::unique_ptr<env::Timer> stepping_down_;
+  std::unique_ptr<Autopilot> autopilot_;  ///< null: it is alone
+  std::unique_ptr<Leader> leader_;        ///< null: it does not lead
+  LeaderRoute route_;
+  const std::unique_ptr<ReplicatedLog>
+      log_;  ///< it answers those who wait for it when it goes, which is first
+  base::Lifetime lifetime_;
+};
+
+}  // namespace discovery::server

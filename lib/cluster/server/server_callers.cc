@@ -1,0 +1,355 @@
+// The part of a server that callers meet first: who they are, whether they may, and where their ACLs are
+// kept.
+
+#include <algorithm>
+#include <utility>
+
+#include "lib/cluster/query/evaluation.h"
+#include "lib/cluster/server/decisions.h"
+#include "lib/cluster/server/server.h"
+#include "lib/cluster/state/acl.h"
+#include "lib/cluster/state/prepared_queries.h"
+#include "lib/cluster/state/reads.h"
+#include "lib/foundation/base/and_then.h"
+#include "lib/foundation/base/encoding.h"
+#include "lib/foundation/base/go_format.h"
+#include "lib/foundation/base/strings.h"
+#include "lib/foundation/base/user_text.h"
+#include "lib/model/acl/acl.h"
+#include "lib/model/catalog/prepared_query.h"
+
+namespace discovery::server {
+namespace {
+
+/// The shortest wait there is: none stands for the default.
+constexpr Duration kNoWait{1};
+
+Status acls_disabled() { return {Code::kUnauthenticated, "ACL support disabled"}; }
+
+/// The kind of ACL records that is asked for, if any is.
+std::optional<model::AclKind> acl_kind_of(const model::Query& query) {
+  if (const auto* one = std::get_if<model::GetAclRecord>(&query)) return one->kind;
+  if (const auto* all = std::get_if<model::ListAclRecords>(&query)) return all->kind;
+  return std::nullopt;
+}
+
+bool names_secret(const model::Query& query) {
+  const auto* record = std::get_if<model::GetAclRecord>(&query);
+  return record != nullptr && !record->secret.empty();
+}
+
+bool may_read(const acl::Identity& who, const model::PreparedQuery& query) {
+  return (!query.name.empty() || query.is_template()) &&
+         who.rights->allows(acl::Resource::kQuery, acl::Access::kRead, query.name);
+}
+
+/// That a template cannot be asked for by its ID tells that it is there: an ID that nothing has takes its
+/// place.
+void conceal_template(const acl::Identity& who, const state::Store& store, model::Query& query) {
+  std::string* id = nullptr;
+  if (auto* execute = std::get_if<model::ExecutePreparedQuery>(&query)) id = &execute->id_or_name;
+  if (auto* explain = std::get_if<model::ExplainPreparedQuery>(&query)) id = &explain->id_or_name;
+  if (id == nullptr || !base::is_uuid(*id)) return;
+  const auto found = state::find_prepared_query(store.snapshot(), *id);
+  if (found.ok() && *found && (*found)->is_template() && !may_read(who, **found))
+    *id = "00000000-0000-0000-0000-000000000000";
+}
+
+/// Finds the name in a question whose answer could show its caller nothing; null if there is none.
+struct HiddenName {
+  const acl::Authorizer& rights;
+  const state::Store& store;
+
+  std::string* unless_read(acl::Resource resource, std::string& name) const {
+    return name.empty() || rights.reads_some_spelling(resource, name) ? nullptr : &name;
+  }
+  std::string* operator()(model::GetNodeServices& query) const {
+    const model::NodePtr by_id = state::find_node_by_id(store.snapshot(), query.node);
+    if (by_id && rights.allows(acl::Resource::kNode, acl::Access::kRead, by_id->name)) return nullptr;
+    return unless_read(acl::Resource::kNode, query.node);
+  }
+  std::string* operator()(model::ListNodeDetails& query) const {
+    return unless_read(acl::Resource::kNode, query.node);
+  }
+  std::string* operator()(model::ListNodeChecks& query) const {
+    return unless_read(acl::Resource::kNode, query.node);
+  }
+  std::string* operator()(model::ListNodeSessions& query) const {
+    return unless_read(acl::Resource::kSession, query.node);
+  }
+  std::string* operator()(model::ListServiceChecks& query) const {
+    return unless_read(acl::Resource::kService, query.service);
+  }
+  template <class Query>
+  std::string* operator()([[maybe_unused]] Query& query) const {
+    if constexpr (requires { query.prefix; }) {
+      return rights.reads_some_key_below(query.prefix) ? nullptr : &query.prefix;
+    } else if constexpr (requires { query.role; }) {
+      const bool named = query.role == model::ServiceRole::kPlain;
+      return named ? unless_read(acl::Resource::kService, query.service) : nullptr;
+    } else {
+      return nullptr;
+    }
+  }
+};
+
+/// An execution that shows nothing but the name of a hidden service becomes that of no query. The answer is
+/// looked at, not the question: the query may be made or changed while somebody waits.
+Async<model::Answer> conceal_execution(Async<model::Answer> executed, acl::IdentityPtr viewer) {
+  return base::and_then_at_once<model::Answer>(
+      std::move(executed), [viewer = std::move(viewer)](model::Answer answer) {
+        const auto& found = std::get<model::QueryExecutions>(answer.value());
+        if (found.empty() || !found.front()->nodes.empty() ||
+            viewer->rights->allows(acl::Resource::kService, acl::Access::kRead, found.front()->service))
+          return answer;
+        answer.shared = std::make_shared<const model::SharedAnswer>(model::QueryExecutions());
+        answer.shared->supersede();  // nobody would tell who keeps it
+        return answer;
+      });
+}
+
+/// Who is identified; `otherwise` if that is nobody.
+Async<acl::IdentityPtr> or_else(Async<acl::IdentityPtr> identified, acl::IdentityPtr otherwise) {
+  return Async<acl::IdentityPtr>::pending(
+      [first = std::make_unique<Async<acl::IdentityPtr>>(std::move(identified)),
+       otherwise = std::move(otherwise)](auto done) mutable {
+        first->then(
+            [otherwise = std::move(otherwise), done = std::move(done)](Result<acl::IdentityPtr> who) mutable {
+              if (who.status().code() == Code::kUnauthenticated) who = std::move(otherwise);
+              done(std::move(who));
+            });
+      });
+}
+
+}  // namespace
+
+/// Asks first whether the caller may.
+Async<model::Outcome> Server::apply_for_caller(model::Command&& command, const Call& call) {
+  if (hands_over()) {
+    return route_.ask<model::Outcome>([this, command = std::move(command), call](model::Backend& leader) {
+      return hands_over() ? Status(Code::kNotLeader, no_leader().message()) : leader.apply(command, call);
+    });
+  }
+  if (!access_.options().enabled) {
+    if (std::holds_alternative<model::AclCommand>(command)) return acls_disabled();
+    return apply_here(std::move(command), call);
+  }
+  if (!leader_) return apply_here(std::move(command), call);  // who leads asks who may
+  if (auto* acls = std::get_if<model::AclCommand>(&command)) return change_acls(std::move(*acls), call);
+  return base::and_then_at_once<model::Outcome>(
+      identify(call.token), [this, command = std::move(command), call](const acl::IdentityPtr& who) mutable {
+        return apply_as(who, std::move(command), call);
+      });
+}
+
+Async<model::Outcome> Server::change_acls(model::AclCommand command, const Call& call) {
+  using model::AclVerb;
+  const Result<bool> elsewhere = access_.is_for_primary(*command.change, call.token);
+  if (!elsewhere.ok()) return elsewhere.status();
+  if (*elsewhere) {
+    Call there = call;
+    there.datacenter = options_.acl.primary;
+    return options_.wan().apply(std::move(command), std::move(there));
+  }
+  const AclVerb verb = command.change->verb;
+  if (Status status = take_up(command, call); !status.ok()) return status;
+  if (verb == AclVerb::kLogin || verb == AclVerb::kBeginLogin) return logins_.begin(*command.change);
+  if (verb == AclVerb::kBootstrap) return apply_here(std::move(command), call);
+  const Result<acl::IdentityPtr> who = access_.identify(call.token);
+  if (!who.ok()) return who.status();
+  if (verb == AclVerb::kLogout) return apply_here(std::move(command), call);  // takes no right
+  return apply_as(*who, std::move(command), call);
+}
+
+Async<model::Outcome> Server::apply_as(const acl::IdentityPtr& who, model::Command command,
+                                       const Call& call) {
+  if (Status status = access_.permit(*who, command); !status.ok()) return status;
+  if (auto* txn = std::get_if<model::TxnCommand>(&command)) {
+    Decision refused = refuse_operations(*who, *txn);
+    if (*refused) return **std::move(refused);
+    HiddenGets hidden(*who, txn->operations);
+    return base::and_then<model::Outcome>(
+        apply_here(std::move(command), call),
+        [who, hidden = std::move(hidden)](model::Outcome outcome) -> Result<model::Outcome> {
+          if (!outcome.details) return outcome;
+          model::Value results = outcome.details->value();  // it may have read too
+          hidden.renumber(std::get<model::TxnResults>(results).errors);
+          if (query::hide(model::ReadTxn{}, results, *who) || !hidden.empty())
+            outcome.details = std::make_shared<const model::SharedAnswer>(std::move(results));
+          return outcome;
+        });
+  }
+  if (auto* authority = std::get_if<model::AuthorityCommand>(&command)) {
+    auto change = std::make_shared<model::AuthorityChange>(*authority->change);
+    change->caller = who;
+    authority->change = std::move(change);
+  }
+  return apply_here(std::move(command), call);
+}
+
+/// What is wrong with the operations of a transaction, if somebody may not have one of them.
+Decision Server::refuse_operations(const acl::Identity& who, model::TxnCommand& txn) {
+  std::vector<model::TxnError> denied = access_.refuse(who, txn.operations);
+  if (denied.empty()) return std::optional<model::Outcome>();
+  model::TxnResults results;
+  results.errors = model::complete(txn.operations);
+  for (model::TxnError& error : denied) {
+    const auto is_same = [&](const model::TxnError& other) { return other.operation == error.operation; };
+    if (std::none_of(results.errors.begin(), results.errors.end(), is_same))
+      results.errors.push_back(std::move(error));
+  }
+  std::sort(results.errors.begin(), results.errors.end(),
+            [](const auto& a, const auto& b) { return a.operation < b.operation; });
+  return std::optional(model::Outcome{
+      .result = false, .details = std::make_shared<const model::SharedAnswer>(std::move(results))});
+}
+
+/// Makes of what a caller asks for what can be decided without him.
+Status Server::take_up(model::AclCommand& command, const Call& call) {
+  auto change = std::make_shared<model::AclChange>(*command.change);
+  change->settled = change->from_replication = change->allow_missing_links = change->prohibit_unprivileged =
+      false;
+  if (change->verb == model::AclVerb::kLogout) {
+    const auto token = state::find_token_by_secret(machine_.store().snapshot(), call.token);
+    if (call.token.empty() || !token) return {Code::kUnauthenticated, "ACL not found"};
+    if (token->auth_method.empty())
+      return {Code::kPermissionDenied, "Permission denied: token wasn't created via login"};
+    change->verb = model::AclVerb::kDelete;
+    change->kind = model::AclKind::kToken;
+    change->ids = {token->accessor};
+    change->settled = true;
+  } else if (change->verb == model::AclVerb::kDelete && change->kind == model::AclKind::kToken) {
+    const auto own = state::find_token_by_secret(machine_.store().snapshot(), call.token);
+    const Result<acl::IdentityPtr> who = access_.identify(call.token);
+    if (own && who.ok() && std::count(change->ids.begin(), change->ids.end(), own->accessor) > 0 &&
+        (*who)->allows(acl::Resource::kAcl, acl::Access::kWrite, {}))
+      return invalid_argument("Deletion of the request's authorization token is not permitted");
+  } else if (change->verb == model::AclVerb::kBootstrap) {
+    constexpr std::size_t kMostDigits = 64;
+    const std::string& file = options_.acl.reset_file;
+    const auto said = file.empty() ? Result<std::string>(std::string())
+                                   : base::decode_token_file(file, env_.files().read(file, kMostDigits));
+    const Result<std::uint64_t> index = said.ok() ? base::parse_go_uint(base::trim(*said)) : said.status();
+    change->reset_index = index.ok() ? *index : 0;
+    if (said.ok() && !file.empty()) (void)env_.files().remove(file);  // it is good for one attempt
+  }
+  command.change = std::move(change);
+  return {};
+}
+
+/// Asks first whether the caller may, and then for what he may see.
+Async<model::Answer> Server::query_for_caller(model::Query&& query, model::Read&& read) {
+  if (!access_.options().enabled) {
+    if (std::holds_alternative<model::GetIdentity>(query)) return auth::as_answer(nullptr);
+    return acl_kind_of(query) ? acls_disabled() : query_here(std::move(query), std::move(read));
+  }
+  if (acl_kind_of(query) == model::AclKind::kToken && !access_.has_tokens())
+    return ask_primary(std::move(query), std::move(read));
+  // Who names a secret is told what it is good for, and servers find each other before they know any token.
+  if (names_secret(query) || is_public(query)) return query_here(std::move(query), std::move(read));
+  if (auto who = metrics_.time_token([&] { return access_.identify(read.call.token); }); who.ok())
+    return query_if_permitted(*std::move(who), std::move(query), std::move(read));
+  Async<acl::IdentityPtr> stranger = identify(read.call.token);
+  return base::and_then_at_once<model::Answer>(
+      std::move(stranger),
+      [this, query = std::move(query), read = std::move(read)](acl::IdentityPtr who) mutable {
+        return query_if_permitted(std::move(who), std::move(query), std::move(read));
+      });
+}
+
+/// About tokens. Those that are local there are nobody here.
+Async<model::Answer> Server::ask_primary(model::Query query, model::Read read) {
+  read.call.datacenter = options_.acl.primary;
+  if (auto* all = std::get_if<model::ListAclRecords>(&query)) all->global_only = true;
+  const bool identifies = names_secret(query);
+  return base::and_then<model::Answer>(
+      options_.wan().query(std::move(query), std::move(read)),
+      [identifies, primary = options_.acl.primary](model::Answer answer) -> Result<model::Answer> {
+        const auto& found = std::get<model::AclRecords>(answer.value());
+        const auto* token = found.empty() ? nullptr : std::get_if<model::AclTokenPtr>(&found.front());
+        if (!identifies || token == nullptr || !(*token)->local) return answer;
+        return Status(Code::kPermissionDenied,
+                      "Permission denied: This is a local token in datacenter " + base::go_quote(primary));
+      });
+}
+
+Async<model::Answer> Server::query_if_permitted(acl::IdentityPtr who, model::Query&& query,
+                                                model::Read&& read) {
+  if (std::holds_alternative<model::GetIdentity>(query)) return auth::as_answer(std::move(who));
+  if (const auto* instances = std::get_if<model::ListServiceInstances>(&query);
+      instances != nullptr && instances->role == model::ServiceRole::kConnect &&
+      !who->allows(acl::Resource::kService, acl::Access::kRead, instances->service))
+    return model::Answer{{}, std::make_shared<const model::SharedAnswer>(model::ServiceNodes())};
+  if (options_.acl.conceal) conceal_template(*who, machine_.store(), query);
+  if (Status status = access_.permit(*who, query); !status.ok()) return status;
+  if (auto* txn = std::get_if<model::ReadTxn>(&query))
+    return read_txn_as(std::move(who), std::move(*txn), std::move(read));
+  if (const auto* prepared = std::get_if<model::ExecutePreparedQuery>(&query)) {
+    // What it finds is what its own token may see, if it has one.
+    const Result<model::PreparedQueryPtr> found =
+        prepared->given ? prepared->given
+                        : state::resolve_prepared_query(machine_.store().snapshot(), prepared->id_or_name);
+    const model::PreparedQueryPtr there = found.ok() ? *found : nullptr;
+    const bool has_token = there && !there->token.empty();
+    const bool conceals = options_.acl.conceal && !prepared->given && !(there && may_read(*who, *there));
+    if (has_token || conceals) {
+      Async<acl::IdentityPtr> viewer = has_token ? identify(there->token) : Async<acl::IdentityPtr>(who);
+      return base::and_then_at_once<model::Answer>(
+          // That its token is gone would tell that it is there.
+          has_token && conceals ? or_else(std::move(viewer), who) : std::move(viewer),
+          [this, conceals, query = std::move(query),
+           read = std::move(read)](const acl::IdentityPtr& its) mutable {
+            Async<model::Answer> executed = query_as(its, std::move(query), std::move(read));
+            return conceals ? conceal_execution(std::move(executed), its) : std::move(executed);
+          });
+    }
+  }
+  return query_as(std::move(who), std::move(query), std::move(read));
+}
+
+Async<model::Answer> Server::read_txn_as(acl::IdentityPtr who, model::ReadTxn txn, model::Read read) {
+  model::TxnResults refused;
+  refused.errors = access_.refuse(*who, txn.operations);
+  if (!refused.errors.empty())
+    return model::Answer{{}, std::make_shared<const model::SharedAnswer>(std::move(refused))};
+  HiddenGets hidden(*who, txn.operations);
+  Async<model::Answer> answered = query_as(std::move(who), std::move(txn), std::move(read));
+  if (hidden.empty()) return answered;
+  return base::and_then<model::Answer>(
+      std::move(answered), [hidden = std::move(hidden)](model::Answer answer) {
+        auto results = std::get<model::TxnResults>(answer.value());
+        hidden.renumber(results.errors);
+        const bool filtered = results.errors.empty();
+        answer.shared = std::make_shared<const model::SharedAnswer>(std::move(results), nullptr, filtered);
+        return answer;
+      });
+}
+
+/// Who waits for long may not see the same any more when there is something to see.
+Async<model::Answer> Server::query_as(acl::IdentityPtr who, model::Query&& query, model::Read&& read) {
+  const std::uint64_t visibility = who->visibility;
+  read.viewer = std::move(who);
+  const bool waits = read.min_index != 0 && read.wait != kNoWait;
+  auto again = waits ? std::make_unique<std::pair<model::Query, model::Read>>(query, read) : nullptr;
+  if (options_.acl.conceal) {
+    // What is not looked at shows neither in the time, nor in the index, nor in when he is woken.
+    if (std::string* name = std::visit(HiddenName{*read.viewer->rights, machine_.store()}, query))
+      *name = access_.absent_name();
+  }
+  if (!waits) return query_here(std::move(query), std::move(read));
+  auto answer = std::make_unique<Async<model::Answer>>(query_here(std::move(query), std::move(read)));
+  if (answer->ready()) return std::move(*answer);
+  return Async<model::Answer>::pending(
+      [this, visibility, again = std::move(again), answer = std::move(answer)](auto done) mutable {
+        answer->then([this, visibility, again = std::move(again),
+                      done = std::move(done)](Result<model::Answer> result) mutable {
+          if (!result.ok()) return done(std::move(result));
+          const Result<acl::IdentityPtr> now = access_.identify(again->second.call.token);
+          if (now.ok() && *now && (*now)->visibility == visibility) return done(std::move(result));
+          again->second.wait = kNoWait;  // he has waited
+          query_for_caller(std::move(again->first), std::move(again->second)).then(std::move(done));
+        });
+      });
+}
+
+}  // namespace discovery::server

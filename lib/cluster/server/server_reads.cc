@@ -1,0 +1,222 @@
+// A server's read path: consistency modes, forwarding and watches.
+
+#include <algorithm>
+#include <memory>
+#include <mutex>
+#include <stop_token>
+#include <utility>
+#include <variant>
+
+#include "lib/cluster/server/server.h"
+#include "lib/cluster/state/cluster.h"
+#include "lib/cluster/state/prepared_queries.h"
+#include "lib/foundation/base/and_then.h"
+#include "lib/model/catalog/prepared_query.h"
+
+namespace discovery::server {
+namespace {
+
+bool shows_authority(const model::Query& query) {
+  return std::holds_alternative<model::GetAuthority>(query) ||
+         std::holds_alternative<model::CompileChain>(query);
+}
+
+bool is_about_mesh(const model::Query& query) {
+  return shows_authority(query) || std::holds_alternative<model::ListIntentions>(query) ||
+         std::holds_alternative<model::MatchIntentions>(query);
+}
+
+}  // namespace
+
+Async<model::Answer> Server::query(model::Query query, model::Read read) {
+  if (env_.on_loop()) return query_for_caller(std::move(query), std::move(read));
+  return env::on_loop<model::Answer>(
+      env_, lifetime_.token(), stopped(),
+      [this, query = std::move(query), read = std::move(read)](auto done) mutable {
+        query_for_caller(std::move(query), std::move(read)).then(std::move(done));
+      });
+}
+
+Async<model::Answer> Server::ask_itself(model::Query query) {
+  model::Read read;
+  read.consistency = Consistency::kStale;
+  return query_here(std::move(query), std::move(read));
+}
+
+model::AuthorityPtr Server::authority() const { return state::find_authority(machine_.store().snapshot()); }
+
+Meta Server::current_meta() const {
+  Meta meta;
+  meta.epoch = epoch_;
+  meta.known_leader = !log_->leader_address().empty();
+  meta.last_contact = log_->last_contact();
+  return meta;
+}
+
+Async<model::Answer> Server::query_here(model::Query&& query, model::Read&& read) {
+  if (!is_local(read.call.datacenter)) return no_path();
+  const Meta meta = current_meta();
+  const auto cluster_answer = [&](model::Names names) -> Async<model::Answer> {
+    return model::Answer{meta, std::make_shared<const model::SharedAnswer>(std::move(names))};
+  };
+  if (std::holds_alternative<model::ListDatacenters>(query)) return cluster_answer({options_.datacenter});
+  if (std::holds_alternative<model::GetLeader>(query)) return cluster_answer({log_->leader_address()});
+  if (std::holds_alternative<model::ListPeers>(query)) return cluster_answer(log_->peer_addresses());
+  // Who asks from this process is this node.
+  if (read.near == "_agent") read.near = options_.node.name.str();
+  if (auto* prepared = std::get_if<model::ExecutePreparedQuery>(&query); prepared && prepared->agent.empty())
+    prepared->agent = options_.node.name.str();
+  // The leader creates the CA on first use; until a follower has it, even stale reads of it go there.
+  const auto lacks_ca = [&] {
+    if (!shows_authority(query) || !options_.connect_enabled) return false;
+    const model::AuthorityPtr there = authority();
+    return !there || there->active_root() == nullptr;
+  };
+  if (!leader_ && (read.consistency != Consistency::kStale || lacks_ca())) {
+    const Duration until = env_.clock().monotonic() + read.wait;
+    return route_.ask<model::Answer>(
+        [this, until, query = std::move(query), read = std::move(read)](model::Backend& leader) mutable {
+          if (read.wait > Duration::zero())
+            read.wait = std::max(until - env_.clock().monotonic(), Duration(1));
+          return leader.query(query, read);
+        });
+  }
+  if (is_about_mesh(query) && !options_.connect_enabled) return no_mesh();
+  if (auto* chain = std::get_if<model::CompileChain>(&query); chain && chain->datacenter.empty())
+    chain->datacenter = options_.datacenter;
+  if (lacks_ca()) return query_with_authority(std::move(query), std::move(read));
+  if (Status wrong = state::check_question(query, machine_.store()); !wrong.ok()) return wrong;
+  if (read.consistency == Consistency::kStale ||
+      (read.consistency == Consistency::kDefault && !lacks_lease()))
+    return engine_.query(std::move(query), std::move(read), meta);
+  Async<Unit> barrier = log_->read_barrier();
+  if (!barrier.ready()) return query_behind(std::move(barrier), std::move(query), std::move(read));
+  Status passed;
+  barrier.then([&](const Result<Unit>& result) { passed = result.status(); });
+  if (!passed.ok()) return passed;
+  return engine_.query(std::move(query), std::move(read), meta);
+}
+
+/// Leadership may be lost while a consistent query blocks, so it is repeated without blocking when it wakes.
+Async<model::Answer> Server::evaluate_confirmed(model::Query query, model::Read read) {
+  if (read.consistency != Consistency::kConsistent || read.min_index == 0)
+    return engine_.query(std::move(query), std::move(read), current_meta());
+  Async<model::Answer> blocked = engine_.query(query, read, current_meta());
+  if (blocked.ready()) return blocked;
+  read.min_index = 0;
+  return base::and_then<model::Answer>(
+      std::move(blocked),
+      [this, query = std::move(query), read = std::move(read)](const model::Answer&) mutable {
+        return query_here(std::move(query), std::move(read));
+      });
+}
+
+/// Asks once the barrier is passed.
+Async<model::Answer> Server::query_behind(Async<Unit> barrier, model::Query query, model::Read read) {
+  struct Held {
+    Async<Unit> barrier;
+    model::Query query;
+    model::Read read;
+  };
+  auto held = std::make_unique<Held>(Held{std::move(barrier), std::move(query), std::move(read)});
+  return Async<model::Answer>::pending([this, held = std::move(held)](auto done) mutable {
+    Async<Unit> waits = std::move(held->barrier);
+    waits.then([this, held = std::move(held), done = std::move(done)](const Result<Unit>& passed) mutable {
+      if (deposed(passed.status()))
+        return query_here(std::move(held->query), std::move(held->read)).then(std::move(done));
+      if (!passed.ok()) return done(passed.status());
+      evaluate_confirmed(std::move(held->query), std::move(held->read)).then(std::move(done));
+    });
+  });
+}
+
+/// Asks once there is whom the mesh trusts.
+Async<model::Answer> Server::query_with_authority(model::Query query, model::Read read) {
+  struct Held {
+    model::Query query;
+    model::Read read;
+  };
+  auto held = std::make_unique<Held>(Held{std::move(query), std::move(read)});
+  return Async<model::Answer>::pending([this, held = std::move(held)](auto done) mutable {
+    if (!leader_) return done(no_leader());
+    leader_->authority().await([this, held = std::move(held), done = std::move(done)](Status made) mutable {
+      if (!made.ok()) return done(std::move(made));
+      engine_.query(std::move(held->query), std::move(held->read), current_meta()).then(std::move(done));
+    });
+  });
+}
+
+/// A watch is a blocking query that is asked again with each answer's index.
+class Server::Watch final : public model::WatchHandle {
+ public:
+  Watch(Server& server, model::Query query, model::Read read, model::Sink& sink)
+      : state_(std::make_shared<State>(server, std::move(query), std::move(read), sink)) {
+    server.env_.post([state = state_] { ask(state); });
+  }
+  ~Watch() override {
+    {
+      const std::lock_guard lock(
+          state_->mutex);  // waits for a running call, unless that is what ends the watch
+      state_->sink = nullptr;
+      state_->stop.request_stop();
+    }
+    env::Env& env = state_->env;
+    env.post([state = std::move(state_)] {});  // its timer belongs to the loop
+  }
+
+ private:
+  static constexpr Duration kRetry = std::chrono::seconds(1);
+
+  struct State {
+    State(Server& owner, model::Query question, model::Read how, model::Sink& watcher)
+        : server(owner), query(std::move(question)), read(std::move(how)), sink(&watcher) {
+      read.call.stop = stop.get_token();
+      read.min_index = 0;
+    }
+    Server& server;
+    env::Env& env = server.env_;
+    const base::Lifetime::Token life = server.lifetime_.token();
+    model::Query query;
+    model::Read read;
+    model::Sink* sink;
+    std::uint64_t epoch = 0;  ///< of the latest answer
+    std::stop_source stop;
+    std::recursive_mutex mutex;
+    std::unique_ptr<env::Timer> pause;
+  };
+
+  static void ask(const std::shared_ptr<State>& state) {
+    if (state->stop.stop_requested() || state->life.expired()) return;
+    state->server.query_for_caller(model::Query(state->query), model::Read(state->read))
+        .then([state](const Result<model::Answer>& answer) { show(state, answer); });
+  }
+
+  static void show(const std::shared_ptr<State>& state, const Result<model::Answer>& answer) {
+    {
+      const std::lock_guard lock(state->mutex);
+      if (state->sink == nullptr) return;
+      if (!answer.ok()) {
+        state->sink->on_error(answer.status());
+      } else if (state->read.min_index == 0 || answer->meta.index > state->read.min_index ||
+                 answer->meta.epoch != state->epoch) {
+        state->epoch = answer->meta.epoch;
+        state->read.min_index = std::max<Index>(answer->meta.index, 1);
+        state->sink->on_answer(*answer);
+      }
+    }
+    const Duration pause = answer.ok() ? state->read.pace : kRetry;
+    if (pause <= Duration::zero()) return state->env.post([state] { ask(state); });
+    if (!state->pause) state->pause = state->env.make_timer();
+    state->pause->start(pause, [weak = std::weak_ptr(state)] {
+      if (const auto again = weak.lock()) ask(again);
+    });
+  }
+
+  std::shared_ptr<State> state_;
+};
+
+std::unique_ptr<model::WatchHandle> Server::watch(model::Query query, model::Read read, model::Sink& sink) {
+  return std::make_unique<Watch>(*this, std::move(query), std::move(read), sink);
+}
+
+}  // namespace discovery::server

@@ -1,0 +1,157 @@
+// Saving and restoring a server's state as a snapshot archive.
+
+#include <memory>
+#include <utility>
+
+#include "lib/cluster/raft/snapshot.h"
+#include "lib/cluster/server/server.h"
+#include "lib/cluster/state/acl.h"
+#include "lib/foundation/base/and_then.h"
+#include "lib/model/extensions.h"
+
+namespace discovery::server {
+namespace {
+
+/// Has `work` done by `workers`, and completes with what it returns.
+template <class T>
+Async<T> computed_by(env::Workers& workers, std::function<Result<T>()> work) {
+  return Async<T>::pending([&workers, work = std::move(work)](typename Async<T>::Callback done) mutable {
+    const auto result = std::make_shared<Result<T>>(T());
+    const auto waiter = std::make_shared<typename Async<T>::Callback>(std::move(done));
+    const Status begun = workers.run([result, work = std::move(work)] { *result = work(); },
+                                     [result, waiter] { (*waiter)(std::move(*result)); });
+    if (!begun.ok()) (*waiter)(begun);
+  });
+}
+
+/// An archive that waits for its reader in a file without a name. Blocking: all calls, and its end.
+class Spool {
+ public:
+  /// Returns the first piece.
+  Result<std::string> fill(env::Files& files, const std::string& path, const raft::SnapshotMeta& meta,
+                           std::chrono::system_clock::time_point now, const raft::WriteState& write) {
+    auto file = files.open(path, env::Files::Access::kWrite);
+    if (!file.ok()) return file.status();
+    if (Status status = files.remove(path); !status.ok()) return status;
+    if (Status status = raft::write_archive(**file, meta, now, write); !status.ok()) return status;
+    file_ = *std::move(file);
+    return take(model::SavedState::kPieceBytes);
+  }
+
+  bool empty() const noexcept { return file_ == nullptr || taken_ == file_->size(); }
+
+  /// Little at a time and with rests: writers wait while the loop sends a piece.
+  Result<std::string> next() {
+    if (empty()) return std::string();
+    file_->give_way();
+    return take(std::size_t{64} << 10);
+  }
+
+ private:
+  Result<std::string> take(std::size_t most) {
+    std::string piece(most, '\0');
+    const Result<std::size_t> size = file_->read(taken_, piece);
+    if (!size.ok()) return size.status();
+    piece.resize(*size);
+    taken_ += *size;
+    return piece;
+  }
+
+  std::unique_ptr<env::File> file_;
+  std::uint64_t taken_ = 0;
+};
+
+/// The loop's hold on a spool. It has `enders` end it, also when the reader leaves early.
+struct HeldSpool {
+  ~HeldSpool() {
+    if (const auto workers = enders.lock()) (void)workers->run([ending = std::move(spool)] {}, nullptr);
+  }
+
+  std::shared_ptr<Spool> spool;
+  const std::weak_ptr<env::Workers> enders;
+};
+
+/// A command that needs the same extension as some record of `state`, if any record needs one.
+model::Command extension_sample(const state::Snapshot& state) {
+  for (const auto kind : {model::AclKind::kToken, model::AclKind::kRole, model::AclKind::kBindingRule}) {
+    auto change = std::make_shared<model::AclChange>();
+    change->records = state::list_acl_records(state, {.kind = kind});
+    model::Command command = model::AclCommand{std::move(change)};
+    if (!model::extension_used(command).empty()) return command;
+  }
+  model::RegisterCommand entry;
+  state.table<state::ServiceTable>().scan("", [&](const state::ServiceTable::Leaf& leaf) {
+    if (!entry.service && !leaf.value()->ports.empty()) entry.service = *leaf.value();
+  });
+  state.table<state::CheckTable>().scan("", [&](const state::CheckTable::Leaf& leaf) {
+    const model::HealthCheck& check = *leaf.value();
+    if (!entry.check && check.definition && !check.definition->session_name.empty()) entry.check = check;
+  });
+  return entry;
+}
+
+}  // namespace
+
+Async<model::SavedState> Server::save_state(const Call& call) {
+  if (!is_local(call.datacenter)) return no_path();
+  raft::SnapshotMeta meta;
+  meta.index = log_->last_index();
+  meta.term = log_->term();
+  for (std::string& address : log_->peer_addresses())
+    meta.servers.push_back({0, options_.node.id.str(), std::move(address)});
+  std::string path;
+  if (options_.raft_log != nullptr)
+    path = options_.raft_log->node().directory() + "/" + env::random_uuid(env_.random()) + ".tmp";
+  const raft::WriteState write = writer_of(machine_.store().snapshot());
+  struct Made {
+    std::string first;
+    std::shared_ptr<Spool> rest;  ///< null: there is no more
+  };
+  auto make = [this, meta, path, write, now = env_.clock().wall()]() -> Result<Made> {
+    if (!path.empty()) {
+      const auto spool = std::make_shared<Spool>();
+      if (Result<std::string> first = spool->fill(env_.files(), path, meta, now, write); first.ok())
+        return Made{*std::move(first), spool->empty() ? nullptr : spool};
+    }
+    // Also where the disk is full or broken: then a backup is wanted most.
+    Result<std::string> whole = raft::make_archive(meta, now, write);
+    if (!whole.ok()) return whole.status();
+    return Made{*std::move(whole), nullptr};
+  };
+  return base::and_then<model::SavedState>(
+      computed_by<Made>(*archivist_, std::move(make)),
+      [this, index = meta.index, led = !log_->leader_address().empty()](Made made) {
+        model::SavedState saved{std::move(made.first), index, nullptr, led};
+        if (made.rest) {
+          const std::shared_ptr<HeldSpool> held(new HeldSpool{std::move(made.rest), archive_enders_});
+          saved.more = [this, held] {
+            return computed_by<std::string>(*archive_readers_,
+                                            [spool = held->spool] { return spool->next(); });
+          };
+        }
+        return saved;
+      });
+}
+
+/// A state that cannot be read must not come into the log: it is tried beside the running one first.
+Async<state::LeftOut> Server::restore_state(std::string archive, const Call& call) {
+  if (!is_local(call.datacenter)) return no_path();
+  if (!leader_) return no_leader();
+  const auto sample = std::make_shared<model::Command>();
+  auto unpack = [sample, archive = std::move(archive)]() mutable -> Result<raft::Snapshot> {
+    Result<raft::Snapshot> read = raft::read_archive(std::exchange(archive, {}));
+    if (!read.ok()) return read;
+    StateMachine trial([](Index, const state::Touched&, const state::Aftermath&) {});
+    if (const auto tried = trial.restore(read->meta.index, read->state); !tried.ok()) return tried.status();
+    *sample = extension_sample(trial.store().snapshot());
+    return read;
+  };
+  return base::and_then<state::LeftOut>(computed_by<raft::Snapshot>(*archivist_, std::move(unpack)),
+                                        [this, sample](raft::Snapshot good) -> Async<state::LeftOut> {
+                                          if (Status status = check_feature_level(*sample); !status.ok())
+                                            return status;
+                                          return log_->replace_state(std::move(good.state), good.meta.index);
+                                        });
+}
+
+}  // namespace discovery::server

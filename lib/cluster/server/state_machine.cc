@@ -1,0 +1,262 @@
+#include "lib/cluster/server/state_machine.h"
+
+#include <algorithm>
+#include <functional>
+#include <memory>
+#include <string>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include "lib/cluster/state/acl.h"
+#include "lib/cluster/state/catalog.h"
+#include "lib/cluster/state/cluster.h"
+#include "lib/cluster/state/config_entries.h"
+#include "lib/cluster/state/gateways.h"
+#include "lib/cluster/state/image.h"
+#include "lib/cluster/state/kv.h"
+#include "lib/cluster/state/prepared_queries.h"
+#include "lib/cluster/state/store.h"
+#include "lib/cluster/state/txn.h"
+#include "lib/model/acl/acl.h"
+#include "lib/model/catalog/prepared_query.h"
+#include "lib/model/mesh/intention.h"
+
+namespace discovery::server {
+namespace {
+
+using Applied = Result<model::CommandResult>;
+
+const model::CommandResult kDone{};
+
+/// So many keys are let go by one command of a server that is alone, in about 200 µs.
+constexpr std::size_t kKeysAtOnce = 128;
+
+Applied change(state::Transaction& tx, model::RegisterCommand& command) {
+  if (Status status = state::register_entity(tx, std::move(command)); !status.ok()) return status;
+  return kDone;
+}
+Applied change(state::Transaction& tx, const model::DeregisterCommand& command) {
+  state::deregister_entity(tx, command);
+  return kDone;
+}
+Applied change(state::Transaction& tx, const model::KvOperation& command) {
+  const Result<bool> won = state::write_key(tx, command);
+  if (!won.ok()) return won.status();
+  return model::CommandResult{.won = *won};
+}
+Applied change(state::Transaction& tx, const model::ReapTombstonesCommand& command) {
+  state::reap_tombstones(tx, command);
+  return kDone;
+}
+Applied change(state::Transaction& tx, const model::UpdateCoordinatesCommand& command) {
+  state::update_coordinates(tx, command);
+  return kDone;
+}
+
+Applied change(state::Transaction& tx, const model::SessionCommand& command) {
+  const model::Session& session = command.session;
+  const bool creates = command.verb == model::SessionVerb::kCreate;
+  const Status status = creates ? state::create_session(tx, session) : state::destroy_session(tx, session.id);
+  if (!status.ok()) return status;
+  return model::CommandResult{.id = creates ? session.id : model::Text()};
+}
+
+Applied change(state::Transaction& tx, const model::AuthorityCommand& command) {
+  return state::change_authority(tx, *command.change);
+}
+Applied change(state::Transaction& tx, const model::ConfigEntryCommand& command) {
+  const Result<bool> won = state::write_config_entry(tx, command);
+  if (!won.ok()) return won.status();
+  return model::CommandResult{.won = *won};
+}
+Applied change(state::Transaction& tx, const model::IntentionCommand& command) {
+  if (Status status = state::change_intention(tx, *command.change); !status.ok()) return status;
+  const hcl::Value& value = command.change->value;
+  const model::Part source(model::source_shape(), value.is_null() ? nullptr : &value);
+  return model::CommandResult{.id = source.text("LegacyID")};
+}
+Applied change(state::Transaction& tx, const model::VirtualAddressCommand& command) {
+  auto losers = state::set_manual_addresses(tx, command.service, command.addresses);
+  if (!losers) return model::CommandResult{.won = false};
+  return model::CommandResult{.details = std::make_shared<const model::SharedAnswer>(*std::move(losers))};
+}
+Applied change(state::Transaction& tx, const model::PreparedQueryCommand& command) {
+  if (Status status = state::write_prepared_query(tx, command); !status.ok()) return status;
+  return model::CommandResult{.id = command.query->id};
+}
+Applied change(state::Transaction& tx, const model::AutopilotCommand& command) {
+  return model::CommandResult{.won = state::set_autopilot(tx, command)};
+}
+Applied change(state::Transaction& tx, const model::FederationStateCommand& command) {
+  if (Status status = state::set_federation_state(tx, command); !status.ok()) return status;
+  return kDone;
+}
+Applied change(state::Transaction& tx, const model::SystemMetadataCommand& command) {
+  state::note_metadata(tx, command);
+  return kDone;
+}
+Applied change(state::Transaction& tx, const model::PeeringCommand& command) {
+  if (Status status = state::change_peering(tx, *command.change); !status.ok()) return status;
+  return kDone;
+}
+Applied change(state::Transaction& tx, const model::AclCommand& command) {
+  Result<model::AclRecords> set = state::change_acl(tx, *command.change);
+  if (!set.ok()) return set.status();
+  if (set->empty()) return kDone;
+  return model::CommandResult{.details = std::make_shared<const model::SharedAnswer>(*std::move(set))};
+}
+template <class Other>
+Applied change(state::Transaction&, const Other&) {
+  return Status(Code::kInternal, "this change is not known to the state");
+}
+
+Applied change(state::Transaction& tx, const model::TxnCommand& command) {
+  model::TxnResults results = state::apply_txn(tx, command);
+  const bool done = results.errors.empty();
+  return model::CommandResult{.won = done,
+                              .details = std::make_shared<const model::SharedAnswer>(std::move(results))};
+}
+
+}  // namespace
+
+Applied StateMachine::apply(Index index, std::string_view entry) {
+  std::vector<std::string> ignored;
+  Result<model::Command> command = model::decode_command(entry, &ignored);
+  unknown_fields_.insert(ignored.begin(), ignored.end());
+  if (command.ok()) return apply(index, std::move(*command));
+  if (command.status().code() == Code::kNotFound) return kDone;  // whoever wrote it allows that
+  return command.status();
+}
+
+Applied StateMachine::apply(Index index, model::Command&& command) {
+  state::Transaction tx = store_.begin(index);
+  if (alone_) tx.aftermath().keys_to_let_go = kKeysAtOnce;
+  Applied result = std::visit([&](auto& kind) { return change(tx, kind); }, command);
+  // What lost a comparison has changed nothing, but a transaction may have until then.
+  if (!result.ok() || !result->won) return result;
+  const state::Touched touched = tx.commit();
+  if (!touched.empty()) observer_(index, touched, std::move(tx.aftermath()));
+  return result;
+}
+
+Result<state::LeftOut> StateMachine::restore(Index last_index, std::string_view image) {
+  // States are equal whether the entries behind their last change were applied here or not.
+  const Index changed = state::last_change(image);
+  state::Transaction tx = store_.begin(changed == 0 ? last_index : std::min(changed, last_index));
+  Result<state::LeftOut> left_out = state::read_image(tx, image);
+  if (left_out.ok()) tx.commit();
+  return left_out;
+}
+
+// --- chronicle ---------------------------------------------------------------------------------------------
+
+namespace {
+
+/// The beginning of a text, without a part of a character (UTF-8) at its end.
+std::string beginning(std::string_view text, std::size_t size) {
+  if (text.size() <= size) return std::string(text);
+  constexpr unsigned char kContinuationMask = 0xC0;
+  constexpr unsigned char kContinuation = 0x80;
+  while (size > 0 && (static_cast<unsigned char>(text[size]) & kContinuationMask) == kContinuation) --size;
+  return std::string(text.substr(0, size));
+}
+
+}  // namespace
+
+void Chronicle::Beginnings::note(std::string_view name, Time now) {
+  const std::uint64_t hash = std::hash<std::string_view>()(name);
+  if (by_hash_.size() < most_ || by_hash_.contains(hash)) by_hash_[hash] = now;
+}
+
+void Chronicle::Beginnings::forget(std::string_view name) {
+  by_hash_.erase(std::hash<std::string_view>()(name));
+}
+
+std::optional<model::Chronicle::Time> Chronicle::Beginnings::find(std::string_view name) const {
+  const auto found = by_hash_.find(std::hash<std::string_view>()(name));
+  return found == by_hash_.end() ? std::nullopt : std::optional(found->second);
+}
+
+void Chronicle::note(const state::Aftermath& aftermath, Time now) {
+  if (aftermath.moved.empty() && aftermath.made.empty() && aftermath.ended.empty() &&
+      aftermath.locks.empty()) {
+    return;
+  }
+  const std::lock_guard lock(mutex_);
+  for (const auto& move : aftermath.moved) note(move, now);
+  for (const model::SessionPtr& session : aftermath.made) sessions_.note(session->id, now);
+  for (const model::SessionPtr& session : aftermath.ended) sessions_.forget(session->id);
+  for (const auto& [key, held] : aftermath.locks) held ? locks_.note(key, now) : locks_.forget(key);
+}
+
+void Chronicle::note(const state::Aftermath::CheckMove& move, Time now) {
+  const model::HealthCheck& check = move.after ? *move.after : *move.before;
+  std::string key = state::table_key({check.node, check.check_id});
+  const auto found = by_key_.find(key);
+  if (!move.after) {
+    if (found != by_key_.end()) forget(found->second);
+    return;
+  }
+  const bool comes_up =
+      move.after->status == model::kPassing &&
+      (found == by_key_.end()
+           ? move.before && move.before->index.create == move.before->index.modify
+           : found->second->changes.size() == 1 && found->second->changes.front().from.empty());
+  if (comes_up) {  // as nearly all do once: not worth any memory
+    if (found != by_key_.end()) forget(found->second);
+    return;
+  }
+  if (found == by_key_.end()) {
+    entries_.push_back({std::move(key), {}});
+    by_key_.emplace(entries_.back().key, std::prev(entries_.end()));
+  } else {
+    entries_.splice(entries_.end(), entries_, found->second);
+  }
+  std::vector<Change>& changes = entries_.back().changes;
+  if (changes.size() == kMaxChanges) {
+    changes.erase(changes.begin());
+    --in_all_;
+  }
+  changes.push_back({now, move.before ? move.before->status : model::Text(), move.after->status,
+                     beginning(move.after->output, kMaxOutput)});
+  ++in_all_;
+  while (in_all_ > kMaxInAll) forget(entries_.begin());
+}
+
+void Chronicle::forget(Entries::iterator entry) {
+  in_all_ -= entry->changes.size();
+  by_key_.erase(std::string_view(entry->key));
+  entries_.erase(entry);
+}
+
+const Chronicle::Entry* Chronicle::find(std::string_view node, std::string_view check_id) const {
+  const auto found = by_key_.find(state::table_key({node, check_id}));
+  return found == by_key_.end() ? nullptr : &*found->second;
+}
+
+std::vector<model::Chronicle::Change> Chronicle::changes(std::string_view node,
+                                                         std::string_view check_id) const {
+  const std::lock_guard lock(mutex_);
+  const Entry* entry = find(node, check_id);
+  return entry == nullptr ? std::vector<Change>() : entry->changes;
+}
+
+std::optional<model::Chronicle::Time> Chronicle::changed_at(std::string_view node,
+                                                            std::string_view check_id) const {
+  const std::lock_guard lock(mutex_);
+  const Entry* entry = find(node, check_id);
+  return entry == nullptr ? std::nullopt : std::optional(entry->changes.back().at);
+}
+
+std::optional<model::Chronicle::Time> Chronicle::began_at(const model::Text& session_id) const {
+  const std::lock_guard lock(mutex_);
+  return sessions_.find(session_id);
+}
+
+std::optional<model::Chronicle::Time> Chronicle::locked_at(std::string_view key) const {
+  const std::lock_guard lock(mutex_);
+  return locks_.find(key);
+}
+
+}  // namespace discovery::server

@@ -1,0 +1,469 @@
+#include "lib/cluster/state/kv.h"
+
+#include <algorithm>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "lib/cluster/state/catalog.h"
+#include "lib/cluster/state/prepared_queries.h"
+#include "lib/foundation/base/strings.h"
+
+namespace discovery::state {
+namespace {
+
+using model::KvEntry;
+
+/// Who holds a key, and how often it was locked.
+struct Lock {
+  std::string_view session{};
+  Index index = 0;
+};
+
+void bury(Transaction& tx, std::string_view key) {
+  tx.put<TombstoneTable>(key, tx.index());
+  tx.bump(kTombstonesRow);
+  tx.aftermath().buried = true;
+}
+
+/// Notes who holds a key from now on; an empty text is nobody.
+void set_holder(Transaction& tx, std::string_view key, std::string_view session) {
+  if (const auto* before = tx.table<HolderTable>().find(key); before != nullptr) {
+    tx.erase<LockTable>(lock_row(before->value(), key));
+    if (session.empty()) tx.erase<HolderTable>(key);
+  }
+  tx.aftermath().locks.push_back({std::string(key), !session.empty()});
+  if (session.empty()) return;
+  const auto holder = model::SessionKey::parse(session);
+  if (!holder) return;
+  tx.put<LockTable>(lock_row(*holder, key), Mark());
+  tx.put<HolderTable>(key, *holder);
+}
+
+/// Gives what is under the key now.
+const KvEntry& put(Transaction& tx, const model::KvOperation& write, const KvEntry* before,
+                   const Lock& lock) {
+  KvEntry::Attributes attributes;
+  attributes.flags = write.flags;
+  attributes.create_index = tx.index();
+  attributes.modify_index = tx.index();
+  attributes.lock_index = lock.index;
+  attributes.session = lock.session;
+  std::string_view holder;
+  if (before != nullptr) {
+    holder = before->session();
+    const bool same = before->value() == write.value && before->flags() == write.flags &&
+                      before->lock_index() == lock.index && holder == lock.session;
+    if (same) return *before;
+    attributes.create_index = before->create_index();
+  }
+  const model::KvEntryRef entry = KvEntry::make(write.key, write.value, attributes);
+  if (holder != lock.session) set_holder(tx, entry->key(), entry->session());
+  tx.touched().add(Topic::kKey, write.key);
+  tx.insert<KvTable>(entry);
+  tx.bump(kKvRow);
+  return *entry;
+}
+
+/// A plain write leaves the lock with its holder, but forgets how often it was taken, as Consul's does.
+const KvEntry& set(Transaction& tx, const model::KvOperation& write, const KvEntry* before) {
+  return put(tx, write, before, {.session = before == nullptr ? std::string_view() : before->session()});
+}
+
+Result<bool> lock(Transaction& tx, const model::KvOperation& write, const KvEntry* before) {
+  if (Status status = require_session(tx, write.session); !status.ok()) return status;
+  if (before == nullptr) {
+    put(tx, write, before, {write.session, 1});
+    return true;
+  }
+  const bool held = !before->session().empty();
+  if (held && before->session() != write.session) return false;
+  put(tx, write, before, {write.session, before->lock_index() + (held ? 0 : 1)});
+  return true;
+}
+
+Result<bool> unlock(Transaction& tx, const model::KvOperation& write, const KvEntry* before) {
+  if (write.session.empty()) return refused("missing session");
+  if (before == nullptr || before->session() != write.session) return false;
+  put(tx, write, before, {{}, before->lock_index()});
+  return true;
+}
+
+void erase(Transaction& tx, const KvEntry& entry) {
+  const model::KvEntryRef held = model::KvEntryRef::share(&entry);  // its key is what is asked for
+  if (!held->session().empty()) set_holder(tx, held->key(), {});
+  tx.erase<KvTable>(held->key());
+  bury(tx, held->key());
+  tx.bump(kKvRow);
+  tx.touched().add(Topic::kKey, held->key());
+}
+
+/// Costs no more for many keys than for one, but for those that are locked. The tombstone stands for all that
+/// was below, older tombstones too: one that stayed would be taken for the latest change of a deeper prefix.
+void erase_tree(Transaction& tx, const model::KvOperation& write) {
+  if (!tx.erase_prefix<KvTable>(write.key)) return;
+  tx.table<HolderTable>().scan(write.key, [&](const HolderTable::Leaf& leaf) {
+    tx.erase<LockTable>(lock_row(leaf.value(), leaf.key()));
+    tx.aftermath().locks.push_back({std::string(leaf.key()), false});
+  });
+  tx.erase_prefix<HolderTable>(write.key);
+  tx.erase_prefix<TombstoneTable>(write.key);
+  if (!write.key.empty()) bury(tx, write.key);
+  tx.bump(kKvRow);
+  tx.touched().add(Topic::kKeyPrefix, write.key);
+}
+
+}  // namespace
+
+const KvEntry& set_key(Transaction& tx, const model::KvOperation& write) {
+  return set(tx, write, tx.table<KvTable>().find(write.key));
+}
+
+Result<bool> write_key(Transaction& tx, const model::KvOperation& write) {
+  const KvEntry* before = tx.table<KvTable>().find(write.key);
+  switch (write.verb) {
+    case model::Verb::kSet:
+      set(tx, write, before);
+      return true;
+    case model::Verb::kCas: {
+      const bool wins =
+          write.index == 0 ? before == nullptr : before != nullptr && before->modify_index() == write.index;
+      if (wins) set(tx, write, before);
+      return wins;
+    }
+    case model::Verb::kDelete:
+      if (before != nullptr) erase(tx, *before);
+      return true;
+    case model::Verb::kDeleteCas:
+      if (before == nullptr) return true;
+      if (before->modify_index() != write.index) return false;
+      erase(tx, *before);
+      return true;
+    case model::Verb::kDeleteTree:
+      erase_tree(tx, write);
+      return true;
+    case model::Verb::kLock:
+      return lock(tx, write, before);
+    case model::Verb::kUnlock:
+      return unlock(tx, write, before);
+    default:
+      return invalid_argument("not a write");
+  }
+}
+
+void put_back(Transaction& tx, model::KvEntryRef entry) {
+  if (!entry->session().empty()) set_holder(tx, entry->key(), entry->session());
+  tx.insert<KvTable>(std::move(entry));
+}
+
+void release_key(Transaction& tx, std::string_view key) {
+  const auto held = model::KvEntryRef::share(tx.table<KvTable>().find(key));
+  if (!held) return;
+  const model::KvOperation same{
+      .key = std::string(held->key()), .value = std::string(held->value()), .flags = held->flags()};
+  put(tx, same, held.get(), {{}, held->lock_index()});
+}
+
+void delete_key(Transaction& tx, std::string_view key) {
+  if (const KvEntry* entry = tx.table<KvTable>().find(key); entry != nullptr) erase(tx, *entry);
+}
+
+void reap_tombstones(Transaction& tx, const model::ReapTombstonesCommand&) {
+  if (tx.erase_prefix<TombstoneTable>({})) tx.set(kReapedRow, tx.index(kTombstonesRow));
+}
+
+namespace {
+
+using model::KvEntry;
+
+constexpr std::uint16_t kWholeStore = IndexRule::kKv | IndexRule::kTombstones;
+
+/// The index of a prefix: its entries', its tombstones', or where it never had any the whole store's. When
+/// tombstones were reaped, no prefix shows less than the last of them, so that an index never falls.
+IndexRule prefix_index(const Snapshot& snapshot, std::string_view prefix, Index highest_entry) {
+  if (prefix.empty()) return {0, kWholeStore};
+  Index index = highest_entry;
+  snapshot.table<TombstoneTable>().scan(
+      prefix, [&](const TombstoneTable::Leaf& leaf) { index = std::max(index, leaf.value()); });
+  if (index == 0) return {0, kWholeStore};
+  return {std::max(index, snapshot.index(kReapedRow)), IndexRule::kNone};
+}
+
+}  // namespace
+
+KeyRow read_key_now(std::string_view key, const Snapshot& snapshot) {
+  if (const KvEntry* entry = snapshot.table<KvTable>().find(key); entry != nullptr) {
+    return {model::KvEntryRef::share(entry), entry->modify_index()};
+  }
+  return {nullptr, IndexRule{0, kWholeStore}.resolve(snapshot)};
+}
+
+Evaluation read_key(const model::GetKey& query, const Snapshot& snapshot) {
+  Evaluation result{model::KvEntries{}, {0, kWholeStore}, {}};
+  if (const KvEntry* entry = snapshot.table<KvTable>().find(query.key); entry != nullptr) {
+    std::get<model::KvEntries>(result.value).push_back(model::KvEntryRef::share(entry));
+    result.index = {entry->modify_index(), IndexRule::kNone};
+  }
+  result.touched.add(Topic::kKey, query.key);
+  return result;
+}
+
+Evaluation read_entries(const model::ListKeysWithValues& query, const Snapshot& snapshot) {
+  Evaluation result{model::KvEntries{}, {}, {}};
+  auto& entries = std::get<model::KvEntries>(result.value);
+  Index highest = 0;
+  snapshot.table<KvTable>().scan(query.prefix, [&](const KvEntry& entry) {
+    highest = std::max(highest, entry.modify_index());
+    entries.push_back(model::KvEntryRef::share(&entry));
+  });
+  result.index = prefix_index(snapshot, query.prefix, highest);
+  result.touched.add(Topic::kKeyPrefix, query.prefix);
+  return result;
+}
+
+Evaluation read_key_names(const model::ListKeys& query, const Snapshot& snapshot,
+                          const std::function<bool(std::string_view key)>& shows) {
+  Evaluation result{model::Names{}, {}, {}};
+  auto& names = std::get<model::Names>(result.value);
+  Index highest = 0;
+  snapshot.table<KvTable>().scan(query.prefix, [&](const KvEntry& entry) {
+    highest = std::max(highest, entry.modify_index());
+    std::string_view name = entry.key();
+    if (shows && !shows(name)) return;
+    if (!query.separator.empty()) {
+      const std::size_t cut = name.find(query.separator, query.prefix.size());
+      if (cut != std::string_view::npos) name = name.substr(0, cut + query.separator.size());
+    }
+    if (names.empty() || names.back() != name) names.emplace_back(name);
+  });
+  result.index = prefix_index(snapshot, query.prefix, highest);
+  result.touched.add(Topic::kKeyPrefix, query.prefix);
+  return result;
+}
+
+// --- sessions ----------------------------------------------------------------------------------------------
+
+namespace {
+
+using model::Session;
+using model::SessionKey;
+using model::SessionPtr;
+
+/// The key of a session that is in the state.
+SessionKey key_of(const Session& session) { return SessionKey::parse(session.id).value_or(SessionKey()); }
+
+std::string check_row(std::string_view node, std::string_view check_id, const SessionKey& session) {
+  std::string row = table_key({node, check_id, ""});
+  row += session_row(session);
+  return row;
+}
+
+/// Calls `visit` with each row of SessionCheckTable that a session has: one for each of its checks, or one
+/// for none.
+template <class Visit>
+void for_each_row(const Session& session, const SessionKey& key, Visit&& visit) {
+  bool any = false;
+  for_each_check(session, [&](const model::Text& check) {
+    any = true;
+    visit(check_row(session.node, check, key));
+  });
+  if (!any) visit(check_row(session.node, "", key));
+}
+
+bool lives_on(const Session& session, std::string_view check_id) {
+  bool found = false;
+  for_each_check(session, [&](const model::Text& check) { found = found || lower(check) == check_id; });
+  return found;
+}
+
+void touch(Transaction& tx, const Session& session, const SessionKey& key) {
+  tx.bump(kSessionsRow);
+  tx.touched().add(Topic::kSessions);
+  tx.touched().add(Topic::kSession, key.view());
+  tx.touched().add(Topic::kNodeSessions, lower(session.node));
+}
+
+Status check_checks(const Transaction& tx, const Session& session) {
+  Status status;
+  for_each_check(session, [&](const model::Text& id) {
+    if (!status.ok()) return;
+    const auto* leaf = tx.table<CheckTable>().find(table_key({session.node, id}));
+    if (leaf == nullptr) {
+      status = refused("Missing check '" + id.str() + "' registration");
+    } else if (leaf->value()->status == model::kCritical && !leaf->value()->follows_session()) {
+      status = refused("Check '" + id.str() + "' is in critical state");
+    }
+  });
+  return status;
+}
+
+/// Releases or deletes what a session held that has ended; if that is too much, a part of it. What is left is
+/// noted in EndedSessionTable.
+void let_go(Transaction& tx, const SessionPtr& session, const SessionKey& key) {
+  std::vector<std::string> held;
+  const std::string prefix = lock_row(key, "");
+  std::size_t& allowed = tx.aftermath().keys_to_let_go;
+  bool all = true;
+  tx.table<LockTable>().scan(prefix, [&](const LockTable::Leaf& leaf) {
+    all = allowed > 0;
+    if (!all) return false;
+    held.emplace_back(leaf.key().substr(prefix.size()));
+    --allowed;
+    return true;
+  });
+  const Duration delay = std::min(session->lock_delay, model::kMaxLockDelay);
+  for (std::string& name : held) {
+    if (session->behavior == model::kDeleteKeys) {
+      delete_key(tx, name);
+    } else {
+      release_key(tx, name);
+    }
+    if (delay > Duration::zero()) tx.aftermath().delays.push_back({std::move(name), delay});
+  }
+  if (all) {
+    tx.erase<EndedSessionTable>(session_row(key));
+  } else {
+    tx.put<EndedSessionTable>(session_row(key), session);
+    tx.aftermath().keys_left = true;
+  }
+}
+
+/// False if it has ended already.
+bool erase_session(Transaction& tx, const SessionPtr& session) {
+  const SessionKey key = key_of(*session);
+  if (!tx.erase<SessionTable>(session_row(key))) return false;
+  for_each_row(*session, key, [&](const std::string& row) { tx.erase<SessionCheckTable>(row); });
+  let_go(tx, session, key);
+  end_prepared_queries(tx, key);
+  touch(tx, *session, key);
+  tx.aftermath().ended.push_back(session);
+  return true;
+}
+
+/// The sessions with rows that begin with `prefix`.
+std::vector<SessionPtr> sessions_below(const Transaction& tx, std::string_view prefix) {
+  std::vector<SessionPtr> sessions;
+  if (tx.table<SessionTable>().empty()) return sessions;
+  tx.table<SessionCheckTable>().scan(
+      prefix, [&](const SessionCheckTable::Leaf& leaf) { sessions.push_back(leaf.value()); });
+  return sessions;
+}
+
+/// Appends the checks that follow a session, in their new state.
+void collect_followers(const Transaction& tx, const Session& session, bool alive,
+                       std::vector<model::HealthCheck>& out) {
+  if (tx.table<FollowingCheckTable>().empty()) return;
+  tx.table<FollowingCheckTable>().scan(
+      table_key({session.node, session.name, ""}), [&](const FollowingCheckTable::Leaf& leaf) {
+        if (session.name != leaf.value()->definition->session_name) return;  // keys ignore case
+        model::HealthCheck& check = out.emplace_back(*leaf.value());
+        check.status = alive ? model::kPassing : model::kCritical;
+        check.output = "Session '" + session.id.str() + (alive ? "' in force" : "' is invalid");
+      });
+}
+
+void store_followers(Transaction& tx, const std::vector<model::HealthCheck>& checks) {
+  for (const model::HealthCheck& check : checks) {
+    // It cannot fail: the check is stored, so its service exists.
+    if (const model::NodePtr node = find_node(tx, check.node)) (void)ensure_check(tx, *node, check);
+  }
+}
+
+/// Checks that follow the session fail, which ends further sessions. These all end before a check is stored,
+/// so that a long chain does not recurse.
+void end_session(Transaction& tx, const SessionPtr& session) {
+  if (!erase_session(tx, session) || tx.table<FollowingCheckTable>().empty()) return;
+  std::vector<model::HealthCheck> failing;
+  std::set<std::string> names{std::string(session->name)};
+  collect_followers(tx, *session, false, failing);
+  for (std::size_t at = 0; at < failing.size(); ++at) {
+    for (const SessionPtr& next : sessions_below(tx, table_key({session->node, failing[at].check_id, ""}))) {
+      if (erase_session(tx, next) && names.emplace(next->name).second)
+        collect_followers(tx, *next, false, failing);
+    }
+  }
+  store_followers(tx, failing);
+}
+
+}  // namespace
+
+Status create_session(Transaction& tx, Session session) {
+  const auto key = SessionKey::parse(session.id);
+  if (!key) return refused("invalid session " + base::go_quote(session.id));
+  if (find_session(tx, *key) || tx.table<EndedSessionTable>().find(session_row(*key)) != nullptr) {
+    return refused("session " + session.id + " exists");
+  }
+  if (tx.table<NodeTable>().find(lower(session.node)) == nullptr) return refused("Missing node registration");
+  if (Status status = check_checks(tx, session); !status.ok()) return status;
+  session.index = {tx.index(), tx.index()};
+  tx.share_texts(session);
+  const auto stored = std::make_shared<const Session>(std::move(session));
+  tx.put<SessionTable>(session_row(*key), stored);
+  for_each_row(*stored, *key, [&](const std::string& row) { tx.put<SessionCheckTable>(row, stored); });
+  touch(tx, *stored, *key);
+  tx.aftermath().made.push_back(stored);
+  std::vector<model::HealthCheck> passing;
+  collect_followers(tx, *stored, true, passing);
+  store_followers(tx, passing);
+  return {};
+}
+
+void put_back(Transaction& tx, Session session, bool ended) {
+  tx.share_texts(session);
+  const auto stored = std::make_shared<const Session>(std::move(session));
+  const SessionKey key = key_of(*stored);
+  if (ended) return tx.put<EndedSessionTable>(session_row(key), stored);
+  tx.put<SessionTable>(session_row(key), stored);
+  for_each_row(*stored, key, [&](const std::string& row) { tx.put<SessionCheckTable>(row, stored); });
+}
+
+Status destroy_session(Transaction& tx, std::string_view id) {
+  const auto key = SessionKey::parse(id);
+  if (!key) return {};
+  if (const SessionPtr session = find_session(tx, *key)) {
+    end_session(tx, session);
+  } else if (const auto* ended = tx.table<EndedSessionTable>().find(session_row(*key)); ended != nullptr) {
+    let_go(tx, SessionPtr(ended->value()), *key);
+  }
+  return {};
+}
+
+void end_sessions_on_check(Transaction& tx, std::string_view node, std::string_view check_id) {
+  const std::string id = lower(check_id);
+  for (const SessionPtr& session : sessions_below(tx, table_key({node, id, ""}))) {
+    if (lives_on(*session, id)) end_session(tx, session);  // one without checks has a row, too
+  }
+}
+
+void end_sessions_on_node(Transaction& tx, std::string_view node) {
+  for (const SessionPtr& session : sessions_below(tx, table_key({node, ""}))) end_session(tx, session);
+}
+
+Status require_session(const Transaction& tx, std::string_view id) {
+  if (id.empty()) return refused("missing session");
+  const auto key = SessionKey::parse(id);
+  return key && find_session(tx, *key) ? Status() : refused("invalid session " + base::go_quote(id));
+}
+
+std::string session_row(const SessionKey& session) {
+  constexpr std::string_view kDigits = "0123456789abcdef";
+  std::string row;
+  row.reserve(2 * SessionKey::kMaxSize);
+  for (const char c : session.view()) {
+    const auto byte = static_cast<unsigned char>(c);
+    row += kDigits[byte >> 4U];
+    row += kDigits[byte & 15U];
+  }
+  return row;
+}
+
+std::string lock_row(const SessionKey& session, std::string_view key) {
+  std::string row = session_row(session);
+  row.reserve(row.size() + 1 + key.size());
+  row += '/';  // no session's digits are the beginning of another row
+  row += key;
+  return row;
+}
+
+}  // namespace discovery::state

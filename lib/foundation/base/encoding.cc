@@ -1,0 +1,371 @@
+#include "lib/foundation/base/encoding.h"
+
+#include <libdeflate.h>
+#include <zlib.h>
+
+#include <algorithm>
+#include <array>
+#include <bit>
+#include <cstddef>
+#include <cstdint>
+#include <cstring>
+#include <limits>
+#include <memory>
+#include <span>
+
+#if defined(__x86_64__)
+#include <immintrin.h>
+#endif
+
+namespace discovery::base {
+namespace {
+
+constexpr std::string_view kAlphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+constexpr std::uint8_t kNoDigit = 0xFF;
+
+/// Two letters for each value of 12 bits: half as many look-ups as letter by letter. The first letter is the
+/// low byte.
+constexpr auto kPairs = [] {
+  std::array<std::uint16_t, 4096> pairs{};
+  for (std::size_t i = 0; i < pairs.size(); ++i) {
+    pairs[i] = static_cast<std::uint16_t>(kAlphabet[i >> 6] | kAlphabet[i & 63] << 8);
+  }
+  return pairs;
+}();
+
+constexpr auto kDigits = [] {
+  std::array<std::uint8_t, 256> digits{};
+  digits.fill(kNoDigit);
+  for (std::size_t i = 0; i < kAlphabet.size(); ++i) {
+    digits[static_cast<unsigned char>(kAlphabet[i])] = static_cast<std::uint8_t>(i);
+  }
+  return digits;
+}();
+
+std::uint64_t byte_at(const char* at) { return static_cast<unsigned char>(*at); }
+
+/// The four letters of three bytes, the first in the low byte.
+std::uint64_t letters_of(std::uint64_t bits) {
+  return kPairs[bits >> 12 & 0xFFF] | std::uint64_t{kPairs[bits & 0xFFF]} << 16;
+}
+
+std::uint64_t load_big_endian(const char* from) {
+  std::uint64_t value = 0;
+  std::memcpy(&value, from, sizeof(value));
+  return std::endian::native == std::endian::little ? __builtin_bswap64(value) : value;
+}
+
+void store_little_endian(char* to, std::uint64_t value) {
+  if (std::endian::native == std::endian::big) value = __builtin_bswap64(value);
+  std::memcpy(to, &value, sizeof(value));
+}
+
+std::uint8_t digit_of(char c) { return kDigits[static_cast<unsigned char>(c)]; }
+
+Status illegal(std::size_t at) {
+  return invalid_argument("illegal base64 data at input byte " + std::to_string(at));
+}
+
+/// Reads one letter at a time, past line ends.
+class Letters {
+ public:
+  Letters(std::string_view text, std::size_t at) : text_(text), at_(at) { skip_line_ends(); }
+  bool done() const { return at_ == text_.size(); }
+  std::size_t position() const { return at_; }
+  char peek() const { return text_[at_]; }
+  void advance() {
+    ++at_;
+    skip_line_ends();
+  }
+
+ private:
+  void skip_line_ends() {
+    while (at_ < text_.size() && (text_[at_] == '\n' || text_[at_] == '\r')) ++at_;
+  }
+  std::string_view text_;
+  std::size_t at_;
+};
+
+/// Reads the end of a last group of fewer than four letters: the padding, and nothing behind it.
+Status expect_padding(Letters& letters, std::size_t digits, std::size_t size) {
+  if (letters.done()) return illegal(size - digits);
+  if (digits < 2) return illegal(letters.position());
+  letters.advance();
+  if (digits == 2) {
+    if (letters.done()) return illegal(size);
+    if (letters.peek() != '=') return illegal(letters.position() - 1);
+    letters.advance();
+  }
+  return letters.done() ? Status() : illegal(letters.position());
+}
+
+/// What a letter adds to the three bytes of its group, at each of the four places; the first byte is the low
+/// one. What is no letter sets the byte above them.
+constexpr std::uint32_t kNoGroup = 0xFF000000;
+constexpr auto kParts = [] {
+  std::array<std::array<std::uint32_t, 256>, 4> parts{};
+  for (std::size_t place = 0; place < parts.size(); ++place) {
+    for (std::size_t c = 0; c < kDigits.size(); ++c) {
+      const std::uint32_t bits = std::uint32_t{kDigits[c]} << (26 - 6 * place);
+      parts[place][c] = kDigits[c] == kNoDigit ? kNoGroup : __builtin_bswap32(bits);
+    }
+  }
+  return parts;
+}();
+
+#if defined(__x86_64__)
+
+/// Decodes blocks of 32 letters at the head of `text`; gives how much of the text they are. Writes four bytes
+/// too many.
+[[gnu::target("avx2")]] std::size_t decode_blocks(std::string_view text, char* to) {
+  using Block = unsigned char __attribute__((vector_size(32)));
+  const __m256i in_order =
+      _mm256_broadcastsi128_si256(_mm_setr_epi8(2, 1, 0, 6, 5, 4, 10, 9, 8, 14, 13, 12, -1, -1, -1, -1));
+  std::size_t at = 0;
+  for (Block block; at + sizeof block <= text.size(); at += sizeof block, to += sizeof block / 4 * 3) {
+    std::memcpy(&block, text.data() + at, sizeof block);
+    const Block upper = block - 'A', lower = block - 'a', number = block - '0';
+    Block digits = block == '+' ? 62 : block == '/' ? 63 : ~Block{};
+    digits = upper < 26 ? upper : lower < 26 ? lower + 26 : number < 10 ? number + 52 : digits;
+    if (_mm256_movemask_epi8(reinterpret_cast<__m256i>(digits)) != 0) break;
+    // Neighbours are joined: digits to 12 bits, those to 24.
+    const __m256i pairs = _mm256_maddubs_epi16(reinterpret_cast<__m256i>(digits), _mm256_set1_epi16(0x0140));
+    const __m256i bytes = _mm256_shuffle_epi8(_mm256_madd_epi16(pairs, _mm256_set1_epi32(0x11000)), in_order);
+    _mm_storeu_si128(reinterpret_cast<__m128i*>(to), _mm256_castsi256_si128(bytes));
+    _mm_storeu_si128(reinterpret_cast<__m128i*>(to + 12), _mm256_extracti128_si256(bytes, 1));
+  }
+  return at;
+}
+
+#endif
+
+/// Decodes the groups at the head of `text` that are four letters each; gives how much of the text they are.
+std::size_t decode_plain_groups(std::string_view text, std::string& out) {
+  out.resize(text.size() / 4 * 3 + 4);  // they are written with some bytes too many
+  std::size_t at = 0;
+#if defined(__x86_64__)
+  if (__builtin_cpu_supports("avx2")) at = decode_blocks(text, out.data());
+#endif
+  for (char* to = out.data() + at / 4 * 3; at + 4 <= text.size(); at += 4, to += 3) {
+    const char* const from = text.data() + at;
+    std::uint32_t bytes = kParts[0][byte_at(from)] | kParts[1][byte_at(from + 1)] |
+                          kParts[2][byte_at(from + 2)] | kParts[3][byte_at(from + 3)];
+    if ((bytes & kNoGroup) != 0) break;
+    if (std::endian::native == std::endian::big) bytes = __builtin_bswap32(bytes);
+    std::memcpy(to, &bytes, sizeof bytes);
+  }
+  out.resize(at / 4 * 3);
+  return at;
+}
+
+}  // namespace
+
+void append_base64(std::string& out, std::string_view bytes) {
+  const std::size_t start = out.size();
+  out.resize(start + encoded_base64_size(bytes.size()));
+  write_base64(out.data() + start, bytes);
+}
+
+void write_base64(char* to, std::string_view bytes) {
+  const char* from = bytes.data();
+  std::size_t left = bytes.size();
+  // Six bytes at a time, from a load of eight.
+  for (; left >= 8; left -= 6, from += 6, to += 8) {
+    const std::uint64_t bits = load_big_endian(from);
+    store_little_endian(to, letters_of(bits >> 40) | letters_of(bits >> 16) << 32);
+  }
+  for (; left > 0; to += 4) {
+    const std::size_t taken = left < 3 ? left : 3;
+    std::uint64_t bits = 0;
+    for (std::size_t i = 0; i < taken; ++i) bits |= byte_at(from + i) << (16 - 8 * i);
+    const std::uint64_t letters = letters_of(bits);
+    for (std::size_t i = 0; i < 4; ++i) to[i] = i <= taken ? static_cast<char>(letters >> 8 * i & 0xFF) : '=';
+    left -= taken;
+    from += taken;
+  }
+}
+
+std::string encode_base64(std::string_view bytes) {
+  std::string out;
+  append_base64(out, bytes);
+  return out;
+}
+
+Result<std::string> decode_base64(std::string_view text) {
+  std::string out;
+  const std::size_t plain = decode_plain_groups(text, out);
+  Letters letters(text, plain);
+  while (!letters.done()) {
+    std::uint32_t bits = 0;
+    std::size_t digits = 0;
+    for (; digits < 4 && !letters.done() && letters.peek() != '='; ++digits, letters.advance()) {
+      const std::uint8_t digit = digit_of(letters.peek());
+      if (digit == kNoDigit) return illegal(letters.position());
+      bits = bits << 6 | digit;
+    }
+    if (digits < 4) {
+      if (Status status = expect_padding(letters, digits, text.size()); !status.ok()) return status;
+      bits <<= 6 * (4 - digits);
+    }
+    for (std::size_t i = 0; i + 1 < digits; ++i) out += static_cast<char>(bits >> (16 - 8 * i) & 0xFF);
+  }
+  return out;
+}
+
+namespace {
+
+int hex_value(char c) {
+  if (c >= '0' && c <= '9') return c - '0';
+  const char lower = static_cast<char>(c | 0x20);
+  return lower >= 'a' && lower <= 'f' ? lower - 'a' + 10 : -1;
+}
+
+}  // namespace
+
+std::string percent_encode(std::string_view text, std::string_view also_plain) {
+  constexpr std::string_view kHex = "0123456789ABCDEF";
+  std::string out;
+  out.reserve(text.size());
+  for (const char c : text) {
+    const bool plain = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
+                       std::string_view("-_.~").find(c) != std::string_view::npos ||
+                       also_plain.find(c) != std::string_view::npos;
+    if (plain) {
+      out += c;
+    } else {
+      const auto byte = static_cast<unsigned char>(c);
+      out.append({'%', kHex[byte >> 4], kHex[byte & 0xF]});
+    }
+  }
+  return out;
+}
+
+std::string percent_decode(std::string_view text) {
+  std::string decoded;
+  for (std::size_t i = 0; i < text.size(); ++i) {
+    const bool escape =
+        text[i] == '%' && i + 2 < text.size() && hex_value(text[i + 1]) >= 0 && hex_value(text[i + 2]) >= 0;
+    if (escape) {
+      decoded += static_cast<char>(hex_value(text[i + 1]) * 16 + hex_value(text[i + 2]));
+      i += 2;
+    } else {
+      decoded += text[i];
+    }
+  }
+  return decoded;
+}
+
+// --- gzip --------------------------------------------------------------------------------------------------
+
+std::string gzip(std::string_view bytes, Packing packing) {
+  const std::unique_ptr<libdeflate_compressor, void (*)(libdeflate_compressor*)> compressor(
+      ::libdeflate_alloc_compressor(packing == Packing::kStored ? 0 : 1), ::libdeflate_free_compressor);
+  if (!compressor) return {};
+  std::string out(::libdeflate_gzip_compress_bound(compressor.get(), bytes.size()), '\0');
+  out.resize(
+      ::libdeflate_gzip_compress(compressor.get(), bytes.data(), bytes.size(), out.data(), out.size()));
+  return out;
+}
+
+namespace {
+
+using TakePiece = std::function<Status(std::string_view)>;
+
+Status no_memory_to_unpack() { return {Code::kResourceExhausted, "there is no memory for unpacking"}; }
+
+/// Takes the first member from `packed`, whatever it holds, and says what is wrong with it.
+Status unpack_in_pieces(std::string_view& packed, std::span<char> room, const TakePiece& take) {
+  constexpr int kGzipFormat = 16 + MAX_WBITS;
+  z_stream stream{};
+  if (::inflateInit2(&stream, kGzipFormat) != Z_OK) return no_memory_to_unpack();
+  const std::unique_ptr<z_stream, int (*)(z_stream*)> ended_at_last(&stream, ::inflateEnd);
+  for (int result = Z_OK; result != Z_STREAM_END;) {
+    const auto offered =
+        static_cast<uInt>(std::min<std::size_t>(packed.size(), std::numeric_limits<uInt>::max()));
+    stream.next_in = reinterpret_cast<Bytef*>(const_cast<char*>(packed.data()));  // zlib only reads it
+    stream.avail_in = offered;
+    stream.next_out = reinterpret_cast<Bytef*>(room.data());
+    stream.avail_out = static_cast<uInt>(room.size());
+    result = ::inflate(&stream, Z_NO_FLUSH);
+    if (result != Z_OK && result != Z_STREAM_END)
+      return {Code::kDataLoss, result == Z_BUF_ERROR ? "unexpected EOF" : "gzip: invalid checksum"};
+    packed.remove_prefix(offered - stream.avail_in);
+    if (Status status = take({room.data(), room.size() - stream.avail_out}); !status.ok()) return status;
+  }
+  return {};
+}
+
+}  // namespace
+
+/// libdeflate is several times as fast as zlib, but needs room for a whole member. Ours are small enough.
+Status gunzip(std::string_view packed, const TakePiece& take) {
+  constexpr std::size_t kRoom = std::size_t{512} << 10;
+  const std::unique_ptr<libdeflate_decompressor, void (*)(libdeflate_decompressor*)> decompressor(
+      ::libdeflate_alloc_decompressor(), ::libdeflate_free_decompressor);
+  if (!decompressor) return no_memory_to_unpack();
+  const auto room = std::make_unique_for_overwrite<char[]>(kRoom);
+  Status status;
+  do {
+    std::size_t taken = 0, size = 0;
+    if (::libdeflate_gzip_decompress_ex(decompressor.get(), packed.data(), packed.size(), room.get(), kRoom,
+                                        &taken, &size) == LIBDEFLATE_SUCCESS) {
+      packed.remove_prefix(taken);
+      status = take({room.get(), size});
+    } else {
+      status = unpack_in_pieces(packed, {room.get(), kRoom}, take);
+    }
+  } while (status.ok() && !packed.empty());
+  return status;
+}
+
+// --- UUIDs -------------------------------------------------------------------------------------------------
+
+namespace {
+
+constexpr std::size_t kTextSize = 36;
+
+constexpr bool is_dash_at(std::size_t i) { return i == 8 || i == 13 || i == 18 || i == 23; }
+
+constexpr bool is_hex(char c) {
+  return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'f') || (c >= 'A' && c <= 'F');
+}
+
+}  // namespace
+
+std::string format_uuid(const std::array<std::uint8_t, 16>& bytes) {
+  constexpr std::string_view kHex = "0123456789abcdef";
+  std::string out;
+  out.reserve(kTextSize);
+  for (const std::uint8_t byte : bytes) {
+    if (is_dash_at(out.size())) out += '-';
+    out += kHex[byte >> 4];
+    out += kHex[byte & 0xF];
+  }
+  return out;
+}
+
+bool is_uuid(std::string_view text) {
+  if (text.size() != kTextSize) return false;
+  for (std::size_t i = 0; i < kTextSize; ++i) {
+    if (is_dash_at(i) ? text[i] != '-' : !is_hex(text[i])) return false;
+  }
+  return true;
+}
+
+Status check_uuid_key(std::string_view text) {
+  constexpr std::ptrdiff_t kHyphens = 4;
+  const auto hyphens = std::count(text.begin(), text.end(), '-');
+  std::string what;
+  if (text.size() != kTextSize) {
+    what = "UUID must be 36 characters";
+  } else if (hyphens > kHyphens) {
+    what = "UUID should have maximum of 4 \"-\"; got " + std::to_string(hyphens);
+  } else if (hyphens % 2 != 0) {
+    what = "Input (without hyphens) must be even length";
+  } else if (!std::all_of(text.begin(), text.end(), [](char c) { return c == '-' || is_hex(c); })) {
+    what = "Invalid UUID";
+  }
+  return what.empty() ? Status() : invalid_argument("index error: " + what);
+}
+
+}  // namespace discovery::base

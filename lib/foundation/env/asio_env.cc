@@ -1,0 +1,360 @@
+#include "lib/foundation/env/asio_env.h"
+
+#include <sched.h>
+#include <sys/random.h>
+#include <sys/resource.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <system_error>
+#include <unordered_map>
+#include <utility>
+
+#include <asio/executor_work_guard.hpp>
+#include <asio/post.hpp>
+
+#include "lib/foundation/base/lifetime.h"
+#include "lib/foundation/base/process.h"
+#include "lib/foundation/env/asio_loop.h"
+#include "lib/foundation/env/asio_resolver.h"
+#include "lib/foundation/env/env.h"
+#include "lib/foundation/env/posix.h"
+
+namespace discovery::env {
+namespace {
+
+/// How much less a worker matters to the scheduler than the loop (see nice(2)).
+constexpr int kNiceness = 10;
+
+std::size_t usual_threads() { return std::max(base::usable_processors(), 2U) - 1; }
+
+/// On Linux the priority is each thread's own. Where it can't be lowered, work goes on as it is.
+void yield_to_others() { (void)::setpriority(PRIO_PROCESS, static_cast<id_t>(::gettid()), kNiceness); }
+
+/// Who wakes up waits for the end of a running thread's slice, a millisecond or more, unless his own is
+/// shorter (Linux 6.12; earlier ones go by the priority alone). See sched_setattr(2).
+void ask_for_long_slices() {
+  struct Attributes {
+    std::uint32_t size = sizeof(Attributes), policy = SCHED_OTHER;
+    std::uint64_t flags = 0;
+    std::int32_t nice = kNiceness;
+    std::uint32_t priority = 0;
+    std::uint64_t slice_ns = 100'000'000, deadline = 0, period = 0;
+  } attributes;
+  (void)::syscall(SYS_sched_setattr, 0, &attributes, 0);
+}
+
+/// Workers whose computations run in a pool, and whose `done`s on the loop of `env`. Both outlive them. They
+/// take no more than their `share` of the pool's threads.
+class PoolWorkers final : public Workers {
+ public:
+  PoolWorkers(Env& env, WorkerPool& pool, std::size_t limit, std::size_t share)
+      : env_(env), pool_(pool), limit_(limit), share_(share) {}
+  PoolWorkers(const PoolWorkers&) = delete;
+  PoolWorkers& operator=(const PoolWorkers&) = delete;
+  ~PoolWorkers() override {
+    lifetime_.end();
+    pool_.retire(this);
+    // What goes now may end other things of its owner, but finds nothing of this any more.
+    const auto never_begun = std::exchange(held_back_, {});
+    const auto dropped = std::exchange(pending_, {});
+  }
+
+  Status run(UniqueFunction<void()> work, UniqueFunction<void()> done) override {
+    if (pending_.size() >= limit_) return {Code::kResourceExhausted, "too much work is under way"};
+    // `done` stays here: it belongs to the loop, and must not be destroyed elsewhere.
+    const std::uint64_t number = ++last_number_;
+    pending_.emplace(number, std::move(done));
+    if (pending_.size() > share_) {
+      held_back_.emplace(number, std::move(work));
+      return {};
+    }
+    if (submit(number, std::move(work))) return {};
+    pending_.erase(number);
+    return {Code::kResourceExhausted, "the system gives no thread for a long computation"};
+  }
+
+ private:
+  bool submit(std::uint64_t number, UniqueFunction<void()> work) {
+    auto finished = lifetime_.guard([this, number] { finish(number); });
+    return pool_.submit(this, std::move(work),
+                        [&env = env_, finished]() mutable { env.post(std::move(finished)); });
+  }
+
+  void finish(std::uint64_t number) {
+    if (!held_back_.empty()) {
+      auto next = held_back_.extract(held_back_.begin());
+      (void)submit(next.key(), std::move(next.mapped()));  // the pool has a thread by now
+    }
+    const auto found = pending_.find(number);
+    UniqueFunction<void()> done = std::move(found->second);
+    pending_.erase(found);
+    if (done) done();
+  }
+
+  Env& env_;
+  WorkerPool& pool_;
+  const std::size_t limit_;
+  const std::size_t share_;
+  base::Lifetime lifetime_;
+  std::uint64_t last_number_ = 0;
+  std::unordered_map<std::uint64_t, UniqueFunction<void()>> pending_;  ///< the `done` of each
+  std::map<std::uint64_t, UniqueFunction<void()>> held_back_;          ///< the work of those beyond the share
+};
+
+}  // namespace
+
+WorkerPool::WorkerPool(unsigned threads, Priority priority)
+    : max_threads_(threads == 0 ? usual_threads() : threads), priority_(priority) {}
+
+WorkerPool::~WorkerPool() {
+  std::deque<Job> dropped;
+  {
+    const std::lock_guard lock(mutex_);
+    stopping_ = true;
+    dropped.swap(waiting_);
+  }
+  wanted_.notify_all();
+  for (std::thread& thread : threads_) thread.join();
+}
+
+bool WorkerPool::submit(const void* owner, UniqueFunction<void()> work, UniqueFunction<void()> completed) {
+  {
+    const std::lock_guard lock(mutex_);
+    if (idle_ <= waiting_.size() && threads_.size() < max_threads_ && !start_thread() && threads_.empty())
+      return false;
+    waiting_.push_back({owner, std::move(work), std::move(completed)});
+  }
+  wanted_.notify_one();
+  return true;
+}
+
+bool WorkerPool::start_thread() {
+  try {
+    threads_.emplace_back([this] { serve(); });
+    return true;
+  } catch (const std::system_error&) {  // no more threads for this process or user
+    return false;
+  }
+}
+
+void WorkerPool::retire(const void* owner) {
+  std::vector<Job> dropped;  // destroyed when the lock is not held
+  std::unique_lock lock(mutex_);
+  for (Job& job : waiting_) {
+    if (job.owner == owner) dropped.push_back(std::move(job));
+  }
+  std::erase_if(waiting_, [&](const Job& job) { return job.owner == owner; });
+  ended_.wait(lock, [&] { return !running_.contains(owner); });
+}
+
+void WorkerPool::serve() {
+  if (priority_ != Priority::kUsual) yield_to_others();
+  if (priority_ == Priority::kBackground) ask_for_long_slices();
+  std::unique_lock lock(mutex_);
+  ++idle_;
+  while (true) {
+    wanted_.wait(lock, [this] { return stopping_ || !waiting_.empty(); });
+    --idle_;
+    if (stopping_) return;
+    Job job = std::move(waiting_.front());
+    waiting_.pop_front();
+    ++running_[job.owner];
+    lock.unlock();
+    job.work();
+    job.work = nullptr;
+    // From here on it counts as free: the next job often follows from this one's end, and needs no other
+    // thread.
+    lock.lock();
+    ++idle_;
+    lock.unlock();
+    job.completed();
+    job.completed = nullptr;
+    lock.lock();
+    if (--running_[job.owner] == 0) running_.erase(job.owner);
+    ended_.notify_all();
+  }
+}
+
+// --- asio env ----------------------------------------------------------------------------------------------
+
+namespace {
+
+/// The most threads of one owner, and of all; they are started as they are needed. The owners that may wait
+/// for long take fewer than there are: neither hanging checks nor downloads hold up a log or a snapshot.
+constexpr unsigned kWaitingShare = 16, kMaxWaitingThreads = 64;
+constexpr unsigned kBackgroundShare = 2, kMaxBackgroundThreads = 8;
+
+class DiscardingLog final : public LogSink {
+ public:
+  void write(Level, std::string_view, std::string_view) noexcept override {}
+  bool wants(Level) const noexcept override { return false; }
+};
+
+/// The timer and its arming; held by the AsioTimer and by what waits in the reactor.
+class Arming final : public base::LocalCounted<Arming> {
+ public:
+  explicit Arming(AsioLoop& loop) : loop_(loop.shared_from_this()), timer_(loop.io) {}
+
+  void start(Duration delay, UniqueFunction<void()> fire) {
+    fire_ = std::move(fire);
+    const std::uint64_t number = ++number_;
+    timer_.expires_after(delay);  // cancels an earlier wait
+    timer_.async_wait([self = base::Ref<Arming>::share(this), number](const asio::error_code& error) {
+      // The number tells an earlier arming that had expired before it was forgotten.
+      if (error || self->number_ != number) return;
+      UniqueFunction<void()> due = std::move(self->fire_);
+      self->loop_->turn(due);
+    });
+  }
+
+  void cancel() {
+    ++number_;
+    fire_ = nullptr;
+    timer_.cancel();
+  }
+
+ private:
+  const std::shared_ptr<AsioLoop> loop_;
+  AsioLoop::Timer timer_;
+  std::uint64_t number_ = 0;
+  UniqueFunction<void()> fire_;
+};
+
+class AsioTimer final : public Timer {
+ public:
+  explicit AsioTimer(AsioLoop& loop) : arming_(base::Ref<Arming>::share(new Arming(loop))) {}
+  AsioTimer(const AsioTimer&) = delete;
+  AsioTimer& operator=(const AsioTimer&) = delete;
+  ~AsioTimer() override { arming_->cancel(); }
+
+  void start(Duration delay, UniqueFunction<void()> fire) override { arming_->start(delay, std::move(fire)); }
+  void cancel() override { arming_->cancel(); }
+
+ private:
+  base::Ref<Arming> arming_;
+};
+
+}  // namespace
+
+struct AsioEnv::Parts {
+  explicit Parts(const Environment& host)
+      : files(host.log), loop(std::make_shared<AsioLoop>(host.io_context)) {
+    resolver.emplace(*loop);
+    pool.emplace(host.worker_threads);
+    waiting_pool.emplace(kMaxWaitingThreads, WorkerPool::Priority::kUsual);
+    background_pool.emplace(kMaxBackgroundThreads, WorkerPool::Priority::kBackground);
+    if (host.io_context == nullptr) work.emplace(loop->io.get_executor());
+  }
+  Parts(const Parts&) = delete;
+  Parts& operator=(const Parts&) = delete;
+  ~Parts() {
+    pool.reset();  // the threads post to the loop
+    waiting_pool.reset();
+    background_pool.reset();
+    resolver.reset();
+    work.reset();
+    loop->close();
+  }
+
+  std::shared_ptr<Clock> clock;
+  std::shared_ptr<LogSink> log;
+  std::unique_ptr<Random> random;
+  PosixFiles files;
+  const std::shared_ptr<AsioLoop> loop;
+  /// Without it the loop would end for good in a moment in which nothing is under way. A host's loop is its
+  /// own business.
+  std::optional<asio::executor_work_guard<AsioLoop::Executor>> work;
+  std::optional<WorkerPool> pool;
+  std::optional<WorkerPool> waiting_pool;
+  std::optional<WorkerPool> background_pool;
+  std::optional<AsioResolver> resolver;
+};
+
+AsioEnv::AsioEnv(std::unique_ptr<Parts> parts) : parts_(std::move(parts)) {}
+AsioEnv::~AsioEnv() = default;
+
+Result<std::unique_ptr<AsioEnv>> AsioEnv::create(const Environment& host) {
+  auto parts = std::make_unique<Parts>(host);
+  parts->clock = host.clock ? host.clock : make_system_clock();
+  parts->log = host.log ? host.log : std::make_shared<DiscardingLog>();
+  if (host.seed != 0) {
+    parts->random = std::make_unique<SeededRandom>(host.seed);
+  } else {
+    std::uint64_t probe = 0;
+    if (::getrandom(&probe, sizeof probe, 0) < 0)
+      return posix_error("the system gives no random numbers", errno);
+    parts->random = std::make_unique<SystemRandom>();
+  }
+  return std::unique_ptr<AsioEnv>(new AsioEnv(std::move(parts)));
+}
+
+void AsioEnv::run() { parts_->loop->io.run(); }
+
+void AsioEnv::stop() { parts_->loop->io.stop(); }
+
+bool AsioEnv::run_some(Duration timeout) {
+  auto& io = parts_->loop->io;
+  if (io.run_one_for(timeout) == 0) return false;
+  io.poll();
+  return true;
+}
+
+void AsioEnv::post(UniqueFunction<void()> task) {
+  asio::post(parts_->loop->io, [loop = parts_->loop, task = std::move(task)]() mutable {
+    loop->turn(task);
+    loop->flush_now();  // such a task has let others go first: what it sends has waited long enough
+  });
+}
+
+bool AsioEnv::on_loop() const noexcept { return parts_->loop->io.get_executor().running_in_this_thread(); }
+Clock& AsioEnv::clock() { return *parts_->clock; }
+Random& AsioEnv::random() { return *parts_->random; }
+Files& AsioEnv::files() { return parts_->files; }
+LogSink& AsioEnv::log() { return *parts_->log; }
+
+std::unique_ptr<Timer> AsioEnv::make_timer() { return std::make_unique<AsioTimer>(*parts_->loop); }
+
+std::unique_ptr<Workers> AsioEnv::make_workers(std::size_t limit) {
+  return std::make_unique<PoolWorkers>(*this, *parts_->pool, limit, limit);
+}
+
+std::unique_ptr<Workers> AsioEnv::make_waiting_workers(std::size_t limit) {
+  return std::make_unique<PoolWorkers>(*this, *parts_->waiting_pool, limit, kWaitingShare);
+}
+
+std::unique_ptr<Workers> AsioEnv::make_background_workers(std::size_t limit) {
+  return std::make_unique<PoolWorkers>(*this, *parts_->background_pool, limit, kBackgroundShare);
+}
+
+Result<std::unique_ptr<Listener>> AsioEnv::listen(const Endpoint& at, const ListenOptions& options) {
+  return make_asio_listener(*parts_->loop, at, options);
+}
+
+void AsioEnv::connect(const Endpoint& to, Duration timeout,
+                      UniqueFunction<void(Result<std::unique_ptr<Stream>>)> done) {
+  asio_connect(*parts_->loop, to, timeout, std::move(done));
+}
+
+void AsioEnv::resolve(const std::string& name, UniqueFunction<void(Result<std::vector<std::string>>)> done) {
+  parts_->resolver->resolve(name, std::move(done));
+}
+
+std::unique_ptr<Process> AsioEnv::spawn(ProcessOptions options,
+                                        UniqueFunction<void(Result<ProcessResult>)> done) {
+  return asio_spawn(*parts_->loop, std::move(options), std::move(done));
+}
+
+Result<std::unique_ptr<DatagramSocket>> AsioEnv::bind(const Endpoint& at, const ListenOptions& options) {
+  return make_asio_datagram(*parts_->loop, at, options);
+}
+
+asio::io_context& AsioEnv::context() noexcept { return parts_->loop->io; }
+void AsioEnv::run_turn(UniqueFunction<void()> callback) { parts_->loop->turn(callback); }
+
+}  // namespace discovery::env

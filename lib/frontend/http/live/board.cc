@@ -1,0 +1,206 @@
+#include "lib/frontend/http/live/board.h"
+
+#include <algorithm>
+#include <charconv>
+#include <chrono>
+#include <utility>
+
+#include "lib/foundation/env/env.h"
+#include "lib/frontend/http/context.h"
+
+namespace discovery::http::live {
+namespace {
+
+/// So many rows are looked through at once on the loop; more are a worker's.
+constexpr std::size_t kFewRows = 64;
+constexpr std::size_t kEpochSize = 8;
+
+}  // namespace
+
+/// One look through an answer. What it needs is its own, so that it can go on when the board has gone.
+struct Board::Job {
+  std::shared_ptr<Table> table;
+  Fill fill;  ///< null: only the whole is wanted
+  bool replaced;
+  bool whole_wanted;
+  std::string changes{};
+  std::string whole{};
+
+  void run() {
+    if (replaced) table->clear();
+    if (fill) {
+      table->begin();
+      fill(*table);
+      changes = table->end();
+    }
+    if (whole_wanted) whole = table->whole();
+  }
+};
+
+Board::Board(Context& context, const Topic& topic, std::string argument, Call call)
+    : context_(context),
+      topic_(topic),
+      argument_(std::move(argument)),
+      call_(std::move(call)),
+      epoch_(env::random_uuid(context.env.random()).substr(0, kEpochSize)) {
+  if (topic_.ask != nullptr) {
+    model::Query query;
+    model::Read read;
+    read.call = call_;
+    read.consistency = Consistency::kStale;  // also while there is no leader
+    read.pace = topic_.pace;
+    topic_.ask(argument_, query, read);
+    watch_ = context_.backend.watch(std::move(query), std::move(read), *this);
+  } else if (context_.around.events != nullptr) {
+    subscription_ =
+        context_.around.events->subscribe({}, [this](const model::UserEventPtr&) { list_events(); });
+    list_events();
+  }
+}
+
+Board::~Board() { lifetime_.end(); }
+
+void Board::remove(Viewer& viewer) {
+  const auto found = std::find(viewers_.begin(), viewers_.end(), &viewer);
+  if (found != viewers_.end()) viewers_.erase(found);
+  left_at_ = context_.env.clock().monotonic();
+}
+
+/// The backend and the event bus may have a loop of their own.
+bool Board::here(std::function<void(Board&)> then) {
+  if (context_.env.on_loop()) return true;
+  context_.env.post(lifetime_.guard([this, then = std::move(then)] { then(*this); }));
+  return false;
+}
+
+void Board::on_answer(const model::Answer& answer) {
+  if (!here([answer](Board& board) { board.on_answer(answer); })) return;
+  if (trouble_.number != 0) {
+    trouble_ = {};
+    tell();
+  }
+  replaced_ = replaced_ || answer.meta.epoch != state_epoch_;
+  state_epoch_ = answer.meta.epoch;
+  take(
+      [shared = answer.shared, fill = topic_.fill, argument = argument_,
+       chronicle = call_.datacenter.empty() || call_.datacenter == context_.options.datacenter
+                       ? context_.around.chronicle
+                       : nullptr](Table& table) {
+        fill(table, {shared->value(), argument, chronicle.get()});
+      },
+      model::value_rows(answer.value()));
+}
+
+void Board::on_error(const Status& status) {
+  if (!here([status](Board& board) { board.on_error(status); })) return;
+  if (trouble_.number != 0 && trouble_.text == status.message()) return;
+  trouble_ = {++troubles_, std::string(status.message())};
+  if (status.code() == Code::kInvalidArgument) watch_.reset();  // it will not get better
+  tell();
+}
+
+void Board::list_events() {
+  if (!here([](Board& board) { board.list_events(); })) return;
+  context_.around.events->list({}, call_).then(lifetime_.guard([this](const Result<model::UserEvents>& list) {
+    if (!list.ok()) return;
+    take_events(*list);
+  }));
+}
+
+void Board::take_events(const model::UserEvents& events) {
+  if (!here([events](Board& board) { board.take_events(events); })) return;
+  const auto now = context_.env.clock().wall().time_since_epoch();
+  const std::int64_t now_ms =
+      version_ == 0 ? 0 : std::chrono::duration_cast<std::chrono::milliseconds>(now).count();
+  take([events, now_ms](Table& table) { fill_events(table, events, now_ms); }, events.events.size());
+}
+
+void Board::take(Fill fill, std::size_t rows) {
+  fill_ = std::move(fill);
+  rows_ = rows;
+  work();
+}
+
+void Board::work() {
+  if (working_ || (!fill_ && !whole_wanted_)) return;
+  const bool few = rows_ <= kFewRows && table_->size() <= kFewRows;
+  auto job = std::make_shared<Job>(Job{.table = table_,
+                                       .fill = std::exchange(fill_, nullptr),
+                                       .replaced = std::exchange(replaced_, false),
+                                       .whole_wanted = std::exchange(whole_wanted_, false) || version_ == 0});
+  working_ = true;
+  if (few) {
+    job->run();
+    return made(*job);
+  }
+  context_.renderings->run([job] { job->run(); }, lifetime_.guard([this, job](const Status& status) {
+    if (!status.ok()) {  // there was no memory: all anew, with the next answer
+      job->changes.clear();
+      job->whole.clear();
+      replaced_ = true;
+    }
+    made(*job);
+  }));
+}
+
+void Board::made(Job& job) {
+  working_ = false;
+  const bool first = version_ == 0 || job.replaced;
+  if (first || !job.changes.empty()) {
+    ++version_;
+    whole_.reset();
+    if (first) {
+      changes_.clear();
+      change_bytes_ = 0;
+      first_ = version_;
+    } else {
+      changes_.push_back(
+          std::make_shared<const std::string>(name_of(version_) + std::move(job.changes) + "}\n"));
+      change_bytes_ += changes_.back()->size();
+      while (changes_.size() > kMaxChanges || change_bytes_ > kMaxChangeBytes) {
+        change_bytes_ -= changes_.front()->size();
+        changes_.pop_front();
+        ++first_;
+      }
+    }
+  }
+  if (!job.whole.empty())
+    whole_ = std::make_shared<const std::string>(name_of(version_) + std::move(job.whole) + "}\n");
+  tell();
+  work();
+}
+
+void Board::tell() {
+  if (std::exchange(telling_, true)) return;
+  context_.env.post(lifetime_.guard([this] {
+    telling_ = false;
+    for (Viewer* viewer : std::vector(viewers_)) viewer->on_news();
+  }));
+}
+
+std::string Board::name_of(std::uint64_t version) const {
+  return "\"version\":\"" + epoch_ + "." + std::to_string(version) + "\",";
+}
+
+std::optional<Board::Piece> Board::next(std::uint64_t version) {
+  if (version_ == 0 || version == version_) return std::nullopt;
+  if (version != 0 && version >= first_ && version < version_)
+    return Piece{changes_[version - first_], version + 1};
+  if (whole_) return Piece{whole_, version_};
+  whole_wanted_ = true;
+  work();
+  // What is short is there at once.
+  return whole_ ? std::optional(Piece{whole_, version_}) : std::nullopt;
+}
+
+std::uint64_t Board::find(std::string_view version) const {
+  if (!version.starts_with(epoch_) || version.size() <= epoch_.size() + 1) return 0;
+  version.remove_prefix(epoch_.size() + 1);
+  std::uint64_t number = 0;
+  const auto [end, error] = std::from_chars(version.data(), version.data() + version.size(), number);
+  const bool known = error == std::errc() && end == version.data() + version.size() && number >= first_ &&
+                     number <= version_;
+  return known ? number : 0;
+}
+
+}  // namespace discovery::http::live

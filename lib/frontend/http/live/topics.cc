@@ -1,0 +1,554 @@
+#include "lib/frontend/http/live/topics.h"
+
+#include <algorithm>
+#include <chrono>
+#include <set>
+#include <utility>
+#include <vector>
+
+#include <absl/container/flat_hash_map.h>
+
+#include "lib/foundation/codec/json_writer.h"
+#include "lib/frontend/http/v1/bodies.h"
+#include "lib/model/acl/acl.h"
+#include "lib/model/catalog/describe_records.h"
+
+namespace discovery::http::live {
+namespace {
+
+void append_string(std::string& out, std::string_view text) {
+  codec::JsonWriter writer(out);
+  writer.string(text);
+}
+
+void append_row(std::string& out, std::string_view key, std::string_view json, bool first) {
+  if (!first) out += ',';
+  append_string(out, key);
+  out += ':';
+  out += json;
+}
+
+}  // namespace
+
+void Table::begin() {
+  ++look_;
+  seen_ = 0;
+  left_out_before_ = left_out_;
+  left_out_ = 0;
+  changed_.clear();
+}
+
+std::string* Table::row(std::string_view key, std::uint64_t stamp) {
+  auto at = rows_.find(key);
+  const bool is_new = at == rows_.end();
+  if (is_new) {
+    if (rows_.size() >= kMaxRows) {
+      ++left_out_;
+      return nullptr;
+    }
+    at = rows_.emplace(std::string(key), Row{}).first;
+  }
+  Row& row = at->second;
+  if (row.look == look_) return nullptr;  // named twice
+  row.look = look_;
+  ++seen_;
+  if (!is_new && row.stamp == stamp) return nullptr;
+  row.stamp = stamp;
+  row.json.clear();
+  changed_.push_back(at);
+  return &row.json;
+}
+
+std::string Table::end() {
+  const bool any_gone = seen_ < rows_.size();
+  if (changed_.empty() && !any_gone && left_out_ == left_out_before_) return {};
+  std::string out = "\"rows\":{";
+  for (std::size_t at = 0; at < changed_.size(); ++at)
+    append_row(out, changed_[at]->first, changed_[at]->second.json, at == 0);
+  out += '}';
+  changed_.clear();
+  if (any_gone) {
+    out += ",\"gone\":[";
+    bool first = true;
+    for (auto at = rows_.begin(); at != rows_.end();) {
+      if (at->second.look == look_) {
+        ++at;
+        continue;
+      }
+      if (!first) out += ',';
+      first = false;
+      append_string(out, at->first);
+      at = rows_.erase(at);
+    }
+    out += ']';
+  }
+  end_members(out);
+  return out;
+}
+
+std::string Table::whole() const {
+  std::string out = "\"whole\":true,\"rows\":{";
+  std::size_t size = out.size();
+  for (const auto& [key, row] : rows_) size += key.size() + row.json.size() + 4;
+  out.reserve(size + size / 16);
+  bool first = true;
+  for (const auto& [key, row] : rows_) {
+    append_row(out, key, row.json, first);
+    first = false;
+  }
+  out += '}';
+  end_members(out);
+  return out;
+}
+
+void Table::end_members(std::string& out) const {
+  out += ",\"left_out\":";
+  out += std::to_string(left_out_);
+}
+
+// --- topics ------------------------------------------------------------------------------------------------
+
+namespace {
+
+/// Of tags and of metadata so many distinct ones stand in the row of a list.
+constexpr std::size_t kMaxWords = 64;
+/// Of outputs in lists so many bytes.
+constexpr std::size_t kMaxOutput = 240;
+
+std::int64_t unix_ms(model::Chronicle::Time time) {
+  return std::chrono::duration_cast<std::chrono::milliseconds>(time.time_since_epoch()).count();
+}
+
+bool is_maintenance(const model::HealthCheck& check) {
+  const std::string_view id = check.check_id;
+  return id == "_node_maintenance" || id.starts_with("_service_maintenance:");
+}
+
+/// How well something is, from best to worst.
+enum class Condition : std::uint8_t { kPassing, kWarning, kCritical, kMaintenance };
+constexpr std::size_t kConditions = 4;
+constexpr std::string_view kConditionNames[kConditions] = {"passing", "warning", "critical", "maintenance"};
+
+Condition condition_of(const model::HealthCheck& check) {
+  if (check.status == model::kPassing) return Condition::kPassing;
+  if (is_maintenance(check)) return Condition::kMaintenance;
+  return check.status == model::kWarning ? Condition::kWarning : Condition::kCritical;
+}
+
+/// How many are in which condition, and since when the worst of them.
+struct Tally {
+  std::size_t counts[kConditions] = {};
+  std::int64_t since = 0;  ///< of the first trouble that lasts; 0: there is none, or it is not known
+
+  void note_trouble(const Source& source, const model::HealthCheck& check) {
+    if (source.chronicle == nullptr) return;
+    const auto at = source.chronicle->changed_at(check.node, check.check_id);
+    if (!at) return;
+    const std::int64_t ms = unix_ms(*at);
+    if (since == 0 || ms < since) since = ms;
+  }
+  void write(codec::JsonWriter& writer) const {
+    for (std::size_t at = 0; at < kConditions; ++at) {
+      if (counts[at] > 0) writer.field(kConditionNames[at], std::uint64_t{counts[at]});
+    }
+    if (since > 0) writer.field("since", since);
+  }
+};
+
+using Words = std::set<std::string>;
+
+void add_meta(Words& words, const model::Labels& labels) {
+  for (const auto& [key, value] : labels) {
+    if (words.size() >= kMaxWords) return;
+    words.insert(std::string(key) + "=" + std::string(value));
+  }
+}
+
+void write_words(codec::JsonWriter& writer, std::string_view name, const Words& words) {
+  if (words.empty()) return;
+  writer.key(name);
+  writer.begin_array();
+  for (const std::string& word : words) {
+    writer.element();
+    writer.string(word);
+  }
+  writer.end_array();
+}
+
+std::string_view beginning(std::string_view text, std::size_t size) { return text.substr(0, size); }
+
+/// Since when each of these checks is as it is.
+void write_since(codec::JsonWriter& writer, const Source& source,
+                 const std::vector<model::CheckPtr>& checks) {
+  writer.key("Since");
+  writer.begin_object();
+  for (const model::CheckPtr& check : checks) {
+    const auto at = source.chronicle == nullptr ? std::nullopt
+                                                : source.chronicle->changed_at(check->node, check->check_id);
+    if (!at) continue;
+    writer.key(check->check_id);
+    writer.integer(unix_ms(*at));
+  }
+  writer.end_object();
+}
+
+/// \name All services, one row for each name
+/// @{
+struct ServiceRow {
+  Stamp stamp;
+  std::vector<const model::CheckServiceNode*> instances;
+};
+
+void write_service(codec::JsonWriter& writer, const Source& source, const ServiceRow& row) {
+  Tally tally;
+  Words tags;
+  Words meta;
+  for (const model::CheckServiceNode* instance : row.instances) {
+    Condition worst = Condition::kPassing;
+    for (const model::CheckPtr& check : instance->checks) {
+      const Condition condition = condition_of(*check);
+      worst = std::max(worst, condition);
+      if (condition != Condition::kPassing) tally.note_trouble(source, *check);
+    }
+    ++tally.counts[static_cast<std::size_t>(worst)];
+    for (const model::Text& tag : instance->service->tags) {
+      if (tags.size() < kMaxWords) tags.insert(std::string(tag));
+    }
+    add_meta(meta, instance->service->meta);
+  }
+  writer.begin_object();
+  writer.field("kind", row.instances.front()->service->kind, {.omit_empty = true});
+  tally.write(writer);
+  write_words(writer, "tags", tags);
+  write_words(writer, "meta", meta);
+  writer.end_object();
+}
+
+void fill_services(Table& table, const Source& source) {
+  const auto* instances = std::get_if<model::CheckServiceNodes>(&source.value);
+  if (instances == nullptr) return;
+  absl::flat_hash_map<std::string_view, ServiceRow> services;
+  for (const model::CheckServiceNode& instance : *instances) {
+    ServiceRow& row = services[instance.service->name.view()];
+    row.stamp.add(instance.node->index.modify).add(instance.service->index.modify);
+    for (const model::CheckPtr& check : instance.checks) row.stamp.add(check->index.modify);
+    row.instances.push_back(&instance);
+  }
+  for (const auto& [name, row] : services) {
+    std::string* json = table.row(name, row.stamp.value());
+    if (json == nullptr) continue;
+    codec::JsonWriter writer(*json);
+    write_service(writer, source, row);
+  }
+}
+/// @}
+
+/// \name All nodes, one row each
+/// @{
+void write_node(codec::JsonWriter& writer, const Source& source, const model::NodeDetail& row) {
+  Tally tally;
+  Condition own = Condition::kPassing;
+  for (const model::CheckPtr& check : row.checks) {
+    const Condition condition = condition_of(*check);
+    ++tally.counts[static_cast<std::size_t>(condition)];
+    if (check->service_id.empty()) own = std::max(own, condition);
+    if (condition != Condition::kPassing) tally.note_trouble(source, *check);
+  }
+  Words meta;
+  add_meta(meta, row.node->meta);
+  writer.begin_object();
+  writer.field("address", row.node->address);
+  writer.field("own", kConditionNames[static_cast<std::size_t>(own)]);
+  writer.field("services", std::uint64_t{row.services.size()});
+  tally.write(writer);
+  write_words(writer, "meta", meta);
+  writer.end_object();
+}
+
+std::uint64_t stamp_of(const model::NodeDetail& row) {
+  Stamp stamp;
+  stamp.add(row.node->index.modify);
+  for (const model::ServicePtr& service : row.services) stamp.add(service->index.modify);
+  stamp.add(row.services.size());
+  for (const model::CheckPtr& check : row.checks) stamp.add(check->index.modify);
+  return stamp.value();
+}
+
+void fill_nodes(Table& table, const Source& source) {
+  const auto* nodes = std::get_if<model::NodeDetails>(&source.value);
+  if (nodes == nullptr) return;
+  for (const model::NodeDetail& row : *nodes) {
+    std::string* json = table.row(row.node->name, stamp_of(row));
+    if (json == nullptr) continue;
+    codec::JsonWriter writer(*json);
+    write_node(writer, source, row);
+  }
+}
+/// @}
+
+/// The instances of a service, in the words of the API.
+void fill_service(Table& table, const Source& source) {
+  const auto* instances = std::get_if<model::CheckServiceNodes>(&source.value);
+  if (instances == nullptr) return;
+  for (const model::CheckServiceNode& row : *instances) {
+    Stamp stamp;
+    stamp.add(row.node->index.modify).add(row.service->index.modify);
+    for (const model::CheckPtr& check : row.checks) stamp.add(check->index.modify);
+    std::string* json = table.row(row.node->name + "/" + row.service->id, stamp.value());
+    if (json == nullptr) continue;
+    codec::JsonWriter writer(*json);
+    writer.begin_object();
+    writer.field("Node", row.node);
+    writer.field("Service", row.service);
+    writer.field("Checks", row.checks);
+    write_since(writer, source, row.checks);
+    writer.end_object();
+  }
+}
+
+/// One node with all that is on it: one row, or none.
+void fill_node(Table& table, const Source& source) {
+  const auto* nodes = std::get_if<model::NodeDetails>(&source.value);
+  if (nodes == nullptr) return;
+  for (const model::NodeDetail& row : *nodes) {
+    std::string* json = table.row("node", stamp_of(row));
+    if (json == nullptr) continue;
+    codec::JsonWriter writer(*json);
+    writer.begin_object();
+    writer.field("Node", row.node);
+    writer.field("Services", row.services);
+    writer.field("Checks", row.checks);
+    write_since(writer, source, row.checks);
+    writer.end_object();
+  }
+}
+
+/// The checks in a state: what is wrong now.
+void fill_checks(Table& table, const Source& source) {
+  const auto* checks = std::get_if<model::Checks>(&source.value);
+  if (checks == nullptr) return;
+  for (const model::CheckPtr& check : *checks) {
+    std::string* json = table.row(check->node + "/" + check->check_id, check->index.modify);
+    if (json == nullptr) continue;
+    Tally tally;
+    tally.note_trouble(source, *check);
+    codec::JsonWriter writer(*json);
+    writer.begin_object();
+    writer.field("node", check->node);
+    writer.field("id", check->check_id);
+    writer.field("name", check->name);
+    writer.field("service", check->service_name, {.omit_empty = true});
+    writer.field("instance", check->service_id, {.omit_empty = true});
+    writer.field("condition", kConditionNames[static_cast<std::size_t>(condition_of(*check))]);
+    writer.field("output", beginning(check->output.empty() ? check->notes : check->output, kMaxOutput));
+    if (tally.since > 0) writer.field("since", tally.since);
+    writer.end_object();
+  }
+}
+
+/// The argument of a check: its node and its id, with a line break between them.
+std::pair<std::string_view, std::string_view> split_check(std::string_view argument) {
+  const std::size_t at = std::min(argument.find('\n'), argument.size());
+  return {argument.substr(0, at), argument.substr(std::min(at + 1, argument.size()))};
+}
+
+/// One check with its latest changes.
+void fill_check(Table& table, const Source& source) {
+  const auto* checks = std::get_if<model::Checks>(&source.value);
+  if (checks == nullptr) return;
+  const std::string_view id = split_check(source.argument).second;
+  for (const model::CheckPtr& check : *checks) {
+    if (check->check_id != id) continue;
+    std::string* json = table.row("check", check->index.modify);
+    if (json == nullptr) return;
+    codec::JsonWriter writer(*json);
+    writer.begin_object();
+    writer.field("Check", check);
+    writer.key("Changes");
+    writer.begin_array();
+    if (source.chronicle != nullptr) {
+      for (const auto& change : source.chronicle->changes(check->node, check->check_id)) {
+        writer.element();
+        writer.begin_object();
+        writer.field("at", unix_ms(change.at));
+        writer.field("from", change.from);
+        writer.field("to", change.to);
+        writer.field("output", change.output);
+        writer.end_object();
+      }
+    }
+    writer.end_array();
+    writer.end_object();
+  }
+}
+
+/// What lies below a prefix, down to the next slash.
+void fill_keys(Table& table, const Source& source) {
+  const auto* names = std::get_if<model::Names>(&source.value);
+  if (names == nullptr) return;
+  for (const std::string& name : *names) {
+    if (std::string* json = table.row(name, 1)) *json = "1";
+  }
+}
+
+void write_key(std::string& json, const model::KvEntry& entry, std::string_view value) {
+  codec::JsonWriter writer(json);
+  v1::write_entry(writer, entry, value);
+}
+
+void fill_key(Table& table, const Source& source) {
+  const auto* entries = std::get_if<model::KvEntries>(&source.value);
+  if (entries == nullptr) return;
+  for (const model::KvEntryRef& entry : *entries) {
+    if (std::string* json = table.row("key", entry->modify_index())) write_key(*json, *entry, entry->value());
+  }
+}
+
+/// Who holds which keys, and since when.
+void fill_locks(Table& table, const Source& source) {
+  const auto* entries = std::get_if<model::KvEntries>(&source.value);
+  if (entries == nullptr) return;
+  for (const model::KvEntryRef& entry : *entries) {
+    std::string* json = table.row(entry->key(), entry->modify_index());
+    if (json == nullptr) continue;
+    codec::JsonWriter writer(*json);
+    writer.begin_object();
+    writer.field("session", entry->session());
+    const auto since = source.chronicle == nullptr ? std::nullopt : source.chronicle->locked_at(entry->key());
+    if (since) writer.field("since", unix_ms(*since));
+    writer.end_object();
+  }
+}
+
+void fill_sessions(Table& table, const Source& source) {
+  const auto* sessions = std::get_if<model::Sessions>(&source.value);
+  if (sessions == nullptr) return;
+  for (const model::SessionPtr& session : *sessions) {
+    std::string* json = table.row(session->id, session->index.modify);
+    if (json == nullptr) continue;
+    codec::JsonWriter writer(*json);
+    writer.begin_object();
+    writer.field("Session", session);
+    const auto began = source.chronicle == nullptr ? std::nullopt : source.chronicle->began_at(session->id);
+    if (began) writer.field("began", unix_ms(*began));
+    writer.end_object();
+  }
+}
+
+/// Tokens, policies or roles; never a secret.
+template <class Record>
+void fill_acls(Table& table, const Source& source) {
+  const auto* records = std::get_if<model::AclRecords>(&source.value);
+  if (records == nullptr) return;
+  for (const model::AclRecord& each : *records) {
+    Record record = *std::get<std::shared_ptr<const Record>>(each);
+    if constexpr (requires { record.secret; }) record.secret.clear();
+    std::string row = codec::to_json(model::row_of(record));
+    // Not by its index: what it refers to may be renamed or go.
+    if (std::string* json = table.row(model::id_of(each), std::hash<std::string>()(row)))
+      *json = std::move(row);
+  }
+}
+template <class Record>
+void ask_acls(std::string_view /*argument*/, model::Query& query, model::Read& /*read*/) {
+  query = model::ListAclRecords{model::kAclKind<Record>};
+}
+
+void fill_counts(Table& table, const Source& source) {
+  const auto* counts = std::get_if<model::Counts>(&source.value);
+  if (counts == nullptr) return;
+  for (const model::Count& count : *counts) {
+    if (std::string* json = table.row(count.of, count.number)) *json = std::to_string(count.number);
+  }
+}
+
+using model::Query;
+using model::Read;
+
+/// Lists may be long, and are looked through anew for each change; what is small follows at once.
+constexpr Duration kOfLists = std::chrono::milliseconds(50);
+constexpr Duration kOfOne = std::chrono::milliseconds(20);
+constexpr Duration kOfCounts = std::chrono::milliseconds(250);
+
+constexpr Topic kTopics[] = {
+    {"services",  // the argument is a filter expression on instances
+     [](std::string_view argument, Query& query, Read& read) {
+       query = model::ListServiceHealth{.service = {},
+                                        .tags = {},
+                                        .node_meta = {},
+                                        .passing_only = false,
+                                        .role = model::ServiceRole::kAny};
+       read.filter = argument;
+     },
+     fill_services, kOfLists},
+    {"service",
+     [](std::string_view argument, Query& query, Read&) {
+       query = model::ListServiceHealth{.service = std::string(argument),
+                                        .tags = {},
+                                        .node_meta = {},
+                                        .passing_only = false,
+                                        .role = model::ServiceRole::kPlain};
+     },
+     fill_service, kOfOne},
+    {"nodes",  // the argument is a filter expression on nodes
+     [](std::string_view argument, Query& query, Read& read) {
+       query = model::ListNodeDetails{};
+       read.filter = argument;
+     },
+     fill_nodes, kOfLists},
+    {"node",
+     [](std::string_view argument, Query& query, Read&) {
+       query = model::ListNodeDetails{std::string(argument)};
+     },
+     fill_node, kOfOne},
+    {"checks",  // the argument is a state
+     [](std::string_view argument, Query& query, Read&) {
+       query = model::ListChecksInState{std::string(argument), {}};
+     },
+     fill_checks, kOfOne},
+    {"check",
+     [](std::string_view argument, Query& query, Read&) {
+       query = model::ListNodeChecks{std::string(split_check(argument).first)};
+     },
+     fill_check, kOfOne},
+    {"keys",
+     [](std::string_view argument, Query& query, Read&) {
+       query = model::ListKeys{std::string(argument), "/"};
+     },
+     fill_keys, kOfLists},
+    {"key",
+     [](std::string_view argument, Query& query, Read&) { query = model::GetKey{std::string(argument)}; },
+     fill_key, kOfOne},
+    {"locks", [](std::string_view, Query& query, Read&) { query = model::ListLockedKeys{}; }, fill_locks,
+     kOfLists},
+    {"sessions", [](std::string_view, Query& query, Read&) { query = model::ListSessions{}; }, fill_sessions,
+     kOfLists},
+    {"tokens", ask_acls<model::AclToken>, fill_acls<model::AclToken>, kOfLists},
+    {"policies", ask_acls<model::AclPolicy>, fill_acls<model::AclPolicy>, kOfLists},
+    {"roles", ask_acls<model::AclRole>, fill_acls<model::AclRole>, kOfLists},
+    {"counts", [](std::string_view, Query& query, Read&) { query = model::CountRecords{}; }, fill_counts,
+     kOfCounts},
+    {"events", nullptr, nullptr, {}},
+};
+
+}  // namespace
+
+const Topic* find_topic(std::string_view name) {
+  const auto* const found = std::find_if(std::begin(kTopics), std::end(kTopics),
+                                         [name](const Topic& topic) { return topic.name == name; });
+  return found == std::end(kTopics) ? nullptr : found;
+}
+
+void fill_events(Table& table, const model::UserEvents& events, std::int64_t now_ms) {
+  for (const model::UserEventPtr& event : events.events) {
+    std::string* json = table.row(event->id, 1);
+    if (json == nullptr) continue;
+    codec::JsonWriter writer(*json);
+    writer.begin_object();
+    writer.field("Event", *event);
+    if (now_ms > 0) writer.field("at", now_ms);
+    writer.end_object();
+  }
+}
+
+}  // namespace discovery::http::live

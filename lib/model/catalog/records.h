@@ -1,0 +1,432 @@
+#pragma once
+
+/// \file
+/// The records of the catalog, with their field lists in Consul's names
+/// (https://developer.hashicorp.com/consul/api-docs). Records are values; once they are in the state they are
+/// shared and immutable (`std::shared_ptr<const T>`).
+
+#include <atomic>
+#include <cstddef>
+#include <cstdint>
+#include <initializer_list>
+#include <map>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include <discovery/status.h>
+#include <discovery/types.h>
+
+#include "lib/foundation/base/ref.h"
+#include "lib/foundation/base/text.h"
+#include "lib/foundation/codec/describe.h"
+
+namespace discovery::model {
+
+using base::Labels;
+using base::Text;
+using Tags = std::vector<Text>;
+
+/// A check's state. The catalog takes any word; these are the ones that mean something.
+inline constexpr std::string_view kPassing = "passing";
+inline constexpr std::string_view kWarning = "warning";
+inline constexpr std::string_view kCritical = "critical";
+
+/// The check that says whether a member of the gossip pool is alive.
+inline constexpr std::string_view kSerfHealth = "serfHealth";
+/// The service under which servers are registered.
+inline constexpr std::string_view kConsulService = "consul";
+
+/// When a record was made and last changed.
+struct RaftIndexes {
+  Index create = 0;
+  Index modify = 0;
+  friend bool operator==(const RaftIndexes&, const RaftIndexes&) = default;
+};
+
+/// Where something runs, for those who prefer what is near.
+struct Locality {
+  Text region;
+  Text zone;
+  friend bool operator==(const Locality&, const Locality&) = default;
+};
+using LocalityPtr = std::shared_ptr<const Locality>;
+
+/// Equal by content; none is not an empty one.
+inline bool same_locality(const LocalityPtr& a, const LocalityPtr& b) {
+  return a == b || (a && b && *a == *b);
+}
+
+/// A machine (or a name for one) that services live on.
+struct Node {
+  Text id;  ///< a UUID, or empty for nodes registered by hand
+  Text name;
+  Text address;
+  Text datacenter;
+  Labels tagged_addresses;
+  Labels meta;
+  LocalityPtr locality;  ///< null: not known
+  RaftIndexes index;
+
+  /// Equal in everything but the indexes.
+  bool same_content(const Node& other) const {
+    return id == other.id && name == other.name && address == other.address &&
+           datacenter == other.datacenter && tagged_addresses == other.tagged_addresses &&
+           meta == other.meta && same_locality(locality, other.locality);
+  }
+};
+using NodePtr = std::shared_ptr<const Node>;
+
+/// An address with a port, as services tag them ("lan", "wan", ...).
+struct ServiceAddress {
+  std::string address;
+  std::int64_t port = 0;
+  friend bool operator==(const ServiceAddress&, const ServiceAddress&) = default;
+};
+
+/// The tag of the address that stands for an instance's service in the mesh; the servers choose it.
+inline constexpr std::string_view kVirtualTag = "consul-virtual";
+
+/// How much of the traffic an instance wants, by its health.
+struct Weights {
+  std::int64_t passing = 1;
+  std::int64_t warning = 1;
+  friend bool operator==(const Weights&, const Weights&) = default;
+};
+
+struct MeshGateway {
+  std::string mode;
+  bool operator==(const MeshGateway&) const = default;
+};
+
+struct ExposePath {
+  std::int64_t listener_port = 0;
+  std::string path;
+  std::int64_t local_path_port = 0;
+  std::string protocol;
+  bool parsed_from_check = false;
+  bool operator==(const ExposePath&) const = default;
+};
+
+struct Expose {
+  bool checks = false;
+  std::vector<ExposePath> paths;
+  bool operator==(const Expose&) const = default;
+};
+
+struct TransparentProxy {
+  std::int64_t outbound_listener_port = 0;
+  bool dialed_directly = false;
+  bool operator==(const TransparentProxy&) const = default;
+};
+
+/// What a proxy writes of the requests that pass it.
+struct AccessLogs {
+  bool enabled = false;
+  bool disable_listener_logs = false;
+  std::string type;
+  std::string path;
+  std::string json_format;
+  std::string text_format;
+  bool operator==(const AccessLogs&) const = default;
+};
+
+struct EnvoyExtension {
+  std::string name;
+  bool required = false;
+  codec::Opaque arguments;
+  std::string consul_version;
+  std::string envoy_version;
+  bool operator==(const EnvoyExtension&) const = default;
+};
+
+struct Upstream {
+  std::string destination_type;
+  std::string destination_namespace;
+  std::string destination_partition;
+  std::string destination_peer;
+  std::string destination_name;
+  std::string datacenter;
+  std::string local_bind_address;
+  std::int64_t local_bind_port = 0;
+  std::string local_bind_socket_path;
+  std::string local_bind_socket_mode;
+  codec::Opaque config;
+  MeshGateway mesh_gateway;
+  bool centrally_configured = false;  ///< comes from a configuration entry, not from who registered it
+  bool operator==(const Upstream&) const = default;
+};
+
+/// What a mesh proxy or gateway stands for. Plain services have none.
+struct ConnectProxy {
+  std::string destination_service_name;
+  std::string destination_service_id;
+  std::string local_service_address;
+  std::int64_t local_service_port = 0;
+  std::string local_service_socket_path;
+  std::string mode;
+  TransparentProxy transparent_proxy;
+  codec::Opaque config;
+  std::vector<Upstream> upstreams;
+  MeshGateway mesh_gateway;
+  Expose expose;
+  AccessLogs access_logs;
+  std::vector<EnvoyExtension> envoy_extensions;
+  bool operator==(const ConnectProxy&) const = default;
+};
+
+/// Whether a service speaks the mesh's protocol itself.
+struct ServiceConnect {
+  bool native = false;
+  bool operator==(const ServiceConnect&) const = default;
+};
+
+/// The kind of a proxy that speaks for a service in the mesh.
+inline constexpr std::string_view kConnectProxy = "connect-proxy";
+
+/// One of the named ports of a multi-port service.
+struct ServicePort {
+  std::string name;
+  std::int64_t port = 0;
+  bool is_default = false;
+  bool operator==(const ServicePort&) const = default;
+};
+
+/// The number of the port that is marked as the default; 0 if none is.
+std::int64_t default_port(const std::vector<ServicePort>& ports);
+
+/// One instance of a service on one node.
+struct ServiceInstance {
+  Text kind;  ///< empty, "connect-proxy", "mesh-gateway", "terminating-gateway", "ingress-gateway"
+  Text id;    ///< unique on its node
+  Text name;
+  Tags tags;
+  Text address;  ///< empty: the node's
+  std::map<std::string, ServiceAddress> tagged_addresses;
+  Labels meta;
+  std::int64_t port = 0;
+  Text socket_path;
+  Weights weights;
+  bool enable_tag_override = false;
+  LocalityPtr locality;                       ///< null: the node's
+  std::shared_ptr<const ConnectProxy> proxy;  ///< null: none
+  ServiceConnect connect;
+  RaftIndexes index;
+  std::vector<ServicePort> ports{};  ///< if there are any, `port` is the default one
+
+  bool same_content(const ServiceInstance& other) const {
+    return kind == other.kind && id == other.id && name == other.name && tags == other.tags &&
+           address == other.address && tagged_addresses == other.tagged_addresses && meta == other.meta &&
+           port == other.port && ports == other.ports && socket_path == other.socket_path &&
+           weights == other.weights && enable_tag_override == other.enable_tag_override &&
+           connect == other.connect && same_locality(locality, other.locality) &&
+           (proxy == other.proxy || (proxy && other.proxy && *proxy == *other.proxy));
+  }
+};
+using ServicePtr = std::shared_ptr<const ServiceInstance>;
+
+/// How a check is carried out; only kept and shown by the catalog.
+struct CheckDefinition {
+  std::string http;
+  std::map<std::string, std::vector<std::string>> header;
+  std::string method;
+  std::string body;
+  bool disable_redirects = false;
+  std::string tls_server_name;
+  bool tls_skip_verify = false;
+  std::string tcp;
+  bool tcp_use_tls = false;
+  std::string udp;
+  std::string os_service;
+  std::string h2ping;
+  bool h2ping_use_tls = false;
+  std::string grpc;
+  bool grpc_use_tls = false;
+  std::vector<std::string> script_args;
+  std::string docker_container_id;
+  std::string shell;
+  std::string alias_node;
+  std::string alias_service;
+  std::int64_t output_max_size = 0;
+  Duration ttl{};
+  Duration interval{};
+  Duration timeout{};
+  Duration deregister_critical_service_after{};
+  std::string session_name{};  ///< of a check of the type "session": the sessions that it follows
+  bool operator==(const CheckDefinition&) const = default;
+};
+
+/// The health of a node (service_id empty) or of one instance, as one check saw it.
+struct HealthCheck {
+  Text node;
+  Text check_id;
+  Text name;
+  Text status;
+  Text notes;
+  Text output;
+  Text service_id;
+  Text service_name;
+  Tags service_tags;
+  Text type;
+  Text interval;
+  Text timeout;
+  std::int64_t exposed_port = 0;
+  std::shared_ptr<const CheckDefinition> definition;  ///< null: empty
+  RaftIndexes index;
+
+  /// Whether it passes when a session of a certain name is created on its node, and fails when that ends.
+  bool follows_session() const {
+    return definition && !definition->session_name.empty() && type == "session";
+  }
+
+  bool same_content(const HealthCheck& other) const {
+    return node == other.node && check_id == other.check_id && name == other.name && status == other.status &&
+           notes == other.notes && output == other.output && service_id == other.service_id &&
+           service_name == other.service_name && service_tags == other.service_tags && type == other.type &&
+           interval == other.interval && timeout == other.timeout && exposed_port == other.exposed_port &&
+           (definition == other.definition ||
+            (definition && other.definition && *definition == *other.definition));
+  }
+};
+using CheckPtr = std::shared_ptr<const HealthCheck>;
+
+/// An instance together with its node: what /v1/catalog/service lists.
+struct ServiceNode {
+  NodePtr node;
+  ServicePtr service;
+};
+
+/// An instance with its node and the checks that count for it: what /v1/health/service lists.
+struct CheckServiceNode {
+  NodePtr node;
+  ServicePtr service;
+  std::vector<CheckPtr> checks;  ///< the node's first, then the instance's
+};
+
+/// A node with all that is on it: what the pages about nodes show.
+struct NodeDetail {
+  NodePtr node;
+  std::vector<ServicePtr> services;  ///< by id
+  std::vector<CheckPtr> checks;      ///< its own and its services', by id
+};
+
+/// A node's position in Vivaldi's network coordinates
+/// (https://developer.hashicorp.com/consul/docs/architecture/coordinates).
+struct Coordinate {
+  std::vector<double> vec;
+  double error = 1.5;
+  double adjustment = 0;
+  double height = 1e-5;
+  bool operator==(const Coordinate&) const = default;
+};
+
+/// A node's coordinate in one segment.
+struct NodeCoordinate {
+  std::string node;
+  std::string segment;
+  Coordinate coordinate;
+};
+using CoordinatePtr = std::shared_ptr<const NodeCoordinate>;
+
+/// The estimated round trip between two coordinates; infinity where they do not fit.
+Duration estimate_rtt(const Coordinate& a, const Coordinate& b);
+
+// --- KV entry ----------------------------------------------------------------------------------------------
+
+/// One key of the KV store: immutable, counted, and one allocation together with its key and value, since
+/// there are millions of them. Threads: safe, as all immutable things.
+class KvEntry {
+ public:
+  /// What an entry holds beside its key and value.
+  struct Attributes {
+    std::uint64_t flags = 0;
+    Index lock_index = 0;
+    Index create_index = 0;
+    Index modify_index = 0;
+    std::string_view session{};  ///< the holder of the lock, or empty
+  };
+
+  /// Makes an entry with a count of one. Key and value are copied; at most 4 GiB each.
+  static base::Ref<const KvEntry> make(std::string_view key, std::string_view value,
+                                       const Attributes& attributes);
+
+  std::string_view key() const noexcept { return {tail(), key_size_}; }
+  std::string_view value() const noexcept { return {tail() + key_size_, value_size_}; }
+  std::string_view session() const noexcept { return {tail() + key_size_ + value_size_, session_size_}; }
+  std::uint64_t flags() const noexcept { return flags_; }
+  Index lock_index() const noexcept { return lock_index_; }
+  Index create_index() const noexcept { return create_index_; }
+  Index modify_index() const noexcept { return modify_index_; }
+
+  void retain() const noexcept { references_.fetch_add(1, std::memory_order_relaxed); }
+  void release() const noexcept {
+    if (references_.fetch_sub(1, std::memory_order_acq_rel) == 1) destroy(this);
+  }
+
+ private:
+  KvEntry() = default;
+  ~KvEntry() = default;
+  static void destroy(const KvEntry* entry) noexcept;
+  const char* tail() const noexcept { return reinterpret_cast<const char*>(this + 1); }
+
+  mutable std::atomic<std::uint32_t> references_{1};
+  std::uint32_t key_size_ = 0;
+  std::uint32_t value_size_ = 0;
+  std::uint32_t session_size_ = 0;
+  std::uint64_t flags_ = 0;
+  Index lock_index_ = 0;
+  Index create_index_ = 0;
+  Index modify_index_ = 0;
+};
+
+using KvEntryRef = base::Ref<const KvEntry>;
+
+// --- validation --------------------------------------------------------------------------------------------
+// The rules that a record must keep before it goes to the log, and what is filled in: whichever command
+// brings it, and wherever it is registered, the rules are the same. Texts are Consul's, since clients show
+// them to people. Pure.
+
+inline constexpr std::size_t kMaxMetaPairs = 64;
+inline constexpr std::size_t kMaxMetaKeySize = 128;
+inline constexpr std::size_t kMaxMetaValueSize = 512;
+inline constexpr std::int64_t kMaxWeight = 65535;
+
+/// Whether a check may be registered with an agent in this state; the catalog takes any word.
+bool is_check_status(std::string_view status);
+
+/// Whether this is an address of all interfaces, which nobody can connect to.
+bool is_any_address(std::string_view address);
+
+/// What a proxy or a gateway must and must not have. All that is wrong is listed in one message.
+/// kInvalidArgument: "2 errors occurred:\n\t* ...\n\t* ...\n\n".
+Status validate_service(const ServiceInstance& service);
+
+/// What the definition of a sidecar inside of a service of this kind must not have. kInvalidArgument, as
+/// validate_service().
+Status validate_sidecar(std::string_view parent_kind, bool has_id, bool has_sidecar);
+
+/// Metadata of a node or a service
+/// (https://developer.hashicorp.com/consul/docs/agent/config/config-files#node_meta). `kind` is the
+/// service's. kInvalidArgument.
+Status validate_meta(const Labels& meta, std::string_view kind = {});
+
+/// kInvalidArgument.
+Status validate_weights(const Weights& weights);
+
+/// Refuses a node without a name, or whose ID (which may be empty) is no UUID. kInvalidArgument.
+Status check_node(std::string_view name, std::string_view id);
+
+/// Fills in the ID of an instance, and the weights where they mean nothing. kInvalidArgument.
+Status complete_service(ServiceInstance& service);
+
+/// Fills in the ID and the state of a check.
+void complete_check(HealthCheck& check);
+
+/// Refuses a name that the state's keys could not hold: they set names apart by zero bytes. kInvalidArgument.
+Status refuse_zero_bytes(std::initializer_list<std::string_view> names);
+
+/// Refuses a coordinate that nobody could compute with. kInternal with Consul's text.
+Status check_coordinate(const Coordinate& coordinate);
+
+}  // namespace discovery::model

@@ -1,0 +1,19 @@
+#pragma once
+
+/// \file
+/// Reads the peering records of Consul's snapshots, which are protocol buffers. `unknown` gets the fields
+/// that are dropped. Errors: kDataLoss. Pure.
+
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "lib/model/mesh/peering.h"
+
+namespace discovery::model {
+
+Status decode_saved(std::string_view message, Peering& out, std::vector<std::string>& unknown);
+Status decode_saved(std::string_view message, TrustBundle& out, std::vector<std::string>& unknown);
+Status decode_saved(std::string_view message, StoredSecrets& out, std::vector<std::string>& unknown);
+
+}  // namespace discovery::model

@@ -1,0 +1,127 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "lib/foundation/codec/describe.h"
+#include "lib/model/catalog/records.h"
+#include "lib/model/config/shape.h"
+#include "lib/model/forward.h"
+#include "lib/model/query.h"
+
+namespace discovery::model {
+
+/// A service that a gateway stands for, and how
+/// (https://developer.hashicorp.com/consul/api-docs/catalog#list-services-for-gateway).
+struct GatewayService {
+  std::string gateway;
+  std::string service;
+  std::string gateway_kind;
+  std::int64_t port = 0;
+  std::string protocol;
+  std::vector<std::string> hosts;
+  std::string ca_file;
+  std::string cert_file;
+  std::string key_file;
+  std::string sni;
+  bool from_wildcard = false;
+  std::string service_kind;  ///< "service", or "destination" outside of the mesh; empty: not known
+  RaftIndexes index;
+};
+
+template <class Archive, codec::Described<GatewayService> R>
+void describe(Archive& archive, R& row) {
+  constexpr codec::FieldOptions kOmitted{.omit_empty = true};
+  ServiceKey gateway{row.gateway}, service{row.service};
+  archive.field("Gateway", gateway);
+  archive.field("Service", service);
+  if constexpr (!std::is_const_v<R>) {
+    row.gateway = std::move(gateway.name);
+    row.service = std::move(service.name);
+  }
+  archive.field("GatewayKind", row.gateway_kind);
+  archive.field("Port", row.port, kOmitted);
+  archive.field("Protocol", row.protocol, kOmitted);
+  archive.field("Hosts", row.hosts, kOmitted);
+  archive.field("CAFile", row.ca_file, kOmitted);
+  archive.field("CertFile", row.cert_file, kOmitted);
+  archive.field("KeyFile", row.key_file, kOmitted);
+  archive.field("SNI", row.sni, kOmitted);
+  archive.field("FromWildcard", row.from_wildcard, kOmitted);
+  archive.field("ServiceKind", row.service_kind, kOmitted);
+  archive.field("CreateIndex", row.index.create);
+  archive.field("ModifyIndex", row.index.modify);
+}
+
+// --- topology ----------------------------------------------------------------------------------------------
+// Who speaks to whom in the mesh, as web interfaces draw it.
+
+/// Whether intentions let one service connect to another.
+struct IntentionDecision {
+  bool allowed = false;
+  bool has_permissions = false;  ///< requests are told apart, so that nobody can say
+  std::string external_source{};
+  bool has_exact = false;      ///< an intention names both
+  bool default_allow = false;  ///< what counts where no intention says otherwise
+};
+
+/// Why a name is a neighbour that only leads to others.
+inline constexpr std::string_view kRoutingSource = "routing-config";
+
+struct Neighbour {
+  /// Why it is one: kRoutingSource, "proxy-registration", "specific-intention", "wildcard-intention" or
+  /// "default-allow".
+  std::string source{};
+  IntentionDecision intention{};
+};
+
+struct Neighbours {
+  std::map<std::string, Neighbour> by_name{};
+  CheckServiceNodes instances{};  ///< of these services, and of their proxies
+};
+
+/// A service, or a gateway, and its neighbours.
+struct Topology {
+  std::string protocol{};
+  bool is_transparent = false;  ///< all its proxies take the connections of any program
+  Neighbours upstreams{};
+  Neighbours downstreams{};
+  bool filtered = false;  ///< some of them are left out for want of rights
+};
+
+template <class Archive, codec::Described<IntentionDecision> R>
+void describe(Archive& archive, R& decision) {
+  archive.field("Allowed", decision.allowed);
+  archive.field("HasPermissions", decision.has_permissions);
+  archive.field("ExternalSource", decision.external_source);
+  archive.field("HasExact", decision.has_exact);
+  archive.field("DefaultAllow", decision.default_allow);
+}
+
+// --- overview ----------------------------------------------------------------------------------------------
+
+/// How many are in which state; states that are none of the three count nowhere.
+struct HealthCounts {
+  std::size_t passing = 0;
+  std::size_t warning = 0;
+  std::size_t critical = 0;
+
+  void add(std::string_view status);
+  std::size_t total() const noexcept { return passing + warning + critical; }
+};
+
+/// The health of a whole catalog, summed up: a node or an instance is as well as the worst of its checks.
+struct Overview {
+  HealthCounts nodes{};
+  std::map<std::string, HealthCounts> services{};  ///< their instances
+  std::map<std::string, HealthCounts> checks{};    ///< by their names
+};
+
+/// Pure.
+Overview summarize(const NodeDetails& nodes);
+
+}  // namespace discovery::model

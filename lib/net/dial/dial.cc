@@ -1,0 +1,145 @@
+#include "lib/net/dial/dial.h"
+
+#include <algorithm>
+#include <functional>
+#include <utility>
+
+#include "lib/foundation/env/env.h"
+
+namespace discovery::health {
+namespace {
+
+/// Whether there is nothing to look up; the path of a Unix socket is an address, too.
+bool is_address(const std::string& host) {
+  if (host.starts_with('/') || host.find(':') != std::string::npos) return true;
+  return !host.empty() && host.find_first_not_of("0123456789.") == std::string::npos;
+}
+
+}  // namespace
+
+/// Waits for the addresses of a name.
+class Dialer::Finding final : public Attempt {
+ public:
+  Finding(Dialer& dialer, Duration timeout, Found found)
+      : timer_(dialer.env_.make_timer()), found_(std::move(found)) {
+    // A lookup takes as long as it takes; the wait for it is bounded.
+    timer_->start(timeout, [this] { end(Status(Code::kDeadlineExceeded, "lookup: i/o timeout")); });
+  }
+
+  Found callback() { return lifetime_.guard(std::bind_front(&Finding::end, this)); }
+
+  void end(const Result<Addresses>& addresses) {
+    if (!found_) return;
+    timer_->cancel();
+    auto found = std::move(found_);
+    found(addresses);  // may destroy this
+  }
+
+ private:
+  const std::unique_ptr<env::Timer> timer_;
+  Found found_;
+  base::Lifetime lifetime_;
+};
+
+class Dialer::Dialing final : public Attempt {
+ public:
+  Dialing(Dialer& dialer, std::uint16_t port, Duration timeout, Done done)
+      : env_(dialer.env_), port_(port), deadline_(now() + timeout), done_(std::move(done)) {}
+
+  void start(Dialer& dialer, const std::string& host) {
+    finding_ = dialer.find(host, deadline_ - now(),
+                           [this](const Result<Addresses>& addresses) { connect_to(addresses); });
+  }
+
+ private:
+  Duration now() const { return env_.clock().monotonic(); }
+
+  void connect_to(const Result<Addresses>& addresses) {
+    if (!addresses.ok()) {
+      const bool late = addresses.status().code() == Code::kDeadlineExceeded;
+      return end(Status(late ? Code::kDeadlineExceeded : Code::kUnavailable,
+                        "dial tcp: " + std::string(addresses.status().message())));
+    }
+    addresses_ = *addresses;
+    next_address();
+  }
+
+  void next_address() {
+    if (tried_ == addresses_.size()) return end(last_);
+    ++tried_;
+    // What is left is shared among the addresses that are left.
+    const auto left = static_cast<std::int64_t>(addresses_.size() - tried_ + 1);
+    const Duration timeout = std::max(deadline_ - now(), Duration(1)) / left;
+    env_.connect(present(), timeout, lifetime_.guard(std::bind_front(&Dialing::on_connected, this)));
+  }
+
+  env::Endpoint present() const { return {addresses_[tried_ - 1], port_}; }
+
+  void on_connected(Result<std::unique_ptr<env::Stream>> result) {
+    if (result.ok()) return end(std::move(result));
+    if (last_.ok()) last_ = env::dial_failure(present(), result.status());  // the first one tells the most
+    next_address();
+  }
+
+  void end(Result<std::unique_ptr<env::Stream>> result) {
+    auto done = std::move(done_);
+    done(std::move(result));  // may destroy this
+  }
+
+  env::Env& env_;
+  const std::uint16_t port_;
+  const Duration deadline_;
+  Done done_;
+  std::unique_ptr<Attempt> finding_;
+  Addresses addresses_;
+  std::size_t tried_ = 0;
+  Status last_;
+  base::Lifetime lifetime_;
+};
+
+std::unique_ptr<Dialer::Attempt> Dialer::dial(const std::string& host, std::uint16_t port, Duration timeout,
+                                              Done done) {
+  auto dialing = std::make_unique<Dialing>(*this, port, timeout, std::move(done));
+  dialing->start(*this, host);
+  return dialing;
+}
+
+std::unique_ptr<Dialer::Attempt> Dialer::find(const std::string& host, Duration timeout, Found found) {
+  if (is_address(host)) {
+    found(Addresses{host});
+    return nullptr;
+  }
+  const Duration now = env_.clock().monotonic();
+  if (names_.size() >= kMaxNames) {
+    std::erase_if(names_, [&](const auto& entry) {
+      return entry.second.until != Duration::zero() && entry.second.until <= now;
+    });
+  }
+  const auto [entry, added] = names_.try_emplace(host);
+  Name& name = entry->second;
+  if (!added && name.until > now && name.addresses.ok()) {
+    found(name.addresses);
+    return nullptr;
+  }
+  auto finding = std::make_unique<Finding>(*this, timeout, std::move(found));
+  const bool under_way = !added && name.until == Duration::zero();
+  name.until = Duration::zero();
+  name.waiting.push_back(finding->callback());
+  if (!under_way) look_up(host);
+  return finding;
+}
+
+void Dialer::look_up(const std::string& host) {
+  env_.resolve(host, lifetime_.guard([this, host](Result<Addresses> addresses) {
+    if (addresses.ok() && addresses->empty()) {
+      addresses = Status(Code::kNotFound, "lookup " + host + ": no such host");
+    }
+    Name& name = names_[host];
+    auto waiting = std::exchange(name.waiting, {});
+    name.until = env_.clock().monotonic() + kNameLifetime;
+    name.addresses = addresses;
+    for (Found& found : waiting) found(addresses);
+  }));
+}
+
+}  // namespace discovery::health

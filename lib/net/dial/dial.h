@@ -1,0 +1,67 @@
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include <discovery/async.h>
+#include <discovery/types.h>
+
+#include "lib/foundation/base/lifetime.h"
+#include "lib/foundation/env/env.h"
+
+namespace discovery::health {
+
+/// Connects to hosts by name or address, for all checks of one agent. The addresses of a name are kept for
+/// kNameLifetime, so that many checks of one host cost one lookup.
+///
+/// Threads: one, the loop's. Blocks: never.
+class Dialer {
+ public:
+  using Done = UniqueFunction<void(Result<std::unique_ptr<env::Stream>>)>;
+  using Addresses = std::vector<std::string>;
+  using Found = UniqueFunction<void(const Result<Addresses>&)>;
+  /// An attempt under way. Destroying it cancels it: its callback then never runs.
+  class Attempt {
+   public:
+    virtual ~Attempt() = default;
+  };
+
+  static constexpr Duration kNameLifetime = std::chrono::seconds(1);
+  static constexpr std::size_t kMaxNames = 4096;
+
+  explicit Dialer(env::Env& env) : env_(env) {}
+  Dialer(const Dialer&) = delete;
+  Dialer& operator=(const Dialer&) = delete;
+
+  /// Tries the addresses of `host` one after another, all within `timeout`. Errors are kUnavailable and
+  /// kDeadlineExceeded, with the text that Go has for them ("dial tcp 127.0.0.1:1: connect: connection
+  /// refused").
+  [[nodiscard]] std::unique_ptr<Attempt> dial(const std::string& host, std::uint16_t port, Duration timeout,
+                                              Done done);
+
+  /// Finds the addresses of `host`, at least one. What needs no lookup is handed to `found` inside this call,
+  /// which returns null then. Errors have the texts of Go ("lookup db: no such host").
+  [[nodiscard]] std::unique_ptr<Attempt> find(const std::string& host, Duration timeout, Found found);
+
+ private:
+  class Dialing;
+  class Finding;
+  struct Name {
+    Result<Addresses> addresses = Addresses{};
+    Duration until{};  // when the addresses are too old; zero while they are looked up
+    std::vector<Found> waiting;
+  };
+
+  void look_up(const std::string& host);
+
+  env::Env& env_;
+  std::map<std::string, Name, std::less<>> names_;
+  base::Lifetime lifetime_;
+};
+
+}  // namespace discovery::health

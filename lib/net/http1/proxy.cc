@@ -1,0 +1,119 @@
+#include "lib/net/http1/proxy.h"
+
+#include <arpa/inet.h>
+
+#include <algorithm>
+#include <array>
+#include <utility>
+
+#include <absl/strings/numbers.h>
+
+#include "lib/foundation/base/encoding.h"
+#include "lib/foundation/base/strings.h"
+
+namespace discovery::http1 {
+namespace {
+
+/// IPv4 addresses are held in their IPv6-mapped form.
+using IpBytes = std::array<std::uint8_t, 16>;
+
+bool is_ipv6_text(std::string_view text) { return text.find(':') != std::string_view::npos; }
+
+std::optional<IpBytes> parse_ip(std::string_view text) {
+  const std::string full = (is_ipv6_text(text) ? "" : "::ffff:") + std::string(text);
+  if (!is_ipv6_text(text) && text.find('.') == std::string_view::npos) return std::nullopt;
+  IpBytes bytes{};
+  if (::inet_pton(AF_INET6, full.c_str(), bytes.data()) != 1) return std::nullopt;
+  return bytes;
+}
+
+bool in_network(const IpBytes& address, std::string_view cidr) {
+  const std::size_t slash = cidr.find('/');
+  const std::optional<IpBytes> network = parse_ip(cidr.substr(0, slash));
+  const unsigned width = is_ipv6_text(cidr) ? 128 : 32;
+  unsigned bits = 0;
+  if (!network || !absl::SimpleAtoi(std::string(cidr.substr(slash + 1)), &bits) || bits > width) return false;
+  for (unsigned bit = 0; bit < 128 - width + bits; ++bit) {
+    if (((address[bit / 8] ^ (*network)[bit / 8]) & (0x80 >> bit % 8)) != 0) return false;
+  }
+  return true;
+}
+
+/// Splits "host", "host:port", "[v6]", "[v6]:port" or a bare IPv6 address.
+std::pair<std::string_view, std::string_view> split_optional_port(std::string_view text) {
+  if (text.starts_with('[')) {
+    if (text.ends_with(']')) return {text.substr(1, text.size() - 2), {}};
+    const std::size_t close = text.find("]:");
+    if (close == std::string_view::npos) return {};
+    return {text.substr(1, close - 1), text.substr(close + 2)};
+  }
+  if (std::count(text.begin(), text.end(), ':') != 1) return {text, {}};
+  return {text.substr(0, text.find(':')), text.substr(text.find(':') + 1)};
+}
+
+bool entry_matches(std::string_view entry, std::string_view host, const std::optional<IpBytes>& address,
+                   std::uint16_t port) {
+  if (entry == "*") return true;
+  if (entry.find('/') != std::string_view::npos) return address && in_network(*address, entry);
+  auto [name, only_port] = split_optional_port(entry);
+  if (name.empty() || (!only_port.empty() && only_port != std::to_string(port))) return false;
+  if (address) return address == parse_ip(name);
+  if (name.starts_with("*.")) name.remove_prefix(1);
+  if (name.starts_with('.')) return host.ends_with(name);
+  return host == name || host.ends_with("." + std::string(name));
+}
+
+bool bypasses_proxy(const std::string& no_proxy, const std::string& host, std::uint16_t port) {
+  const std::optional<IpBytes> address = parse_ip(host);
+  if (host == "localhost") return true;
+  if (address && (in_network(*address, "127.0.0.0/8") || in_network(*address, "::1/128"))) return true;
+  const std::vector<std::string_view> entries = base::split(no_proxy, ',');
+  return std::any_of(entries.begin(), entries.end(), [&](std::string_view entry) {
+    return entry_matches(base::to_lower(base::trim(entry)), host, address, port);
+  });
+}
+
+Result<std::optional<Proxy>> parse_proxy(const std::string& variable, std::string_view url) {
+  Proxy proxy;
+  if (const std::size_t end = url.find("://"); end != std::string_view::npos) {
+    proxy.tls = base::equal_ignoring_case(url.substr(0, end), "https");
+    if (!proxy.tls && !base::equal_ignoring_case(url.substr(0, end), "http"))
+      return invalid_argument(variable + ": only http and https proxies are supported");
+    url.remove_prefix(end + 3);
+  }
+  if (const std::size_t at = url.rfind('@'); at != std::string_view::npos) {
+    std::string credentials = base::percent_decode(url.substr(0, at));
+    if (credentials.find(':') == std::string::npos) credentials += ':';
+    proxy.authorization = "Basic " + base::encode_base64(credentials);
+    url.remove_prefix(at + 1);
+  }
+  const auto [host, port] = split_optional_port(url.substr(0, url.find_first_of("/?#")));
+  unsigned number = proxy.tls ? 443 : 80;
+  const bool numeric = port.empty() || absl::SimpleAtoi(std::string(port), &number);
+  if (host.empty() || !numeric || number == 0 || number > UINT16_MAX)
+    return invalid_argument(variable + ": expected a URL such as http://host:port");
+  proxy.host = host;
+  proxy.port = static_cast<std::uint16_t>(number);
+  return std::optional(std::move(proxy));
+}
+
+}  // namespace
+
+ProxySettings read_proxy_settings(const std::function<const char*(const char*)>& variable) {
+  const auto read = [&](const char* name) {
+    const char* value = variable(name);
+    if (value == nullptr || *value == '\0') value = variable(base::to_lower(name).c_str());
+    return std::string(value == nullptr ? "" : value);
+  };
+  return {read("HTTP_PROXY"), read("HTTPS_PROXY"), read("NO_PROXY")};
+}
+
+Result<std::optional<Proxy>> select_proxy(const ProxySettings& settings, bool tls, std::string_view host,
+                                          std::uint16_t port) {
+  const std::string_view url = base::trim(tls ? settings.https_proxy : settings.http_proxy);
+  if (url.empty() || bypasses_proxy(settings.no_proxy, base::to_lower(host), port))
+    return std::optional<Proxy>();
+  return parse_proxy(tls ? "HTTPS_PROXY" : "HTTP_PROXY", url);
+}
+
+}  // namespace discovery::http1

@@ -1,0 +1,286 @@
+#include "lib/net/http2/client.h"
+
+#include <array>
+#include <charconv>
+#include <cstring>
+#include <span>
+#include <utility>
+
+namespace discovery::http2 {
+namespace {
+
+constexpr std::size_t kReadBytes = 16384;
+/// So much is gathered for one write.
+constexpr std::size_t kWriteBytes = 65536;
+
+}  // namespace
+
+/// nghttp2 calls these inside of mem_recv() and mem_send(). What they find out is told afterwards, since
+/// whoever is told may destroy the connection.
+struct ClientConnection::Callbacks {
+  static ClientConnection& connection(void* user) { return *static_cast<ClientConnection*>(user); }
+  static Exchange* find(void* user, std::int32_t stream) {
+    auto& exchanges = connection(user).exchanges_;
+    const auto found = exchanges.find(stream);
+    return found == exchanges.end() ? nullptr : &found->second;
+  }
+
+  static ssize_t read_body(nghttp2_session*, std::int32_t, std::uint8_t* out, std::size_t size,
+                           std::uint32_t* flags, nghttp2_data_source* source, void*) {
+    auto& exchange = *static_cast<Exchange*>(source->ptr);
+    const std::size_t count = exchange.body.copy(reinterpret_cast<char*>(out), size, exchange.sent);
+    exchange.sent += count;
+    if (exchange.sent == exchange.body.size()) *flags |= NGHTTP2_DATA_FLAG_EOF;
+    return static_cast<ssize_t>(count);
+  }
+
+  // NOLINTNEXTLINE(readability-function-size): the signature is nghttp2's
+  static int on_header(nghttp2_session*, const nghttp2_frame* frame, const std::uint8_t* name,
+                       std::size_t name_size, const std::uint8_t* value, std::size_t value_size, std::uint8_t,
+                       void* user) {
+    Exchange* const exchange = find(user, frame->hd.stream_id);
+    if (exchange == nullptr) return 0;
+    exchange->field_bytes += name_size + value_size;
+    if (exchange->field_bytes > connection(user).limits_.max_field_bytes) {
+      exchange->failure = Status(Code::kResourceExhausted, "the answer has too many fields");
+      return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;  // ends this request alone
+    }
+    const std::string_view text = text_of(value, value_size);
+    if (text_of(name, name_size) != ":status") {
+      exchange->response.fields.push_back({std::string(text_of(name, name_size)), std::string(text)});
+      return 0;
+    }
+    exchange->response.fields.clear();  // of an interim answer
+    std::from_chars(text.data(), text.data() + text.size(), exchange->response.status);
+    return 0;
+  }
+
+  static int on_data(nghttp2_session* session, std::uint8_t, std::int32_t stream, const std::uint8_t* data,
+                     std::size_t size, void* user) {
+    Exchange* const exchange = find(user, stream);
+    if (exchange == nullptr || !exchange->failure.ok()) return 0;
+    const Limits& limits = connection(user).limits_;
+    std::string& body = exchange->response.body;
+    if (body.size() + size > limits.max_body_bytes && !limits.best_effort_body) {
+      exchange->failure = Status(Code::kResourceExhausted, "the answer is too long");
+      nghttp2_submit_rst_stream(session, NGHTTP2_FLAG_NONE, stream, NGHTTP2_CANCEL);
+      return 0;
+    }
+    body.append(text_of(data, size));
+    if (body.size() / 2 > limits.max_body_bytes) body.erase(0, body.size() - limits.max_body_bytes);
+    return 0;
+  }
+
+  static int on_stream_close(nghttp2_session*, std::int32_t stream, std::uint32_t error, void* user) {
+    ClientConnection& self = connection(user);
+    const auto found = self.exchanges_.find(stream);
+    if (found == self.exchanges_.end()) return 0;
+    Exchange exchange = std::move(found->second);
+    self.exchanges_.erase(found);
+    if (error != NGHTTP2_NO_ERROR && exchange.failure.ok()) {
+      exchange.failure =
+          Status(Code::kUnavailable, "the server ended the request, error " + std::to_string(error));
+    }
+    self.conclude(exchange);
+    return 0;
+  }
+
+  static int on_frame(nghttp2_session*, const nghttp2_frame* frame, void* user) {
+    ClientConnection& self = connection(user);
+    if (frame->hd.type != NGHTTP2_PING || (frame->hd.flags & NGHTTP2_FLAG_ACK) == 0) return 0;
+    std::uint64_t number = 0;
+    std::memcpy(&number, frame->ping.opaque_data, sizeof(number));
+    const auto found = self.pings_.find(number);
+    if (found == self.pings_.end()) return 0;
+    self.decided_.emplace_back([done = std::move(found->second)]() mutable { done({}); });
+    self.pings_.erase(found);
+    return 0;
+  }
+
+  static int on_error(nghttp2_session*, int code, const char*, std::size_t, void* user) {
+    if (code == NGHTTP2_ERR_SETTINGS_EXPECTED) connection(user).is_foreign_ = true;
+    return 0;
+  }
+};
+
+const std::string* Response::field(std::string_view name) const noexcept {
+  for (auto field = fields.rbegin(); field != fields.rend(); ++field) {
+    if (field->name == name) return &field->value;
+  }
+  return nullptr;
+}
+
+ClientConnection::ClientConnection(env::Env& env, std::unique_ptr<env::Stream> stream, const Limits& limits)
+    : env_(env),
+      limits_(limits),
+      stream_(std::move(stream)),
+      session_(nullptr, nghttp2_session_del),
+      in_(new char[kReadBytes]) {}
+
+ClientConnection::~ClientConnection() = default;
+
+Result<std::unique_ptr<ClientConnection>> ClientConnection::open(env::Env& env,
+                                                                 std::unique_ptr<env::Stream> stream,
+                                                                 const Limits& limits) {
+  std::unique_ptr<ClientConnection> connection(new ClientConnection(env, std::move(stream), limits));
+  if (Status status = connection->begin(); !status.ok()) return status;
+  return connection;
+}
+
+Status ClientConnection::begin() {
+  nghttp2_session_callbacks* callbacks = nullptr;
+  Status no_memory(Code::kResourceExhausted, "no memory for a connection of HTTP/2");
+  if (nghttp2_session_callbacks_new(&callbacks) != 0) return no_memory;
+  nghttp2_session_callbacks_set_on_header_callback(callbacks, Callbacks::on_header);
+  nghttp2_session_callbacks_set_on_data_chunk_recv_callback(callbacks, Callbacks::on_data);
+  nghttp2_session_callbacks_set_on_stream_close_callback(callbacks, Callbacks::on_stream_close);
+  nghttp2_session_callbacks_set_on_frame_recv_callback(callbacks, Callbacks::on_frame);
+  nghttp2_session_callbacks_set_error_callback2(callbacks, Callbacks::on_error);
+  nghttp2_session* session = nullptr;
+  const int made = nghttp2_session_client_new(&session, callbacks, this);
+  nghttp2_session_callbacks_del(callbacks);
+  if (made != 0) return no_memory;
+  session_.reset(session);
+  const std::array<nghttp2_settings_entry, 1> settings = {{{NGHTTP2_SETTINGS_ENABLE_PUSH, 0}}};
+  if (nghttp2_submit_settings(session, NGHTTP2_FLAG_NONE, settings.data(), settings.size()) != 0)
+    return no_memory;
+  send();
+  read();
+  return {};
+}
+
+void ClientConnection::ask(Request request, Answered done) {
+  if (!failure_.ok()) {
+    decided_.emplace_back([done = std::move(done), why = failure_]() mutable { done(why); });
+    return tell_soon();
+  }
+  std::vector<nghttp2_nv> fields = {
+      name_value(":method", request.method), name_value(":scheme", request.scheme),
+      name_value(":authority", request.authority), name_value(":path", request.path)};
+  for (const Field& field : request.fields) fields.push_back(name_value(field.name, field.value));
+  // The exchange needs its place before its stream has a number: nghttp2 keeps a pointer to it.
+  std::map<std::int32_t, Exchange> one;
+  Exchange& exchange = one[0];
+  exchange.body = std::move(request.body);
+  exchange.done = std::move(done);
+  nghttp2_data_provider body{{.ptr = &exchange}, Callbacks::read_body};
+  const std::int32_t stream = nghttp2_submit_request(session_.get(), nullptr, fields.data(), fields.size(),
+                                                     exchange.body.empty() ? nullptr : &body, nullptr);
+  if (stream < 0) {
+    decided_.emplace_back([done = std::move(exchange.done), why = nghttp2_strerror(stream)]() mutable {
+      done(Status(Code::kUnavailable, why));
+    });
+    return tell_soon();
+  }
+  auto node = one.extract(0);
+  node.key() = stream;
+  exchanges_.insert(std::move(node));
+  send();
+}
+
+void ClientConnection::ping(Ponged done) {
+  if (!failure_.ok()) {
+    decided_.emplace_back([done = std::move(done), why = failure_]() mutable { done(why); });
+    return tell_soon();
+  }
+  const std::uint64_t number = ++last_ping_;
+  std::array<std::uint8_t, sizeof(number)> carried;
+  std::memcpy(carried.data(), &number, sizeof(number));
+  pings_.emplace(number, std::move(done));
+  if (nghttp2_submit_ping(session_.get(), NGHTTP2_FLAG_NONE, carried.data()) != 0) {
+    return fail({Code::kResourceExhausted, "no memory for a ping"});
+  }
+  send();
+}
+
+void ClientConnection::read() {
+  stream_->read_some({in_.get(), kReadBytes}, [this](const Result<std::size_t>& size) { on_read(size); });
+}
+
+void ClientConnection::on_read(const Result<std::size_t>& size) {
+  if (!failure_.ok()) return;
+  if (!size.ok()) {
+    fail({Code::kUnavailable, std::string(size.status().message())});
+  } else if (*size == 0) {
+    fail({Code::kUnavailable, "EOF"});
+  } else {
+    const ssize_t taken =
+        nghttp2_session_mem_recv(session_.get(), reinterpret_cast<const std::uint8_t*>(in_.get()), *size);
+    if (is_foreign_) {
+      fail({Code::kFailedPrecondition, "the server does not speak HTTP/2"});
+    } else if (taken < 0) {
+      fail({Code::kUnavailable, nghttp2_strerror(static_cast<int>(taken))});
+    } else {
+      send();
+      if (failure_.ok()) read();
+    }
+  }
+  tell();  // may destroy this
+}
+
+void ClientConnection::send() {
+  if (writing_ || !failure_.ok()) return;
+  out_.clear();
+  while (out_.size() < kWriteBytes) {
+    const std::uint8_t* bytes = nullptr;
+    const ssize_t size = nghttp2_session_mem_send(session_.get(), &bytes);
+    if (size < 0) return fail({Code::kUnavailable, nghttp2_strerror(static_cast<int>(size))});
+    if (size == 0) break;
+    out_.append(text_of(bytes, static_cast<std::size_t>(size)));
+  }
+  if (out_.empty()) {
+    const bool is_over =
+        nghttp2_session_want_read(session_.get()) == 0 && nghttp2_session_want_write(session_.get()) == 0;
+    if (is_over) fail({Code::kUnavailable, "the connection has ended"});
+    return;
+  }
+  writing_ = true;
+  const std::array<std::string_view, 1> pieces = {out_};
+  stream_->write(pieces, [this](const Status& status) {
+    writing_ = false;
+    if (!status.ok()) return;  // reading says why
+    send();
+    tell();  // may destroy this
+  });
+}
+
+void ClientConnection::conclude(Exchange& exchange) {
+  if (limits_.best_effort_body && exchange.response.status >= 200) {
+    exchange.failure = {};
+    std::string& body = exchange.response.body;
+    if (body.size() > limits_.max_body_bytes) body.erase(0, body.size() - limits_.max_body_bytes);
+  }
+  decided_.emplace_back([ended = std::move(exchange)]() mutable {
+    if (!ended.failure.ok()) return ended.done(ended.failure);
+    ended.done(std::move(ended.response));
+  });
+}
+
+void ClientConnection::fail(Status why) {
+  if (!failure_.ok()) return;
+  failure_ = std::move(why);
+  for (auto& [stream, exchange] : exchanges_) {
+    exchange.failure = failure_;
+    conclude(exchange);
+  }
+  for (auto& [number, done] : pings_) {
+    decided_.emplace_back([done = std::move(done), why = failure_]() mutable { done(why); });
+  }
+  exchanges_.clear();
+  pings_.clear();
+  tell_soon();
+}
+
+void ClientConnection::tell_soon() {
+  env_.post(lifetime_.guard([this] { tell(); }));
+}
+
+void ClientConnection::tell() {
+  const auto alive = lifetime_.token();
+  for (auto& decided : std::exchange(decided_, {})) {
+    decided();
+    if (alive.expired()) return;
+  }
+}
+
+}  // namespace discovery::http2

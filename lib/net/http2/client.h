@@ -1,0 +1,117 @@
+#pragma once
+
+/// \file
+/// HTTP/2 as a client on any stream (RFC 9113). Frames are nghttp2's affair; bytes move on the stream below.
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include <discovery/async.h>
+#include <discovery/status.h>
+
+#include "lib/foundation/base/lifetime.h"
+#include "lib/foundation/env/env.h"
+#include "lib/net/http2/nghttp2.h"
+
+namespace discovery::http2 {
+
+/// What TLS is told that will be spoken above it (ALPN, RFC 7301).
+inline constexpr std::string_view kProtocol = "h2";
+
+struct Request {
+  std::string method = "GET";
+  std::string scheme = "http";
+  std::string authority{};  ///< "host:port"; servers refuse requests without
+  std::string path = "/";
+  std::vector<Field> fields{};
+  std::string body{};
+};
+
+struct Response {
+  int status = 0;
+  std::vector<Field> fields{};  ///< those of the head, then the trailers
+  std::string body{};
+
+  /// The value of the last field of that name; null if there is none.
+  const std::string* field(std::string_view name) const noexcept;
+};
+
+/// What a client takes of one answer.
+struct Limits {
+  std::size_t max_field_bytes = 64U << 10;
+  std::size_t max_body_bytes = 4U << 20;
+  /// Once there is a final status the request succeeds, with the last `max_body_bytes` that have arrived.
+  bool best_effort_body = false;
+};
+
+/// The client's end of one connection, which may carry many requests at a time. Callers bound the time.
+///
+/// Threads: the loop's. Blocks: never. It may be destroyed at any
+/// time, also by its own callbacks: then nothing more is called. Callbacks come from the loop, never inside
+/// the call that asked.
+class ClientConnection {
+ public:
+  using Answered = UniqueFunction<void(Result<Response>)>;
+  using Ponged = UniqueFunction<void(Status)>;
+
+  /// Begins to speak on a connected stream.
+  static Result<std::unique_ptr<ClientConnection>> open(env::Env& env, std::unique_ptr<env::Stream> stream,
+                                                        const Limits& limits);
+  ~ClientConnection();
+  ClientConnection(const ClientConnection&) = delete;
+  ClientConnection& operator=(const ClientConnection&) = delete;
+
+  /// Sends a request. Errors: kUnavailable (the connection broke, or the server gave the request up),
+  /// kResourceExhausted (the answer is beyond the limits), kFailedPrecondition (this is no HTTP/2).
+  void ask(Request request, Answered done);
+  /// Asks for a sign of life (RFC 9113, section 6.7). Errors: kUnavailable, kFailedPrecondition.
+  void ping(Ponged done);
+  /// Ends all requests and pings as if the connection had broken for this reason.
+  void fail(Status why);
+
+ private:
+  /// A request and what has come for it.
+  struct Exchange {
+    std::string body{};
+    std::size_t sent = 0;
+    Response response{};
+    std::size_t field_bytes = 0;
+    Status failure{};
+    Answered done{};
+  };
+  struct Callbacks;  // what nghttp2 calls
+  using Session = std::unique_ptr<nghttp2_session, decltype(&::nghttp2_session_del)>;
+
+  ClientConnection(env::Env& env, std::unique_ptr<env::Stream> stream, const Limits& limits);
+  Status begin();
+  void read();
+  void on_read(const Result<std::size_t>& size);
+  void send();
+  /// Queues the callback of an exchange that has ended.
+  void conclude(Exchange& exchange);
+  /// Has what is decided told from the loop.
+  void tell_soon();
+  void tell();
+
+  env::Env& env_;
+  const Limits limits_;
+  std::unique_ptr<env::Stream> stream_;
+  Session session_;
+  std::map<std::int32_t, Exchange> exchanges_;  // by the stream's number
+  std::map<std::uint64_t, Ponged> pings_;       // by what they carry
+  std::uint64_t last_ping_ = 0;
+  std::vector<UniqueFunction<void()>> decided_;  // callbacks that are due
+  Status failure_;                               // why the connection is over
+  bool is_foreign_ = false;                      // the peer speaks something else
+  bool writing_ = false;
+  std::string out_;  // on its way
+  std::unique_ptr<char[]> in_;
+  base::Lifetime lifetime_;
+};
+
+}  // namespace discovery::http2

@@ -1,0 +1,54 @@
+#include "lib/cluster/gossip/coordinate.h"
+
+#include <cmath>
+#include <limits>
+
+#include <catch2/catch.hpp>
+
+namespace discovery::gossip {
+namespace {
+
+using namespace std::chrono_literals;
+
+TEST_CASE("Members find their places from the times between them", "[gossip][coordinate]") {
+  // Two sites, 40 ms apart; 1 ms within each.
+  constexpr std::size_t kMembers = 12;
+  const auto [late, error_ms] = GENERATE(table<Duration, double>({{0ms, 0.5}, {20ms, 12}}));
+  std::vector<Vivaldi> members;
+  for (std::size_t i = 0; i < kMembers; ++i) members.emplace_back(i);
+  const auto truth = [](std::size_t a, std::size_t b) {
+    return a % 2 == b % 2 ? Duration(1ms) : Duration(40ms);
+  };
+  balance::Draw draw(3);
+  for (int round = 0; round < 20'000; ++round) {
+    const std::size_t a = draw.below(kMembers), b = draw.below(kMembers);
+    const Duration noise = draw.below(10) == 0 ? late : Duration(0);  // of one sample in ten
+    if (a != b) CHECK(members[a].update(std::to_string(b), members[b].coordinate(), truth(a, b) + noise));
+  }
+  for (std::size_t a = 0; a < kMembers; ++a) {
+    for (std::size_t b = 0; b < a; ++b) {
+      const double estimate = std::chrono::duration<double, std::milli>(
+                                  model::estimate_rtt(members[a].coordinate(), members[b].coordinate()))
+                                  .count();
+      const double real = std::chrono::duration<double, std::milli>(truth(a, b)).count();
+      CHECK(std::abs(estimate - real) < error_ms);
+    }
+  }
+}
+
+TEST_CASE("What cannot be a place is not learned from", "[gossip][coordinate]") {
+  Vivaldi member(1);
+  const model::Coordinate before = member.coordinate();
+  model::Coordinate theirs = before;
+  CHECK_FALSE(member.update("a", theirs, -1ms));
+  CHECK_FALSE(member.update("a", theirs, 11s));
+  theirs.vec[3] =
+      GENERATE(std::numeric_limits<double>::quiet_NaN(), std::numeric_limits<double>::infinity(), 1e300, 1e5);
+  CHECK_FALSE(member.update("a", theirs, 1ms));
+  theirs.vec.pop_back();
+  CHECK_FALSE(member.update("a", theirs, 1ms));
+  CHECK(member.coordinate() == before);
+}
+
+}  // namespace
+}  // namespace discovery::gossip

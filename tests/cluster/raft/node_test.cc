@@ -1,0 +1,402 @@
+// Servers with their disks and connections, in a simulated world.
+
+#include "lib/cluster/raft/node.h"
+
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include <catch2/catch.hpp>
+
+#include "lib/cluster/raft/tcp_transport.h"
+#include "lib/cluster/raft/wire.h"
+#include "lib/foundation/sim/sim_env.h"
+
+namespace discovery::raft {
+namespace {
+
+using namespace std::chrono_literals;
+
+using Ending = std::shared_ptr<std::optional<Status>>;
+
+/// Tells what became of an entry.
+class Told final : public Proposal {
+ public:
+  explicit Told(Ending ending) : ending_(std::move(ending)) {}
+  void fail(Status why) override { *ending_ = std::move(why); }
+
+ private:
+  Ending ending_;
+};
+
+/// What is kept of a word.
+std::string shown(std::string_view word) { return std::string(word.substr(0, 20)) + " "; }
+
+/// Keeps the words that were proposed, in their order.
+class Words final : public Consumer {
+ public:
+  Status apply(std::span<const Accepted>& commands) override {
+    for (; !commands.empty(); commands = commands.subspan(1)) {
+      const auto& [entry, own] = commands.front();
+      if (entry->data == "unreadable") return {Code::kDataLoss, "an entry of a later version"};
+      if (entry->data == "large" && refusals-- > 0) return {Code::kResourceExhausted, "no memory"};
+      text += shown(entry->data);
+      if (own != nullptr) own->fail({});
+    }
+    return {};
+  }
+  WriteState snapshot() override {
+    return [copy = text](const StateSink& sink) { return sink(copy); };
+  }
+  Status restore(Index /*last*/, std::string_view state) override {
+    text = state;
+    ++restored;
+    return {};
+  }
+  void lead(bool now) override { leads = now; }
+
+  std::string text;
+  int restored = 0, refusals = 3;
+  bool leads = false;
+};
+
+struct Place {
+  env::SimEnv* machine = nullptr;
+  std::unique_ptr<Words> words{};
+  std::unique_ptr<TcpTransport> transport{};
+  std::unique_ptr<Node> node{};
+  Status fatal{};
+  std::shared_ptr<SnapshotStore> snapshots{};  ///< null: files
+};
+
+class World {
+ public:
+  explicit World(std::size_t servers, std::uint64_t seed = 1, std::uint64_t snapshot_bytes = 1 << 20)
+      : simulation(seed), snapshot_bytes_(snapshot_bytes) {
+    for (std::size_t i = 0; i < servers; ++i) members_.push_back({Server::kVoter, id(i), address(i)});
+    for (std::size_t i = 0; i < servers; ++i) add();
+  }
+
+  static std::string id(std::size_t i) { return "server-" + std::to_string(i); }
+  static std::string address(std::size_t i) { return "10.0.0." + std::to_string(i + 1) + ":8300"; }
+
+  /// Another machine; whoever is not among the first servers waits to be called.
+  std::size_t add() {
+    const std::size_t at = places.size();
+    places.emplace_back().machine = &simulation.add_env(id(at));
+    REQUIRE(start(at).ok());
+    return at;
+  }
+  Status start(std::size_t at) {
+    Place& place = places[at];
+    place.words = std::make_unique<Words>();
+    place.transport =
+        std::make_unique<TcpTransport>(*place.machine, TcpTransport::Options{.address = address(at)});
+    REQUIRE(place.transport->listen({"0.0.0.0", 8300}).ok());
+    NodeOptions options;
+    options.core.id = id(at);
+    options.directory = "/data/raft";
+    if (at < members_.size()) options.bootstrap = members_;
+    options.snapshot_bytes = snapshot_bytes_;
+    options.snapshots = place.snapshots;
+    options.on_fatal = [&place](const Status& why) { place.fatal = why; };
+    place.node =
+        std::make_unique<Node>(*place.machine, std::move(options), *place.words, place.transport.get());
+    return place.node->start();
+  }
+  void stop(std::size_t at) {
+    places[at].node.reset();
+    places[at].transport.reset();
+  }
+  void crash(std::size_t at) {
+    simulation.crash(*places[at].machine);
+    stop(at);
+    simulation.restart(*places[at].machine);
+  }
+
+  std::optional<std::size_t> leader() const {
+    for (std::size_t i = 0; i < places.size(); ++i)
+      if (places[i].node && places[i].words->leads) return i;
+    return std::nullopt;
+  }
+  std::size_t await_leader() {
+    REQUIRE(simulation.run_until([&] { return leader().has_value(); }, 10s));
+    return *leader();
+  }
+  Ending propose(std::size_t at, const std::string& word) {
+    auto ending = std::make_shared<std::optional<Status>>();
+    places[at].node->propose(word, {}, std::make_unique<Told>(ending));
+    return ending;
+  }
+  /// Puts a word into the log, wherever the leader is.
+  void write(const std::string& word) {
+    const Ending ending = propose(await_leader(), word);
+    REQUIRE(simulation.run_until([&] { return ending->has_value(); }, 30s));
+    REQUIRE(**ending == Status());
+  }
+  Status barrier(std::size_t at) {
+    std::optional<Status> passed;
+    places[at].node->barrier({}, [&](Status status) { passed = std::move(status); });
+    REQUIRE(simulation.run_until([&] { return passed.has_value(); }, 60s));
+    return *passed;
+  }
+  bool agreed(const std::string& text) {
+    return simulation.run_until(
+        [&] {
+          return std::all_of(places.begin(), places.end(),
+                             [&](const Place& place) { return !place.node || place.words->text == text; });
+        },
+        20s);
+  }
+
+  env::Simulation simulation;
+  std::deque<Place> places;
+
+ private:
+  const std::uint64_t snapshot_bytes_;
+  std::vector<Server> members_;
+};
+
+TEST_CASE("A server that is alone leads at once, and keeps what it has confirmed", "[raft][node]") {
+  World world(1);
+  CHECK(world.places[0].words->leads);
+  world.write("one");
+  world.write("two");
+  CHECK(world.places[0].node->reads_at_once());
+  CHECK(world.barrier(0).ok());
+  world.crash(0);
+  REQUIRE(world.start(0).ok());
+  CHECK(world.places[0].words->leads);
+  CHECK(world.places[0].words->text == "one two ");
+}
+
+TEST_CASE("Snapshots hurry after a burst of writes, but not long after", "[raft][node]") {
+  struct Noting final : SnapshotStore {
+    Status open() override { return {}; }
+    Result<std::optional<Snapshot>> load(std::vector<std::string>&) override {
+      return std::optional<Snapshot>();
+    }
+    Result<Index> save(SnapshotMeta, std::chrono::system_clock::time_point, const WriteState&,
+                       std::size_t) override {
+      hurried.push_back(haste);
+      return Index{0};
+    }
+    void hurry(bool wanted) noexcept override { haste = wanted; }
+
+    bool haste = false;
+    std::vector<bool> hurried;
+  };
+  World world(1, /*seed=*/1, /*snapshot_bytes=*/10'000);
+  const auto store = std::make_shared<Noting>();
+  world.stop(0);
+  world.places[0].snapshots = store;
+  REQUIRE(world.start(0).ok());
+  world.propose(world.await_leader(), std::string(15'000, 'x'));
+  const bool soon = GENERATE(true, false);
+  world.simulation.run_for(soon ? 5s : 120s);
+  world.propose(0, std::string(10'500, 'x'));
+  world.simulation.run_for(5s);
+  CHECK(store->hurried == std::vector<bool>{true, soon});
+}
+
+TEST_CASE("Three servers agree, and go on without one", "[raft][node]") {
+  World world(3, GENERATE(1U, 2U, 3U));
+  world.write("one");
+  CHECK(world.agreed("one "));
+  const std::size_t first = world.await_leader();
+  for (std::size_t i = 0; i < 3; ++i) CHECK(world.barrier(i).ok());
+  const std::size_t follower = (first + 1) % 3;
+  const Ending refused = world.propose(follower, "x");
+  REQUIRE(refused->has_value());
+  CHECK((*refused)->code() == Code::kNotLeader);
+
+  world.crash(first);
+  const Duration gone = world.simulation.now();
+  world.write("two");
+  CHECK(world.simulation.now() - gone < 3s);
+  REQUIRE(world.start(first).ok());
+  CHECK(world.agreed("one two "));
+  CHECK(world.leader() != first);
+}
+
+TEST_CASE("Who was away for long gets a snapshot, and who is new as well", "[raft][node]") {
+  World world(3, 4, 2 << 20);  // the log goes in files of eight megabytes
+  const std::size_t away = (world.await_leader() + 1) % 3;
+  world.stop(away);
+  std::string text;
+  for (int i = 0; i < 30; ++i) {
+    const std::string word = std::to_string(i) + std::string(1 << 20, 'a');
+    world.write(word);
+    text += shown(word);
+  }
+  world.simulation.run_for(1s);
+  REQUIRE(world.start(away).ok());
+  CHECK(world.agreed(text));
+  CHECK(world.places[away].words->restored > 0);
+
+  const std::size_t fourth = world.add();
+  std::optional<Status> added;
+  world.places[world.await_leader()].node->change(
+      {Change::Kind::kAddVoter, World::id(fourth), World::address(fourth)},
+      [&](Status status) { added = std::move(status); });
+  REQUIRE(world.simulation.run_until([&] { return added.has_value(); }, 10s));
+  CHECK(added->ok());
+  CHECK(world.agreed(text));
+  const Core& core = world.places[fourth].node->core();
+  CHECK(world.simulation.run_until([&] { return core.configuration().voters() == 4; }, 1s));
+  CHECK(world.barrier(fourth).ok());
+}
+
+TEST_CASE("Leadership is handed over without a pause that anybody would notice", "[raft][node]") {
+  World world(3, 5);
+  world.write("one");
+  const std::size_t first = world.await_leader();
+  const std::size_t next = (first + 1) % 3;
+  std::optional<Status> done;
+  world.places[first].node->transfer(World::id(next), [&](Status status) { done = std::move(status); });
+  CHECK(world.simulation.run_until([&] { return world.places[next].words->leads; }, 100ms));
+  REQUIRE(done.has_value());
+  CHECK(done->ok());
+  CHECK_FALSE(world.places[first].words->leads);
+  world.write("two");
+  CHECK(world.agreed("one two "));
+}
+
+TEST_CASE("A leader that is cut off serves nobody, and its last word is lost for good or not at all",
+          "[raft][node]") {
+  World world(3, 6);
+  world.write("one");
+  const std::size_t first = world.await_leader();
+  for (std::size_t i = 0; i < 3; ++i)
+    if (i != first) world.simulation.block(*world.places[first].machine, *world.places[i].machine);
+  const Ending lost = world.propose(first, "lost");
+  REQUIRE(world.simulation.run_until([&] { return !world.places[first].words->leads; }, 3s));
+  CHECK_FALSE(world.places[first].node->reads_at_once());
+  world.write("two");
+  for (std::size_t i = 0; i < 3; ++i)
+    if (i != first) world.simulation.unblock(*world.places[first].machine, *world.places[i].machine);
+  CHECK(world.agreed("one two "));
+  REQUIRE(world.simulation.run_until([&] { return lost->has_value(); }, 10s));
+  CHECK_FALSE((*lost)->ok());
+}
+
+TEST_CASE("Reads wait for the next leader, and who has led before learns what became of each change",
+          "[raft][node]") {
+  World world(3, 7);
+  world.write("one");
+  const std::size_t first = world.await_leader();
+  const auto cut = [&](bool off) {
+    for (std::size_t i = 0; i < 3; ++i) {
+      if (i == first) continue;
+      const env::SimEnv &a = *world.places[first].machine, &b = *world.places[i].machine;
+      off ? world.simulation.block(a, b) : world.simulation.unblock(a, b);
+    }
+  };
+  cut(true);
+  std::vector<Ending> lost;
+  for (int i = 0; i < 3; ++i) lost.push_back(world.propose(first, "lost"));
+  CHECK(world.barrier((first + 1) % 3).ok());
+  world.write("two");
+  cut(false);
+  // The same places in the log have others' entries by now, and soon its own again.
+  CHECK(world.agreed("one two "));
+  std::optional<Status> done;
+  world.places[world.await_leader()].node->transfer(World::id(first),
+                                                    [&](Status status) { done = std::move(status); });
+  REQUIRE(world.simulation.run_until([&] { return world.places[first].words->leads; }, 5s));
+  const Ending three = world.propose(first, "three");
+  REQUIRE(world.simulation.run_until([&] { return three->has_value(); }, 5s));
+  CHECK((*three)->ok());
+  for (const Ending& each : lost) {
+    REQUIRE(world.simulation.run_until([&] { return each->has_value(); }, 5s));
+    CHECK_FALSE((*each)->ok());
+  }
+  CHECK(world.agreed("one two three "));
+}
+
+TEST_CASE("A command for which there is no memory comes again, and once", "[raft][node]") {
+  World world(1);
+  for (const char* word : {"one", "large", "two"}) world.write(word);
+  CHECK(world.places[0].words->text == "one large two ");
+  CHECK(world.places[0].words->refusals < 0);
+}
+
+TEST_CASE("Whoever opens the port and is no server does no harm", "[raft][node]") {
+  World world(3, 8);
+  env::SimEnv& stranger = world.simulation.add_env("stranger");
+  std::vector<std::unique_ptr<env::Stream>> streams;
+  const std::string snapshot = encode_request(
+      {"x", "y", 1, {}, SnapshotRequest{SnapshotMark{{1, 1}, {{{Server::kVoter, "x", "x:1"}}}, 1}, {}}},
+      "x:1", std::uint64_t{7} << 30);
+  for (std::size_t i = 0; i < 2 * TcpTransport::kMostSessions; ++i) {
+    stranger.connect({"10.0.0.1", 8300}, 1s, [&, i](Result<std::unique_ptr<env::Stream>> stream) {
+      REQUIRE(stream.ok());
+      streams.push_back(*std::move(stream));
+      static const std::string kJunk[] = {"\1\377\377\377\377", "GET / HTTP/1.1\r\n\r\n", "\1",
+                                          "\1" + snapshot};
+      const std::string_view piece = kJunk[i % 4];
+      streams.back()->write(std::span(&piece, 1), [](const Status&) {});
+    });
+  }
+  world.simulation.run_for(1s);
+  REQUIRE(streams.size() == 2 * TcpTransport::kMostSessions);
+  for (int i = 0; i < 20; ++i) world.write("word");
+  std::string text;
+  for (int i = 0; i < 20; ++i) text += "word ";
+  CHECK(world.agreed(text));
+}
+
+TEST_CASE("A disk that fails ends a server's part; a full one does not", "[raft][node]") {
+  World world(1);
+  world.write("one");
+  env::SimFiles& disk = world.places[0].machine->sim_files();
+  SECTION("full") {
+    disk.set_faults({.capacity = 0});
+    const Ending refused = world.propose(0, std::string(2 << 20, 'x'));
+    REQUIRE(world.simulation.run_until([&] { return refused->has_value(); }, 5s));
+    CHECK((*refused)->code() == Code::kUnavailable);
+    CHECK(world.barrier(0).ok());
+    disk.set_faults({});
+    world.simulation.run_for(1s);
+    world.write("two");
+    CHECK(world.places[0].words->text == "one two ");
+  }
+  SECTION("broken") {
+    disk.set_faults({.fail_sync = 1});
+    const Ending unknown = world.propose(0, "x");
+    REQUIRE(world.simulation.run_until([&] { return unknown->has_value(); }, 5s));
+    CHECK((*unknown)->code() == Code::kUnknownOutcome);
+    CHECK_FALSE(world.places[0].fatal.ok());
+    CHECK_FALSE(world.places[0].words->leads);
+    CHECK(world.barrier(0).code() == Code::kUnavailable);
+  }
+  SECTION("and so does a command that cannot be read") {
+    const Ending unknown = world.propose(0, "unreadable");
+    REQUIRE(world.simulation.run_until([&] { return unknown->has_value(); }, 5s));
+    CHECK_FALSE(world.places[0].fatal.ok());
+  }
+}
+
+TEST_CASE("Nothing that was confirmed is lost while servers fall again and again", "[raft][node]") {
+  for (std::uint64_t seed = 1; seed <= 10; ++seed) {
+    CAPTURE(seed);
+    World world(3, seed, 3000);
+    std::string text;
+    for (int i = 0; i < 40; ++i) {
+      const std::string word = std::to_string(i) + std::string(i % 7 * 30, '.');
+      world.write(word);
+      text += shown(word);
+      if (i % 5 != 4) continue;
+      const std::size_t at = i % 2 == 0 ? world.await_leader() : world.simulation.now().count() % 3;
+      world.crash(at);
+      REQUIRE(world.start(at).ok());
+    }
+    CHECK(world.agreed(text));
+  }
+}
+
+}  // namespace
+}  // namespace discovery::raft
