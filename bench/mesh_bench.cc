@@ -13,13 +13,13 @@
 #include <utility>
 #include <vector>
 
-#include "lib/cluster/ca/authority.h"
-#include "lib/cluster/server/replicated_log.h"
+#include "lib/cluster/ca/certificates.h"
+#include "lib/cluster/server/memory_log.h"
 #include "lib/cluster/server/server.h"
 #include "lib/foundation/env/asio_env.h"
 #include "lib/model/config/config_entry.h"
-#include "lib/model/mesh/authority.h"
 #include "lib/model/mesh/discovery_chain.h"
+#include "lib/model/mesh/spiffe.h"
 #include "lib/net/tls/certificate.h"
 
 namespace {

@@ -26,6 +26,7 @@
 #include "lib/cluster/state/kv.h"
 #include "lib/cluster/state/reads.h"
 #include "lib/cluster/state/store.h"
+#include "lib/cluster/state/tables.h"
 #include "lib/cluster/state/txn.h"
 #include "lib/model/command.h"
 

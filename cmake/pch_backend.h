@@ -1,4 +1,2 @@
 // Precompiled after pch_library.h for code that handles queries and commands.
 #pragma once
-
-#include "lib/model/backend.h"

@@ -2,7 +2,7 @@
 # includes; tools/check_includes.py rejects any other include. BACKEND marks those that use lib/model/backend.h.
 
 discovery_module(foundation/base)
-discovery_module(foundation/balance)
+discovery_module(foundation/balance DEPENDS base)
 discovery_module(foundation/env DEPENDS base)
 discovery_module(foundation/sim DEPENDS env)
 discovery_module(foundation/codec DEPENDS base)
@@ -15,17 +15,17 @@ discovery_module(net/http1 DEPENDS base env)
 discovery_module(net/http2 DEPENDS base env)
 discovery_module(net/dial DEPENDS base env http1 tls)
 
-discovery_module(model BACKEND DEPENDS balance base codec filter hcl)
+discovery_module(model BACKEND DEPENDS base codec filter hcl)
 
-discovery_module(cluster/raft DEPENDS balance base codec env)
-discovery_module(cluster/gossip DEPENDS balance base codec env filter model tls)
+discovery_module(cluster/raft DEPENDS base codec env)
+discovery_module(cluster/gossip DEPENDS base codec env filter model tls)
 discovery_module(cluster/state BACKEND DEPENDS base codec model)
 discovery_module(cluster/rpc BACKEND DEPENDS base codec env http2 model raft tls)
 discovery_module(cluster/auth BACKEND DEPENDS base codec dial env filter hcl model tls)
 discovery_module(cluster/ca BACKEND DEPENDS base env hcl model state tls)
 discovery_module(cluster/query BACKEND DEPENDS base codec env filter model state)
 discovery_module(cluster/server BACKEND DEPENDS auth base ca codec env gossip http1 metrics model query raft state tls)
-discovery_module(cluster/client BACKEND DEPENDS auth base env gossip metrics model rpc server)
+discovery_module(cluster/client BACKEND DEPENDS auth base env gossip metrics model rpc)
 
 discovery_module(agent/health DEPENDS base codec dial env http1 http2 model tls)
 discovery_module(agent/remote BACKEND DEPENDS base codec dial env http1 model tls)

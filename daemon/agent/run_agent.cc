@@ -25,6 +25,7 @@
 #include "daemon/ui/bundle.h"
 #include "lib/foundation/env/log_tap.h"
 #include "lib/node/agent_stack.h"
+#include "lib/node/embedded_agent.h"
 #include "lib/node/enrolment.h"
 
 namespace discovery {

@@ -9,8 +9,9 @@
 #include "daemon/cli/http_options.h"
 #include "daemon/cli/reply.h"
 #include "lib/foundation/base/strings.h"
-#include "lib/foundation/codec/record_reader.h"
+#include "lib/foundation/codec/json_reader.h"
 #include "lib/model/acl/authorizer.h"
+#include "lib/model/acl/explain.h"
 #include "lib/model/acl/rules.h"
 
 namespace discovery::cli {

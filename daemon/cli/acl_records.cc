@@ -8,9 +8,8 @@
 
 #include "daemon/cli/format.h"
 #include "daemon/cli/reply.h"
-#include "lib/foundation/base/go_format.h"
 #include "lib/model/acl/acl.h"
-#include "lib/model/acl/authorizer.h"
+#include "lib/model/acl/identity.h"
 
 namespace discovery::cli {
 namespace {

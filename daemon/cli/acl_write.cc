@@ -9,7 +9,7 @@
 #include "daemon/cli/acl_draft.h"
 #include "daemon/cli/acl_templates.h"
 #include "daemon/cli/data_source.h"
-#include "lib/foundation/base/go_format.h"
+#include "lib/foundation/base/go_time.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/foundation/codec/json_writer.h"
 #include "lib/foundation/hcl/diagnostics.h"

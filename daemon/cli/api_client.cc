@@ -11,6 +11,7 @@
 #include "lib/foundation/base/encoding.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/foundation/env/asio_env.h"
+#include "lib/foundation/env/dial_failure.h"
 #include "lib/foundation/env/env.h"
 #include "lib/net/dial/opening.h"
 #include "lib/net/http1/client.h"

@@ -9,7 +9,7 @@
 #include "daemon/cli/http_options.h"
 #include "daemon/cli/reply.h"
 #include "lib/foundation/base/strings.h"
-#include "lib/foundation/codec/record_reader.h"
+#include "lib/foundation/codec/json_reader.h"
 #include "lib/foundation/hcl/diagnostics.h"
 #include "lib/foundation/hcl/hcl.h"
 #include "lib/model/config/config_entry.h"

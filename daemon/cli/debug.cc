@@ -20,9 +20,10 @@
 #include "daemon/cli/http_options.h"
 #include "daemon/cli/program.h"
 #include "daemon/cli/reply.h"
-#include "lib/foundation/base/go_format.h"
+#include "lib/foundation/base/go_time.h"
 #include "lib/foundation/codec/json_writer.h"
 #include "lib/foundation/env/posix.h"
+#include "lib/foundation/env/posix_files.h"
 
 namespace discovery::cli {
 namespace {

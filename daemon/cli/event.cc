@@ -5,7 +5,7 @@
 #include "daemon/cli/commands.h"
 #include "daemon/cli/http_options.h"
 #include "daemon/cli/reply.h"
-#include "lib/foundation/filter/filter.h"
+#include "lib/foundation/filter/pattern.h"
 
 namespace discovery::cli {
 namespace {

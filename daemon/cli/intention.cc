@@ -11,7 +11,6 @@
 #include "daemon/cli/reply.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/foundation/codec/json_writer.h"
-#include "lib/foundation/codec/record_reader.h"
 
 namespace discovery::cli {
 namespace {

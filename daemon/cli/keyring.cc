@@ -9,7 +9,7 @@
 #include "daemon/cli/reply.h"
 #include "lib/foundation/base/encoding.h"
 #include "lib/foundation/codec/json_writer.h"
-#include "lib/foundation/env/env.h"
+#include "lib/foundation/env/random.h"
 
 namespace discovery::cli {
 namespace {

@@ -13,7 +13,7 @@
 #include "daemon/cli/http_options.h"
 #include "daemon/cli/lock_holder.h"
 #include "daemon/cli/program.h"
-#include "lib/foundation/base/go_format.h"
+#include "lib/foundation/base/go_time.h"
 
 namespace discovery::cli {
 namespace {

@@ -9,7 +9,8 @@
 #include "daemon/cli/format.h"
 #include "daemon/cli/http_options.h"
 #include "daemon/cli/reply.h"
-#include "lib/foundation/base/go_format.h"
+#include "lib/foundation/base/go_number.h"
+#include "lib/foundation/base/go_time.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/foundation/codec/json_writer.h"
 

@@ -7,7 +7,6 @@
 #include "daemon/cli/service_files.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/foundation/hcl/hcl.h"
-#include "lib/node/definitions.h"
 
 namespace discovery::cli {
 namespace {

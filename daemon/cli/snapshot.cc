@@ -18,6 +18,7 @@
 #include "lib/foundation/codec/json_writer.h"
 #include "lib/foundation/codec/msgpack.h"
 #include "lib/foundation/env/posix.h"
+#include "lib/foundation/env/posix_files.h"
 
 namespace discovery::cli {
 namespace {

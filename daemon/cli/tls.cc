@@ -11,8 +11,8 @@
 #include "lib/agent/local/config.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/foundation/base/user_text.h"
-#include "lib/foundation/env/env.h"
-#include "lib/foundation/env/posix.h"
+#include "lib/foundation/env/posix_files.h"
+#include "lib/foundation/env/random.h"
 #include "lib/net/tls/certificate.h"
 
 namespace discovery::cli {

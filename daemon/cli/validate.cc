@@ -6,7 +6,7 @@
 #include "daemon/config/host.h"
 #include "daemon/config/load.h"
 #include "lib/node/definitions.h"
-#include "lib/node/watches.h"
+#include "lib/node/watch_plan.h"
 
 namespace discovery::cli {
 namespace {

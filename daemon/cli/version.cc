@@ -4,7 +4,7 @@
 #include <discovery/version.h>
 
 #include "daemon/cli/commands.h"
-#include "lib/model/agent/local_agent.h"
+#include "lib/model/agent/consul_version.h"
 
 namespace discovery::cli {
 namespace {

@@ -15,7 +15,7 @@
 #include "daemon/cli/reply.h"
 #include "lib/foundation/codec/json_writer.h"
 #include "lib/model/agent/event.h"
-#include "lib/node/watches.h"
+#include "lib/node/watch_plan.h"
 
 namespace discovery::cli {
 namespace {

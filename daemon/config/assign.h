@@ -11,7 +11,7 @@
 
 #include "daemon/config/schema.h"
 #include "lib/agent/local/config.h"
-#include "lib/foundation/base/go_format.h"
+#include "lib/foundation/base/go_time.h"
 #include "lib/foundation/hcl/hcl.h"
 
 namespace discovery::config {

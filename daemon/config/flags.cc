@@ -9,7 +9,7 @@
 #include "daemon/cli/flags.h"
 #include "daemon/cli/format.h"
 #include "daemon/config/keys.h"
-#include "lib/foundation/base/go_format.h"
+#include "lib/foundation/base/go_number.h"
 
 namespace discovery::config {
 namespace {

@@ -7,7 +7,7 @@
 
 #include "daemon/config/assign.h"
 #include "daemon/config/definitions.h"
-#include "lib/foundation/base/encoding.h"
+#include "lib/foundation/base/uuid.h"
 #include "lib/foundation/hcl/hcl.h"
 
 namespace discovery::config {

@@ -10,9 +10,8 @@
 
 #include "daemon/config/explain.h"
 #include "daemon/config/schema.h"
-#include "lib/foundation/base/encoding.h"
 #include "lib/foundation/base/strings.h"
-#include "lib/model/catalog/records.h"
+#include "lib/model/catalog/validation.h"
 
 namespace discovery::config {
 namespace {

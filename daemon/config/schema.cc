@@ -6,7 +6,7 @@
 #include <limits>
 #include <utility>
 
-#include "lib/foundation/base/go_format.h"
+#include "lib/foundation/base/go_time.h"
 #include "lib/foundation/base/strings.h"
 
 namespace discovery::config {

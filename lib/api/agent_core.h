@@ -14,11 +14,13 @@
 
 #include <discovery/async.h>
 #include <discovery/env.h>
+#include <discovery/lock.h>
 #include <discovery/types.h>
 
 #include "lib/api/check_runner.h"
-#include "lib/foundation/base/process.h"
+#include "lib/foundation/base/fork_mark.h"
 #include "lib/foundation/env/env.h"
+#include "lib/foundation/env/loop_tasks.h"
 #include "lib/node/stack.h"
 
 namespace discovery::api {

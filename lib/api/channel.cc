@@ -6,7 +6,7 @@
 
 #include <discovery/watch.h>
 
-#include "lib/foundation/base/process.h"
+#include "lib/foundation/base/fork_mark.h"
 
 namespace discovery::inline v0::detail {
 

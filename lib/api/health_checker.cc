@@ -9,8 +9,9 @@
 #include <discovery/health_checker.h>
 
 #include "lib/agent/health/history.h"
+#include "lib/api/change_delivery.h"
 #include "lib/api/check_runner.h"
-#include "lib/foundation/base/process.h"
+#include "lib/foundation/base/fork_mark.h"
 #include "lib/foundation/env/asio_env.h"
 
 namespace discovery::inline v0 {

@@ -1,31 +1,15 @@
 #pragma once
 
-#include <chrono>
 #include <cstdint>
 #include <memory>
 #include <string>
 #include <string_view>
 #include <vector>
 
-#include <discovery/registry.h>
-
 #include "lib/api/agent_core.h"
-#include "lib/model/agent/local_agent.h"
+#include "lib/model/agent/check_spec.h"
 
 namespace discovery::api {
-
-/// A service of the public interface as its agent takes it. Ids that are left open are filled in, so that
-/// they are known beforehand; checks that are functions become TTL checks, for those who run them to report
-/// on. kInvalidArgument. Pure.
-Result<model::ServiceSpec> to_model(const ServiceSpec& service);
-
-/// A check of the same; as above. Pure.
-Result<model::CheckSpec> to_model(const CheckSpec& check);
-
-/// The catalog's word for a health; what is in maintenance counts as critical. Pure.
-std::string_view status_word(Health health) noexcept;
-
-// --- registered service ------------------------------------------------------------------------------------
 
 /// The check by which a remote agent notices that the program behind a service has ended without a word.
 model::CheckSpec lease_check(const std::string& service_id, Duration lease);

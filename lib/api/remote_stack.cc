@@ -2,8 +2,6 @@
 
 #include <utility>
 
-#include "lib/agent/remote/connections.h"
-
 namespace discovery::node {
 
 Status RemoteStack::start() {

@@ -2,9 +2,10 @@
 
 #include <memory>
 
-#include "lib/agent/remote/connections.h"
+#include "lib/agent/remote/options.h"
 #include "lib/agent/remote/remote_agent.h"
 #include "lib/agent/remote/remote_backend.h"
+#include "lib/agent/remote/remote_events.h"
 #include "lib/foundation/metrics/registry.h"
 #include "lib/node/stack.h"
 

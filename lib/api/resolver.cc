@@ -10,8 +10,8 @@
 #include <discovery/resolver.h>
 
 #include "lib/foundation/balance/retry_budget.h"
-#include "lib/foundation/env/env.h"
-#include "lib/foundation/env/posix.h"
+#include "lib/foundation/env/random.h"
+#include "lib/foundation/env/system_clock.h"
 
 namespace discovery::inline v0 {
 namespace {

@@ -11,6 +11,7 @@
 #include "lib/api/agent_core.h"
 #include "lib/foundation/env/asio_env.h"
 #include "lib/node/stack.h"
+#include "lib/node/stack_thread.h"
 
 namespace discovery::api {
 

@@ -3,12 +3,12 @@
 #include <algorithm>
 #include <utility>
 
-#include "lib/foundation/base/go_format.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/model/acl/acl.h"
-#include "lib/model/agent/local_agent.h"
+#include "lib/model/agent/check_spec.h"
 #include "lib/model/catalog/records.h"
-#include "lib/model/config/config_entry.h"
+#include "lib/model/catalog/validation.h"
+#include "lib/model/config/shape.h"
 #include "lib/model/extensions.h"
 
 namespace discovery::model {

@@ -17,10 +17,10 @@ struct AuthMethod;       ///< likewise
 struct BindingRule;      ///< likewise
 struct Authority;        ///< lib/model/mesh/authority.h
 struct AuthorityChange;  ///< likewise
-struct AutopilotConfig;  ///< lib/model/cluster/cluster.h
+struct AutopilotConfig;  ///< lib/model/cluster/autopilot.h
 struct ConfigEntry;      ///< lib/model/config/config_entry.h
 struct DiscoveryChain;   ///< lib/model/mesh/discovery_chain.h
-struct FederationState;  ///< lib/model/cluster/cluster.h
+struct FederationState;  ///< lib/model/cluster/federation.h
 struct GatewayService;   ///< lib/model/mesh/topology.h
 struct Intention;        ///< lib/model/mesh/intention.h
 struct IntentionChange;  ///< likewise

@@ -17,9 +17,10 @@
 #include <discovery/types.h>
 
 #include "lib/foundation/base/large_variant.h"
-#include "lib/model/acl/authorizer.h"
+#include "lib/model/acl/identity.h"
 #include "lib/model/catalog/records.h"
 #include "lib/model/forward.h"
+#include "lib/model/kv/kv_entry.h"
 #include "lib/model/kv/session.h"
 #include "lib/model/kv/txn.h"
 

@@ -9,12 +9,14 @@
 #include <utility>
 
 #include "lib/agent/local/config.h"
+#include "lib/agent/local/event_codec.h"
 #include "lib/agent/local/guarded_agent.h"
 #include "lib/agent/local/local_agent.h"
 #include "lib/agent/local/node_events.h"
 #include "lib/cluster/ca/leaves.h"
 #include "lib/cluster/client/client_backend.h"
 #include "lib/cluster/client/rpc_accounting.h"
+#include "lib/cluster/server/memory_log.h"
 #include "lib/cluster/server/replicated_log.h"
 #include "lib/cluster/server/request_limits.h"
 #include "lib/cluster/server/server.h"
@@ -25,18 +27,24 @@
 #include "lib/frontend/dns/tcp_server.h"
 #include "lib/frontend/dns/udp_server.h"
 #include "lib/frontend/http/api.h"
-#include "lib/model/catalog/records.h"
+#include "lib/model/catalog/validation.h"
 #include "lib/net/http1/server.h"
+#include "lib/node/agent_tokens.h"
+#include "lib/node/backups.h"
 #include "lib/node/cluster_member.h"
 #include "lib/node/control.h"
 #include "lib/node/definitions.h"
 #include "lib/node/gauges.h"
-#include "lib/node/identity.h"
+#include "lib/node/node_id.h"
+#include "lib/node/own_backend.h"
 #include "lib/node/pools.h"
+#include "lib/node/registrar.h"
 #include "lib/node/rejoin_guard.h"
 #include "lib/node/server_metrics.h"
 #include "lib/node/settings.h"
 #include "lib/node/stack.h"
+#include "lib/node/stats.h"
+#include "lib/node/watch_plan.h"
 #include "lib/node/watches.h"
 
 namespace discovery::node {
@@ -591,57 +599,5 @@ Result<std::unique_ptr<AgentStack>> AgentStack::create(env::Env& env, Config con
   return std::unique_ptr<AgentStack>(
       std::make_unique<WholeAgent>(env, std::move(config), *node_id, std::move(host), *std::move(lock)));
 }
-
-// --- embedded agent ----------------------------------------------------------------------------------------
-
-class EmbeddedAgent::Impl {
- public:
-  AgentFacts facts;
-  std::unique_ptr<StackThread> thread;
-};
-
-Result<std::unique_ptr<EmbeddedAgent>> EmbeddedAgent::start(agent::Config config, Environment environment,
-                                                            AgentHost host) {
-  host.log = std::make_shared<env::LogTap>(std::move(environment.log));
-  environment.log = host.log;
-  if (!environment.on_fatal) environment.on_fatal = host.broken;
-  MakeStack make = [&](env::Env& env) -> Result<std::unique_ptr<Stack>> {
-    auto stack = AgentStack::create(env, std::move(config), std::move(host));
-    if (!stack.ok()) return stack.status();
-    return std::unique_ptr<Stack>(*std::move(stack));
-  };
-  auto impl = std::make_unique<Impl>();
-  StackThread::Hooks hooks;
-  hooks.begin = [&facts = impl->facts](env::Env&, Stack& stack) {
-    facts = static_cast<AgentStack&>(stack).facts();
-  };
-  auto thread = StackThread::start(environment, std::move(make), std::move(hooks));
-  if (!thread.ok()) return thread.status();
-  impl->thread = *std::move(thread);
-  return std::unique_ptr<EmbeddedAgent>(new EmbeddedAgent(std::move(impl)));
-}
-
-EmbeddedAgent::EmbeddedAgent(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
-EmbeddedAgent::~EmbeddedAgent() = default;
-
-void EmbeddedAgent::reload(AgentHost::Done done) {
-  impl_->thread->post([done = std::move(done)](Stack& stack) {
-    static_cast<AgentStack&>(stack).control().reload({}).then(
-        [done](const Result<Unit>& result) { done(result.status()); });
-  });
-}
-
-void EmbeddedAgent::leave() {
-  impl_->thread->post([](Stack& stack) {
-    static_cast<AgentStack&>(stack).control().leave({}).then([](const Result<Unit>&) {});
-  });
-}
-
-void EmbeddedAgent::read_metrics(UniqueFunction<void(std::string)> done) {
-  impl_->thread->post(
-      [done = std::move(done)](Stack& stack) mutable { done(stack.parts().metrics->to_json(false)); });
-}
-
-const AgentFacts& EmbeddedAgent::facts() const noexcept { return impl_->facts; }
 
 }  // namespace discovery::node

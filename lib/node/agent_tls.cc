@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "lib/foundation/base/strings.h"
-#include "lib/model/mesh/authority.h"
+#include "lib/model/mesh/spiffe.h"
 
 namespace discovery::node {
 namespace {

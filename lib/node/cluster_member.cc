@@ -4,91 +4,20 @@
 #include <chrono>
 #include <utility>
 
-#include "lib/agent/local/node_events.h"
 #include "lib/cluster/gossip/consul_pool.h"
-#include "lib/foundation/base/and_then.h"
-#include "lib/foundation/base/go_format.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/foundation/base/user_text.h"
+#include "lib/foundation/codec/json_reader.h"
 #include "lib/foundation/codec/msgpack.h"
-#include "lib/foundation/codec/record_reader.h"
 #include "lib/node/settings.h"
 
 namespace discovery::node {
-
-using acl::Access;
-using acl::Resource;
-
-template <class T>
-Async<T> GuardedCalls::with(const Call& call, acl::Use right, std::function<Async<T>()> then) {
-  return base::and_then<T>(server_.identify(call.token),
-                           [right = std::move(right), then = std::move(then)](const acl::IdentityPtr& who) {
-                             const Status status =
-                                 who ? who->require(right.resource, right.access, right.name) : Status();
-                             return status.ok() ? then() : Async<T>(status);
-                           });
-}
-
-Async<model::ClusterState> GuardedCalls::cluster(Call call) {
-  return with<model::ClusterState>(call, {.resource = Resource::kOperator, .access = Access::kRead},
-                                   [this, call] { return calls_.cluster(call); });
-}
-
-Async<Unit> GuardedCalls::remove_server(std::string id, std::string address, Call call) {
-  return with<Unit>(call, {.resource = Resource::kOperator, .access = Access::kWrite},
-                    [this, id, address, call] { return calls_.remove_server(id, address, call); });
-}
-
-Async<Unit> GuardedCalls::transfer_leadership(std::string id, Call call) {
-  return with<Unit>(call, {.resource = Resource::kOperator, .access = Access::kWrite},
-                    [this, id, call] { return calls_.transfer_leadership(id, call); });
-}
-
-Async<Unit> GuardedCalls::fire_event(std::string name, std::string message, Call call) {
-  return with<Unit>(call, {.resource = Resource::kEvent, .name = name, .access = Access::kWrite},
-                    [this, name, message, call] { return calls_.fire_event(name, message, call); });
-}
-
-Async<std::vector<model::KeyringReport>> GuardedCalls::change_keys(model::KeyOrder order, Call call) {
-  return with<std::vector<model::KeyringReport>>(
-      call,
-      {.resource = Resource::kKeyring,
-       .access = order.verb == model::KeyOrder::Verb::kList ? Access::kRead : Access::kWrite},
-      [this, order, call] { return calls_.change_keys(order, call); });
-}
-
-/// Whoever has the whole state has all secrets.
-Async<model::SavedState> GuardedCalls::save_state(Call call, bool stale) {
-  return with<model::SavedState>(call, {.resource = Resource::kAcl, .access = Access::kWrite},
-                                 [this, call, stale] { return calls_.save_state(call, stale); });
-}
-
-Async<Unit> GuardedCalls::restore_state(std::string archive, Call call) {
-  return with<Unit>(call, {.resource = Resource::kAcl, .access = Access::kWrite},
-                    [this, archive = std::move(archive), call]() mutable {
-                      return calls_.restore_state(std::move(archive), call);
-                    });
-}
-
-Async<acl::Uses> GuardedCalls::learn(Duration duration, bool alone, Call call) {
-  return with<acl::Uses>(call, {.resource = Resource::kAcl, .access = Access::kWrite},
-                         [this, duration, alone, call] { return calls_.learn(duration, alone, call); });
-}
 
 // --- cluster member ----------------------------------------------------------------------------------------
 
 namespace {
 
-/// How often a server is asked before it is taken for one that knows of no cluster, and how long at first
-/// until it is asked again.
-constexpr int kMostAttempts = 6;
-constexpr Duration kFirstPause = std::chrono::seconds(1);
-/// Until then others should have noted that this server leaves.
-constexpr Duration kRemovalPatience = std::chrono::seconds(5);
-constexpr Duration kRemovalInterval = std::chrono::milliseconds(50);
 constexpr Duration kCallTimeout = std::chrono::seconds(10);
-/// So long a server that stops still answers what it has begun.
-constexpr Duration kDrainTime = std::chrono::milliseconds(200);
 
 /// What a server answers to Status.RaftStats.
 struct StandingReply {
@@ -102,18 +31,6 @@ void describe(Archive& archive, R& reply) {
   archive.field("LastContact", reply.last_contact);
   archive.field("LastIndex", reply.last_index);
   archive.field("LastTerm", reply.last_term);
-}
-
-Status no_pools() { return {Code::kUnavailable, "this server is in no pool yet"}; }
-
-/// An operation of the node's as one that is consumed.
-template <class Begin>
-Async<Unit> changing(Begin begin) {
-  return Async<Unit>::pending([begin = std::move(begin)](Async<Unit>::Callback done) mutable {
-    begin([done = std::move(done)](Status status) mutable {
-      status.ok() ? done(Unit{}) : done(std::move(status));
-    });
-  });
 }
 
 Result<model::LogStanding> read_standing(std::string_view bytes) {
@@ -318,138 +235,6 @@ void ClusterMember::on_member(gossip::PoolKind pool, const gossip::Member& membe
   begin_cluster();
 }
 
-// --- how a cluster begins ---------------------------------------------------------------------------------
-
-void ClusterMember::begin_cluster() {
-  if (expect_ == 0 || asking_ || log_ == nullptr || pools_ == nullptr) return;
-  if (log_->has_cluster()) {
-    expect_ = 0;
-    return;
-  }
-  const FirstServers first = first_servers(server::known_servers(*this, parts_.config.datacenter), expect_);
-  if (!first.why.empty()) parts_.env.log().write(Level::kError, "agent.server", first.why);
-  if (first.servers.empty()) return;
-  asking_ = true;
-  ask_first(first.servers, 0, 0);
-}
-
-/// Who knows of a cluster already will see to it that this server is taken up there.
-void ClusterMember::ask_first(const std::vector<raft::Server>& servers, std::size_t next, int attempt) {
-  if (next < servers.size() && servers[next].id == parts_.identity.self.node_id)
-    return ask_first(servers, next + 1, 0);
-  if (next < servers.size()) {
-    return ask_peers(servers[next].address, [this, servers, next, attempt](const auto& peers) {
-      if (log_ == nullptr) return;
-      if (peers.ok() && !peers->empty()) {
-        parts_.env.log().write(
-            Level::kInfo, "agent.server",
-            "Existing Raft peers reported by server, disabling bootstrap mode: " + servers[next].address);
-        asking_ = false;
-        expect_ = 0;
-      } else if (peers.ok() || attempt + 1 == kMostAttempts) {
-        ask_first(servers, next + 1, 0);
-      } else {
-        timer_->start(kFirstPause * (1 << attempt),
-                      [this, servers, next, attempt] { ask_first(servers, next, attempt + 1); });
-      }
-    });
-  }
-  asking_ = false;
-  expect_ = 0;
-  if (log_->has_cluster()) return;
-  parts_.env.log().write(
-      Level::kInfo, "agent.server",
-      "Found expected number of peers, attempting bootstrap: " + std::to_string(servers.size()));
-  if (Status begun = log_->bootstrap(servers); !begun.ok())
-    parts_.env.log().write(Level::kError, "agent.server", "Failed to bootstrap cluster: " + begun.message());
-}
-
-// --- how it is left ---------------------------------------------------------------------------------------
-
-void ClusterMember::hand_over(UniqueFunction<void()> done) {
-  leaves_ = true;
-  raft::Node& node = log_->node();
-  if (!node.leads() || node.core().configuration().voters() < 2) return done();
-  node.transfer({}, [this, done = std::move(done)](const Status& handed_over) mutable {
-    if (!handed_over.ok())
-      parts_.env.log().write(Level::kWarn, "agent.server", "leadership stays here: " + handed_over.message());
-    done();
-  });
-}
-
-void ClusterMember::drain(Duration grace, UniqueFunction<void()> done) {
-  if (!answering_ || core().configuration().voters() < 2) return done();
-  answering_->calls.drain();
-  drained_ = std::move(done);
-  const auto end = [this] {
-    if (drained_) std::exchange(drained_, nullptr)();
-  };
-  draining_->start(grace, end);
-  hand_over([this, end] { draining_->start(kDrainTime, end); });
-}
-
-void ClusterMember::await_removal(UniqueFunction<void()> done) {
-  const Duration until = parts_.env.clock().monotonic() + kRemovalPatience;
-  const auto shared = std::make_shared<UniqueFunction<void()>>(std::move(done));
-  const auto look = std::make_shared<std::function<void()>>();
-  *look = [this, until, shared, weak = std::weak_ptr(look)] {
-    const raft::Core& core = log_->node().core();
-    const bool alone = core.configuration().servers.size() < 2;
-    const bool removed = core.configuration().find(core.options().id) == nullptr;
-    if (alone || removed || parts_.env.clock().monotonic() >= until) return (*shared)();
-    leaving_->start(kRemovalInterval, [look = weak.lock()] { (*look)(); });
-  };
-  (*look)();
-}
-
-// --- what operators want ----------------------------------------------------------------------------------
-
-Status not_in_cluster(const std::string& id, const std::string& address) {
-  const std::string peer = id.empty() ? "address " + base::go_quote(address) : "id " + base::go_quote(id);
-  return {Code::kNotFound, peer + " was not found in the Raft configuration"};
-}
-
-Status cannot_lead(const std::string& id, const std::string& self) {
-  if (id == self) return {Code::kFailedPrecondition, "cannot transfer leadership to itself"};
-  return {Code::kNotFound, "Could not find address for server id " + id};
-}
-
-Async<Unit> ClusterMember::remove_server(std::string id, std::string address, Call call) {
-  const Result<rpc::Client*> other = addressee(call, true);
-  if (!other.ok()) return other.status();
-  if (*other != nullptr) return at(**other).remove_server(std::move(id), std::move(address), std::move(call));
-  const auto& servers = core().configuration().servers;
-  const auto found = std::find_if(servers.begin(), servers.end(), [&](const raft::Server& each) {
-    return id.empty() ? each.address == address : each.id == id;
-  });
-  if (found == servers.end()) return not_in_cluster(id, address);
-  return changing([this, id = found->id](UniqueFunction<void(Status)> done) {
-    log_->node().change({raft::Change::Kind::kRemove, id, {}}, std::move(done));
-  });
-}
-
-Async<Unit> ClusterMember::transfer_leadership(std::string id, Call call) {
-  const Result<rpc::Client*> other = addressee(call, true);
-  if (!other.ok()) return other.status();
-  if (*other != nullptr) return at(**other).transfer_leadership(std::move(id), std::move(call));
-  if (id.empty() && core().configuration().voters() < 2)
-    return Status(Code::kFailedPrecondition, "cannot find peer");
-  if (id == core().options().id || (!id.empty() && core().configuration().find(id) == nullptr))
-    return cannot_lead(id, core().options().id);
-  return changing([this, id = std::move(id)](UniqueFunction<void(Status)> done) {
-    log_->node().transfer(id, std::move(done));
-  });
-}
-
-Result<rpc::Client*> ClusterMember::addressee(const Call& call, bool takes_leader) {
-  if (server_ == nullptr) return server::no_leader();
-  if (!datacenters_->is_here(call.datacenter)) return datacenters_->route(call.datacenter);
-  if (!takes_leader || server_->leader() != nullptr) return static_cast<rpc::Client*>(nullptr);
-  const std::string leader = log_->leader_address();
-  if (leader.empty() || core().role() == raft::Role::kLeader) return server::no_leader();
-  return &client_of(leader);
-}
-
 // --- what is known of others, and asked -------------------------------------------------------------------
 
 const std::map<base::Text, gossip::Member, std::less<>>& ClusterMember::members() const {
@@ -502,92 +287,6 @@ void ClusterMember::ask_peers(const std::string& address,
 
 model::LogStanding ClusterMember::standing() {
   return log_ == nullptr ? model::LogStanding() : log_->standing();
-}
-
-// --- what others ask of this server -----------------------------------------------------------------------
-
-Async<model::ClusterState> ClusterMember::cluster(Call call) {
-  const Result<rpc::Client*> other = addressee(call, false);
-  if (!other.ok()) return other.status();
-  if (*other != nullptr) return at(**other).cluster(std::move(call));
-  return *server_->cluster();
-}
-
-Async<Unit> ClusterMember::fire_event(std::string name, std::string message, Call call) {
-  const Result<rpc::Client*> other = addressee(call, false);
-  if (!other.ok()) return other.status();
-  if (*other != nullptr) return at(**other).fire_event(std::move(name), std::move(message), std::move(call));
-  if (pools_ == nullptr) return no_pools();
-  const Status fired = pools_->fire(std::string(agent::kUserEventPrefix) + name, std::move(message));
-  return fired.ok() ? Async<Unit>(Unit{}) : Async<Unit>(fired);
-}
-
-/// In this server's pools, and then in those of the other datacenters, one after another.
-Async<std::vector<model::KeyringReport>> ClusterMember::change_keys(model::KeyOrder order, Call call) {
-  using Reports = std::vector<model::KeyringReport>;
-  if (pools_ == nullptr) return no_pools();
-  Async<Reports> all = pools_->change_keys(order);
-  if (std::exchange(order.local_only, true)) return all;
-  for (const std::string& name : pools_->nearest_datacenters()) {
-    if (datacenters_->is_here(name)) continue;
-    call.datacenter = name;
-    all = base::and_then<Reports>(std::move(all), [this, order, call](Reports reports) -> Async<Reports> {
-      const Result<rpc::Client*> other = addressee(call, false);
-      if (!other.ok()) return other.status();
-      return base::and_then<Reports>(at(**other).change_keys(order, call),
-                                     [reports = std::move(reports)](Reports more) {
-                                       more.insert(more.begin(), reports.begin(), reports.end());
-                                       return more;
-                                     });
-    });
-  }
-  return all;
-}
-
-Async<std::vector<model::DatacenterPlaces>> ClusterMember::datacenters() {
-  return pools_ == nullptr ? std::vector<model::DatacenterPlaces>() : pools_->datacenters();
-}
-
-Async<model::ReplicationStatus> ClusterMember::replication(Call call) {
-  const Result<rpc::Client*> other = addressee(call, true);
-  if (!other.ok()) return other.status();
-  if (*other != nullptr) return at(**other).replication(std::move(call));
-  return server_->leader()->replication();
-}
-
-Async<acl::Uses> ClusterMember::learn(Duration duration, bool alone, Call call) {
-  const Result<rpc::Client*> other = addressee(call, false);
-  if (!other.ok()) return other.status();
-  if (*other != nullptr) return at(**other).learn(duration, alone, std::move(call));
-  std::vector<Async<acl::Uses>> lessons;
-  lessons.push_back(server_->access().identities().learn(duration));
-  for (const server::KnownServer& each : server::known_servers(*this, parts_.config.datacenter)) {
-    if (!alone && each.status == gossip::Member::Status::kAlive &&
-        each.agent.id != parts_.identity.self.node_id)
-      lessons.push_back(at(client_of(each.address)).learn(duration, true, call));
-  }
-  return base::concatenate(std::move(lessons));
-}
-
-Async<model::SavedState> ClusterMember::save_state(Call call, bool stale) {
-  const Result<rpc::Client*> other = addressee(call, !stale);
-  if (!other.ok()) return other.status();
-  if (*other != nullptr) return at(**other).save_state(std::move(call), stale);
-  return server_->save_state(call);
-}
-
-Async<state::LeftOut> ClusterMember::restore_archive(std::string archive, Call call) {
-  const Result<rpc::Client*> other = addressee(call, true);
-  if (!other.ok()) return other.status();
-  if (*other != nullptr)
-    return base::and_then<state::LeftOut>(at(**other).restore_state(std::move(archive), std::move(call)),
-                                          [](Unit) { return state::LeftOut(); });
-  return server_->restore_state(std::move(archive), call);
-}
-
-Async<Unit> ClusterMember::restore_state(std::string archive, Call call) {
-  return base::and_then<Unit>(restore_archive(std::move(archive), std::move(call)),
-                              [](const state::LeftOut&) { return Unit(); });
 }
 
 }  // namespace discovery::node

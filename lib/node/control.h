@@ -1,8 +1,6 @@
 #pragma once
 
-#include <cstdint>
 #include <functional>
-#include <memory>
 #include <string>
 #include <utility>
 #include <vector>
@@ -12,61 +10,18 @@
 
 #include "lib/agent/local/config.h"
 #include "lib/cluster/auth/tokens.h"
-#include "lib/cluster/server/replicated_log.h"
 #include "lib/foundation/base/lifetime.h"
 #include "lib/foundation/env/env.h"
-#include "lib/foundation/env/log_tap.h"
-#include "lib/frontend/http/site.h"
 #include "lib/model/agent/agent_control.h"
-#include "lib/model/agent/local_agent.h"
+#include "lib/node/agent_host.h"
 #include "lib/node/cluster_member.h"
 #include "lib/node/pools.h"
 
 namespace discovery::server {
 class Server;
-}
+}  // namespace discovery::server
 
 namespace discovery::node {
-
-/// What surrounds an agent, and does for it what it cannot do itself. All of it may be left out.
-struct AgentHost {
-  using Done = std::function<void(Status)>;
-  using Loaded = std::function<void(Result<agent::Config>)>;
-
-  /// Reads the configuration anew and says, on any thread and exactly once, what it is now: the running one
-  /// with all that a reload may change. Called on the loop, so it must not block. Left out: the configuration
-  /// stays as it was, and its definitions are registered again.
-  std::function<void(Loaded done)> load_config{};
-  /// The agent has taken over a reloaded configuration. Called on the loop.
-  std::function<void(const agent::Config& config)> reloaded{};
-  /// The agent was asked to leave and has: the program ends it now, from another thread.
-  std::function<void()> left{};
-  /// It was told to join others, and cannot, now or ever: a program should end with this. Left out: it goes
-  /// on alone. Called on the loop, also while it starts.
-  std::function<void(Status)> join_failed{};
-  /// The disk has failed: the agent answers, but takes no more changes. Called on the loop, once.
-  std::function<void(Status)> broken{};
-  /// What the env logs to, for those who follow the log.
-  std::shared_ptr<env::LogTap> log{};
-  /// Makes the log of commands that a server takes part in. Left out: one that it leads alone, in data_dir if
-  /// there is one, else in memory.
-  std::function<std::unique_ptr<server::ReplicatedLog>(env::Env&)> make_log{};
-  /// The web interface, for those who switch it on. Left out: there is none.
-  http::SiteBundle site{};
-  /// Whether it leaves its pools whenever it is stopped in good order, and not only when it is asked to.
-  bool leaves_when_stopped = false;
-  /// DNS over UDP has threads and sockets of its own, which a simulated world does not.
-  bool dns_over_udp = true;
-};
-
-// --- control -----------------------------------------------------------------------------------------------
-
-/// What an agent says of its inner state, in Consul's words
-/// (https://developer.hashicorp.com/consul/commands/info). The agent must answer at once; the pointers may be
-/// null. Threads: the loop.
-model::AgentStats collect_stats(const agent::AgentIdentity& identity, model::LocalAgent& agent,
-                                const server::Server* server, const ClusterMember* cluster,
-                                const Pools* pools);
 
 /// The AgentControl of one running agent.
 /// Threads: the loop's. Blocks: as model::AgentControl says.
@@ -121,42 +76,6 @@ class Control final : public model::AgentControl {
 
   Parts parts_;
   bool reloading_ = false;
-  base::Lifetime lifetime_;
-};
-
-// --- backups -----------------------------------------------------------------------------------------------
-
-/// Saves the state to a directory now and then, if it has changed: files that `snapshot restore` takes. Older
-/// ones go. Threads: the loop's.
-class Backups {
- public:
-  static constexpr Duration kInterval = std::chrono::hours(1);
-  static constexpr std::size_t kKept = 30;
-
-  /// Nothing is saved if `directory` is empty. What it is given outlives it.
-  Backups(env::Env& env, model::AgentControl& control, std::string directory, const std::string& datacenter);
-  ~Backups() { lifetime_.end(); }
-  Backups(const Backups&) = delete;
-  Backups& operator=(const Backups&) = delete;
-
-  /// Makes the directory. kPermissionDenied, kUnavailable: nothing could be saved there.
-  Status start();
-
- private:
-  void wait();
-  void save();
-  struct Copy;
-  void write(const std::shared_ptr<Copy>& copy);
-  Status write_piece(Copy& copy);
-  void go_on(const std::shared_ptr<Copy>& copy);
-
-  env::Env& env_;
-  model::AgentControl& control_;
-  const std::string directory_;
-  const std::string prefix_;
-  Index saved_ = 0;
-  const std::unique_ptr<env::Timer> timer_;
-  const std::unique_ptr<env::Workers> disk_;
   base::Lifetime lifetime_;
 };
 

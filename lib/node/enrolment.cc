@@ -7,12 +7,12 @@
 
 #include "lib/foundation/base/and_then.h"
 #include "lib/foundation/base/encoding.h"
-#include "lib/foundation/base/go_format.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/foundation/base/user_text.h"
 #include "lib/foundation/codec/json_writer.h"
 #include "lib/foundation/env/asio_env.h"
-#include "lib/net/dial/web_request.h"
+#include "lib/model/mesh/spiffe.h"
+#include "lib/net/dial/url.h"
 #include "lib/net/tls/certificate.h"
 
 namespace discovery::node {

@@ -7,7 +7,7 @@
 
 #include "lib/foundation/base/encoding.h"
 #include "lib/foundation/base/strings.h"
-#include "lib/frontend/http/guards.h"
+#include "lib/frontend/http/networks.h"
 #include "lib/node/settings.h"
 
 namespace discovery::node {

@@ -16,6 +16,7 @@
 #include "lib/agent/local/config.h"
 #include "lib/cluster/gossip/consul_pool.h"
 #include "lib/cluster/gossip/pool.h"
+#include "lib/cluster/gossip/retry_join.h"
 #include "lib/foundation/base/lifetime.h"
 #include "lib/foundation/env/env.h"
 #include "lib/foundation/metrics/registry.h"

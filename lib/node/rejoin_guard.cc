@@ -3,9 +3,9 @@
 #include <chrono>
 #include <cstdint>
 
-#include "lib/foundation/base/go_format.h"
+#include "lib/foundation/base/go_time.h"
+#include "lib/foundation/codec/json_reader.h"
 #include "lib/foundation/codec/json_writer.h"
-#include "lib/foundation/codec/record_reader.h"
 
 namespace discovery::node {
 namespace {

@@ -1,3 +1,5 @@
+#include "lib/node/runtime_config.h"
+
 #include <cstdint>
 #include <map>
 #include <span>
@@ -5,12 +7,10 @@
 #include <utility>
 #include <vector>
 
-#include "lib/foundation/base/go_format.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/foundation/codec/json_writer.h"
 #include "lib/foundation/env/env.h"
-#include "lib/net/dial/web_request.h"
-#include "lib/node/settings.h"
+#include "lib/net/dial/url.h"
 
 namespace discovery::node {
 namespace {

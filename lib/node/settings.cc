@@ -9,11 +9,11 @@
 #include <utility>
 
 #include "lib/foundation/base/encoding.h"
+#include "lib/frontend/dns/zone.h"
+#include "lib/model/agent/consul_version.h"
 #include "lib/model/agent/local_agent.h"
-#include "lib/model/cluster/cluster.h"
 #include "lib/model/config/config_entry.h"
-#include "lib/model/mesh/authority.h"
-#include "lib/net/dial/web_request.h"
+#include "lib/net/dial/url.h"
 #include "lib/net/tls/connection.h"
 
 namespace discovery::node {

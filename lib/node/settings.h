@@ -4,7 +4,6 @@
 /// What each room of an agent is told of the agent's configuration. All functions are pure.
 
 #include <chrono>
-#include <memory>
 #include <optional>
 #include <string>
 
@@ -18,7 +17,7 @@
 #include "lib/cluster/server/server.h"
 #include "lib/foundation/metrics/pusher.h"
 #include "lib/foundation/metrics/registry.h"
-#include "lib/frontend/dns/lookup.h"
+#include "lib/frontend/dns/zone.h"
 #include "lib/frontend/http/options.h"
 #include "lib/net/http1/server.h"
 
@@ -49,13 +48,6 @@ std::string server_address(const agent::Config& config);
 /// Of a server that begins alone.
 raft::NodeOptions raft_options(const agent::Config& config, const std::string& node_id);
 auth::Tokens::Options token_options(const agent::Config& config);
-
-// --- runtime config ----------------------------------------------------------------------------------------
-
-/// The configuration that an agent runs with, as the JSON object `DebugConfig` of GET /v1/agent/self, with
-/// the names that Consul has for it: those of its keys that exist here. Tokens and keys are shown as
-/// "hidden", credentials of URLs and the values of check headers are left out. Pure.
-std::string runtime_config_json(const agent::Config& config, const agent::AgentIdentity& identity);
 
 /// A configured timeout, where 0 stands for none.
 constexpr Duration timeout_or_none(Duration configured) {

@@ -9,7 +9,7 @@
 
 #include <discovery/agent.h>
 
-#include "lib/node/agent_stack.h"
+#include "lib/node/embedded_agent.h"
 
 namespace discovery {
 namespace {

@@ -24,6 +24,7 @@
 #include <thread>
 #include <vector>
 
+#include "lib/frontend/dns/domain_name.h"
 #include "lib/frontend/dns/message.h"
 
 namespace discovery::dns {

@@ -8,8 +8,9 @@
 #include <string>
 #include <string_view>
 
-#include "lib/cluster/auth/methods.h"
+#include "lib/cluster/auth/jwt.h"
 #include "lib/model/acl/authorizer.h"
+#include "lib/model/acl/explain.h"
 #include "tests/fuzz/readers.h"
 
 namespace {

@@ -13,7 +13,7 @@
 #include <string_view>
 #include <vector>
 
-#include "lib/foundation/codec/record_reader.h"
+#include "lib/foundation/codec/json_reader.h"
 #include "tests/fuzz/api_world.h"
 
 namespace {

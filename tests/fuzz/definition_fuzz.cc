@@ -10,14 +10,15 @@
 #include <string_view>
 #include <utility>
 
-#include "lib/agent/local/definition_store.h"
-#include "lib/agent/local/node_events.h"
+#include "lib/agent/local/event_codec.h"
+#include "lib/agent/local/stored_definition.h"
+#include "lib/foundation/codec/json_reader.h"
 #include "lib/foundation/codec/json_writer.h"
-#include "lib/foundation/codec/record_reader.h"
 #include "lib/foundation/hcl/hcl.h"
 #include "lib/frontend/http/v1/agent_bodies.h"
 #include "lib/frontend/http/v1/bodies.h"
 #include "lib/model/catalog/records.h"
+#include "lib/model/catalog/validation.h"
 #include "lib/model/command.h"
 #include "lib/model/kv/session.h"
 #include "lib/node/definitions.h"

@@ -9,8 +9,10 @@
 #include <utility>
 #include <vector>
 
+#include "lib/frontend/dns/encoded_answer.h"
 #include "lib/frontend/dns/message.h"
 #include "lib/frontend/dns/responder.h"
+#include "lib/model/answer.h"
 #include "lib/model/backend.h"
 
 namespace {

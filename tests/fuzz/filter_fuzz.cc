@@ -7,6 +7,7 @@
 #include <string_view>
 
 #include "lib/foundation/filter/filter.h"
+#include "lib/foundation/filter/schema.h"
 #include "lib/model/catalog/describe_records.h"
 
 namespace {

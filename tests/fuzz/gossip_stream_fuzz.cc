@@ -9,7 +9,7 @@
 
 #include "lib/cluster/gossip/envelope.h"
 #include "lib/cluster/gossip/serf.h"
-#include "lib/foundation/env/env.h"
+#include "lib/foundation/env/random.h"
 
 namespace {
 

@@ -7,9 +7,9 @@
 #include <string>
 #include <string_view>
 
+#include "lib/foundation/codec/json_reader.h"
 #include "lib/foundation/codec/json_writer.h"
 #include "lib/foundation/codec/msgpack.h"
-#include "lib/foundation/codec/record_reader.h"
 #include "lib/model/catalog/describe_records.h"
 
 namespace {

@@ -8,6 +8,7 @@
 
 #include "lib/cluster/raft/core.h"
 #include "lib/cluster/raft/leveldb_tail.h"
+#include "lib/cluster/raft/messages.h"
 #include "lib/cluster/raft/wire.h"
 
 namespace {

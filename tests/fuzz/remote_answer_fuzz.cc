@@ -9,12 +9,11 @@
 #include <string_view>
 #include <variant>
 
+#include "lib/agent/remote/agent_codec.h"
+#include "lib/agent/remote/answer_files.h"
 #include "lib/agent/remote/answers.h"
-#include "lib/agent/remote/question.h"
-#include "lib/agent/remote/registrations.h"
 #include "lib/foundation/codec/json_writer.h"
-#include "lib/foundation/codec/record_reader.h"
-#include "lib/model/backend.h"
+#include "lib/model/answer.h"
 #include "lib/model/catalog/describe_records.h"
 
 namespace {

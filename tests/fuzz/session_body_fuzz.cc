@@ -9,10 +9,10 @@
 #include <variant>
 
 #include "lib/cluster/state/catalog.h"
-#include "lib/cluster/state/kv.h"
 #include "lib/cluster/state/reads.h"
+#include "lib/cluster/state/sessions.h"
+#include "lib/foundation/codec/json_reader.h"
 #include "lib/foundation/codec/json_writer.h"
-#include "lib/foundation/codec/record_reader.h"
 #include "lib/frontend/http/v1/bodies.h"
 #include "lib/model/command.h"
 

@@ -11,10 +11,13 @@
 #include <string>
 #include <string_view>
 
-#include "lib/agent/remote/connections.h"
+#include "lib/agent/remote/server_url.h"
 #include "lib/foundation/base/encoding.h"
-#include "lib/foundation/base/go_format.h"
-#include "lib/frontend/http/guards.h"
+#include "lib/foundation/base/go_number.h"
+#include "lib/foundation/base/go_time.h"
+#include "lib/foundation/base/uuid.h"
+#include "lib/frontend/http/networks.h"
+#include "lib/frontend/http/params.h"
 #include "lib/frontend/http/path.h"
 #include "lib/frontend/http/rendering.h"
 #include "lib/model/kv/session.h"

@@ -11,7 +11,7 @@
 
 #include "lib/cluster/state/kv.h"
 #include "lib/cluster/state/txn.h"
-#include "lib/foundation/codec/record_reader.h"
+#include "lib/foundation/codec/json_reader.h"
 #include "lib/frontend/http/v1/bodies.h"
 #include "lib/model/command.h"
 

@@ -5,7 +5,7 @@
 #include <string>
 #include <string_view>
 
-#include "lib/net/dial/web_request.h"
+#include "lib/net/dial/url.h"
 #include "lib/net/http1/proxy.h"
 
 namespace {

@@ -1,11 +1,11 @@
+#include "lib/model/answer.h"
+
 #include <atomic>
 #include <set>
 #include <thread>
 #include <vector>
 
 #include <catch2/catch.hpp>
-
-#include "lib/model/backend.h"
 
 namespace discovery::model {
 namespace {

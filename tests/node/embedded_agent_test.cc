@@ -1,3 +1,5 @@
+#include "lib/node/embedded_agent.h"
+
 #include <httplib.h>
 
 #include <filesystem>
@@ -8,8 +10,6 @@
 #include <vector>
 
 #include <catch2/catch.hpp>
-
-#include "lib/node/agent_stack.h"
 
 namespace discovery::node {
 namespace {

@@ -1,12 +1,13 @@
 // What strangers get who reach the servers' port.
 
+#include "lib/node/guarded_calls.h"
+
 #include <optional>
 #include <string>
 #include <utility>
 
 #include <catch2/catch.hpp>
 
-#include "lib/node/cluster_member.h"
 #include "tests/cluster/rpc/calls.h"
 
 namespace discovery::node {

@@ -1,12 +1,13 @@
 // Where a node's id comes from: the configuration, the data directory, the machine, or chance.
 
+#include "lib/node/node_id.h"
+
 #include <string>
 
 #include <catch2/catch.hpp>
 
-#include "lib/foundation/base/encoding.h"
+#include "lib/foundation/base/uuid.h"
 #include "lib/foundation/sim/sim_env.h"
-#include "lib/node/identity.h"
 
 namespace discovery::node {
 namespace {

@@ -7,6 +7,7 @@
 
 #include "lib/foundation/base/invariant.h"
 #include "lib/foundation/metrics/registry.h"
+#include "lib/node/embedded_agent.h"
 #include "lib/node/rejoin_guard.h"
 #include "tests/node/fleet.h"
 

@@ -11,7 +11,7 @@
 
 #include <catch2/catch.hpp>
 
-#include "lib/agent/local/node_events.h"
+#include "lib/agent/local/event_codec.h"
 #include "lib/api/remote_stack.h"
 #include "lib/cluster/gossip/consul_pool.h"
 #include "lib/cluster/gossip/pool.h"

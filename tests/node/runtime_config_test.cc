@@ -1,5 +1,7 @@
 // What an agent tells of its configuration.
 
+#include "lib/node/runtime_config.h"
+
 #include <string>
 
 #include <catch2/catch.hpp>

@@ -7,7 +7,7 @@
 #include <cstdint>
 #include <utility>
 
-#include "lib/foundation/base/go_format.h"
+#include "lib/foundation/base/go_number.h"
 #include "lib/foundation/base/strings.h"
 
 namespace discovery::config::tmpl {

@@ -7,9 +7,9 @@
 #include <utility>
 
 #include "daemon/config/template/functions.h"
-#include "lib/foundation/base/go_format.h"
+#include "lib/foundation/base/go_number.h"
 #include "lib/foundation/base/strings.h"
-#include "lib/foundation/filter/filter.h"
+#include "lib/foundation/filter/pattern.h"
 
 namespace discovery::config::tmpl {
 namespace {

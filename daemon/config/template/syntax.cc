@@ -4,7 +4,7 @@
 #include <string>
 #include <utility>
 
-#include "lib/foundation/base/go_format.h"
+#include "lib/foundation/base/go_number.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/foundation/hcl/lexer.h"
 

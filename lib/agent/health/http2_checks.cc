@@ -4,10 +4,11 @@
 #include <string>
 #include <utility>
 
+#include "lib/agent/health/bounded_probe.h"
 #include "lib/agent/health/grpc_health.h"
 #include "lib/agent/health/probe.h"
 #include "lib/foundation/base/strings.h"
-#include "lib/net/dial/web_request.h"
+#include "lib/net/dial/url.h"
 #include "lib/net/http2/client.h"
 
 namespace discovery::health {

@@ -8,11 +8,13 @@
 #include <utility>
 #include <vector>
 
+#include "lib/agent/health/bounded_probe.h"
 #include "lib/agent/health/http2_round_trip.h"
 #include "lib/agent/health/probe.h"
 #include "lib/foundation/base/encoding.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/foundation/base/text.h"
+#include "lib/net/dial/url.h"
 #include "lib/net/dial/web_request.h"
 #include "lib/net/http1/client.h"
 

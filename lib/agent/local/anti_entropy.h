@@ -16,6 +16,7 @@
 #include "lib/agent/local/local_state.h"
 #include "lib/foundation/base/lifetime.h"
 #include "lib/foundation/env/env.h"
+#include "lib/model/answer.h"
 #include "lib/model/backend.h"
 
 namespace discovery::agent {

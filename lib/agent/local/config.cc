@@ -9,10 +9,12 @@
 
 #include "lib/foundation/base/encoding.h"
 #include "lib/foundation/base/strings.h"
+#include "lib/foundation/base/uuid.h"
 #include "lib/foundation/env/env.h"
 #include "lib/model/catalog/records.h"
+#include "lib/model/catalog/validation.h"
 #include "lib/model/config/config_entry.h"
-#include "lib/net/dial/web_request.h"
+#include "lib/net/dial/url.h"
 
 namespace discovery::agent {
 namespace {

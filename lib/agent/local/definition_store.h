@@ -1,5 +1,11 @@
 #pragma once
 
+/// \file
+/// The agent's registered services and checks on disk, in the files and the form of Consul's agent:
+/// `services/`, `checks/` and `checks/state/` below the data directory, a JSON file each, named by the
+/// SHA-256 of its id. A file is replaced whole or not at all, so a crash at any moment leaves a directory
+/// that starts.
+
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -16,55 +22,10 @@
 #include <discovery/status.h>
 #include <discovery/types.h>
 
+#include "lib/agent/local/stored_definition.h"
 #include "lib/foundation/env/env.h"
-#include "lib/model/agent/local_agent.h"
-#include "lib/model/catalog/records.h"
 
 namespace discovery::agent {
-
-// --- stored definition -------------------------------------------------------------------------------------
-// What the agent keeps of a registration, and its form on the disk: Consul's
-// (https://developer.hashicorp.com/consul/docs/agent/config/cli-flags#_data_dir), a JSON object a file.
-// Pure.
-
-/// A service as it was kept.
-struct StoredService {
-  model::ServiceInstance service;
-  std::string token;
-  bool sidecar = false;  ///< it was defined inside of its parent
-};
-
-/// A check as it was kept: how it is shown, and what it does.
-struct StoredCheck {
-  model::HealthCheck record;
-  std::optional<model::CheckSpec> spec;  ///< nothing for those of maintenance
-  std::string token;
-};
-
-/// What a TTL check last said.
-struct StoredState {
-  std::string check_id;
-  std::string status;
-  std::string output;
-  std::chrono::system_clock::time_point expires;  ///< then it means nothing any more
-};
-
-/// \name Between these and the text of their files
-/// Reading ignores what it does not know. kInvalidArgument: it is no JSON object of this kind, or incomplete.
-/// @{
-Status parse(std::string_view text, StoredService& stored);
-Status parse(std::string_view text, StoredCheck& stored);
-Status parse(std::string_view text, StoredState& stored);
-std::string to_json(const StoredService& stored);
-std::string to_json(const StoredCheck& stored);
-std::string to_json(const StoredState& stored);
-/// @}
-
-// --- definition store --------------------------------------------------------------------------------------
-// The agent's registered services and checks on disk, in the files and the form of Consul's agent:
-// `services/`, `checks/` and `checks/state/` below the data directory, a JSON file each, named by the
-// SHA-256 of its id. A file is replaced whole or not at all, so a crash at any moment leaves a directory
-// that starts.
 
 /// Keeps changes, each of one or more files: all of a change or nothing, as long as the machine stays up.
 /// After a crash some files of a change that nobody was told of may be there. Changes happen in order, off

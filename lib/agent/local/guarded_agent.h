@@ -7,7 +7,8 @@
 
 #include <discovery/async.h>
 
-#include "lib/model/acl/authorizer.h"
+#include "lib/model/acl/identity.h"
+#include "lib/model/agent/check_spec.h"
 #include "lib/model/agent/event.h"
 #include "lib/model/agent/local_agent.h"
 #include "lib/model/backend.h"

@@ -7,6 +7,8 @@
 
 #include "lib/foundation/env/env.h"
 #include "lib/foundation/env/log_tap.h"
+#include "lib/foundation/env/loop_tasks.h"
+#include "lib/foundation/filter/filter.h"
 #include "lib/model/agent/local_agent.h"
 
 namespace discovery::agent {

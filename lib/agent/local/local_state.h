@@ -1,5 +1,9 @@
 #pragma once
 
+/// \file
+/// The agent's own services and checks, and which of them the catalog has yet to hear of. Everything here is
+/// a plain data structure that is told the time; NodeAgent and AntiEntropy drive it.
+
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -13,29 +17,22 @@
 #include <discovery/async.h>
 #include <discovery/status.h>
 #include <discovery/types.h>
+#include <discovery/version.h>
 
-#include "lib/agent/health/checker.h"
+#include "lib/agent/health/deadlines.h"
 #include "lib/agent/health/history.h"
 #include "lib/agent/health/passive_checks.h"
 #include "lib/agent/health/probe.h"
 #include "lib/agent/local/config.h"
 #include "lib/agent/local/sidecar.h"
 #include "lib/foundation/base/text.h"
+#include "lib/model/agent/check_spec.h"
 #include "lib/model/agent/local_agent.h"
 #include "lib/model/catalog/records.h"
 #include "lib/model/command.h"
 #include "lib/model/query.h"
 
 namespace discovery::agent {
-
-/// The digest by which one waits for a change of an agent's service. It is the one that Consul's agents give,
-/// since clients compare it: mitchellh/hashstructure over the fields of its Go client
-/// (https://pkg.go.dev/github.com/mitchellh/hashstructure). Pure and thread-safe.
-std::string content_hash(const model::ServiceInstance& service);
-
-// --- local state -------------------------------------------------------------------------------------------
-// The agent's own services and checks, and which of them the catalog has yet to hear of. Everything here is
-// a plain data structure that is told the time; NodeAgent and AntiEntropy drive it.
 
 /// kNotFound in Consul's words.
 Status unknown_service(std::string_view id);

@@ -2,16 +2,20 @@
 
 #include <algorithm>
 #include <map>
+#include <mutex>
 #include <utility>
 #include <vector>
 
+#include "lib/agent/remote/answer_files.h"
 #include "lib/agent/remote/answers.h"
 #include "lib/agent/remote/connections.h"
+#include "lib/agent/remote/decoding.h"
 #include "lib/agent/remote/question.h"
 #include "lib/agent/remote/spelling.h"
 #include "lib/foundation/base/digest.h"
-#include "lib/foundation/codec/record_reader.h"
+#include "lib/foundation/codec/json_reader.h"
 #include "lib/foundation/env/env.h"
+#include "lib/foundation/env/loop_tasks.h"
 
 namespace discovery::remote {
 namespace {

@@ -6,8 +6,10 @@
 
 #include <discovery/status.h>
 
-#include "lib/agent/remote/connections.h"
+#include "lib/agent/remote/link.h"
+#include "lib/agent/remote/options.h"
 #include "lib/foundation/env/env.h"
+#include "lib/model/answer.h"
 #include "lib/model/backend.h"
 
 namespace discovery::remote {

@@ -5,8 +5,8 @@
 #include <utility>
 #include <vector>
 
+#include "lib/agent/remote/lean_json.h"
 #include "lib/foundation/base/encoding.h"
-#include "lib/foundation/base/go_format.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/foundation/codec/json_writer.h"
 

@@ -9,6 +9,8 @@
 #include <absl/strings/escaping.h>
 #include <absl/strings/str_join.h>
 
+#include "lib/cluster/auth/jwt.h"
+#include "lib/cluster/auth/method_config.h"
 #include "lib/cluster/auth/methods.h"
 #include "lib/cluster/auth/providers.h"
 #include "lib/foundation/base/digest.h"
@@ -17,7 +19,7 @@
 #include "lib/foundation/base/strings.h"
 #include "lib/foundation/codec/json_writer.h"
 #include "lib/foundation/hcl/hcl.h"
-#include "lib/net/dial/web_request.h"
+#include "lib/net/dial/url.h"
 #include "lib/net/tls/signature.h"
 
 namespace discovery::auth {

@@ -1,9 +1,11 @@
 #pragma once
 
-#include <chrono>
-#include <cstdint>
+/// \file
+/// Ways to get a token for a proof that somebody else gave: JSON web tokens, with keys that are known or are
+/// fetched, and service accounts of Kubernetes
+/// (https://developer.hashicorp.com/consul/docs/security/acl/auth-methods).
+
 #include <functional>
-#include <map>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -11,121 +13,15 @@
 
 #include <discovery/async.h>
 #include <discovery/status.h>
-#include <discovery/types.h>
 
+#include "lib/cluster/auth/method_config.h"
 #include "lib/foundation/codec/describe.h"
 #include "lib/foundation/env/env.h"
-#include "lib/foundation/hcl/hcl.h"
 #include "lib/model/acl/acl.h"
 
 namespace discovery::auth {
 
 class Providers;
-
-// --- jwt ---------------------------------------------------------------------------------------------------
-// JSON web tokens (RFC 7519): what they say, and whether they may say it. Pure.
-
-/// The longest token that is looked at.
-inline constexpr std::size_t kMaxToken = 64U << 10;
-
-/// A token that was taken apart; nobody has looked at its signature yet.
-struct Jwt {
-  std::string algorithm{};
-  std::string key_id{};
-  std::string text{};  ///< what is signed
-  std::string signature{};
-  hcl::Value claims{};
-};
-
-/// kInvalidArgument in the words of Consul's parser.
-Result<Jwt> parse_jwt(std::string_view text);
-
-/// What is asked of a token's claims
-/// (https://developer.hashicorp.com/consul/docs/security/acl/auth-methods/jwt).
-struct ClaimRules {
-  std::string issuer{};  ///< empty: any
-  std::vector<std::string> audiences{};
-  /// \name Where a token does not say when it begins or ends, and for clocks that differ
-  /// 0: the default; below: none.
-  /// @{
-  Duration expiration_leeway{};
-  Duration not_before_leeway{};
-  Duration clock_skew_leeway{};
-  /// @}
-};
-
-/// kInvalidArgument with Consul's text: it is not for us, or not now.
-Status check_claims(const hcl::Value& claims, const ClaimRules& rules, std::chrono::seconds now);
-
-/// A claim, by its name or a JSON pointer (RFC 6901) such as "/nested/group"; null if there is none.
-const hcl::Value* find_claim(const hcl::Value& claims, std::string_view name);
-
-/// A text, number or truth as text; false for anything else.
-bool to_text(const hcl::Value& value, std::string& text);
-
-// --- method config -----------------------------------------------------------------------------------------
-// The configurations of auth methods, by their types. Pure.
-
-inline constexpr std::string_view kJwt = "jwt";
-inline constexpr std::string_view kKubernetes = "kubernetes";
-
-/// \name What binding rules bind
-/// @{
-inline constexpr std::string_view kBindsService = "service";
-inline constexpr std::string_view kBindsNode = "node";
-inline constexpr std::string_view kBindsRole = "role";
-/// @}
-
-/// Whose tokens count, and what is taken from them.
-struct JwtConfig {
-  std::vector<std::string> keys{};  ///< PEM
-  std::string jwks_url{}, jwks_ca{};
-  std::string discovery_url{}, discovery_ca{};
-  std::vector<std::string> algorithms{};
-  std::map<std::string, std::string> claim_mappings{}, list_claim_mappings{};
-  ClaimRules rules{};
-  /// \name Of OpenID Connect
-  /// @{
-  std::string client_id{}, client_secret{};
-  std::vector<std::string> scopes{}, acr_values{}, redirect_uris{};
-  /// @}
-};
-/// kInvalidArgument with Consul's text.
-Result<JwtConfig> read_jwt_config(const model::AuthMethod& method);
-
-/// Replaces check_claims() for methods with a discovery URL: the issuer must be that provider, and `exp` is
-/// required. BoundIssuer and the leeways do not apply. kInvalidArgument.
-Status check_oidc_claims(const hcl::Value& claims, const JwtConfig& config, std::chrono::seconds now);
-
-/// Who is asked about service accounts.
-struct KubernetesConfig {
-  std::string host{}, ca{};
-  std::string token{};  ///< what it is asked with
-};
-Result<KubernetesConfig> read_kubernetes_config(const model::AuthMethod& method);
-
-// --- methods -----------------------------------------------------------------------------------------------
-// Ways to get a token for a proof that somebody else gave: JSON web tokens, with keys that are known or are
-// fetched, and service accounts of Kubernetes
-// (https://developer.hashicorp.com/consul/docs/security/acl/auth-methods).
-
-/// What a proof says of somebody. Binding rules select by it, and name things after it.
-struct Proven {
-  struct Account {
-    std::string name_space{};
-    std::string name{};
-    std::string uid{};
-  };
-  std::map<std::string, std::string> values{};
-  std::map<std::string, std::vector<std::string>> lists{};
-  Account account{};
-  /// Mapped names whose claim is absent. Selectors do not see them; templates expand them to nothing.
-  std::vector<std::string> absent_values{};
-};
-
-/// What a token's claims come to. kInvalidArgument: one that is mapped is no text or list of texts, and a
-/// selector that speaks against it would fit. Pure.
-Result<Proven> take_claims(const hcl::Value& claims, const JwtConfig& config);
 
 /// Whether there are auth methods of a type.
 bool is_method_type(std::string_view type);

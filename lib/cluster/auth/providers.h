@@ -13,6 +13,7 @@
 
 #include "lib/foundation/env/env.h"
 #include "lib/foundation/hcl/hcl.h"
+#include "lib/net/dial/url.h"
 #include "lib/net/dial/web_request.h"
 
 namespace discovery::auth {

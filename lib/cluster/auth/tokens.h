@@ -8,6 +8,8 @@
 
 #include "lib/foundation/env/env.h"
 #include "lib/model/acl/authorizer.h"
+#include "lib/model/acl/identity.h"
+#include "lib/model/answer.h"
 #include "lib/model/backend.h"
 
 namespace discovery::auth {

@@ -5,8 +5,9 @@
 #include <utility>
 #include <variant>
 
-#include "lib/cluster/ca/authority.h"
+#include "lib/cluster/ca/certificates.h"
 #include "lib/model/mesh/authority.h"
+#include "lib/model/mesh/spiffe.h"
 #include "lib/net/tls/certificate.h"
 
 namespace discovery::mesh {

@@ -15,8 +15,9 @@
 
 #include "lib/foundation/base/lifetime.h"
 #include "lib/foundation/env/env.h"
+#include "lib/model/answer.h"
 #include "lib/model/backend.h"
-#include "lib/model/mesh/authority.h"
+#include "lib/model/mesh/leaf.h"
 
 namespace discovery::mesh {
 

@@ -5,6 +5,7 @@
 #include "lib/cluster/rpc/sharing.h"
 #include "lib/foundation/base/and_then.h"
 #include "lib/foundation/env/env.h"
+#include "lib/foundation/env/loop_tasks.h"
 
 namespace discovery::client {
 namespace {

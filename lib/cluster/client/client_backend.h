@@ -11,6 +11,7 @@
 #include "lib/cluster/auth/tokens.h"
 #include "lib/cluster/client/server_list.h"
 #include "lib/foundation/base/lifetime.h"
+#include "lib/model/answer.h"
 #include "lib/model/backend.h"
 
 namespace discovery::client {

@@ -4,10 +4,11 @@
 #include <utility>
 
 #include "lib/cluster/gossip/consul_pool.h"
-#include "lib/cluster/server/leader_route.h"
 #include "lib/foundation/base/and_then.h"
 #include "lib/foundation/env/env.h"
+#include "lib/foundation/env/loop_tasks.h"
 #include "lib/model/catalog/prepared_query.h"
+#include "lib/model/errors.h"
 
 namespace discovery::client {
 namespace {
@@ -77,7 +78,7 @@ Result<rpc::Client*> Datacenters::route(const std::string& datacenter) {
   if (found != others_.end() && found->second.alive() > 0) return &found->second.rpc();
   const std::vector<std::string> known = options_.nearest();
   const bool is_known = std::find(known.begin(), known.end(), datacenter) != known.end();
-  return is_known ? Status(Code::kUnavailable, kOutOfReach) : server::no_path();
+  return is_known ? Status(Code::kUnavailable, kOutOfReach) : model::no_path();
 }
 
 template <class T, class Ask>

@@ -9,6 +9,7 @@
 #include "lib/cluster/client/server_list.h"
 #include "lib/cluster/rpc/sharing.h"
 #include "lib/foundation/base/lifetime.h"
+#include "lib/model/answer.h"
 #include "lib/model/backend.h"
 
 namespace discovery::client {

@@ -4,7 +4,6 @@
 #include <charconv>
 #include <utility>
 
-#include "lib/foundation/base/go_format.h"
 #include "lib/foundation/base/strings.h"
 
 namespace discovery::gossip {

@@ -9,7 +9,7 @@
 
 #include <discovery/types.h>
 
-#include "lib/foundation/balance/policy.h"
+#include "lib/foundation/base/draw.h"
 #include "lib/foundation/base/text.h"
 #include "lib/model/catalog/records.h"
 
@@ -46,7 +46,7 @@ class Vivaldi {
   double filter(std::string_view node, double seconds);
   void push(double force, const model::Coordinate& from);
 
-  balance::Draw draw_;
+  base::Draw draw_;
   model::Coordinate own_;
   std::array<double, kWindow> adjustments_{};
   std::size_t next_adjustment_ = 0;

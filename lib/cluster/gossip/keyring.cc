@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "lib/foundation/base/encoding.h"
-#include "lib/foundation/codec/record_reader.h"
+#include "lib/foundation/codec/json_reader.h"
 
 namespace discovery::gossip {
 

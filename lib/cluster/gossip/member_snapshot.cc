@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "lib/foundation/base/go_format.h"
+#include "lib/foundation/base/go_number.h"
 
 namespace discovery::gossip {
 namespace {

@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "lib/foundation/base/go_format.h"
-
 namespace discovery::gossip {
 namespace {
 

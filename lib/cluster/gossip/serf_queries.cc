@@ -3,7 +3,7 @@
 
 #include "lib/cluster/gossip/serf.h"
 #include "lib/foundation/base/encoding.h"
-#include "lib/foundation/filter/filter.h"
+#include "lib/foundation/filter/pattern.h"
 
 namespace discovery::gossip {
 namespace {

@@ -100,7 +100,7 @@ const Node* Swim::find(std::string_view name) const {
 std::uint64_t Swim::fingerprint(const Node& node) {
   if (node.gone()) return 0;
   const std::uint64_t life = std::uint64_t{node.incarnation} << 8 | static_cast<std::uint64_t>(node.state);
-  return balance::mix(absl::Hash<std::string_view>()(node.name) ^ balance::mix(life));
+  return base::mix(absl::Hash<std::string_view>()(node.name) ^ base::mix(life));
 }
 
 /// The one place where states change.

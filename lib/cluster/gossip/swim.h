@@ -33,7 +33,7 @@
 #include "lib/cluster/gossip/address.h"
 #include "lib/cluster/gossip/broadcasts.h"
 #include "lib/cluster/gossip/wire.h"
-#include "lib/foundation/balance/policy.h"
+#include "lib/foundation/base/draw.h"
 #include "lib/foundation/base/text.h"
 
 namespace discovery::gossip {
@@ -312,7 +312,7 @@ class Swim {
   unsigned transmits() const;
 
   const SwimOptions options_;
-  balance::Draw draw_;
+  base::Draw draw_;
   Time now_;
   SwimOutput output_;
   std::vector<Node> nodes_;

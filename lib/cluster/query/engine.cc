@@ -11,7 +11,6 @@
 #include "lib/cluster/query/shared_question.h"
 #include "lib/cluster/state/kv.h"
 #include "lib/cluster/state/txn.h"
-#include "lib/foundation/base/go_format.h"
 
 namespace discovery::query {
 

@@ -27,12 +27,13 @@
 #include <discovery/types.h>
 
 #include "lib/cluster/query/evaluation.h"
+#include "lib/cluster/state/commit_effects.h"
 #include "lib/cluster/state/reads.h"
 #include "lib/cluster/state/store.h"
 #include "lib/cluster/state/watch_registry.h"
 #include "lib/foundation/base/intrusive_list.h"
 #include "lib/foundation/env/env.h"
-#include "lib/model/backend.h"
+#include "lib/model/answer.h"
 #include "lib/model/query.h"
 
 namespace discovery::query {

@@ -15,14 +15,13 @@
 #include "lib/cluster/state/prepared_queries.h"
 #include "lib/cluster/state/reads.h"
 #include "lib/cluster/state/store.h"
+#include "lib/foundation/codec/json_reader.h"
 #include "lib/foundation/codec/json_writer.h"
-#include "lib/foundation/codec/record_reader.h"
 #include "lib/foundation/filter/filter.h"
+#include "lib/foundation/filter/schema.h"
 #include "lib/model/catalog/describe_records.h"
 #include "lib/model/catalog/prepared_query.h"
-#include "lib/model/config/config_entry.h"
 #include "lib/model/mesh/intention.h"
-#include "lib/model/mesh/topology.h"
 
 namespace discovery::query {
 namespace {

@@ -13,7 +13,7 @@
 
 #include "lib/cluster/state/reads.h"
 #include "lib/cluster/state/store.h"
-#include "lib/model/acl/authorizer.h"
+#include "lib/model/acl/identity.h"
 #include "lib/model/query.h"
 
 namespace discovery::query {

@@ -7,7 +7,6 @@
 #include "lib/cluster/query/evaluation.h"
 #include "lib/model/acl/acl.h"
 #include "lib/model/catalog/prepared_query.h"
-#include "lib/model/config/config_entry.h"
 #include "lib/model/mesh/intention.h"
 #include "lib/model/mesh/topology.h"
 

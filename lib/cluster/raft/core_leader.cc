@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "lib/cluster/raft/core.h"
+#include "lib/cluster/raft/progress.h"
 
 namespace discovery::raft {
 

@@ -12,7 +12,7 @@
 #include "lib/cluster/raft/leveldb_tail.h"
 #include "lib/cluster/raft/log_store.h"
 #include "lib/foundation/base/digest.h"
-#include "lib/foundation/env/posix.h"
+#include "lib/foundation/env/posix_files.h"
 
 namespace discovery::raft {
 namespace {

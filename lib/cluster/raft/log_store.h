@@ -1,11 +1,14 @@
 #pragma once
 
+/// \file
+/// Where the entries of the replicated log are kept, and what a server must remember of its votes. The log is
+/// behind an interface: what it needs of a store is little, and a host may have one already.
+
 #include <cstdint>
 #include <functional>
 #include <memory>
 #include <span>
 #include <string>
-#include <string_view>
 
 #include <discovery/status.h>
 #include <discovery/types.h>
@@ -14,10 +17,6 @@
 #include "lib/foundation/env/env.h"
 
 namespace discovery::raft {
-
-// --- log store ---------------------------------------------------------------------------------------------
-// Where the entries of the replicated log are kept, and what a server must remember of its votes. The log is
-// behind an interface: what it needs of a store is little, and a host may have one already.
 
 /// What an entry is for. The numbers are those of hashicorp/raft, which has two more for what it wrote once.
 enum class EntryType : std::uint8_t { kCommand = 0, kNoop = 1, kBarrier = 4, kConfiguration = 5 };
@@ -77,22 +76,5 @@ Result<OpenedLog> open_file_log(env::Files& files, const std::string& directory)
 /// The log in a LevelDB (https://github.com/google/leveldb) of its own, on the files of the operating system.
 /// Errors: as open_file_log().
 Result<OpenedLog> open_leveldb_log(const std::string& directory);
-
-/// What a server must not forget between two elections.
-struct HardState {
-  std::uint64_t term = 0;
-  std::string voted_for{};  ///< in that term; empty: for nobody
-
-  friend bool operator==(const HardState&, const HardState&) = default;
-};
-
-/// Which form the data of a server have. It goes up when older versions cannot read them any more.
-inline constexpr std::uint64_t kDataFormat = 1;
-
-/// Reads the file that save_hard_state() writes; a default one if there is none. kDataLoss: it is damaged;
-/// kFailedPrecondition: a newer version has written here. The message says what to do.
-Result<HardState> load_hard_state(env::Files& files, const std::string& path);
-/// Safe on the disk when it returns. Errors: as env::Files::replace().
-Status save_hard_state(env::Files& files, const std::string& path, const HardState& state);
 
 }  // namespace discovery::raft

@@ -28,6 +28,7 @@
 #include "lib/cluster/raft/snapshot.h"
 #include "lib/foundation/base/lifetime.h"
 #include "lib/foundation/env/env.h"
+#include "lib/foundation/env/loop_tasks.h"
 
 namespace discovery::raft {
 
@@ -176,6 +177,12 @@ class Node {
   const Server* leader() const { return core_->configuration().find(core_->leader()); }
 
  private:
+  static constexpr std::string_view kHardState = "term";  ///< file name
+  /// The fixed cost of applying an entry, expressed in bytes.
+  static constexpr std::size_t kEntryCost = 1024;
+  static SnapshotMeta meta_of(const SnapshotMark& mark);
+  static SnapshotMark mark_of(const SnapshotMeta& meta);
+
   struct Waiting {
     Index index = 0;
     std::uint64_t term = 0;

@@ -11,8 +11,8 @@
 #include <discovery/async.h>
 #include <discovery/status.h>
 
+#include "lib/cluster/raft/messages.h"
 #include "lib/cluster/raft/node.h"
-#include "lib/cluster/raft/wire.h"
 #include "lib/foundation/base/text.h"
 #include "lib/foundation/env/env.h"
 

@@ -12,14 +12,13 @@
 #include <utility>
 
 #include "lib/foundation/base/digest.h"
-#include "lib/foundation/base/encoding.h"
-#include "lib/foundation/base/go_format.h"
+#include "lib/foundation/base/gzip.h"
 #include "lib/foundation/base/slab.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/foundation/base/tar.h"
+#include "lib/foundation/codec/json_reader.h"
 #include "lib/foundation/codec/json_writer.h"
 #include "lib/foundation/codec/msgpack.h"
-#include "lib/foundation/codec/record_reader.h"
 
 namespace discovery::raft {
 namespace {

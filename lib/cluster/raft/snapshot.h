@@ -16,7 +16,7 @@
 #include <discovery/status.h>
 #include <discovery/types.h>
 
-#include "lib/cluster/raft/log.h"
+#include "lib/cluster/raft/configuration.h"
 #include "lib/foundation/env/env.h"
 
 namespace discovery::raft {

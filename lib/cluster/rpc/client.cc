@@ -11,9 +11,10 @@
 #include "lib/cluster/rpc/methods.h"
 #include "lib/cluster/rpc/sharing.h"
 #include "lib/foundation/codec/msgpack.h"
-#include "lib/foundation/codec/record_reader.h"
 #include "lib/foundation/env/env.h"
+#include "lib/foundation/env/loop_tasks.h"
 #include "lib/model/backend.h"
+#include "lib/model/errors.h"
 
 namespace discovery::rpc {
 namespace {

@@ -11,6 +11,7 @@
 
 #include "lib/cluster/rpc/server_connection.h"
 #include "lib/foundation/env/env.h"
+#include "lib/model/answer.h"
 #include "lib/model/backend.h"
 
 namespace discovery::rpc {

@@ -3,9 +3,10 @@
 #include <utility>
 
 #include "lib/cluster/rpc/method_forms.h"
-#include "lib/foundation/base/go_format.h"
 #include "lib/foundation/codec/protobuf.h"
+#include "lib/model/errors.h"
 #include "lib/model/mesh/authority.h"
+#include "lib/model/mesh/leaf.h"
 #include "lib/net/tls/certificate.h"
 
 namespace discovery::rpc {

@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "lib/cluster/rpc/server_connection.h"
-#include "lib/model/backend.h"
+#include "lib/model/answer.h"
 
 namespace discovery::rpc {
 

@@ -13,6 +13,7 @@
 #include "lib/model/backend.h"
 #include "lib/model/catalog/describe_records.h"
 #include "lib/model/catalog/protobuf_records.h"
+#include "lib/model/errors.h"
 #include "lib/net/http2/client.h"
 
 namespace discovery::rpc {

@@ -1,10 +1,12 @@
 #include "lib/cluster/rpc/method_forms.h"
-#include "lib/foundation/base/go_format.h"
+#include "lib/foundation/base/go_time.h"
 #include "lib/foundation/codec/json_writer.h"
 #include "lib/model/catalog/prepared_query.h"
 #include "lib/model/config/config_entry.h"
 #include "lib/model/mesh/authority.h"
 #include "lib/model/mesh/intention.h"
+#include "lib/model/mesh/leaf.h"
+#include "lib/model/mesh/spiffe.h"
 #include "lib/net/tls/certificate.h"
 
 namespace discovery::rpc {

@@ -8,6 +8,7 @@
 #include "lib/cluster/rpc/method_forms.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/model/catalog/records.h"
+#include "lib/model/catalog/validation.h"
 #include "lib/model/config/config_entry.h"
 
 namespace discovery::rpc {

@@ -13,6 +13,7 @@
 #include <discovery/status.h>
 #include <discovery/types.h>
 
+#include "lib/model/answer.h"
 #include "lib/model/backend.h"
 #include "lib/model/command.h"
 #include "lib/model/query.h"

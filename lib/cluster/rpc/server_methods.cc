@@ -9,7 +9,6 @@
 #include "lib/cluster/rpc/method_forms.h"
 #include "lib/cluster/rpc/snapshots.h"
 #include "lib/foundation/base/and_then.h"
-#include "lib/foundation/base/go_format.h"
 #include "lib/foundation/base/strings.h"
 
 namespace discovery::rpc {

@@ -15,6 +15,7 @@
 
 #include "lib/foundation/base/lifetime.h"
 #include "lib/foundation/env/env.h"
+#include "lib/model/answer.h"
 #include "lib/model/backend.h"
 
 namespace discovery::rpc {

@@ -9,7 +9,7 @@
 #include "lib/cluster/raft/wire.h"
 #include "lib/cluster/rpc/port.h"
 #include "lib/foundation/codec/msgpack.h"
-#include "lib/model/backend.h"
+#include "lib/model/errors.h"
 
 namespace discovery::rpc {
 namespace {

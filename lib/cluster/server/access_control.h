@@ -15,8 +15,9 @@
 #include "lib/cluster/auth/tokens.h"
 #include "lib/cluster/state/store.h"
 #include "lib/foundation/env/env.h"
+#include "lib/foundation/env/random.h"
 #include "lib/model/acl/acl.h"
-#include "lib/model/acl/authorizer.h"
+#include "lib/model/acl/identity.h"
 #include "lib/model/command.h"
 #include "lib/model/query.h"
 

@@ -5,132 +5,30 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
-#include <map>
 #include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
-#include <vector>
-
-#include <absl/container/flat_hash_map.h>
 
 #include <discovery/async.h>
-#include <discovery/env.h>
-#include <discovery/status.h>
 #include <discovery/types.h>
 
 #include "lib/cluster/ca/authority.h"
 #include "lib/cluster/server/access_control.h"
-#include "lib/cluster/server/autopilot.h"
-#include "lib/cluster/server/replicated_log.h"
+#include "lib/cluster/server/coordinate_batch.h"
+#include "lib/cluster/server/lock_delays.h"
+#include "lib/cluster/server/membership.h"
 #include "lib/cluster/server/replication.h"
+#include "lib/cluster/server/session_timers.h"
 #include "lib/cluster/server/upkeep.h"
+#include "lib/cluster/state/commit_effects.h"
 #include "lib/cluster/state/store.h"
-#include "lib/cluster/state/watch_registry.h"
 #include "lib/foundation/base/lifetime.h"
 #include "lib/foundation/env/env.h"
 #include "lib/model/command.h"
 #include "lib/model/kv/session.h"
 
 namespace discovery::server {
-
-/// For how long keys may not be locked whose holder's session has ended
-/// (https://developer.hashicorp.com/consul/docs/dynamic-app-config/sessions#lock-delay). Kept in memory by
-/// the leader's own clock, as Consul does: it is lost with the process. Holds nothing longer than its delay,
-/// or until it is used next. Threads: the loop's.
-class LockDelays {
- public:
-  explicit LockDelays(Clock& clock) : clock_(clock) {}
-
-  /// Nobody gets a key from now on for `delay`; a delay that ends later stays.
-  void set(std::string key, Duration delay);
-  /// Whether a key may not be locked now.
-  bool holds(std::string_view key);
-
-  std::size_t size() const noexcept { return until_.size(); }
-
- private:
-  void forget_past();
-
-  Clock& clock_;
-  std::map<std::string, Duration, std::less<>> until_;
-  std::multimap<Duration, std::string> order_;  ///< may name what was set anew since
-};
-
-/// A leader's duty: sessions with a TTL that nobody renews end. A session ends at twice its TTL after its
-/// latest renewal, or at most kTick before that: its end is due in one of many coarse slots of time, which
-/// one timer serves. A renewal only notes the new time; the session moves to its new slot when the old one
-/// comes, so that one that is renewed all the time costs a look at a table, and nothing while it waits.
-///
-/// Threads: the loop's. The session's end itself goes through the log; a session that should have ended and
-/// has not is tried again.
-class SessionTimers {
- public:
-  static constexpr Duration kTick = std::chrono::milliseconds(100);
-  static constexpr Duration kRetry = std::chrono::seconds(10);
-
-  /// `expire` proposes that a session be ended; it may end at once, or later, or not.
-  SessionTimers(env::Env& env, UniqueFunction<void(const model::SessionKey&)> expire);
-
-  /// A session began, or a new leader counts anew; one without a TTL is not kept.
-  void add(const model::Session& session);
-  /// A session ended; fine if it was not kept.
-  void remove(const model::Session& session);
-  /// Counts anew. False if the session is about to end: then nothing helps it any more. True for one that is
-  /// not kept.
-  bool renew(const model::SessionKey& key);
-
-  /// How many sessions are kept.
-  std::size_t size() const noexcept { return sessions_.size(); }
-
- private:
-  struct Hash {
-    std::size_t operator()(const model::SessionKey& key) const noexcept {
-      return absl::Hash<std::string_view>()(key.view());
-    }
-  };
-  struct Entry {
-    Duration due;             ///< when it ends; beyond its slot's time if it was renewed meanwhile
-    std::uint32_t ttl_ms;     ///< rounded up
-    std::uint32_t slot : 31;  ///< where it is looked at next
-    std::uint32_t ending : 1;
-  };
-
-  Duration due_from_now(const Entry& entry) const;
-  void file(const model::SessionKey& key, Entry& entry, Duration due);
-  void arm();
-  void on_timer();
-  std::size_t look_at(std::uint32_t slot, const model::SessionKey& key);
-
-  env::Env& env_;
-  UniqueFunction<void(const model::SessionKey&)> expire_;
-  absl::flat_hash_map<model::SessionKey, Entry, Hash> sessions_;
-  std::map<std::uint32_t, std::vector<model::SessionKey>>
-      slots_;                ///< may name sessions that are elsewhere now
-  std::uint32_t armed_ = 0;  ///< for this slot; 0: not
-  std::unique_ptr<env::Timer> timer_;
-};
-
-/// A leader's duty: a large pool tells dozens of coordinates a second, and none is worth a sync on every
-/// server. They wait for each other, and are lost with the leadership, as in Consul: their nodes tell them
-/// again. Threads: the loop's.
-class CoordinateBatch {
- public:
-  static constexpr Duration kLongestWait = std::chrono::seconds(2);
-  /// So many are written at once, without waiting any longer.
-  static constexpr std::size_t kFull = 128;
-
-  /// `log` outlives it.
-  CoordinateBatch(env::Env& env, ReplicatedLog& log) : log_(log), timer_(env.make_timer()) {}
-  void add(model::NodeCoordinate update);
-
- private:
-  void write();
-
-  ReplicatedLog& log_;
-  model::UpdateCoordinatesCommand gathered_;
-  const std::unique_ptr<env::Timer> timer_;
-};
 
 /// What a server does while it leads, and nobody else may. The object exists exactly as long, so that no duty
 /// can run on a follower. Threads: the loop's.

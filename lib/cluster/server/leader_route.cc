@@ -12,9 +12,6 @@ constexpr Duration kFarewell = std::chrono::seconds(1);
 
 }  // namespace
 
-Status no_leader() { return {Code::kUnavailable, "No cluster leader"}; }
-Status no_path() { return {Code::kUnavailable, "No path to datacenter"}; }
-
 LeaderRoute::LeaderRoute(env::Env& env, model::Backend& self, Dial dial, Duration hold_timeout)
     : env_(env),
       self_(self),

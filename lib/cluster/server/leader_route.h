@@ -16,13 +16,9 @@
 #include "lib/foundation/base/lifetime.h"
 #include "lib/foundation/env/env.h"
 #include "lib/model/backend.h"
+#include "lib/model/errors.h"
 
 namespace discovery::server {
-
-/// Nobody leads. Consul's text: clients look for it.
-Status no_leader();
-/// Likewise: a datacenter is not known.
-Status no_path();
 
 /// The way of requests that only a leader can answer, from a server that follows. As long as nobody leads
 /// they wait, for a while. What a leader has refused is asked again, as he has changed nothing; what became
@@ -44,7 +40,7 @@ class LeaderRoute {
   /// Asks whoever leads. `question` may be called several times, always with somebody else or after a while.
   template <class T>
   Async<T> ask(std::function<Async<T>(model::Backend& leader)> question) {
-    if (!dial_) return no_leader();
+    if (!dial_) return model::no_leader();
     return Async<T>::pending(
         [this, question = std::move(question)](typename Async<T>::Callback done) mutable {
           attempt(std::make_shared<Question<T>>(
@@ -94,7 +90,7 @@ class LeaderRoute {
   void wait(std::shared_ptr<Question<T>> question, bool refused) {
     const Duration due = question->due;
     hold(due, refused, [this, question = std::move(question)](bool in_vain) mutable {
-      in_vain ? question->done(no_leader()) : attempt(std::move(question));
+      in_vain ? question->done(model::no_leader()) : attempt(std::move(question));
     });
   }
   void hold(Duration due, bool refused, UniqueFunction<void(bool in_vain)> go);

@@ -8,6 +8,7 @@
 #include "lib/foundation/base/and_then.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/foundation/codec/json_writer.h"
+#include "lib/foundation/env/random.h"
 #include "lib/model/acl/acl.h"
 
 namespace discovery::server {

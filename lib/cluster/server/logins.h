@@ -9,6 +9,7 @@
 
 #include <discovery/async.h>
 
+#include "lib/cluster/auth/method_config.h"
 #include "lib/cluster/auth/methods.h"
 #include "lib/cluster/state/store.h"
 #include "lib/foundation/env/env.h"

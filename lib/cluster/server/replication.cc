@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "lib/cluster/state/acl.h"
-#include "lib/foundation/base/go_format.h"
 #include "lib/foundation/base/strings.h"
 
 namespace discovery::server {

@@ -11,6 +11,7 @@
 #include "lib/cluster/state/store.h"
 #include "lib/foundation/env/env.h"
 #include "lib/model/acl/acl.h"
+#include "lib/model/answer.h"
 #include "lib/model/backend.h"
 #include "lib/model/cluster/cluster.h"
 

@@ -12,6 +12,7 @@
 #include <discovery/env.h>
 #include <discovery/status.h>
 
+#include "lib/model/answer.h"
 #include "lib/model/backend.h"
 
 namespace discovery::server {

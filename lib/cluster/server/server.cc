@@ -9,11 +9,9 @@
 
 #include "lib/cluster/server/decisions.h"
 #include "lib/cluster/state/acl.h"
-#include "lib/cluster/state/cluster.h"
-#include "lib/cluster/state/kv.h"
 #include "lib/cluster/state/prepared_queries.h"
+#include "lib/cluster/state/sessions.h"
 #include "lib/foundation/base/and_then.h"
-#include "lib/foundation/base/go_format.h"
 #include "lib/foundation/base/invariant.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/foundation/codec/tree.h"
@@ -296,7 +294,7 @@ Async<model::Outcome> Server::apply(model::Command command, Call call) {
 }
 
 Async<model::Outcome> Server::apply_here(model::Command&& command, const Call& call) {
-  if (!is_local(call.datacenter) || !is_local(datacenter_of(command))) return no_path();
+  if (!is_local(call.datacenter) || !is_local(datacenter_of(command))) return model::no_path();
   if (!leader_) {
     return route_.ask<model::Outcome>(
         [command = std::move(command), call](model::Backend& leader) { return leader.apply(command, call); });
@@ -338,7 +336,7 @@ Async<model::Outcome> Server::apply_behind_barrier(model::Command command, const
   };
   return Async<model::Outcome>::pending(
       [this, held = std::make_unique<Held>(Held{std::move(command), call})](auto done) mutable {
-        if (!leader_) return done(no_leader());
+        if (!leader_) return done(model::no_leader());
         log_->read_barrier().then([this, endings = leader_->endings(), held = std::move(held),
                                    done = std::move(done)](const Result<Unit>& passed) mutable {
           if (!passed.ok() && !deposed(passed.status())) return done(passed.status());
@@ -447,7 +445,7 @@ Async<model::SessionPtr> Server::renew_session(std::string id, Call call) {
 }
 
 Async<model::SessionPtr> Server::renew_here(const std::string& id, const Call& call) {
-  if (!is_local(call.datacenter)) return no_path();
+  if (!is_local(call.datacenter)) return model::no_path();
   if (!leader_) {
     return route_.ask<model::SessionPtr>(
         [id, call](model::Backend& leader) { return leader.renew_session(id, call); });
@@ -462,7 +460,7 @@ Async<model::SessionPtr> Server::renew_here(const std::string& id, const Call& c
        session = std::move(session)](const acl::IdentityPtr& who) -> Result<model::SessionPtr> {
         if (!session) return session_not_found(id);
         if (Status status = who ? access_.permit(*who, *session, id) : Status(); !status.ok()) return status;
-        if (!leader_) return no_leader();
+        if (!leader_) return model::no_leader();
         if (!leader_->renew(*key)) return session_not_found(session->id.str());
         return session;
       });

@@ -7,6 +7,7 @@
 
 #include "lib/cluster/query/engine.h"
 #include "lib/cluster/server/access_control.h"
+#include "lib/cluster/server/history.h"
 #include "lib/cluster/server/leader.h"
 #include "lib/cluster/server/leader_route.h"
 #include "lib/cluster/server/logins.h"
@@ -16,6 +17,7 @@
 #include "lib/foundation/base/lifetime.h"
 #include "lib/foundation/env/env.h"
 #include "lib/model/agent/agent_control.h"
+#include "lib/model/answer.h"
 #include "lib/model/backend.h"
 
 namespace discovery::server {

@@ -11,10 +11,10 @@
 #include "lib/cluster/state/prepared_queries.h"
 #include "lib/cluster/state/reads.h"
 #include "lib/foundation/base/and_then.h"
-#include "lib/foundation/base/encoding.h"
-#include "lib/foundation/base/go_format.h"
+#include "lib/foundation/base/go_number.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/foundation/base/user_text.h"
+#include "lib/foundation/base/uuid.h"
 #include "lib/model/acl/acl.h"
 #include "lib/model/catalog/prepared_query.h"
 
@@ -127,7 +127,8 @@ Async<acl::IdentityPtr> or_else(Async<acl::IdentityPtr> identified, acl::Identit
 Async<model::Outcome> Server::apply_for_caller(model::Command&& command, const Call& call) {
   if (hands_over()) {
     return route_.ask<model::Outcome>([this, command = std::move(command), call](model::Backend& leader) {
-      return hands_over() ? Status(Code::kNotLeader, no_leader().message()) : leader.apply(command, call);
+      return hands_over() ? Status(Code::kNotLeader, model::no_leader().message())
+                          : leader.apply(command, call);
     });
   }
   if (!access_.options().enabled) {

@@ -8,7 +8,7 @@
 #include <variant>
 
 #include "lib/cluster/server/server.h"
-#include "lib/cluster/state/cluster.h"
+#include "lib/cluster/state/ca.h"
 #include "lib/cluster/state/prepared_queries.h"
 #include "lib/foundation/base/and_then.h"
 #include "lib/model/catalog/prepared_query.h"
@@ -54,7 +54,7 @@ Meta Server::current_meta() const {
 }
 
 Async<model::Answer> Server::query_here(model::Query&& query, model::Read&& read) {
-  if (!is_local(read.call.datacenter)) return no_path();
+  if (!is_local(read.call.datacenter)) return model::no_path();
   const Meta meta = current_meta();
   const auto cluster_answer = [&](model::Names names) -> Async<model::Answer> {
     return model::Answer{meta, std::make_shared<const model::SharedAnswer>(std::move(names))};
@@ -138,7 +138,7 @@ Async<model::Answer> Server::query_with_authority(model::Query query, model::Rea
   };
   auto held = std::make_unique<Held>(Held{std::move(query), std::move(read)});
   return Async<model::Answer>::pending([this, held = std::move(held)](auto done) mutable {
-    if (!leader_) return done(no_leader());
+    if (!leader_) return done(model::no_leader());
     leader_->authority().await([this, held = std::move(held), done = std::move(done)](Status made) mutable {
       if (!made.ok()) return done(std::move(made));
       engine_.query(std::move(held->query), std::move(held->read), current_meta()).then(std::move(done));

@@ -93,7 +93,7 @@ model::Command extension_sample(const state::Snapshot& state) {
 }  // namespace
 
 Async<model::SavedState> Server::save_state(const Call& call) {
-  if (!is_local(call.datacenter)) return no_path();
+  if (!is_local(call.datacenter)) return model::no_path();
   raft::SnapshotMeta meta;
   meta.index = log_->last_index();
   meta.term = log_->term();
@@ -135,8 +135,8 @@ Async<model::SavedState> Server::save_state(const Call& call) {
 
 /// A state that cannot be read must not come into the log: it is tried beside the running one first.
 Async<state::LeftOut> Server::restore_state(std::string archive, const Call& call) {
-  if (!is_local(call.datacenter)) return no_path();
-  if (!leader_) return no_leader();
+  if (!is_local(call.datacenter)) return model::no_path();
+  if (!leader_) return model::no_leader();
   const auto sample = std::make_shared<model::Command>();
   auto unpack = [sample, archive = std::move(archive)]() mutable -> Result<raft::Snapshot> {
     Result<raft::Snapshot> read = raft::read_archive(std::exchange(archive, {}));

@@ -12,23 +12,13 @@
 #include <discovery/async.h>
 
 #include "lib/cluster/server/access_control.h"
+#include "lib/cluster/state/commit_effects.h"
 #include "lib/cluster/state/store.h"
-#include "lib/cluster/state/watch_registry.h"
 #include "lib/foundation/env/env.h"
 #include "lib/model/backend.h"
 #include "lib/model/command.h"
 
 namespace discovery::server {
-
-/// What servers let each other in with, under the key that Consul's look for.
-inline constexpr std::string_view kServerToken = "server-management-token";
-
-/// What a leader has to write about who may do what: policies and tokens that every cluster has, and the end
-/// of tokens that have expired. Nothing where ACLs are off.
-std::vector<model::Command> due_acls(const state::Snapshot& snapshot, const AclOptions& options,
-                                     std::chrono::nanoseconds now, env::Random& random);
-
-// --- upkeep ------------------------------------------------------------------------------------------------
 
 /// A leader's duties about what the log says of the cluster itself: it begins with what Consul's servers look
 /// for there, other datacenters hear of the mesh gateways here, API gateways get their routes, and peerings

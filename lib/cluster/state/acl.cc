@@ -9,9 +9,8 @@
 #include <utility>
 #include <variant>
 
-#include "lib/foundation/base/encoding.h"
-#include "lib/foundation/base/go_format.h"
 #include "lib/foundation/base/strings.h"
+#include "lib/foundation/base/uuid.h"
 #include "lib/model/acl/policy_templates.h"
 
 namespace discovery::state {

@@ -1,7 +1,11 @@
 #pragma once
 
-#include <cstddef>
-#include <functional>
+/// \file
+/// How commands change the catalog, with Consul's rules for indexes: which rows move is what makes
+/// X-Consul-Index the same (https://developer.hashicorp.com/consul/api-docs/features/blocking). The single
+/// changes that commands are made of each make or remove one record, move the rows of the index table and
+/// note what they touched. All of it is deterministic. Threads: the writer's.
+
 #include <memory>
 #include <string_view>
 #include <unordered_map>
@@ -9,32 +13,11 @@
 #include <discovery/status.h>
 
 #include "lib/cluster/state/store.h"
+#include "lib/cluster/state/tables.h"
 #include "lib/model/catalog/records.h"
 #include "lib/model/command.h"
-#include "lib/model/query.h"
 
 namespace discovery::state {
-
-// --- usage -------------------------------------------------------------------------------------------------
-// How many instances speak for the mesh, by kind: counted as they come and go. The counts are rows of the
-// index table, where Consul has counters as well; images leave them out, since the records tell them.
-
-/// What the names of these rows begin with.
-inline constexpr std::string_view kUsageRows = "usage.";
-inline constexpr std::string_view kMeshGatewaysRow = "usage.mesh-gateway";
-
-/// An instance has come (`by` 1) or gone (-1).
-void count_usage(Transaction& transaction, const model::ServiceInstance& instance, int by);
-
-/// The counts by kind, also of those that are none, "connect-native", and "billable": of plain services.
-/// `instances` is the number of all.
-model::Counts usage_counts(const Snapshot& snapshot, std::size_t instances);
-
-// --- catalog -----------------------------------------------------------------------------------------------
-// How commands change the catalog, with Consul's rules for indexes: which rows move is what makes
-// X-Consul-Index the same (https://developer.hashicorp.com/consul/api-docs/features/blocking). The single
-// changes that commands are made of each make or remove one record, move the rows of the index table and
-// note what they touched. All of it is deterministic. Threads: the writer's.
 
 /// Makes or changes a node, its service and its checks. On a failure the transaction must not be committed.
 /// kFailedPrecondition with Consul's text: a check of an unknown service or of another node, a node name that

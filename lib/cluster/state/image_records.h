@@ -8,13 +8,45 @@
 #include <string_view>
 #include <vector>
 
-#include "lib/cluster/state/store.h"
+#include "lib/cluster/state/tables.h"
 #include "lib/foundation/codec/msgpack.h"
-#include "lib/model/cluster/cluster.h"
+#include "lib/model/cluster/federation.h"
 #include "lib/model/command.h"
-#include "lib/model/mesh/topology.h"
+#include "lib/model/query.h"
 
 namespace discovery::state {
+
+/// Consul's types of records; those of log entries are the same.
+enum RecordType : std::uint8_t {
+  kEntityRecord = 0,
+  kKeyRecord = 2,
+  kSessionRecord = 3,
+  kTombstoneRecord = 5,
+  kCoordinatesRecord = 6,
+  kPreparedQueryRecord = 7,
+  kAutopilotRecord = 9,
+  kCaRootRecord = 13,
+  kCaProviderRecord = 14,
+  kCaConfigRecord = 15,
+  kIndexRecord = 16,
+  kConfigRecord = 22,
+  kVirtualAddressRecord = 32,
+  kFreeAddressRecord = 33,
+  kChunksRecord = 29,
+  kFederationRecord = 30,
+  kMetadataRecord = 31,
+  kAclTokenRecord = 17,
+  kAclPolicyRecord = 19,
+  kAclRoleRecord = 23,
+  kBindingRuleRecord = 25,
+  kAuthMethodRecord = 27,
+  kPeeringRecord = 35,
+  kTrustBundleRecord = 38,
+  kSecretsRecord = 40,
+};
+
+/// Since there are peers, Consul's rows of the catalog say whose they are.
+inline constexpr std::string_view kOwnRows = "peer.~:";
 
 struct ImageHeader {
   Index last_index = 0;

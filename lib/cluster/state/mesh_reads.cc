@@ -7,13 +7,15 @@
 #include <utility>
 #include <vector>
 
-#include "lib/cluster/state/cluster.h"
+#include "lib/cluster/state/ca.h"
 #include "lib/cluster/state/config_entries.h"
 #include "lib/cluster/state/gateways.h"
+#include "lib/cluster/state/peerings.h"
 #include "lib/cluster/state/reads.h"
-#include "lib/model/config/config_checks.h"
+#include "lib/cluster/state/virtual_ips.h"
+#include "lib/model/config/central_config.h"
 #include "lib/model/config/config_entry.h"
-#include "lib/model/mesh/authority.h"
+#include "lib/model/config/field_checks.h"
 #include "lib/model/mesh/discovery_chain.h"
 #include "lib/model/mesh/intention.h"
 #include "lib/model/mesh/topology.h"

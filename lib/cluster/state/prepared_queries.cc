@@ -6,9 +6,9 @@
 #include <utility>
 #include <vector>
 
-#include "lib/cluster/state/kv.h"
-#include "lib/foundation/base/encoding.h"
+#include "lib/cluster/state/sessions.h"
 #include "lib/foundation/base/strings.h"
+#include "lib/foundation/base/uuid.h"
 #include "lib/model/catalog/prepared_query.h"
 
 namespace discovery::state {

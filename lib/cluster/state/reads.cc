@@ -7,16 +7,18 @@
 #include <vector>
 
 #include "lib/cluster/state/acl.h"
+#include "lib/cluster/state/ca.h"
 #include "lib/cluster/state/catalog.h"
 #include "lib/cluster/state/cluster.h"
-#include "lib/cluster/state/config_entries.h"
 #include "lib/cluster/state/gateways.h"
 #include "lib/cluster/state/kv.h"
+#include "lib/cluster/state/peerings.h"
 #include "lib/cluster/state/prepared_queries.h"
+#include "lib/cluster/state/sessions.h"
 #include "lib/cluster/state/txn.h"
-#include "lib/model/cluster/cluster.h"
+#include "lib/cluster/state/usage.h"
+#include "lib/model/cluster/autopilot.h"
 #include "lib/model/config/config_entry.h"
-#include "lib/model/mesh/topology.h"
 
 namespace discovery::state {
 namespace {

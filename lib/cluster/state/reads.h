@@ -12,8 +12,8 @@
 #include <discovery/status.h>
 #include <discovery/types.h>
 
+#include "lib/cluster/state/commit_effects.h"
 #include "lib/cluster/state/store.h"
-#include "lib/cluster/state/watch_registry.h"
 #include "lib/model/query.h"
 
 namespace discovery::state {

@@ -1,294 +1,32 @@
 #pragma once
 
+/// \file
+/// The replicated state: tables of immutable records in persistent trees. One writer at a time makes the next
+/// version in a Transaction; any number of readers, on any thread and without locks, look at a Snapshot.
+
 #include <array>
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
-#include <initializer_list>
-#include <map>
 #include <memory>
 #include <string>
 #include <string_view>
-#include <tuple>
 #include <utility>
 #include <vector>
 
-#include <absl/container/flat_hash_set.h>
-
 #include <discovery/status.h>
 #include <discovery/types.h>
+#include <discovery/version.h>
 
+#include "lib/cluster/state/commit_effects.h"
+#include "lib/cluster/state/epochs.h"
+#include "lib/cluster/state/tables.h"
 #include "lib/cluster/state/tree.h"
-#include "lib/cluster/state/watch_registry.h"
 #include "lib/foundation/base/slab.h"
-#include "lib/foundation/base/text.h"
-#include "lib/model/catalog/records.h"
 #include "lib/model/forward.h"
-#include "lib/model/kv/session.h"
 
 namespace discovery::state {
-
-/// Which versions are being read: the answer to "when may the writer free what a commit took out?".
-///
-/// A reader writes the current version's number into a slot of its own and looks again; if the number has not
-/// moved, the writer is bound to see the slot (epoch-based reclamation, Fraser 2004). Readers take no lock
-/// and never wait for the writer; the writer never waits for readers, it only keeps garbage longer.
-/// (std::atomic<std::shared_ptr> of libstdc++ 12 takes a lock and is not clean under ThreadSanitizer.)
-class Epochs {
- public:
-  /// A reader's hold on a version and all later ones. Move-only; letting go is one store.
-  class Pin {
-   public:
-    Pin() noexcept = default;
-    Pin(Pin&& other) noexcept : slot_(other.slot_) { other.slot_ = nullptr; }
-    Pin& operator=(Pin&& other) noexcept {
-      std::swap(slot_, other.slot_);
-      return *this;
-    }
-    ~Pin() {
-      if (slot_ != nullptr) slot_->store(kIdle, std::memory_order_release);
-    }
-
-   private:
-    friend class Epochs;
-    explicit Pin(std::atomic<std::uint64_t>* slot) noexcept : slot_(slot) {}
-    std::atomic<std::uint64_t>* slot_ = nullptr;
-  };
-
-  Epochs() = default;
-  ~Epochs();
-  Epochs(const Epochs&) = delete;
-  Epochs& operator=(const Epochs&) = delete;
-
-  /// Holds the current version. Threads: any. Lock-free; allocates only when more readers than ever are at
-  /// work.
-  Pin pin();
-  /// Moves on to the next version, after it can be found by readers. Threads: the writer's.
-  void advance() noexcept { current_.fetch_add(1, std::memory_order_seq_cst); }
-  std::uint64_t current() const noexcept { return current_.load(std::memory_order_seq_cst); }
-  /// The oldest version that a reader may hold; garbage of versions before it may be freed. Threads: the
-  /// writer's.
-  std::uint64_t oldest() const noexcept;
-
- private:
-  static constexpr std::uint64_t kIdle = ~std::uint64_t{0};
-  static constexpr std::size_t kSlotsPerBlock = 8;  // each commit looks at all
-  struct alignas(64) Slot {
-    std::atomic<std::uint64_t> version{kIdle};
-  };
-  struct Block {
-    std::array<Slot, kSlotsPerBlock> slots;
-    std::atomic<Block*> next{nullptr};
-  };
-
-  std::atomic<std::uint64_t>& claim();
-
-  alignas(64) std::atomic<std::uint64_t> current_{1};
-  Block first_;
-};
-
-// --- tables ------------------------------------------------------------------------------------------------
-// The tables: what each holds, and how its keys are spelled. Names and ids are compared without regard to
-// case, so keys hold them in lower case; parts are set apart by a zero byte, so that a prefix of whole parts
-// finds a range. A further table is a further row here; nothing else needs to know.
-
-/// Lets equal strings of different records share their bytes: names, tags, metadata, addresses, which
-/// thousands of instances have in common. Ids and outputs of checks, which hardly ever repeat, are left
-/// alone.
-///
-/// Keeps a string for as long as a record has it; what no record has any more goes the next time that the
-/// pool has doubled. Threads: the writer's.
-class TextPool {
- public:
-  void share(model::Node& node);
-  void share(model::ServiceInstance& service);
-  void share(model::HealthCheck& check);
-  void share(model::Session& session);
-  /// Takes up the strings of another pool that it has not got.
-  void share(const TextPool& other);
-
-  /// How many strings it keeps.
-  std::size_t size() const noexcept { return texts_.size(); }
-
- private:
-  struct Hash {
-    using is_transparent = void;
-    std::size_t operator()(std::string_view text) const noexcept {
-      return absl::Hash<std::string_view>()(text);
-    }
-  };
-  struct Equal {
-    using is_transparent = void;
-    bool operator()(std::string_view a, std::string_view b) const noexcept { return a == b; }
-  };
-  static constexpr std::size_t kFirstSweep = 1024;
-
-  void share(base::Text& text);
-  void share(base::Labels& labels);
-  void sweep();
-
-  absl::flat_hash_set<base::Text, Hash, Equal> texts_;
-  std::size_t next_sweep_ = kFirstSweep;
-};
-
-/// What all instances that spell their service the same have in common, kept so that no question has to walk
-/// them.
-struct ServiceSummary {
-  model::Text name;
-  std::size_t instances = 0;
-  /// Each distinct tag in order, and how many instances carry it.
-  std::vector<std::pair<model::Text, std::size_t>> tags;
-};
-
-/// What a table holds whose keys say it all.
-struct Mark {};
-
-/// What is noted about the cluster itself, such as which formats its servers may use.
-struct SystemMetadata {
-  std::string value;
-  model::RaftIndexes index;
-};
-
-/// The address that stands for a service in the mesh, in 240.0.0.0/4, and others that people gave it.
-struct VirtualAddress {
-  std::string service;       ///< as it is spelled
-  std::uint32_t number = 0;  ///< counted from the first address
-  std::vector<std::string> manual;
-  model::RaftIndexes index;
-};
-
-template <std::size_t Number, class LeafType>
-struct Table {
-  static constexpr std::size_t kNumber = Number;
-  using Leaf = LeafType;
-};
-
-/// node
-struct NodeTable : Table<0, Box<model::NodePtr>> {};
-/// node's id
-struct NodeIdTable : Table<1, Box<model::NodePtr>> {};
-/// node, service id
-struct ServiceTable : Table<2, Box<model::ServicePtr>> {};
-/// service, node, service id
-struct InstanceTable : Table<3, Box<model::ServicePtr>> {};
-/// service, as it is spelled: instances are found without regard to case, but each spelling is listed
-struct ServiceNameTable : Table<4, Box<std::shared_ptr<const ServiceSummary>>> {};
-/// destination service, node, service id: who speaks for a service in the mesh
-struct ConnectTable : Table<5, Box<model::ServicePtr>> {};
-/// node, check id
-struct CheckTable : Table<6, Box<model::CheckPtr>> {};
-/// node, service id (empty for the node's own), check id
-struct ServiceCheckTable : Table<7, Box<model::CheckPtr>> {};
-/// state, node, check id: only the checks that are not passing, which are few
-struct FailingCheckTable : Table<8, Box<model::CheckPtr>> {};
-/// key
-struct KvTable : Table<9, model::KvEntry> {};
-/// key, or prefix, that was deleted
-struct TombstoneTable : Table<10, Box<Index>> {};
-/// node, segment
-struct CoordinateTable : Table<11, Box<model::CoordinatePtr>> {};
-/// row's name: the index at which it was last moved
-struct IndexTable : Table<12, Box<Index>> {};
-
-/// session's key, in hexadecimal digits; see session_row()
-struct SessionTable : Table<13, Box<model::SessionPtr>> {};
-/// node, check id, session's key: what each session lives on; the check id is empty for one without checks
-struct SessionCheckTable : Table<14, Box<model::SessionPtr>> {};
-/// session's key, key: what each session holds; see lock_row()
-struct LockTable : Table<15, Box<Mark>> {};
-/// key: who holds it; only the keys that are locked
-struct HolderTable : Table<16, Box<model::SessionKey>> {};
-/// session's key: sessions that have ended but for some of their keys, which later commands let go
-struct EndedSessionTable : Table<17, Box<model::SessionPtr>> {};
-
-/// the one authority of the mesh, under a key that is always the same
-struct AuthorityTable : Table<18, Box<model::AuthorityPtr>> {};
-
-/// kind, name: configuration entries
-struct ConfigEntryTable : Table<19, Box<model::ConfigEntryPtr>> {};
-/// ID
-struct PreparedQueryTable : Table<20, Box<model::PreparedQueryPtr>> {};
-/// key: what is noted about the cluster itself
-struct SystemMetadataTable : Table<21, Box<SystemMetadata>> {};
-/// service: the address that stands for it in the mesh
-struct VirtualAddressTable : Table<22, Box<VirtualAddress>> {};
-/// address, as eight hexadecimal digits: the last one that was given out (true); behind "-", given back
-struct FreeAddressTable : Table<23, Box<bool>> {};
-/// the one configuration of autopilot, under a key that is always the same
-struct AutopilotTable : Table<24, Box<model::AutopilotConfigPtr>> {};
-/// datacenter
-struct FederationTable : Table<25, Box<model::FederationStatePtr>> {};
-/// name
-struct PeeringTable : Table<26, Box<model::PeeringPtr>> {};
-
-/// kind, ID (of an auth method its name): who may do what
-struct AclTable : Table<27, Box<model::AclRecord>> {};
-/// kind, name, or of a token its secret: the ID. Of tokens that expire also their end, ID
-struct AclNameTable : Table<28, Box<std::string>> {};
-
-/// "g", gateway, service, port; and once more as "s", service, gateway, port: what gateways lead to
-struct GatewayTable : Table<29, Box<model::GatewayServicePtr>> {};
-
-/// node, session name, check id: the checks that follow sessions
-struct FollowingCheckTable : Table<30, Box<model::CheckPtr>> {};
-
-inline constexpr std::size_t kTableCount = 31;
-
-/// An editor for each table, in the order of their numbers.
-using Editors = std::tuple<
-    TreeEditor<NodeTable::Leaf>, TreeEditor<NodeIdTable::Leaf>, TreeEditor<ServiceTable::Leaf>,
-    TreeEditor<InstanceTable::Leaf>, TreeEditor<ServiceNameTable::Leaf>, TreeEditor<ConnectTable::Leaf>,
-    TreeEditor<CheckTable::Leaf>, TreeEditor<ServiceCheckTable::Leaf>, TreeEditor<FailingCheckTable::Leaf>,
-    TreeEditor<KvTable::Leaf>, TreeEditor<TombstoneTable::Leaf>, TreeEditor<CoordinateTable::Leaf>,
-    TreeEditor<IndexTable::Leaf>, TreeEditor<SessionTable::Leaf>, TreeEditor<SessionCheckTable::Leaf>,
-    TreeEditor<LockTable::Leaf>, TreeEditor<HolderTable::Leaf>, TreeEditor<EndedSessionTable::Leaf>,
-    TreeEditor<AuthorityTable::Leaf>, TreeEditor<ConfigEntryTable::Leaf>,
-    TreeEditor<PreparedQueryTable::Leaf>, TreeEditor<SystemMetadataTable::Leaf>,
-    TreeEditor<VirtualAddressTable::Leaf>, TreeEditor<FreeAddressTable::Leaf>,
-    TreeEditor<AutopilotTable::Leaf>, TreeEditor<FederationTable::Leaf>, TreeEditor<PeeringTable::Leaf>,
-    TreeEditor<AclTable::Leaf>, TreeEditor<AclNameTable::Leaf>, TreeEditor<GatewayTable::Leaf>,
-    TreeEditor<FollowingCheckTable::Leaf>>;
-static_assert(std::tuple_size_v<Editors> == kTableCount);
-
-/// ASCII letters in lower case.
-std::string lower(std::string_view text);
-
-/// A table's key from its parts, in lower case, each but the last followed by the separator. A last part of
-/// "" makes the prefix of all keys that begin with the parts before it.
-std::string table_key(std::initializer_list<std::string_view> parts);
-
-/// Rows of the index table that stand for whole tables (Consul's names).
-inline constexpr std::string_view kNodesRow = "nodes";
-inline constexpr std::string_view kServicesRow = "services";
-inline constexpr std::string_view kChecksRow = "checks";
-inline constexpr std::string_view kKvRow = "kvs";
-inline constexpr std::string_view kTombstonesRow = "tombstones";
-/// The highest tombstone that was ever reaped (ours).
-inline constexpr std::string_view kReapedRow = "tombstones-reaped";
-inline constexpr std::string_view kSessionsRow = "sessions";
-inline constexpr std::string_view kCoordinatesRow = "coordinates";
-inline constexpr std::string_view kAuthorityRow = "connect-ca-roots";
-inline constexpr std::string_view kConfigRow = "config-entries";
-inline constexpr std::string_view kQueriesRow = "prepared-queries";
-inline constexpr std::string_view kAutopilotRow = "autopilot-config";
-inline constexpr std::string_view kFederationRow = "federation-states";
-inline constexpr std::string_view kPeeringRow = "peering";
-inline constexpr std::string_view kGatewayRow = "gateway-services";
-/// When a gateway last ceased to lead to a service (ours).
-inline constexpr std::string_view kGatewayExtinctionRow = "gateway_last_extinction";
-inline constexpr std::string_view kVirtualAddressRow = "service-virtual-ips";
-inline constexpr std::string_view kExtinctionRow = "service_last_extinction";
-inline constexpr std::string_view kNodeExtinctionRow = "node_last_extinction";
-/// The row of one service, and of one node with its services.
-std::string service_row(std::string_view service);
-std::string node_row(std::string_view node);
-/// The row of those who speak for a service in the mesh (ours).
-std::string mesh_row(std::string_view service);
-
-// --- store -------------------------------------------------------------------------------------------------
-// The replicated state: tables of immutable records in persistent trees. One writer at a time makes the next
-// version in a Transaction; any number of readers, on any thread and without locks, look at a Snapshot.
 
 /// A command does not fit to the state.
 inline Status refused(std::string message) { return {Code::kFailedPrecondition, std::move(message)}; }

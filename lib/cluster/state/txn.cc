@@ -6,6 +6,8 @@
 #include "lib/cluster/state/catalog.h"
 #include "lib/cluster/state/gateways.h"
 #include "lib/cluster/state/kv.h"
+#include "lib/cluster/state/sessions.h"
+#include "lib/cluster/state/txn_reader.h"
 
 namespace discovery::state {
 namespace {

@@ -112,11 +112,4 @@ void WatchRegistry::tell() {
 
 std::size_t WatchRegistry::size() const noexcept { return tables_.size() + keys_.size() + prefixes_.size(); }
 
-void Touched::add(Topic topic, std::string_view name) {
-  if (!subjects_.empty() && subjects_.back().topic == topic && subjects_.back().name == name) return;
-  Subject& subject = subjects_.emplace_back();
-  subject.topic = topic;
-  subject.name.append(name);
-}
-
 }  // namespace discovery::state

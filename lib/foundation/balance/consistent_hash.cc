@@ -6,6 +6,8 @@
 #include <vector>
 
 #include "lib/foundation/balance/policy.h"
+#include "lib/foundation/balance/roster.h"
+#include "lib/foundation/base/draw.h"
 
 namespace discovery::balance {
 namespace {
@@ -51,7 +53,7 @@ class ConsistentHash final : public Policy<ConsistentHash> {
   }
 
   std::size_t choose(const PickOptions& options) noexcept {
-    const std::uint64_t key = mix(options.hash);
+    const std::uint64_t key = base::mix(options.hash);
     std::size_t at = buckets_[key >> shift_];
     while (at < ring_.size() && ring_[at].at < key) ++at;
     const std::size_t steps = std::min(ring_.size(), kMaxSteps);
@@ -134,7 +136,7 @@ class ConsistentHash final : public Policy<ConsistentHash> {
     for (const Candidate& one : roster_.candidates()) {
       Known& known = known_[one.slot];
       for (std::uint32_t number = known.points; number < known.wanted; ++number) {
-        added.push_back({mix(mix(one.id) + number), one.slot, number});
+        added.push_back({base::mix(base::mix(one.id) + number), one.slot, number});
       }
       known.id = one.id;
     }

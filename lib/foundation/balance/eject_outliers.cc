@@ -5,7 +5,9 @@
 #include <exception>
 #include <vector>
 
-#include "lib/foundation/balance/policy.h"
+#include <discovery/balance.h>
+
+#include "lib/foundation/balance/roster.h"
 
 namespace discovery::balance {
 namespace {

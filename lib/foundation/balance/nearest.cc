@@ -6,6 +6,8 @@
 #include <vector>
 
 #include "lib/foundation/balance/policy.h"
+#include "lib/foundation/balance/roster.h"
+#include "lib/foundation/base/draw.h"
 
 namespace discovery::balance {
 namespace {
@@ -22,7 +24,7 @@ class Nearest final : public Balancer {
     if (options_.tiers.size() > kMaxTiers - 1) options_.tiers.resize(kMaxTiers - 1);
     std::sort(options_.tiers.begin(), options_.tiers.end());
     for (std::size_t i = 0; i <= options_.tiers.size(); ++i) {
-      tiers_[i].within = pattern_->fresh(mix(options_.seed + i));
+      tiers_[i].within = pattern_->fresh(base::mix(options_.seed + i));
     }
   }
 
@@ -147,7 +149,7 @@ class Nearest final : public Balancer {
   NearestOptions options_;
   BalancerPtr pattern_;
   Roster roster_;
-  Draw draw_;
+  base::Draw draw_;
   std::array<Tier, kMaxTiers> tiers_;
   std::optional<std::size_t> whole_;  // the tier that takes everything
 };

@@ -1,17 +1,10 @@
 #include "lib/foundation/base/encoding.h"
 
-#include <libdeflate.h>
-#include <zlib.h>
-
-#include <algorithm>
 #include <array>
 #include <bit>
 #include <cstddef>
 #include <cstdint>
 #include <cstring>
-#include <limits>
-#include <memory>
-#include <span>
 
 #if defined(__x86_64__)
 #include <immintrin.h>
@@ -253,119 +246,6 @@ std::string percent_decode(std::string_view text) {
     }
   }
   return decoded;
-}
-
-// --- gzip --------------------------------------------------------------------------------------------------
-
-std::string gzip(std::string_view bytes, Packing packing) {
-  const std::unique_ptr<libdeflate_compressor, void (*)(libdeflate_compressor*)> compressor(
-      ::libdeflate_alloc_compressor(packing == Packing::kStored ? 0 : 1), ::libdeflate_free_compressor);
-  if (!compressor) return {};
-  std::string out(::libdeflate_gzip_compress_bound(compressor.get(), bytes.size()), '\0');
-  out.resize(
-      ::libdeflate_gzip_compress(compressor.get(), bytes.data(), bytes.size(), out.data(), out.size()));
-  return out;
-}
-
-namespace {
-
-using TakePiece = std::function<Status(std::string_view)>;
-
-Status no_memory_to_unpack() { return {Code::kResourceExhausted, "there is no memory for unpacking"}; }
-
-/// Takes the first member from `packed`, whatever it holds, and says what is wrong with it.
-Status unpack_in_pieces(std::string_view& packed, std::span<char> room, const TakePiece& take) {
-  constexpr int kGzipFormat = 16 + MAX_WBITS;
-  z_stream stream{};
-  if (::inflateInit2(&stream, kGzipFormat) != Z_OK) return no_memory_to_unpack();
-  const std::unique_ptr<z_stream, int (*)(z_stream*)> ended_at_last(&stream, ::inflateEnd);
-  for (int result = Z_OK; result != Z_STREAM_END;) {
-    const auto offered =
-        static_cast<uInt>(std::min<std::size_t>(packed.size(), std::numeric_limits<uInt>::max()));
-    stream.next_in = reinterpret_cast<Bytef*>(const_cast<char*>(packed.data()));  // zlib only reads it
-    stream.avail_in = offered;
-    stream.next_out = reinterpret_cast<Bytef*>(room.data());
-    stream.avail_out = static_cast<uInt>(room.size());
-    result = ::inflate(&stream, Z_NO_FLUSH);
-    if (result != Z_OK && result != Z_STREAM_END)
-      return {Code::kDataLoss, result == Z_BUF_ERROR ? "unexpected EOF" : "gzip: invalid checksum"};
-    packed.remove_prefix(offered - stream.avail_in);
-    if (Status status = take({room.data(), room.size() - stream.avail_out}); !status.ok()) return status;
-  }
-  return {};
-}
-
-}  // namespace
-
-/// libdeflate is several times as fast as zlib, but needs room for a whole member. Ours are small enough.
-Status gunzip(std::string_view packed, const TakePiece& take) {
-  constexpr std::size_t kRoom = std::size_t{512} << 10;
-  const std::unique_ptr<libdeflate_decompressor, void (*)(libdeflate_decompressor*)> decompressor(
-      ::libdeflate_alloc_decompressor(), ::libdeflate_free_decompressor);
-  if (!decompressor) return no_memory_to_unpack();
-  const auto room = std::make_unique_for_overwrite<char[]>(kRoom);
-  Status status;
-  do {
-    std::size_t taken = 0, size = 0;
-    if (::libdeflate_gzip_decompress_ex(decompressor.get(), packed.data(), packed.size(), room.get(), kRoom,
-                                        &taken, &size) == LIBDEFLATE_SUCCESS) {
-      packed.remove_prefix(taken);
-      status = take({room.get(), size});
-    } else {
-      status = unpack_in_pieces(packed, {room.get(), kRoom}, take);
-    }
-  } while (status.ok() && !packed.empty());
-  return status;
-}
-
-// --- UUIDs -------------------------------------------------------------------------------------------------
-
-namespace {
-
-constexpr std::size_t kTextSize = 36;
-
-constexpr bool is_dash_at(std::size_t i) { return i == 8 || i == 13 || i == 18 || i == 23; }
-
-constexpr bool is_hex(char c) {
-  return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'f') || (c >= 'A' && c <= 'F');
-}
-
-}  // namespace
-
-std::string format_uuid(const std::array<std::uint8_t, 16>& bytes) {
-  constexpr std::string_view kHex = "0123456789abcdef";
-  std::string out;
-  out.reserve(kTextSize);
-  for (const std::uint8_t byte : bytes) {
-    if (is_dash_at(out.size())) out += '-';
-    out += kHex[byte >> 4];
-    out += kHex[byte & 0xF];
-  }
-  return out;
-}
-
-bool is_uuid(std::string_view text) {
-  if (text.size() != kTextSize) return false;
-  for (std::size_t i = 0; i < kTextSize; ++i) {
-    if (is_dash_at(i) ? text[i] != '-' : !is_hex(text[i])) return false;
-  }
-  return true;
-}
-
-Status check_uuid_key(std::string_view text) {
-  constexpr std::ptrdiff_t kHyphens = 4;
-  const auto hyphens = std::count(text.begin(), text.end(), '-');
-  std::string what;
-  if (text.size() != kTextSize) {
-    what = "UUID must be 36 characters";
-  } else if (hyphens > kHyphens) {
-    what = "UUID should have maximum of 4 \"-\"; got " + std::to_string(hyphens);
-  } else if (hyphens % 2 != 0) {
-    what = "Input (without hyphens) must be even length";
-  } else if (!std::all_of(text.begin(), text.end(), [](char c) { return c == '-' || is_hex(c); })) {
-    what = "Invalid UUID";
-  }
-  return what.empty() ? Status() : invalid_argument("index error: " + what);
 }
 
 }  // namespace discovery::base

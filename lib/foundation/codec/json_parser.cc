@@ -17,7 +17,7 @@
 
 #include "lib/foundation/base/strings.h"
 #include "lib/foundation/base/user_text.h"
-#include "lib/foundation/codec/record_reader.h"
+#include "lib/foundation/codec/json_reader.h"
 
 namespace discovery::codec {
 

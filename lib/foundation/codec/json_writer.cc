@@ -8,7 +8,8 @@
 #include <utility>
 
 #include "lib/foundation/base/encoding.h"
-#include "lib/foundation/base/go_format.h"
+#include "lib/foundation/base/go_number.h"
+#include "lib/foundation/base/go_time.h"
 #include "lib/foundation/base/strings.h"
 
 namespace discovery::codec {

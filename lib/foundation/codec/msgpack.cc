@@ -8,6 +8,7 @@
 #include <msgpack.hpp>
 
 #include "lib/foundation/base/strings.h"
+#include "lib/foundation/codec/json_reader.h"
 #include "lib/foundation/codec/record_reader.h"
 
 namespace discovery::codec {

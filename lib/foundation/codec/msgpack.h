@@ -21,7 +21,7 @@
 #include <discovery/status.h>
 #include <discovery/types.h>
 
-#include "lib/foundation/base/go_format.h"
+#include "lib/foundation/base/go_time.h"
 #include "lib/foundation/codec/describe.h"
 #include "lib/foundation/codec/tree.h"
 

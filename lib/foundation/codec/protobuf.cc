@@ -3,7 +3,7 @@
 #include <bit>
 #include <optional>
 
-#include "lib/foundation/codec/record_reader.h"
+#include "lib/foundation/codec/json_reader.h"
 #include "lib/foundation/codec/tree.h"
 
 namespace discovery::codec {

@@ -5,8 +5,9 @@
 #include <limits>
 
 #include "lib/foundation/base/encoding.h"
-#include "lib/foundation/base/go_format.h"
+#include "lib/foundation/base/go_time.h"
 #include "lib/foundation/base/strings.h"
+#include "lib/foundation/codec/json_reader.h"
 #include "lib/foundation/codec/json_writer.h"
 
 namespace discovery::codec {

@@ -6,7 +6,7 @@
 #include <system_error>
 #include <utility>
 
-#include "lib/foundation/base/go_format.h"
+#include "lib/foundation/base/go_number.h"
 
 namespace discovery::codec {
 namespace {

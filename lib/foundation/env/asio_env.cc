@@ -1,17 +1,12 @@
 #include "lib/foundation/env/asio_env.h"
 
-#include <sched.h>
 #include <sys/random.h>
-#include <sys/resource.h>
-#include <sys/syscall.h>
 #include <unistd.h>
 
-#include <algorithm>
 #include <cerrno>
 #include <cstdint>
 #include <map>
 #include <optional>
-#include <system_error>
 #include <unordered_map>
 #include <utility>
 
@@ -19,35 +14,17 @@
 #include <asio/post.hpp>
 
 #include "lib/foundation/base/lifetime.h"
-#include "lib/foundation/base/process.h"
 #include "lib/foundation/env/asio_loop.h"
 #include "lib/foundation/env/asio_resolver.h"
 #include "lib/foundation/env/env.h"
 #include "lib/foundation/env/posix.h"
+#include "lib/foundation/env/posix_files.h"
+#include "lib/foundation/env/random.h"
+#include "lib/foundation/env/system_clock.h"
+#include "lib/foundation/env/worker_pool.h"
 
 namespace discovery::env {
 namespace {
-
-/// How much less a worker matters to the scheduler than the loop (see nice(2)).
-constexpr int kNiceness = 10;
-
-std::size_t usual_threads() { return std::max(base::usable_processors(), 2U) - 1; }
-
-/// On Linux the priority is each thread's own. Where it can't be lowered, work goes on as it is.
-void yield_to_others() { (void)::setpriority(PRIO_PROCESS, static_cast<id_t>(::gettid()), kNiceness); }
-
-/// Who wakes up waits for the end of a running thread's slice, a millisecond or more, unless his own is
-/// shorter (Linux 6.12; earlier ones go by the priority alone). See sched_setattr(2).
-void ask_for_long_slices() {
-  struct Attributes {
-    std::uint32_t size = sizeof(Attributes), policy = SCHED_OTHER;
-    std::uint64_t flags = 0;
-    std::int32_t nice = kNiceness;
-    std::uint32_t priority = 0;
-    std::uint64_t slice_ns = 100'000'000, deadline = 0, period = 0;
-  } attributes;
-  (void)::syscall(SYS_sched_setattr, 0, &attributes, 0);
-}
 
 /// Workers whose computations run in a pool, and whose `done`s on the loop of `env`. Both outlive them. They
 /// take no more than their `share` of the pool's threads.
@@ -106,84 +83,6 @@ class PoolWorkers final : public Workers {
   std::unordered_map<std::uint64_t, UniqueFunction<void()>> pending_;  ///< the `done` of each
   std::map<std::uint64_t, UniqueFunction<void()>> held_back_;          ///< the work of those beyond the share
 };
-
-}  // namespace
-
-WorkerPool::WorkerPool(unsigned threads, Priority priority)
-    : max_threads_(threads == 0 ? usual_threads() : threads), priority_(priority) {}
-
-WorkerPool::~WorkerPool() {
-  std::deque<Job> dropped;
-  {
-    const std::lock_guard lock(mutex_);
-    stopping_ = true;
-    dropped.swap(waiting_);
-  }
-  wanted_.notify_all();
-  for (std::thread& thread : threads_) thread.join();
-}
-
-bool WorkerPool::submit(const void* owner, UniqueFunction<void()> work, UniqueFunction<void()> completed) {
-  {
-    const std::lock_guard lock(mutex_);
-    if (idle_ <= waiting_.size() && threads_.size() < max_threads_ && !start_thread() && threads_.empty())
-      return false;
-    waiting_.push_back({owner, std::move(work), std::move(completed)});
-  }
-  wanted_.notify_one();
-  return true;
-}
-
-bool WorkerPool::start_thread() {
-  try {
-    threads_.emplace_back([this] { serve(); });
-    return true;
-  } catch (const std::system_error&) {  // no more threads for this process or user
-    return false;
-  }
-}
-
-void WorkerPool::retire(const void* owner) {
-  std::vector<Job> dropped;  // destroyed when the lock is not held
-  std::unique_lock lock(mutex_);
-  for (Job& job : waiting_) {
-    if (job.owner == owner) dropped.push_back(std::move(job));
-  }
-  std::erase_if(waiting_, [&](const Job& job) { return job.owner == owner; });
-  ended_.wait(lock, [&] { return !running_.contains(owner); });
-}
-
-void WorkerPool::serve() {
-  if (priority_ != Priority::kUsual) yield_to_others();
-  if (priority_ == Priority::kBackground) ask_for_long_slices();
-  std::unique_lock lock(mutex_);
-  ++idle_;
-  while (true) {
-    wanted_.wait(lock, [this] { return stopping_ || !waiting_.empty(); });
-    --idle_;
-    if (stopping_) return;
-    Job job = std::move(waiting_.front());
-    waiting_.pop_front();
-    ++running_[job.owner];
-    lock.unlock();
-    job.work();
-    job.work = nullptr;
-    // From here on it counts as free: the next job often follows from this one's end, and needs no other
-    // thread.
-    lock.lock();
-    ++idle_;
-    lock.unlock();
-    job.completed();
-    job.completed = nullptr;
-    lock.lock();
-    if (--running_[job.owner] == 0) running_.erase(job.owner);
-    ended_.notify_all();
-  }
-}
-
-// --- asio env ----------------------------------------------------------------------------------------------
-
-namespace {
 
 /// The most threads of one owner, and of all; they are started as they are needed. The owners that may wait
 /// for long take fewer than there are: neither hanging checks nor downloads hold up a log or a snapshot.

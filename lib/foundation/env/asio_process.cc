@@ -18,6 +18,7 @@
 #include "lib/foundation/env/asio_loop.h"
 #include "lib/foundation/env/env.h"
 #include "lib/foundation/env/posix.h"
+#include "lib/foundation/env/tail_buffer.h"
 
 namespace discovery::env {
 namespace {

@@ -1,6 +1,7 @@
 #include "lib/foundation/env/asio_resolver.h"
 
 #include <netdb.h>
+#include <sys/socket.h>
 
 #include <algorithm>
 #include <bitset>

@@ -8,17 +8,14 @@
 /// Threads: an Env belongs to one thread, its loop's. Only post() and the clocks may be called from others.
 /// Blocking: nothing here blocks but the file calls, which are for start, shutdown and small files.
 
-#include <array>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
-#include <map>
 #include <memory>
 #include <optional>
 #include <span>
 #include <string>
 #include <string_view>
-#include <type_traits>
 #include <utility>
 #include <vector>
 
@@ -276,119 +273,6 @@ class Env {
                                                        UniqueFunction<void(Result<ProcessResult>)> done) = 0;
   /// As listen().
   virtual Result<std::unique_ptr<DatagramSocket>> bind(const Endpoint& at, const ListenOptions& options) = 0;
-};
-
-// --- dial failure ------------------------------------------------------------------------------------------
-
-/// The failure of a connection to `to` in the words of Go: "dial tcp <where>: connect: <the system's text>",
-/// "dial unix ..." for a Unix socket. Pure.
-Status dial_failure(const Endpoint& to, const Status& status);
-
-/// Whether a connection failed since the machine is there, but nobody listens. Goes by the system's text:
-/// where that is in another language the answer is no. Pure.
-bool is_refusal(const Status& status);
-
-// --- on loop -----------------------------------------------------------------------------------------------
-
-/// An operation that anybody may consume on any thread, and whose `work` runs on the loop: at once where the
-/// consumer is on it already. `work` is called with what it must call, once, with the result. Is `life` over
-/// by then, the result is `gone` instead. `env` outlives the operation.
-template <class T, class F>
-Async<T> on_loop(Env& env, std::weak_ptr<const void> life, Status gone, F work) {
-  auto start = [env = &env, life = std::move(life), gone = std::move(gone),
-                work = std::move(work)](typename Async<T>::Callback done) mutable {
-    auto task = [life = std::move(life), gone = std::move(gone), work = std::move(work),
-                 done = std::move(done)]() mutable {
-      if (life.expired()) return done(std::move(gone));
-      work(std::move(done));
-    };
-    if (env->on_loop()) {
-      task();
-    } else {
-      env->post(std::move(task));
-    }
-  };
-  return Async<T>::pending(std::move(start));
-}
-
-/// Tasks that run after a while, unless this ends before. Threads: the loop's. `env` outlives it.
-class DelayedTasks {
- public:
-  explicit DelayedTasks(Env& env) : env_(env) {}
-
-  void run_after(Duration delay, UniqueFunction<void()> task) {
-    const std::uint64_t number = ++last_;
-    Timer& timer = *timers_.emplace(number, env_.make_timer()).first->second;
-    timer.start(delay, [this, number, task = std::move(task)]() mutable {
-      UniqueFunction<void()> due = std::move(task);
-      timers_.erase(number);
-      due();  // may destroy this
-    });
-  }
-
- private:
-  Env& env_;
-  std::uint64_t last_ = 0;
-  std::map<std::uint64_t, std::unique_ptr<Timer>> timers_;
-};
-
-// --- random ------------------------------------------------------------------------------------------------
-
-/// The same numbers for the same seed: xoshiro256** (https://prng.di.unimi.it), seeded by splitmix64.
-/// Threads: one at a time.
-class SeededRandom final : public Random {
- public:
-  explicit SeededRandom(std::uint64_t seed) noexcept;
-  std::uint64_t next() override;
-
- private:
-  std::array<std::uint64_t, 4> state_;
-};
-
-/// Numbers that nobody can predict: the kernel's (getrandom(2)), drawn in batches. A number is forgotten once
-/// it was given out. Threads: one at a time. Blocks: only before the kernel's pool is first filled, early at
-/// boot.
-class SystemRandom final : public Random {
- public:
-  std::uint64_t next() override;
-
- private:
-  std::array<std::uint64_t, 64> batch_{};
-  std::size_t left_ = 0;  // the first left_ numbers of batch_ are still unused
-};
-
-/// A new UUID of 16 random bytes, as Consul makes its ids.
-std::string random_uuid(Random& random);
-
-// --- tail buffer -------------------------------------------------------------------------------------------
-
-/// Keeps the last bytes of what is appended, at most `limit` of them, and counts all. Takes twice the limit
-/// in memory, and amortised constant time for a byte. Threads: a value.
-class TailBuffer {
- public:
-  explicit TailBuffer(std::size_t limit) : limit_(limit) {}
-
-  void append(std::string_view bytes) {
-    total_ += bytes.size();
-    if (bytes.size() >= limit_) {
-      kept_.assign(bytes.substr(bytes.size() - limit_));
-      return;
-    }
-    if (kept_.size() + bytes.size() > 2 * limit_) kept_.erase(0, kept_.size() - (limit_ - bytes.size()));
-    kept_ += bytes;
-  }
-
-  std::uint64_t total() const noexcept { return total_; }
-  /// What was kept; then it is empty.
-  std::string take() {
-    if (kept_.size() > limit_) kept_.erase(0, kept_.size() - limit_);
-    return std::exchange(kept_, {});
-  }
-
- private:
-  std::size_t limit_;
-  std::uint64_t total_ = 0;
-  std::string kept_;
 };
 
 }  // namespace discovery::env

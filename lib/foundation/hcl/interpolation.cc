@@ -9,7 +9,7 @@
 #include <variant>
 #include <vector>
 
-#include "lib/foundation/base/go_format.h"
+#include "lib/foundation/base/go_number.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/foundation/hcl/lexer.h"
 

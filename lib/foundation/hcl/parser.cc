@@ -9,6 +9,7 @@
 #include "lib/foundation/hcl/diagnostics.h"
 #include "lib/foundation/hcl/hcl.h"
 #include "lib/foundation/hcl/lexer.h"
+#include "lib/foundation/hcl/object_builder.h"
 
 namespace discovery::hcl {
 namespace {

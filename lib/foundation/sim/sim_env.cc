@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "lib/foundation/env/env.h"
+#include "lib/foundation/env/tail_buffer.h"
 
 namespace discovery::env {
 

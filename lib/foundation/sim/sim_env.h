@@ -24,6 +24,8 @@
 #include <discovery/types.h>
 
 #include "lib/foundation/env/env.h"
+#include "lib/foundation/env/loop_tasks.h"
+#include "lib/foundation/env/random.h"
 #include "lib/foundation/sim/sim_files.h"
 
 namespace discovery::env {

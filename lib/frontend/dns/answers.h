@@ -14,9 +14,10 @@
 
 #include <discovery/status.h>
 
-#include "lib/frontend/dns/lookup.h"
+#include "lib/frontend/dns/domain_name.h"
 #include "lib/frontend/dns/message.h"
-#include "lib/model/backend.h"
+#include "lib/frontend/dns/zone.h"
+#include "lib/model/answer.h"
 #include "lib/model/query.h"
 
 namespace discovery::dns {

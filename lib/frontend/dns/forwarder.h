@@ -12,8 +12,8 @@
 
 #include "lib/foundation/base/lifetime.h"
 #include "lib/foundation/env/env.h"
-#include "lib/frontend/dns/lookup.h"
 #include "lib/frontend/dns/message.h"
+#include "lib/frontend/dns/zone.h"
 
 namespace discovery::dns {
 

@@ -14,8 +14,10 @@
 #include <absl/container/flat_hash_map.h>
 
 #include "lib/foundation/metrics/sampled_timer.h"
+#include "lib/frontend/dns/answer_cache.h"
 #include "lib/frontend/dns/answers.h"
 #include "lib/frontend/dns/encoded_answer.h"
+#include "lib/frontend/dns/lookup.h"
 
 namespace discovery::dns {
 namespace {

@@ -9,9 +9,8 @@
 #include <discovery/env.h>
 
 #include "lib/foundation/metrics/registry.h"
-#include "lib/frontend/dns/encoded_answer.h"
 #include "lib/frontend/dns/forwarder.h"
-#include "lib/frontend/dns/lookup.h"
+#include "lib/frontend/dns/zone.h"
 #include "lib/model/backend.h"
 
 namespace discovery::dns {

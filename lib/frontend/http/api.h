@@ -5,11 +5,13 @@
 #include <string_view>
 #include <vector>
 
+#include "lib/frontend/http/browser_guard.h"
 #include "lib/frontend/http/context.h"
-#include "lib/frontend/http/guards.h"
+#include "lib/frontend/http/networks.h"
 #include "lib/frontend/http/options.h"
 #include "lib/frontend/http/router.h"
 #include "lib/frontend/http/site.h"
+#include "lib/net/http1/handler.h"
 #include "lib/net/http1/message.h"
 
 namespace discovery::http {

@@ -9,7 +9,9 @@
 
 #include "lib/foundation/env/env.h"
 #include "lib/foundation/env/log_tap.h"
+#include "lib/foundation/env/loop_tasks.h"
 #include "lib/foundation/metrics/registry.h"
+#include "lib/frontend/http/bound_sessions.h"
 #include "lib/frontend/http/feeds.h"
 #include "lib/frontend/http/live/streams.h"
 #include "lib/frontend/http/options.h"
@@ -20,8 +22,8 @@
 #include "lib/model/agent/event.h"
 #include "lib/model/agent/local_agent.h"
 #include "lib/model/backend.h"
-#include "lib/model/cluster/cluster.h"
-#include "lib/model/mesh/authority.h"
+#include "lib/model/cluster/history.h"
+#include "lib/model/mesh/leaf.h"
 #include "lib/net/http1/message.h"
 
 namespace discovery::http {

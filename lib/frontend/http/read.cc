@@ -6,7 +6,7 @@
 #include <optional>
 #include <utility>
 
-#include "lib/foundation/base/go_format.h"
+#include "lib/foundation/base/go_number.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/frontend/http/rendering.h"
 #include "lib/model/catalog/prepared_query.h"

@@ -13,8 +13,10 @@
 #include <discovery/status.h>
 #include <discovery/types.h>
 
-#include "lib/frontend/http/exchange.h"
 #include "lib/frontend/http/rendering.h"
+#include "lib/frontend/http/reply.h"
+#include "lib/frontend/http/request.h"
+#include "lib/frontend/http/view.h"
 #include "lib/model/query.h"
 
 namespace discovery::http {

@@ -1,27 +1,25 @@
 #pragma once
 
+/// \file
+/// From an answer to the bytes of a body; and what takes long of it, off the loop.
+
 #include <atomic>
 #include <compare>
 #include <cstddef>
-#include <cstdint>
 #include <map>
 #include <memory>
-#include <span>
 #include <string>
 #include <string_view>
 #include <tuple>
-#include <variant>
 #include <vector>
 
 #include <discovery/async.h>
 #include <discovery/status.h>
 
 #include "lib/foundation/base/lifetime.h"
-#include "lib/foundation/codec/json_writer.h"
 #include "lib/foundation/env/env.h"
-#include "lib/model/agent/local_agent.h"
-#include "lib/model/backend.h"
-#include "lib/model/query.h"
+#include "lib/frontend/http/view.h"
+#include "lib/model/answer.h"
 #include "lib/net/http1/message.h"
 
 namespace discovery::http {
@@ -32,59 +30,6 @@ inline constexpr std::size_t kMinGzipSize = 1400;
 /// Whether a client that sent this Accept-Encoding takes gzip: it is named, with a weight above zero
 /// (RFC 9110, section 12.5.3). Pure and thread-safe.
 bool accepts_gzip(std::string_view accept_encoding);
-
-// --- JSON size ---------------------------------------------------------------------------------------------
-// How long JSON will be, about, before it is written: who writes much does it off the loop.
-
-/// Writing more JSON than this takes long: about 200 µs.
-inline constexpr std::size_t kLongJson = 192U << 10;
-
-/// About how many bytes of JSON an answer is, its large strings and lists included. Counts no further once it
-/// is more than `enough`. Pure; any thread.
-std::size_t json_size(const model::Value& value, std::size_t enough);
-std::size_t json_size(std::span<const model::AgentService> services, std::size_t enough);
-std::size_t json_size(std::span<const model::CheckPtr> checks, std::size_t enough);
-
-// --- view --------------------------------------------------------------------------------------------------
-
-/// What an endpoint makes of `?cached` (https://developer.hashicorp.com/consul/api-docs/features/caching).
-enum class Caching : std::uint8_t {
-  kNone,
-  kSimple,      ///< with regard to Cache-Control
-  kBackground,  ///< kept fresh all the time, so that Cache-Control has no meaning
-};
-
-/// How the answers to an endpoint's query are shown.
-struct View {
-  /// Appends an answer's value as JSON, without a newline at its end. Pure: it may run on any thread.
-  using Render = void (*)(std::string& out, const model::Value& value, codec::JsonStyle style);
-
-  Render render;
-  /// Whether there is nothing to show: then the answer is 404 without a body. Null: there always is.
-  bool (*is_missing)(const model::Value& value) = nullptr;
-  bool missing_fails = false;     ///< what is said instead is shown as if the query had failed of it
-  bool shows_meta = true;         ///< X-Consul-Index and what belongs to it
-  bool meta_when_missing = true;  ///< the same also when there is nothing to show
-  bool shows_consistency = true;  ///< X-Consul-Effective-Consistency
-  bool meta_with_errors = true;   ///< the former also when the query failed, with index 1
-  Caching caching = Caching::kNone;
-  bool streams = false;  ///< served from a stream of changes when it is watched
-  bool shares_bytes =
-      true;  ///< no other view renders the same query's answers; so its bytes are kept with them
-};
-
-/// Renders a value of one kind as it is described.
-template <class T>
-void render_as(std::string& out, const model::Value& value, codec::JsonStyle style) {
-  if (const T* held = std::get_if<T>(&value)) {
-    codec::append_json(out, *held, style);
-  } else {
-    out += "null";
-  }
-}
-
-// --- rendering ---------------------------------------------------------------------------------------------
-// From an answer to the bytes of a body; and what takes long of it, off the loop.
 
 /// What a client wants a body to be.
 struct Format {

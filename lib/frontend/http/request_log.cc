@@ -8,7 +8,6 @@
 #include <string_view>
 #include <utility>
 
-#include "lib/foundation/base/go_format.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/foundation/env/log_tap.h"
 #include "lib/frontend/http/path.h"

@@ -1,8 +1,7 @@
 #pragma once
 
-#include "lib/foundation/env/env.h"
-#include "lib/frontend/http/exchange.h"
-#include "lib/net/http1/message.h"
+#include "lib/frontend/http/request.h"
+#include "lib/net/http1/handler.h"
 
 namespace discovery::http {
 

@@ -7,7 +7,8 @@
 
 #include <absl/container/flat_hash_map.h>
 
-#include "lib/frontend/http/exchange.h"
+#include "lib/frontend/http/reply.h"
+#include "lib/frontend/http/request.h"
 #include "lib/model/acl/rules.h"
 
 namespace discovery::http {

@@ -6,6 +6,7 @@
 
 #include "lib/foundation/env/env.h"
 #include "lib/frontend/http/options.h"
+#include "lib/net/http1/handler.h"
 #include "lib/net/http1/message.h"
 
 namespace discovery::http {

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <map>
-#include <utility>
 
 #include "lib/foundation/base/strings.h"
 
@@ -142,31 +141,6 @@ bool Authorizer::allows_all(Resource resource, Access wanted) const {
 
 bool Authorizer::sees_imported(Resource resource) const {
   return allows_any(Resource::kService, Access::kWrite) || allows_all(resource, Access::kRead);
-}
-
-// --- identity ----------------------------------------------------------------------------------------------
-
-Status permission_denied() { return {Code::kPermissionDenied, "Permission denied"}; }
-
-Status Identity::denied(Resource resource, Access wanted, std::string_view name) const {
-  const bool anonymous = accessor == kAnonymous;
-  std::string text = "Permission denied: ";
-  text += anonymous ? "anonymous token" : "token with AccessorID '" + accessor + "'";
-  text.append(" lacks permission '").append(to_string(resource)).append(":").append(to_string(wanted));
-  text += "'";
-  if (!name.empty()) text += " on " + base::go_quote(name);
-  if (anonymous) text += ". The anonymous token is used implicitly when a request does not specify a token.";
-  return {Code::kPermissionDenied, text};
-}
-
-void Identity::note(Resource resource, Access used, std::string_view name) const {
-  witness->note({accessor, resource, std::string(name), false, used});
-}
-
-bool Identity::allows_keys_below(Access wanted, std::string_view prefix) const {
-  const bool allowed = rights->allows_keys_below(wanted, prefix);
-  if (allowed && witness) witness->note({accessor, Resource::kKey, std::string(prefix), true, wanted});
-  return allowed;
 }
 
 }  // namespace discovery::acl

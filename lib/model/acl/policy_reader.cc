@@ -2,6 +2,7 @@
 // unusual shapes must mean what they mean to Consul's HCL decoder.
 
 #include <algorithm>
+#include <array>
 #include <utility>
 
 #include "lib/foundation/base/strings.h"

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "lib/foundation/base/strings.h"
+#include "lib/foundation/hcl/hcl.h"
 
 namespace discovery::acl {
 namespace {

@@ -11,7 +11,7 @@
 #include <discovery/async.h>
 #include <discovery/types.h>
 
-#include "lib/model/acl/rules.h"
+#include "lib/model/acl/explain.h"
 #include "lib/model/catalog/records.h"
 #include "lib/model/cluster/cluster.h"
 

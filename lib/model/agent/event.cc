@@ -4,8 +4,8 @@
 #include <initializer_list>
 #include <utility>
 
-#include "lib/foundation/base/encoding.h"
-#include "lib/foundation/filter/filter.h"
+#include "lib/foundation/base/uuid.h"
+#include "lib/foundation/filter/pattern.h"
 
 namespace discovery::model {
 

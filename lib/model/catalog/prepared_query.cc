@@ -5,12 +5,12 @@
 #include <span>
 #include <utility>
 
-#include "lib/foundation/balance/policy.h"
-#include "lib/foundation/base/go_format.h"
+#include "lib/foundation/base/draw.h"
 #include "lib/foundation/base/strings.h"
-#include "lib/foundation/filter/filter.h"
+#include "lib/foundation/filter/pattern.h"
 #include "lib/foundation/hcl/interpolation.h"
 #include "lib/model/catalog/records.h"
+#include "lib/model/catalog/validation.h"
 
 namespace discovery::model {
 namespace {
@@ -205,7 +205,7 @@ std::vector<const CheckServiceNode*> in_turn(const QueryExecution& found, std::u
   std::vector<const CheckServiceNode*> order;
   order.reserve(found.nodes.size());
   for (const CheckServiceNode& node : found.nodes) order.push_back(&node);
-  balance::Draw random(draw);
+  base::Draw random(draw);
   std::span<const CheckServiceNode*> rest(order);
   for (const std::size_t equal : found.ties) {
     const auto tied = rest.first(std::min(equal, rest.size()));

@@ -5,20 +5,15 @@
 /// (https://developer.hashicorp.com/consul/api-docs). Records are values; once they are in the state they are
 /// shared and immutable (`std::shared_ptr<const T>`).
 
-#include <atomic>
-#include <cstddef>
 #include <cstdint>
-#include <initializer_list>
 #include <map>
 #include <memory>
 #include <string>
 #include <string_view>
 #include <vector>
 
-#include <discovery/status.h>
 #include <discovery/types.h>
 
-#include "lib/foundation/base/ref.h"
 #include "lib/foundation/base/text.h"
 #include "lib/foundation/codec/describe.h"
 
@@ -331,102 +326,5 @@ using CoordinatePtr = std::shared_ptr<const NodeCoordinate>;
 
 /// The estimated round trip between two coordinates; infinity where they do not fit.
 Duration estimate_rtt(const Coordinate& a, const Coordinate& b);
-
-// --- KV entry ----------------------------------------------------------------------------------------------
-
-/// One key of the KV store: immutable, counted, and one allocation together with its key and value, since
-/// there are millions of them. Threads: safe, as all immutable things.
-class KvEntry {
- public:
-  /// What an entry holds beside its key and value.
-  struct Attributes {
-    std::uint64_t flags = 0;
-    Index lock_index = 0;
-    Index create_index = 0;
-    Index modify_index = 0;
-    std::string_view session{};  ///< the holder of the lock, or empty
-  };
-
-  /// Makes an entry with a count of one. Key and value are copied; at most 4 GiB each.
-  static base::Ref<const KvEntry> make(std::string_view key, std::string_view value,
-                                       const Attributes& attributes);
-
-  std::string_view key() const noexcept { return {tail(), key_size_}; }
-  std::string_view value() const noexcept { return {tail() + key_size_, value_size_}; }
-  std::string_view session() const noexcept { return {tail() + key_size_ + value_size_, session_size_}; }
-  std::uint64_t flags() const noexcept { return flags_; }
-  Index lock_index() const noexcept { return lock_index_; }
-  Index create_index() const noexcept { return create_index_; }
-  Index modify_index() const noexcept { return modify_index_; }
-
-  void retain() const noexcept { references_.fetch_add(1, std::memory_order_relaxed); }
-  void release() const noexcept {
-    if (references_.fetch_sub(1, std::memory_order_acq_rel) == 1) destroy(this);
-  }
-
- private:
-  KvEntry() = default;
-  ~KvEntry() = default;
-  static void destroy(const KvEntry* entry) noexcept;
-  const char* tail() const noexcept { return reinterpret_cast<const char*>(this + 1); }
-
-  mutable std::atomic<std::uint32_t> references_{1};
-  std::uint32_t key_size_ = 0;
-  std::uint32_t value_size_ = 0;
-  std::uint32_t session_size_ = 0;
-  std::uint64_t flags_ = 0;
-  Index lock_index_ = 0;
-  Index create_index_ = 0;
-  Index modify_index_ = 0;
-};
-
-using KvEntryRef = base::Ref<const KvEntry>;
-
-// --- validation --------------------------------------------------------------------------------------------
-// The rules that a record must keep before it goes to the log, and what is filled in: whichever command
-// brings it, and wherever it is registered, the rules are the same. Texts are Consul's, since clients show
-// them to people. Pure.
-
-inline constexpr std::size_t kMaxMetaPairs = 64;
-inline constexpr std::size_t kMaxMetaKeySize = 128;
-inline constexpr std::size_t kMaxMetaValueSize = 512;
-inline constexpr std::int64_t kMaxWeight = 65535;
-
-/// Whether a check may be registered with an agent in this state; the catalog takes any word.
-bool is_check_status(std::string_view status);
-
-/// Whether this is an address of all interfaces, which nobody can connect to.
-bool is_any_address(std::string_view address);
-
-/// What a proxy or a gateway must and must not have. All that is wrong is listed in one message.
-/// kInvalidArgument: "2 errors occurred:\n\t* ...\n\t* ...\n\n".
-Status validate_service(const ServiceInstance& service);
-
-/// What the definition of a sidecar inside of a service of this kind must not have. kInvalidArgument, as
-/// validate_service().
-Status validate_sidecar(std::string_view parent_kind, bool has_id, bool has_sidecar);
-
-/// Metadata of a node or a service
-/// (https://developer.hashicorp.com/consul/docs/agent/config/config-files#node_meta). `kind` is the
-/// service's. kInvalidArgument.
-Status validate_meta(const Labels& meta, std::string_view kind = {});
-
-/// kInvalidArgument.
-Status validate_weights(const Weights& weights);
-
-/// Refuses a node without a name, or whose ID (which may be empty) is no UUID. kInvalidArgument.
-Status check_node(std::string_view name, std::string_view id);
-
-/// Fills in the ID of an instance, and the weights where they mean nothing. kInvalidArgument.
-Status complete_service(ServiceInstance& service);
-
-/// Fills in the ID and the state of a check.
-void complete_check(HealthCheck& check);
-
-/// Refuses a name that the state's keys could not hold: they set names apart by zero bytes. kInvalidArgument.
-Status refuse_zero_bytes(std::initializer_list<std::string_view> names);
-
-/// Refuses a coordinate that nobody could compute with. kInternal with Consul's text.
-Status check_coordinate(const Coordinate& coordinate);
 
 }  // namespace discovery::model

@@ -9,7 +9,6 @@
 #include <cstdint>
 #include <optional>
 #include <string>
-#include <string_view>
 #include <vector>
 
 #include <discovery/types.h>
@@ -17,7 +16,6 @@
 #include "lib/foundation/codec/describe.h"
 #include "lib/model/catalog/describe_records.h"
 #include "lib/model/catalog/records.h"
-#include "lib/model/forward.h"
 
 namespace discovery::model {
 
@@ -88,98 +86,6 @@ struct ClusterState {
     const std::size_t majority = voters.size() / 2 + 1;
     return well > majority ? well - majority : 0;
   }
-};
-
-// --- autopilot ---------------------------------------------------------------------------------------------
-// How the servers look after each other
-// (https://developer.hashicorp.com/consul/api-docs/operator/autopilot).
-
-/// What operators may set. A cluster that nobody told anything has these values.
-struct AutopilotConfig {
-  bool cleanup_dead_servers = true;  ///< a server that has failed goes when another one takes its place
-  Duration last_contact_threshold = std::chrono::milliseconds(200);  ///< without its leader: unhealthy
-  std::uint64_t max_trailing_logs = 250;  ///< so many entries behind its leader: unhealthy
-  std::uint64_t min_quorum = 0;           ///< no server is taken away that leaves fewer
-  Duration server_stabilization_time = std::chrono::seconds(10);  ///< healthy for so long: may vote
-  std::string redundancy_zone_tag;
-  bool disable_upgrade_migration = false;
-  std::string upgrade_version_tag;
-  RaftIndexes index;
-};
-
-template <class Archive, codec::Described<AutopilotConfig> R>
-void describe(Archive& archive, R& config) {
-  archive.field("CleanupDeadServers", config.cleanup_dead_servers);
-  archive.duration("LastContactThreshold", config.last_contact_threshold);
-  archive.field("MaxTrailingLogs", config.max_trailing_logs);
-  archive.field("MinQuorum", config.min_quorum);
-  archive.duration("ServerStabilizationTime", config.server_stabilization_time);
-  archive.field("RedundancyZoneTag", config.redundancy_zone_tag);
-  archive.field("DisableUpgradeMigration", config.disable_upgrade_migration);
-  archive.field("UpgradeVersionTag", config.upgrade_version_tag);
-  archive.field("CreateIndex", config.index.create);
-  archive.field("ModifyIndex", config.index.modify);
-}
-
-// --- federation --------------------------------------------------------------------------------------------
-// What datacenters say of how they are reached: through their mesh gateways
-// (https://developer.hashicorp.com/consul/docs/connect/gateways/mesh-gateway/wan-federation-via-mesh-gateways).
-
-/// One datacenter's word.
-struct FederationState {
-  std::string datacenter;
-  std::vector<CheckServiceNode> mesh_gateways;
-  std::string updated_at;          ///< RFC 3339, UTC
-  Index primary_modify_index = 0;  ///< where it was changed last in the datacenter that leads all others
-  RaftIndexes index;
-};
-
-/// A gateway that is read; what is written goes by the list beside the record.
-template <class Archive>
-void describe(Archive& archive, CheckServiceNode& row) {
-  archive.field("Node", row.node);
-  archive.field("Service", row.service);
-  archive.field("Checks", row.checks);
-}
-
-template <class Archive, codec::Described<FederationState> R>
-void describe(Archive& archive, R& state) {
-  archive.field("Datacenter", state.datacenter);
-  archive.field("MeshGateways", state.mesh_gateways, {.omit_empty = true});
-  archive.time("UpdatedAt", state.updated_at);
-  archive.field("PrimaryModifyIndex", state.primary_modify_index);
-  archive.field("CreateIndex", state.index.create);
-  archive.field("ModifyIndex", state.index.modify);
-}
-
-// --- chronicle ---------------------------------------------------------------------------------------------
-
-/// When things happened, as one server has seen it: the state itself has no clock. Kept in memory, bounded,
-/// and only of what changed, so there may be nothing about something that has long been as it is.
-///
-/// Threads: safe. Blocks: never.
-class Chronicle {
- public:
-  using Time = std::chrono::system_clock::time_point;
-
-  /// One change of a check's state.
-  struct Change {
-    Time at;
-    Text from;  ///< empty: it was registered
-    Text to;
-    std::string output;  ///< its beginning
-  };
-
-  virtual ~Chronicle() = default;
-
-  /// The latest changes of a check, the oldest first.
-  virtual std::vector<Change> changes(std::string_view node, std::string_view check_id) const = 0;
-  /// Since when a check is in its state.
-  virtual std::optional<Time> changed_at(std::string_view node, std::string_view check_id) const = 0;
-  /// When a session began.
-  virtual std::optional<Time> began_at(const Text& session_id) const = 0;
-  /// Since when a key has been held by its session.
-  virtual std::optional<Time> locked_at(std::string_view key) const = 0;
 };
 
 }  // namespace discovery::model

@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "lib/foundation/base/strings.h"
-#include "lib/model/config/config_checks.h"
+#include "lib/model/config/field_checks.h"
 #include "lib/model/mesh/discovery_chain.h"
 
 namespace discovery::model {

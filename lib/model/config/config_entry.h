@@ -7,7 +7,6 @@
 
 #include <cstdint>
 #include <functional>
-#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -16,7 +15,7 @@
 #include <discovery/status.h>
 
 #include "lib/foundation/codec/tree.h"
-#include "lib/model/acl/authorizer.h"
+#include "lib/model/acl/identity.h"
 #include "lib/model/catalog/records.h"
 #include "lib/model/config/shape.h"
 #include "lib/model/forward.h"
@@ -128,20 +127,5 @@ void describe(Archive& archive, const ConfigEntry& entry) {
   archive.field("CreateIndex", entry.index.create);
   archive.field("ModifyIndex", entry.index.modify);
 }
-
-// --- central config ----------------------------------------------------------------------------------------
-// What proxy-defaults and service-defaults say of a service's proxies, as if these had been registered so
-// (https://developer.hashicorp.com/consul/api-docs/health#merge-central-config).
-
-/// Whether the entries say anything about an instance: it is a proxy, or a gateway.
-bool takes_central_config(const ServiceInstance& service);
-
-/// The instance with what the entries say where it says nothing itself. REQUIRES: takes_central_config().
-/// Pure.
-ServicePtr merge_central_config(const ServiceInstance& service, const FindEntry& find);
-
-/// What the entries say of an instance, for an agent that merges it itself: of upstreams their names and
-/// their configuration. REQUIRES: takes_central_config(). Pure.
-ConnectProxy central_config(const ServiceInstance& service, const FindEntry& find);
 
 }  // namespace discovery::model

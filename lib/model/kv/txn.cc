@@ -10,6 +10,7 @@
 
 #include "lib/foundation/base/strings.h"
 #include "lib/model/catalog/records.h"
+#include "lib/model/catalog/validation.h"
 
 namespace discovery::model {
 namespace {

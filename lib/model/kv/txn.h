@@ -20,6 +20,7 @@
 #include "lib/foundation/codec/describe.h"
 #include "lib/model/catalog/describe_records.h"
 #include "lib/model/catalog/records.h"
+#include "lib/model/kv/kv_entry.h"
 #include "lib/model/kv/session.h"
 
 namespace discovery::model {

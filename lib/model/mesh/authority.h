@@ -4,23 +4,17 @@
 /// The certificate authority of the mesh: whom its services trust
 /// (https://developer.hashicorp.com/consul/docs/connect/ca/consul).
 
-#include <chrono>
 #include <cstdint>
-#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
-#include <discovery/async.h>
-#include <discovery/status.h>
 #include <discovery/types.h>
 
 #include "lib/foundation/codec/describe.h"
-#include "lib/foundation/hcl/hcl.h"
-#include "lib/model/acl/authorizer.h"
+#include "lib/model/acl/identity.h"
 #include "lib/model/catalog/records.h"
-#include "lib/model/forward.h"
 
 namespace discovery::model {
 
@@ -189,120 +183,6 @@ void describe(Archive& archive, R& key) {
   archive.field("IntermediateCert", key.intermediate_cert);
   archive.field("CreateIndex", key.index.create);
   archive.field("ModifyIndex", key.index.modify);
-}
-
-// --- CA rules ----------------------------------------------------------------------------------------------
-// What an authority's configuration says
-// (https://developer.hashicorp.com/consul/docs/connect/ca/consul#configuration).
-
-/// A configuration, with what counts where it says nothing.
-struct CaRules {
-  Duration leaf_ttl = std::chrono::hours(72);
-  Duration intermediate_ttl = std::chrono::hours(24 * 365);
-  Duration root_ttl = std::chrono::hours(24 * 3650);
-  std::string private_key_type = "ec";  ///< or "rsa"
-  std::int64_t private_key_bits = 256;
-  std::string private_key;               ///< PEM; empty: one is made
-  std::string root_cert;                 ///< PEM, of that key; empty: one is made
-  double requests_per_second = 50;       ///< so many certificates are signed at most; 0: any number
-  std::int64_t concurrent_requests = 0;  ///< so many at a time, if the former is 0; 0: any number
-  bool disable_cross_signing = false;
-
-  /// What the key of such a root is kept under.
-  std::string key_id() const;
-};
-
-/// What an object says, as configurations are kept: equal for equal ones.
-codec::Opaque canonical_config(const hcl::Value& config);
-
-/// What a fresh cluster is told: Consul's defaults, and over them the object `settings` with names as files
-/// spell them ("leaf_cert_ttl"), as JSON. Empty text says nothing.
-codec::Opaque first_ca_config(std::string_view settings);
-
-/// Reads a configuration without checking it. kInvalidArgument with Consul's text: a value has the wrong
-/// type.
-Result<CaRules> read_ca_rules(const codec::Opaque& config);
-
-/// Reads and checks one. kInvalidArgument with Consul's text.
-Result<CaRules> check_ca_rules(const codec::Opaque& config);
-
-// --- SPIFFE ------------------------------------------------------------------------------------------------
-// Who somebody in the mesh is, as certificates say it
-// (https://github.com/spiffe/spiffe/blob/main/standards/SPIFFE-ID.md), with Consul's paths.
-
-struct SpiffeId {
-  enum class Kind : std::uint8_t {
-    kService,
-    kAgent,
-    kServer,
-    kMeshGateway,
-    kAuthority,  ///< who signs the others
-  };
-  Kind kind = Kind::kService;
-  std::string trust_domain;
-  std::string datacenter;
-  std::string name;  ///< of the service, or the agent's node
-  std::string partition = "default";
-  std::string name_space = "default";
-};
-
-/// Reads a URI; nothing if it is no such ID.
-std::optional<SpiffeId> parse_spiffe_id(std::string_view uri);
-
-/// The URI of a service.
-std::string service_uri(std::string_view trust_domain, std::string_view datacenter, std::string_view service);
-
-// --- leaf --------------------------------------------------------------------------------------------------
-// Certificates of single services, and who gives them out
-// (https://developer.hashicorp.com/consul/api-docs/agent/connect#service-leaf-certificate).
-
-/// A service's certificate with its key.
-struct Leaf {
-  std::string serial_number;  ///< "0a:1b"
-  std::string certificate;    ///< PEM, with those that lie between it and the roots
-  std::string private_key;    ///< PEM
-  std::string service;
-  std::string uri;                        ///< its SPIFFE ID
-  std::string valid_after, valid_before;  ///< RFC 3339, UTC
-  std::string issuer_key_id;              ///< of the root that has signed it
-  RaftIndexes index;
-};
-using LeafPtr = std::shared_ptr<const Leaf>;
-
-/// What is asked for.
-struct LeafQuery {
-  std::string service;
-  std::string datacenter{};  ///< empty: this one
-  Index min_index = 0;       ///< wait for one that is newer; 0: the one that is valid now
-  Duration wait{};           ///< at most so long; 0: five minutes
-  Call call{};
-};
-struct LeafAnswer {
-  LeafPtr leaf;
-  bool kept = false;  ///< it was there, and good enough without a look at the roots
-  Duration age{};     ///< since it was signed
-};
-
-/// Gives out the certificates of an agent's services, and keeps them. Threads: the loop's.
-class LeafSource {
- public:
-  virtual ~LeafSource() = default;
-  /// One service's. kInternal with Consul's text: there is no name, or it cannot be signed. The errors of
-  /// Backend::apply().
-  virtual Async<LeafAnswer> leaf(LeafQuery query) = 0;
-};
-
-template <class Archive, codec::Described<Leaf> R>
-void describe(Archive& archive, R& leaf) {
-  archive.field("SerialNumber", leaf.serial_number);
-  archive.field("CertPEM", leaf.certificate);
-  archive.field("PrivateKeyPEM", leaf.private_key);
-  archive.field("Service", leaf.service);
-  archive.field("ServiceURI", leaf.uri);
-  archive.time("ValidAfter", leaf.valid_after);
-  archive.time("ValidBefore", leaf.valid_before);
-  archive.field("CreateIndex", leaf.index.create);
-  archive.field("ModifyIndex", leaf.index.modify);
 }
 
 }  // namespace discovery::model

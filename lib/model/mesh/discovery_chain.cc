@@ -9,7 +9,7 @@
 #include <utility>
 
 #include "lib/foundation/base/strings.h"
-#include "lib/model/config/config_checks.h"
+#include "lib/model/config/field_checks.h"
 
 namespace discovery::model {
 namespace {

@@ -7,9 +7,10 @@
 #include <utility>
 
 #include "lib/foundation/base/digest.h"
+#include "lib/foundation/codec/json_reader.h"
 #include "lib/foundation/codec/json_writer.h"
-#include "lib/foundation/codec/record_reader.h"
 #include "lib/model/config/config_checks.h"
+#include "lib/model/config/field_checks.h"
 
 namespace discovery::model {
 

@@ -5,24 +5,16 @@
 #include <chrono>
 #include <utility>
 
-#include "lib/foundation/base/go_format.h"
 #include "lib/foundation/codec/protobuf.h"
+#include "lib/model/log/message_type.h"
 #include "lib/model/mesh/peering_snapshot.h"
 
 namespace discovery::model {
 namespace {
 
-/// Consul's types of log entries.
-enum PeeringMessageType : std::uint8_t {
-  kWrite = 35,
-  kDelete = 36,
-  kTerminate = 37,
-  kWriteBundle = 38,
-  kDeleteBundle = 39,
-  kWriteSecret = 40,
-};
 /// By PeeringVerb.
-constexpr std::array kTypes{kWrite, kDelete, kTerminate, kWriteBundle, kDeleteBundle, kWriteSecret};
+constexpr std::array kTypes{kPeeringWrite,       kPeeringDelete,       kPeeringTerminate,
+                            kPeeringWriteBundle, kPeeringDeleteBundle, kPeeringWriteSecret};
 
 constexpr std::array<std::string_view, 7> kStateNames{"UNDEFINED", "PENDING",  "ESTABLISHING", "ACTIVE",
                                                       "FAILING",   "DELETING", "TERMINATED"};
@@ -274,12 +266,12 @@ std::string encode_peering_change(const PeeringChange& change) {
   }
 }
 
-bool is_peering_change(std::uint8_t type) { return type >= kWrite && type <= kWriteSecret; }
+bool is_peering_change(std::uint8_t type) { return type >= kPeeringWrite && type <= kPeeringWriteSecret; }
 
 Result<PeeringChange> decode_peering_change(std::uint8_t type, std::string_view message,
                                             std::vector<std::string>& unknown) {
   PeeringChange change;
-  change.verb = static_cast<PeeringVerb>(type - kWrite);
+  change.verb = static_cast<PeeringVerb>(type - kPeeringWrite);
   Reference reference;
   Status status;
   switch (change.verb) {

@@ -1,6 +1,8 @@
 #pragma once
 
-#include <cstddef>
+/// \file
+/// Who speaks to whom in the mesh, as web interfaces draw it.
+
 #include <cstdint>
 #include <map>
 #include <string>
@@ -10,7 +12,6 @@
 #include "lib/foundation/codec/describe.h"
 #include "lib/model/catalog/records.h"
 #include "lib/model/config/shape.h"
-#include "lib/model/forward.h"
 #include "lib/model/query.h"
 
 namespace discovery::model {
@@ -57,9 +58,6 @@ void describe(Archive& archive, R& row) {
   archive.field("ModifyIndex", row.index.modify);
 }
 
-// --- topology ----------------------------------------------------------------------------------------------
-// Who speaks to whom in the mesh, as web interfaces draw it.
-
 /// Whether intentions let one service connect to another.
 struct IntentionDecision {
   bool allowed = false;
@@ -101,27 +99,5 @@ void describe(Archive& archive, R& decision) {
   archive.field("HasExact", decision.has_exact);
   archive.field("DefaultAllow", decision.default_allow);
 }
-
-// --- overview ----------------------------------------------------------------------------------------------
-
-/// How many are in which state; states that are none of the three count nowhere.
-struct HealthCounts {
-  std::size_t passing = 0;
-  std::size_t warning = 0;
-  std::size_t critical = 0;
-
-  void add(std::string_view status);
-  std::size_t total() const noexcept { return passing + warning + critical; }
-};
-
-/// The health of a whole catalog, summed up: a node or an instance is as well as the worst of its checks.
-struct Overview {
-  HealthCounts nodes{};
-  std::map<std::string, HealthCounts> services{};  ///< their instances
-  std::map<std::string, HealthCounts> checks{};    ///< by their names
-};
-
-/// Pure.
-Overview summarize(const NodeDetails& nodes);
 
 }  // namespace discovery::model

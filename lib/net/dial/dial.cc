@@ -4,6 +4,7 @@
 #include <functional>
 #include <utility>
 
+#include "lib/foundation/env/dial_failure.h"
 #include "lib/foundation/env/env.h"
 
 namespace discovery::health {

@@ -10,9 +10,10 @@
 #include <string_view>
 #include <utility>
 
-#include "lib/foundation/base/encoding.h"
+#include "lib/foundation/base/gzip.h"
 #include "lib/foundation/base/lifetime.h"
 #include "lib/foundation/base/strings.h"
+#include "lib/foundation/env/tail_buffer.h"
 #include "lib/net/http1/normalize.h"
 
 namespace discovery::http1 {

@@ -19,6 +19,7 @@
 #include "lib/foundation/env/env.h"
 #include "lib/net/http1/message.h"
 #include "lib/net/http1/parser.h"
+#include "lib/net/http1/read_buffer.h"
 
 namespace discovery::http1 {
 

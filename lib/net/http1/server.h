@@ -13,7 +13,7 @@
 #include <discovery/types.h>
 
 #include "lib/foundation/env/env.h"
-#include "lib/net/http1/message.h"
+#include "lib/net/http1/handler.h"
 
 namespace discovery::http1 {
 

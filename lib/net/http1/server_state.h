@@ -13,8 +13,10 @@
 
 #include "lib/foundation/base/intrusive_list.h"
 #include "lib/foundation/env/env.h"
+#include "lib/net/http1/handler.h"
 #include "lib/net/http1/message.h"
 #include "lib/net/http1/parser.h"
+#include "lib/net/http1/read_buffer.h"
 #include "lib/net/http1/server.h"
 
 namespace discovery::http1 {

@@ -8,7 +8,7 @@
 #include <system_error>
 
 #include "lib/foundation/base/user_text.h"
-#include "lib/foundation/env/posix.h"
+#include "lib/foundation/env/posix_files.h"
 
 namespace discovery::tls {
 namespace {

@@ -2,7 +2,7 @@
 
 #include <mutex>
 
-#include "lib/foundation/base/process.h"
+#include "lib/foundation/base/loaded_library.h"
 
 namespace discovery::tls {
 namespace {

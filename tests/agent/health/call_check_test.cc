@@ -1,3 +1,5 @@
+#include "lib/agent/health/call_check.h"
+
 #include <atomic>
 #include <latch>
 #include <stdexcept>
@@ -5,7 +7,6 @@
 #include <catch2/catch.hpp>
 
 #include "lib/agent/health/checker.h"
-#include "lib/agent/health/passive_checks.h"
 #include "lib/foundation/env/asio_env.h"
 #include "tests/agent/health/probe_world.h"
 

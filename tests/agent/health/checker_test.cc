@@ -8,7 +8,8 @@
 
 #include "lib/agent/health/history.h"
 #include "lib/agent/health/passive_checks.h"
-#include "lib/net/dial/web_request.h"
+#include "lib/agent/health/thresholds.h"
+#include "lib/net/dial/url.h"
 #include "tests/agent/health/probe_world.h"
 
 namespace discovery::health {

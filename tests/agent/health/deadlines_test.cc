@@ -1,11 +1,11 @@
+#include "lib/agent/health/deadlines.h"
+
 #include <chrono>
 #include <map>
 #include <random>
 #include <string>
 
 #include <catch2/catch.hpp>
-
-#include "lib/agent/health/checker.h"
 
 namespace discovery::health {
 namespace {

@@ -1,3 +1,5 @@
+#include "lib/agent/health/docker_check.h"
+
 #include <chrono>
 #include <map>
 #include <string>
@@ -6,7 +8,6 @@
 
 #include <catch2/catch.hpp>
 
-#include "lib/agent/health/active_checks.h"
 #include "tests/agent/health/probe_world.h"
 #include "tests/foundation/env/world.h"
 

@@ -4,8 +4,8 @@
 
 #include <catch2/catch.hpp>
 
-#include "lib/foundation/base/encoding.h"
-#include "lib/net/dial/web_request.h"
+#include "lib/foundation/base/gzip.h"
+#include "lib/net/dial/url.h"
 #include "tests/agent/health/probe_world.h"
 #include "tests/foundation/env/world.h"
 #include "tests/net/http2/test_peer.h"

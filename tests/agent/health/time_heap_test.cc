@@ -6,7 +6,7 @@
 
 #include <catch2/catch.hpp>
 
-#include "lib/agent/health/checker.h"
+#include "lib/agent/health/deadlines.h"
 
 namespace discovery::health {
 namespace {

@@ -9,6 +9,7 @@
 #include <string>
 #include <utility>
 
+#include "lib/model/agent/check_spec.h"
 #include "lib/model/agent/local_agent.h"
 #include "lib/model/catalog/records.h"
 

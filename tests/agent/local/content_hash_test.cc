@@ -1,9 +1,10 @@
+#include "lib/agent/local/content_hash.h"
+
 #include <memory>
 #include <string>
 
 #include <catch2/catch.hpp>
 
-#include "lib/agent/local/local_state.h"
 #include "lib/model/catalog/records.h"
 
 namespace discovery::agent {

@@ -15,6 +15,7 @@
 #include <discovery/async.h>
 
 #include "lib/foundation/env/env.h"
+#include "lib/model/answer.h"
 #include "lib/model/backend.h"
 
 namespace discovery::agent {

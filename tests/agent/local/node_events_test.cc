@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "lib/agent/local/event_codec.h"
 #include "lib/foundation/env/asio_env.h"
 #include "tests/agent/local/fixture.h"
 

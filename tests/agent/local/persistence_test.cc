@@ -6,6 +6,7 @@
 #include <catch2/catch.hpp>
 
 #include "lib/agent/local/definition_store.h"
+#include "lib/agent/local/stored_definition.h"
 #include "tests/agent/local/fixture.h"
 
 namespace discovery::agent {

@@ -2,9 +2,8 @@
 
 #include <catch2/catch.hpp>
 
-#include "lib/agent/remote/registrations.h"
+#include "lib/agent/remote/agent_codec.h"
 #include "lib/agent/remote/remote_agent.h"
-#include "lib/foundation/codec/record_reader.h"
 #include "tests/agent/remote/world.h"
 
 namespace discovery::remote {

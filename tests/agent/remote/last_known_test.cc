@@ -2,7 +2,7 @@
 
 #include <catch2/catch.hpp>
 
-#include "lib/agent/remote/question.h"
+#include "lib/agent/remote/answer_files.h"
 #include "tests/agent/remote/world.h"
 
 namespace discovery::remote {

@@ -9,7 +9,6 @@
 
 #include <catch2/catch.hpp>
 
-#include "lib/agent/remote/remote_agent.h"
 #include "tests/agent/remote/world.h"
 
 namespace discovery::remote {

@@ -10,10 +10,10 @@
 
 #include <catch2/catch.hpp>
 
+#include "lib/agent/remote/agent_codec.h"
 #include "lib/agent/remote/answers.h"
-#include "lib/agent/remote/registrations.h"
+#include "lib/foundation/codec/json_reader.h"
 #include "lib/foundation/codec/json_writer.h"
-#include "lib/foundation/codec/record_reader.h"
 #include "lib/frontend/http/v1/bodies.h"
 #include "lib/model/catalog/describe_records.h"
 

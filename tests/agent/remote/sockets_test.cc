@@ -11,7 +11,7 @@
 
 #include "lib/agent/remote/remote_agent.h"
 #include "lib/foundation/env/asio_env.h"
-#include "lib/node/agent_stack.h"
+#include "lib/node/embedded_agent.h"
 #include "tests/agent/remote/world.h"
 #include "tests/net/tls/test_server.h"
 

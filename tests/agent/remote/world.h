@@ -13,6 +13,7 @@
 #include <catch2/catch.hpp>
 
 #include "lib/agent/remote/remote_backend.h"
+#include "lib/model/answer.h"
 #include "lib/model/backend.h"
 #include "tests/simulation/agent/agent_world.h"
 

@@ -1,5 +1,7 @@
 // What is read from JSON web tokens, when they count, and what binding rules make of them.
 
+#include "lib/cluster/auth/jwt.h"
+
 #include <chrono>
 #include <string>
 #include <string_view>
@@ -7,6 +9,7 @@
 
 #include <catch2/catch.hpp>
 
+#include "lib/cluster/auth/method_config.h"
 #include "lib/cluster/auth/methods.h"
 #include "lib/foundation/hcl/hcl.h"
 #include "lib/net/tls/signature.h"

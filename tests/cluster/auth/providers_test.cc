@@ -5,6 +5,7 @@
 
 #include <catch2/catch.hpp>
 
+#include "lib/cluster/auth/method_config.h"
 #include "lib/cluster/auth/methods.h"
 #include "tests/agent/health/probe_world.h"
 

@@ -16,11 +16,12 @@
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
 
-#include "lib/cluster/server/replicated_log.h"
+#include "lib/cluster/server/memory_log.h"
 #include "lib/cluster/server/server.h"
 #include "lib/foundation/codec/json_writer.h"
 #include "lib/foundation/sim/sim_env.h"
 #include "lib/model/mesh/authority.h"
+#include "lib/model/mesh/leaf.h"
 #include "lib/net/tls/certificate.h"
 
 namespace discovery::mesh {

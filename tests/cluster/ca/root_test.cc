@@ -7,7 +7,7 @@
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
 
-#include "lib/cluster/ca/authority.h"
+#include "lib/cluster/ca/certificates.h"
 
 namespace discovery::mesh {
 namespace {

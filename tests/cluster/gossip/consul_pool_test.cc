@@ -3,7 +3,7 @@
 #include <catch2/catch.hpp>
 
 #include "lib/cluster/gossip/envelope.h"
-#include "lib/foundation/env/env.h"
+#include "lib/foundation/env/random.h"
 #include "tests/cluster/gossip/captures.h"
 
 namespace discovery::gossip {

@@ -19,7 +19,7 @@ TEST_CASE("Members find their places from the times between them", "[gossip][coo
   const auto truth = [](std::size_t a, std::size_t b) {
     return a % 2 == b % 2 ? Duration(1ms) : Duration(40ms);
   };
-  balance::Draw draw(3);
+  base::Draw draw(3);
   for (int round = 0; round < 20'000; ++round) {
     const std::size_t a = draw.below(kMembers), b = draw.below(kMembers);
     const Duration noise = draw.below(10) == 0 ? late : Duration(0);  // of one sample in ten

@@ -4,6 +4,7 @@
 
 #include <catch2/catch.hpp>
 
+#include "lib/cluster/gossip/retry_join.h"
 #include "lib/foundation/env/asio_env.h"
 #include "lib/foundation/sim/sim_env.h"
 

@@ -15,7 +15,7 @@
 #include <vector>
 
 #include "lib/cluster/gossip/serf.h"
-#include "lib/foundation/balance/policy.h"
+#include "lib/foundation/base/draw.h"
 
 namespace discovery::gossip {
 
@@ -101,7 +101,7 @@ class Simulator {
   Member& member(std::size_t number) { return *machines_[number].member; }
   const Traffic& traffic() const { return traffic_; }
   std::uint64_t steps() const { return steps_; }
-  balance::Draw& draw() { return draw_; }
+  base::Draw& draw() { return draw_; }
 
   static Address address(std::size_t number) {
     const std::string ip = {10, static_cast<char>(number >> 16), static_cast<char>(number >> 8),
@@ -169,7 +169,7 @@ class Simulator {
     return network.min_delay + Duration(static_cast<std::int64_t>(draw_.below(spread + 1)));
   }
 
-  balance::Draw draw_;
+  base::Draw draw_;
   Time now_ = std::chrono::hours(1);  // a clock does not begin with its programs
   std::uint64_t pushed_ = 0, steps_ = 0;
   std::vector<Machine> machines_;

@@ -360,7 +360,7 @@ TEST_CASE("A refutation does not wait for hundreds that have joined", "[gossip][
 
 TEST_CASE("Whatever comes, a member keeps to its limits", "[gossip][swim][flood]") {
   Subject subject({.max_nodes = 200});
-  balance::Draw draw(11);
+  base::Draw draw(11);
   std::vector<std::string> seeds;
   for (const Capture& capture : captures())
     if (capture.way == "udp" && capture.key.empty() && capture.bytes.front() != '\x0c')

@@ -3,8 +3,8 @@
 #include <catch2/catch.hpp>
 
 #include "lib/cluster/gossip/envelope.h"
-#include "lib/foundation/balance/policy.h"
-#include "lib/foundation/env/env.h"
+#include "lib/foundation/base/draw.h"
+#include "lib/foundation/env/random.h"
 #include "tests/cluster/gossip/captures.h"
 
 namespace discovery::gossip {
@@ -202,7 +202,7 @@ TEST_CASE("A compound that is cut off gives what is whole", "[gossip][wire]") {
 }
 
 TEST_CASE("What is compressed comes back", "[gossip][lzw]") {
-  balance::Draw draw(7);
+  base::Draw draw(7);
   for (int round = 0; round < 300; ++round) {
     const std::size_t size = draw.below(round < 290 ? 3000 : 300'000);
     const std::uint32_t letters = 1 + draw.below(round % 3 == 0 ? 256 : 4);

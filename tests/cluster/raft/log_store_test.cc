@@ -10,7 +10,8 @@
 
 #include <catch2/catch.hpp>
 
-#include "lib/foundation/env/posix.h"
+#include "lib/cluster/raft/hard_state.h"
+#include "lib/foundation/env/posix_files.h"
 #include "lib/foundation/sim/sim_env.h"
 #include "tests/support/page_cache.h"
 

@@ -16,6 +16,7 @@
 
 #include "lib/cluster/raft/core.h"
 #include "lib/foundation/balance/policy.h"
+#include "lib/foundation/base/draw.h"
 
 namespace discovery::raft {
 
@@ -112,7 +113,7 @@ struct Machine {
   }
   void apply(const Entry& entry) {
     const std::uint64_t bytes = balance::hash_bytes(entry.data, entry.term);
-    state = balance::mix(state ^ balance::mix(bytes + entry.index) ^ static_cast<std::uint64_t>(entry.type));
+    state = base::mix(state ^ base::mix(bytes + entry.index) ^ static_cast<std::uint64_t>(entry.type));
     applied = entry.index;
   }
   void restore(const SnapshotRequest& snapshot) {

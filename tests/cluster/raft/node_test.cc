@@ -11,6 +11,7 @@
 
 #include <catch2/catch.hpp>
 
+#include "lib/cluster/raft/messages.h"
 #include "lib/cluster/raft/tcp_transport.h"
 #include "lib/cluster/raft/wire.h"
 #include "lib/foundation/sim/sim_env.h"

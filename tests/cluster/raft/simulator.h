@@ -20,7 +20,9 @@
 #include <absl/container/flat_hash_map.h>
 
 #include "lib/cluster/raft/core.h"
+#include "lib/cluster/raft/progress.h"
 #include "lib/foundation/balance/policy.h"
+#include "lib/foundation/base/draw.h"
 #include "tests/cluster/raft/machine.h"
 
 namespace discovery::raft {
@@ -220,8 +222,8 @@ class Simulator {
   }
   void run(const Event& event) {
     ++events_run_;
-    trace_ = balance::mix(trace_ ^ static_cast<std::uint64_t>(now_.count()) ^
-                          (std::uint64_t{event.machine} << 56 | std::uint64_t{event.what} << 48));
+    trace_ = base::mix(trace_ ^ static_cast<std::uint64_t>(now_.count()) ^
+                       (std::uint64_t{event.machine} << 56 | std::uint64_t{event.what} << 48));
     Simulated& machine = machines_[event.machine];
     const bool outside = event.what >= kRestart;
     if (!outside && event.what != kArrival && event.life != machine.life) return;
@@ -678,7 +680,7 @@ class Simulator {
   }
 
   const Lies lies_;
-  balance::Draw draw_;
+  base::Draw draw_;
   Faults faults_{};
   bool quiet_ = false;
   std::size_t servers_ = 0;

@@ -7,7 +7,6 @@
 
 #include <catch2/catch.hpp>
 
-#include "lib/foundation/base/encoding.h"
 #include "lib/foundation/sim/sim_env.h"
 
 namespace discovery::raft {

@@ -7,7 +7,7 @@
 
 #include <catch2/catch.hpp>
 
-#include "lib/foundation/balance/policy.h"
+#include "lib/cluster/raft/messages.h"
 
 namespace discovery::raft {
 namespace {

@@ -13,7 +13,6 @@
 #include "lib/model/catalog/describe_records.h"
 #include "lib/model/catalog/prepared_query.h"
 #include "lib/model/config/config_entry.h"
-#include "lib/model/mesh/authority.h"
 #include "lib/model/mesh/intention.h"
 #include "tests/cluster/rpc/calls.h"
 

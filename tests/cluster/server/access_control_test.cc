@@ -6,6 +6,7 @@
 
 #include "lib/cluster/auth/template_binding.h"
 #include "lib/cluster/query/evaluation.h"
+#include "lib/cluster/server/memory_log.h"
 #include "lib/cluster/server/server.h"
 #include "lib/foundation/sim/sim_env.h"
 #include "lib/model/acl/policy_templates.h"

@@ -2,7 +2,7 @@
 
 #include <catch2/catch.hpp>
 
-#include "lib/cluster/server/state_machine.h"
+#include "lib/cluster/server/history.h"
 
 namespace discovery::server {
 namespace {

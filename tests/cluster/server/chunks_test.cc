@@ -1,10 +1,11 @@
 // Commands that come in pieces, as Consul's leaders cut them.
 
+#include "lib/cluster/server/chunks.h"
+
 #include <string>
 
 #include <catch2/catch.hpp>
 
-#include "lib/cluster/server/raft_log.h"
 #include "lib/foundation/codec/protobuf.h"
 
 namespace discovery::server {

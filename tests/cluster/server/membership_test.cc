@@ -1,5 +1,7 @@
 // Who belongs to a cluster, and what the catalog says of the members of a pool.
 
+#include "lib/cluster/server/membership.h"
+
 #include <map>
 #include <optional>
 #include <string>
@@ -10,6 +12,7 @@
 
 #include "lib/cluster/gossip/consul_pool.h"
 #include "lib/cluster/server/autopilot.h"
+#include "lib/cluster/server/cluster_view.h"
 #include "lib/cluster/server/state_machine.h"
 
 namespace discovery::server {

@@ -5,15 +5,13 @@
 #include <utility>
 #include <variant>
 
-#include "lib/cluster/state/cluster.h"
-#include "lib/cluster/state/store.h"
+#include "lib/cluster/state/ca.h"
 #include "lib/foundation/codec/json_writer.h"
 #include "lib/model/acl/acl.h"
-#include "lib/model/acl/authorizer.h"
 #include "lib/model/catalog/describe_records.h"
 #include "lib/model/catalog/prepared_query.h"
-#include "lib/model/cluster/cluster.h"
-#include "lib/model/config/config_entry.h"
+#include "lib/model/cluster/autopilot.h"
+#include "lib/model/cluster/federation.h"
 #include "lib/model/mesh/authority.h"
 #include "lib/model/mesh/discovery_chain.h"
 #include "lib/model/mesh/intention.h"

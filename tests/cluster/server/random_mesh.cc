@@ -6,7 +6,6 @@
 #include <string_view>
 #include <utility>
 
-#include "lib/cluster/state/config_entries.h"
 #include "lib/model/config/config_entry.h"
 #include "lib/model/mesh/intention.h"
 #include "tests/cluster/server/random_commands.h"

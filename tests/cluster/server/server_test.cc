@@ -7,7 +7,7 @@
 
 #include <catch2/catch.hpp>
 
-#include "lib/foundation/codec/record_reader.h"
+#include "lib/foundation/codec/json_reader.h"
 #include "lib/model/config/config_entry.h"
 #include "tests/cluster/server/server_world.h"
 

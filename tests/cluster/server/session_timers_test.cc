@@ -1,3 +1,5 @@
+#include "lib/cluster/server/session_timers.h"
+
 #include <map>
 #include <random>
 #include <string>
@@ -5,7 +7,7 @@
 
 #include <catch2/catch.hpp>
 
-#include "lib/cluster/server/leader.h"
+#include "lib/cluster/server/lock_delays.h"
 #include "lib/foundation/sim/sim_env.h"
 
 namespace discovery::server {

@@ -6,7 +6,7 @@
 
 #include <catch2/catch.hpp>
 
-#include "lib/foundation/base/encoding.h"
+#include "lib/foundation/base/uuid.h"
 #include "tests/cluster/server/server_world.h"
 
 namespace discovery::server {

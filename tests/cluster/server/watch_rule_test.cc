@@ -17,6 +17,7 @@
 
 #include "lib/cluster/query/engine.h"
 #include "lib/cluster/server/state_machine.h"
+#include "lib/cluster/state/commit_effects.h"
 #include "lib/cluster/state/watch_registry.h"
 #include "lib/foundation/sim/sim_env.h"
 #include "lib/model/mesh/authority.h"

@@ -8,11 +8,14 @@
 
 #include <catch2/catch.hpp>
 
+#include "lib/cluster/state/ca.h"
 #include "lib/cluster/state/catalog.h"
 #include "lib/cluster/state/cluster.h"
-#include "lib/cluster/state/gateways.h"
 #include "lib/cluster/state/image.h"
+#include "lib/cluster/state/intentions.h"
+#include "lib/cluster/state/peerings.h"
 #include "lib/cluster/state/reads.h"
+#include "lib/cluster/state/virtual_ips.h"
 #include "lib/model/mesh/intention.h"
 #include "lib/model/mesh/topology.h"
 #include "tests/support/config_entries.h"

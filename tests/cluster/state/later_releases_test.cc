@@ -5,6 +5,7 @@
 #include "lib/cluster/state/image.h"
 #include "lib/foundation/codec/msgpack.h"
 #include "lib/model/acl/acl.h"
+#include "lib/model/catalog/validation.h"
 #include "lib/model/config/config_entry.h"
 #include "lib/model/extensions.h"
 #include "lib/model/mesh/peering.h"

@@ -1,9 +1,9 @@
+#include "lib/cluster/state/peerings.h"
+
 #include <string>
 #include <utility>
 
 #include <catch2/catch.hpp>
-
-#include "lib/cluster/state/cluster.h"
 
 namespace discovery::state {
 namespace {

@@ -14,6 +14,7 @@
 #include "lib/cluster/state/catalog.h"
 #include "lib/cluster/state/kv.h"
 #include "lib/cluster/state/reads.h"
+#include "lib/cluster/state/sessions.h"
 
 namespace discovery::state {
 

@@ -3,7 +3,6 @@
 
 #include <catch2/catch.hpp>
 
-#include "lib/cluster/state/kv.h"
 #include "tests/cluster/state/session_world.h"
 
 namespace discovery::state {

@@ -7,9 +7,9 @@
 
 #include <catch2/catch.hpp>
 
-#include "lib/cluster/state/kv.h"
+#include "lib/cluster/state/tables.h"
 #include "lib/foundation/base/strings.h"
-#include "lib/model/catalog/records.h"
+#include "lib/model/kv/kv_entry.h"
 
 namespace discovery::state {
 namespace {

@@ -7,6 +7,7 @@
 #include "lib/cluster/state/catalog.h"
 #include "lib/cluster/state/image.h"
 #include "lib/cluster/state/store.h"
+#include "lib/cluster/state/tables.h"
 #include "lib/model/command.h"
 
 namespace discovery::state {

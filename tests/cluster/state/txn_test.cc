@@ -9,8 +9,6 @@
 
 #include <catch2/catch.hpp>
 
-#include "lib/cluster/state/kv.h"
-
 namespace discovery::state {
 namespace {
 

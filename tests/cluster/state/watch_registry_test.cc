@@ -8,6 +8,8 @@
 
 #include <catch2/catch.hpp>
 
+#include "lib/cluster/state/commit_effects.h"
+
 namespace discovery::state {
 namespace {
 

@@ -1,7 +1,8 @@
+#include "lib/foundation/balance/roster.h"
+
 #include <random>
 #include <set>
 
-#include "lib/foundation/balance/policy.h"
 #include "tests/foundation/balance/fleet.h"
 
 using namespace discovery;

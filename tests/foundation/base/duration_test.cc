@@ -6,7 +6,7 @@
 
 #include <catch2/catch.hpp>
 
-#include "lib/foundation/base/go_format.h"
+#include "lib/foundation/base/go_time.h"
 
 namespace discovery::base {
 namespace {

@@ -1,3 +1,5 @@
+#include "lib/foundation/base/go_number.h"
+
 #include <cmath>
 #include <cstdint>
 #include <cstring>
@@ -6,8 +8,6 @@
 #include <string>
 
 #include <catch2/catch.hpp>
-
-#include "lib/foundation/base/go_format.h"
 
 namespace discovery::base {
 namespace {

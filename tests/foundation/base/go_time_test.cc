@@ -1,8 +1,8 @@
+#include "lib/foundation/base/go_time.h"
+
 #include <string>
 
 #include <catch2/catch.hpp>
-
-#include "lib/foundation/base/go_format.h"
 
 namespace discovery::base {
 namespace {

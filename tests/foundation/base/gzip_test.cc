@@ -1,12 +1,14 @@
+#include "lib/foundation/base/gzip.h"
+
 #include <zlib.h>
 
+#include <cstddef>
 #include <string>
 #include <string_view>
 
 #include <catch2/catch.hpp>
 
 #include "lib/foundation/base/digest.h"
-#include "lib/foundation/base/encoding.h"
 
 namespace discovery::base {
 namespace {

@@ -1,6 +1,6 @@
-#include <catch2/catch.hpp>
+#include "lib/foundation/base/uuid.h"
 
-#include "lib/foundation/base/encoding.h"
+#include <catch2/catch.hpp>
 
 namespace discovery::base {
 namespace {

@@ -1,3 +1,5 @@
+#include "lib/foundation/codec/json_reader.h"
+
 #include <chrono>
 #include <cstdint>
 #include <map>
@@ -10,7 +12,6 @@
 #include <catch2/catch.hpp>
 
 #include "lib/foundation/codec/json_writer.h"
-#include "lib/foundation/codec/record_reader.h"
 
 namespace discovery::codec {
 namespace {

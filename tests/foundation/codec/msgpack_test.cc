@@ -13,7 +13,7 @@
 
 #include <catch2/catch.hpp>
 
-#include "lib/foundation/codec/record_reader.h"
+#include "lib/foundation/codec/json_reader.h"
 
 namespace discovery::codec {
 namespace {

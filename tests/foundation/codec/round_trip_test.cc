@@ -12,9 +12,9 @@
 
 #include <catch2/catch.hpp>
 
+#include "lib/foundation/codec/json_reader.h"
 #include "lib/foundation/codec/json_writer.h"
 #include "lib/foundation/codec/msgpack.h"
-#include "lib/foundation/codec/record_reader.h"
 #include "lib/model/catalog/describe_records.h"
 
 namespace discovery::codec {

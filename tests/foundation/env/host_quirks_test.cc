@@ -12,7 +12,8 @@
 #include <catch2/catch.hpp>
 
 #include "lib/foundation/env/asio_resolver.h"
-#include "lib/foundation/env/posix.h"
+#include "lib/foundation/env/posix_files.h"
+#include "lib/foundation/env/posix_sockets.h"
 #include "tests/foundation/env/world.h"
 
 namespace discovery::env {

@@ -6,6 +6,7 @@
 #include <catch2/catch.hpp>
 
 #include "lib/foundation/env/posix.h"
+#include "lib/foundation/env/posix_sockets.h"
 
 namespace discovery::env {
 namespace {

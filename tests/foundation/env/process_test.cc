@@ -9,6 +9,7 @@
 #include <catch2/catch.hpp>
 
 #include "lib/foundation/env/env.h"
+#include "lib/foundation/env/tail_buffer.h"
 #include "tests/foundation/env/world.h"
 #include "tests/support/timing.h"
 

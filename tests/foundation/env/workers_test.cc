@@ -8,7 +8,7 @@
 
 #include <catch2/catch.hpp>
 
-#include "lib/foundation/env/asio_env.h"
+#include "lib/foundation/env/worker_pool.h"
 #include "tests/foundation/env/world.h"
 
 namespace discovery::env {

@@ -9,6 +9,8 @@
 
 #include <catch2/catch.hpp>
 
+#include "lib/foundation/filter/pattern.h"
+#include "lib/foundation/filter/schema.h"
 #include "lib/model/catalog/describe_records.h"
 
 namespace discovery::filter {

@@ -1,12 +1,12 @@
 // The forms of lines, as go-metrics writes them for Consul.
 
+#include "lib/foundation/metrics/line_writer.h"
+
 #include <deque>
 #include <limits>
 #include <string>
 
 #include <catch2/catch.hpp>
-
-#include "lib/foundation/metrics/pusher.h"
 
 namespace discovery::metrics {
 namespace {

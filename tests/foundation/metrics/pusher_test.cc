@@ -10,6 +10,7 @@
 
 #include <catch2/catch.hpp>
 
+#include "lib/foundation/metrics/sink.h"
 #include "lib/foundation/sim/sim_env.h"
 
 namespace discovery::metrics {

@@ -14,6 +14,7 @@
 
 #include <discovery/env.h>
 
+#include "lib/frontend/dns/domain_name.h"
 #include "lib/frontend/dns/message.h"
 #include "lib/frontend/dns/responder.h"
 #include "tests/frontend/dns/fake_backend.h"

@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "lib/model/answer.h"
 #include "lib/model/backend.h"
 #include "lib/model/catalog/prepared_query.h"
 

@@ -2,6 +2,7 @@
 
 #include <catch2/catch.hpp>
 
+#include "lib/frontend/dns/zone.h"
 #include "tests/frontend/dns/dns_test.h"
 
 namespace discovery::dns {

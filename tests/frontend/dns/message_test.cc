@@ -4,6 +4,7 @@
 
 #include <catch2/catch.hpp>
 
+#include "lib/frontend/dns/domain_name.h"
 #include "tests/frontend/dns/dns_test.h"
 
 namespace discovery::dns {

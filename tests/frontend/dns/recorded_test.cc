@@ -7,7 +7,7 @@
 #include <catch2/catch.hpp>
 #include <rapidjson/document.h>
 
-#include "lib/model/agent/local_agent.h"
+#include "lib/model/agent/consul_version.h"
 #include "tests/frontend/dns/dns_test.h"
 
 namespace discovery::dns {

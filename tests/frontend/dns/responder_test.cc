@@ -7,6 +7,7 @@
 
 #include <catch2/catch.hpp>
 
+#include "lib/frontend/dns/answer_cache.h"
 #include "lib/frontend/dns/encoded_answer.h"
 #include "tests/frontend/dns/dns_test.h"
 #include "tests/support/count_allocations.h"

@@ -12,7 +12,9 @@
 #include <catch2/catch.hpp>
 
 #include "lib/foundation/env/posix.h"
+#include "lib/foundation/env/posix_sockets.h"
 #include "lib/foundation/sim/sim_env.h"
+#include "lib/frontend/dns/datagram_server.h"
 #include "lib/frontend/dns/tcp_server.h"
 #include "lib/frontend/dns/udp_server.h"
 #include "tests/frontend/dns/dns_test.h"

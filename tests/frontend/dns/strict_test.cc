@@ -6,6 +6,7 @@
 #include <catch2/catch.hpp>
 
 #include "lib/frontend/dns/lookup.h"
+#include "lib/frontend/dns/zone.h"
 #include "tests/frontend/dns/dns_test.h"
 
 namespace discovery::dns {

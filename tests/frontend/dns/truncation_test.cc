@@ -5,6 +5,7 @@
 
 #include <catch2/catch.hpp>
 
+#include "lib/frontend/dns/encoded_answer.h"
 #include "tests/frontend/dns/dns_test.h"
 
 namespace discovery::dns {

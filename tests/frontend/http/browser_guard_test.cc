@@ -1,9 +1,10 @@
+#include "lib/frontend/http/browser_guard.h"
+
 #include <string>
 #include <vector>
 
 #include <catch2/catch.hpp>
 
-#include "lib/frontend/http/guards.h"
 #include "tests/frontend/http/fakes.h"
 
 namespace discovery::http {

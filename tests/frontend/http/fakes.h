@@ -14,7 +14,9 @@
 #include <vector>
 
 #include "lib/foundation/env/env.h"
+#include "lib/foundation/env/random.h"
 #include "lib/frontend/http/api.h"
+#include "lib/frontend/http/write.h"
 
 namespace discovery::http::testing {
 

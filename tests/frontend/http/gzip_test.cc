@@ -1,10 +1,11 @@
+#include "lib/foundation/base/gzip.h"
+
 #include <zlib.h>
 
 #include <string>
 
 #include <catch2/catch.hpp>
 
-#include "lib/foundation/base/encoding.h"
 #include "lib/frontend/http/rendering.h"
 
 using discovery::base::gzip;

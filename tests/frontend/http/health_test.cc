@@ -3,6 +3,7 @@
 #include <catch2/catch.hpp>
 
 #include "lib/foundation/filter/filter.h"
+#include "lib/foundation/filter/schema.h"
 #include "tests/frontend/http/fakes.h"
 
 using namespace discovery;

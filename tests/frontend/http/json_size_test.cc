@@ -1,3 +1,5 @@
+#include "lib/frontend/http/json_size.h"
+
 #include <memory>
 #include <string>
 #include <utility>
@@ -6,7 +8,6 @@
 #include <catch2/catch.hpp>
 
 #include "lib/foundation/codec/json_writer.h"
-#include "lib/frontend/http/rendering.h"
 #include "lib/model/catalog/describe_records.h"
 
 namespace discovery::http {

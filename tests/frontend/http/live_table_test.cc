@@ -2,7 +2,7 @@
 
 #include <catch2/catch.hpp>
 
-#include "lib/frontend/http/live/topics.h"
+#include "lib/frontend/http/live/table.h"
 
 namespace discovery::http::live {
 namespace {

@@ -1,6 +1,6 @@
 #include <catch2/catch.hpp>
 
-#include "lib/frontend/http/guards.h"
+#include "lib/frontend/http/networks.h"
 
 namespace discovery::http {
 namespace {

@@ -3,7 +3,8 @@
 
 #include <catch2/catch.hpp>
 
-#include "lib/model/cluster/cluster.h"
+#include "lib/model/cluster/autopilot.h"
+#include "lib/model/cluster/federation.h"
 #include "lib/model/mesh/peering.h"
 #include "tests/frontend/http/fakes.h"
 

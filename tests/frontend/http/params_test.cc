@@ -1,8 +1,8 @@
+#include "lib/frontend/http/params.h"
+
 #include <string>
 
 #include <catch2/catch.hpp>
-
-#include "lib/frontend/http/path.h"
 
 using discovery::http::Params;
 

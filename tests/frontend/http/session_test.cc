@@ -4,7 +4,7 @@
 
 #include <catch2/catch.hpp>
 
-#include "lib/frontend/http/feeds.h"
+#include "lib/frontend/http/bound_sessions.h"
 #include "tests/frontend/http/fakes.h"
 
 namespace discovery::http {

@@ -4,10 +4,12 @@
 #include <random>
 #include <string>
 #include <tuple>
+#include <utility>
 #include <vector>
 
 #include <catch2/catch.hpp>
 
+#include "lib/model/acl/explain.h"
 #include "lib/model/acl/rules.h"
 
 namespace discovery::acl {

@@ -3,10 +3,13 @@
 #include <algorithm>
 #include <random>
 #include <string>
+#include <utility>
 
 #include <catch2/catch.hpp>
 
 #include "lib/model/acl/authorizer.h"
+#include "lib/model/acl/explain.h"
+#include "lib/model/acl/identity.h"
 #include "lib/model/acl/rule_index.h"
 
 namespace discovery::acl {

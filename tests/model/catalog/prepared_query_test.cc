@@ -7,8 +7,8 @@
 
 #include <catch2/catch.hpp>
 
+#include "lib/foundation/codec/json_reader.h"
 #include "lib/foundation/codec/json_writer.h"
-#include "lib/foundation/codec/record_reader.h"
 #include "lib/model/command.h"
 
 namespace discovery::model {

@@ -1,3 +1,5 @@
+#include "lib/model/catalog/validation.h"
+
 #include <string>
 
 #include <catch2/catch.hpp>

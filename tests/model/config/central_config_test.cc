@@ -1,9 +1,10 @@
+#include "lib/model/config/central_config.h"
+
 #include <memory>
 #include <string>
 
 #include <catch2/catch.hpp>
 
-#include "lib/model/config/config_entry.h"
 #include "tests/support/config_entries.h"
 
 namespace discovery::model {

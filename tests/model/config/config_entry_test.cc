@@ -5,8 +5,8 @@
 
 #include <catch2/catch.hpp>
 
+#include "lib/foundation/codec/json_reader.h"
 #include "lib/foundation/codec/json_writer.h"
-#include "lib/foundation/codec/record_reader.h"
 #include "lib/model/command.h"
 #include "lib/model/mesh/intention.h"
 #include "tests/support/config_entries.h"

@@ -1,10 +1,10 @@
+#include "lib/model/kv/kv_entry.h"
+
 #include <string>
 #include <thread>
 #include <vector>
 
 #include <catch2/catch.hpp>
-
-#include "lib/model/catalog/records.h"
 
 namespace discovery::model {
 namespace {

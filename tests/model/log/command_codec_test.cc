@@ -5,7 +5,8 @@
 
 #include "lib/foundation/codec/json_writer.h"
 #include "lib/model/acl/acl.h"
-#include "lib/model/cluster/cluster.h"
+#include "lib/model/cluster/autopilot.h"
+#include "lib/model/cluster/federation.h"
 #include "lib/model/command.h"
 #include "lib/model/config/config_entry.h"
 #include "lib/model/mesh/authority.h"

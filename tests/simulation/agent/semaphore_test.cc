@@ -6,7 +6,7 @@
 #include <set>
 #include <string>
 
-#include "lib/foundation/codec/record_reader.h"
+#include "lib/foundation/codec/json_reader.h"
 #include "tests/simulation/agent/contender.h"
 
 namespace discovery::testing {

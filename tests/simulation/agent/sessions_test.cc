@@ -4,7 +4,7 @@
 #include <optional>
 #include <string>
 
-#include "lib/frontend/http/feeds.h"
+#include "lib/frontend/http/bound_sessions.h"
 #include "lib/net/http1/client.h"
 #include "tests/simulation/agent/agent_world.h"
 

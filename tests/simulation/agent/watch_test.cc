@@ -7,7 +7,7 @@
 
 #include "lib/foundation/hcl/hcl.h"
 #include "lib/net/http1/server.h"
-#include "lib/node/watches.h"
+#include "lib/node/watch_plan.h"
 #include "tests/net/tls/test_server.h"
 #include "tests/simulation/agent/agent_world.h"
 

@@ -5,7 +5,7 @@
 #include <chrono>
 #include <utility>
 
-#include "lib/foundation/env/env.h"
+#include "lib/foundation/env/random.h"
 #include "lib/frontend/http/context.h"
 
 namespace discovery::http::live {

@@ -13,8 +13,10 @@
 #include <discovery/types.h>
 
 #include "lib/foundation/base/lifetime.h"
+#include "lib/frontend/http/live/table.h"
 #include "lib/frontend/http/live/topics.h"
 #include "lib/model/agent/event.h"
+#include "lib/model/answer.h"
 #include "lib/model/backend.h"
 
 namespace discovery::http {

@@ -5,9 +5,9 @@
 #include <utility>
 
 #include "lib/foundation/codec/json_writer.h"
-#include "lib/foundation/env/env.h"
+#include "lib/foundation/env/random.h"
 #include "lib/frontend/http/context.h"
-#include "lib/frontend/http/exchange.h"
+#include "lib/frontend/http/reply.h"
 
 namespace discovery::http::live {
 namespace {

@@ -10,17 +10,21 @@
 #include <utility>
 #include <vector>
 
-#include "lib/foundation/base/go_format.h"
+#include "lib/foundation/base/go_number.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/foundation/codec/json_writer.h"
-#include "lib/frontend/http/exchange.h"
+#include "lib/frontend/http/json_size.h"
 #include "lib/frontend/http/read.h"
 #include "lib/frontend/http/rendering.h"
+#include "lib/frontend/http/reply.h"
+#include "lib/frontend/http/request.h"
 #include "lib/frontend/http/v1/agent_bodies.h"
 #include "lib/frontend/http/v1/endpoints.h"
 #include "lib/frontend/http/v1/reads.h"
+#include "lib/model/agent/check_spec.h"
 #include "lib/model/agent/local_agent.h"
 #include "lib/model/catalog/records.h"
+#include "lib/model/catalog/validation.h"
 
 namespace discovery::http::v1 {
 namespace {

@@ -3,6 +3,7 @@
 #include <memory>
 #include <utility>
 
+#include "lib/model/agent/consul_version.h"
 #include "lib/model/agent/local_agent.h"
 
 namespace discovery::http::v1 {

@@ -15,12 +15,15 @@
 
 #include <discovery/async.h>
 
-#include "lib/foundation/base/go_format.h"
+#include "lib/foundation/base/go_time.h"
 #include "lib/foundation/codec/describe.h"
 #include "lib/foundation/codec/json_writer.h"
-#include "lib/frontend/http/exchange.h"
 #include "lib/frontend/http/read.h"
+#include "lib/frontend/http/reply.h"
+#include "lib/frontend/http/request.h"
 #include "lib/frontend/http/v1/bodies.h"
+#include "lib/frontend/http/write.h"
+#include "lib/model/agent/check_spec.h"
 #include "lib/model/agent/local_agent.h"
 #include "lib/model/catalog/describe_records.h"
 

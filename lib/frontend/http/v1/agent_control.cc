@@ -9,11 +9,13 @@
 #include "lib/foundation/codec/json_writer.h"
 #include "lib/foundation/env/log_tap.h"
 #include "lib/foundation/metrics/registry.h"
-#include "lib/frontend/http/exchange.h"
 #include "lib/frontend/http/read.h"
+#include "lib/frontend/http/reply.h"
+#include "lib/frontend/http/request.h"
 #include "lib/frontend/http/v1/agent_bodies.h"
 #include "lib/frontend/http/v1/endpoints.h"
 #include "lib/frontend/http/v1/reads.h"
+#include "lib/frontend/http/write.h"
 #include "lib/model/agent/event.h"
 
 namespace discovery::http::v1 {

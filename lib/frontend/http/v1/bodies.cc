@@ -8,10 +8,8 @@
 #include <string_view>
 #include <utility>
 
-#include "lib/foundation/base/encoding.h"
-#include "lib/foundation/base/go_format.h"
 #include "lib/foundation/base/strings.h"
-#include "lib/foundation/codec/record_reader.h"
+#include "lib/foundation/codec/json_reader.h"
 #include "lib/model/kv/txn.h"
 
 namespace discovery::http::v1 {

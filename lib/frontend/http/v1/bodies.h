@@ -16,9 +16,11 @@
 
 #include "lib/foundation/codec/describe.h"
 #include "lib/foundation/codec/json_writer.h"
+#include "lib/model/agent/check_spec.h"
 #include "lib/model/agent/local_agent.h"
 #include "lib/model/catalog/describe_records.h"
 #include "lib/model/catalog/records.h"
+#include "lib/model/kv/kv_entry.h"
 #include "lib/model/kv/session.h"
 #include "lib/model/kv/txn.h"
 #include "lib/model/query.h"

@@ -5,15 +5,19 @@
 #include <string>
 #include <utility>
 
-#include "lib/foundation/base/go_format.h"
+#include "lib/foundation/base/go_number.h"
+#include "lib/foundation/codec/json_reader.h"
 #include "lib/foundation/codec/json_writer.h"
-#include "lib/foundation/codec/record_reader.h"
-#include "lib/frontend/http/exchange.h"
 #include "lib/frontend/http/read.h"
+#include "lib/frontend/http/reply.h"
+#include "lib/frontend/http/request.h"
 #include "lib/frontend/http/v1/endpoints.h"
 #include "lib/frontend/http/v1/reads.h"
+#include "lib/frontend/http/write.h"
 #include "lib/model/mesh/authority.h"
 #include "lib/model/mesh/intention.h"
+#include "lib/model/mesh/leaf.h"
+#include "lib/model/mesh/spiffe.h"
 
 namespace discovery::http::v1 {
 namespace {

@@ -5,8 +5,8 @@
 #include <string>
 #include <utility>
 
-#include "lib/foundation/base/encoding.h"
-#include "lib/foundation/base/go_format.h"
+#include "lib/foundation/base/go_number.h"
+#include "lib/foundation/base/gzip.h"
 #include "lib/foundation/base/process.h"
 #include "lib/foundation/codec/json_writer.h"
 #include "lib/foundation/codec/protobuf.h"

@@ -5,7 +5,8 @@
 /// which. Each does what Consul's documentation says of its path
 /// (https://developer.hashicorp.com/consul/api-docs).
 
-#include "lib/frontend/http/exchange.h"
+#include "lib/frontend/http/reply.h"
+#include "lib/frontend/http/request.h"
 
 namespace discovery::http::v1 {
 

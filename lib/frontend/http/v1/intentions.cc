@@ -4,13 +4,16 @@
 #include <utility>
 #include <vector>
 
-#include "lib/foundation/base/encoding.h"
 #include "lib/foundation/base/strings.h"
+#include "lib/foundation/base/uuid.h"
+#include "lib/foundation/codec/json_reader.h"
 #include "lib/foundation/codec/record_reader.h"
-#include "lib/frontend/http/exchange.h"
 #include "lib/frontend/http/read.h"
+#include "lib/frontend/http/reply.h"
+#include "lib/frontend/http/request.h"
 #include "lib/frontend/http/v1/endpoints.h"
 #include "lib/frontend/http/v1/reads.h"
+#include "lib/frontend/http/write.h"
 #include "lib/model/mesh/intention.h"
 
 namespace discovery::http::v1 {

@@ -4,15 +4,18 @@
 #include <string_view>
 #include <utility>
 
-#include "lib/foundation/base/go_format.h"
+#include "lib/foundation/base/go_number.h"
 #include "lib/foundation/codec/json_writer.h"
-#include "lib/frontend/http/exchange.h"
-#include "lib/frontend/http/feeds.h"
+#include "lib/frontend/http/bound_sessions.h"
 #include "lib/frontend/http/read.h"
 #include "lib/frontend/http/rendering.h"
+#include "lib/frontend/http/reply.h"
+#include "lib/frontend/http/request.h"
 #include "lib/frontend/http/v1/bodies.h"
 #include "lib/frontend/http/v1/endpoints.h"
 #include "lib/frontend/http/v1/reads.h"
+#include "lib/frontend/http/view.h"
+#include "lib/frontend/http/write.h"
 
 namespace discovery::http::v1 {
 namespace {

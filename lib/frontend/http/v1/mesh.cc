@@ -4,18 +4,19 @@
 #include <utility>
 #include <vector>
 
-#include "lib/foundation/base/go_format.h"
+#include "lib/foundation/base/go_number.h"
 #include "lib/foundation/base/strings.h"
-#include "lib/foundation/codec/record_reader.h"
-#include "lib/frontend/http/exchange.h"
+#include "lib/foundation/codec/json_reader.h"
 #include "lib/frontend/http/read.h"
+#include "lib/frontend/http/reply.h"
+#include "lib/frontend/http/request.h"
 #include "lib/frontend/http/v1/bodies.h"
 #include "lib/frontend/http/v1/endpoints.h"
 #include "lib/frontend/http/v1/reads.h"
-#include "lib/model/cluster/cluster.h"
+#include "lib/frontend/http/write.h"
+#include "lib/model/cluster/federation.h"
 #include "lib/model/config/config_entry.h"
 #include "lib/model/mesh/discovery_chain.h"
-#include "lib/model/mesh/topology.h"
 
 namespace discovery::http::v1 {
 namespace {

@@ -9,14 +9,17 @@
 #include <utility>
 #include <vector>
 
-#include "lib/foundation/base/go_format.h"
+#include "lib/foundation/base/go_number.h"
+#include "lib/foundation/base/go_time.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/foundation/codec/json_writer.h"
-#include "lib/frontend/http/exchange.h"
 #include "lib/frontend/http/read.h"
+#include "lib/frontend/http/reply.h"
+#include "lib/frontend/http/request.h"
 #include "lib/frontend/http/v1/endpoints.h"
 #include "lib/frontend/http/v1/reads.h"
-#include "lib/model/agent/local_agent.h"
+#include "lib/frontend/http/write.h"
+#include "lib/model/cluster/autopilot.h"
 #include "lib/model/cluster/cluster.h"
 
 namespace discovery::http::v1 {

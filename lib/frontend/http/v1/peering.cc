@@ -11,13 +11,17 @@
 #include <vector>
 
 #include "lib/foundation/base/encoding.h"
-#include "lib/foundation/base/go_format.h"
+#include "lib/foundation/base/go_number.h"
+#include "lib/foundation/base/go_time.h"
 #include "lib/foundation/base/strings.h"
-#include "lib/foundation/env/env.h"
-#include "lib/frontend/http/exchange.h"
+#include "lib/foundation/env/random.h"
+#include "lib/frontend/http/reply.h"
+#include "lib/frontend/http/request.h"
 #include "lib/frontend/http/v1/endpoints.h"
 #include "lib/frontend/http/v1/reads.h"
+#include "lib/frontend/http/write.h"
 #include "lib/model/catalog/records.h"
+#include "lib/model/catalog/validation.h"
 #include "lib/model/mesh/authority.h"
 
 namespace discovery::http::v1 {

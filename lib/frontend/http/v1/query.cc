@@ -5,17 +5,21 @@
 #include <utility>
 #include <vector>
 
-#include "lib/foundation/base/go_format.h"
+#include "lib/foundation/base/go_number.h"
 #include "lib/foundation/base/strings.h"
+#include "lib/foundation/codec/json_reader.h"
 #include "lib/foundation/codec/json_writer.h"
-#include "lib/foundation/codec/record_reader.h"
-#include "lib/frontend/http/exchange.h"
-#include "lib/frontend/http/guards.h"
+#include "lib/frontend/http/json_size.h"
+#include "lib/frontend/http/networks.h"
 #include "lib/frontend/http/read.h"
 #include "lib/frontend/http/rendering.h"
+#include "lib/frontend/http/reply.h"
+#include "lib/frontend/http/request.h"
 #include "lib/frontend/http/v1/bodies.h"
 #include "lib/frontend/http/v1/endpoints.h"
 #include "lib/frontend/http/v1/reads.h"
+#include "lib/frontend/http/view.h"
+#include "lib/frontend/http/write.h"
 #include "lib/model/catalog/prepared_query.h"
 
 namespace discovery::http::v1 {

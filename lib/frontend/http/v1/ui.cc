@@ -16,6 +16,7 @@
 #include "lib/frontend/http/v1/bodies.h"
 #include "lib/frontend/http/v1/endpoints.h"
 #include "lib/frontend/http/v1/reads.h"
+#include "lib/model/catalog/overview.h"
 #include "lib/model/config/config_entry.h"
 #include "lib/model/mesh/intention.h"
 #include "lib/model/mesh/topology.h"

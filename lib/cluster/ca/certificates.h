@@ -1,0 +1,65 @@
+#pragma once
+
+/// \file
+/// What the mesh's authority signs. All of it is computed from what is handed in, which takes a while:
+/// functions block as those of lib/net/tls/certificate.h do, and have their errors. Threads: any.
+
+#include <chrono>
+#include <cstdint>
+#include <string>
+
+#include <discovery/status.h>
+#include <discovery/types.h>
+
+#include "lib/model/mesh/authority.h"
+#include "lib/model/mesh/ca_config.h"
+#include "lib/net/tls/certificate.h"
+
+namespace discovery::mesh {
+
+using Moment = std::chrono::system_clock::time_point;
+
+/// A root with its key.
+struct MadeRoot {
+  model::CaRoot root;
+  model::CaKey key;
+};
+
+/// How a root is to be made.
+struct RootPlan {
+  model::CaRules rules;
+  std::string cluster_id;
+  std::string unique;  ///< tells roots of one cluster apart
+  std::uint64_t serial_number = model::kFirstRootSerial;
+  Moment now{};
+};
+
+/// Makes a root, with its key or that of the rules, or takes that of the rules. kInvalidArgument with
+/// Consul's text: these are none. Blocks: some seconds for a long RSA key.
+Result<MadeRoot> make_root(const RootPlan& plan);
+
+/// Lets those trust `made` who know only the root before it: signs it with `old`, for a week.
+Status cross_sign(MadeRoot& made, const MadeRoot& old, std::uint64_t serial_number, Moment now);
+
+/// A request for a leaf, and who may sign it.
+struct LeafOrder {
+  std::string request;
+  model::CaRoot root;
+  std::string signing_key;
+  std::string trust_domain;
+  std::string datacenter;
+  std::uint64_t serial_number = 0;
+  Duration lifetime{};
+  Moment now{};
+  acl::IdentityPtr caller{};  ///< who must have the right to speak for whom the request names; null: anybody
+  tls::LoadedIssuerPtr issuer{};  ///< the root with its key, if it was read before; else it is then
+};
+
+/// Checks whom a request names, and signs. The certificate, and those between it and the roots that are known
+/// already. kInvalidArgument with Consul's text.
+Result<std::string> sign_leaf(LeafOrder& order);
+
+/// RFC 3339, in UTC.
+std::string format_time(std::chrono::sys_seconds time);
+
+}  // namespace discovery::mesh

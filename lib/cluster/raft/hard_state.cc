@@ -1,0 +1,82 @@
+#include "lib/cluster/raft/hard_state.h"
+
+#include <array>
+#include <charconv>
+#include <cstddef>
+#include <cstdio>
+#include <optional>
+#include <string_view>
+
+#include "lib/foundation/base/digest.h"
+
+namespace discovery::raft {
+namespace {
+
+constexpr std::size_t kMaxSize = 4096;
+constexpr std::string_view kFormatName = "format ";
+constexpr std::string_view kTermName = "term ";
+constexpr std::string_view kVoteName = "vote ";
+constexpr std::string_view kSumName = "checksum ";
+
+std::string sum_of(std::string_view text) {
+  std::array<char, 9> digits{};
+  std::snprintf(digits.data(), digits.size(), "%08x", base::crc32(text));
+  return digits.data();
+}
+
+/// Takes the line that begins with `name` from the front of a text.
+std::optional<std::string_view> take_line(std::string_view& text, std::string_view name) {
+  const std::size_t end = text.find('\n');
+  if (end == std::string_view::npos || !text.starts_with(name)) return std::nullopt;
+  const std::string_view value = text.substr(name.size(), end - name.size());
+  text.remove_prefix(end + 1);
+  return value;
+}
+
+std::optional<std::uint64_t> to_number(std::optional<std::string_view> text) {
+  std::uint64_t number = 0;
+  if (!text) return std::nullopt;
+  const auto [end, error] = std::from_chars(text->data(), text->data() + text->size(), number);
+  if (error != std::errc() || end != text->data() + text->size()) return std::nullopt;
+  return number;
+}
+
+}  // namespace
+
+Result<HardState> load_hard_state(env::Files& files, const std::string& path) {
+  const Result<std::string> text = files.read(path, kMaxSize);
+  if (!text.ok() && text.status().code() == Code::kNotFound) return HardState();
+  if (!text.ok()) return text.status();
+  std::string_view rest = *text;
+  const auto format = to_number(take_line(rest, kFormatName));
+  if (format && *format > kDataFormat) {
+    return Status(
+        Code::kFailedPrecondition,
+        "a newer version has written the data here: " + path + " says format " + std::to_string(*format) +
+            ", and this version knows " + std::to_string(kDataFormat) +
+            ". Start that version again, or give this one another data_dir and a snapshot to restore");
+  }
+  const auto term = to_number(take_line(rest, kTermName));
+  const auto vote = take_line(rest, kVoteName);
+  const std::string_view summed(text->data(), text->size() - rest.size());
+  const auto sum = take_line(rest, kSumName);
+  if (!format || !term || !vote || !sum || !rest.empty() || *sum != sum_of(summed)) {
+    return Status(Code::kDataLoss,
+                  path + " is damaged. It holds the term and the vote of this server: a server that " +
+                      "is alone may go on without it, so remove it then; one of several must " +
+                      "be given an empty data_dir and join anew");
+  }
+  return HardState{*term, std::string(*vote)};
+}
+
+Status save_hard_state(env::Files& files, const std::string& path, const HardState& state) {
+  std::string text(kFormatName);
+  text += std::to_string(kDataFormat) + '\n';
+  text.append(kTermName).append(std::to_string(state.term) + '\n');
+  text.append(kVoteName).append(state.voted_for + '\n');
+  const std::string sum = sum_of(text);
+  text.append(kSumName).append(sum + '\n');
+  return files.replace(path, text);
+}
+
+}  // namespace discovery::raft

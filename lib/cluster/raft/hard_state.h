@@ -1,0 +1,29 @@
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include <discovery/status.h>
+
+#include "lib/foundation/env/env.h"
+
+namespace discovery::raft {
+
+/// What a server must not forget between two elections.
+struct HardState {
+  std::uint64_t term = 0;
+  std::string voted_for{};  ///< in that term; empty: for nobody
+
+  friend bool operator==(const HardState&, const HardState&) = default;
+};
+
+/// Which form the data of a server have. It goes up when older versions cannot read them any more.
+inline constexpr std::uint64_t kDataFormat = 1;
+
+/// Reads the file that save_hard_state() writes; a default one if there is none. kDataLoss: it is damaged;
+/// kFailedPrecondition: a newer version has written here. The message says what to do.
+Result<HardState> load_hard_state(env::Files& files, const std::string& path);
+/// Safe on the disk when it returns. Errors: as env::Files::replace().
+Status save_hard_state(env::Files& files, const std::string& path, const HardState& state);
+
+}  // namespace discovery::raft

@@ -1,0 +1,115 @@
+#include <algorithm>
+#include <utility>
+
+#include "lib/cluster/raft/node.h"
+#include "lib/foundation/base/invariant.h"
+
+namespace discovery::raft {
+namespace {
+
+/// What is applied in one turn of the loop.
+constexpr std::size_t kStepBytes = std::size_t{1} << 20;
+constexpr Duration kMemoryPause = std::chrono::milliseconds(50);
+
+}  // namespace
+
+/// Some at a time, so that heartbeats are answered between.
+void Node::apply() {
+  Status status;
+  std::size_t room = kStepBytes;
+  while (status.ok() && !steps_.empty() && room > 0) {
+    status = steps_.front().restore ? restore_next() : apply_commands(room);
+    if (starting_) room = kStepBytes;
+  }
+  const bool full = status.code() == Code::kResourceExhausted;
+  if (!status.ok() && !full) return break_down(status);
+  core_->applied(applied_);
+  answer_readers();
+  snapshot_if_due();
+  watch();
+  if (full) {
+    later_.run_after(kMemoryPause, [this] { settle_soon(); });
+  } else if (!steps_.empty()) {
+    settle_soon();
+  }
+}
+
+Status Node::restore_next() {
+  const SnapshotRequest snapshot = *std::move(steps_.front().restore);
+  steps_.pop_front();
+  const Index last = snapshot.mark.last.index;
+  fail_waiting([&](const Waiting& each) { return each.index <= last; },
+               {Code::kUnknownOutcome, "another server leads now; the change may have been made"});
+  const Time began = now();
+  if (Status status = consumer_.restore(last, *snapshot.state); !status.ok())
+    return {Code::kDataLoss, status.message()};
+  stats_.last_restore = now() - began;
+  ++stats_.restores;
+  state_bytes_ = snapshot.state->size();
+  bytes_since_snapshot_ = bytes_between_snapshots_ = 0;
+  applied_ = last;
+  return {};
+}
+
+/// Gives the consumer all commands that have come together, as far as there is room. What else is in the log
+/// is the node's own.
+Status Node::apply_commands(std::size_t& room) {
+  std::vector<Accepted> commands;
+  auto waiting = waiting_.cbegin();
+  for (const Step& step : steps_) {
+    if (room == 0 || step.restore || step.entry.type != EntryType::kCommand) break;
+    room -= std::min(room, step.entry.data.size() + kEntryCost);
+    commands.push_back({&step.entry, own(step.entry, waiting)});
+  }
+  std::span<const Accepted> left = commands;
+  Status status;
+  if (!commands.empty()) status = consumer_.apply(left);
+  std::size_t done = commands.empty() ? 1 : commands.size() - left.size();
+  for (; done > 0; --done) {
+    const Entry entry = std::move(steps_.front().entry);
+    steps_.pop_front();
+    finish(entry);
+  }
+  return status;
+}
+
+/// Tells those who wait for an entry that it was applied, or another one in its place.
+void Node::finish(const Entry& entry) {
+  base::check_invariant(entry.index == applied_ + 1, "Raft entries are applied in order, without gaps");
+  bytes_since_snapshot_ += std::max<std::size_t>(entry.data.size(), 1);
+  applied_ = entry.index;
+  while (!waiting_.empty() && waiting_.front().index <= entry.index) {
+    const Waiting ended = std::move(waiting_.front());
+    waiting_.pop_front();
+    if (ended.term != entry.term) {
+      ended.own->fail({Code::kNotLeader, "another server leads now, and nothing was changed"});
+    } else if (entry.type != EntryType::kCommand) {
+      ended.own->fail({});  // for what is the node's own that is its success
+    }
+  }
+}
+
+/// Who has led before may still wait for entries that others have replaced since.
+void Node::wait(Index index, Time due, std::unique_ptr<Proposal> own) {
+  auto behind = waiting_.end();
+  while (behind != waiting_.begin() && std::prev(behind)->index > index) --behind;
+  waiting_.insert(behind, {index, core_->term(), due, std::move(own)});
+}
+
+Proposal* Node::own(const Entry& entry, std::deque<Waiting>::const_iterator& from) const {
+  while (from != waiting_.end() && from->index < entry.index) ++from;
+  for (auto each = from; each != waiting_.end() && each->index == entry.index; ++each)
+    if (each->term == entry.term) return each->own.get();
+  return nullptr;
+}
+
+template <class Which>
+void Node::fail_waiting(Which&& which, const Status& why) {
+  if (std::none_of(waiting_.begin(), waiting_.end(), which)) return;
+  std::deque<Waiting> kept, failed;
+  for (Waiting& each : waiting_) (which(each) ? failed : kept).push_back(std::move(each));
+  waiting_ = std::move(kept);  // first: who is told may propose again
+  for (const Waiting& each : failed) each.own->fail(why);
+}
+
+}  // namespace discovery::raft

@@ -1,0 +1,94 @@
+#include <algorithm>
+#include <utility>
+
+#include "lib/cluster/raft/node.h"
+
+namespace discovery::raft {
+namespace {
+
+constexpr Duration kWatchInterval = std::chrono::milliseconds(100);
+/// How often somebody new must have had the whole log, as it was then, to be taken for somebody who keeps up.
+constexpr int kStagingRounds = 2;
+
+}  // namespace
+
+void Node::follow_leadership() {
+  if (!broken_.ok()) return;
+  const bool ready = core_->ready();
+  if (leads_ && (!ready || core_->term() != ready_in_)) {
+    leads_ = false;
+    // What becomes of the entries that are under way shows soon, as a rule.
+    const Time soon = now() + 3 * options_.core.election_timeout;
+    for (Waiting& each : waiting_) each.due = std::min(each.due, soon);
+    consumer_.lead(false);
+  }
+  if (!ready || leads_) return;
+  if (std::exchange(ready_in_, core_->term()) != core_->term()) ready_at_ = core_->commit();
+  if (applied_ < ready_at_) return;
+  leads_ = true;
+  consumer_.lead(true);
+}
+
+void Node::watch() {
+  if (watching_ || (waiting_.empty() && readers_.empty())) return;
+  watching_ = true;
+  late_->start(kWatchInterval, [this] { end_late(); });
+}
+
+/// Tells those whose time is over.
+void Node::end_late() {
+  watching_ = false;
+  const Time moment = now();
+  fail_waiting([&](const Waiting& each) { return each.due <= moment; },
+               {Code::kUnknownOutcome, "the change was not accepted in time; it may be yet"});
+  for (Reader& reader : readers_) reader.failed |= reader.due <= moment;
+  answer_readers();
+  watch();
+}
+
+/// That ends: the change is accepted, or the leader finds itself without a majority.
+bool Node::changes_members() const {
+  return core_->role() == Role::kLeader && core_->log().configuration_index() > core_->commit();
+}
+
+void Node::change_next() {
+  if (changes_members()) return;
+  for (Staged& each : std::exchange(queued_, {})) change(each.change, std::move(each.done));
+}
+
+/// Gives those a vote who have the log now.
+void Node::promote_staged() {
+  for (std::size_t i = 0; i < staged_.size();) {
+    Staged& each = staged_[i];
+    const auto& followers = core_->followers();
+    const auto progress = std::find_if(followers.begin(), followers.end(), [&](const Progress& follower) {
+      return follower.id() == each.change.id;
+    });
+    const bool gone = progress == followers.end();
+    if (!gone && progress->match() >= each.goal) {
+      each.goal = core_->last().index;
+      ++each.rounds;
+    }
+    if (!gone && (each.rounds < kStagingRounds || changes_members())) {
+      ++i;
+      continue;
+    }
+    Staged ended = std::move(each);
+    staged_.erase(staged_.begin() + static_cast<std::ptrdiff_t>(i));
+    if (!gone) {
+      change(ended.change, std::move(ended.done));
+    } else {
+      ended.done({Code::kUnknownOutcome, "another server leads now; " + ended.change.id +
+                                             " may belong to the cluster without a vote"});
+    }
+  }
+}
+
+void Node::finish_transfer() {
+  if (!handed_over_ || core_->transferring()) return;
+  const bool failed = core_->role() == Role::kLeader;
+  std::exchange(handed_over_, nullptr)(
+      failed ? Status(Code::kUnavailable, "nobody has taken over in time; this server leads on") : Status());
+}
+
+}  // namespace discovery::raft

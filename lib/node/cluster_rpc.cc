@@ -1,0 +1,98 @@
+#include <utility>
+
+#include "lib/agent/local/event_codec.h"
+#include "lib/foundation/base/and_then.h"
+#include "lib/node/cluster_member.h"
+
+namespace discovery::node {
+namespace {
+
+Status no_pools() { return {Code::kUnavailable, "this server is in no pool yet"}; }
+
+}  // namespace
+
+Async<model::ClusterState> ClusterMember::cluster(Call call) {
+  const Result<rpc::Client*> other = addressee(call, false);
+  if (!other.ok()) return other.status();
+  if (*other != nullptr) return at(**other).cluster(std::move(call));
+  return *server_->cluster();
+}
+
+Async<Unit> ClusterMember::fire_event(std::string name, std::string message, Call call) {
+  const Result<rpc::Client*> other = addressee(call, false);
+  if (!other.ok()) return other.status();
+  if (*other != nullptr) return at(**other).fire_event(std::move(name), std::move(message), std::move(call));
+  if (pools_ == nullptr) return no_pools();
+  const Status fired = pools_->fire(std::string(agent::kUserEventPrefix) + name, std::move(message));
+  return fired.ok() ? Async<Unit>(Unit{}) : Async<Unit>(fired);
+}
+
+/// In this server's pools, and then in those of the other datacenters, one after another.
+Async<std::vector<model::KeyringReport>> ClusterMember::change_keys(model::KeyOrder order, Call call) {
+  using Reports = std::vector<model::KeyringReport>;
+  if (pools_ == nullptr) return no_pools();
+  Async<Reports> all = pools_->change_keys(order);
+  if (std::exchange(order.local_only, true)) return all;
+  for (const std::string& name : pools_->nearest_datacenters()) {
+    if (datacenters_->is_here(name)) continue;
+    call.datacenter = name;
+    all = base::and_then<Reports>(std::move(all), [this, order, call](Reports reports) -> Async<Reports> {
+      const Result<rpc::Client*> other = addressee(call, false);
+      if (!other.ok()) return other.status();
+      return base::and_then<Reports>(at(**other).change_keys(order, call),
+                                     [reports = std::move(reports)](Reports more) {
+                                       more.insert(more.begin(), reports.begin(), reports.end());
+                                       return more;
+                                     });
+    });
+  }
+  return all;
+}
+
+Async<std::vector<model::DatacenterPlaces>> ClusterMember::datacenters() {
+  return pools_ == nullptr ? std::vector<model::DatacenterPlaces>() : pools_->datacenters();
+}
+
+Async<model::ReplicationStatus> ClusterMember::replication(Call call) {
+  const Result<rpc::Client*> other = addressee(call, true);
+  if (!other.ok()) return other.status();
+  if (*other != nullptr) return at(**other).replication(std::move(call));
+  return server_->leader()->replication();
+}
+
+Async<acl::Uses> ClusterMember::learn(Duration duration, bool alone, Call call) {
+  const Result<rpc::Client*> other = addressee(call, false);
+  if (!other.ok()) return other.status();
+  if (*other != nullptr) return at(**other).learn(duration, alone, std::move(call));
+  std::vector<Async<acl::Uses>> lessons;
+  lessons.push_back(server_->access().identities().learn(duration));
+  for (const server::KnownServer& each : server::known_servers(*this, parts_.config.datacenter)) {
+    if (!alone && each.status == gossip::Member::Status::kAlive &&
+        each.agent.id != parts_.identity.self.node_id)
+      lessons.push_back(at(client_of(each.address)).learn(duration, true, call));
+  }
+  return base::concatenate(std::move(lessons));
+}
+
+Async<model::SavedState> ClusterMember::save_state(Call call, bool stale) {
+  const Result<rpc::Client*> other = addressee(call, !stale);
+  if (!other.ok()) return other.status();
+  if (*other != nullptr) return at(**other).save_state(std::move(call), stale);
+  return server_->save_state(call);
+}
+
+Async<state::LeftOut> ClusterMember::restore_archive(std::string archive, Call call) {
+  const Result<rpc::Client*> other = addressee(call, true);
+  if (!other.ok()) return other.status();
+  if (*other != nullptr)
+    return base::and_then<state::LeftOut>(at(**other).restore_state(std::move(archive), std::move(call)),
+                                          [](Unit) { return state::LeftOut(); });
+  return server_->restore_state(std::move(archive), call);
+}
+
+Async<Unit> ClusterMember::restore_state(std::string archive, Call call) {
+  return base::and_then<Unit>(restore_archive(std::move(archive), std::move(call)),
+                              [](const state::LeftOut&) { return Unit(); });
+}
+
+}  // namespace discovery::node
