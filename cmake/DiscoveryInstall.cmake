@@ -59,7 +59,7 @@ endif()
 configure_package_config_file(
   "${PROJECT_SOURCE_DIR}/cmake/discoveryConfig.cmake.in" "${PROJECT_BINARY_DIR}/discoveryConfig.cmake"
   INSTALL_DESTINATION "${package_dir}" NO_SET_AND_CHECK_MACRO)
-write_basic_package_version_file("${PROJECT_BINARY_DIR}/discoveryConfigVersion.cmake" COMPATIBILITY SameMinorVersion)
+write_basic_package_version_file("${PROJECT_BINARY_DIR}/discoveryConfigVersion.cmake" COMPATIBILITY AnyNewerVersion)
 install(
   FILES "${PROJECT_BINARY_DIR}/discoveryConfig.cmake" "${PROJECT_BINARY_DIR}/discoveryConfigVersion.cmake"
   DESTINATION "${package_dir}"
