@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
-"""Holds what README.md and docs/*.md show: every block of C++ compiles, every command of discoveryd is one.
+"""Checks the C++ and shell blocks of README.md and docs/*.md.
 
     docs.py INCLUDE_DIR DISCOVERYD
 
-A block with a main() is a program and is compiled as it is. All others are fragments, each a function of what earlier
-blocks have made (docs_frame.h); one that defines functions itself stands for itself. Of a block of shell commands, the
-subcommands and flags of discoveryd must be known to its --help.
+A C++ block with a main() is compiled alone. All other blocks share one translation unit: a block that defines functions
+or types gets a namespace, and a block of statements becomes a function body that sees the variables of docs_frame.h.
+In shell blocks, the subcommands and flags of discoveryd must appear in its --help.
 """
 import glob
 import os
@@ -19,8 +19,8 @@ COMPILE = ["g++", "-std=c++20", "-fsyntax-only", "-Wall", "-Wextra", "-Werror", 
            "-Wno-unused-but-set-variable", "-Wno-unused-function", "-DDISCOVERY_STATIC", "-DASIO_STANDALONE", "-x", "c++"]
 BLOCK = re.compile(r"^```(\w+)\n(.*?)^```$", re.M | re.S)
 INCLUDE = re.compile(r"^#include .*\n", re.M)
-FUNCTION = re.compile(r"^\w[\w:<>&* ]* \w+\(.*\) \{$", re.M)
-NAMES = ("agent", "registry", "watch", "registration", "kv", "session")
+DEFINITION = re.compile(r"^(\w[\w:<>&* ]* \w+\(.*\)|(struct|class) .*) \{$", re.M)
+NAMES = ("agent", "registry", "watch", "registration", "kv", "session", "node")
 
 
 def blocks(language):
@@ -44,7 +44,7 @@ def fragment(number, path, line, code):
     """A fragment as a function; its lines keep their numbers for messages."""
     place = f'#line {line} "{path}"\n'
     code = INCLUDE.sub("\n", code)
-    if FUNCTION.search(code):
+    if DEFINITION.search(code):
         return f"namespace fragment_{number} {{\n{place}{code}}}\n"
     returned = "Coroutine" if "co_await" in code else "void"
     made = "".join(f"[[maybe_unused]] auto& {name} = made.{name};\n" for name in NAMES)

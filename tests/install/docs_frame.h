@@ -1,36 +1,31 @@
-// What stands around the fragments of code in README.md and docs/*.md when docs.py compiles them: the headers
-// that their pages name, what earlier blocks have made, and what is the reader's own.
+// Declarations that docs.py puts before the C++ fragments of the manual.
 #pragma once
 
 #include <chrono>
 #include <coroutine>
-#include <cstdio>
+#include <cstdlib>
 #include <exception>
 #include <iostream>
 #include <memory>
 #include <string>
+#include <thread>
 #include <utility>
 
 #include <discovery/agent.h>
-#include <discovery/balance.h>
-#include <discovery/health_checker.h>
-#include <discovery/lock.h>
-#include <discovery/resolver.h>
+#include <discovery/raft_node.h>
 
-/// The reader's own.
-discovery::Status call_it(const std::string& address, std::uint16_t port);
+using namespace std::chrono_literals;
+
+/// Functions that the manual leaves to the reader.
+void fail(const discovery::Status& status);
+std::string read_secret(const std::string& name);
+std::optional<std::string> http_get(const std::string& address, std::uint16_t port);
 bool queue_is_short();
-void set_option(const std::string& name, const std::string& value);
-void write_somewhere(std::uint64_t fence);
-void do_what_only_one_may_do();
-void try_again_later();
+void write_to_storage(std::uint64_t fence);
+void enqueue(std::function<void()> task);
+bool on_main_thread();
 template <class T>
 void use(T value);
-template <class T>
-void keep(T value);
-extern std::shared_ptr<discovery::Executor> my_executor;
-extern std::shared_ptr<discovery::LogSink> my_log;
-extern std::shared_ptr<discovery::Clock> my_clock;
 
 /// What earlier blocks have made: a fragment is a function of these.
 struct Made {
@@ -40,6 +35,7 @@ struct Made {
   discovery::Result<discovery::Registration> registration;
   discovery::KVStore kv;
   discovery::Result<discovery::Session> session;
+  discovery::Result<std::unique_ptr<discovery::RaftNode>> node;
 };
 
 /// What a fragment with co_await returns.
