@@ -1,17 +1,38 @@
-"""The manual names every configuration key that is accepted without effect."""
+"""The configuration reference is current, complete and agrees with the key table."""
 
-import fnmatch
 import pathlib
 import re
+import sys
 import unittest
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "tools"))
+
+from config_reference import read, render
+
+DESCRIPTIONS = read("daemon/config/descriptions.txt")
+PAGE = read("docs/configuration.md")
 
 
-class KeysWithoutEffect(unittest.TestCase):
-    def test_all_are_documented(self):
-        table = (ROOT / "daemon/config/keys.cc").read_text()
+class ConfigurationReference(unittest.TestCase):
+    def test_is_current(self):
+        self.assertEqual(PAGE, render(DESCRIPTIONS), "run tools/gen_reference.py")
+
+    def test_keys_without_effect_are_documented(self):
+        table = read("daemon/config/keys.cc")
         keys = re.findall(r'(?:later|enterprise|moot<.*>)\("(.*?)"', table) + re.findall(r'"(.*)", kLater', table)
-        patterns = re.findall(r"`([a-z_.]+\*?)`", (ROOT / "docs/divergence.md").read_text())
+        section = PAGE.split("## Keys without effect")[1]
         self.assertIn("raft_trailing_logs", keys)
-        self.assertEqual([key for key in keys if not any(fnmatch.fnmatch(key, each) for each in patterns)], [])
+        self.assertEqual([key for key in keys if f"`{key}`" not in section], [])
+
+    def test_columns_come_from_the_code(self):
+        self.assertIn('| `log_level` | string | `"INFO"` | yes | `-log-level` |', PAGE)
+        self.assertIn('| `gossip_lan.probe_interval` | duration | `"1s"` | no |', PAGE)
+        self.assertIn('| `gossip_wan.probe_interval` | duration | `"5s"` | no |', PAGE)
+
+    def test_missing_description_fails(self):
+        with self.assertRaisesRegex(ValueError, "lacks `pid_file`"):
+            render(re.sub(r"\npid_file .*", "", DESCRIPTIONS))
+
+    def test_description_of_unknown_key_fails(self):
+        with self.assertRaisesRegex(ValueError, "no such key.*pid_path"):
+            render(DESCRIPTIONS.replace("pid_file", "pid_path"))
