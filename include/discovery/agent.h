@@ -17,6 +17,7 @@
 #include <discovery/registry.h>
 #include <discovery/session.h>
 #include <discovery/status.h>
+#include <discovery/tls.h>
 #include <discovery/types.h>
 
 namespace discovery::api {
@@ -36,17 +37,6 @@ enum class Mode : std::uint8_t {
   /// With the servers of a discoveryd or a Consul cluster, of which this program is a client agent: a node
   /// that runs its own checks, and whose services leave discovery when it dies. It needs no sidecar.
   kClient,
-};
-
-/// How TLS is spoken with a remote agent whose URL is https://.
-struct TlsOptions {
-  std::string ca_file{};      ///< PEM; empty: the system's
-  std::string server_name{};  ///< the name that the certificate must have; empty: the URL's host
-  bool skip_verify = false;
-  /// Who this agent is, if the remote one demands that: PEM files, the key's without a passphrase. Both or
-  /// none.
-  std::string cert_file{};
-  std::string key_file{};
 };
 
 /// What an agent is. All may be left out.

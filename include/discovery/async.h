@@ -10,6 +10,7 @@
 #include <memory>
 #include <new>
 #include <optional>
+#include <stop_token>
 #include <type_traits>
 #include <utility>
 
@@ -119,6 +120,12 @@ class [[nodiscard]] Async {
   static Async pending(Start start, std::shared_ptr<Executor> executor = {}) {
     return Async(Pending{}, std::move(start), std::move(executor));
   }
+  /// The same for an operation that ends early when a stop is requested on `stop`.
+  static Async stoppable(Start start, std::stop_source stop, std::shared_ptr<Executor> executor = {}) {
+    Async operation(Pending{}, std::move(start), std::move(executor));
+    operation.stop_ = std::move(stop);
+    return operation;
+  }
 
   Async(Async&&) noexcept = default;
   Async& operator=(Async&&) noexcept = default;
@@ -128,6 +135,10 @@ class [[nodiscard]] Async {
 
   /// Where its result will come; null: where it is consumed, or not known.
   const std::shared_ptr<Executor>& executor() const noexcept { return executor_; }
+
+  /// A stop request on this source has the effect of Call::stop. It has no stop state if the operation cannot
+  /// be stopped. Take a copy before consuming the operation.
+  std::stop_source stop_source() const noexcept { return stop_; }
 
   /// Consumes the operation: `callback` gets the result. Blocks: never.
   void then(Callback callback) {
@@ -187,6 +198,7 @@ class [[nodiscard]] Async {
   std::optional<Result<T>> ready_;
   Start start_;
   std::shared_ptr<Executor> executor_;
+  std::stop_source stop_{std::nostopstate};
 };
 
 }  // namespace discovery::inline v0

@@ -54,6 +54,8 @@ struct Meta {
   bool live = true;
   std::chrono::system_clock::time_point
       as_of{};  ///< of what is not live: when the source last vouched for it
+  /// Whether results were left out because the token lacks permission to read them.
+  bool filtered_by_acls = false;
 };
 
 /// A value as it was at one moment, with how it came about. Threads: a value; what it points to never
