@@ -390,6 +390,7 @@ class WholeAgent final : public AgentStack {
 
   /// Takes over what may change. What can fail comes first, so that all of it happens or nothing.
   Status take_over(Config fresh) {
+    if (Status status = load_tokens(env_, fresh); !status.ok()) return status;
     Result<std::shared_ptr<const dns::Zone>> zone = make_zone(fresh);
     if (!zone.ok()) return zone.status();
     Result<Definitions> definitions = read_definitions(fresh);
@@ -438,7 +439,6 @@ class WholeAgent final : public AgentStack {
     changed.acl.tokens = std::move(fresh);
     Result<std::shared_ptr<const dns::Zone>> zone = make_zone(changed);
     if (!zone.ok()) return zone.status();
-    if (Status status = save_tokens(env_, changed); !status.ok()) return status;
     config_.acl.tokens = std::move(changed.acl.tokens);
     use_tokens(*std::move(zone));
     return {};

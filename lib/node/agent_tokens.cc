@@ -38,6 +38,21 @@ bool keeps(const agent::Config& config) {
 }
 std::string file_of(const agent::Config& config) { return config.data_dir + "/acl-tokens.json"; }
 
+Status read_saved_tokens(env::Env& env, const std::string& path, AclTokensConfig& tokens) {
+  constexpr std::size_t kMaxBytes = 64U << 10;
+  const Result<std::string> text = env.files().read(path, kMaxBytes);
+  if (!text.ok()) return text.status().code() == Code::kNotFound ? Status() : text.status();
+  std::map<std::string, std::string> kept;
+  if (const Status status = codec::from_json(*text, kept); !status.ok()) {
+    return {Code::kDataLoss, path + " cannot be read (" + std::string(status.message()) +
+                                 "): remove it, and set the agent's tokens anew"};
+  }
+  for (auto& [name, token] : kept) {
+    if (std::string* place = find_token(tokens, name)) *place = std::move(token);
+  }
+  return {};
+}
+
 }  // namespace
 
 std::string* find_token(AclTokensConfig& tokens, std::string_view name) {
@@ -48,28 +63,18 @@ std::string* find_token(AclTokensConfig& tokens, std::string_view name) {
 }
 
 Status load_tokens(env::Env& env, agent::Config& config) {
-  constexpr std::size_t kMostBytes = 64U << 10;
-  if (!keeps(config)) return {};
-  const std::string path = file_of(config);
-  const Result<std::string> text = env.files().read(path, kMostBytes);
-  if (!text.ok()) return text.status().code() == Code::kNotFound ? Status() : text.status();
-  std::map<std::string, std::string> kept;
-  if (const Status status = codec::from_json(*text, kept); !status.ok()) {
-    return {Code::kDataLoss, path + " cannot be read (" + std::string(status.message()) +
-                                 "): remove it, and set the agent's tokens anew"};
-  }
-  for (auto& [name, token] : kept) {
-    if (std::string* place = find_token(config.acl.tokens, name)) *place = std::move(token);
-  }
-  return {};
+  return keeps(config) ? read_saved_tokens(env, file_of(config), config.acl.tokens) : Status();
 }
 
-Status save_tokens(env::Env& env, const agent::Config& config) {
+Status save_token(env::Env& env, const agent::Config& config, std::string_view name,
+                  const std::string& token) {
   if (!keeps(config)) return {};
+  AclTokensConfig saved;
+  if (Status status = read_saved_tokens(env, file_of(config), saved); !status.ok()) return status;
+  *find_token(saved, name) = token;
   std::map<std::string, std::string> kept;
   for (const TokenName& known : kTokenNames) {
-    const std::string& token = config.acl.tokens.*known.token;
-    if (known.kept && !token.empty()) kept.emplace(known.name, token);
+    if (known.kept && !(saved.*known.token).empty()) kept.emplace(known.name, saved.*known.token);
   }
   return env.files().replace(file_of(config), codec::to_json(kept));
 }

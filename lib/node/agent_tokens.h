@@ -23,6 +23,9 @@ Status load_tokens(env::Env& env, agent::Config& config);
 
 /// Keeps those that the API has set, if they are to be kept. Blocks: writes a small file, for its owner's
 /// eyes.
-Status save_tokens(env::Env& env, const agent::Config& config);
+/// Adds one token to the saved ones. Tokens from the configuration are not saved, so that they can still be
+/// changed there. REQUIRES: find_token() knows `name`.
+Status save_token(env::Env& env, const agent::Config& config, std::string_view name,
+                  const std::string& token);
 
 }  // namespace discovery::node

@@ -163,6 +163,7 @@ Status Control::set_token(std::string_view name, std::string token) {
   agent::AclTokensConfig fresh = parts_.config.acl.tokens;
   std::string* place = find_token(fresh, name);
   if (place == nullptr) return {Code::kNotFound, "Token " + base::go_quote(name) + " is unknown"};
+  if (Status saved = save_token(parts_.env, parts_.config, name, token); !saved.ok()) return saved;
   *place = std::move(token);
   return parts_.apply_tokens(std::move(fresh));
 }

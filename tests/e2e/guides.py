@@ -65,6 +65,11 @@ def scenario():
     assert shell(CLIENT, "curl -so /dev/null -w '%{http_code}' -X PUT 127.0.0.1:8500/v1/kv/a") == "403"
     assert shell(first, "dig @127.0.0.1 -p 8600 +short web.service.consul").split() == [CLIENT]
 
+    # A persisted agent token survives a reload.
+    shell(SERVERS[1], "export CONSUL_HTTP_TOKEN_FILE=/etc/discoveryd/cluster/management.token")
+    shell(SERVERS[1], 'discoveryd acl set-agent-token dns "$(cat dns.token)"; discoveryd reload')
+    wait_for("DNS after a reload", lambda: CLIENT in shell(SERVERS[1], "dig @127.0.0.1 -p 8600 +short web.service.consul"))
+
     save, restore, recover = re.split(r"\n## (?:Restore|Recover) ", pathlib.Path(ROOT, "docs/backup.md").read_text())
     shell(first, "discoveryd kv put color blue")
     follow(save)
