@@ -46,7 +46,7 @@ class AclRead final : public AclCommand {
     declare_format(flags);
     if (kind_ != AclKind::kToken) return;
     flags.add({"self", "", "Show the token that the command itself uses."}, self_);
-    flags.add({"expanded", "", "Show also the rules that it comes to."}, expanded_);
+    flags.add({"expanded", "", "Also show its effective rules."}, expanded_);
   }
   Status check() override {
     if (!self_) return check_target();
@@ -98,7 +98,7 @@ class AclTokenClone final : public AclCommand {
   void declare_own(FlagSet& flags) override {
     declare_target(flags);
     declare_format(flags);
-    flags.add({"description", "text", "What it is for. Default: as of the other."}, description_);
+    flags.add({"description", "text", "Description. Default: the original's."}, description_);
   }
   Status check() override { return check_target(); }
   int run(Context& context, ApiClient& client) override {
@@ -122,7 +122,7 @@ class AclBootstrap final : public Command {
            "  the standard input has, and else any.\n";
   }
   void declare(FlagSet& flags) override {
-    flags.add({"format", "pretty|json", "How the answer is shown. Default: pretty."}, format_);
+    flags.add({"format", "pretty|json", "Output format. Default: pretty."}, format_);
     http_.declare(flags);
   }
   int run(Context& context, const std::vector<std::string>& args) override {

@@ -45,7 +45,7 @@ class AclCommand : public Command {
   virtual int run(Context& context, ApiClient& client) = 0;
 
   void declare_format(FlagSet& flags) {
-    flags.add({"format", "pretty|json", "How the answer is shown. Default: pretty."}, format_);
+    flags.add({"format", "pretty|json", "Output format. Default: pretty."}, format_);
     flags.add({"meta", "", "Show hashes and indexes too."}, with_meta_);
   }
 
@@ -54,10 +54,10 @@ class AclCommand : public Command {
   void declare_target(FlagSet& flags) {
     if (kind_ == AclKind::kAuthMethod) return flags.add({"name", "name", "Its name. Required."}, name_);
     if (kind_ == AclKind::kToken) {
-      flags.add({"accessor-id", "id", "Its accessor ID, or a unique beginning of it."}, id_);
+      flags.add({"accessor-id", "id", "Its accessor ID, or a unique prefix."}, id_);
       return flags.add({"id", "id", "The old name of -accessor-id."}, id_);
     }
-    flags.add({"id", "id", "Its ID, or a unique beginning of it."}, id_);
+    flags.add({"id", "id", "Its ID, or a unique prefix."}, id_);
     if (kind_ != AclKind::kBindingRule) flags.add({"name", "name", "Its name."}, name_);
   }
   Status check_target() const {

@@ -48,7 +48,7 @@ class AclExplain final : public Command {
            "      $ discoveryd acl explain -accessor-id 6a1253d2 key:write config/web\n";
   }
   void declare(FlagSet& flags) override {
-    flags.add({"accessor-id", "id", "The token, by its accessor ID or a unique beginning. Required."}, id_);
+    flags.add({"accessor-id", "id", "The token's accessor ID, or a unique prefix. Required."}, id_);
     http_.declare(flags);
   }
 
@@ -124,8 +124,8 @@ class AclLearn final : public Command {
   }
 
   void declare(FlagSet& flags) override {
-    flags.add({"duration", "duration", "For how long. Default: 1m."}, duration_);
-    flags.add({"accessor-id", "id", "Only tokens whose accessor ID begins so."}, id_);
+    flags.add({"duration", "duration", "How long to record. Default: 1m."}, duration_);
+    flags.add({"accessor-id", "id", "Only tokens with this accessor ID prefix."}, id_);
     http_.declare(flags);
   }
 

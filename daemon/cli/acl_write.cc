@@ -29,15 +29,14 @@ class Links {
     };
     add("policy-id", "append-policy-id", "id", "A policy, by its ID. May be given several times.",
         policy_ids_);
-    add("policy-name", "append-policy-name", "name", "A policy, by its name. Likewise.", policy_names_);
+    add("policy-name", "append-policy-name", "name", "A policy, by its name. Repeatable.", policy_names_);
     if (with_roles) {
-      add("role-id", "append-role-id", "id", "A role, by its ID. Likewise.", role_ids_);
-      add("role-name", "append-role-name", "name", "A role, by its name. Likewise.", role_names_);
+      add("role-id", "append-role-id", "id", "A role, by its ID. Repeatable.", role_ids_);
+      add("role-name", "append-role-name", "name", "A role, by its name. Repeatable.", role_names_);
     }
-    add("service-identity", "append-service-identity", "service[:dc1,dc2]",
-        "Lets it register a service and its proxy, and find others. Likewise.", services_);
-    add("node-identity", "append-node-identity", "node:dc",
-        "Lets it register a node, and find others. Likewise.", nodes_);
+    add("service-identity", "append-service-identity", "service[:dc1,dc2]", "A service identity. Repeatable.",
+        services_);
+    add("node-identity", "append-node-identity", "node:dc", "A node identity. Repeatable.", nodes_);
   }
 
   bool empty() const {
@@ -116,35 +115,34 @@ class AclWrite final : public AclCommand {
         appended_.declare(flags, has_roles, true);
         for (const std::string_view old :
              {"merge-policies", "merge-roles", "merge-service-identities", "merge-node-identities"})
-          flags.add({old, "", "The old way to keep what is there."}, merges_);
+          flags.add({old, "", "Deprecated: keep the existing values."}, merges_);
       } else {
-        if (kind_ != AclKind::kAuthMethod) flags.add({"id", "id", "Its ID, or a unique beginning."}, id_);
-        flags.add({"no-merge", "", "Empty what no flag speaks of."}, replaces_);
+        if (kind_ != AclKind::kAuthMethod) flags.add({"id", "id", "Its ID, or a unique prefix."}, id_);
+        flags.add({"no-merge", "", "Clear the fields that no flag sets."}, replaces_);
       }
     }
     if (has_links) links_.declare(flags, has_roles);
     if (has_links) declare_templates(flags);
-    add(flags, {"description", "text", "What it is for."}, "Description");
+    add(flags, {"description", "text", "Description."}, "Description");
     if (kind_ != AclKind::kToken && kind_ != AclKind::kBindingRule)
       flags.add({"name", "name", "Its name."}, name_);
     if (kind_ == AclKind::kToken && creates_) declare_token(flags);
     if (kind_ == AclKind::kPolicy) {
-      flags.add({"rules", "rules|@file|-", "What it allows: a text, a file, or the standard input."}, data_);
-      flags.add(
-          {"valid-datacenter", "dc", "Where it counts. May be given several times. Default: everywhere."},
-          datacenters_);
+      flags.add({"rules", "rules|@file|-", "Rules: inline, @file, or - for standard input."}, data_);
+      flags.add({"valid-datacenter", "dc", "Datacenter in which it applies. Repeatable. Default: all."},
+                datacenters_);
     }
     if (kind_ == AclKind::kAuthMethod) declare_method(flags);
     if (kind_ == AclKind::kBindingRule) {
       if (creates_) add(flags, {"method", "name", "The auth method. Required."}, "AuthMethod");
-      add(flags, {"bind-name", "template", "Of what: a name, which may have ${variables}."}, "BindName");
+      add(flags, {"bind-name", "template", "Name to bind; may contain ${variables}."}, "BindName");
       add(flags,
-          {"bind-type", "service|node|role|policy|templated-policy",
-           "What who logs in gets. Default: service."},
+          {"bind-type", "service|node|role|policy|templated-policy", "Type of binding. Default: service."},
           "BindType");
       flags.add({"bind-vars", "name=template", "A variable of a templated policy; may have ${variables}."},
                 bind_vars_);
-      add(flags, {"selector", "expression", "For whom. Default: for everybody."}, "Selector");
+      add(flags, {"selector", "expression", "Expression that identities must match. Default: all."},
+          "Selector");
     }
   }
 
@@ -165,25 +163,23 @@ class AclWrite final : public AclCommand {
   }
 
   void declare_token(FlagSet& flags) {
-    add(flags, {"accessor", "uuid", "The accessor ID that it gets. Default: any."}, "AccessorID");
-    add(flags, {"secret", "uuid", "The secret that it gets. Default: any."}, "SecretID");
-    add_duration(flags, {"expires-ttl", "duration", "How long it is good for. Default: for ever."},
-                 "ExpirationTTL");
-    flags.add({"local", "", "Let it count in this datacenter only."}, local_);
+    add(flags, {"accessor", "uuid", "Accessor ID. Default: generated."}, "AccessorID");
+    add(flags, {"secret", "uuid", "Secret ID. Default: generated."}, "SecretID");
+    add_duration(flags, {"expires-ttl", "duration", "Lifetime. Default: unlimited."}, "ExpirationTTL");
+    flags.add({"local", "", "Make it valid in this datacenter only."}, local_);
   }
 
   void declare_method(FlagSet& flags) {
-    if (creates_) add(flags, {"type", "jwt|kubernetes", "Who proves things. Required."}, "Type");
-    add(flags, {"display-name", "text", "What a UI calls it."}, "DisplayName");
-    add_duration(flags, {"max-token-ttl", "duration", "How long its tokens are good for. Default: for ever."},
+    if (creates_) add(flags, {"type", "jwt|kubernetes", "Type of auth method. Required."}, "Type");
+    add(flags, {"display-name", "text", "Name shown in user interfaces."}, "DisplayName");
+    add_duration(flags, {"max-token-ttl", "duration", "Lifetime of its tokens. Default: unlimited."},
                  "MaxTokenTTL");
-    add(flags, {"token-locality", "local|global", "Where its tokens count. Default: local."},
-        "TokenLocality");
-    flags.add({"config", "json|@file|-", "How it works: a text, a file, or the standard input."}, data_);
+    add(flags, {"token-locality", "local|global", "Scope of its tokens. Default: local."}, "TokenLocality");
+    flags.add({"config", "json|@file|-", "Configuration: inline, @file, or - for standard input."}, data_);
     flags.add({"kubernetes-host", "address", "The API server of Kubernetes."}, kubernetes_["Host"]);
-    flags.add({"kubernetes-ca-cert", "pem|@file", "The certificate authority of that."},
+    flags.add({"kubernetes-ca-cert", "pem|@file", "CA certificate of the Kubernetes API server."},
               kubernetes_["CACert"]);
-    flags.add({"kubernetes-service-account-jwt", "jwt", "What it is asked with."},
+    flags.add({"kubernetes-service-account-jwt", "jwt", "JWT for the TokenReview API."},
               kubernetes_["ServiceAccountJWT"]);
   }
 

@@ -73,7 +73,7 @@ class ForceLeave final : public Command {
 
   void declare(FlagSet& flags) override {
     flags.add({"prune", "", "Remove the member from the list as well. Default: false."}, prune_);
-    flags.add({"wan", "", "A member of the pool between datacenters. Default: false."}, wan_);
+    flags.add({"wan", "", "Use the WAN pool. Default: false."}, wan_);
     http_.declare(flags);
   }
 
@@ -103,7 +103,7 @@ class Join final : public Command {
   }
 
   void declare(FlagSet& flags) override {
-    flags.add({"wan", "", "Join the pool between datacenters. Default: false."}, wan_);
+    flags.add({"wan", "", "Join the WAN pool. Default: false."}, wan_);
     http_.declare(flags);
   }
 

@@ -87,7 +87,7 @@ struct EntryFlags {
 
   void declare(FlagSet& flags) {
     flags.add({"kind", "kind", "What kind of entry, e.g. service-defaults."}, kind);
-    flags.add({"name", "name", "What it is called."}, name);
+    flags.add({"name", "name", "Name of the entry."}, name);
   }
   /// What is missing; null if nothing is.
   const char* missing() const {
@@ -147,7 +147,7 @@ class ConfigList final : public Command {
 
   void declare(FlagSet& flags) override {
     flags.add({"kind", "kind", "What kind of entries, e.g. service-defaults."}, kind_);
-    flags.add({"filter", "expression", "Only those that an expression is true of."}, filter_);
+    flags.add({"filter", "expression", "Filter expression."}, filter_);
     http_.declare(flags);
   }
 

@@ -69,7 +69,7 @@ class ConnectCaSetConfig final : public Command {
   void declare(FlagSet& flags) override {
     flags.add({"config-file", "path", "The file with the configuration, as get-config shows it."}, file_);
     flags.add({"force-without-cross-signing", "",
-               "Go on if the old root cannot vouch for the new one: connections may fail for a while."},
+               "Proceed without cross-signing; connections may fail for a while."},
               force_);
     http_.declare(flags);
   }

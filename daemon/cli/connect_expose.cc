@@ -20,10 +20,10 @@ class ConnectExpose final : public Command {
            "  Adds a service to a listener of an ingress gateway, and lets the gateway connect to it.\n";
   }
   void declare(FlagSet& flags) override {
-    flags.add({"host", "name", "A host name that leads to the service; may be repeated."}, hosts_);
+    flags.add({"host", "name", "Host name to route to the service. Repeatable."}, hosts_);
     flags.add({"ingress-gateway", "name", "The gateway. Required."}, gateway_);
     flags.add({"port", "number", "Where it listens for the service. Required."}, port_);
-    flags.add({"protocol", "name", "What is spoken there; tcp by default."}, protocol_);
+    flags.add({"protocol", "name", "Listener protocol. Default: tcp."}, protocol_);
     flags.add({"service", "name", "The service. Required."}, service_);
     http_.declare(flags);
   }

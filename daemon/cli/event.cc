@@ -22,7 +22,7 @@ class Event final : public Command {
   }
 
   void declare(FlagSet& flags) override {
-    flags.add({"name", "name", "What the event is called; required."}, name_);
+    flags.add({"name", "name", "Event name. Required."}, name_);
     flags.add({"node", "regex", "Only nodes with such a name."}, node_);
     flags.add({"service", "regex", "Only nodes that have a service with such an id."}, service_);
     flags.add({"tag", "regex", "Only where that service has such a tag; with -service."}, tag_);

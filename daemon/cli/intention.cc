@@ -52,7 +52,7 @@ class IntentionCreate final : public Command {
     flags.add({"allow", "", "Connections are allowed; that is the default."}, allow_);
     flags.add({"deny", "", "Connections are denied."}, deny_);
     flags.add({"file", "", "The arguments are files with one intention each."}, from_files_);
-    flags.add({"replace", "", "Replaces the intention that there is between the two."}, replace_);
+    flags.add({"replace", "", "Replace an existing intention."}, replace_);
     flags.add({"meta", "key=value", "Metadata of the intention; may be repeated."}, meta_);
     http_.declare(flags);
   }

@@ -43,14 +43,14 @@ class Keyring final : public Command {
   }
 
   void declare(FlagSet& flags) override {
-    flags.add({"install", "key", "Bring a new key to all members."}, install_);
+    flags.add({"install", "key", "Install a key on all members."}, install_);
     flags.add({"list", "", "List the keys, and how many members have each."}, list_);
     flags.add({"list-primary", "", "List the keys that members encrypt with."}, list_primary_);
     flags.add({"local-only", "", "Ask the pool of the agent's datacenter only; with -list."}, local_only_);
     flags.add(
-        {"relay-factor", "number", "Let answers come over so many others as well, at most 5. Default: 0."},
+        {"relay-factor", "number", "Also relay responses through this many members, at most 5. Default: 0."},
         relay_factor_);
-    flags.add({"remove", "key", "Take a key from all members that none encrypts with."}, remove_);
+    flags.add({"remove", "key", "Remove a non-primary key from all members."}, remove_);
     flags.add({"use", "key", "Encrypt with this key, which all members have."}, use_);
     http_.declare(flags);
   }

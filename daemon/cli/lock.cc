@@ -40,13 +40,12 @@ class LockCommand final : public Command {
   }
 
   void declare(FlagSet& flags) override {
-    flags.add({"child-exit-code", "", "End with 2 if the program fails. Default: false."}, child_exit_code_);
-    flags.add({"monitor-retry", "number",
-               "So many failures in a row of the agent, a second apart, are borne while the lock is held. "
-               "Default: 3."},
-              monitor_retry_);
-    flags.add({"n", "number", "How many may hold it at once; all must say the same. Default: 1."}, limit_);
-    flags.add({"name", "text", "The name of the session. Default: it tells program and prefix."}, name_);
+    flags.add({"child-exit-code", "", "Exit with 2 if the program fails. Default: false."}, child_exit_code_);
+    flags.add(
+        {"monitor-retry", "number", "Consecutive agent errors to tolerate, a second apart. Default: 3."},
+        monitor_retry_);
+    flags.add({"n", "number", "Number of holders; all must use the same value. Default: 1."}, limit_);
+    flags.add({"name", "text", "Session name. Default: derived from program and prefix."}, name_);
     flags.add({"pass-stdin", "", "Give the program the standard input. Default: false."}, pass_stdin_);
     flags.add({"shell", "", "Run the program by the shell in SHELL, or /bin/sh. Default: true."}, shell_);
     const auto set_timeout = [this](const std::string& value) {
@@ -54,10 +53,9 @@ class LockCommand final : public Command {
       if (parsed.ok()) timeout_ = *parsed;
       return parsed.ok() ? Status() : invalid_argument("parse error");
     };
-    flags.add({"timeout", "duration", "Give up if the lock is not had within this. Default: try for ever."},
-              false, set_timeout);
+    flags.add({"timeout", "duration", "Time to wait for the lock. Default: unlimited."}, false, set_timeout);
     flags.add({"try", "duration", "The old name of -timeout."}, false, set_timeout);
-    flags.add({"verbose", "", "Tell what happens. Default: false."}, verbose_);
+    flags.add({"verbose", "", "Print progress. Default: false."}, verbose_);
     http_.declare(flags);
   }
 

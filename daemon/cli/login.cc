@@ -72,14 +72,14 @@ class Login final : public Command {
   }
 
   void declare(FlagSet& flags) override {
-    flags.add({"method", "name", "The auth method that knows who gave the proof. Required."}, method_);
-    flags.add({"type", "type", "With oidc the proof comes by way of a browser."}, type_);
-    flags.add({"oidc-callback-listen-addr", "host:port",
-               "Where the browser comes back to. Default: localhost:8550."},
-              callback_);
-    flags.add({"bearer-token-file", "file", "Where the proof is. Required but for oidc."}, proof_);
-    flags.add({"token-sink-file", "file", "Where the secret goes. Required."}, sink_);
-    flags.add({"meta", "key=value", "What the token's description says. May be given several times."}, meta_);
+    flags.add({"method", "name", "The auth method. Required."}, method_);
+    flags.add({"type", "type", "Type of auth method; oidc logs in through a browser."}, type_);
+    flags.add(
+        {"oidc-callback-listen-addr", "host:port", "Address for the OIDC callback. Default: localhost:8550."},
+        callback_);
+    flags.add({"bearer-token-file", "file", "File with the bearer token. Required except for oidc."}, proof_);
+    flags.add({"token-sink-file", "file", "File to write the token to. Required."}, sink_);
+    flags.add({"meta", "key=value", "Metadata for the token's description. Repeatable."}, meta_);
     flags.refuse("aws-*", "there is no aws-iam auth method; use jwt, oidc or kubernetes");
     http_.declare(flags);
   }

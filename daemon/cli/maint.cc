@@ -29,7 +29,7 @@ class Maint final : public Command {
   void declare(FlagSet& flags) override {
     flags.add({"disable", "", "End maintenance."}, disable_);
     flags.add({"enable", "", "Begin maintenance."}, enable_);
-    flags.add({"reason", "text", "Why; shown to those who look. With -enable only."}, reason_);
+    flags.add({"reason", "text", "Reason for the maintenance. With -enable only."}, reason_);
     flags.add({"service", "id", "A service of the agent instead of the node."}, service_);
     http_.declare(flags);
   }

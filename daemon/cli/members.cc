@@ -88,7 +88,7 @@ class Members final : public Command {
     flags.add({"status", "regexp",
                "Only members whose status (alive, leaving, left, failed) matches. Default: \".*\"."},
               status_);
-    flags.add({"wan", "", "The pool between datacenters. Default: false."}, wan_);
+    flags.add({"wan", "", "List the WAN pool. Default: false."}, wan_);
     http_.declare(flags);
   }
 

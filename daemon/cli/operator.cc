@@ -94,19 +94,19 @@ class AutopilotSetConfig final : public OperatorCommand {
     const Check number = [](const std::string& text) { return base::parse_go_uint(text).status(); };
     const Check duration = [](const std::string& text) { return base::parse_go_duration(text).status(); };
     const Check any = [](const std::string&) { return Status(); };
-    add(flags, {"cleanup-dead-servers", "true|false", "Take away failed servers when new ones have come."},
+    add(flags, {"cleanup-dead-servers", "true|false", "Remove failed servers automatically."},
         "CleanupDeadServers", boolean);
     add(flags, {"disable-upgrade-migration", "true|false", "Consul Enterprise only."},
         "DisableUpgradeMigration", boolean);
     add(flags,
-        {"last-contact-threshold", "duration", "Without its leader for so long, a server is unhealthy."},
+        {"last-contact-threshold", "duration", "Longest time without leader contact for a healthy server."},
         "LastContactThreshold", duration);
-    add(flags, {"max-trailing-logs", "number", "So many entries behind its leader, a server is unhealthy."},
+    add(flags, {"max-trailing-logs", "number", "Most entries that a healthy server may lag."},
         "MaxTrailingLogs", number);
-    add(flags, {"min-quorum", "number", "Take no server away that leaves fewer than these."}, "MinQuorum",
-        number);
+    add(flags, {"min-quorum", "number", "Fewest servers that cleanup leaves."}, "MinQuorum", number);
     add(flags, {"redundancy-zone-tag", "name", "Consul Enterprise only."}, "RedundancyZoneTag", any);
-    add(flags, {"server-stabilization-time", "duration", "Healthy for so long, a new server gets a vote."},
+    add(flags,
+        {"server-stabilization-time", "duration", "How long a server must be healthy to become a voter."},
         "ServerStabilizationTime", duration);
     add(flags, {"upgrade-version-tag", "name", "Consul Enterprise only."}, "UpgradeVersionTag", any);
   }

@@ -70,7 +70,7 @@ class Rtt final : public Command {
   }
 
   void declare(FlagSet& flags) override {
-    flags.add({"wan", "", "Between servers of all datacenters. Default: false."}, wan_);
+    flags.add({"wan", "", "Use WAN coordinates. Default: false."}, wan_);
     http_.declare(flags);
   }
 

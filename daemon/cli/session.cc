@@ -46,9 +46,9 @@ class SessionCreate final : public Command {
         {"check", "id", "A check of the node that it depends on, instead of serfHealth; may be repeated."},
         checks_);
     flags.add({"lock-delay", "duration",
-               "How long nobody gets the locks of a session that was invalidated, up to 60s. Default: 15s."},
+               "How long its locks stay unavailable after invalidation, up to 60s. Default: 15s."},
               lock_delay_);
-    flags.add({"name", "text", "What it is called; for people."}, name_);
+    flags.add({"name", "text", "Human-readable name."}, name_);
     flags.add({"node", "name", "The node that it belongs to. Default: the agent's."}, node_);
     flags.add({"ttl", "duration", "Between 10s and 24h. Default: it has none."}, ttl_);
     http_.declare(flags);

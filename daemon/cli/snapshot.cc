@@ -242,9 +242,9 @@ class SnapshotInspect final : public Command {
 
   void declare(FlagSet& flags) override {
     flags.add({"format", "format", "How it is shown: pretty or json. Default: pretty."}, format_);
-    flags.add({"kvdepth", "number", "How many parts of a key's name are told apart. Default: 2."}, kv_depth_);
-    flags.add({"kvdetails", "", "Shows what keys take, by the beginnings of their names."}, kv_details_);
-    flags.add({"kvfilter", "prefix", "Only keys that begin so."}, kv_filter_);
+    flags.add({"kvdepth", "number", "Prefix depth for grouping keys. Default: 2."}, kv_depth_);
+    flags.add({"kvdetails", "", "Show space used per key prefix."}, kv_details_);
+    flags.add({"kvfilter", "prefix", "Only keys with this prefix."}, kv_filter_);
   }
 
   int run(Context& context, const std::vector<std::string>& args) override {

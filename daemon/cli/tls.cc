@@ -1,4 +1,4 @@
-// Certificates for agents, and all that a closed cluster needs.
+// Certificates for agents, and all that a secured cluster needs.
 
 #include <array>
 #include <chrono>
@@ -97,9 +97,8 @@ class TlsCaCreate final : public Command {
         permitted_);
     flags.add({"cluster-id", "id", "The cluster's ID, for the URI spiffe://ID.DOMAIN in the certificate."},
               cluster_id_);
-    flags.add({"name-constraint", "", "Restricts the authority to names in -domain and localhost."},
-              constrained_);
-    flags.add({"common-name", "name", "What the authority is called."}, name_);
+    flags.add({"name-constraint", "", "Restricts the CA to names in -domain and localhost."}, constrained_);
+    flags.add({"common-name", "name", "Common name of the CA."}, name_);
     flags.add({"days", "number", "For how long it is valid; five years by default."}, days_);
     flags.add({"domain", "name", "The cluster's DNS domain; consul by default."}, domain_);
   }
@@ -132,13 +131,13 @@ class TlsCertCreate final : public Command {
   void declare(FlagSet& flags) override {
     flags.add({"additional-dnsname", "name", "One more name; may be repeated."}, hosts_);
     flags.add({"additional-ipaddress", "address", "One more address; may be repeated."}, hosts_);
-    flags.add({"ca", "path", "The authority's certificate; DOMAIN-agent-ca.pem by default."}, ca_);
+    flags.add({"ca", "path", "CA certificate; DOMAIN-agent-ca.pem by default."}, ca_);
     flags.add({"cli", "", "For commands and other programs."}, cli_);
     flags.add({"client", "", "For a client agent."}, client_);
     flags.add({"days", "number", "For how long it is valid; a year by default."}, days_);
     flags.add({"dc", "name", "The datacenter; dc1 by default."}, datacenter_);
     flags.add({"domain", "name", "The cluster's DNS domain; consul by default."}, domain_);
-    flags.add({"key", "path", "The authority's key; DOMAIN-agent-ca-key.pem by default."}, key_);
+    flags.add({"key", "path", "CA key; DOMAIN-agent-ca-key.pem by default."}, key_);
     flags.add({"node", "name", "With -server, adds the name NODE.server.DC.DOMAIN."}, node_);
     flags.add({"server", "", "For a server."}, server_);
   }
@@ -175,7 +174,7 @@ class Secure final : public Command {
   std::string_view usage() const override {
     return "Usage: discoveryd secure [options] DIR SERVER...\n"
            "\n"
-           "  Makes all that a closed cluster needs: a certificate authority, certificates, a key for\n"
+           "  Makes all that a secured cluster needs: a certificate authority, certificates, a key for\n"
            "  gossip, the first token, and configurations that deny whatever is not allowed. Each\n"
            "  server, named by its IP address, gets a directory in DIR, and client agents share one.\n"
            "\n"

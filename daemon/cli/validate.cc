@@ -23,7 +23,7 @@ class Validate final : public Command {
   void declare(FlagSet& flags) override {
     flags.add({"config-format", "format", "Read all files as hcl, or as json, whatever their names are."},
               format_);
-    flags.add({"quiet", "", "Say nothing if all is well. Default: false."}, quiet_);
+    flags.add({"quiet", "", "Print nothing on success. Default: false."}, quiet_);
   }
 
   int run(Context& context, const std::vector<std::string>& args) override {

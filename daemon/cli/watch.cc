@@ -121,7 +121,7 @@ class Watch final : public Command {
   }
 
   void declare(FlagSet& flags) override {
-    flags.add({"filter", "expression", "Only what fits it; types services, nodes, service and checks."},
+    flags.add({"filter", "expression", "Filter expression; types services, nodes, service and checks."},
               filter_);
     flags.add({"key", "key", "For type key."}, key_);
     flags.add({"name", "name", "Only events of that name; type event."}, name_);

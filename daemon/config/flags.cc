@@ -247,7 +247,7 @@ constexpr cli::FlagText kConfigDir = {
 constexpr cli::FlagText kConfigFormat = {"config-format", "format",
                                          "Read all files as hcl, or as json, whatever their names are."};
 constexpr cli::FlagText kFragment = {"hcl", "text",
-                                     "Configuration in HCL, which counts over everything else. Repeatable."};
+                                     "HCL fragment that overrides all other sources. Repeatable."};
 constexpr cli::FlagText kHelp = {"help", "", "Show this text."};
 
 }  // namespace

@@ -10,7 +10,7 @@
 
 namespace discovery::node {
 
-/// Samples a server's leadership, Raft and CA state into Consul's key metrics (docs/monitoring.md).
+/// Samples a server's leadership, Raft and CA state into Consul's key metrics (docs/metrics.md).
 /// Threads: the loop's. Its arguments outlive every use of it.
 class ServerMetrics {
  public:
