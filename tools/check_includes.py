@@ -23,7 +23,7 @@ LAYERS = {"foundation": "base balance env sim codec metrics hcl filter".split(),
           "net": "tls http1 http2 dial".split(),
           "model": ["model"],
           "cluster": "raft gossip state rpc auth ca query server client".split(),
-          "agent": "health remote local".split(),
+          "agent": "health remote local config".split(),
           "frontend": "http dns".split(),
           "node": ["node"],
           "api": ["api"]}

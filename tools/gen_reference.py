@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Writes docs/configuration.md from the tables in daemon/config, and docs/commands.md from the daemon's help."""
+"""Writes docs/configuration.md from the tables in lib/agent/config, and docs/commands.md from the daemon's help."""
 
 import argparse
 import re
@@ -73,7 +73,7 @@ def main() -> None:
     parser.add_argument("--check", action="store_true", help="fail if a page is out of date, and write nothing")
     arguments = parser.parse_args()
     pages = {
-        "docs/configuration.md": config_reference.render(read("daemon/config/descriptions.txt")),
+        "docs/configuration.md": config_reference.render(read("lib/agent/config/descriptions.txt")),
         "docs/commands.md": render_commands(arguments.daemon),
     }
     for path, text in pages.items():

@@ -12,19 +12,12 @@
 #include <utility>
 
 #include "daemon/agent/unix_socket.h"
+#include "lib/agent/config/syslog_facility.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/foundation/env/posix.h"
 
 namespace discovery {
 namespace {
-
-constexpr std::array<std::pair<std::string_view, int>, 20> kFacilities = {{
-    {"kern", LOG_KERN},     {"user", LOG_USER},     {"mail", LOG_MAIL},         {"daemon", LOG_DAEMON},
-    {"auth", LOG_AUTH},     {"syslog", LOG_SYSLOG}, {"lpr", LOG_LPR},           {"news", LOG_NEWS},
-    {"uucp", LOG_UUCP},     {"cron", LOG_CRON},     {"authpriv", LOG_AUTHPRIV}, {"ftp", LOG_FTP},
-    {"local0", LOG_LOCAL0}, {"local1", LOG_LOCAL1}, {"local2", LOG_LOCAL2},     {"local3", LOG_LOCAL3},
-    {"local4", LOG_LOCAL4}, {"local5", LOG_LOCAL5}, {"local6", LOG_LOCAL6},     {"local7", LOG_LOCAL7},
-}};
 
 int severity(Level level) {
   switch (level) {
@@ -54,16 +47,8 @@ std::string stamp() {
 
 }  // namespace
 
-Result<int> Syslog::facility_number(std::string_view name) {
-  const std::string wanted = base::to_lower(name);
-  const auto* const at = std::find_if(kFacilities.begin(), kFacilities.end(),
-                                      [&](const auto& facility) { return facility.first == wanted; });
-  if (at == kFacilities.end()) return invalid_argument("invalid syslog facility: " + std::string(name));
-  return at->second;
-}
-
 Result<Syslog> Syslog::open(Options options) {
-  const Result<int> facility = facility_number(options.facility);
+  const Result<int> facility = config::syslog_facility(options.facility);
   if (!facility.ok()) return facility.status();
   Syslog log(std::move(options), *facility);
   if (Status connected = log.connect(); !connected.ok()) return connected;

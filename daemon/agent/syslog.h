@@ -24,10 +24,6 @@ class Syslog {
     std::vector<std::string> sockets = {"/dev/log", "/var/run/syslog", "/var/run/log"};
   };
 
-  /// The number of a facility: KERN, USER, MAIL, DAEMON, AUTH, SYSLOG, LPR, NEWS, UUCP, CRON, AUTHPRIV, FTP
-  /// and LOCAL0 to LOCAL7, in any case. kInvalidArgument with Consul's text. Pure.
-  static Result<int> facility_number(std::string_view name);
-
   /// kInvalidArgument for the facility; kUnavailable if there is no system's log.
   static Result<Syslog> open(Options options);
 

@@ -5,11 +5,11 @@
 #include <new>
 #include <optional>
 
+#include "daemon/agent/flags.h"
 #include "daemon/cli/acl_templates.h"
 #include "daemon/cli/command_texts.h"
 #include "daemon/cli/commands.h"
 #include "daemon/cli/format.h"
-#include "daemon/config/flags.h"
 #include "lib/foundation/base/strings.h"
 
 namespace discovery::cli {

@@ -5,10 +5,10 @@
 
 #include <discovery/version.h>
 
+#include "daemon/agent/flags.h"
 #include "daemon/cli/command_texts.h"
 #include "daemon/cli/commands.h"
 #include "daemon/cli/http_options.h"
-#include "daemon/config/flags.h"
 
 namespace discovery::cli {
 namespace {

@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "daemon/cli/service_definition.h"
-#include "daemon/config/load.h"
+#include "lib/agent/config/load.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/node/definitions.h"
 
@@ -33,7 +33,7 @@ std::string service_id_of(const hcl::Value& service) {
 }
 
 Result<ServiceFiles> read_service_files(std::span<const std::string> paths) {
-  config::AgentFlags flags{.dev = true};  // needs no other key to be complete
+  config::Sources flags{.dev = true};  // needs no other key to be complete
   flags.config_paths.assign(paths.begin(), paths.end());
   config::Host host = config::this_host();
   host.max_open_files = [] { return std::optional<std::uint64_t>(); };  // no agent starts here

@@ -2,9 +2,9 @@
 #include <vector>
 
 #include "daemon/cli/commands.h"
-#include "daemon/config/explain.h"
-#include "daemon/config/host.h"
-#include "daemon/config/load.h"
+#include "lib/agent/config/explain.h"
+#include "lib/agent/config/host.h"
+#include "lib/agent/config/load.h"
 #include "lib/node/definitions.h"
 #include "lib/node/watch_plan.h"
 
@@ -31,7 +31,7 @@ class Validate final : public Command {
     if (!format_.empty() && format_ != "hcl" && format_ != "json") {
       return fail(context, "-config-format must be either 'hcl' or 'json'");
     }
-    config::AgentFlags flags;
+    config::Sources flags;
     flags.config_paths = args;
     flags.config_format = format_;
     const Result<config::LoadedConfig> loaded = config::load_agent_config(flags, config::this_host());

@@ -1,10 +1,10 @@
-#include "daemon/config/address_template.h"
+#include "lib/agent/config/address_template.h"
 
 #include <string>
 
 #include <catch2/catch.hpp>
 
-#include "tests/daemon/config_fixture.h"
+#include "tests/lib/agent/config_fixture.h"
 
 namespace discovery::config {
 namespace {

@@ -9,8 +9,9 @@
 
 #include <catch2/catch.hpp>
 
-#include "daemon/config/explain.h"
-#include "daemon/config/load.h"
+#include "daemon/agent/flags.h"
+#include "lib/agent/config/explain.h"
+#include "lib/agent/config/load.h"
 
 namespace discovery::config::testing {
 

@@ -3,8 +3,8 @@
 
 #include <catch2/catch.hpp>
 
-#include "daemon/config/definitions.h"
-#include "daemon/config/keys.h"
+#include "lib/agent/config/definitions.h"
+#include "lib/agent/config/keys.h"
 
 namespace discovery::config {
 namespace {

@@ -5,8 +5,8 @@
 #include <filesystem>
 #include <string>
 
-#include "daemon/config/files.h"
-#include "tests/daemon/config_fixture.h"
+#include "lib/agent/config/files.h"
+#include "tests/lib/agent/config_fixture.h"
 
 namespace discovery {
 namespace {

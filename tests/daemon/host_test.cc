@@ -1,4 +1,4 @@
-#include "daemon/config/host.h"
+#include "lib/agent/config/host.h"
 
 #include <catch2/catch.hpp>
 

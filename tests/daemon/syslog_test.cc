@@ -11,7 +11,8 @@
 #include <optional>
 #include <string>
 
-#include "tests/daemon/config_fixture.h"
+#include "lib/agent/config/syslog_facility.h"
+#include "tests/lib/agent/config_fixture.h"
 
 namespace discovery {
 namespace {
@@ -102,9 +103,9 @@ TEST_CASE("what the system's log cannot be opened for is told") {
         "Syslog setup did not succeed: /nonexistent/log: No such file or directory; /nonexistent/other: No "
         "such "
         "file or directory");
-  CHECK(Syslog::facility_number("LOCAL9").status().message() == "invalid syslog facility: LOCAL9");
-  CHECK(*Syslog::facility_number("AuthPriv") == 10 << 3);
-  CHECK(*Syslog::facility_number("DAEMON") == 3 << 3);
+  CHECK(config::syslog_facility("LOCAL9").status().message() == "invalid syslog facility: LOCAL9");
+  CHECK(*config::syslog_facility("AuthPriv") == 10 << 3);
+  CHECK(*config::syslog_facility("DAEMON") == 3 << 3);
 }
 
 }  // namespace

@@ -12,12 +12,13 @@
 #include <utility>
 #include <vector>
 
+#include "daemon/agent/flags.h"
 #include "daemon/cli/kv_import_file.h"
 #include "daemon/cli/reply.h"
-#include "daemon/config/address_template.h"
-#include "daemon/config/load.h"
-#include "daemon/config/merge.h"
-#include "daemon/config/resolve.h"
+#include "lib/agent/config/address_template.h"
+#include "lib/agent/config/load.h"
+#include "lib/agent/config/merge.h"
+#include "lib/agent/config/resolve.h"
 #include "lib/foundation/base/user_text.h"
 #include "lib/foundation/hcl/diagnostics.h"
 #include "lib/foundation/hcl/hcl.h"

@@ -9,7 +9,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "tools"))
 
 from config_reference import read, render
 
-DESCRIPTIONS = read("daemon/config/descriptions.txt")
+DESCRIPTIONS = read("lib/agent/config/descriptions.txt")
 PAGE = read("docs/configuration.md")
 
 
@@ -18,7 +18,7 @@ class ConfigurationReference(unittest.TestCase):
         self.assertEqual(PAGE, render(DESCRIPTIONS), "run tools/gen_reference.py")
 
     def test_keys_without_effect_are_documented(self):
-        table = read("daemon/config/keys.cc")
+        table = read("lib/agent/config/keys.cc")
         keys = re.findall(r'(?:later|enterprise|moot<.*>)\("(.*?)"', table) + re.findall(r'"(.*)", kLater', table)
         section = PAGE.split("## Keys without effect")[1]
         self.assertIn("raft_trailing_logs", keys)

@@ -1,4 +1,4 @@
-#include "daemon/config/template/network.h"
+#include "lib/agent/config/template/network.h"
 
 #include <arpa/inet.h>
 

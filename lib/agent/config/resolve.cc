@@ -1,4 +1,4 @@
-#include "daemon/config/resolve.h"
+#include "lib/agent/config/resolve.h"
 
 #include <algorithm>
 #include <array>
@@ -8,8 +8,8 @@
 #include <unordered_set>
 #include <utility>
 
-#include "daemon/config/explain.h"
-#include "daemon/config/schema.h"
+#include "lib/agent/config/explain.h"
+#include "lib/agent/config/schema.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/model/catalog/validation.h"
 

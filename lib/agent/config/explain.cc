@@ -1,4 +1,4 @@
-#include "daemon/config/explain.h"
+#include "lib/agent/config/explain.h"
 
 #include <algorithm>
 #include <array>

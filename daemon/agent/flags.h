@@ -8,21 +8,13 @@
 #include <discovery/status.h>
 
 #include "daemon/cli/flags.h"
-#include "lib/foundation/hcl/hcl.h"
+#include "lib/agent/config/load.h"
 
 namespace discovery::config {
 
 /// What the flags of `discoveryd agent` say.
-struct AgentFlags {
+struct AgentFlags : Sources {
   bool help = false;
-  bool dev = false;
-  std::vector<std::string> config_paths{};  ///< files and directories in the order of the command line
-  std::string config_format{};              ///< "hcl", "json" or empty
-  std::vector<std::string> fragments{};     ///< texts of -hcl
-  /// Objects with the keys of a configuration file: lists count before the files, everything else behind
-  /// them.
-  hcl::Value lists{hcl::Value::Object()};
-  hcl::Value scalars{hcl::Value::Object()};
 };
 
 /// Reads the arguments that stand behind `agent`
@@ -31,6 +23,10 @@ struct AgentFlags {
 /// flag -http-port: ..."; "Unexpected extra arguments: [x]"; "config: -config-format must be either 'hcl' or
 /// 'json'".
 Result<AgentFlags> parse_agent_flags(std::span<const std::string> args);
+
+/// Loads the configuration from the arguments behind `agent`, on this machine. Flags that ask for help do
+/// nothing here.
+Result<LoadedConfig> load_agent_config(std::span<const std::string> args);
 
 /// The flag that says the same as the key at `path`, without its dash; the path itself if there is none.
 std::string_view flag_of(std::string_view path);

@@ -9,9 +9,10 @@
 
 #include <discovery/status.h>
 
-#include "daemon/config/draft.h"
-#include "daemon/config/keys.h"
-#include "daemon/config/schema.h"
+#include "lib/agent/config/draft.h"
+#include "lib/agent/config/keys.h"
+#include "lib/agent/config/schema.h"
+#include "lib/agent/config/sources.h"
 #include "lib/foundation/hcl/hcl.h"
 
 namespace discovery::config {
@@ -20,6 +21,9 @@ namespace discovery::config {
 /// plain value replaces an earlier one, lists and maps grow. Threads: none. Blocks: never.
 class Merge {
  public:
+  Merge() = default;
+  Merge(const agent::Config& defaults, FlagName flag_name) : draft_{defaults}, flag_name_(flag_name) {}
+
   /// Adds what a file or fragment called `name` says.
   /// Errors: kInvalidArgument "failed to parse <name>: ..." for types and unknown keys, followed by where
   /// they are; after that nothing of the source counts. Values that are wrong in themselves are gathered in
@@ -55,6 +59,7 @@ class Merge {
   void warn(std::string message);
 
   Draft draft_;
+  FlagName flag_name_ = nullptr;
   std::string source_;  // being added now
   bool source_is_flags_ = false;
   std::map<std::string, std::string, std::less<>> given_at_;  // by path

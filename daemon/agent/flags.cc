@@ -1,4 +1,4 @@
-#include "daemon/config/flags.h"
+#include "daemon/agent/flags.h"
 
 #include <algorithm>
 #include <array>
@@ -8,7 +8,8 @@
 
 #include "daemon/cli/flags.h"
 #include "daemon/cli/format.h"
-#include "daemon/config/keys.h"
+#include "lib/agent/config/explain.h"
+#include "lib/agent/config/keys.h"
 #include "lib/foundation/base/go_number.h"
 
 namespace discovery::config {
@@ -254,6 +255,7 @@ constexpr cli::FlagText kHelp = {"help", "", "Show this text."};
 
 Result<AgentFlags> parse_agent_flags(std::span<const std::string> args) {
   AgentFlags flags;
+  flags.flag_name = flag_of;
   cli::FlagSet set;
   set.add(kDev, flags.dev);
   set.add(kConfigFile, flags.config_paths);
@@ -273,6 +275,12 @@ Result<AgentFlags> parse_agent_flags(std::span<const std::string> args) {
     return invalid_argument("config: -config-format must be either 'hcl' or 'json'");
   }
   return flags;
+}
+
+Result<LoadedConfig> load_agent_config(std::span<const std::string> args) {
+  const Result<AgentFlags> flags = parse_agent_flags(args);
+  if (!flags.ok()) return Status(flags.status().code(), explained(std::string(flags.status().message()), {}));
+  return load_agent_config(*flags, this_host());
 }
 
 std::string_view flag_of(std::string_view path) {

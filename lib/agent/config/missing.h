@@ -2,7 +2,7 @@
 
 #include <discovery/status.h>
 
-#include "daemon/config/merge.h"
+#include "lib/agent/config/merge.h"
 #include "lib/agent/local/config.h"
 
 namespace discovery::config {

@@ -1,4 +1,4 @@
-#include "daemon/config/load.h"
+#include "lib/agent/config/load.h"
 
 #include <algorithm>
 #include <filesystem>
@@ -6,13 +6,13 @@
 #include <system_error>
 #include <utility>
 
-#include "daemon/agent/syslog.h"
-#include "daemon/config/explain.h"
-#include "daemon/config/files.h"
-#include "daemon/config/keys.h"
-#include "daemon/config/merge.h"
-#include "daemon/config/missing.h"
-#include "daemon/config/resolve.h"
+#include "lib/agent/config/explain.h"
+#include "lib/agent/config/files.h"
+#include "lib/agent/config/keys.h"
+#include "lib/agent/config/merge.h"
+#include "lib/agent/config/missing.h"
+#include "lib/agent/config/resolve.h"
+#include "lib/agent/config/syslog_facility.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/foundation/hcl/diagnostics.h"
 #include "lib/foundation/hcl/hcl.h"
@@ -74,15 +74,15 @@ Status add_text(Merge& merge, const std::string& name, bool is_json, const std::
   return merge.add(name, *parsed);
 }
 
-Status add_sources(Merge& merge, const AgentFlags& flags, std::vector<std::string>& warnings) {
-  if (flags.dev) {
+Status add_sources(Merge& merge, const Sources& sources, std::vector<std::string>& warnings) {
+  if (sources.dev) {
     const Result<hcl::Value> defaults = hcl::parse_hcl(kDevDefaults);
     if (!defaults.ok()) return defaults.status();
     merge.add_defaults(*defaults);
   }
-  if (Status status = merge.add_flags(flags.lists); !status.ok()) return status;
-  for (const std::string& path : flags.config_paths) {
-    const auto files = read_config_files(path, flags.config_format, warnings);
+  if (Status status = merge.add_flags(sources.lists); !status.ok()) return status;
+  for (const std::string& path : sources.config_paths) {
+    const auto files = read_config_files(path, sources.config_format, warnings);
     if (!files.ok()) {
       return {files.status().code(), explained(std::string(files.status().message()), {path})};
     }
@@ -91,10 +91,10 @@ Status add_sources(Merge& merge, const AgentFlags& flags, std::vector<std::strin
         return status;
     }
   }
-  if (Status status = merge.add_flags(flags.scalars); !status.ok()) return status;
-  for (std::size_t i = 0; i < flags.fragments.size(); ++i) {
+  if (Status status = merge.add_flags(sources.scalars); !status.ok()) return status;
+  for (std::size_t i = 0; i < sources.fragments.size(); ++i) {
     const std::string name = "flags-" + std::to_string(i) + ".hcl";
-    if (Status status = add_text(merge, name, false, flags.fragments[i], warnings); !status.ok())
+    if (Status status = add_text(merge, name, false, sources.fragments[i], warnings); !status.ok())
       return status;
   }
   return {};
@@ -135,11 +135,14 @@ void share_open_files(agent::Config& config, const Host& host) {
 }
 
 /// Makes of what the sources say a configuration that is complete and makes sense.
-Result<LoadedConfig> complete(const Merge& merge, bool dev_mode, const Host& host, LoadedConfig loaded) {
+Result<LoadedConfig> complete(const Merge& merge, const Sources& sources, const Host& host,
+                              LoadedConfig loaded) {
   loaded.warnings.insert(loaded.warnings.end(), merge.warnings().begin(), merge.warnings().end());
 
   Draft draft = merge.draft();
-  draft.dev_mode = dev_mode;
+  draft.dev_mode = sources.dev;
+  if (Status status = sources.apply_overrides ? sources.apply_overrides(draft) : Status(); !status.ok())
+    return status;
   Result<agent::Config> config = resolve(std::move(draft), host, merge.problems(), loaded.warnings);
   if (!config.ok()) return config.status();
   loaded.config = std::move(*config);
@@ -150,7 +153,7 @@ Result<LoadedConfig> complete(const Merge& merge, bool dev_mode, const Host& hos
   if (Status status = check_data_dir(loaded.config); !status.ok()) return status;
   if (Status status = check_open_files(loaded.config, host); !status.ok()) return status;
   share_open_files(loaded.config, host);
-  if (const auto facility = Syslog::facility_number(loaded.config.syslog_facility);
+  if (const auto facility = syslog_facility(loaded.config.syslog_facility);
       loaded.config.enable_syslog && !facility.ok()) {
     return invalid_argument("syslog_facility: " + std::string(facility.status().message()));
   }
@@ -167,22 +170,16 @@ Status located(const Status& mistake, const Merge& merge) {
 
 }  // namespace
 
-Result<LoadedConfig> load_agent_config(const AgentFlags& flags, const Host& host) {
+Result<LoadedConfig> load_agent_config(const Sources& sources, const Host& host) {
   LoadedConfig loaded;
-  Merge merge;
-  if (Status status = add_sources(merge, flags, loaded.dropped); !status.ok()) return status;
+  Merge merge(sources.defaults, sources.flag_name);
+  if (Status status = add_sources(merge, sources, loaded.dropped); !status.ok()) return status;
   loaded.dropped.insert(loaded.dropped.end(), merge.overrides().begin(), merge.overrides().end());
   loaded.warnings = loaded.dropped;
   loaded.places = merge.places();
-  Result<LoadedConfig> completed = complete(merge, flags.dev, host, std::move(loaded));
+  Result<LoadedConfig> completed = complete(merge, sources, host, std::move(loaded));
   if (!completed.ok()) return located(completed.status(), merge);
   return completed;
-}
-
-Result<LoadedConfig> load_agent_config(std::span<const std::string> args) {
-  const Result<AgentFlags> flags = parse_agent_flags(args);
-  if (!flags.ok()) return Status(flags.status().code(), explained(std::string(flags.status().message()), {}));
-  return load_agent_config(*flags, this_host());
 }
 
 agent::Config reloaded(const agent::Config& running, const agent::Config& fresh) {

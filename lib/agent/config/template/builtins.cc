@@ -1,6 +1,6 @@
 #include <algorithm>
 
-#include "daemon/config/template/functions.h"
+#include "lib/agent/config/template/functions.h"
 #include "lib/foundation/base/strings.h"
 
 namespace discovery::config::tmpl {

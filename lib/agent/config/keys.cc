@@ -1,12 +1,12 @@
-#include "daemon/config/keys.h"
+#include "lib/agent/config/keys.h"
 
 #include <array>
 #include <iterator>
 #include <type_traits>
 #include <vector>
 
-#include "daemon/config/assign.h"
-#include "daemon/config/definitions.h"
+#include "lib/agent/config/assign.h"
+#include "lib/agent/config/definitions.h"
 #include "lib/foundation/base/uuid.h"
 #include "lib/foundation/hcl/hcl.h"
 

@@ -1,11 +1,10 @@
-#include "daemon/config/merge.h"
+#include "lib/agent/config/merge.h"
 
 #include <algorithm>
 #include <array>
 #include <utility>
 
-#include "daemon/config/explain.h"
-#include "daemon/config/flags.h"
+#include "lib/agent/config/explain.h"
 #include "lib/foundation/base/strings.h"
 
 namespace discovery::config {
@@ -80,7 +79,7 @@ Status Merge::add_source(const std::string& name, bool is_flags, const Value& co
 }
 
 std::string Merge::place(std::string_view path, int line) const {
-  if (source_is_flags_) return "flag -" + std::string(flag_of(path));
+  if (source_is_flags_) return "flag -" + std::string(flag_name_ != nullptr ? flag_name_(path) : path);
   return line > 0 ? source_ + ":" + std::to_string(line) : source_;
 }
 

@@ -5,8 +5,8 @@
 
 #include <discovery/status.h>
 
-#include "daemon/config/draft.h"
-#include "daemon/config/host.h"
+#include "lib/agent/config/draft.h"
+#include "lib/agent/config/host.h"
 #include "lib/agent/local/config.h"
 
 namespace discovery::config {

@@ -1,11 +1,11 @@
-#include "daemon/config/missing.h"
+#include "lib/agent/config/missing.h"
 
 #include <algorithm>
 #include <string>
 #include <string_view>
 #include <vector>
 
-#include "daemon/config/explain.h"
+#include "lib/agent/config/explain.h"
 
 namespace discovery::config {
 namespace {

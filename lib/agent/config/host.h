@@ -8,7 +8,7 @@
 
 #include <discovery/status.h>
 
-#include "daemon/config/address_template.h"
+#include "lib/agent/config/address_template.h"
 
 namespace discovery::config {
 

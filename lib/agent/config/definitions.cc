@@ -1,4 +1,4 @@
-#include "daemon/config/definitions.h"
+#include "lib/agent/config/definitions.h"
 
 namespace discovery::config {
 namespace {

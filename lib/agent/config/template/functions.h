@@ -13,8 +13,8 @@
 
 #include <discovery/status.h>
 
-#include "daemon/config/address_template.h"
-#include "daemon/config/template/network.h"
+#include "lib/agent/config/address_template.h"
+#include "lib/agent/config/template/network.h"
 
 namespace discovery::config::tmpl {
 

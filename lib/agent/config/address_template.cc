@@ -1,10 +1,10 @@
-#include "daemon/config/address_template.h"
+#include "lib/agent/config/address_template.h"
 
 #include <algorithm>
 #include <optional>
 #include <utility>
 
-#include "daemon/config/template/syntax.h"
+#include "lib/agent/config/template/syntax.h"
 #include "lib/foundation/base/strings.h"
 
 namespace discovery::config {

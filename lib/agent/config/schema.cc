@@ -1,4 +1,4 @@
-#include "daemon/config/schema.h"
+#include "lib/agent/config/schema.h"
 
 #include <algorithm>
 #include <charconv>

@@ -1,6 +1,6 @@
 #pragma once
 
-#include "daemon/config/schema.h"
+#include "lib/agent/config/schema.h"
 
 namespace discovery::config {
 

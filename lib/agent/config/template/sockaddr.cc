@@ -6,7 +6,7 @@
 #include <iterator>
 #include <utility>
 
-#include "daemon/config/template/functions.h"
+#include "lib/agent/config/template/functions.h"
 #include "lib/foundation/base/go_number.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/foundation/filter/pattern.h"

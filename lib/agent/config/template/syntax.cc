@@ -1,4 +1,4 @@
-#include "daemon/config/template/syntax.h"
+#include "lib/agent/config/template/syntax.h"
 
 #include <algorithm>
 #include <string>

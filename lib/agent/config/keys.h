@@ -8,8 +8,8 @@
 #include <cstdint>
 #include <string_view>
 
-#include "daemon/config/draft.h"
-#include "daemon/config/schema.h"
+#include "lib/agent/config/draft.h"
+#include "lib/agent/config/schema.h"
 #include "lib/foundation/hcl/hcl.h"
 
 namespace discovery::config {

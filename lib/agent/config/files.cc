@@ -1,4 +1,4 @@
-#include "daemon/config/files.h"
+#include "lib/agent/config/files.h"
 
 #include <sys/stat.h>
 

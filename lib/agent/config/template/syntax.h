@@ -10,7 +10,7 @@
 
 #include <discovery/status.h>
 
-#include "daemon/config/template/functions.h"
+#include "lib/agent/config/template/functions.h"
 
 namespace discovery::config::tmpl {
 

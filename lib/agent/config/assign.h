@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "daemon/config/schema.h"
+#include "lib/agent/config/schema.h"
 #include "lib/agent/local/config.h"
 #include "lib/foundation/base/go_time.h"
 #include "lib/foundation/hcl/hcl.h"
