@@ -117,3 +117,11 @@ class LeastLoaded final : public Policy<LeastLoaded> {
 
 }  // namespace
 }  // namespace discovery::balance
+
+namespace discovery::inline v0 {
+
+BalancerPtr least_loaded(const LeastLoadedOptions& options) {
+  return std::make_unique<balance::LeastLoaded>(options);
+}
+
+}  // namespace discovery::inline v0

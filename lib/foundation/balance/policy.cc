@@ -19,3 +19,14 @@ std::uint64_t hash_bytes(std::string_view bytes, std::uint64_t seed) noexcept {
 }
 
 }  // namespace discovery::balance
+
+namespace discovery::inline v0 {
+
+std::uint64_t ticket_of(const Instance& instance) noexcept {
+  const std::uint64_t hash = balance::hash_bytes(instance.id, balance::hash_bytes(instance.node, 0));
+  return hash == 0 ? 1 : hash;
+}
+
+std::uint64_t hash_of(std::string_view key) noexcept { return balance::hash_bytes(key, 0); }
+
+}  // namespace discovery::inline v0

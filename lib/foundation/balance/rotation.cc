@@ -59,3 +59,15 @@ class RandomChoice final : public Policy<RandomChoice> {
 
 }  // namespace
 }  // namespace discovery::balance
+
+namespace discovery::inline v0 {
+
+BalancerPtr round_robin(const BalanceOptions& options) {
+  return std::make_unique<balance::RoundRobin>(options);
+}
+
+BalancerPtr random_choice(const BalanceOptions& options) {
+  return std::make_unique<balance::RandomChoice>(options);
+}
+
+}  // namespace discovery::inline v0

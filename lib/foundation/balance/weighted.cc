@@ -136,3 +136,15 @@ class WeightedRandom final : public Policy<WeightedRandom> {
 
 }  // namespace
 }  // namespace discovery::balance
+
+namespace discovery::inline v0 {
+
+BalancerPtr smooth_weighted(const BalanceOptions& options) {
+  return std::make_unique<balance::SmoothWeighted>(options);
+}
+
+BalancerPtr weighted_random(const BalanceOptions& options) {
+  return std::make_unique<balance::WeightedRandom>(options);
+}
+
+}  // namespace discovery::inline v0
