@@ -126,7 +126,6 @@ class AgentProcess {
 
     Environment environment;
     environment.log = log_;
-    environment.on_fatal = [this](const Status&) { loop_->stop(kFailure); };
     auto agent = node::EmbeddedAgent::start(running_, environment, host());
     if (!agent.ok()) {
       return fail({agent.status().code(), "Error starting agent: " + std::string(agent.status().message())});

@@ -7,7 +7,6 @@
 
 #include "lib/agent/local/config.h"
 #include "lib/cluster/server/replicated_log.h"
-#include "lib/cluster/server/server.h"
 #include "lib/foundation/env/env.h"
 #include "lib/foundation/env/log_tap.h"
 #include "lib/frontend/http/site.h"
@@ -43,6 +42,8 @@ struct AgentHost {
   bool leaves_when_stopped = false;
   /// DNS over UDP has threads and sockets of its own, which a simulated world does not.
   bool dns_over_udp = true;
+  /// Whether a reload keeps services that callers registered, even in development mode.
+  bool keeps_registrations = false;
 };
 
 }  // namespace discovery::node

@@ -1,7 +1,6 @@
 #include "lib/node/agent_stack.h"
 
 #include <algorithm>
-#include <charconv>
 #include <chrono>
 #include <cstdint>
 #include <optional>
@@ -20,14 +19,9 @@
 #include "lib/cluster/server/replicated_log.h"
 #include "lib/cluster/server/request_limits.h"
 #include "lib/cluster/server/server.h"
-#include "lib/foundation/base/process.h"
 #include "lib/foundation/env/log_tap.h"
 #include "lib/foundation/metrics/pusher.h"
-#include "lib/frontend/dns/forwarder.h"
-#include "lib/frontend/dns/tcp_server.h"
-#include "lib/frontend/dns/udp_server.h"
 #include "lib/frontend/http/api.h"
-#include "lib/model/catalog/validation.h"
 #include "lib/net/http1/server.h"
 #include "lib/node/agent_tokens.h"
 #include "lib/node/backups.h"
@@ -35,9 +29,11 @@
 #include "lib/node/control.h"
 #include "lib/node/definitions.h"
 #include "lib/node/gauges.h"
+#include "lib/node/listeners.h"
 #include "lib/node/node_id.h"
 #include "lib/node/own_backend.h"
 #include "lib/node/pools.h"
+#include "lib/node/program_backend.h"
 #include "lib/node/registrar.h"
 #include "lib/node/rejoin_guard.h"
 #include "lib/node/server_metrics.h"
@@ -53,43 +49,8 @@ namespace {
 using agent::Config;
 using env::Endpoint;
 
-/// Threads that answer DNS over UDP: one for each processor that may be used, but no more than this, as each
-/// keeps answers of its own.
-constexpr unsigned kMaxDnsThreads = 4;
-
 std::string first_of(const std::vector<Endpoint>& endpoints) {
   return endpoints.empty() ? std::string() : endpoints.front().to_string();
-}
-
-/// Where a service listens: at its own addresses, or the client addresses; nowhere if its port is off.
-std::vector<Endpoint> endpoints(const std::vector<std::string>& own, const std::vector<std::string>& client,
-                                int port) {
-  std::vector<Endpoint> result;
-  if (port == agent::kPortOff) return result;
-  constexpr std::string_view kUnix = "unix://";
-  for (const std::string& address : own.empty() ? client : own) {
-    if (address.starts_with(kUnix)) {
-      result.push_back({address.substr(kUnix.size()), 0});
-    } else {
-      result.push_back({address, static_cast<std::uint16_t>(port)});
-    }
-  }
-  return result;
-}
-
-/// Whether a wildcard among a service's addresses serves both IP families: not if they name both.
-bool is_dual_stack(const std::vector<std::string>& own, const std::vector<std::string>& client) {
-  bool v4 = false, v6 = false;
-  for (const std::string& address : own.empty() ? client : own) {
-    if (!address.starts_with("unix://")) (address.find(':') == std::string::npos ? v4 : v6) = true;
-  }
-  return !(v4 && v6);
-}
-
-std::uint32_t octal(const std::string& digits) {
-  std::uint32_t value = 0;
-  std::from_chars(digits.data(), digits.data() + digits.size(), value, 8);
-  return value;
 }
 
 bool holds_consuls_log(env::Files& files, const std::string& directory) {
@@ -150,14 +111,32 @@ struct ClientParts {
   rpc::RemoteCalls calls;
 };
 
+/// The parts of a configuration that need reading, which can fail.
+struct Inputs {
+  Definitions definitions;
+  WatchPlans watches;
+  AgentTls::Setup tls;
+};
+
+Result<Inputs> read_inputs(const Config& config, const AgentTls& tls) {
+  Result<Definitions> definitions = read_definitions(config);
+  if (!definitions.ok()) return definitions.status();
+  Result<WatchPlans> watches = read_watches(config);
+  if (!watches.ok()) return watches.status();
+  Result<AgentTls::Setup> setup = tls.load(config);
+  if (!setup.ok()) return setup.status();
+  return Inputs{*std::move(definitions), *std::move(watches), *std::move(setup)};
+}
+
 class WholeAgent final : public AgentStack {
  public:
   WholeAgent(env::Env& env, Config config, const std::string& node_id, AgentHost host,
-             std::shared_ptr<void> data_dir_lock)
+             std::shared_ptr<void> data_dir_lock, Inputs inputs)
       : env_(env),
         host_(std::move(host)),
         data_dir_lock_(std::move(data_dir_lock)),
         config_(std::move(config)),
+        initial_(std::move(inputs)),
         identity_(make_identity(config_, node_id)),
         metrics_(env.clock(), metrics_options(config_)),
         tls_(env),
@@ -176,6 +155,7 @@ class WholeAgent final : public AgentStack {
                                         : nullptr),
         agent_options_(agent_options(config_)),
         own_(state_, config_.acl.tokens),
+        program_(client_ ? state_ : backend(), program_token(config_.acl.tokens)),
         agent_(std::make_unique<agent::NodeAgent>(env, own_, identity_, agent_options_)),
         guarded_(*agent_, state_, config_.node_name, config_.acl.conceal),
         events_(std::make_unique<agent::NodeEvents>(agent::NodeEvents::Parts{
@@ -207,7 +187,7 @@ class WholeAgent final : public AgentStack {
         backups_(env, control_, config_.snapshot_dir, config_.datacenter),
         watches_(env, api_, *events_, agent_options_.checker.tls, agent_options_.checker.tls_unverified,
                  config_.proxies),
-        forwarder_(env) {
+        listeners_({env, config_, tls_, metrics_, backend(), http_, host_.dns_over_udp}) {
     rpc_accounting_.set_limit(config_.limits.rpc_rate, config_.limits.rpc_max_burst);
     tls_.on_checks_changed([this](const AgentTls::ForChecks& own) {
       const health::Checker::Options& usual = agent_options_.checker;
@@ -227,10 +207,9 @@ class WholeAgent final : public AgentStack {
   /// The agent and the server answer those who still wait when they go, and these answers go out through the
   /// API.
   ~WholeAgent() override {
-    udp_.clear();
+    listeners_.stop_dns();
     api_.end_feeds();
     watches_.replace({});
-    dns_tcp_.clear();
     certificate_.reset();
     if (cluster_) cluster_->end();
     pools_.reset();
@@ -246,14 +225,10 @@ class WholeAgent final : public AgentStack {
   Status start() override {
     facts_.node_id = identity_.self.node_id;
     facts_.advertised = advertised_address(config_);
-    Result<std::shared_ptr<const dns::Zone>> zone = make_zone(config_);
+    Result<std::shared_ptr<const dns::Zone>> zone = listeners_.make_zone(config_);
     if (!zone.ok()) return zone.status();
-    zone_ = *std::move(zone);
-    Result<Definitions> definitions = read_definitions(config_);
-    if (!definitions.ok()) return definitions.status();
-    Result<AgentTls::Setup> tls = tls_.load(config_);
-    if (!tls.ok()) return tls.status();
-    tls_.use(*std::move(tls));
+    listeners_.set_zone(*std::move(zone));
+    tls_.use(std::move(initial_.tls));
     if (Status status = certificate_ ? certificate_->start() : Status(); !status.ok()) return status;
     if (cluster_) {
       if (Status status = rejoin_guard_.start(config_.data_dir, config_.server_rejoin_age_max); !status.ok())
@@ -261,19 +236,18 @@ class WholeAgent final : public AgentStack {
     }
     if (Status status = cluster_ ? cluster_->start() : server_ ? server_->start() : Status(); !status.ok())
       return status;
-    Result<WatchPlans> watches = read_watches(config_);
-    if (!watches.ok()) return watches.status();
     if (Status status = agent_->load(); !status.ok()) return status;
-    registrar_.apply(*std::move(definitions), false);
+    registrar_.apply(std::move(initial_.definitions), false);
     agent_->restore();
     agent_->sync_after_start();
     if (Status status = backups_.start(); !status.ok()) return status;
     if (pusher_) pusher_->start();
     gauges_.start();
     if (server_) server_metrics_.emplace(env_, metrics_, *server_);
-    watches_.replace(*std::move(watches));
-    if (Status status = listen_http(); !status.ok()) return status;
-    if (Status status = listen_dns(); !status.ok()) return status;
+    watches_.replace(std::move(initial_.watches));
+    if (Status status = listeners_.start(); !status.ok()) return status;
+    facts_.http = listeners_.http_endpoints();
+    facts_.dns = listeners_.dns_endpoints();
     if (Status status = cluster_ ? cluster_->listen() : Status(); !status.ok()) return status;
     if (Status status = pools_ ? pools_->start() : Status(); !status.ok()) return status;
     if (cluster_) cluster_->set_pools(pools_.get());
@@ -283,8 +257,7 @@ class WholeAgent final : public AgentStack {
   }
 
   void shutdown(Duration grace, UniqueFunction<void()> done) override {
-    udp_.clear();
-    dns_tcp_.clear();
+    listeners_.stop_dns();
     api_.end_feeds();
     watches_.replace({});
     // Callers and the cluster have the same time, side by side.
@@ -301,7 +274,7 @@ class WholeAgent final : public AgentStack {
 
   Parts parts() override {
     return {.env = &env_,
-            .backend = client_ ? &own_ : &backend(),
+            .backend = &program_,
             .local = agent_.get(),
             .events = events_.get(),
             .metrics = &metrics_,
@@ -313,7 +286,21 @@ class WholeAgent final : public AgentStack {
   std::string dns_address() const override { return first_of(facts_.dns); }
   model::AgentControl& control() override { return control_; }
   const AgentFacts& facts() const override { return facts_; }
-  const dns::Zone& zone() const override { return *zone_; }
+  const dns::Zone& zone() const override { return listeners_.zone(); }
+  http1::Handler& http_api() override { return api_; }
+  const Config& config() const override { return config_; }
+  Status reconfigure(Config fresh) override { return take_over(std::move(fresh)); }
+
+  Status readiness() override {
+    if (!pools_) return {};
+    if (leaves()) return {Code::kFailedPrecondition, "this agent has left the cluster"};
+    if (!lacks_servers()) return {};
+    std::string cause = client_ ? "No known Consul servers" : "No cluster leader";
+    if (server_) cause += "; servers alive: " + std::to_string(pools_->members_alive("consul"));
+    if (config_.bootstrap_expect > 0)
+      cause += ", bootstrap_expect: " + std::to_string(config_.bootstrap_expect);
+    return {Code::kUnavailable, std::move(cause)};
+  }
 
  private:
   std::unique_ptr<server::Server> make_server() {
@@ -391,53 +378,28 @@ class WholeAgent final : public AgentStack {
   /// Takes over what may change. What can fail comes first, so that all of it happens or nothing.
   Status take_over(Config fresh) {
     if (Status status = load_tokens(env_, fresh); !status.ok()) return status;
-    Result<std::shared_ptr<const dns::Zone>> zone = make_zone(fresh);
+    Result<std::shared_ptr<const dns::Zone>> zone = listeners_.make_zone(fresh);
     if (!zone.ok()) return zone.status();
-    Result<Definitions> definitions = read_definitions(fresh);
-    if (!definitions.ok()) return definitions.status();
-    Result<WatchPlans> watches = read_watches(fresh);
-    if (!watches.ok()) return watches.status();
-    Result<AgentTls::Setup> tls = tls_.load(fresh);
-    if (!tls.ok()) return tls.status();
+    Result<Inputs> inputs = read_inputs(fresh, tls_);
+    if (!inputs.ok()) return inputs.status();
 
     config_ = std::move(fresh);
-    tls_.use(*std::move(tls));
+    tls_.use(std::move(inputs->tls));
     use_tokens(*std::move(zone));
     http_.set_options(connection_options(config_));
     agent_->reconfigure(reloadable_agent_options(config_));
     rpc_accounting_.set_limit(config_.limits.rpc_rate, config_.limits.rpc_max_burst);
     metrics_.set_filter(config_.telemetry.prefix_filter, config_.telemetry.filter_default);
     // Without a data directory nothing is known of what callers registered: a reload forgets it.
-    registrar_.apply(*std::move(definitions), config_.dev_mode);
-    watches_.replace(*std::move(watches));
+    registrar_.apply(std::move(inputs->definitions), config_.dev_mode && !host_.keeps_registrations);
+    watches_.replace(std::move(inputs->watches));
     return {};
-  }
-
-  /// A recursor that is this very agent would be asked for ever what it asks itself: it is left out.
-  Result<std::shared_ptr<const dns::Zone>> make_zone(const Config& config) {
-    dns::Options options = dns_options(config);
-    const std::vector<Endpoint> own = endpoints(config.addresses.dns, config.client_addr, config.ports.dns);
-    std::erase_if(options.recursors.servers, [&](const dns::ServerAddress& server) {
-      const std::string address = server.ip.to_text();
-      const bool here = address == identity_.address || address == "::1" || address.starts_with("127.");
-      const bool is_own = std::any_of(own.begin(), own.end(), [&](const Endpoint& at) {
-        return at.port == server.port &&
-               (at.address == address || (here && model::is_any_address(at.address)));
-      });
-      if (is_own)
-        env_.log().write(Level::kWarn, "dns",
-                         "recursor " + address + " is this agent itself: it is not asked");
-      return is_own;
-    });
-    Result<dns::Zone> zone = dns::Zone::make(std::move(options));
-    if (!zone.ok()) return zone.status();
-    return std::make_shared<const dns::Zone>(*std::move(zone));
   }
 
   Status take_over_tokens(agent::AclTokensConfig fresh) {
     Config changed = config_;
     changed.acl.tokens = std::move(fresh);
-    Result<std::shared_ptr<const dns::Zone>> zone = make_zone(changed);
+    Result<std::shared_ptr<const dns::Zone>> zone = listeners_.make_zone(changed);
     if (!zone.ok()) return zone.status();
     config_.acl.tokens = std::move(changed.acl.tokens);
     use_tokens(*std::move(zone));
@@ -446,14 +408,13 @@ class WholeAgent final : public AgentStack {
 
   /// What was refused before may be allowed now.
   void use_tokens(std::shared_ptr<const dns::Zone> zone) {
-    zone_ = std::move(zone);
-    for (const auto& server : dns_tcp_) server->set_zone(zone_);
-    for (const auto& server : udp_) server->set_zone(zone_);
+    listeners_.set_zone(std::move(zone));
+    const bool token_changed = program_.set_token(program_token(config_.acl.tokens));
     const std::string& recovery = config_.acl.tokens.agent_recovery;
     server_ ? server_->access().set_tokens(recovery, config_.acl.tokens.replication)
             : client_->backend.tokens().set_recovery_token(recovery);
     if (certificate_) certificate_->hurry();
-    if (config_.acl.enabled) agent_->sync_after_start();
+    if (config_.acl.enabled || token_changed) agent_->sync_after_start();
   }
 
   model::AgentStats stats() {
@@ -463,84 +424,11 @@ class WholeAgent final : public AgentStack {
     return stats;
   }
 
-  Status listen_http() {
-    env::ListenOptions options;
-    options.unix_mode = octal(config_.unix_sockets.mode);
-    options.unix_user = config_.unix_sockets.user;
-    options.unix_group = config_.unix_sockets.group;
-    options.dual_stack = is_dual_stack(config_.addresses.http, config_.client_addr);
-    for (const Endpoint& at : endpoints(config_.addresses.http, config_.client_addr, config_.ports.http)) {
-      auto listener = env_.listen(at, options);
-      if (!listener.ok())
-        return {listener.status().code(), "HTTP: " + std::string(listener.status().message())};
-      facts_.http.push_back((*listener)->local());
-      http_.serve(*std::move(listener));
-    }
-    options.dual_stack = is_dual_stack(config_.addresses.https, config_.client_addr);
-    for (const Endpoint& at : endpoints(config_.addresses.https, config_.client_addr, config_.ports.https)) {
-      if (!tls_.serves_https()) {
-        env_.log().write(Level::kWarn, "agent",
-                         "HTTPS is not served at " + at.to_string() + ": tls.https.cert_file is not set");
-        continue;
-      }
-      auto listener = env_.listen(at, options);
-      if (!listener.ok()) return {listener.status().code(), "HTTPS: " + listener.status().message()};
-      http_.serve(tls_.https(*std::move(listener)));
-    }
-    return {};
-  }
-
-  Status listen_dns() {
-    for (const Endpoint& at : endpoints(config_.addresses.dns, config_.client_addr, config_.ports.dns)) {
-      auto listener =
-          env_.listen(at, {.dual_stack = is_dual_stack(config_.addresses.dns, config_.client_addr)});
-      if (!listener.ok())
-        return {listener.status().code(), "DNS: " + std::string(listener.status().message())};
-      facts_.dns.push_back((*listener)->local());
-      dns::ResponderSetup setup;
-      setup.metrics = &metrics_;
-      setup.zone = zone_;
-      setup.backend = &backend();
-      setup.clock = &env_.clock();
-      setup.recursor = &forwarder_;
-      setup.seed = env_.random().next();
-      dns_tcp_.push_back(std::make_unique<dns::TcpServer>(env_, dns::TcpServer::Limits(), std::move(setup)));
-      dns_tcp_.back()->serve(*std::move(listener));
-    }
-    return host_.dns_over_udp ? listen_udp() : Status();
-  }
-
-  Status listen_udp() {
-    for (const Endpoint& at : facts_.dns) {
-      dns::UdpServer::Setup setup;
-      setup.at = at;
-      setup.metrics = &metrics_;
-      setup.dual_stack = is_dual_stack(config_.addresses.dns, config_.client_addr);
-      setup.threads = std::min(base::usable_processors(), kMaxDnsThreads);
-      setup.zone = zone_;
-      setup.backend = &backend();
-      setup.clock = &env_.clock();
-      setup.recursor = &forwarder_;
-      setup.log = &env_.log();
-      setup.seed = env_.random().next();
-      auto server = dns::UdpServer::start(setup);
-      if (!server.ok()) return {server.status().code(), "DNS: " + std::string(server.status().message())};
-      udp_.push_back(*std::move(server));
-    }
-    return {};
-  }
-
   void show_counters() {
     metrics::Series* const expiry = metrics_.declare(metrics::Kind::kGauge, "agent.tls.cert.expiry");
     if (const auto end = tls_.certificate_expiry())
       metrics_.set(expiry, std::chrono::duration<double>(*end - env_.clock().wall()).count());
-    dns::TcpServer::Counters tcp;
-    for (const auto& server : dns_tcp_) tcp += server->counters();
-    show_dns(metrics_, tcp);
-    dns::UdpServer::Counters udp;
-    for (const auto& server : udp_) udp += server->counters();
-    show_dns(metrics_, udp);
-    show_dns(metrics_, forwarder_.counters());
+    listeners_.collect_metrics();
     metrics_.set(metrics_.series(metrics::Kind::kGauge, "serf.member.alive"),
                  pools_ ? static_cast<double>(pools_->members_alive()) : 1);
     metrics_.set(metrics_.series(metrics::Kind::kGauge, "members.clients"),
@@ -551,6 +439,7 @@ class WholeAgent final : public AgentStack {
   const AgentHost host_;
   const std::shared_ptr<void> data_dir_lock_;  // outlives all that may write there
   Config config_;
+  Inputs initial_;  // until start()
   const agent::AgentIdentity identity_;
   metrics::Registry metrics_;
   std::optional<metrics::Pusher> pusher_;
@@ -564,6 +453,7 @@ class WholeAgent final : public AgentStack {
   std::unique_ptr<Limits> limits_;  // null: callers are not limited
   const agent::NodeAgent::Options agent_options_;
   OwnBackend own_;
+  ProgramBackend program_;
   std::unique_ptr<agent::NodeAgent> agent_;
   agent::GuardedAgent guarded_;
   std::unique_ptr<agent::NodeEvents> events_;
@@ -580,24 +470,23 @@ class WholeAgent final : public AgentStack {
   std::optional<ServerMetrics> server_metrics_;
   Backups backups_;
   Watches watches_;
-  dns::Forwarder forwarder_;
-  std::shared_ptr<const dns::Zone> zone_;
-  std::vector<std::unique_ptr<dns::TcpServer>> dns_tcp_;
-  std::vector<std::unique_ptr<dns::UdpServer>> udp_;
+  Listeners listeners_;
   AgentFacts facts_;
 };
 
 }  // namespace
 
 Result<std::unique_ptr<AgentStack>> AgentStack::create(env::Env& env, Config config, AgentHost host) {
-  config.server = config.server || !config.gossip;  // who is in no pool would find none
+  config.server = config.server || !config.gossip;             // who is in no pool would find none
+  Result<Inputs> inputs = read_inputs(config, AgentTls(env));  // before anything is written
+  if (!inputs.ok()) return inputs.status();
   Result<std::shared_ptr<void>> lock = lock_data_dir(env, config);
   if (!lock.ok()) return lock.status();
   if (Status status = load_tokens(env, config); !status.ok()) return status;
   const Result<std::string> node_id = find_node_id(env, config);
   if (!node_id.ok()) return node_id.status();
-  return std::unique_ptr<AgentStack>(
-      std::make_unique<WholeAgent>(env, std::move(config), *node_id, std::move(host), *std::move(lock)));
+  return std::unique_ptr<AgentStack>(std::make_unique<WholeAgent>(
+      env, std::move(config), *node_id, std::move(host), *std::move(lock), *std::move(inputs)));
 }
 
 }  // namespace discovery::node

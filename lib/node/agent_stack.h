@@ -9,6 +9,7 @@
 #include "lib/agent/local/config.h"
 #include "lib/frontend/dns/zone.h"
 #include "lib/model/agent/agent_control.h"
+#include "lib/net/http1/handler.h"
 #include "lib/node/agent_host.h"
 #include "lib/node/stack.h"
 
@@ -36,6 +37,13 @@ class AgentStack : public Stack {
   virtual const AgentFacts& facts() const = 0;
   /// How it answers DNS now.
   virtual const dns::Zone& zone() const = 0;
+  /// The HTTP API, whether or not a port serves it.
+  virtual http1::Handler& http_api() = 0;
+  virtual const agent::Config& config() const = 0;
+  /// Applies a configuration that differs from config() only in reloadable settings. All or nothing.
+  virtual Status reconfigure(agent::Config fresh) = 0;
+  /// Ok if the agent has joined its cluster and is in sync with the catalog; otherwise the cause.
+  virtual Status readiness() = 0;
 };
 
 }  // namespace discovery::node

@@ -5,6 +5,7 @@
 
 #include "lib/foundation/base/strings.h"
 #include "lib/model/mesh/spiffe.h"
+#include "lib/node/settings.h"
 
 namespace discovery::node {
 namespace {
@@ -17,15 +18,16 @@ enum class TlsRole : std::uint8_t { kClient, kUnverifiedClient, kRpcServer, kHtt
 Status load_context(const agent::TlsStanza& stanza, TlsRole role, const AgentTls::Issued& issued,
                     std::shared_ptr<const tls::Context>& context) {
   const bool serves = role == TlsRole::kRpcServer || role == TlsRole::kHttpsServer;
-  tls::Context::Options options{.verify = serves ? *stanza.verify_incoming : role == TlsRole::kClient,
-                                .ca_file = stanza.ca_file,
-                                .ca_path = stanza.ca_path,
-                                .ca_text = issued.roots,
-                                .cert_file = stanza.cert_file,
-                                .key_file = stanza.key_file,
-                                .identity_text = issued.identity,
-                                .only_1_3 = stanza.tls_min_version.ends_with('3'),
-                                .serves = serves};
+  tls::Context::Options options{
+      .verify = serves ? *stanza.verify_incoming : role == TlsRole::kClient,
+      .ca_file = stanza.ca_file,
+      .ca_path = stanza.ca_path,
+      .ca_text = stanza.ca_text + issued.roots,
+      .cert_file = stanza.cert_file,
+      .key_file = stanza.key_file,
+      .identity_text = issued.identity.empty() ? stanza.identity_text : issued.identity,
+      .only_1_3 = stanza.tls_min_version.ends_with('3'),
+      .serves = serves};
   if (role == TlsRole::kHttpsServer) options.plaintext_reply = kHttpsOnlyReply;
   for (const std::string_view suite : base::split(stanza.tls_cipher_suites, ','))
     if (!suite.empty()) options.cipher_suites.emplace_back(base::trim(suite));
@@ -45,10 +47,8 @@ class AgentTls::HttpsListener final : public env::Listener {
   void start(Accepted accepted) override {
     accepted_ = std::move(accepted);
     plain_->start([this](std::unique_ptr<env::Stream> stream) {
-      constexpr Duration kUnlimited = std::chrono::hours(24 * 365);
-      const Duration timeout = owner_.setup_.https_handshake_timeout;
       owner_.accept(
-          std::move(stream), owner_.setup_.https, timeout > Duration::zero() ? timeout : kUnlimited,
+          std::move(stream), owner_.setup_.https, timeout_or_none(owner_.setup_.https_handshake_timeout),
           lifetime_.guard([this](std::unique_ptr<env::Stream> secured) { accepted_(std::move(secured)); }));
     });
   }
@@ -79,10 +79,9 @@ Result<AgentTls::Setup> AgentTls::load(const agent::Config& config) const {
   setup.awaits_certificate = config.auto_encrypt.tls && issued_.identity.empty();
   Status status;
   const Issued own{.identity = issued_.identity};
-  if (config.ports.https != agent::kPortOff && !(https.cert_file.empty() && own.identity.empty()))
-    status =
-        load_context(https, TlsRole::kHttpsServer, https.cert_file.empty() ? own : Issued(), setup.https);
-  if (status.ok() && config.server && !rpc.cert_file.empty())
+  if (config.ports.https != agent::kPortOff && (has_certificate(https) || !own.identity.empty()))
+    status = load_context(https, TlsRole::kHttpsServer, has_certificate(https) ? Issued() : own, setup.https);
+  if (status.ok() && config.server && has_certificate(rpc))
     status = load_context(rpc, TlsRole::kRpcServer, issued_, setup.incoming);
   if (status.ok() && (config.auto_encrypt.allow_tls || config.auto_config.authorizes)) {
     agent::TlsStanza open = rpc;

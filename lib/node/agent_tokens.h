@@ -21,9 +21,8 @@ std::string* find_token(agent::AclTokensConfig& tokens, std::string_view name);
 /// reads a small file. kDataLoss: it cannot be read; the message says what to do.
 Status load_tokens(env::Env& env, agent::Config& config);
 
-/// Keeps those that the API has set, if they are to be kept. Blocks: writes a small file, for its owner's
-/// eyes.
-/// Adds one token to the saved ones. Tokens from the configuration are not saved, so that they can still be
+/// Adds one token to the saved ones, if persistence is on. Blocks: writes a small private file.
+/// Tokens from the configuration are not saved, so that they can still be
 /// changed there. REQUIRES: find_token() knows `name`.
 Status save_token(env::Env& env, const agent::Config& config, std::string_view name,
                   const std::string& token);

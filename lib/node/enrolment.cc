@@ -71,8 +71,9 @@ std::vector<std::string> configured_roots(env::Files& files, const agent::Config
   }
   // Certificates only: a key may lie beside them.
   constexpr std::string_view kBegin = "-----BEGIN CERTIFICATE-----", kEnd = "-----END CERTIFICATE-----";
-  for (const std::string& path : paths) {
-    const Result<std::string> text = base::decode_pem_file(files.read(path, kLongestPem));
+  std::vector<Result<std::string>> texts = {tls.ca_text};
+  for (const std::string& path : paths) texts.push_back(base::decode_pem_file(files.read(path, kLongestPem)));
+  for (const Result<std::string>& text : texts) {
     for (std::size_t end = 0; text.ok();) {
       const std::size_t begin = text->find(kBegin, end);
       end = text->find(kEnd, begin);
@@ -239,8 +240,7 @@ void IssuedCertificate::renew() {
   const agent::Config& config = parts_.config;
   const Result<tls::SigningRequest> made = own_request(config);
   if (!made.ok()) return take(made.status());
-  const std::string& token =
-      config.acl.tokens.agent.empty() ? config.acl.tokens.default_token : config.acl.tokens.agent;
+  const std::string& token = agent_token(config.acl.tokens);
   if (config.auto_encrypt.tls) {  // which works with one that has expired, too
     return calls_.ask(
         parts_.tls.dial(config.datacenter, AgentTls::kHandshakeTimeout, rpc::Protocol::kEnrolment),

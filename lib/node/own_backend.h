@@ -22,7 +22,7 @@ class OwnBackend final : public model::Backend {
       : backend_(backend), tokens_(tokens) {}
 
   Async<model::Outcome> apply(model::Command command, Call call) override {
-    if (call.token.empty()) call.token = speaks_for_service(command) ? tokens_.default_token : own();
+    if (call.token.empty()) call.token = speaks_for_service(command) ? program_token(tokens_) : own();
     return backend_.apply(std::move(command), std::move(call));
   }
   Async<model::Answer> query(model::Query query, model::Read read) override {
@@ -40,7 +40,7 @@ class OwnBackend final : public model::Backend {
   }
 
  private:
-  const std::string& own() const { return tokens_.agent.empty() ? tokens_.default_token : tokens_.agent; }
+  const std::string& own() const { return agent_token(tokens_); }
   static bool speaks_for_service(const model::Command& command) {
     const auto* entity = std::get_if<model::RegisterCommand>(&command);
     return entity != nullptr && entity->service;

@@ -59,7 +59,7 @@ gossip::PoolAgent pool_agent(const Config& config, const std::string& node_id) {
   gossip::PoolAgent agent{.name = config.node_name, .datacenter = config.datacenter, .id = node_id};
   agent.build = std::string(kConsulVersion) + ":";
   agent.server = config.server;
-  agent.tls = !config.tls.complete(config.tls.internal_rpc).cert_file.empty();
+  agent.tls = has_certificate(config.tls.complete(config.tls.internal_rpc));
   if (config.advertise_reconnect_timeout > Duration::zero())
     agent.reconnect_timeout = config.advertise_reconnect_timeout;
   agent.port = port(config.ports.server);

@@ -15,6 +15,8 @@
 
 namespace discovery::node {
 
+class Stack;
+
 /// What can be asked of an agent, whatever its kind. Used on its loop only.
 struct Parts {
   env::Env* env = nullptr;
@@ -27,6 +29,7 @@ struct Parts {
   /// What the state takes in one go; a remote agent says it itself.
   std::size_t max_value_size = SIZE_MAX;
   std::size_t max_operations = SIZE_MAX;
+  Stack* stack = nullptr;  ///< the owner of these parts
 };
 
 /// One agent's objects on one env, whatever its kind. Threads: the loop's.

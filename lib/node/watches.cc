@@ -9,6 +9,7 @@
 
 #include "lib/foundation/codec/json_writer.h"
 #include "lib/net/dial/web_request.h"
+#include "lib/node/local_request.h"
 
 namespace discovery::node {
 namespace {
@@ -18,60 +19,6 @@ constexpr Duration kBackOff = std::chrono::seconds(5);
 constexpr std::size_t kMaxOutput = 4096;
 /// A program that takes longer is ended.
 constexpr Duration kScriptTimeout = std::chrono::minutes(10);
-
-/// The way of an answer from the API to a watch, without any connection.
-class Answer final : public http1::Exchange {
- public:
-  using Done = UniqueFunction<void(http1::Response&&)>;
-
-  /// Asks; `done` is called once, unless cancel() comes before.
-  static Answer* ask(http1::Handler& api, http1::Request& request, Done done) {
-    auto* answer = new Answer(std::move(done));
-    answer->inside_ = true;
-    api.handle(request, http1::Responder(*answer));
-    answer->inside_ = false;
-    if (!answer->ended_) return answer;
-    answer->finish_ending();
-    return nullptr;
-  }
-
-  /// The watch is gone: so is the client. The answer that may still come deletes this.
-  void cancel() {
-    done_ = nullptr;
-    gone_ = true;
-    if (on_disconnect_) std::exchange(on_disconnect_, nullptr)();
-  }
-
-  void send(http1::Response&& response) override { end(std::move(response)); }
-  void start_stream(http1::Response&&) override { end({.status = 500}); }
-  void write(http1::Body&&, UniqueFunction<void(Status)>) override {}
-  void finish() override {}
-  void abandon() noexcept override { end({.status = 500}); }
-  void on_disconnect(UniqueFunction<void()> callback) override { on_disconnect_ = std::move(callback); }
-  bool on_connection_end(std::weak_ptr<http1::EndListener>) override { return false; }
-  bool disconnected() const noexcept override { return gone_; }
-
- private:
-  explicit Answer(Done done) : done_(std::move(done)) {}
-
-  void end(http1::Response&& response) {
-    response_ = std::move(response);
-    ended_ = true;
-    on_disconnect_ = nullptr;
-    if (!inside_) finish_ending();
-  }
-  void finish_ending() {
-    Done done = std::move(done_);
-    http1::Response response = std::move(response_);
-    delete this;
-    if (done) done(std::move(response));
-  }
-
-  Done done_;
-  http1::Response response_{};
-  UniqueFunction<void()> on_disconnect_;
-  bool inside_ = false, ended_ = false, gone_ = false;
-};
 
 /// The only entry of a list, as text of JSON.
 std::string only_entry(std::string_view list) {
@@ -95,9 +42,7 @@ class Watches::Watch {
       timer_->start(Duration::zero(), [this] { ask(); });
     }
   }
-  ~Watch() {
-    if (asking_ != nullptr) asking_->cancel();
-  }
+  ~Watch() { stop_.request_stop(); }
   Watch(const Watch&) = delete;
   Watch& operator=(const Watch&) = delete;
 
@@ -110,15 +55,10 @@ class Watches::Watch {
     request.method = "GET";
     request.target = target;
     if (!plan_.token.empty()) request.headers = {&token, 1};
-    asking_ = nullptr;
-    answered_ = false;
-    Answer* const asking = Answer::ask(api_, request, [this](http1::Response&& response) {
-      asking_ = nullptr;
-      answered_ = true;
+    request_locally(env_, api_, request, 0, stop_.get_token(), [this](http1::Response response) {
       // Not now: this may be inside the call that asks.
       timer_->start(Duration::zero(), [this, held = std::move(response)] { take(held); });
     });
-    if (!answered_) asking_ = asking;
   }
 
   void take(const http1::Response& response) {
@@ -242,8 +182,7 @@ class Watches::Watch {
   const WatchPlan plan_;
   std::unique_ptr<env::Timer> timer_;
   std::unique_ptr<env::Timer> handler_timer_;
-  Answer* asking_ = nullptr;  // who waits for the API
-  bool answered_ = false;
+  std::stop_source stop_;
   std::string mark_;  // the index or hash of what was found last
   std::optional<std::string> found_;
   std::deque<model::UserEventPtr> heard_;  // not handed over yet

@@ -467,9 +467,9 @@ Status check_enrolment(const Config& config) {
        "auto_encrypt.allow_tls can only be used on a server."},
       {automatic.authorizes && !config.server,
        "auto_config.authorization.enabled cannot be set to true for client agents"},
-      {asks && tls.ca_file.empty() && tls.ca_path.empty(),
+      {asks && !has_ca(tls),
        "auto_encrypt and auto_config need tls.defaults.ca_file: else anybody could pass for a server"},
-      {gives && (tls.cert_file.empty() || !config.connect_enabled),
+      {gives && (!has_certificate(tls) || !config.connect_enabled),
        "auto_encrypt and auto_config need tls.defaults.cert_file on servers, and connect.enabled"},
       {automatic.enabled && automatic.server_addresses.empty(),
        "auto_config.enabled is set without providing a list of addresses"}};
@@ -488,8 +488,8 @@ Status check_tls(const Config& config) {
     const auto wrong = [&](const std::string& what) {
       return invalid_argument((is_https ? "tls.https: " : "tls.internal_rpc: ") + what);
     };
-    const bool trusts = !tls.ca_file.empty() || !tls.ca_path.empty();
-    const bool certified = !tls.cert_file.empty() || config.auto_encrypt.tls || config.auto_config.enabled;
+    const bool trusts = has_ca(tls);
+    const bool certified = has_certificate(tls) || config.auto_encrypt.tls || config.auto_config.enabled;
     if (tls.cert_file.empty() != tls.key_file.empty())
       return wrong("cert_file and key_file belong together: give both");
     if (*tls.verify_incoming && (!trusts || !certified))
@@ -550,6 +550,8 @@ Result<std::vector<std::string>> validate(const Config& config) {
 }
 
 TlsStanza TlsConfig::complete(TlsStanza stanza) const {
+  if (!has_ca(stanza)) stanza.ca_text = defaults.ca_text;
+  if (!has_certificate(stanza)) stanza.identity_text = defaults.identity_text;
   for (const auto text : {&TlsStanza::ca_file, &TlsStanza::ca_path, &TlsStanza::cert_file,
                           &TlsStanza::key_file, &TlsStanza::tls_min_version, &TlsStanza::tls_cipher_suites})
     if ((stanza.*text).empty()) stanza.*text = defaults.*text;

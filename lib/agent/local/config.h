@@ -137,7 +137,17 @@ struct TelemetryConfig {
 struct AclTokensConfig {
   std::string initial_management, agent_recovery, default_token, agent, replication;
   std::string config_file_service_registration, dns;
+  std::string program;  ///< of calls through the C++ API; no key
 };
+
+/// The token for the host program's calls and services.
+inline const std::string& program_token(const AclTokensConfig& tokens) {
+  return tokens.program.empty() ? tokens.default_token : tokens.program;
+}
+/// The token for the agent's own work, such as registering its node.
+inline const std::string& agent_token(const AclTokensConfig& tokens) {
+  return tokens.agent.empty() ? program_token(tokens) : tokens.agent;
+}
 
 struct AclConfig {
   bool enabled = false;
@@ -158,7 +168,16 @@ struct TlsStanza {
   std::optional<bool> verify_incoming, verify_outgoing, verify_server_hostname;
   std::string tls_min_version;    ///< "TLSv1_3"; nothing before 1.2 is ever spoken
   std::string tls_cipher_suites;  ///< IANA's names, with commas between
+  std::string ca_text;            ///< PEM from a host program, in addition to ca_file; no key
+  std::string identity_text;      ///< likewise, instead of cert_file and key_file
 };
+inline bool has_ca(const TlsStanza& tls) {
+  return !tls.ca_file.empty() || !tls.ca_path.empty() || !tls.ca_text.empty();
+}
+inline bool has_certificate(const TlsStanza& tls) {
+  return !tls.cert_file.empty() || !tls.identity_text.empty();
+}
+
 struct TlsConfig {
   TlsStanza defaults{}, https{}, internal_rpc{};
 

@@ -1,0 +1,172 @@
+#include "lib/node/listeners.h"
+
+#include <algorithm>
+#include <charconv>
+#include <utility>
+
+#include "lib/foundation/base/process.h"
+#include "lib/model/catalog/validation.h"
+#include "lib/node/gauges.h"
+#include "lib/node/settings.h"
+
+namespace discovery::node {
+namespace {
+
+using agent::Config;
+using env::Endpoint;
+
+/// Threads that answer DNS over UDP: one for each processor that may be used, but no more than this, as each
+/// keeps answers of its own.
+constexpr unsigned kMaxDnsThreads = 4;
+
+/// Where a service listens: at its own addresses, or the client addresses; nowhere if its port is off.
+std::vector<Endpoint> endpoints(const std::vector<std::string>& own, const std::vector<std::string>& client,
+                                int port) {
+  std::vector<Endpoint> result;
+  if (port == agent::kPortOff) return result;
+  constexpr std::string_view kUnix = "unix://";
+  for (const std::string& address : own.empty() ? client : own) {
+    if (address.starts_with(kUnix)) {
+      result.push_back({address.substr(kUnix.size()), 0});
+    } else {
+      result.push_back({address, static_cast<std::uint16_t>(port)});
+    }
+  }
+  return result;
+}
+
+/// Whether a wildcard among a service's addresses serves both IP families: not if they name both.
+bool is_dual_stack(const std::vector<std::string>& own, const std::vector<std::string>& client) {
+  bool v4 = false, v6 = false;
+  for (const std::string& address : own.empty() ? client : own) {
+    if (!address.starts_with("unix://")) (address.find(':') == std::string::npos ? v4 : v6) = true;
+  }
+  return !(v4 && v6);
+}
+
+std::uint32_t octal(const std::string& digits) {
+  std::uint32_t value = 0;
+  std::from_chars(digits.data(), digits.data() + digits.size(), value, 8);
+  return value;
+}
+
+}  // namespace
+
+Status Listeners::start() {
+  if (Status status = listen_http(); !status.ok()) return status;
+  return listen_dns();
+}
+
+void Listeners::stop_dns() {
+  udp_.clear();
+  dns_tcp_.clear();
+}
+
+void Listeners::set_zone(std::shared_ptr<const dns::Zone> zone) {
+  zone_ = std::move(zone);
+  for (const auto& server : dns_tcp_) server->set_zone(zone_);
+  for (const auto& server : udp_) server->set_zone(zone_);
+}
+
+/// A recursor that is this very agent would be asked for ever what it asks itself: it is left out.
+Result<std::shared_ptr<const dns::Zone>> Listeners::make_zone(const Config& config) const {
+  dns::Options options = dns_options(config);
+  const std::vector<Endpoint> own = endpoints(config.addresses.dns, config.client_addr, config.ports.dns);
+  std::erase_if(options.recursors.servers, [&](const dns::ServerAddress& server) {
+    const std::string address = server.ip.to_text();
+    const bool here =
+        address == advertised_address(parts_.config) || address == "::1" || address.starts_with("127.");
+    const bool is_own = std::any_of(own.begin(), own.end(), [&](const Endpoint& at) {
+      return at.port == server.port && (at.address == address || (here && model::is_any_address(at.address)));
+    });
+    if (is_own)
+      parts_.env.log().write(Level::kWarn, "dns",
+                             "recursor " + address + " is this agent itself: it is not asked");
+    return is_own;
+  });
+  Result<dns::Zone> zone = dns::Zone::make(std::move(options));
+  if (!zone.ok()) return zone.status();
+  return std::make_shared<const dns::Zone>(*std::move(zone));
+}
+
+Status Listeners::listen_http() {
+  env::ListenOptions options;
+  options.unix_mode = octal(parts_.config.unix_sockets.mode);
+  options.unix_user = parts_.config.unix_sockets.user;
+  options.unix_group = parts_.config.unix_sockets.group;
+  options.dual_stack = is_dual_stack(parts_.config.addresses.http, parts_.config.client_addr);
+  for (const Endpoint& at :
+       endpoints(parts_.config.addresses.http, parts_.config.client_addr, parts_.config.ports.http)) {
+    auto listener = parts_.env.listen(at, options);
+    if (!listener.ok())
+      return {listener.status().code(), "HTTP: " + std::string(listener.status().message())};
+    http_endpoints_.push_back((*listener)->local());
+    parts_.http.serve(*std::move(listener));
+  }
+  options.dual_stack = is_dual_stack(parts_.config.addresses.https, parts_.config.client_addr);
+  for (const Endpoint& at :
+       endpoints(parts_.config.addresses.https, parts_.config.client_addr, parts_.config.ports.https)) {
+    if (!parts_.tls.serves_https()) {
+      parts_.env.log().write(Level::kWarn, "agent",
+                             "HTTPS is not served at " + at.to_string() + ": tls.https.cert_file is not set");
+      continue;
+    }
+    auto listener = parts_.env.listen(at, options);
+    if (!listener.ok()) return {listener.status().code(), "HTTPS: " + listener.status().message()};
+    parts_.http.serve(parts_.tls.https(*std::move(listener)));
+  }
+  return {};
+}
+
+Status Listeners::listen_dns() {
+  for (const Endpoint& at :
+       endpoints(parts_.config.addresses.dns, parts_.config.client_addr, parts_.config.ports.dns)) {
+    auto listener = parts_.env.listen(
+        at, {.dual_stack = is_dual_stack(parts_.config.addresses.dns, parts_.config.client_addr)});
+    if (!listener.ok()) return {listener.status().code(), "DNS: " + std::string(listener.status().message())};
+    dns_endpoints_.push_back((*listener)->local());
+    dns::ResponderSetup setup;
+    setup.metrics = &parts_.metrics;
+    setup.zone = zone_;
+    setup.backend = &parts_.backend;
+    setup.clock = &parts_.env.clock();
+    setup.recursor = &forwarder_;
+    setup.seed = parts_.env.random().next();
+    dns_tcp_.push_back(
+        std::make_unique<dns::TcpServer>(parts_.env, dns::TcpServer::Limits(), std::move(setup)));
+    dns_tcp_.back()->serve(*std::move(listener));
+  }
+  return parts_.dns_over_udp ? listen_udp() : Status();
+}
+
+Status Listeners::listen_udp() {
+  for (const Endpoint& at : dns_endpoints_) {
+    dns::UdpServer::Setup setup;
+    setup.at = at;
+    setup.metrics = &parts_.metrics;
+    setup.dual_stack = is_dual_stack(parts_.config.addresses.dns, parts_.config.client_addr);
+    setup.threads = std::min(base::usable_processors(), kMaxDnsThreads);
+    setup.zone = zone_;
+    setup.backend = &parts_.backend;
+    setup.clock = &parts_.env.clock();
+    setup.recursor = &forwarder_;
+    setup.log = &parts_.env.log();
+    setup.seed = parts_.env.random().next();
+    auto server = dns::UdpServer::start(setup);
+    if (!server.ok()) return {server.status().code(), "DNS: " + std::string(server.status().message())};
+    udp_.push_back(*std::move(server));
+  }
+  return {};
+}
+
+void Listeners::collect_metrics() {
+  dns::TcpServer::Counters tcp;
+  for (const auto& server : dns_tcp_) tcp += server->counters();
+  show_dns(parts_.metrics, tcp);
+  dns::UdpServer::Counters udp;
+  for (const auto& server : udp_) udp += server->counters();
+  show_dns(parts_.metrics, udp);
+  show_dns(parts_.metrics, forwarder_.counters());
+}
+
+}  // namespace discovery::node

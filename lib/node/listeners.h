@@ -1,0 +1,57 @@
+#pragma once
+
+#include <memory>
+#include <vector>
+
+#include "lib/agent/local/config.h"
+#include "lib/frontend/dns/forwarder.h"
+#include "lib/frontend/dns/tcp_server.h"
+#include "lib/frontend/dns/udp_server.h"
+#include "lib/net/http1/server.h"
+#include "lib/node/agent_tls.h"
+
+namespace discovery::node {
+
+/// Opens an agent's HTTP, HTTPS and DNS ports, and owns its DNS servers. Threads: the loop's.
+class Listeners {
+ public:
+  struct Parts {
+    env::Env& env;
+    const agent::Config& config;
+    AgentTls& tls;
+    metrics::Registry& metrics;
+    model::Backend& backend;
+    http1::Server& http;
+    bool dns_over_udp;
+  };
+  explicit Listeners(const Parts& parts) : parts_(parts), forwarder_(parts.env) {}
+
+  /// Validates the DNS settings of a configuration without applying them. kInvalidArgument.
+  Result<std::shared_ptr<const dns::Zone>> make_zone(const agent::Config& config) const;
+  void set_zone(std::shared_ptr<const dns::Zone> zone);
+  const dns::Zone& zone() const { return *zone_; }
+
+  /// kUnavailable if an address is in use; kPermissionDenied. REQUIRES: a zone is set.
+  Status start();
+  void stop_dns();
+
+  /// The bound addresses, after start().
+  const std::vector<env::Endpoint>& http_endpoints() const { return http_endpoints_; }
+  const std::vector<env::Endpoint>& dns_endpoints() const { return dns_endpoints_; }
+  /// Copies the DNS servers' counters into the metrics.
+  void collect_metrics();
+
+ private:
+  Status listen_http();
+  Status listen_dns();
+  Status listen_udp();
+
+  const Parts parts_;
+  dns::Forwarder forwarder_;
+  std::shared_ptr<const dns::Zone> zone_;
+  std::vector<std::unique_ptr<dns::TcpServer>> dns_tcp_;
+  std::vector<std::unique_ptr<dns::UdpServer>> udp_;
+  std::vector<env::Endpoint> http_endpoints_, dns_endpoints_;
+};
+
+}  // namespace discovery::node
