@@ -30,6 +30,7 @@ discovery_module(cluster/client BACKEND DEPENDS auth base env gossip metrics mod
 discovery_module(agent/health DEPENDS base codec dial env http1 http2 model tls)
 discovery_module(agent/remote BACKEND DEPENDS base codec dial env http1 model tls)
 discovery_module(agent/local BACKEND DEPENDS base codec dial env filter gossip hcl health http1 model)
+discovery_module(agent/config DEPENDS base filter hcl local model)
 
 discovery_module(frontend/http BACKEND BATCH_PER_FOLDER DEPENDS base codec env http1 metrics model)
 discovery_module(frontend/dns BACKEND DEPENDS base env metrics model)
@@ -39,7 +40,8 @@ discovery_module(node BACKEND DEPENDS auth base ca client codec dial dns env gos
 
 # A separate object, so that only hosts that use the simulator link it.
 set_source_files_properties(api/simulation.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
-discovery_module(api BACKEND DEPENDS balance base dial env health local metrics model node raft remote sim tls)
+discovery_module(api BACKEND DEPENDS balance base config dial env health http http1 local metrics model node raft remote
+                 sim tls)
 
 target_compile_definitions(discovery_base PRIVATE DISCOVERY_VERSION="${PROJECT_VERSION}")
 target_include_directories(discovery_tls SYSTEM PRIVATE ${OPENSSL_INCLUDE_DIR}) # loaded at run time, not linked

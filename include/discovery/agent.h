@@ -8,7 +8,9 @@
 #include <string>
 #include <vector>
 
+#include <discovery/agent_options.h>
 #include <discovery/async.h>
+#include <discovery/cluster.h>
 #include <discovery/env.h>
 #include <discovery/events.h>
 #include <discovery/export.h>
@@ -30,49 +32,18 @@ class Simulation;
 
 namespace discovery::inline v0 {
 
-/// Where the state lives that an agent gives access to.
-enum class Mode : std::uint8_t {
-  kEmbedded,  ///< in this process: no other program, no port unless asked for
-  kRemote,    ///< in a discoveryd or a Consul cluster, reached over HTTP at a sidecar or a server
-  /// With the servers of a discoveryd or a Consul cluster, of which this program is a client agent: a node
-  /// that runs its own checks, and whose services leave discovery when it dies. It needs no sidecar.
-  kClient,
+/// A request to the HTTP API; see Agent::request().
+struct ApiRequest {
+  std::string method = "GET";
+  std::string path{};  ///< percent-encoded, with its query: "/v1/catalog/nodes?stale"
+  std::string body{};
 };
 
-/// What an agent is. All may be left out.
-struct AgentOptions {
-  Mode mode = Mode::kEmbedded;
-  std::string node{};              ///< the node's name; empty: the host's
-  std::string datacenter = "dc1";  ///< not of a remote agent; lower-case letters, digits, '-', '_'
-  /// Embedded: where all its data are kept, safe from any crash; empty: in memory only. Remote: where the
-  /// last known views of watched services are kept, so that they can be found again in an outage; empty:
-  /// nowhere. Client: where it remembers its pool and the keys of gossip; empty: nowhere.
-  std::string data_dir{};
-
-  /// \name Embedded and client
-  /// @{
-  std::string http_listen{};  ///< "127.0.0.1:8500", or port 0 for a free one: serves Consul's HTTP API
-  std::string dns_listen{};   ///< "127.0.0.1:8600", the same: serves DNS, UDP and TCP
-  std::string advertise = "127.0.0.1";  ///< the IP address at which others reach this node's services
-  Labels node_meta{};
-  bool enable_script_checks = false;  ///< whether checks that come over HTTP may run programs
-  /// @}
-
-  /// \name Remote only
-  /// @{
-  /// "http://host:port", "https://host:port" or "unix:///path"; several are tried in turn.
-  std::vector<std::string> remote_urls = {"http://127.0.0.1:8500"};
-  std::string token{};  ///< for calls that bring none of their own; of a client agent too
-  TlsOptions tls{};
-  /// @}
-
-  /// \name Client only
-  /// @{
-  /// Members of the cluster, as "host" or "host:port"; one will do. They are tried until one answers.
-  std::vector<std::string> join{};
-  std::uint16_t gossip_port = 8301;  ///< UDP and TCP, opened at `advertise`
-  std::string gossip_key{};          ///< in base64, as the cluster's `encrypt`; empty: it has none
-  /// @}
+/// A response of the HTTP API.
+struct ApiResponse {
+  int status = 0;
+  Labels headers{};  ///< names are in lower case
+  std::string body{};
 };
 
 /// A running agent. Several live side by side in one process and share nothing. It sets no signal handlers,
@@ -86,7 +57,7 @@ struct AgentOptions {
 /// in the child calls end with kCancelled, and all may be destroyed.
 class DISCOVERY_EXPORT Agent {
  public:
-  /// Starts an agent. A remote one and a client are there at once, whether others can be reached or not.
+  /// Starts an agent. It does not wait for other agents; see ready().
   /// Blocks: some milliseconds. kInvalidArgument, kUnavailable (an address is in use), kPermissionDenied,
   /// kResourceExhausted; the message says which and what to do. After a failure nothing is left behind.
   static Result<std::unique_ptr<Agent>> start(const AgentOptions& options = {}, Environment environment = {});
@@ -106,6 +77,34 @@ class DISCOVERY_EXPORT Agent {
 
   /// Opens a session, to hold locks with. kInvalidArgument (the TTL), kUnavailable, kUnknownOutcome.
   Async<Session> open_session(SessionSpec spec = {}, const Call& call = {});
+
+  /// Succeeds if the cluster has a leader and, for a client or server, the node and its services are in the
+  /// catalog. With Call::timeout it waits for that; without, it checks once. The error names the cause.
+  Async<Unit> ready(const Call& call = {}) const;
+  /// Leaves the cluster for good: a server hands over leadership and gives up its vote. Destroy the agent
+  /// afterwards. A server that is only destroyed stays a voter. Does nothing in embedded and remote mode.
+  Async<Unit> leave(const Call& call = {});
+  /// The members and the leader. Changes show within about half a second.
+  Watch<ClusterView> watch_cluster() const;
+
+  /// The datacenter's state as a Consul snapshot archive. Needs a management token.
+  Async<std::string> save_snapshot(const Call& call = {});
+  /// Replaces the datacenter's whole state. Needs a management token. A damaged archive changes nothing.
+  Async<Unit> restore_snapshot(std::string archive, const Call& call = {});
+
+  /// Calls the HTTP API, in any mode and without a listener. Every HTTP status is a successful result.
+  /// kInvalidArgument: the method or path is malformed.
+  Async<ApiResponse> request(ApiRequest request, const Call& call = {});
+
+  /// \name Changes while running. After a failure the previous settings stay in effect.
+  /// @{
+  /// Replaces AgentOptions::token and token_file, also for running watches, sessions and registrations.
+  Async<Unit> set_token(std::string token);
+  /// Replaces AgentOptions::tls for new connections.
+  Async<Unit> set_tls(TlsOptions tls);
+  /// Reads the token, certificate and configuration files again.
+  Async<Unit> reload();
+  /// @}
 
   /// The name of the node that this agent's services live on. Remote: kUnavailable until the remote was
   /// reached.

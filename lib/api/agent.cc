@@ -2,10 +2,23 @@
 
 #include <discovery/agent.h>
 
+#include "lib/api/mode_stack.h"
 #include "lib/api/open_session.h"
 #include "lib/api/running_agent.h"
 
 namespace discovery::inline v0 {
+namespace {
+
+/// Runs `change` on the agent's loop.
+Async<Unit> change_settings(api::AgentCore& core, std::function<Status(api::ModeStack&)> change) {
+  return core.ask<Unit>({}, api::CallKind::kWrite,
+                        [change = std::move(change)](const node::Parts& parts, api::Completion<Unit> done) {
+                          const Status status = change(api::ModeStack::of(parts));
+                          status.ok() ? done(Unit{}) : done(status);
+                        });
+}
+
+}  // namespace
 
 Result<std::unique_ptr<Agent>> Agent::start(const AgentOptions& options, Environment environment) {
   auto running = api::RunningAgent::start(options, std::move(environment));
@@ -33,6 +46,34 @@ Async<Session> Agent::open_session(SessionSpec spec, const Call& call) {
       },
       std::move(executor));
 }
+
+Async<Unit> Agent::leave(const Call& call) {
+  return running_->core()->ask<Unit>(
+      call, api::CallKind::kWrite, [](const node::Parts& parts, api::Completion<Unit> done) {
+        api::ModeStack::of(parts).leave([done = std::move(done)]() mutable { done(Unit{}); });
+      });
+}
+
+Async<Unit> Agent::set_token(std::string token) {
+  return change_settings(*running_->core(), [token = std::move(token)](api::ModeStack& stack) {
+    AgentOptions options = stack.options();
+    options.token = token;
+    options.token_file.clear();
+    return stack.set_credentials(std::move(options));
+  });
+}
+
+Async<Unit> Agent::set_tls(TlsOptions tls) {
+  return change_settings(*running_->core(), [tls = std::move(tls)](api::ModeStack& stack) {
+    AgentOptions options = stack.options();
+    if (options.mode == Mode::kEmbedded)
+      return Status(Code::kFailedPrecondition, "Mode::kEmbedded does not use TLS");
+    options.tls = tls;
+    return stack.set_credentials(std::move(options));
+  });
+}
+
+Async<Unit> Agent::reload() { return change_settings(*running_->core(), &api::ModeStack::reload); }
 
 Async<std::string> Agent::node() const {
   return running_->core()->ask<std::string>(

@@ -2,16 +2,64 @@
 
 #include <utility>
 
-namespace discovery::node {
+#include "lib/agent/remote/answers.h"
+#include "lib/api/option_checks.h"
+
+namespace discovery::api {
+namespace {
+
+Result<remote::Options> to_remote(const AgentOptions& options) {
+  remote::Options remote;
+  remote.urls = options.remote_urls;
+  if (remote.urls.empty()) return bad_option("remote_urls", "the URL of an agent is missing");
+  for (std::string& url : remote.urls) {
+    const bool is_host_and_port = url.find(':') != std::string::npos && url.find('/') == std::string::npos;
+    if (is_host_and_port) url.insert(0, names_certificates(options.tls) ? "https://" : "http://");
+    if (const auto parsed = remote::parse_server_url(url); !parsed.ok())
+      return bad_option("remote_urls", parsed.status().message());
+  }
+  const Result<std::string> token = read_token(options);
+  if (!token.ok()) return token.status();
+  const Result<tls::Context::Options> tls = to_context_options(options.tls);
+  if (!tls.ok()) return bad_option("tls", tls.status().message());
+  remote.token = *token;
+  remote.cache_dir = options.data_dir;
+  remote.tls = *tls;
+  remote.tls_server_name = options.tls.server_name;
+  return remote;
+}
+
+}  // namespace
 
 Status RemoteStack::start() {
-  auto backend = remote::RemoteBackend::create(env_, std::move(options_));
-  if (!backend.ok()) return backend.status();
+  Result<remote::Options> remote = to_remote(options_);
+  if (!remote.ok()) return remote.status();
+  auto backend = remote::RemoteBackend::create(env_, *remote);
+  if (!backend.ok()) return {backend.status().code(), "AgentOptions::tls: " + backend.status().message()};
   backend_ = *std::move(backend);
+  program_.emplace(*backend_, remote->token);
   agent_ = std::make_unique<remote::RemoteAgent>(env_, *backend_);
   events_ = std::make_unique<remote::RemoteEvents>(env_, *backend_);
   metrics_.on_collect([this] { show_link(); });
   return {};
+}
+
+Status RemoteStack::set_credentials(AgentOptions options) {
+  const Result<remote::Options> remote = to_remote(options);
+  if (Status status = remote.ok() ? backend_->set_credentials(*remote) : remote.status(); !status.ok())
+    return status;
+  program_->set_token(remote->token);
+  options_ = std::move(options);
+  return {};
+}
+
+void RemoteStack::request(http1::ClientRequest request, const Call& call, Responded done) {
+  const bool writes = request.method != "GET";
+  backend_->link().call({.message = std::move(request), .repeatable = !writes}, call,
+                        [writes, done = std::move(done)](remote::Ending ending) mutable {
+                          if (ending.response.ok()) return done(std::move(ending.response));
+                          done(remote::failure_of(ending.response.status(), ending.sent, writes));
+                        });
 }
 
 void RemoteStack::show_link() {
@@ -43,9 +91,9 @@ void RemoteStack::end() {
   std::exchange(ended_, nullptr)();
 }
 
-Parts RemoteStack::parts() {
+node::Parts RemoteStack::parts() {
   return {.env = &env_,
-          .backend = backend_.get(),
+          .backend = &*program_,
           .local = agent_.get(),
           .events = events_.get(),
           .metrics = &metrics_,
@@ -53,4 +101,4 @@ Parts RemoteStack::parts() {
           .ends_with_process = false};
 }
 
-}  // namespace discovery::node
+}  // namespace discovery::api

@@ -1,27 +1,36 @@
 #pragma once
 
 #include <memory>
+#include <optional>
 
 #include "lib/agent/remote/options.h"
 #include "lib/agent/remote/remote_agent.h"
 #include "lib/agent/remote/remote_backend.h"
 #include "lib/agent/remote/remote_events.h"
+#include "lib/api/mode_stack.h"
 #include "lib/foundation/metrics/registry.h"
-#include "lib/node/stack.h"
+#include "lib/node/program_backend.h"
 
-namespace discovery::node {
+namespace discovery::api {
 
 /// An agent that asks another one over HTTP. Threads: the loop's.
-class RemoteStack final : public Stack {
+class RemoteStack final : public ModeStack {
  public:
-  RemoteStack(env::Env& env, remote::Options options)
+  RemoteStack(env::Env& env, AgentOptions options)
       : env_(env), options_(std::move(options)), metrics_(env.clock(), {}) {}
 
   Status start() override;
   void shutdown(Duration grace, UniqueFunction<void()> done) override;
-  Parts parts() override;
+  node::Parts parts() override;
   std::string http_address() const override { return {}; }
   std::string dns_address() const override { return {}; }
+
+  const AgentOptions& options() const override { return options_; }
+  Status set_credentials(AgentOptions options) override;
+  Status reload() override { return set_credentials(options_); }
+  Status readiness() override { return {}; }
+  void leave(UniqueFunction<void()> done) override { done(); }
+  void request(http1::ClientRequest request, const Call& call, Responded done) override;
 
  private:
   /// Sets the gauges that tell of the way to the other agent.
@@ -29,14 +38,15 @@ class RemoteStack final : public Stack {
   void end();
 
   env::Env& env_;
-  remote::Options options_;  // until start()
+  AgentOptions options_;
   metrics::Registry metrics_;
   std::unique_ptr<remote::RemoteBackend> backend_;
-  // These two ask the backend, so they go first.
+  // These ask the backend, so they go first.
+  std::optional<node::ProgramBackend> program_;
   std::unique_ptr<remote::RemoteAgent> agent_;
   std::unique_ptr<remote::RemoteEvents> events_;
   UniqueFunction<void()> ended_;  // while it shuts down
   std::unique_ptr<env::Timer> patience_;
 };
 
-}  // namespace discovery::node
+}  // namespace discovery::api

@@ -68,7 +68,9 @@ Simulation::~Simulation() = default;
 
 Result<std::unique_ptr<Agent>> Simulation::start(AgentOptions options, const std::string& machine) {
   env::SimEnv& env = impl_->machine(machine);
-  if (options.node.empty()) options.node = machine;
+  if (options.node.empty() && options.mode != Mode::kRemote) options.node = machine;
+  const bool joins = options.mode == Mode::kClient || options.mode == Mode::kServer;
+  if (joins && options.advertise == AgentOptions().advertise) options.advertise = env.address();
   auto running = api::RunningAgent::start_on(env, options, nullptr);
   if (!running.ok()) return running.status();
   return std::unique_ptr<Agent>(new Agent(*std::move(running)));

@@ -178,7 +178,7 @@ TEST_CASE("A program that asks an agent has its part in the pool's events", "[ap
   Server server(machines.world, machines.one, config);
   Other serf(machines.two);
   REQUIRE(server.join("two").empty());
-  RemoteStack program(machines.three, {.urls = {"http://one:8500"}});
+  api::RemoteStack program(machines.three, {.remote_urls = {"http://one:8500"}});
   REQUIRE(program.start().ok());
   std::vector<std::string> heard;
   const auto subscription = program.parts().events->subscribe(

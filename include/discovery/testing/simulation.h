@@ -55,7 +55,8 @@ class DISCOVERY_EXPORT Simulation {
 
   /// Starts an agent on a machine, which is made by its first mention; it is the agent's node unless the
   /// options name another. Agents find other machines by their names: `.remote_urls = {"http://one:8500"}`.
-  /// Errors as Agent::start(); the agent is ready at once.
+  /// Clients and servers advertise the machine's address. Configuration, token and certificate files are read
+  /// from the real file system. Errors as Agent::start().
   Result<std::unique_ptr<Agent>> start(AgentOptions options = {}, const std::string& machine = "one");
 
   /// The same for a server of a cluster of the program's own. A machine has the address 10.0.0.1, 10.0.0.2

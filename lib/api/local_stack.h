@@ -1,0 +1,47 @@
+#pragma once
+
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "lib/api/mode_stack.h"
+#include "lib/node/agent_stack.h"
+
+namespace discovery::api {
+
+/// An agent in this process: embedded, client or server. It runs the same node::AgentStack as the daemon.
+class LocalStack final : public ModeStack {
+ public:
+  LocalStack(env::Env& env, AgentOptions options, node::AgentHost host)
+      : env_(env), options_(std::move(options)), host_(std::move(host)) {}
+
+  Status start() override;
+  void shutdown(Duration grace, UniqueFunction<void()> done) override {
+    agent_->shutdown(grace, std::move(done));
+  }
+  node::Parts parts() override { return agent_->parts(); }
+  std::string http_address() const override { return agent_->http_address(); }
+  std::string dns_address() const override { return agent_->dns_address(); }
+
+  const AgentOptions& options() const override { return options_; }
+  Status set_credentials(AgentOptions options) override;
+  Status reload() override;
+  Status readiness() override { return unreachable_.ok() ? agent_->readiness() : unreachable_; }
+  void leave(UniqueFunction<void()> done) override;
+  void request(http1::ClientRequest request, const Call& call, Responded done) override;
+
+ private:
+  Status check_addresses(const agent::Config& config);
+  Result<agent::Config> reread_config();
+
+  env::Env& env_;
+  AgentOptions options_;
+  node::AgentHost host_;  // until start()
+  Status unreachable_;    // why other members cannot reach this one
+  bool has_left_ = false;
+  std::vector<UniqueFunction<void()>> awaiting_leave_;
+  std::unique_ptr<node::AgentStack> agent_;
+};
+
+}  // namespace discovery::api

@@ -1,0 +1,165 @@
+// The same calls in all four modes; those with a network use TLS and default deny.
+
+#include <chrono>
+#include <string>
+
+#include <catch2/catch.hpp>
+
+#include <discovery/agent.h>
+#include <discovery/lock.h>
+
+#include "tests/api/secure_cluster.h"
+
+namespace discovery::testing {
+namespace {
+
+using namespace std::chrono_literals;
+
+struct InMode : SecureCluster {
+  explicit InMode(Mode mode) : agent(start(options(mode, create_token('1')))) { await_ready(*agent); }
+  std::unique_ptr<Agent> agent;
+};
+
+void check_services(InMode& test) {
+  Registry registry = test.agent->registry();
+  auto watch = registry.watch("web");
+  CHECK(test.await(watch.first()).value->empty());
+  Registration web =
+      test.await(registry.add({.name = "web", .port = 80, .checks = {{.probe = TtlCheck{1min}}}}));
+  CHECK(test.await(registry.find("web", {.passing_only = false})).value->size() == 1);
+  CHECK(test.await(registry.find("web")).value->empty());
+  REQUIRE(web.report(Health::kPassing).ok());
+  REQUIRE(test.world.run_until([&] { return watch.latest().value->size() == 1; }));
+  CHECK(watch.latest().value->front()->node == test.await(test.agent->node()));
+  test.await(web.drain(1s));
+  CHECK(test.await(registry.find("web", {.passing_only = false})).value->empty());
+}
+
+void check_keys(InMode& test) {
+  KVStore kv = test.agent->kv();
+  auto watch = kv.watch("app/");
+  const Index index = test.await(kv.put("app/a", "1"));
+  CHECK(test.status_of(kv.commit({Put{"app/c", "3"}, Require{"app/a", index + 1}})).code() ==
+        Code::kConflict);
+  test.await(kv.commit({Require{"app/a", index}, Put{"app/b", "2"}}));
+  CHECK(*test.await(kv.keys("app/")).value == std::vector<std::string>{"app/a", "app/b"});
+  CHECK(test.world.run_until([&] { return watch.latest().value->size() == 2; }));
+}
+
+void check_locks(InMode& test) {
+  Lock first(test.await(test.agent->open_session()), "app/lock");
+  Lock second(test.await(test.agent->open_session()), "app/lock");
+  Held held = test.await(first.acquire());
+  test.world.run_for(40s);  // several renewals
+  CHECK(held.alive());
+  CHECK(test.status_of(second.try_acquire()).code() == Code::kConflict);
+  test.await(held.release());
+  CHECK(test.await(second.acquire()).fence() > held.fence());
+}
+
+void check_events(InMode& test) {
+  int received = 0;
+  const Subscription subscription =
+      test.agent->events().subscribe("deploy", [&](const Event&) { ++received; });
+  test.world.run_for(1s);
+  test.await(test.agent->events().fire({.name = "deploy"}));
+  CHECK(test.world.run_until([&] { return received == 1; }));
+}
+
+void check_raw_requests(InMode& test) {
+  Agent& agent = *test.agent;
+  CHECK(test.await(agent.request({"PUT", "/v1/kv/app/raw", "value"})).status == 200);
+  const ApiResponse read = test.await(agent.request({.path = "/v1/kv/app/raw?raw"}));
+  CHECK(read.body == "value");
+  const std::string blocking = "/v1/kv/app/raw?index=" + read.headers.at("x-consul-index");
+  CHECK(test.status_of(agent.request({.path = blocking}, {.timeout = 1s})).code() == Code::kDeadlineExceeded);
+  CHECK(test.await(agent.request({.path = "/v1/kv/app/none"})).status == 404);
+  CHECK_THAT(test.await(agent.request({.path = "/v1/kv/app/raw"}, {.datacenter = "x"})).body,
+             Catch::Contains("No path to datacenter"));
+  CHECK(test.status_of(agent.request({.path = "/v1/kv/a\r\nb"})).code() == Code::kInvalidArgument);
+  CHECK(test.status_of(agent.request({"get", "/v1/kv/a"})).code() == Code::kInvalidArgument);
+}
+
+void check_snapshots(InMode& test) {
+  const Call root{.token = SecureCluster::kRoot};
+  KVStore kv = test.agent->kv();
+  test.await(kv.put("app/saved", "before"));
+  const std::string archive = test.await(test.agent->save_snapshot(root));
+  test.await(kv.put("app/saved", "after"));
+  CHECK_FALSE(test.status_of(test.agent->restore_snapshot(archive.substr(0, archive.size() / 2), root)).ok());
+  CHECK(test.await(kv.get("app/saved")).value->value().value == "after");
+  test.await(test.agent->restore_snapshot(archive, root));
+  CHECK(test.await(kv.get("app/saved")).value->value().value == "before");
+}
+
+TEST_CASE("the API behaves alike in all modes", "[modes]") {
+  const Mode mode = GENERATE(Mode::kEmbedded, Mode::kRemote, Mode::kClient, Mode::kServer);
+  CAPTURE(mode);
+  InMode test(mode);
+  check_services(test);
+  check_keys(test);
+  check_locks(test);
+  check_events(test);
+  check_raw_requests(test);
+  check_snapshots(test);
+
+  auto cluster = test.agent->watch_cluster();
+  const ClusterView view = *test.await(cluster.first()).value;
+  CHECK_THAT(view.leader, Catch::Matches(mode == Mode::kEmbedded ? "app" : "s[012]"));
+  CHECK(view.members.size() == (mode == Mode::kEmbedded ? 1U : mode == Mode::kRemote ? 3U : 4U));
+  CHECK(view.members.front().server == (mode != Mode::kClient));
+  test.await(test.agent->leave());
+  test.agent.reset();
+  test.world.run_for(1s);
+  CHECK_FALSE(cluster.latest().meta.live);
+}
+
+TEST_CASE("what the token does not allow is refused in every networked mode", "[modes]") {
+  const Mode mode = GENERATE(Mode::kRemote, Mode::kClient, Mode::kServer);
+  CAPTURE(mode);
+  InMode test(mode);
+  test.await(test.servers[0]->kv().put("secret", "1"));
+  CHECK(test.status_of(test.agent->kv().put("secret", "2")).code() == Code::kPermissionDenied);
+  CHECK(test.status_of(test.agent->kv().get("secret")).code() == Code::kPermissionDenied);
+  CHECK(test.await(test.agent->kv().list("")).meta.filtered_by_acls);
+  CHECK(test.status_of(test.agent->registry().add({.name = "db"})).code() == Code::kPermissionDenied);
+  CHECK(test.status_of(test.agent->save_snapshot()).code() == Code::kPermissionDenied);
+  CHECK(test.await(test.agent->request({.path = "/v1/kv/secret"})).status == 403);
+}
+
+TEST_CASE("watches, locks and registrations outlive the token that they began with", "[modes]") {
+  const Mode mode = GENERATE(Mode::kRemote, Mode::kClient, Mode::kServer);
+  CAPTURE(mode);
+  InMode test(mode);
+  auto watch = test.agent->registry().watch("web");
+  Registration web =
+      test.await(test.agent->registry().add({.name = "web", .checks = {{.probe = TtlCheck{10min}}}}));
+  Held held = test.await(Lock(test.await(test.agent->open_session()), "app/lock").acquire());
+  test.await(test.agent->set_token(test.create_token('2')));
+  test.administer({"DELETE", "/v1/acl/token/" + SecureCluster::accessor('1')});
+  test.world.run_for(1min);
+  REQUIRE(web.report(Health::kPassing).ok());
+  CHECK(test.world.run_until([&] { return watch.latest().value->size() == 1; }));
+  CHECK(held.alive());
+  test.await(held.release());
+}
+
+TEST_CASE("a certificate of another CA is refused until it is replaced", "[modes]") {
+  const Mode mode = GENERATE(Mode::kRemote, Mode::kClient, Mode::kServer);
+  CAPTURE(mode);
+  SecureCluster test;
+  AgentOptions options = test.options(mode, SecureCluster::kRoot);
+  const TlsOptions good = options.tls, foreign = TestCa().issue("server.dc1.consul");
+  options.tls.cert_pem = foreign.cert_pem;
+  options.tls.key_pem = foreign.key_pem;
+  const auto agent = test.start(options);
+  CHECK_FALSE(test.status_of(agent->ready({.timeout = 10s})).ok());
+  test.await(agent->set_tls(good));
+  options.tls.key_pem = good.key_pem;  // does not match its certificate
+  CHECK(test.status_of(agent->set_tls(options.tls)).code() == Code::kInvalidArgument);
+  test.await_ready(*agent);
+  test.await(agent->kv().put("key", "value"));
+}
+
+}  // namespace
+}  // namespace discovery::testing
