@@ -8,8 +8,8 @@
 #include <variant>
 #include <vector>
 
+#include "lib/cluster/rpc/message.h"
 #include "lib/cluster/rpc/methods.h"
-#include "lib/cluster/rpc/server_connection.h"
 #include "lib/cluster/rpc/yamux.h"
 
 namespace {

@@ -6,84 +6,19 @@
 #include <functional>
 #include <list>
 #include <memory>
-#include <optional>
-#include <span>
 #include <string>
-#include <string_view>
 #include <vector>
 
 #include <discovery/async.h>
 #include <discovery/status.h>
 #include <discovery/types.h>
 
-#include "lib/cluster/raft/wire.h"
+#include "lib/cluster/rpc/message.h"
 #include "lib/cluster/rpc/mux.h"
 #include "lib/foundation/base/lifetime.h"
 #include "lib/foundation/env/env.h"
 
 namespace discovery::rpc {
-
-// --- message -----------------------------------------------------------------------------------------------
-// The frame of a call: Go's net/rpc with MessagePack, as Consul has it. A request is its head and its
-// arguments, a response its head and its reply: two values each, with nothing between them.
-
-/// Who calls what.
-struct RequestHead {
-  std::string method{};
-  std::uint64_t number = 0;
-  bool wants_details = false;  ///< ours: the caller knows what ResponseHead::code and index are
-  /// Ours, of a blocking query: the caller will most likely ask it again beyond the index of its answer. The
-  /// server may then do so for him, and answers once more for each time that it does.
-  bool repeats = false;
-  bool wants_leader = false;  ///< ours, of a query: see ResponseHead::leader
-};
-
-struct ResponseHead {
-  std::string error{};  ///< empty: it worked
-  std::string method{};
-  std::uint64_t number = 0;
-  /// \name Ours, and only for those who want them
-  /// @{
-  Code code = Code::kOk;  ///< of the error
-  Index index = 0;        ///< of the log entry that made a change
-  Index again = 0;        ///< the query was asked again, beyond this index
-  std::string leader{};   ///< his address, as far as the server knows it
-  /// @}
-};
-
-/// Appends a head; what the value behind it is follows from the method.
-void append(std::string& out, const RequestHead& head);
-void append(std::string& out, const ResponseHead& head);
-
-/// Takes a head away from the beginning of `message`. kInvalidArgument.
-Status take(std::string_view& message, RequestHead& head);
-Status take(std::string_view& message, ResponseHead& head);
-
-/// Finds whole messages in what a stream brings.
-class MessageReader {
- public:
-  explicit MessageReader(std::size_t max_bytes) : max_bytes_(max_bytes) {}
-
-  /// Room for what comes next; valid until filled(), which says how much of it has, whatever next() takes
-  /// meanwhile.
-  std::span<char> room();
-  void filled(std::size_t bytes);
-  /// The next message; none while it is not whole. kInvalidArgument: this is no message, or too long.
-  Result<std::optional<std::string>> next();
-  /// What is there and was not taken.
-  std::size_t size() const noexcept { return end_ - begin_; }
-
- private:
-  static constexpr std::uint64_t kValues = 2;
-
-  const std::size_t max_bytes_;
-  std::string bytes_;  ///< what was taken, what was not, and the room
-  std::size_t begin_ = 0, end_ = 0;
-  std::size_t missing_ = 0;
-  raft::ValueScanner scanner_{kValues};
-};
-
-// --- server connection -------------------------------------------------------------------------------------
 
 /// How a call ended.
 struct Ending {

@@ -9,7 +9,6 @@
 #include <utility>
 
 #include "lib/cluster/rpc/methods.h"
-#include "lib/cluster/rpc/server_connection.h"
 #include "lib/cluster/rpc/server_methods.h"
 #include "lib/foundation/codec/msgpack.h"
 

@@ -1,7 +1,6 @@
 #include "lib/cluster/state/reads.h"
 
 #include <algorithm>
-#include <array>
 #include <set>
 #include <utility>
 #include <vector>
@@ -12,13 +11,14 @@
 #include "lib/cluster/state/cluster.h"
 #include "lib/cluster/state/gateways.h"
 #include "lib/cluster/state/kv.h"
+#include "lib/cluster/state/mesh_reads.h"
 #include "lib/cluster/state/peerings.h"
-#include "lib/cluster/state/prepared_queries.h"
 #include "lib/cluster/state/sessions.h"
 #include "lib/cluster/state/txn.h"
 #include "lib/cluster/state/usage.h"
 #include "lib/model/cluster/autopilot.h"
 #include "lib/model/config/config_entry.h"
+#include "lib/model/mesh/topology.h"
 
 namespace discovery::state {
 namespace {
@@ -498,38 +498,6 @@ Evaluation read(const model::GetAuthority&, const Snapshot& snapshot) {
   return result;
 }
 
-/// Why something cannot be asked.
-struct WhyNot {
-  const Store& store;
-  Status operator()(const model::GetPreparedQuery& asked) const {
-    return find_prepared_query(store.snapshot(), asked.id).status();
-  }
-  Status operator()(const model::ExecutePreparedQuery& asked) const {
-    return asked.given ? Status() : resolve_prepared_query(store.snapshot(), asked.id_or_name).status();
-  }
-  Status operator()(const model::ExplainPreparedQuery& asked) const {
-    return resolve_prepared_query(store.snapshot(), asked.id_or_name).status();
-  }
-  Status operator()(const model::GetAclRecord& asked) const {
-    return asked.id.empty() ? Status() : check_acl_id(asked.kind, asked.id);
-  }
-  Status operator()(const model::ListAclRecords& asked) const {
-    const std::array unset{asked.policy_id.empty(), asked.role_id.empty(), asked.auth_method.empty(),
-                           asked.service.empty()};
-    if (std::count(unset.begin(), unset.end(), false) > 1)
-      return invalid_argument("can only filter by one of policy, role, serviceName, or methodName at a time");
-    for (const std::string& id : {asked.policy_id, asked.role_id}) {
-      if (id.empty()) continue;
-      if (Status status = check_acl_id(asked.kind, id); !status.ok()) return status;
-    }
-    return {};
-  }
-  template <class Other>
-  Status operator()(const Other&) const {
-    return {};
-  }
-};
-
 }  // namespace
 
 Index IndexRule::resolve(const Snapshot& snapshot) const {
@@ -564,17 +532,13 @@ Index IndexRule::resolve(const Snapshot& snapshot) const {
   return index;
 }
 
-Status check_question(const model::Query& query, const Store& store) {
-  return std::visit(WhyNot{store}, query);
-}
-
 std::optional<Evaluation> evaluate(const model::Query& query, const Snapshot& snapshot) {
   return std::visit(
       [&](const auto& asked) -> std::optional<Evaluation> {
         if constexpr (requires { read(asked, snapshot); }) {
           return read(asked, snapshot);
         } else {
-          return std::nullopt;
+          return evaluate_mesh(query, snapshot);
         }
       },
       query);

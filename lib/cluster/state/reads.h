@@ -83,23 +83,4 @@ model::NodePtr find_node_by_id(const Snapshot& snapshot, std::string_view beginn
 /// A node's coordinate (of the default segment), or null.
 model::CoordinatePtr find_coordinate(const Snapshot& snapshot, std::string_view node);
 
-// --- mesh reads --------------------------------------------------------------------------------------------
-// The reading side of what configuration entries say of the mesh; see evaluate().
-
-Evaluation read(const model::GetConfigEntry& query, const Snapshot& snapshot);
-Evaluation read(const model::ListConfigEntries& query, const Snapshot& snapshot);
-/// Entries that contradict each other, which a log from elsewhere may hold, give no chain.
-Evaluation read(const model::CompileChain& query, const Snapshot& snapshot);
-Evaluation read(const model::ListIntentions& query, const Snapshot& snapshot);
-Evaluation read(const model::MatchIntentions& query, const Snapshot& snapshot);
-Evaluation read(const model::ListGatewayServices& query, const Snapshot& snapshot);
-Evaluation read(const model::ListGatewayInstances& query, const Snapshot& snapshot);
-Evaluation read(const model::GetTopology& query, const Snapshot& snapshot);
-Evaluation read(const model::ListUpstreams& query, const Snapshot& snapshot);
-Evaluation read(const model::GetVirtualAddress& query, const Snapshot& snapshot);
-Evaluation read(const model::ListExportedServices& query, const Snapshot& snapshot);
-
-/// Puts what configuration entries say of proxies and gateways into an answer with instances.
-void merge_central_config(Evaluation& evaluation, const Snapshot& snapshot);
-
 }  // namespace discovery::state

@@ -9,7 +9,7 @@
 
 #include <catch2/catch.hpp>
 
-#include "lib/cluster/rpc/server_connection.h"
+#include "lib/cluster/rpc/message.h"
 #include "lib/foundation/codec/msgpack.h"
 #include "lib/model/acl/acl.h"
 #include "tests/cluster/rpc/captures.h"

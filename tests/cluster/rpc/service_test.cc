@@ -7,7 +7,7 @@
 
 #include <catch2/catch.hpp>
 
-#include "lib/cluster/rpc/server_connection.h"
+#include "lib/cluster/rpc/message.h"
 #include "lib/cluster/rpc/sharing.h"
 #include "lib/foundation/codec/msgpack.h"
 #include "lib/model/catalog/describe_records.h"

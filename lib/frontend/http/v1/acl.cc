@@ -16,8 +16,8 @@
 #include "lib/frontend/http/read.h"
 #include "lib/frontend/http/reply.h"
 #include "lib/frontend/http/request.h"
+#include "lib/frontend/http/v1/cluster_replies.h"
 #include "lib/frontend/http/v1/endpoints.h"
-#include "lib/frontend/http/v1/reads.h"
 #include "lib/frontend/http/write.h"
 #include "lib/model/acl/policy_templates.h"
 

@@ -3,7 +3,6 @@
 #include <utility>
 #include <vector>
 
-#include "lib/foundation/base/go_number.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/foundation/codec/json_writer.h"
 #include "lib/frontend/http/read.h"
@@ -13,8 +12,8 @@
 #include "lib/frontend/http/v1/reads.h"
 #include "lib/frontend/http/write.h"
 #include "lib/model/catalog/records.h"
-#include "lib/model/catalog/validation.h"
 #include "lib/model/command.h"
+#include "lib/model/mesh/topology.h"
 
 namespace discovery::http::v1 {
 namespace {
@@ -71,11 +70,6 @@ constexpr View kServiceNodes{.render = render_as<model::ServiceNodes>, .caching 
 constexpr View kNode{.render = render_node};
 constexpr View kNodeServices{.render = render_node_services, .shares_bytes = false};
 constexpr View kGatewayServices{.render = render_as<model::GatewayServices>};
-
-/// Consul ignores `tag` when it lists the proxies of a service.
-std::vector<std::string> tags_for(const Request& request, model::ServiceRole role) {
-  return role == model::ServiceRole::kConnect ? std::vector<std::string>() : parse_tags(request);
-}
 
 void show_instances(Request& request, Reply reply, model::ServiceRole role) {
   ReadParams params;
@@ -182,182 +176,6 @@ void catalog_gateway_services(Request& request, Reply reply) {
   params.read.filter.clear();  // not known here
   show(request, std::move(reply), model::ListGatewayServices{std::string(request.tail)}, std::move(params),
        kGatewayServices);
-}
-
-// --- health ------------------------------------------------------------------------------------------------
-
-namespace {
-
-constexpr View kChecks{.render = render_as<model::Checks>};
-/// Of a service's health Consul shows no index when the query has failed.
-constexpr View kServiceHealth{.render = render_as<model::CheckServiceNodes>,
-                              .meta_with_errors = false,
-                              .caching = Caching::kBackground,
-                              .streams = true};
-constexpr View kIngressHealth{.render = render_as<model::CheckServiceNodes>,
-                              .meta_with_errors = false,
-                              .caching = Caching::kBackground};
-
-/// Whether only passing instances are wanted: the parameter is there without a value, or its value says so.
-Result<bool> parse_passing(const Request& request) {
-  if (!request.params.has("passing")) return false;
-  const std::string_view value = request.params.get("passing");
-  if (value.empty()) return true;
-  return base::parse_go_bool(value);
-}
-
-void show_health(Request& request, Reply reply, model::ServiceRole role, const View& view) {
-  ReadParams params;
-  if (!parse_service_read(request, reply, params)) return;
-  const Result<bool> passing = parse_passing(request);
-  model::ListServiceHealth query{.service = std::string(request.tail),
-                                 .tags = tags_for(request, role),
-                                 .node_meta = parse_node_meta(request),
-                                 .passing_only = passing.ok() && *passing,
-                                 .role = role,
-                                 .merged = wants_merged(request),
-                                 .peer = std::string(request.params.get("peer"))};
-  show(request, std::move(reply), std::move(query), std::move(params), view,
-       passing.ok() ? "" : "Invalid value for ?passing");
-}
-
-}  // namespace
-
-void health_node(Request& request, Reply reply) {
-  ReadParams params;
-  if (!parse_named_read(request, reply, params, "Missing node name")) return;
-  show(request, std::move(reply), model::ListNodeChecks{std::string(request.tail)}, std::move(params),
-       kChecks);
-}
-
-void health_checks(Request& request, Reply reply) {
-  ReadParams params;
-  if (!parse_service_read(request, reply, params)) return;
-  model::ListServiceChecks query{.service = std::string(request.tail), .node_meta = parse_node_meta(request)};
-  show(request, std::move(reply), std::move(query), std::move(params), kChecks);
-}
-
-void health_state(Request& request, Reply reply) {
-  ReadParams params;
-  if (!parse_named_read(request, reply, params, "Missing check state")) return;
-  model::ListChecksInState query{.state = std::string(request.tail), .node_meta = parse_node_meta(request)};
-  show(request, std::move(reply), std::move(query), std::move(params), kChecks);
-}
-
-void health_service(Request& request, Reply reply) {
-  show_health(request, std::move(reply), model::ServiceRole::kPlain, kServiceHealth);
-}
-
-void health_connect(Request& request, Reply reply) {
-  show_health(request, std::move(reply), model::ServiceRole::kConnect, kServiceHealth);
-}
-
-void health_ingress(Request& request, Reply reply) {
-  show_health(request, std::move(reply), model::ServiceRole::kIngress, kIngressHealth);
-}
-
-// --- coordinate --------------------------------------------------------------------------------------------
-
-namespace {
-
-/// What PUT /v1/coordinate/update takes.
-struct UpdateBody {
-  std::string datacenter;
-  std::string node;
-  std::string segment;
-  model::Coordinate coordinate;
-  std::string token;
-};
-
-template <class Archive, codec::Described<UpdateBody> R>
-void describe(Archive& archive, R& update) {
-  archive.field("Datacenter", update.datacenter);
-  archive.field("Node", update.node);
-  archive.field("Segment", update.segment);
-  archive.field("Coord", update.coordinate);
-  archive.field("Token", update.token);
-}
-
-bool has_no_coordinates(const model::Value& value) {
-  const auto* found = std::get_if<model::Coordinates>(&value);
-  return found == nullptr || found->empty();
-}
-
-constexpr View kAllNodes{.render = render_as<model::Coordinates>, .shows_consistency = false};
-constexpr View kOneNode{.render = render_as<model::Coordinates>,
-                        .is_missing = has_no_coordinates,
-                        .meta_when_missing = false,
-                        .shows_consistency = false,
-                        .shares_bytes = false};
-
-/// Answers for an agent that keeps no coordinates. Returns whether it has.
-bool refuse_if_off(const Request& request, Reply& reply) {
-  if (request.context.options.coordinates) return false;
-  std::move(reply).text(401, "Coordinate support disabled");
-  return true;
-}
-
-void list(Request& request, Reply reply, std::string node, const View& view) {
-  if (refuse_if_off(request, reply)) return;
-  ReadParams params;
-  if (!parse_common_read(request, reply, params)) return;
-  params.read.filter.clear();  // not known here
-  model::ListCoordinates query{.node = std::move(node)};
-  if (request.params.has("segment")) query.segment = request.params.get("segment");
-  show(request, std::move(reply), std::move(query), std::move(params), view);
-}
-
-void show_places(Reply reply, const std::vector<model::DatacenterPlaces>& datacenters) {
-  std::string json;
-  codec::JsonWriter writer(json, reply.style());
-  writer.begin_array();
-  for (const model::DatacenterPlaces& datacenter : datacenters) {
-    writer.element();
-    writer.begin_object();
-    writer.field("Datacenter", datacenter.datacenter);
-    writer.field("AreaID", std::string_view("wan"));
-    writer.field("Coordinates", datacenter.servers);
-    writer.end_object();
-  }
-  writer.end_array();
-  std::move(reply).json(std::move(json));
-}
-
-}  // namespace
-
-void coordinate_datacenters(Request& request, Reply reply) {
-  if (refuse_if_off(request, reply)) return;
-  model::AgentControl* const control = request.context.around.control;
-  if (control == nullptr) {
-    const model::AgentSelf self = request.context.agent.self();
-    return show_places(std::move(reply), {{self.datacenter, {{self.node_name, "", self.coordinate}}}});
-  }
-  control->datacenters().then([reply = std::move(reply)](const auto& places) mutable {
-    places.ok() ? show_places(std::move(reply), *places) : std::move(reply).fail(places.status());
-  });
-}
-
-void coordinate_nodes(Request& request, Reply reply) { list(request, std::move(reply), "", kAllNodes); }
-
-void coordinate_node(Request& request, Reply reply) {
-  if (request.tail.empty() && request.context.options.coordinates) return std::move(reply).empty(404);
-  list(request, std::move(reply), std::string(request.tail), kOneNode);
-}
-
-void coordinate_update(Request& request, Reply reply) {
-  if (refuse_if_off(request, reply)) return;
-  if (refuse_large_body(request, reply, request.context.options.max_body_size)) return;
-  UpdateBody body;
-  if (Status status = decode_body(request, body); !status.ok()) return std::move(reply).refuse(status);
-  if (Status status = model::check_coordinate(body.coordinate); !status.ok())
-    return std::move(reply).fail(status);
-  model::UpdateCoordinatesCommand command;
-  command.updates.push_back({std::move(body.node), std::move(body.segment), std::move(body.coordinate)});
-  request.context.backend.apply(std::move(command), request.call())
-      .then([reply = std::move(reply)](const Result<model::Outcome>& outcome) mutable {
-        if (!outcome.ok()) return std::move(reply).fail(outcome.status());
-        std::move(reply).empty();
-      });
 }
 
 }  // namespace discovery::http::v1

@@ -1,0 +1,81 @@
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "lib/foundation/codec/json_writer.h"
+#include "lib/frontend/http/reply.h"
+#include "lib/frontend/http/request.h"
+#include "lib/frontend/http/v1/cluster_replies.h"
+#include "lib/frontend/http/v1/endpoints.h"
+#include "lib/model/cluster/cluster.h"
+
+namespace discovery::http::v1 {
+namespace {
+
+/// Lets the agent do something about the cluster, and answers when it is done.
+template <class Do>
+void with_control(const Request& request, Reply reply, Do&& act, std::string_view answer = {}) {
+  model::AgentControl* const control = request.context.around.control;
+  if (control == nullptr)
+    return std::move(reply).text(
+        501, std::string(request.path) + " is not available: nothing controls this agent");
+  act(*control).then([reply = std::move(reply), answer](const Result<Unit>& done) mutable {
+    if (!done.ok()) return std::move(reply).text(500, done.status().message());
+    answer.empty() ? std::move(reply).text(200, {}) : std::move(reply).json(std::string(answer));
+  });
+}
+
+}  // namespace
+
+void raft_configuration(Request& request, Reply reply) {
+  with_cluster(request, std::move(reply), [](Reply answer, const model::ClusterState& cluster) {
+    std::string json;
+    codec::JsonWriter writer(json, answer.style());
+    writer.begin_object();
+    writer.key("Servers");
+    writer.begin_array();
+    for (const model::ClusterServer& server : cluster.servers) {
+      writer.element();
+      writer.begin_object();
+      writer.field("ID", server.id);
+      writer.field("Node", server.name.empty() ? std::string_view("(unknown)") : server.name);
+      writer.field("Address", server.address);
+      writer.field("Leader", server.leads);
+      writer.field("ProtocolVersion",
+                   server.raft_version.empty() ? std::string_view("unknown") : server.raft_version);
+      writer.field("Voter", server.votes);
+      writer.field("LastIndex", server.log.index);
+      writer.end_object();
+    }
+    writer.end_array();
+    writer.field("Index", 0);
+    writer.end_object();
+    std::move(answer).json(std::move(json));
+  });
+}
+
+void raft_remove_peer(Request& request, Reply reply) {
+  std::string id(request.params.get("id"));
+  std::string address(request.params.get("address"));
+  if (id.empty() && address.empty()) {
+    return std::move(reply).text(
+        400, "Must specify either ?id with the server's ID or ?address with IP:port of peer to remove");
+  }
+  if (!id.empty() && !address.empty()) {
+    return std::move(reply).text(400, "Must specify only one of ?id or ?address");
+  }
+  with_control(request, std::move(reply), [&](model::AgentControl& control) {
+    return control.remove_server(std::move(id), std::move(address), request.call());
+  });
+}
+
+void raft_transfer_leader(Request& request, Reply reply) {
+  with_control(
+      request, std::move(reply),
+      [&](model::AgentControl& control) {
+        return control.transfer_leadership(std::string(request.params.get("id")), request.call());
+      },
+      "{\"Success\":true}");
+}
+
+}  // namespace discovery::http::v1

@@ -1,0 +1,75 @@
+#include <cstddef>
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "lib/frontend/http/read.h"
+#include "lib/frontend/http/reply.h"
+#include "lib/frontend/http/request.h"
+#include "lib/frontend/http/v1/endpoints.h"
+#include "lib/frontend/http/write.h"
+
+namespace discovery::http::v1 {
+namespace {
+
+/// An archive on its way. After a failure the answer lacks its end, so that no client takes it for whole.
+struct Download {
+  http1::ResponseStream stream;
+  std::function<Async<std::string>()> more;
+};
+
+void send_more(const std::shared_ptr<Download>& download) {
+  download->more().then([download](Result<std::string> piece) {
+    if (!piece.ok()) return;
+    if (piece->empty()) return std::move(download->stream).finish();
+    download->stream.write(*std::move(piece), [download](const Status& sent) {
+      if (sent.ok()) send_more(download);
+    });
+  });
+}
+
+void save(model::AgentControl& control, const Request& request, Reply reply) {
+  control.save_state(request.call(), request.params.has("stale"))
+      .then([reply = std::move(reply)](Result<model::SavedState> saved) mutable {
+        if (!saved.ok()) return std::move(reply).fail(saved.status());
+        http1::Response response = reply.response();
+        response.headers.add("Content-Type", "application/x-gzip");
+        Meta meta;
+        meta.index = saved->index;
+        meta.known_leader = saved->known_leader;
+        add_meta(response.headers, meta);
+        response.body = std::move(saved->archive);
+        if (!saved->more) return std::move(reply).send_as_is(std::move(response));
+        send_more(std::make_shared<Download>(
+            Download{std::move(reply).stream(std::move(response)), std::move(saved->more)}));
+      });
+}
+
+void restore(model::AgentControl& control, Request& request, Reply reply) {
+  if (request.params.has("stale")) return std::move(reply).text(500, "stale not allowed for restore");
+  if (refuse_large_body(request, reply, request.context.options.max_snapshot_size,
+                        " Raise limits.snapshot_max_size to restore this snapshot."))
+    return;
+  control.restore_state(std::move(request.message.body), request.call())
+      .then([reply = std::move(reply)](const Result<std::map<std::string, std::size_t>>& left_out) mutable {
+        if (!left_out.ok()) return std::move(reply).fail(left_out.status());
+        http1::Response response = reply.response();
+        std::string names;
+        for (const auto& [kind, count] : *left_out)
+          names += (names.empty() ? "" : ", ") + std::to_string(count) + " " + kind;
+        if (!names.empty()) response.headers.add("X-Discovery-Left-Out", names);
+        std::move(reply).send(std::move(response));
+      });
+}
+
+}  // namespace
+
+void snapshot(Request& request, Reply reply) {
+  model::AgentControl* control = request.context.around.control;
+  if (control == nullptr)
+    return std::move(reply).text(501, "/v1/snapshot is not available: nothing controls this agent");
+  request.method == Method::kGet ? save(*control, request, std::move(reply))
+                                 : restore(*control, request, std::move(reply));
+}
+
+}  // namespace discovery::http::v1
