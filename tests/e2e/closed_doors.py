@@ -9,6 +9,7 @@ Exits with 1, and says which endpoint did otherwise, if one did.
 """
 
 import json
+import pathlib
 import re
 import socket
 import sys
@@ -28,8 +29,8 @@ TELLS_ABSENT = ("/v1/agent/check/", "/v1/agent/service/")
 
 
 def routes():
-    with open("lib/frontend/http/router.cc", encoding="utf-8") as file:
-        found = re.findall(r'\{"(/v1/[^"]+)", (k\w+), \w', file.read())
+    sources = "".join(file.read_text(encoding="utf-8") for file in sorted(pathlib.Path("lib/frontend/http/v1").glob("*.cc")))
+    found = re.findall(r'\{"(/v1/[^"]+)", (k\w+), \w', sources)
     if len(found) < 100:
         raise Failure(f"only {len(found)} endpoints in the table of routes")
     return [(path, METHODS[methods]) for path, methods in found]

@@ -1,3 +1,5 @@
+// /v1/acl and /v1/agent/token: tokens, policies, roles and logins. All answer 401 if ACLs are disabled.
+
 #include "lib/model/acl/acl.h"
 
 #include <algorithm>
@@ -17,7 +19,7 @@
 #include "lib/frontend/http/reply.h"
 #include "lib/frontend/http/request.h"
 #include "lib/frontend/http/v1/cluster_replies.h"
-#include "lib/frontend/http/v1/endpoints.h"
+#include "lib/frontend/http/v1/routes.h"
 #include "lib/frontend/http/write.h"
 #include "lib/model/acl/policy_templates.h"
 
@@ -338,8 +340,7 @@ Result<bool> decide(const acl::Identity& who, const Authorization& asked) {
   return invalid_argument("Invalid ACL resource requested: " + base::go_quote(asked.resource));
 }
 
-}  // namespace
-
+/// PUT /v1/acl/bootstrap: the first token, which may do everything.
 void acl_bootstrap(Request& request, Reply reply) {
   if (refuse_without_acls(request, reply)) return;
   BootstrapBody body;
@@ -353,16 +354,20 @@ void acl_bootstrap(Request& request, Reply reply) {
   change(request, std::move(reply), std::move(asked));
 }
 
+/// POST /v1/acl/login: a token for a proof that somebody else gave.
 void acl_login(Request& request, Reply reply) {
   login(request, std::move(reply), model::LoginRequest::Step::kPlain);
 }
+/// POST /v1/acl/oidc/auth-url
 void acl_oidc_auth_url(Request& request, Reply reply) {
   login(request, std::move(reply), model::LoginRequest::Step::kAuthUrl);
 }
+/// POST /v1/acl/oidc/callback
 void acl_oidc_callback(Request& request, Reply reply) {
   login(request, std::move(reply), model::LoginRequest::Step::kCallback);
 }
 
+/// POST /v1/acl/logout: the end of the token that it is asked with.
 void acl_logout(Request& request, Reply reply) {
   if (refuse_without_acls(request, reply)) return;
   if (request.token().empty()) return std::move(reply).text(401, "Supplied token does not exist");
@@ -371,6 +376,7 @@ void acl_logout(Request& request, Reply reply) {
   change(request, std::move(reply), std::move(asked));
 }
 
+/// GET /v1/acl/replication: how a datacenter follows the one that leads all others.
 void acl_replication(Request& request, Reply reply) {
   if (refuse_without_acls(request, reply)) return;
   model::AgentControl* const control = request.context.around.control;
@@ -384,6 +390,7 @@ void acl_replication(Request& request, Reply reply) {
   control->replication(request.call()).then(std::move(send));
 }
 
+/// POST /v1/acl/learn?duration= (ours): by accessor ID, the rules that tokens have needed meanwhile.
 void acl_learn(Request& request, Reply reply) {
   if (refuse_without_acls(request, reply)) return;
   const Result<Duration> duration = base::parse_go_duration(request.params.get("duration"));
@@ -396,6 +403,7 @@ void acl_learn(Request& request, Reply reply) {
   });
 }
 
+/// GET /v1/acl/tokens, policies, roles, auth-methods, binding-rules: all of a kind.
 void acl_tokens(Request& request, Reply reply) {
   const auto text = [&](std::string_view name) { return std::string(request.params.get(name)); };
   list(request, std::move(reply),
@@ -420,6 +428,7 @@ void acl_binding_rules(Request& request, Reply reply) {
        {.kind = AclKind::kBindingRule, .auth_method = std::string(request.params.get("authmethod"))});
 }
 
+/// GET /v1/acl/templated-policies: the built-in templates, by name.
 void acl_templated_policies(Request& request, Reply reply) {
   if (refuse_without_acls(request, reply)) return;
   if (Status status = check_namespace(request); !status.ok()) return std::move(reply).refuse(status);
@@ -429,6 +438,7 @@ void acl_templated_policies(Request& request, Reply reply) {
   send_value(std::move(reply), templates);
 }
 
+/// GET /v1/acl/templated-policy/name/:name
 void acl_templated_policy(Request& request, Reply reply) {
   if (refuse_without_acls(request, reply)) return;
   if (Status status = check_namespace(request); !status.ok()) return std::move(reply).refuse(status);
@@ -439,6 +449,7 @@ void acl_templated_policy(Request& request, Reply reply) {
   send_value(std::move(reply), *source);
 }
 
+/// POST /v1/acl/templated-policy/preview/:name: the policy that a template yields for the body's variables.
 void acl_templated_policy_preview(Request& request, Reply reply) {
   if (refuse_without_acls(request, reply)) return;
   model::TemplatedPolicy policy{.template_name = std::string(request.tail)};
@@ -449,6 +460,7 @@ void acl_templated_policy_preview(Request& request, Reply reply) {
   send_value(std::move(reply), *model::render(policy));
 }
 
+/// PUT /v1/acl/token, policy, role, auth-method, binding-rule: makes one.
 void acl_token_create(Request& request, Reply reply) { create<model::AclToken>(request, std::move(reply)); }
 void acl_policy_create(Request& request, Reply reply) { create<model::AclPolicy>(request, std::move(reply)); }
 void acl_role_create(Request& request, Reply reply) { create<model::AclRole>(request, std::move(reply)); }
@@ -459,6 +471,7 @@ void acl_binding_rule_create(Request& request, Reply reply) {
   create<model::BindingRule>(request, std::move(reply));
 }
 
+/// GET, PUT, DELETE /v1/acl/token/:accessor and others: one of them. PUT /v1/acl/token/:accessor/clone.
 void acl_token(Request& request, Reply reply) {
   constexpr std::string_view kClone = "/clone";
   if (request.method != Method::kPut || !request.tail.ends_with(kClone))
@@ -472,11 +485,13 @@ void acl_token(Request& request, Reply reply) {
   asked.records = {model::AclTokenPtr(std::move(token))};
   change(request, std::move(reply), std::move(asked));
 }
+/// GET /v1/acl/token/self: the token that it is asked with.
 void acl_token_self(Request& request, Reply reply) {
   if (refuse_without_acls(request, reply)) return;
   show_token(request, std::move(reply), {.kind = AclKind::kToken, .secret = request.token()});
 }
 void acl_policy(Request& request, Reply reply) { one<model::AclPolicy>(request, std::move(reply)); }
+/// GET /v1/acl/policy/name/:name, role/name/:name.
 void acl_policy_by_name(Request& request, Reply reply) {
   by_name(request, std::move(reply), AclKind::kPolicy);
 }
@@ -484,8 +499,6 @@ void acl_role(Request& request, Reply reply) { one<model::AclRole>(request, std:
 void acl_role_by_name(Request& request, Reply reply) { by_name(request, std::move(reply), AclKind::kRole); }
 void acl_auth_method(Request& request, Reply reply) { one<model::AuthMethod>(request, std::move(reply)); }
 void acl_binding_rule(Request& request, Reply reply) { one<model::BindingRule>(request, std::move(reply)); }
-
-namespace {
 
 struct TokenBody {
   std::string token;
@@ -495,8 +508,7 @@ void describe(Archive& archive, R& body) {
   archive.field("Token", body.token);
 }
 
-}  // namespace
-
+/// PUT /v1/agent/token/:name: what the agent itself asks with.
 void agent_token(Request& request, Reply reply) {
   if (refuse_without_acls(request, reply)) return;
   TokenBody body;
@@ -508,6 +520,7 @@ void agent_token(Request& request, Reply reply) {
   std::move(reply).empty();
 }
 
+/// POST /v1/internal/acl/authorize: which of some things the caller may do.
 void acl_authorize(Request& request, Reply reply) {
   constexpr std::size_t kMost = 64;
   if (refuse_without_acls(request, reply)) return;
@@ -532,5 +545,42 @@ void acl_authorize(Request& request, Reply reply) {
         std::move(held).json(std::move(json));
       });
 }
+
+constexpr Route kAclRoutes[] = {
+    {"/v1/acl/auth-method", kPut, acl_auth_method_create},
+    {"/v1/acl/auth-method/", kGetPutDelete, acl_auth_method},
+    {"/v1/acl/auth-methods", kGet, acl_auth_methods},
+    {"/v1/acl/binding-rule", kPut, acl_binding_rule_create},
+    {"/v1/acl/binding-rule/", kGetPutDelete, acl_binding_rule},
+    {"/v1/acl/binding-rules", kGet, acl_binding_rules},
+    {"/v1/acl/bootstrap", kPut, acl_bootstrap},
+    {"/v1/acl/learn", kPost, acl_learn, kManagement},
+    {"/v1/acl/login", kPost, acl_login},
+    {"/v1/acl/logout", kPost, acl_logout},
+    {"/v1/acl/oidc/auth-url", kPost, acl_oidc_auth_url},
+    {"/v1/acl/oidc/callback", kPost, acl_oidc_callback},
+    {"/v1/acl/policies", kGet, acl_policies},
+    {"/v1/acl/policy", kPut, acl_policy_create},
+    {"/v1/acl/policy/", kGetPutDelete, acl_policy},
+    {"/v1/acl/policy/name/", kGet, acl_policy_by_name},
+    {"/v1/acl/replication", kGet, acl_replication},
+    {"/v1/acl/role", kPut, acl_role_create},
+    {"/v1/acl/role/", kGetPutDelete, acl_role},
+    {"/v1/acl/role/name/", kGet, acl_role_by_name},
+    {"/v1/acl/roles", kGet, acl_roles},
+    {"/v1/acl/templated-policies", kGet, acl_templated_policies, kAclReads},
+    {"/v1/acl/templated-policy/name/", kGet, acl_templated_policy, kAclReads},
+    {"/v1/acl/templated-policy/preview/", kPost, acl_templated_policy_preview, kAclReads},
+    {"/v1/acl/token", kPut, acl_token_create},
+    {"/v1/acl/token/", kGetPutDelete, acl_token},
+    {"/v1/acl/token/self", kGet, acl_token_self},
+    {"/v1/acl/tokens", kGet, acl_tokens},
+    {"/v1/internal/acl/authorize", kPost, acl_authorize},
+    {"/v1/agent/token/", kPut, agent_token, kAgentChanges},
+};
+
+}  // namespace
+
+std::span<const Route> acl_routes() { return kAclRoutes; }
 
 }  // namespace discovery::http::v1

@@ -1,3 +1,5 @@
+// /v1/agent: registration of this agent's services and checks.
+
 #include <memory>
 #include <span>
 #include <string>
@@ -13,8 +15,8 @@
 #include "lib/frontend/http/request.h"
 #include "lib/frontend/http/v1/agent_bodies.h"
 #include "lib/frontend/http/v1/agent_calls.h"
-#include "lib/frontend/http/v1/endpoints.h"
 #include "lib/frontend/http/v1/reads.h"
+#include "lib/frontend/http/v1/routes.h"
 #include "lib/model/agent/check_spec.h"
 #include "lib/model/agent/local_agent.h"
 #include "lib/model/catalog/records.h"
@@ -75,8 +77,7 @@ void send_object(Context& context, Reply reply, OwnList asked, std::vector<Item>
   context.renderings->run(std::move(render), std::move(send));
 }
 
-}  // namespace
-
+/// GET /v1/agent/services: its services, by id.
 void agent_services(Request& request, Reply reply) {
   if (refuse_namespace(request, reply)) return;
   const OwnList asked(request, model::LocalAgent::Listing::kServices);
@@ -93,6 +94,7 @@ void agent_services(Request& request, Reply reply) {
       });
 }
 
+/// GET /v1/agent/service/:id: one of them; waits while it has the hash of `?hash`.
 void agent_service(Request& request, Reply reply) {
   model::Read read;
   if (Status status = parse_wait(request, read); !status.ok()) return std::move(reply).refuse(status);
@@ -117,6 +119,7 @@ void agent_service(Request& request, Reply reply) {
       });
 }
 
+/// GET /v1/agent/checks: its checks, by id.
 void agent_checks(Request& request, Reply reply) {
   if (refuse_namespace(request, reply)) return;
   const OwnList asked(request, model::LocalAgent::Listing::kChecks);
@@ -132,6 +135,7 @@ void agent_checks(Request& request, Reply reply) {
       });
 }
 
+/// PUT /v1/agent/service/register: adds or replaces a service.
 void agent_service_register(Request& request, Reply reply) {
   ServiceBody body;
   if (!read_body(request, reply, body)) return;
@@ -158,12 +162,14 @@ void agent_service_register(Request& request, Reply reply) {
          kBadRequest);
 }
 
+/// PUT /v1/agent/service/deregister/:id: removes one with its checks.
 void agent_service_deregister(Request& request, Reply reply) {
   if (refuse_namespace(request, reply)) return;
   finish(std::move(reply),
          request.context.agent.deregister_service(std::string(request.tail), caller(request)));
 }
 
+/// PUT /v1/agent/check/register: adds a check.
 void agent_check_register(Request& request, Reply reply) {
   CheckDefinitionBody body;
   if (!read_body(request, reply, body)) return;
@@ -177,16 +183,21 @@ void agent_check_register(Request& request, Reply reply) {
          kBadRequest);
 }
 
+/// PUT /v1/agent/check/deregister/:id: removes one.
 void agent_check_deregister(Request& request, Reply reply) {
   if (refuse_namespace(request, reply)) return;
   finish(std::move(reply),
          request.context.agent.deregister_check(std::string(request.tail), caller(request)));
 }
 
+/// PUT /v1/agent/check/pass/:id: reports a TTL check as passing.
 void agent_check_pass(Request& request, Reply reply) { report(request, std::move(reply), model::kPassing); }
+/// PUT /v1/agent/check/warn/:id: reports it as warning.
 void agent_check_warn(Request& request, Reply reply) { report(request, std::move(reply), model::kWarning); }
+/// PUT /v1/agent/check/fail/:id: reports it as critical.
 void agent_check_fail(Request& request, Reply reply) { report(request, std::move(reply), model::kCritical); }
 
+/// PUT /v1/agent/check/update/:id: reports the state and output that the body names.
 void agent_check_update(Request& request, Reply reply) {
   CheckUpdateBody body;
   if (!read_body(request, reply, body)) return;
@@ -198,5 +209,23 @@ void agent_check_update(Request& request, Reply reply) {
                                             std::move(body.output), caller(request)),
          kBadRequest);
 }
+
+constexpr Route kAgentRoutes[] = {
+    {"/v1/agent/check/deregister/", kPut, agent_check_deregister},
+    {"/v1/agent/check/fail/", kPut, agent_check_fail},
+    {"/v1/agent/check/pass/", kPut, agent_check_pass},
+    {"/v1/agent/check/register", kPut, agent_check_register},
+    {"/v1/agent/check/update/", kPut, agent_check_update},
+    {"/v1/agent/check/warn/", kPut, agent_check_warn},
+    {"/v1/agent/checks", kGet, agent_checks},
+    {"/v1/agent/service/", kGet, agent_service},
+    {"/v1/agent/service/deregister/", kPut, agent_service_deregister},
+    {"/v1/agent/service/register", kPut, agent_service_register},
+    {"/v1/agent/services", kGet, agent_services},
+};
+
+}  // namespace
+
+std::span<const Route> agent_routes() { return kAgentRoutes; }
 
 }  // namespace discovery::http::v1

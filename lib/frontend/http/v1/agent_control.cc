@@ -1,3 +1,5 @@
+// /v1/agent: identity, membership and lifecycle of this agent.
+
 #include <string>
 #include <string_view>
 #include <utility>
@@ -8,8 +10,8 @@
 #include "lib/frontend/http/request.h"
 #include "lib/frontend/http/v1/agent_bodies.h"
 #include "lib/frontend/http/v1/agent_calls.h"
-#include "lib/frontend/http/v1/endpoints.h"
 #include "lib/frontend/http/v1/reads.h"
+#include "lib/frontend/http/v1/routes.h"
 
 namespace discovery::http::v1 {
 namespace {
@@ -26,8 +28,7 @@ model::AgentControl* control_of(const Request& request, Reply& reply) {
   return control;
 }
 
-}  // namespace
-
+/// GET /v1/agent/self: who this agent is.
 void agent_self(Request& request, Reply reply) {
   model::AgentSelf self = request.context.agent.self();
   if (model::AgentControl* control = request.context.around.control; control != nullptr) {
@@ -40,6 +41,7 @@ void agent_self(Request& request, Reply reply) {
   std::move(reply).json(std::move(json));
 }
 
+/// GET /v1/agent/members: the members of its gossip pool.
 void agent_members(Request& request, Reply reply) {
   const bool wan = !request.params.get("wan").empty();
   const std::string_view segment = request.params.get("segment");
@@ -65,18 +67,21 @@ void agent_members(Request& request, Reply reply) {
       });
 }
 
+/// PUT /v1/agent/reload: reads the configuration anew.
 void agent_reload(Request& request, Reply reply) {
   if (model::AgentControl* control = control_of(request, reply)) {
     finish(std::move(reply), control->reload(caller(request)), kServerError);
   }
 }
 
+/// PUT /v1/agent/leave: leaves the pool and ends.
 void agent_leave(Request& request, Reply reply) {
   if (model::AgentControl* control = control_of(request, reply)) {
     finish(std::move(reply), control->leave(caller(request)), kServerError);
   }
 }
 
+/// PUT /v1/agent/join/:address: joins the pool of another agent.
 void agent_join(Request& request, Reply reply) {
   model::AgentControl* control = control_of(request, reply);
   if (control == nullptr) return;
@@ -84,6 +89,7 @@ void agent_join(Request& request, Reply reply) {
   finish(std::move(reply), control->join(std::string(request.tail), wan, caller(request)), kServerError);
 }
 
+/// PUT /v1/agent/force-leave/:node: takes a failed member for one that has left.
 void agent_force_leave(Request& request, Reply reply) {
   model::AgentControl* control = control_of(request, reply);
   if (control == nullptr) return;
@@ -93,6 +99,7 @@ void agent_force_leave(Request& request, Reply reply) {
          kServerError);
 }
 
+/// GET /v1/agent/host: what the machine is.
 void agent_host(Request& request, Reply reply) {
   model::AgentControl* control = control_of(request, reply);
   if (control == nullptr) return;
@@ -105,6 +112,7 @@ void agent_host(Request& request, Reply reply) {
   std::move(reply).json(std::move(facts));
 }
 
+/// GET /v1/agent/version: which version of Consul this agent speaks.
 void agent_version(Request& request, Reply reply) {
   std::string json;
   codec::JsonWriter writer(json, reply.style());
@@ -116,5 +124,20 @@ void agent_version(Request& request, Reply reply) {
   writer.end_object();
   std::move(reply).json(std::move(json));
 }
+
+constexpr Route kAgentControlRoutes[] = {
+    {"/v1/agent/force-leave/", kPut, agent_force_leave, kOperator},
+    {"/v1/agent/host", kGet, agent_host, kOperator},
+    {"/v1/agent/join/", kPut, agent_join, kAgentChanges},
+    {"/v1/agent/leave", kPut, agent_leave, kAgentChanges},
+    {"/v1/agent/members", kGet, agent_members},
+    {"/v1/agent/reload", kPut, agent_reload, kAgentChanges},
+    {"/v1/agent/self", kGet, agent_self, kAgentReads},
+    {"/v1/agent/version", kGet, agent_version},
+};
+
+}  // namespace
+
+std::span<const Route> agent_control_routes() { return kAgentControlRoutes; }
 
 }  // namespace discovery::http::v1

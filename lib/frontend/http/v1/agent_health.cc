@@ -13,7 +13,7 @@
 #include "lib/frontend/http/request.h"
 #include "lib/frontend/http/v1/agent_calls.h"
 #include "lib/frontend/http/v1/agent_health_bodies.h"
-#include "lib/frontend/http/v1/endpoints.h"
+#include "lib/frontend/http/v1/routes.h"
 #include "lib/model/agent/check_spec.h"
 #include "lib/model/agent/local_agent.h"
 #include "lib/model/catalog/records.h"
@@ -129,8 +129,7 @@ std::optional<bool> read_enable(const Request& request, Reply& reply) {
   return *enable;
 }
 
-}  // namespace
-
+/// GET /v1/agent/health/service/id/:id: its health, which the status tells as well (200, 429 or 503).
 void agent_health_by_id(Request& request, Reply reply) {
   if (request.tail.empty()) return std::move(reply).text(500, "Missing serviceID");
   if (refuse_namespace(request, reply)) return;
@@ -143,6 +142,7 @@ void agent_health_by_id(Request& request, Reply reply) {
       });
 }
 
+/// GET /v1/agent/health/service/name/:name: that of all services of a name; the status is that of the worst.
 void agent_health_by_name(Request& request, Reply reply) {
   if (request.tail.empty()) return std::move(reply).text(500, "Missing service Name");
   if (refuse_namespace(request, reply)) return;
@@ -155,6 +155,7 @@ void agent_health_by_name(Request& request, Reply reply) {
       });
 }
 
+/// PUT /v1/agent/service/maintenance/:id: takes one out of service, or lets it back.
 void agent_service_maintenance(Request& request, Reply reply) {
   if (request.tail.empty()) return std::move(reply).text(400, "Missing service ID");
   const auto enable = read_enable(request, reply);
@@ -165,6 +166,7 @@ void agent_service_maintenance(Request& request, Reply reply) {
              std::string(request.tail), *enable, std::string(request.params.get("reason")), caller(request)));
 }
 
+/// PUT /v1/agent/maintenance: the same for the node.
 void agent_maintenance(Request& request, Reply reply) {
   const auto enable = read_enable(request, reply);
   if (!enable) return;
@@ -172,6 +174,7 @@ void agent_maintenance(Request& request, Reply reply) {
                                *enable, std::string(request.params.get("reason")), caller(request)));
 }
 
+/// GET /v1/agent/check/:id/history: the latest changes of its state, and what happens next.
 void agent_check_history(Request& request, Reply reply) {
   constexpr std::string_view kEnd = "/history";
   std::string_view id = request.tail;
@@ -192,5 +195,17 @@ void agent_check_history(Request& request, Reply reply) {
         std::move(reply).json(std::move(json));
       });
 }
+
+constexpr Route kAgentHealthRoutes[] = {
+    {"/v1/agent/check/", kAny, agent_check_history, {}, /*redirects=*/false},
+    {"/v1/agent/health/service/id/", kGet, agent_health_by_id},
+    {"/v1/agent/health/service/name/", kGet, agent_health_by_name},
+    {"/v1/agent/maintenance", kPut, agent_maintenance},
+    {"/v1/agent/service/maintenance/", kPut, agent_service_maintenance},
+};
+
+}  // namespace
+
+std::span<const Route> agent_health_routes() { return kAgentHealthRoutes; }
 
 }  // namespace discovery::http::v1

@@ -1,3 +1,5 @@
+// /v1/agent/metrics and /v1/agent/monitor.
+
 #include <chrono>
 #include <memory>
 #include <mutex>
@@ -9,7 +11,7 @@
 #include "lib/foundation/metrics/registry.h"
 #include "lib/frontend/http/reply.h"
 #include "lib/frontend/http/request.h"
-#include "lib/frontend/http/v1/endpoints.h"
+#include "lib/frontend/http/v1/routes.h"
 
 namespace discovery::http::v1 {
 namespace {
@@ -78,8 +80,7 @@ bool refuse_if_full(const Request& request, Reply& reply) {
   return true;
 }
 
-}  // namespace
-
+/// GET /v1/agent/metrics: what was measured in the last interval, or all so far for Prometheus.
 void agent_metrics(Request& request, Reply reply) {
   metrics::Registry* registry = registry_of(request, reply);
   if (registry == nullptr) return;
@@ -98,6 +99,7 @@ void agent_metrics(Request& request, Reply reply) {
   std::move(reply).send(std::move(response));
 }
 
+/// GET /v1/agent/metrics/stream: the same for each interval to come.
 void agent_metrics_stream(Request& request, Reply reply) {
   metrics::Registry* registry = registry_of(request, reply);
   if (registry == nullptr || refuse_if_full(request, reply)) return;
@@ -107,6 +109,7 @@ void agent_metrics_stream(Request& request, Reply reply) {
                             [registry](std::string& out) { out = registry->to_json(true) + "\n"; });
 }
 
+/// GET /v1/agent/monitor: the log from now on.
 void agent_monitor(Request& request, Reply reply) {
   const std::string_view name = request.params.get("loglevel");
   const Result<Level> level = env::parse_level(name.empty() ? "INFO" : name);
@@ -125,5 +128,15 @@ void agent_monitor(Request& request, Reply reply) {
   request.context.feeds.add(std::move(reply).stream(std::move(head)), kLogInterval,
                             [buffer, kept](std::string& out) { buffer->take(out); });
 }
+
+constexpr Route kAgentTelemetryRoutes[] = {
+    {"/v1/agent/metrics", kGet, agent_metrics, kAgentReads},
+    {"/v1/agent/metrics/stream", kGet, agent_metrics_stream, kAgentReads},
+    {"/v1/agent/monitor", kGet, agent_monitor, kAgentReads},
+};
+
+}  // namespace
+
+std::span<const Route> agent_telemetry_routes() { return kAgentTelemetryRoutes; }
 
 }  // namespace discovery::http::v1

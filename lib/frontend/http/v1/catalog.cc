@@ -1,3 +1,5 @@
+// /v1/catalog: nodes and services.
+
 #include <string>
 #include <type_traits>
 #include <utility>
@@ -8,8 +10,8 @@
 #include "lib/frontend/http/read.h"
 #include "lib/frontend/http/reply.h"
 #include "lib/frontend/http/request.h"
-#include "lib/frontend/http/v1/endpoints.h"
 #include "lib/frontend/http/v1/reads.h"
+#include "lib/frontend/http/v1/routes.h"
 #include "lib/frontend/http/write.h"
 #include "lib/model/catalog/records.h"
 #include "lib/model/command.h"
@@ -117,16 +119,17 @@ void apply_body(Request& request, Reply reply) {
   apply(request, std::move(reply), std::move(command), std::move(call));
 }
 
-}  // namespace
-
+/// PUT /v1/catalog/register: makes or changes a node with a service and checks.
 void catalog_register(Request& request, Reply reply) {
   apply_body<model::RegisterCommand>(request, std::move(reply));
 }
 
+/// PUT /v1/catalog/deregister: removes a node, a service or a check.
 void catalog_deregister(Request& request, Reply reply) {
   apply_body<model::DeregisterCommand>(request, std::move(reply));
 }
 
+/// GET /v1/catalog/datacenters: the names of the known datacenters.
 void catalog_datacenters(Request& request, Reply reply) {
   ReadParams params;
   if (Status status = parse_consistency(request, params); !status.ok())
@@ -135,12 +138,14 @@ void catalog_datacenters(Request& request, Reply reply) {
   show(request, std::move(reply), model::ListDatacenters{}, std::move(params), kDatacenters);
 }
 
+/// GET /v1/catalog/nodes: all nodes.
 void catalog_nodes(Request& request, Reply reply) {
   ReadParams params;
   if (!parse_common_read(request, reply, params)) return;
   show(request, std::move(reply), model::ListNodes{parse_node_meta(request)}, std::move(params), kNodes);
 }
 
+/// GET /v1/catalog/services: all service names with their tags.
 void catalog_services(Request& request, Reply reply) {
   ReadParams params;
   if (!parse_common_read(request, reply, params)) return;
@@ -148,14 +153,17 @@ void catalog_services(Request& request, Reply reply) {
        kServices);
 }
 
+/// GET /v1/catalog/service/:service: its instances.
 void catalog_service(Request& request, Reply reply) {
   show_instances(request, std::move(reply), model::ServiceRole::kPlain);
 }
 
+/// GET /v1/catalog/connect/:service: those that speak for it in the mesh.
 void catalog_connect(Request& request, Reply reply) {
   show_instances(request, std::move(reply), model::ServiceRole::kConnect);
 }
 
+/// GET /v1/catalog/node/:node: the node and its services, as an object by id.
 void catalog_node(Request& request, Reply reply) {
   ReadParams params;
   if (!parse_named_read(request, reply, params, "Missing node name")) return;
@@ -163,6 +171,7 @@ void catalog_node(Request& request, Reply reply) {
        kNode);
 }
 
+/// GET /v1/catalog/node-services/:node: the node and its services, as a list.
 void catalog_node_services(Request& request, Reply reply) {
   ReadParams params;
   if (!parse_named_read(request, reply, params, "Missing node name")) return;
@@ -170,6 +179,7 @@ void catalog_node_services(Request& request, Reply reply) {
        std::move(params), kNodeServices);
 }
 
+/// GET /v1/catalog/gateway-services/:gateway: the services bound to it.
 void catalog_gateway_services(Request& request, Reply reply) {
   ReadParams params;
   if (!parse_named_read(request, reply, params, "Missing gateway name")) return;
@@ -177,5 +187,22 @@ void catalog_gateway_services(Request& request, Reply reply) {
   show(request, std::move(reply), model::ListGatewayServices{std::string(request.tail)}, std::move(params),
        kGatewayServices);
 }
+
+constexpr Route kCatalogRoutes[] = {
+    {"/v1/catalog/connect/", kGet, catalog_connect},
+    {"/v1/catalog/datacenters", kGet, catalog_datacenters},
+    {"/v1/catalog/deregister", kPut, catalog_deregister},
+    {"/v1/catalog/gateway-services/", kGet, catalog_gateway_services},
+    {"/v1/catalog/node-services/", kGet, catalog_node_services},
+    {"/v1/catalog/node/", kGet, catalog_node},
+    {"/v1/catalog/nodes", kGet, catalog_nodes},
+    {"/v1/catalog/register", kPut, catalog_register},
+    {"/v1/catalog/service/", kGet, catalog_service},
+    {"/v1/catalog/services", kGet, catalog_services},
+};
+
+}  // namespace
+
+std::span<const Route> catalog_routes() { return kCatalogRoutes; }
 
 }  // namespace discovery::http::v1

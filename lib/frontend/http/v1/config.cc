@@ -1,3 +1,5 @@
+// /v1/config: configuration entries.
+
 #include <memory>
 #include <string>
 #include <string_view>
@@ -9,8 +11,8 @@
 #include "lib/frontend/http/read.h"
 #include "lib/frontend/http/reply.h"
 #include "lib/frontend/http/request.h"
-#include "lib/frontend/http/v1/endpoints.h"
 #include "lib/frontend/http/v1/reads.h"
+#include "lib/frontend/http/v1/routes.h"
 #include "lib/frontend/http/write.h"
 #include "lib/model/config/config_entry.h"
 
@@ -103,8 +105,7 @@ void delete_entry(Request& request, Reply reply) {
       });
 }
 
-}  // namespace
-
+/// PUT /v1/config: sets one; with `cas` only if its index is still that.
 void config_apply(Request& request, Reply reply) {
   if (refuse_large_body(request, reply, request.context.options.max_body_size)) return;
   if (Status status = check_namespace(request); !status.ok()) return std::move(reply).refuse(status);
@@ -119,9 +120,19 @@ void config_apply(Request& request, Reply reply) {
         call_of_all(request), Outcomes::kResult);
 }
 
+/// GET /v1/config/:kind: all of a kind; with /:name one. DELETE: the latter goes.
 void config_entries(Request& request, Reply reply) {
   if (request.method == Method::kDelete) return delete_entry(request, std::move(reply));
   show_entries(request, std::move(reply));
 }
+
+constexpr Route kConfigRoutes[] = {
+    {"/v1/config", kPut, config_apply},
+    {"/v1/config/", kGetDelete, config_entries},
+};
+
+}  // namespace
+
+std::span<const Route> config_routes() { return kConfigRoutes; }
 
 }  // namespace discovery::http::v1

@@ -1,3 +1,5 @@
+// /v1/connect/ca and /v1/agent/connect: the mesh CA and connection authorization.
+
 #include <algorithm>
 #include <cstddef>
 #include <memory>
@@ -11,8 +13,8 @@
 #include "lib/frontend/http/read.h"
 #include "lib/frontend/http/reply.h"
 #include "lib/frontend/http/request.h"
-#include "lib/frontend/http/v1/endpoints.h"
 #include "lib/frontend/http/v1/reads.h"
+#include "lib/frontend/http/v1/routes.h"
 #include "lib/frontend/http/write.h"
 #include "lib/model/mesh/authority.h"
 #include "lib/model/mesh/intention.h"
@@ -191,8 +193,7 @@ bool parse_authority_read(const Request& request, Reply& reply, ReadParams& para
   return true;
 }
 
-}  // namespace
-
+/// GET /v1/connect/ca/roots: the certificates that are trusted; with `pem` they alone.
 void connect_ca_roots(Request& request, Reply reply) {
   ReadParams params;
   if (!parse_authority_read(request, reply, params)) return;
@@ -204,6 +205,7 @@ void connect_ca_roots(Request& request, Reply reply) {
   show(request, std::move(reply), model::GetAuthority{}, std::move(params), kRoots);
 }
 
+/// GET /v1/agent/connect/ca/roots: the same, as the agent's own proxies ask for it.
 void agent_connect_ca_roots(Request& request, Reply reply) {
   ReadParams params;
   if (!parse_authority_read(request, reply, params)) return;
@@ -211,6 +213,7 @@ void agent_connect_ca_roots(Request& request, Reply reply) {
   show(request, std::move(reply), model::GetAuthority{}, std::move(params), kRoots);
 }
 
+/// GET, PUT /v1/connect/ca/configuration: how certificates are made.
 void connect_ca_configuration(Request& request, Reply reply) {
   if (request.method == Method::kPut) return configure(request, std::move(reply));
   ReadParams params;
@@ -220,6 +223,7 @@ void connect_ca_configuration(Request& request, Reply reply) {
        kConfiguration);
 }
 
+/// GET /v1/agent/connect/ca/leaf/:service: the certificate of a service, with its key.
 void agent_connect_ca_leaf(Request& request, Reply reply) {
   ReadParams params;
   if (!parse_authority_read(request, reply, params)) return;
@@ -238,6 +242,7 @@ void agent_connect_ca_leaf(Request& request, Reply reply) {
       });
 }
 
+/// POST /v1/agent/connect/authorize: whether the holder of a certificate may connect to a service.
 void agent_connect_authorize(Request& request, Reply reply) {
   if (Status status = check_namespace(request); !status.ok()) return std::move(reply).refuse(status);
   if (refuse_large_body(request, reply, request.context.options.max_body_size)) return;
@@ -260,5 +265,17 @@ void agent_connect_authorize(Request& request, Reply reply) {
         send_kept(std::move(held), decide(answer->value(), source, options), hit);
       });
 }
+
+constexpr Route kConnectRoutes[] = {
+    {"/v1/agent/connect/authorize", kPost, agent_connect_authorize},
+    {"/v1/agent/connect/ca/leaf/", kGet, agent_connect_ca_leaf, kLeaves},
+    {"/v1/agent/connect/ca/roots", kGet, agent_connect_ca_roots},
+    {"/v1/connect/ca/configuration", kGetPut, connect_ca_configuration},
+    {"/v1/connect/ca/roots", kGet, connect_ca_roots},
+};
+
+}  // namespace
+
+std::span<const Route> connect_routes() { return kConnectRoutes; }
 
 }  // namespace discovery::http::v1

@@ -1,3 +1,5 @@
+// /v1/coordinate: network coordinates.
+
 #include <string>
 #include <utility>
 #include <vector>
@@ -6,8 +8,8 @@
 #include "lib/frontend/http/read.h"
 #include "lib/frontend/http/reply.h"
 #include "lib/frontend/http/request.h"
-#include "lib/frontend/http/v1/endpoints.h"
 #include "lib/frontend/http/v1/reads.h"
+#include "lib/frontend/http/v1/routes.h"
 #include "lib/frontend/http/write.h"
 #include "lib/model/catalog/records.h"
 #include "lib/model/catalog/validation.h"
@@ -79,8 +81,7 @@ void show_places(Reply reply, const std::vector<model::DatacenterPlaces>& datace
   std::move(reply).json(std::move(json));
 }
 
-}  // namespace
-
+/// GET /v1/coordinate/datacenters: the servers of each datacenter with their coordinates.
 void coordinate_datacenters(Request& request, Reply reply) {
   if (refuse_if_off(request, reply)) return;
   model::AgentControl* const control = request.context.around.control;
@@ -93,13 +94,16 @@ void coordinate_datacenters(Request& request, Reply reply) {
   });
 }
 
+/// GET /v1/coordinate/nodes: the nodes' coordinates.
 void coordinate_nodes(Request& request, Reply reply) { list(request, std::move(reply), "", kAllNodes); }
 
+/// GET /v1/coordinate/node/:node: those of one node.
 void coordinate_node(Request& request, Reply reply) {
   if (request.tail.empty() && request.context.options.coordinates) return std::move(reply).empty(404);
   list(request, std::move(reply), std::string(request.tail), kOneNode);
 }
 
+/// PUT /v1/coordinate/update: sets one of a node.
 void coordinate_update(Request& request, Reply reply) {
   if (refuse_if_off(request, reply)) return;
   if (refuse_large_body(request, reply, request.context.options.max_body_size)) return;
@@ -115,5 +119,16 @@ void coordinate_update(Request& request, Reply reply) {
         std::move(reply).empty();
       });
 }
+
+constexpr Route kCoordinateRoutes[] = {
+    {"/v1/coordinate/datacenters", kGet, coordinate_datacenters},
+    {"/v1/coordinate/node/", kGet, coordinate_node},
+    {"/v1/coordinate/nodes", kGet, coordinate_nodes},
+    {"/v1/coordinate/update", kPut, coordinate_update},
+};
+
+}  // namespace
+
+std::span<const Route> coordinate_routes() { return kCoordinateRoutes; }
 
 }  // namespace discovery::http::v1

@@ -10,7 +10,7 @@
 #include "lib/foundation/base/process.h"
 #include "lib/foundation/codec/json_writer.h"
 #include "lib/foundation/codec/protobuf.h"
-#include "lib/frontend/http/v1/endpoints.h"
+#include "lib/frontend/http/v1/routes.h"
 
 namespace discovery::http::v1 {
 namespace {
@@ -73,8 +73,7 @@ void trace(Context& context, Reply reply, Duration left, ThreadTimes before, std
   });
 }
 
-}  // namespace
-
+/// The profiler of Go's runtime.
 void debug_pprof(Request& request, Reply reply) {
   const std::string_view name = request.context.options.enable_debug ? request.tail : "";
   if (name == "heap") {
@@ -103,5 +102,13 @@ void debug_pprof(Request& request, Reply reply) {
                                     send_profile(std::move(reply), "cpu", "nanoseconds", spent_since(before));
                                   });
 }
+
+constexpr Route kDebugRoutes[] = {
+    {"/debug/pprof/", kAny, debug_pprof, kOperator},
+};
+
+}  // namespace
+
+std::span<const Route> debug_routes() { return kDebugRoutes; }
 
 }  // namespace discovery::http::v1

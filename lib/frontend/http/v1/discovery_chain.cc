@@ -1,3 +1,5 @@
+// /v1/discovery-chain: compiled discovery chains.
+
 #include "lib/model/mesh/discovery_chain.h"
 
 #include <string>
@@ -9,8 +11,8 @@
 #include "lib/frontend/http/read.h"
 #include "lib/frontend/http/reply.h"
 #include "lib/frontend/http/request.h"
-#include "lib/frontend/http/v1/endpoints.h"
 #include "lib/frontend/http/v1/reads.h"
+#include "lib/frontend/http/v1/routes.h"
 #include "lib/frontend/http/write.h"
 #include "lib/model/config/shape.h"
 
@@ -56,8 +58,7 @@ bool is_gateway_mode(std::string_view mode) {
   return mode.empty() || mode == "none" || mode == "local" || mode == "remote";
 }
 
-}  // namespace
-
+/// GET, POST /v1/discovery-chain/:service: where requests to a service go (.../api-docs/discovery-chain).
 void discovery_chain(Request& request, Reply reply) {
   ReadParams params;
   if (!parse_named_read(request, reply, params, "Missing chain name")) return;
@@ -73,5 +74,13 @@ void discovery_chain(Request& request, Reply reply) {
   params.read.filter.clear();
   show(request, std::move(reply), std::move(query), std::move(params), kChain);
 }
+
+constexpr Route kDiscoveryChainRoutes[] = {
+    {"/v1/discovery-chain/", kGetPost, discovery_chain},
+};
+
+}  // namespace
+
+std::span<const Route> discovery_chain_routes() { return kDiscoveryChainRoutes; }
 
 }  // namespace discovery::http::v1

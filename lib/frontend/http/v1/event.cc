@@ -1,3 +1,5 @@
+// /v1/event: user events.
+
 #include "lib/model/agent/event.h"
 
 #include <string>
@@ -7,7 +9,7 @@
 #include "lib/frontend/http/read.h"
 #include "lib/frontend/http/reply.h"
 #include "lib/frontend/http/request.h"
-#include "lib/frontend/http/v1/endpoints.h"
+#include "lib/frontend/http/v1/routes.h"
 #include "lib/frontend/http/write.h"
 
 namespace discovery::http::v1 {
@@ -20,8 +22,7 @@ model::EventBus* bus_of(const Request& request, Reply& reply) {
   return bus;
 }
 
-}  // namespace
-
+/// PUT /v1/event/fire/:name: fires an event with the body as its payload.
 void event_fire(Request& request, Reply reply) {
   model::EventBus* bus = bus_of(request, reply);
   if (bus == nullptr) return;
@@ -43,6 +44,7 @@ void event_fire(Request& request, Reply reply) {
       });
 }
 
+/// GET /v1/event/list: the latest events that were meant for this node.
 void event_list(Request& request, Reply reply) {
   model::EventBus* bus = bus_of(request, reply);
   if (bus == nullptr) return;
@@ -72,5 +74,14 @@ void event_list(Request& request, Reply reply) {
         std::move(reply).send(std::move(response));
       });
 }
+
+constexpr Route kEventRoutes[] = {
+    {"/v1/event/fire/", kPut, event_fire},
+    {"/v1/event/list", kGet, event_list},
+};
+
+}  // namespace
+
+std::span<const Route> event_routes() { return kEventRoutes; }
 
 }  // namespace discovery::http::v1

@@ -1,3 +1,5 @@
+// /v1/internal/federation-state(s): the mesh gateways of each datacenter.
+
 #include "lib/model/cluster/federation.h"
 
 #include <string>
@@ -9,7 +11,7 @@
 #include "lib/frontend/http/request.h"
 #include "lib/frontend/http/v1/bodies.h"
 #include "lib/frontend/http/v1/cluster_replies.h"
-#include "lib/frontend/http/v1/endpoints.h"
+#include "lib/frontend/http/v1/routes.h"
 
 namespace discovery::http::v1 {
 namespace {
@@ -85,20 +87,21 @@ bool parse_federation_read(const Request& request, Reply& reply, ReadParams& par
   return status.ok();
 }
 
-}  // namespace
-
+/// GET /v1/internal/federation-states: what all datacenters say of their gateways.
 void federation_states(Request& request, Reply reply) {
   ReadParams params;
   if (!parse_federation_read(request, reply, params)) return;
   show(request, std::move(reply), model::ListFederationStates{}, std::move(params), kStates);
 }
 
+/// GET /v1/internal/federation-states/mesh-gateways: these gateways, by datacenter.
 void federation_gateways(Request& request, Reply reply) {
   ReadParams params;
   if (!parse_federation_read(request, reply, params)) return;
   show(request, std::move(reply), model::ListFederationStates{}, std::move(params), kGateways);
 }
 
+/// GET /v1/internal/federation-state/:datacenter: what one says.
 void federation_state(Request& request, Reply reply) {
   if (request.tail.empty()) return std::move(reply).text(400, "Missing datacenter name");
   ReadParams params;
@@ -118,5 +121,15 @@ void federation_state(Request& request, Reply reply) {
         send_json(std::move(held), answer->meta, std::move(json));
       });
 }
+
+constexpr Route kFederationRoutes[] = {
+    {"/v1/internal/federation-state/", kGet, federation_state},
+    {"/v1/internal/federation-states", kGet, federation_states},
+    {"/v1/internal/federation-states/mesh-gateways", kGet, federation_gateways},
+};
+
+}  // namespace
+
+std::span<const Route> federation_routes() { return kFederationRoutes; }
 
 }  // namespace discovery::http::v1

@@ -1,3 +1,5 @@
+// /v1/health: checks, and instances with their checks.
+
 #include <string>
 #include <utility>
 
@@ -5,8 +7,8 @@
 #include "lib/frontend/http/read.h"
 #include "lib/frontend/http/reply.h"
 #include "lib/frontend/http/request.h"
-#include "lib/frontend/http/v1/endpoints.h"
 #include "lib/frontend/http/v1/reads.h"
+#include "lib/frontend/http/v1/routes.h"
 
 namespace discovery::http::v1 {
 namespace {
@@ -44,8 +46,7 @@ void show_health(Request& request, Reply reply, model::ServiceRole role, const V
        passing.ok() ? "" : "Invalid value for ?passing");
 }
 
-}  // namespace
-
+/// GET /v1/health/node/:node: its checks.
 void health_node(Request& request, Reply reply) {
   ReadParams params;
   if (!parse_named_read(request, reply, params, "Missing node name")) return;
@@ -53,6 +54,7 @@ void health_node(Request& request, Reply reply) {
        kChecks);
 }
 
+/// GET /v1/health/checks/:service: the checks of its instances.
 void health_checks(Request& request, Reply reply) {
   ReadParams params;
   if (!parse_service_read(request, reply, params)) return;
@@ -60,6 +62,7 @@ void health_checks(Request& request, Reply reply) {
   show(request, std::move(reply), std::move(query), std::move(params), kChecks);
 }
 
+/// GET /v1/health/state/:state: the checks in that state, or `any`.
 void health_state(Request& request, Reply reply) {
   ReadParams params;
   if (!parse_named_read(request, reply, params, "Missing check state")) return;
@@ -67,16 +70,29 @@ void health_state(Request& request, Reply reply) {
   show(request, std::move(reply), std::move(query), std::move(params), kChecks);
 }
 
+/// GET /v1/health/service/:service: its instances with node and checks.
 void health_service(Request& request, Reply reply) {
   show_health(request, std::move(reply), model::ServiceRole::kPlain, kServiceHealth);
 }
 
+/// GET /v1/health/connect/:service: as health_service(), of those that speak for it in the mesh.
 void health_connect(Request& request, Reply reply) {
   show_health(request, std::move(reply), model::ServiceRole::kConnect, kServiceHealth);
 }
 
+/// GET /v1/health/ingress/:service: as health_service(), of the ingress gateways that expose it.
 void health_ingress(Request& request, Reply reply) {
   show_health(request, std::move(reply), model::ServiceRole::kIngress, kIngressHealth);
 }
+
+constexpr Route kHealthRoutes[] = {
+    {"/v1/health/checks/", kGet, health_checks},   {"/v1/health/connect/", kGet, health_connect},
+    {"/v1/health/ingress/", kGet, health_ingress}, {"/v1/health/node/", kGet, health_node},
+    {"/v1/health/service/", kGet, health_service}, {"/v1/health/state/", kGet, health_state},
+};
+
+}  // namespace
+
+std::span<const Route> health_routes() { return kHealthRoutes; }
 
 }  // namespace discovery::http::v1

@@ -1,3 +1,5 @@
+// /v1/connect/intentions.
+
 #include <memory>
 #include <string>
 #include <string_view>
@@ -11,8 +13,8 @@
 #include "lib/frontend/http/read.h"
 #include "lib/frontend/http/reply.h"
 #include "lib/frontend/http/request.h"
-#include "lib/frontend/http/v1/endpoints.h"
 #include "lib/frontend/http/v1/reads.h"
+#include "lib/frontend/http/v1/routes.h"
 #include "lib/frontend/http/write.h"
 #include "lib/model/mesh/intention.h"
 
@@ -254,8 +256,7 @@ void show_exact(Request& request, Reply reply) {
   show(request, std::move(reply), std::move(query), std::move(params), kOne, kNoSuchIntention);
 }
 
-}  // namespace
-
+/// GET /v1/connect/intentions: all of them. POST: makes one with an ID.
 void connect_intentions(Request& request, Reply reply) {
   if (request.method == Method::kPost)
     return change_by_id(request, std::move(reply), IntentionVerb::kCreate, {});
@@ -264,6 +265,7 @@ void connect_intentions(Request& request, Reply reply) {
   show(request, std::move(reply), model::ListIntentions{}, std::move(params), kAll);
 }
 
+/// GET, PUT, DELETE /v1/connect/intentions/:id: one of these.
 void connect_intention(Request& request, Reply reply) {
   if (request.method == Method::kPut)
     return change_by_id(request, std::move(reply), IntentionVerb::kUpdate, request.tail);
@@ -280,6 +282,7 @@ void connect_intention(Request& request, Reply reply) {
        kOne, kNoSuchIntention);
 }
 
+/// GET, PUT, DELETE /v1/connect/intentions/exact: the one between `source` and `destination`.
 void connect_intentions_exact(Request& request, Reply reply) {
   if (request.method == Method::kPut) return set_exact(request, std::move(reply));
   if (request.method == Method::kGet) return show_exact(request, std::move(reply));
@@ -291,6 +294,7 @@ void connect_intentions_exact(Request& request, Reply reply) {
           .destination = std::move(ends->destination.name)});
 }
 
+/// GET /v1/connect/intentions/match: those that speak of services, on the side that `by` names.
 void connect_intentions_match(Request& request, Reply reply) {
   ReadParams params;
   if (!parse_common_read(request, reply, params)) return;
@@ -332,6 +336,7 @@ void connect_intentions_match(Request& request, Reply reply) {
   show(request, std::move(reply), std::move(query), std::move(params), kMatches);
 }
 
+/// GET /v1/connect/intentions/check: whether `source` may connect to `destination`.
 void connect_intentions_check(Request& request, Reply reply) {
   ReadParams params;
   if (!parse_common_read(request, reply, params)) return;
@@ -358,5 +363,17 @@ void connect_intentions_check(Request& request, Reply reply) {
         std::move(held).json(std::move(json));
       });
 }
+
+constexpr Route kIntentionsRoutes[] = {
+    {"/v1/connect/intentions", kGetPost, connect_intentions},
+    {"/v1/connect/intentions/", kGetPutDelete, connect_intention},
+    {"/v1/connect/intentions/check", kGet, connect_intentions_check},
+    {"/v1/connect/intentions/exact", kGetPutDelete, connect_intentions_exact},
+    {"/v1/connect/intentions/match", kGet, connect_intentions_match},
+};
+
+}  // namespace
+
+std::span<const Route> intentions_routes() { return kIntentionsRoutes; }
 
 }  // namespace discovery::http::v1

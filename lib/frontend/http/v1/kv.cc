@@ -1,3 +1,5 @@
+// /v1/kv: the key/value store.
+
 #include <algorithm>
 #include <string>
 #include <string_view>
@@ -9,7 +11,7 @@
 #include "lib/frontend/http/reply.h"
 #include "lib/frontend/http/request.h"
 #include "lib/frontend/http/v1/bodies.h"
-#include "lib/frontend/http/v1/endpoints.h"
+#include "lib/frontend/http/v1/routes.h"
 #include "lib/frontend/http/view.h"
 #include "lib/frontend/http/write.h"
 
@@ -180,8 +182,7 @@ void erase(Request& request, Reply reply) {
         compares ? Outcomes::kResult : Outcomes::kDone);
 }
 
-}  // namespace
-
+/// GET, PUT, DELETE /v1/kv/:key: one key, or with `recurse` or `keys` all below a prefix.
 void kv(Request& request, Reply reply) {
   ReadParams params;
   // As Consul does, for writes too.
@@ -194,5 +195,13 @@ void kv(Request& request, Reply reply) {
   params.read.near.clear();
   get(request, std::move(reply), std::move(params));
 }
+
+constexpr Route kKvRoutes[] = {
+    {"/v1/kv/", kGetPutDelete, kv},
+};
+
+}  // namespace
+
+std::span<const Route> kv_routes() { return kKvRoutes; }
 
 }  // namespace discovery::http::v1

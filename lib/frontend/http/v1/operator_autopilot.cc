@@ -1,3 +1,5 @@
+// /v1/operator/autopilot: Autopilot configuration and server health.
+
 #include <array>
 #include <chrono>
 #include <cstddef>
@@ -14,7 +16,7 @@
 #include "lib/frontend/http/reply.h"
 #include "lib/frontend/http/request.h"
 #include "lib/frontend/http/v1/cluster_replies.h"
-#include "lib/frontend/http/v1/endpoints.h"
+#include "lib/frontend/http/v1/routes.h"
 #include "lib/frontend/http/write.h"
 #include "lib/model/cluster/autopilot.h"
 #include "lib/model/cluster/cluster.h"
@@ -143,8 +145,7 @@ std::string render_state(const model::ClusterState& cluster, codec::JsonStyle st
   return json;
 }
 
-}  // namespace
-
+/// GET, PUT /v1/operator/autopilot/configuration: how the servers are looked after; `cas` compares its index.
 void autopilot_configuration(Request& request, Reply reply) {
   if (request.method == Method::kPut) return set_configuration(request, std::move(reply));
   ReadParams params;
@@ -155,6 +156,7 @@ void autopilot_configuration(Request& request, Reply reply) {
   show(request, std::move(reply), model::GetAutopilotConfig{}, std::move(params), kAutopilotConfiguration);
 }
 
+/// GET /v1/operator/autopilot/health: the servers, and whether each is well.
 void autopilot_health(Request& request, Reply reply) {
   with_cluster(request, std::move(reply), [](Reply answer, const model::ClusterState& cluster) {
     std::string json = render_health(cluster, answer.style());
@@ -167,11 +169,22 @@ void autopilot_health(Request& request, Reply reply) {
   });
 }
 
+/// GET /v1/operator/autopilot/state: the same, by ID, with what each is to the others.
 void autopilot_state(Request& request, Reply reply) {
   with_cluster(request, std::move(reply), [](Reply answer, const model::ClusterState& cluster) {
     std::string json = render_state(cluster, answer.style());
     std::move(answer).json(std::move(json));
   });
 }
+
+constexpr Route kOperatorAutopilotRoutes[] = {
+    {"/v1/operator/autopilot/configuration", kGetPut, autopilot_configuration},
+    {"/v1/operator/autopilot/health", kGet, autopilot_health, kOperator},
+    {"/v1/operator/autopilot/state", kGet, autopilot_state, kOperator},
+};
+
+}  // namespace
+
+std::span<const Route> operator_autopilot_routes() { return kOperatorAutopilotRoutes; }
 
 }  // namespace discovery::http::v1

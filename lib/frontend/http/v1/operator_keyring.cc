@@ -1,3 +1,5 @@
+// /v1/operator/keyring: gossip encryption keys.
+
 #include <cstdint>
 #include <span>
 #include <string>
@@ -10,7 +12,7 @@
 #include "lib/foundation/codec/json_writer.h"
 #include "lib/frontend/http/reply.h"
 #include "lib/frontend/http/request.h"
-#include "lib/frontend/http/v1/endpoints.h"
+#include "lib/frontend/http/v1/routes.h"
 #include "lib/frontend/http/write.h"
 
 namespace discovery::http::v1 {
@@ -82,8 +84,7 @@ std::vector<std::string> errors_in(std::span<const model::KeyringReport> reports
   return errors;
 }
 
-}  // namespace
-
+/// /v1/operator/keyring: lists (GET), installs (POST), uses (PUT) or removes (DELETE) a key at all members.
 void operator_keyring(Request& request, Reply reply) {
   model::AgentControl* const control = request.context.around.control;
   if (control == nullptr)
@@ -105,5 +106,13 @@ void operator_keyring(Request& request, Reply reply) {
         std::move(reply).json(std::move(json));
       });
 }
+
+constexpr Route kOperatorKeyringRoutes[] = {
+    {"/v1/operator/keyring", kAllFour, operator_keyring, kKeyring},
+};
+
+}  // namespace
+
+std::span<const Route> operator_keyring_routes() { return kOperatorKeyringRoutes; }
 
 }  // namespace discovery::http::v1

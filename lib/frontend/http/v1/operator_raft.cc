@@ -1,3 +1,5 @@
+// /v1/operator/raft: Raft membership and leadership transfer.
+
 #include <string>
 #include <string_view>
 #include <utility>
@@ -6,7 +8,7 @@
 #include "lib/frontend/http/reply.h"
 #include "lib/frontend/http/request.h"
 #include "lib/frontend/http/v1/cluster_replies.h"
-#include "lib/frontend/http/v1/endpoints.h"
+#include "lib/frontend/http/v1/routes.h"
 #include "lib/model/cluster/cluster.h"
 
 namespace discovery::http::v1 {
@@ -25,8 +27,7 @@ void with_control(const Request& request, Reply reply, Do&& act, std::string_vie
   });
 }
 
-}  // namespace
-
+/// GET /v1/operator/raft/configuration: the servers that agree with each other.
 void raft_configuration(Request& request, Reply reply) {
   with_cluster(request, std::move(reply), [](Reply answer, const model::ClusterState& cluster) {
     std::string json;
@@ -54,6 +55,7 @@ void raft_configuration(Request& request, Reply reply) {
   });
 }
 
+/// DELETE /v1/operator/raft/peer: removes one of them by its `id` or `address`.
 void raft_remove_peer(Request& request, Reply reply) {
   std::string id(request.params.get("id"));
   std::string address(request.params.get("address"));
@@ -69,6 +71,7 @@ void raft_remove_peer(Request& request, Reply reply) {
   });
 }
 
+/// POST /v1/operator/raft/transfer-leader: lets another server lead, that of `id` if there is one.
 void raft_transfer_leader(Request& request, Reply reply) {
   with_control(
       request, std::move(reply),
@@ -77,5 +80,15 @@ void raft_transfer_leader(Request& request, Reply reply) {
       },
       "{\"Success\":true}");
 }
+
+constexpr Route kOperatorRaftRoutes[] = {
+    {"/v1/operator/raft/configuration", kGet, raft_configuration, kOperator},
+    {"/v1/operator/raft/peer", kDelete, raft_remove_peer, kOperator},
+    {"/v1/operator/raft/transfer-leader", kPost, raft_transfer_leader, kOperator},
+};
+
+}  // namespace
+
+std::span<const Route> operator_raft_routes() { return kOperatorRaftRoutes; }
 
 }  // namespace discovery::http::v1

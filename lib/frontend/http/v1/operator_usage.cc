@@ -1,3 +1,5 @@
+// /v1/operator/usage: service instance counts.
+
 #include <cstdint>
 #include <string>
 #include <string_view>
@@ -8,7 +10,7 @@
 #include "lib/frontend/http/reply.h"
 #include "lib/frontend/http/request.h"
 #include "lib/frontend/http/v1/cluster_replies.h"
-#include "lib/frontend/http/v1/endpoints.h"
+#include "lib/frontend/http/v1/routes.h"
 
 namespace discovery::http::v1 {
 namespace {
@@ -46,8 +48,7 @@ std::string render_usage(const model::Counts& counts, const std::string& datacen
   return json;
 }
 
-}  // namespace
-
+/// GET /v1/operator/usage: how many instances there are, by kind.
 /// Consul's index is that of the services. So who waits, waits for these, and then all is counted.
 void operator_usage(Request& request, Reply reply) {
   ReadParams params;
@@ -75,5 +76,13 @@ void operator_usage(Request& request, Reply reply) {
             });
       });
 }
+
+constexpr Route kOperatorUsageRoutes[] = {
+    {"/v1/operator/usage", kGet, operator_usage},
+};
+
+}  // namespace
+
+std::span<const Route> operator_usage_routes() { return kOperatorUsageRoutes; }
 
 }  // namespace discovery::http::v1

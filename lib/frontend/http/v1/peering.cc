@@ -18,7 +18,7 @@
 #include "lib/frontend/http/reply.h"
 #include "lib/frontend/http/request.h"
 #include "lib/frontend/http/v1/cluster_replies.h"
-#include "lib/frontend/http/v1/endpoints.h"
+#include "lib/frontend/http/v1/routes.h"
 #include "lib/frontend/http/write.h"
 #include "lib/model/catalog/records.h"
 #include "lib/model/catalog/validation.h"
@@ -331,20 +331,21 @@ Result<PeeringToken> read_token(std::string_view text) {
   return token;
 }
 
-}  // namespace
-
+/// GET /v1/peerings: all that are known.
 void peerings(Request& request, Reply reply) {
   ReadParams params;
   if (!parse_peering_read(request, reply, params.read)) return;
   show(request, std::move(reply), model::ListPeerings{}, std::move(params), kPeerings);
 }
 
+/// GET, DELETE /v1/peering/:name: one of them.
 void peering(Request& request, Reply reply) {
   if (request.tail.empty()) return std::move(reply).text(400, "Must specify a name to fetch.");
   if (request.method == Method::kDelete) return delete_peering(request, std::move(reply));
   read_peering(request, std::move(reply));
 }
 
+/// POST /v1/peering/token: a text with which another cluster can come.
 void peering_token(Request& request, Reply reply) {
   PeeringGenerateTokenRequest body;
   if (!read_body(request, reply, body, "generating a new peering token")) return;
@@ -394,6 +395,7 @@ void peering_token(Request& request, Reply reply) {
             });
 }
 
+/// POST /v1/peering/establish: takes such a text of another cluster, and so far goes no further.
 void peering_establish(Request& request, Reply reply) {
   PeeringEstablishRequest body;
   if (!read_body(request, reply, body, "establishing a peering")) return;
@@ -422,5 +424,16 @@ void peering_establish(Request& request, Reply reply) {
                                    "this agent cannot call other clusters");
             });
 }
+
+constexpr Route kPeeringRoutes[] = {
+    {"/v1/peering/", kGetDelete, peering, kPeeringChanges},
+    {"/v1/peering/establish", kPost, peering_establish, kPeeringChanges},
+    {"/v1/peering/token", kPost, peering_token},
+    {"/v1/peerings", kGet, peerings},
+};
+
+}  // namespace
+
+std::span<const Route> peering_routes() { return kPeeringRoutes; }
 
 }  // namespace discovery::http::v1

@@ -1,3 +1,5 @@
+// /v1/query: prepared queries.
+
 #include <memory>
 #include <optional>
 #include <string>
@@ -17,7 +19,7 @@
 #include "lib/frontend/http/request.h"
 #include "lib/frontend/http/v1/bodies.h"
 #include "lib/frontend/http/v1/cluster_replies.h"
-#include "lib/frontend/http/v1/endpoints.h"
+#include "lib/frontend/http/v1/routes.h"
 #include "lib/frontend/http/view.h"
 #include "lib/frontend/http/write.h"
 #include "lib/model/catalog/prepared_query.h"
@@ -278,13 +280,14 @@ void show_methods(Request& request, Reply reply, const std::string& allow) {
   std::move(reply).send(std::move(response));
 }
 
-}  // namespace
-
+/// GET /v1/query: all of them. POST: makes one.
 void query(Request& request, Reply reply) {
   if (request.method == Method::kPost) return create(request, std::move(reply));
   list(request, std::move(reply), model::ListPreparedQueries{}, kQueries);
 }
 
+/// GET, PUT, DELETE /v1/query/:id: one of them. GET /v1/query/:id_or_name/execute: what it finds;
+/// .../explain: what would be executed. These paths look at their methods themselves.
 void query_specific(Request& request, Reply reply) {
   constexpr std::string_view kExecute = "/execute";
   constexpr std::string_view kExplain = "/explain";
@@ -312,5 +315,14 @@ void query_specific(Request& request, Reply reply) {
       return show_methods(request, std::move(reply), "GET,PUT,DELETE");
   }
 }
+
+constexpr Route kQueryRoutes[] = {
+    {"/v1/query", kGetPost, query},
+    {"/v1/query/", kAny, query_specific},
+};
+
+}  // namespace
+
+std::span<const Route> query_routes() { return kQueryRoutes; }
 
 }  // namespace discovery::http::v1

@@ -1,3 +1,5 @@
+// /v1/session: sessions.
+
 #include <memory>
 #include <string>
 #include <string_view>
@@ -9,8 +11,8 @@
 #include "lib/frontend/http/reply.h"
 #include "lib/frontend/http/request.h"
 #include "lib/frontend/http/v1/bodies.h"
-#include "lib/frontend/http/v1/endpoints.h"
 #include "lib/frontend/http/v1/reads.h"
+#include "lib/frontend/http/v1/routes.h"
 #include "lib/frontend/http/view.h"
 #include "lib/frontend/http/write.h"
 
@@ -62,8 +64,7 @@ void list(Request& request, Reply reply, model::Query query, ReadParams params) 
   show(request, std::move(reply), std::move(query), std::move(params), kSessions);
 }
 
-}  // namespace
-
+/// PUT /v1/session/create: makes one; with `while-connected` it ends with the connection at the latest.
 void session_create(Request& request, Reply reply) {
   Context& context = request.context;
   if (refuse_large_body(request, reply, context.options.max_body_size)) return;
@@ -95,6 +96,7 @@ void session_create(Request& request, Reply reply) {
       });
 }
 
+/// PUT /v1/session/destroy/:id: ends one.
 void session_destroy(Request& request, Reply reply) {
   if (Status status = check_namespace(request); !status.ok()) return std::move(reply).refuse(status);
   if (refuse_missing_session(request, reply)) return;
@@ -109,6 +111,7 @@ void session_destroy(Request& request, Reply reply) {
       });
 }
 
+/// PUT /v1/session/renew/:id: puts off its end by its TTL.
 void session_renew(Request& request, Reply reply) {
   ReadParams params;
   if (!parse_named_read(request, reply, params, kMissingSession)) return;
@@ -121,22 +124,35 @@ void session_renew(Request& request, Reply reply) {
       });
 }
 
+/// GET /v1/session/info/:id: it, or nothing.
 void session_info(Request& request, Reply reply) {
   ReadParams params;
   if (!parse_named_read(request, reply, params, kMissingSession)) return;
   list(request, std::move(reply), model::GetSession{std::string(request.tail)}, std::move(params));
 }
 
+/// GET /v1/session/list: all of them.
 void session_list(Request& request, Reply reply) {
   ReadParams params;
   if (!parse_common_read(request, reply, params)) return;
   list(request, std::move(reply), model::ListSessions{}, std::move(params));
 }
 
+/// GET /v1/session/node/:node: those of a node.
 void session_node(Request& request, Reply reply) {
   ReadParams params;
   if (!parse_named_read(request, reply, params, "Missing node name")) return;
   list(request, std::move(reply), model::ListNodeSessions{std::string(request.tail)}, std::move(params));
 }
+
+constexpr Route kSessionRoutes[] = {
+    {"/v1/session/create", kPut, session_create}, {"/v1/session/destroy/", kPut, session_destroy},
+    {"/v1/session/info/", kGet, session_info},    {"/v1/session/list", kGet, session_list},
+    {"/v1/session/node/", kGet, session_node},    {"/v1/session/renew/", kPut, session_renew},
+};
+
+}  // namespace
+
+std::span<const Route> session_routes() { return kSessionRoutes; }
 
 }  // namespace discovery::http::v1

@@ -1,3 +1,5 @@
+// /v1/snapshot: saving and restoring the state.
+
 #include <cstddef>
 #include <memory>
 #include <string>
@@ -6,7 +8,7 @@
 #include "lib/frontend/http/read.h"
 #include "lib/frontend/http/reply.h"
 #include "lib/frontend/http/request.h"
-#include "lib/frontend/http/v1/endpoints.h"
+#include "lib/frontend/http/v1/routes.h"
 #include "lib/frontend/http/write.h"
 
 namespace discovery::http::v1 {
@@ -62,8 +64,7 @@ void restore(model::AgentControl& control, Request& request, Reply reply) {
       });
 }
 
-}  // namespace
-
+/// GET /v1/snapshot: the whole state as an archive. PUT: replaces it by that of one.
 void snapshot(Request& request, Reply reply) {
   model::AgentControl* control = request.context.around.control;
   if (control == nullptr)
@@ -71,5 +72,13 @@ void snapshot(Request& request, Reply reply) {
   request.method == Method::kGet ? save(*control, request, std::move(reply))
                                  : restore(*control, request, std::move(reply));
 }
+
+constexpr Route kSnapshotRoutes[] = {
+    {"/v1/snapshot", kGetPut, snapshot, kManagement},
+};
+
+}  // namespace
+
+std::span<const Route> snapshot_routes() { return kSnapshotRoutes; }
 
 }  // namespace discovery::http::v1

@@ -1,3 +1,5 @@
+// /v1/status: the Raft leader and peers.
+
 #include <string>
 #include <utility>
 
@@ -5,7 +7,7 @@
 #include "lib/frontend/http/read.h"
 #include "lib/frontend/http/reply.h"
 #include "lib/frontend/http/request.h"
-#include "lib/frontend/http/v1/endpoints.h"
+#include "lib/frontend/http/v1/routes.h"
 
 namespace discovery::http::v1 {
 namespace {
@@ -29,14 +31,23 @@ constexpr View kName{
     .render = render_name, .shows_meta = false, .meta_with_errors = false, .shares_bytes = false};
 constexpr View kPeers{.render = render_as<model::Names>, .shows_meta = false, .meta_with_errors = false};
 
-}  // namespace
-
+/// GET /v1/status/leader: the leader's address, or an empty string.
 void status_leader(Request& request, Reply reply) {
   show_status(request, std::move(reply), model::GetLeader{}, kName);
 }
 
+/// GET /v1/status/peers: the servers' addresses.
 void status_peers(Request& request, Reply reply) {
   show_status(request, std::move(reply), model::ListPeers{}, kPeers);
 }
+
+constexpr Route kStatusRoutes[] = {
+    {"/v1/status/leader", kGet, status_leader},
+    {"/v1/status/peers", kGet, status_peers},
+};
+
+}  // namespace
+
+std::span<const Route> status_routes() { return kStatusRoutes; }
 
 }  // namespace discovery::http::v1

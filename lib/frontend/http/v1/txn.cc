@@ -1,3 +1,5 @@
+// /v1/txn: transactions.
+
 #include <algorithm>
 #include <memory>
 #include <string>
@@ -10,7 +12,7 @@
 #include "lib/frontend/http/reply.h"
 #include "lib/frontend/http/request.h"
 #include "lib/frontend/http/v1/bodies.h"
-#include "lib/frontend/http/v1/endpoints.h"
+#include "lib/frontend/http/v1/routes.h"
 #include "lib/frontend/http/view.h"
 #include "lib/frontend/http/write.h"
 
@@ -110,8 +112,7 @@ void write(Request& request, Reply reply, model::TxnOperations operations) {
       });
 }
 
-}  // namespace
-
+/// PUT /v1/txn: several operations of which all happen or none.
 void txn(Request& request, Reply reply) {
   const Options& options = request.context.options;
   if (refuse_large_body(request, reply, options.max_txn_size(), kTxnSizeHint)) return;
@@ -128,5 +129,13 @@ void txn(Request& request, Reply reply) {
   }
   write(request, std::move(reply), *std::move(operations));
 }
+
+constexpr Route kTxnRoutes[] = {
+    {"/v1/txn", kPut, txn},
+};
+
+}  // namespace
+
+std::span<const Route> txn_routes() { return kTxnRoutes; }
 
 }  // namespace discovery::http::v1

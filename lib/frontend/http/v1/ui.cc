@@ -1,3 +1,5 @@
+// /v1/internal/ui: catalog and health summaries for web interfaces.
+
 #include <atomic>
 #include <cstddef>
 #include <map>
@@ -9,13 +11,12 @@
 #include "lib/frontend/http/read.h"
 #include "lib/frontend/http/v1/bodies.h"
 #include "lib/frontend/http/v1/cluster_replies.h"
-#include "lib/frontend/http/v1/endpoints.h"
 #include "lib/frontend/http/v1/reads.h"
+#include "lib/frontend/http/v1/routes.h"
 #include "lib/frontend/http/v1/ui_summaries.h"
 #include "lib/model/config/config_entry.h"
 
 namespace discovery::http::v1 {
-
 namespace {
 
 /// Elsewhere than on the loop nobody is kept waiting, and the work is done at once.
@@ -221,14 +222,14 @@ void show_with(Request& request, Reply reply, model::Query query, ReadParams par
       });
 }
 
-}  // namespace
-
+/// GET /v1/internal/ui/nodes: all nodes, each with its services and checks.
 void ui_nodes(Request& request, Reply reply) {
   ReadParams params;
   if (!parse_common_read(request, reply, params)) return;
   show(request, std::move(reply), model::ListNodeDetails{}, std::move(params), kNodeDetails);
 }
 
+/// GET /v1/internal/ui/node/:node: one of them.
 void ui_node(Request& request, Reply reply) {
   ReadParams params;
   if (!parse_named_read(request, reply, params, "Missing node name")) return;
@@ -239,6 +240,7 @@ void ui_node(Request& request, Reply reply) {
        kOneNodeDetails);
 }
 
+/// GET /v1/internal/ui/services: all services, summed up over their instances.
 void ui_services(Request& request, Reply reply) {
   ReadParams params;
   if (!parse_common_read(request, reply, params)) return;
@@ -248,6 +250,7 @@ void ui_services(Request& request, Reply reply) {
   show(request, std::move(reply), all_instances(), std::move(params), kServiceSummaries);
 }
 
+/// GET /v1/internal/ui/catalog-overview: how many nodes, instances and checks are in which state.
 void ui_catalog_overview(Request& request, Reply reply) {
   ReadParams params;
   if (!parse_common_read(request, reply, params)) return;
@@ -255,6 +258,7 @@ void ui_catalog_overview(Request& request, Reply reply) {
   show(request, std::move(reply), model::ListNodeDetails{}, std::move(params), kOverview);
 }
 
+/// GET /v1/internal/ui/service-topology/:service: whom it speaks to through its proxies, and who to it.
 void ui_service_topology(Request& request, Reply reply) {
   ReadParams params;
   if (!parse_service_read(request, reply, params)) return;
@@ -271,6 +275,7 @@ void ui_service_topology(Request& request, Reply reply) {
             });
 }
 
+/// GET /v1/internal/ui/gateway-services-nodes/:gateway: the services bound to it.
 void ui_gateway_services(Request& request, Reply reply) {
   ReadParams params;
   if (!parse_named_read(request, reply, params, "Missing gateway name")) return;
@@ -281,6 +286,7 @@ void ui_gateway_services(Request& request, Reply reply) {
             });
 }
 
+/// GET /v1/internal/ui/gateway-intentions/:gateway: the intentions about these.
 void ui_gateway_intentions(Request& request, Reply reply) {
   ReadParams params;
   if (!parse_named_read(request, reply, params, "Missing gateway name")) return;
@@ -289,6 +295,7 @@ void ui_gateway_intentions(Request& request, Reply reply) {
        std::move(params), kGatewayIntentions);
 }
 
+/// GET /v1/internal/ui/exported-services: what a peer is shown.
 void ui_exported_services(Request& request, Reply reply) {
   ReadParams params;
   if (!parse_common_read(request, reply, params)) return;
@@ -306,9 +313,26 @@ void ui_exported_services(Request& request, Reply reply) {
             });
 }
 
+/// GET /v1/internal/ui/metrics-proxy/: there is none.
 void ui_metrics_proxy(Request& request, Reply reply) {
   std::move(reply).text(
       404, request.context.options.ui.enabled ? "Metrics proxy is not enabled" : "UI is not enabled");
 }
+
+constexpr Route kUiRoutes[] = {
+    {"/v1/internal/ui/catalog-overview", kGet, ui_catalog_overview, kOperator},
+    {"/v1/internal/ui/exported-services", kGet, ui_exported_services},
+    {"/v1/internal/ui/gateway-intentions/", kGet, ui_gateway_intentions},
+    {"/v1/internal/ui/gateway-services-nodes/", kGet, ui_gateway_services},
+    {"/v1/internal/ui/metrics-proxy/", kGet, ui_metrics_proxy},
+    {"/v1/internal/ui/node/", kGet, ui_node},
+    {"/v1/internal/ui/nodes", kGet, ui_nodes},
+    {"/v1/internal/ui/service-topology/", kGet, ui_service_topology},
+    {"/v1/internal/ui/services", kGet, ui_services},
+};
+
+}  // namespace
+
+std::span<const Route> ui_routes() { return kUiRoutes; }
 
 }  // namespace discovery::http::v1

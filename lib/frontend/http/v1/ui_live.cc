@@ -1,3 +1,5 @@
+// /v1/internal/ui/live: the update stream of the web interface.
+
 #include <algorithm>
 #include <charconv>
 #include <cstddef>
@@ -6,7 +8,7 @@
 #include <utility>
 
 #include "lib/frontend/http/live/streams.h"
-#include "lib/frontend/http/v1/endpoints.h"
+#include "lib/frontend/http/v1/routes.h"
 
 namespace discovery::http::v1 {
 namespace {
@@ -58,8 +60,8 @@ bool refuse_live(const Request& request, Reply& reply, const Result<live::Stream
   return true;
 }
 
-}  // namespace
-
+/// GET /v1/internal/ui/live: an answer without an end, see live::Streams. Each `watch` is "number topic
+/// version argument", where a version of "-" stands for none.
 void ui_live(Request& request, Reply reply) {
   const auto wishes = read_wishes(request);
   if (refuse_live(request, reply, wishes)) return;
@@ -69,6 +71,7 @@ void ui_live(Request& request, Reply reply) {
   streams.open(std::move(reply), *wishes, request.call());
 }
 
+/// GET /v1/internal/ui/live/:stream: what that answer is to show from now on; `turn` counts these calls.
 void ui_live_change(Request& request, Reply reply) {
   const auto wishes = read_wishes(request);
   if (refuse_live(request, reply, wishes)) return;
@@ -79,5 +82,14 @@ void ui_live_change(Request& request, Reply reply) {
   if (!status.ok()) return std::move(reply).fail(status);
   std::move(reply).empty(204);
 }
+
+constexpr Route kUiLiveRoutes[] = {
+    {"/v1/internal/ui/live", kGet, ui_live},
+    {"/v1/internal/ui/live/", kGet, ui_live_change},
+};
+
+}  // namespace
+
+std::span<const Route> ui_live_routes() { return kUiLiveRoutes; }
 
 }  // namespace discovery::http::v1

@@ -1,3 +1,5 @@
+// /v1/internal/service-virtual-ip: manually assigned virtual IPs.
+
 #include <string>
 #include <string_view>
 #include <utility>
@@ -6,7 +8,7 @@
 #include "lib/frontend/http/read.h"
 #include "lib/frontend/http/reply.h"
 #include "lib/frontend/http/request.h"
-#include "lib/frontend/http/v1/endpoints.h"
+#include "lib/frontend/http/v1/routes.h"
 #include "lib/frontend/http/write.h"
 #include "lib/model/config/shape.h"
 
@@ -51,8 +53,7 @@ std::string show_losers(const model::Outcome& outcome, codec::JsonStyle style) {
   return json;
 }
 
-}  // namespace
-
+/// PUT /v1/internal/service-virtual-ip: further addresses of a service in the mesh.
 void service_virtual_ip(Request& request, Reply reply) {
   if (refuse_large_body(request, reply, request.context.options.max_body_size)) return;
   if (Status status = check_namespace(request); !status.ok()) return std::move(reply).refuse(status);
@@ -68,5 +69,13 @@ void service_virtual_ip(Request& request, Reply reply) {
         std::move(reply).json(std::move(json));
       });
 }
+
+constexpr Route kVirtualIpRoutes[] = {
+    {"/v1/internal/service-virtual-ip", kPut, service_virtual_ip},
+};
+
+}  // namespace
+
+std::span<const Route> virtual_ip_routes() { return kVirtualIpRoutes; }
 
 }  // namespace discovery::http::v1
