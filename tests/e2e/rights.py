@@ -48,7 +48,7 @@ def not_in_the_table():
     wanted = {(method, pattern) for pattern, methods in patterns.items() for method in methods}
     # These endpoints look at the method themselves, and know no such one.
     wanted -= {(method, "/v1/agent/check/") for method in ("PUT", "POST", "DELETE")} | {("POST", "/v1/query/")}
-    for source in glob.glob("lib/cluster/rpc/*"):
+    for source in glob.glob("lib/cluster/rpc/**/*.*", recursive=True):
         wanted |= {("RPC", name) for name in re.findall(r'"([A-Z]\w+\.[A-Z]\w+)"', pathlib.Path(source).read_text(encoding="utf-8"))}
     return sorted(wanted - covered)
 

@@ -2,7 +2,7 @@
 
 /// \file
 /// What rows of the table of methods are made of: how arguments and replies of each form are read and
-/// written. Private to the table (methods.cc, mesh_methods.cc, cluster_methods.cc, acl_methods.cc).
+/// written. Private to the table (methods/).
 
 #include <algorithm>
 #include <array>
@@ -12,7 +12,6 @@
 #include <map>
 #include <memory>
 #include <optional>
-#include <span>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -39,17 +38,6 @@ using model::forms::to_results;
 using model::forms::to_row;
 using model::forms::TxnErrorForm;
 using model::forms::TxnForm;
-
-/// The methods about the mesh, and about the cluster and what pages show of it: other parts of the table.
-std::span<const QueryMethod> mesh_query_methods();
-std::span<const QueryMethod> cluster_query_methods();
-std::span<const ChangeMethod> mesh_change_methods();
-std::span<const ChangeMethod> cluster_change_methods();
-/// The reply of DiscoveryChain.Get.
-Result<model::Answer> read_chain(std::string_view bytes, const model::Query& query);
-/// Those about who may do what.
-std::span<const QueryMethod> acl_query_methods();
-std::span<const ChangeMethod> acl_change_methods();
 
 /// Which alternative of a variant a type is.
 template <class T, class Variant>
@@ -293,6 +281,48 @@ struct Rows {
   }
 };
 
+/// A list of names and nothing else.
+struct BareNames {
+  static void write(std::string& out, const model::Answer& answer, const Showing&) {
+    codec::append_msgpack(out, std::get<model::Names>(answer.value()));
+  }
+  static Result<model::Answer> read(std::string_view bytes, const model::Query&) {
+    model::Names names;
+    if (Status status = codec::from_msgpack(bytes, names); !status.ok())
+      return makes_no_sense(status.message());
+    return make_answer(kBareMeta, std::move(names));
+  }
+};
+
+/// One name, empty if there is none.
+struct BareName {
+  static void write(std::string& out, const model::Answer& answer, const Showing&) {
+    const auto& names = std::get<model::Names>(answer.value());
+    writer_of(out).raw(names.empty() ? std::string_view() : names.front());
+  }
+  static Result<model::Answer> read(std::string_view bytes, const model::Query&) {
+    std::string name;
+    if (Status status = codec::from_msgpack(bytes, name); !status.ok())
+      return makes_no_sense(status.message());
+    model::Names names;
+    if (!name.empty()) names.push_back(std::move(name));
+    return make_answer(kBareMeta, std::move(names));
+  }
+};
+
+using HealthRows = Rows<"Nodes", model::CheckServiceNodes, HealthForm>;
+
+/// A service, of this cluster or another.
+struct PeeredName {
+  model::ServiceKey service{};
+  std::string peer{};
+};
+template <class Archive, codec::Described<PeeredName> R>
+void describe(Archive& archive, R& name) {
+  archive.field("Peer", name.peer);
+  archive.field("ServiceName", name.service);
+}
+
 template <class Q, class Reply>
 constexpr QueryMethod question(std::string_view name, bool (*fits)(const model::Query&) = nullptr,
                                std::string_view missing = {}) {
@@ -319,6 +349,10 @@ struct ShownOnly {
 
 /// For methods that others call and we do not, since another one says the same.
 inline bool never(const model::Query&) { return false; }
+
+inline bool asks_for_all(const model::Query& query) {
+  return std::get<model::ListServiceHealth>(query).role == model::ServiceRole::kAny;
+}
 
 /// \name What changes have come to
 /// @{

@@ -1,6 +1,10 @@
-#include "lib/cluster/rpc/method_forms.h"
-#include "lib/foundation/base/strings.h"
+// The ACL RPC service.
+
 #include "lib/model/acl/acl.h"
+
+#include "lib/cluster/rpc/method_forms.h"
+#include "lib/cluster/rpc/methods/tables.h"
+#include "lib/foundation/base/strings.h"
 
 namespace discovery::rpc {
 namespace {
@@ -602,7 +606,6 @@ constexpr QueryMethod kAclQueryMethods[] = {
 
 }  // namespace
 
-std::span<const QueryMethod> acl_query_methods() { return kAclQueryMethods; }
-std::span<const ChangeMethod> acl_change_methods() { return kAclChangeMethods; }
+constinit const MethodTable kAclMethods{.queries = kAclQueryMethods, .commands = kAclChangeMethods};
 
 }  // namespace discovery::rpc

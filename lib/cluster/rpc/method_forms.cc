@@ -1,0 +1,131 @@
+
+#include "lib/cluster/rpc/method_forms.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace discovery::rpc {
+namespace {
+
+/// What is written to keys is borrowed from the bytes that it was read from.
+void own_values(model::Command& command) {
+  const auto own = [](model::KvOperation& kv) { kv.value = std::string(kv.value.view()); };
+  if (auto* kv = std::get_if<model::KvOperation>(&command)) own(*kv);
+  auto* txn = std::get_if<model::TxnCommand>(&command);
+  if (txn == nullptr) return;
+  for (model::TxnOperation& operation : txn->operations) {
+    if (auto* kv = std::get_if<model::KvOperation>(&operation)) own(*kv);
+  }
+}
+
+}  // namespace
+
+Status makes_no_sense(std::string_view why) {
+  return {Code::kUnavailable, "the server's answer makes no sense: " + std::string(why)};
+}
+
+model::Read to_read(ReadOptions options) {
+  model::Read read{.min_index = options.min_index,
+                   .wait = std::max(options.wait, Duration::zero()),
+                   .near = std::move(options.source.node),
+                   .filter = std::move(options.filter)};
+  if (options.stale) read.consistency = Consistency::kStale;
+  if (options.consistent) read.consistency = Consistency::kConsistent;
+  read.call.token = std::move(options.token);
+  read.call.datacenter = std::move(options.datacenter);
+  return read;
+}
+
+ReadOptions to_options(const model::Read& read) {
+  return {.datacenter = read.call.datacenter,
+          .token = read.call.token,
+          .filter = read.filter,
+          .min_index = read.min_index,
+          .wait = read.wait,
+          .stale = read.consistency == Consistency::kStale,
+          .consistent = read.consistency == Consistency::kConsistent,
+          .source = {read.near, {}, read.near.empty() ? std::string() : read.call.datacenter}};
+}
+
+namespace {
+
+/// Passes a service or a check over, but for the peer that it names: their records have no place for one.
+bool find_peer(MsgpackReader& reader, std::string& peer) {
+  return reader.skip_nil() || reader.each_member([&](std::string_view name) {
+    return name == "PeerName" && peer.empty() ? reader.read(peer) : reader.skip();
+  });
+}
+
+}  // namespace
+
+Result<Change> read_entry_as(EntryType type, std::string_view bytes) {
+  Change change;
+  std::string peer;
+  MsgpackReader reader(bytes);
+  const bool good = reader.each_member([&](std::string_view name) {
+    if (name == "Token") return reader.read(change.call.token);
+    if (name == "Datacenter") return reader.read(change.call.datacenter);
+    if (type != kRegister) return reader.skip();
+    if (name == "Service" || name == "Check") return find_peer(reader, peer);
+    if (name == "Checks")
+      return reader.skip_nil() || reader.each_element([&] { return find_peer(reader, peer); });
+    return reader.skip();
+  });
+  if (!good) return reader.status();
+  std::string entry(1, static_cast<char>(type));
+  entry += bytes;
+  Result<model::Command> command = model::decode_command(entry, nullptr, kMostElements);
+  if (!command.ok()) return invalid_argument(std::string(command.status().message()));
+  change.command = *std::move(command);
+  if (!peer.empty()) std::get<model::RegisterCommand>(change.command).peer = std::move(peer);
+  own_values(change.command);
+  return change;
+}
+
+std::size_t append_members(std::string& out, std::string_view members) {
+  std::size_t count = 0;
+  MsgpackReader reader(members);
+  reader.each_member([&](std::string_view name) {
+    const std::string_view value = reader.rest();
+    reader.skip();
+    if (name == "Datacenter" || name == "Token") return true;
+    ++count;
+    writer_of(out).raw(name);
+    out += value.substr(0, value.size() - reader.rest().size());
+    return true;
+  });
+  return count;
+}
+
+void write_entry(std::string& out, const model::Command& command, const Call& call) {
+  std::string members;
+  const std::string entry = model::encode(command);
+  const std::size_t count = append_members(members, std::string_view(entry).substr(1));
+  MsgpackWriter writer = writer_of(out);
+  writer.map(2 + count);
+  writer.field("Datacenter", call.datacenter);
+  writer.field("Token", call.token);
+  out += members;
+}
+
+void write_meta(MsgpackWriter& writer, const Meta& meta, bool filtered) {
+  writer.field("Backend", 0U);
+  writer.field("ConsistencyLevel", std::string_view());
+  writer.field("Index", std::max<Index>(meta.index, 1));
+  writer.field("KnownLeader", meta.known_leader);
+  writer.duration("LastContact", meta.last_contact);
+  writer.field("NotModified", false);
+  writer.field("ResultsFilteredByACLs", filtered);
+}
+
+bool take_meta(MsgpackReader& reader, std::string_view name, Meta& meta) {
+  if (name == "Index") return reader.read(meta.index);
+  if (name == "KnownLeader") return reader.read(meta.known_leader);
+  if (name != "LastContact") return reader.skip();
+  std::int64_t nanoseconds = 0;
+  const bool good = reader.read(nanoseconds);
+  meta.last_contact = Duration(std::max<std::int64_t>(nanoseconds, 0));
+  return good;
+}
+
+}  // namespace discovery::rpc

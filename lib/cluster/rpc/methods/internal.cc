@@ -1,0 +1,379 @@
+// The Internal RPC service.
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include "lib/cluster/rpc/method_forms.h"
+#include "lib/cluster/rpc/methods/tables.h"
+#include "lib/foundation/base/strings.h"
+#include "lib/model/catalog/overview.h"
+#include "lib/model/catalog/records.h"
+#include "lib/model/config/config_entry.h"
+#include "lib/model/mesh/topology.h"
+
+namespace discovery::rpc {
+
+template <>
+struct QueryFields<model::ListNodeDetails> {
+  template <class Archive, class R>
+  static void describe(Archive& archive, R& query) {
+    archive.field("Node", query.node, {.omit_empty = true});
+  }
+};
+
+template <>
+struct QueryFields<model::GetTopology> {
+  template <class Archive, class R>
+  static void describe(Archive& archive, R& query) {
+    archive.field("ServiceName", query.service);
+    archive.field("ServiceKind", query.kind, {.omit_empty = true});
+  }
+};
+
+template <>
+struct QueryFields<model::ListGatewayInstances> {
+  template <class Archive, class R>
+  static void describe(Archive& archive, R& query) {
+    archive.field("ServiceName", query.gateway);
+  }
+};
+
+template <>
+struct QueryFields<model::ListUpstreams> {
+  template <class Archive, class R>
+  static void describe(Archive& archive, R& query) {
+    archive.field("ServiceName", query.service);
+  }
+};
+
+template <>
+struct QueryFields<model::ListExportedServices> {
+  template <class Archive, class R>
+  static void describe(Archive& archive, R& query) {
+    archive.field("PeerName", query.peer);
+  }
+};
+
+namespace {
+
+/// All instances of all services, or of a kind.
+struct KindFilter {
+  std::string kind;
+  bool by_kind = false;
+};
+template <class Archive, codec::Described<KindFilter> R>
+void describe(Archive& archive, R& filter) {
+  archive.field("ServiceKind", filter.kind);
+  archive.field("UseServiceKind", filter.by_kind);
+}
+Result<Question> read_dump(std::string_view bytes) {
+  Result<Question> question = read_question<model::ListServiceHealth>(bytes);
+  KindFilter filter;
+  MsgpackReader reader(bytes, kMostElements);
+  if (!question.ok() || !reader.read(filter)) return question.ok() ? reader.status() : question;
+  auto& query = std::get<model::ListServiceHealth>(question->query);
+  query = {};
+  query.role = model::ServiceRole::kAny;
+  if (!filter.by_kind) return question;
+  std::string& said = question->read.filter;
+  said = "Service.Kind == " + base::go_quote(filter.kind) + (said.empty() ? "" : " and (" + said + ")");
+  return question;
+}
+
+/// The gateways of a kind that lead to a service. Terminating ones are among those who speak for it.
+Result<Question> read_gateway_search(std::string_view bytes) {
+  Result<Question> question = read_question<model::ListServiceHealth>(bytes);
+  if (!question.ok()) return question;
+  KindFilter filter;
+  if (MsgpackReader reader(bytes, kMostElements); !reader.read(filter)) return reader.status();
+  model::ListServiceHealth query;
+  query.service = std::get<model::ListServiceHealth>(question->query).service;
+  if (query.service.empty()) return invalid_argument("Must provide gateway name");
+  query.role =
+      filter.kind == model::kTerminatingGateway ? model::ServiceRole::kConnect : model::ServiceRole::kIngress;
+  std::get<model::ListServiceHealth>(question->query) = std::move(query);
+  question->read.filter = "Service.Kind == " + base::go_quote(filter.kind);
+  return question;
+}
+
+bool names_no_node(const model::Query& query) { return std::get<model::ListNodeDetails>(query).node.empty(); }
+using DumpRows = Rows<"Dump", model::NodeDetails, NodeDetailForm>;
+
+struct ServedForm {
+  model::GatewayServicePtr row;
+  HealthForm instance;
+};
+template <class Archive>
+void describe(Archive& archive, ServedForm& form) {
+  archive.field("GatewayService", form.row);
+  describe(archive, form.instance);
+}
+
+/// The services behind a gateway: a row for each of their instances, or one for a service that has none.
+struct GatewayDump {
+  static void write(std::string& out, const model::Answer& answer, const Showing&) {
+    const auto& services = std::get<model::GatewayInstances>(answer.value());
+    std::size_t rows = 0;
+    for (const model::ServedService& service : services)
+      rows += std::max<std::size_t>(service.instances.size(), 1);
+    MsgpackWriter writer = writer_of(out);
+    writer.map(1 + kMetaMembers);
+    writer.raw("Dump");
+    rows == 0 ? writer.null() : writer.array(rows);
+    for (const model::ServedService& service : services) {
+      for (const model::CheckServiceNode& instance : service.instances) {
+        writer.map(4);
+        writer.field("GatewayService", *service.row);
+        describe(writer, instance);
+      }
+      if (!service.instances.empty()) continue;
+      writer.map(1);
+      writer.field("GatewayService", *service.row);
+    }
+    write_meta(writer, answer.meta, answer.shared->filtered());
+  }
+  static Result<model::Answer> read(std::string_view bytes, const model::Query&) {
+    ReplyMeta meta;
+    std::vector<ServedForm> rows;
+    if (Status status = read_reply(bytes, "Dump", rows, meta); !status.ok()) return status;
+    model::GatewayInstances services;
+    for (ServedForm& each : rows) {
+      if (!each.row) continue;
+      if (services.empty() || services.back().row->service != each.row->service ||
+          services.back().row->port != each.row->port)
+        services.push_back({each.row, {}});
+      if (is_whole(each.instance)) services.back().instances.push_back(to_row(std::move(each.instance)));
+    }
+    return make_answer(meta, std::move(services));
+  }
+};
+
+struct TopologyForm {
+  model::Topology topology;
+};
+template <class Archive>
+void describe(Archive& archive, TopologyForm& form) {
+  const auto side = [&](const char* all, const char* decided, const char* why,
+                        model::Neighbours& neighbours) {
+    std::vector<HealthForm> instances;
+    std::map<std::string, model::IntentionDecision> decisions;
+    std::map<std::string, std::string> sources;
+    archive.field(all, instances);
+    archive.field(decided, decisions);
+    archive.field(why, sources);
+    for (HealthForm& each : instances)
+      if (is_whole(each)) neighbours.instances.push_back(to_row(std::move(each)));
+    for (auto& [name, source] : sources) neighbours.by_name[name] = {std::move(source), decisions[name]};
+  };
+  archive.field("MetricsProtocol", form.topology.protocol);
+  archive.field("TransparentProxy", form.topology.is_transparent);
+  side("Upstreams", "UpstreamDecisions", "UpstreamSources", form.topology.upstreams);
+  side("Downstreams", "DownstreamDecisions", "DownstreamSources", form.topology.downstreams);
+}
+
+/// A service with whom it speaks to, and who speaks to it.
+struct ServiceTopology {
+  static void write(std::string& out, const model::Answer& answer, const Showing&) {
+    const model::Topology& topology = *std::get<model::Topologies>(answer.value()).front();
+    MsgpackWriter writer = writer_of(out);
+    writer.map(2 + kMetaMembers);
+    writer.field("FilteredByACLs", topology.filtered);
+    writer.raw("ServiceTopology");
+    writer.map(8);
+    writer.field("MetricsProtocol", topology.protocol);
+    writer.field("TransparentProxy", topology.is_transparent);
+    write_neighbours(writer, "Upstream", topology.upstreams);
+    write_neighbours(writer, "Downstream", topology.downstreams);
+    write_meta(writer, answer.meta, answer.shared->filtered());
+  }
+  static Result<model::Answer> read(std::string_view bytes, const model::Query&) {
+    ReplyMeta meta;
+    TopologyForm form;
+    if (Status status = read_reply(bytes, "ServiceTopology", form, meta); !status.ok()) return status;
+    form.topology.filtered = meta.filtered;
+    return make_answer(meta,
+                       model::Topologies{std::make_shared<const model::Topology>(std::move(form.topology))});
+  }
+
+ private:
+  /// Three members: the instances, what intentions say of each, and why it is a neighbour.
+  static void write_neighbours(MsgpackWriter& writer, const std::string& side,
+                               const model::Neighbours& neighbours) {
+    writer.raw(side + "s");
+    write_rows(writer, neighbours.instances);
+    writer.raw(side + "Decisions");
+    writer.map(neighbours.by_name.size());
+    for (const auto& [name, neighbour] : neighbours.by_name) writer.field(name, neighbour.intention);
+    writer.raw(side + "Sources");
+    writer.map(neighbours.by_name.size());
+    for (const auto& [name, neighbour] : neighbours.by_name) writer.field(name, neighbour.source);
+  }
+};
+
+/// {Checks, Nodes, Services}: how many are how well
+struct CatalogOverview {
+  static void write(std::string& out, const model::Answer& answer, const Showing&) {
+    const model::Overview overview = model::summarize(std::get<model::NodeDetails>(answer.value()));
+    MsgpackWriter writer = writer_of(out);
+    writer.map(3);
+    write_counts(writer, "Checks", overview.checks);
+    write_counts(writer, "Nodes", {{"", overview.nodes}});
+    write_counts(writer, "Services", overview.services);
+  }
+
+ private:
+  static void write_counts(MsgpackWriter& writer, std::string_view of,
+                           const std::map<std::string, model::HealthCounts>& all) {
+    writer.raw(of);
+    writer.array(all.size());
+    for (const auto& [name, counts] : all) {
+      writer.map(5);
+      writer.field("Name", name);
+      writer.field("Total", std::uint64_t{counts.total()});
+      writer.field("Passing", std::uint64_t{counts.passing});
+      writer.field("Warning", std::uint64_t{counts.warning});
+      writer.field("Critical", std::uint64_t{counts.critical});
+    }
+  }
+};
+
+constexpr std::string_view kNoService = "Must provide a service name";
+
+Result<Question> read_topology(std::string_view bytes) {
+  Result<Question> question = read_question<model::GetTopology>(bytes);
+  if (question.ok() && std::get<model::GetTopology>(question->query).service.empty())
+    return invalid_argument(std::string(kNoService));
+  return question;
+}
+
+/// Addresses that somebody gives a service, and who has lost them.
+struct ManualAddresses {
+  model::VirtualAddressCommand command{};
+  Call call{};
+
+  static Result<Change> read_arguments(std::string_view bytes);
+  static void write_arguments(std::string& out, const model::Command& given, const Call& by);
+  static void write(std::string& out, const model::Outcome& outcome, Losing) {
+    std::vector<PeeredName> losers;
+    if (outcome.details)
+      for (const std::string& name : std::get<model::Names>(outcome.details->value()))
+        losers.push_back({{name}});
+    writer_of(out).map(2);
+    writer_of(out).field("Found", outcome.result);
+    writer_of(out).field("UnassignedFrom", losers);
+  }
+  static Result<model::Outcome> read(std::string_view bytes, Losing) {
+    Meta none;
+    model::Outcome outcome;
+    std::vector<PeeredName> losers;
+    if (Status status = read_reply(bytes, "Found", outcome.result, none); !status.ok()) return status;
+    if (Status status = read_reply(bytes, "UnassignedFrom", losers, none); !status.ok()) return status;
+    model::Names names;
+    for (PeeredName& loser : losers) names.push_back(std::move(loser.service.name));
+    if (outcome.result) outcome.details = std::make_shared<const model::SharedAnswer>(std::move(names));
+    return outcome;
+  }
+};
+template <class Archive, codec::Described<ManualAddresses> R>
+void describe(Archive& archive, R& arguments) {
+  archive.field("Datacenter", arguments.call.datacenter);
+  archive.field("ManualVIPs", arguments.command.addresses);
+  archive.field("Service", arguments.command.service);
+  archive.field("Token", arguments.call.token);
+}
+Result<Change> ManualAddresses::read_arguments(std::string_view bytes) {
+  ManualAddresses arguments;
+  if (MsgpackReader reader(bytes, kMostElements); !reader.read(arguments)) return reader.status();
+  return Change{std::move(arguments.command), std::move(arguments.call)};
+}
+void ManualAddresses::write_arguments(std::string& out, const model::Command& given, const Call& by) {
+  codec::append_msgpack(out, ManualAddresses{std::get<model::VirtualAddressCommand>(given), by});
+}
+
+/// {Services: their names}
+struct NamedServices {
+  static void write(std::string& out, const model::Answer& answer, const Showing&) {
+    std::vector<model::ServiceKey> services;
+    for (const std::string& name : std::get<model::Names>(answer.value())) services.push_back({name});
+    MsgpackWriter writer = writer_of(out);
+    writer.map(1 + kMetaMembers);
+    writer.field("Services", services);
+    write_meta(writer, answer.meta, answer.shared->filtered());
+  }
+  static Result<model::Answer> read(std::string_view bytes, const model::Query&) {
+    ReplyMeta meta;
+    std::vector<model::ServiceKey> services;
+    if (Status status = read_reply(bytes, "Services", services, meta); !status.ok()) return status;
+    model::Names names;
+    for (model::ServiceKey& service : services) names.push_back(std::move(service.name));
+    return make_answer(meta, std::move(names));
+  }
+};
+
+/// {Services: names by peer}, which mesh gateways open ways for: none, since no peer ever connects.
+struct NoExports {
+  static void write(std::string& out, const model::Answer& answer, const Showing&) {
+    MsgpackWriter writer = writer_of(out);
+    writer.map(1 + kMetaMembers);
+    writer.raw("Services");
+    writer.map(0);
+    write_meta(writer, answer.meta);
+  }
+};
+
+using Among = model::ListUpstreams::Among;
+
+Result<Question> read_upstreams(std::string_view bytes, Among among) {
+  Result<Question> question = read_question<model::ListUpstreams>(bytes);
+  if (!question.ok()) return question;
+  auto& query = std::get<model::ListUpstreams>(question->query);
+  if (among != Among::kImported && query.service.empty()) return invalid_argument(std::string(kNoService));
+  query.among = among;
+  return question;
+}
+
+template <Among kAmong>
+constexpr QueryMethod upstreams(std::string_view name) {
+  QueryMethod method = question<model::ListUpstreams, NamedServices>(
+      name, [](const model::Query& query) { return std::get<model::ListUpstreams>(query).among == kAmong; });
+  method.read_arguments = [](std::string_view bytes) { return read_upstreams(bytes, kAmong); };
+  return method;
+}
+
+constexpr QueryMethod kInternalQueries[] = {
+    question<model::ListNodeDetails, DumpRows>("Internal.NodeDump", names_no_node),
+    question<model::ListNodeDetails, DumpRows>("Internal.NodeInfo"),
+    {"Internal.ServiceDump", kIndexOf<model::ListServiceHealth, model::Query>, asks_for_all, read_dump,
+     write_question<model::ListServiceHealth>, &HealthRows::write, &HealthRows::read},
+    {"Internal.ServiceGateways", kIndexOf<model::ListServiceHealth, model::Query>, never, read_gateway_search,
+     write_question<model::ListServiceHealth>, &HealthRows::write, &HealthRows::read},
+    question<model::ListNodeDetails, ShownOnly<CatalogOverview>>("Internal.CatalogOverview", never),
+    question<model::ListGatewayInstances, GatewayDump>("Internal.GatewayServiceDump"),
+    {"Internal.ServiceTopology", kIndexOf<model::GetTopology, model::Query>, nullptr, read_topology,
+     write_question<model::GetTopology>, &ServiceTopology::write, &ServiceTopology::read},
+    question<model::ListExportedServices, NamedServices>("Internal.ExportedServicesForPeer"),
+    question<model::ListExportedServices, ShownOnly<NoExports>>("Internal.ExportedPeeredServices", never),
+    upstreams<Among::kServices>("Internal.IntentionUpstreams"),
+    upstreams<Among::kDestinations>("Internal.IntentionUpstreamsDestination"),
+    upstreams<Among::kImported>("Internal.PeeredUpstreams"),
+};
+
+constexpr ChangeMethod kInternalCommands[] = {
+    {"Internal.AssignManualServiceVIPs", kIndexOf<model::VirtualAddressCommand, model::Command>, "", nullptr,
+     &ManualAddresses::read_arguments, &ManualAddresses::write_arguments, &ManualAddresses::write,
+     &ManualAddresses::read},
+};
+
+}  // namespace
+
+constinit const MethodTable kInternalMethods{.queries = kInternalQueries, .commands = kInternalCommands};
+
+}  // namespace discovery::rpc
