@@ -58,9 +58,6 @@ Status filter_rows(model::Value& value, std::string_view expression, const std::
 /// order. Without a coordinate of the node itself everything keeps its order.
 void sort_by_distance(model::Value& value, std::string_view near, const state::Snapshot& snapshot);
 
-// --- visibility --------------------------------------------------------------------------------------------
-// What somebody may see of an answer. Pure; any thread.
-
 /// Leaves out of an answer what its reader may not see, and hides secrets from who may not change them;
 /// returns whether anything was left out. `query` is what was asked.
 bool hide(const model::Query& query, model::Value& value, const acl::Identity& reader);

@@ -3,6 +3,7 @@
 #include <utility>
 #include <variant>
 
+#include "lib/cluster/query/permissions.h"
 #include "lib/cluster/server/acl_maintenance.h"
 #include "lib/cluster/state/acl.h"
 
@@ -141,6 +142,11 @@ Async<acl::IdentityPtr> AccessControl::resolve(const std::string& secret, bool f
   if (who.status().code() != Code::kUnauthenticated) return who;
   if (!has_tokens()) return primarys_.identify(secret);
   return follows ? leaders_.identify(secret) : std::move(who);
+}
+
+Status AccessControl::permit(const acl::Identity& who, const model::Query& query) const {
+  return query::permit(query, who, state_,
+                       {.key_list_policy = options_.key_list_policy, .conceal = options_.conceal});
 }
 
 }  // namespace discovery::server

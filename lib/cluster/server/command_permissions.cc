@@ -12,7 +12,6 @@
 #include "lib/cluster/state/reads.h"
 #include "lib/cluster/state/sessions.h"
 #include "lib/cluster/state/txn_reader.h"
-#include "lib/foundation/base/uuid.h"
 #include "lib/model/catalog/prepared_query.h"
 #include "lib/model/config/config_entry.h"
 #include "lib/model/mesh/authority.h"
@@ -375,131 +374,6 @@ Status permit_absent(const Identity& who, const Snapshot& state,
   return sees_all ? Status() : acl::permission_denied();
 }
 
-/// The permission rule of each query. As in Permit there is no default: an omission does not compile.
-class PermitQuery {
- public:
-  PermitQuery(const Identity& who, const state::Store& state, const AclOptions& options)
-      : who_(who), state_(state), key_list_policy_(options.key_list_policy), conceal_(options.conceal) {}
-
-  Status operator()(const model::GetKey& query) const { return read(Resource::kKey, query.key); }
-  Status operator()(const model::ListKeysWithValues& query) const { return list(query.prefix); }
-  Status operator()(const model::ListKeys& query) const { return list(query.prefix); }
-  Status operator()(const model::ListCoordinates& query) const {
-    return query.node.empty() ? Status() : read(Resource::kNode, query.node);
-  }
-  Status operator()(const model::GetAuthority& query) const {
-    return query.with_configuration ? who_.require(Resource::kOperator, Access::kWrite) : Status();
-  }
-  Status operator()(const model::GetConfigEntry& query) const {
-    const model::ConfigKind* kind = model::find_config_kind(query.kind);
-    return kind == nullptr ? Status() : may_read(who_, *kind, query.name);
-  }
-  Status operator()(const model::CompileChain& query) const {
-    return read(Resource::kService, query.service);
-  }
-  Status operator()(const model::MatchIntentions& query) const {
-    using Purpose = model::MatchIntentions::Purpose;
-    const Resource resource = query.purpose == Purpose::kShow ? Resource::kIntention : Resource::kService;
-    const Access wanted = query.purpose == Purpose::kConnect ? Access::kWrite : Access::kRead;
-    for (const std::string& name : query.names) {
-      if (Status status = who_.require(resource, wanted, name); !status.ok()) return status;
-    }
-    return {};
-  }
-  /// Who speaks for a service in the mesh, or leads to it, is told to who sees the service.
-  Status operator()(const model::ListServiceHealth& query) const {
-    const bool of_others =
-        query.role == model::ServiceRole::kConnect || query.role == model::ServiceRole::kIngress;
-    const bool shown = !of_others || who_.allows(Resource::kService, Access::kRead, query.service);
-    return shown ? Status() : acl::permission_denied();
-  }
-  /// \name One record
-  /// A list leaves out what is hidden; who asks for it by its ID is refused, unless it is concealed: then it
-  /// is left out too. Names can be guessed: there, what is hidden and what is absent always get one answer.
-  /// @{
-  Status operator()(const model::ListIntentions& query) const {
-    if (!query.gateway.empty()) return read(Resource::kService, query.gateway);
-    return query.id.empty() || conceal_ ? Status() : if_shown<model::Intentions>(query);
-  }
-  Status operator()(const model::GetPreparedQuery& query) const {
-    return conceal_ ? Status() : if_shown<model::PreparedQueries>(query);
-  }
-  Status operator()(const model::ExplainPreparedQuery& query) const {
-    const auto found = state::resolve_prepared_query(state_.snapshot(), query.id_or_name);
-    if (found.ok() && *found) {
-      if (Status status = if_shown<model::PreparedQueries>(query); status.ok() || !conceal_) return status;
-    }
-    const bool may_know = base::is_uuid(query.id_or_name) ||
-                          who_.rights->allows(Resource::kAcl, Access::kWrite) ||
-                          who_.allows(Resource::kQuery, Access::kRead, query.id_or_name);
-    return may_know ? Status() : acl::permission_denied();
-  }
-  /// @}
-  Status operator()(const model::ListGatewayServices& query) const {
-    return read(Resource::kService, query.gateway);
-  }
-  Status operator()(const model::ListGatewayInstances& query) const {
-    return read(Resource::kService, query.gateway);
-  }
-  Status operator()(const model::GetTopology& query) const { return read(Resource::kService, query.service); }
-  /// What is imported is told to whoever could run a proxy.
-  Status operator()(const model::ListUpstreams& query) const {
-    const bool may = query.among != model::ListUpstreams::Among::kImported ||
-                     who_.rights->allows_any(Resource::kService, Access::kWrite);
-    return may ? Status() : who_.denied(Resource::kService, Access::kWrite, "any service");
-  }
-  Status operator()(const model::GetVirtualAddress& query) const {
-    return read(Resource::kService, query.service);
-  }
-  Status operator()(const model::GetAutopilotConfig&) const { return read(Resource::kOperator); }
-  Status operator()(const model::ListFederationStates&) const { return read(Resource::kOperator); }
-  Status operator()(const model::CountRecords&) const { return read(Resource::kOperator); }
-  Status operator()(const model::ListPeerings&) const { return read(Resource::kPeering); }
-  Status operator()(const model::GetAclRecord& query) const {
-    return query.secret.empty() ? read(Resource::kAcl) : Status();
-  }
-  Status operator()(const model::ListAclRecords&) const { return read(Resource::kAcl); }
-  /// Public, or about the caller.
-  Status operator()(const model::OneOf<model::ListDatacenters, model::GetLeader, model::ListPeers,
-                                       model::GetIdentity> auto&) const {
-    return {};
-  }
-  /// AccessControl::refuse() checks each operation.
-  Status operator()(const model::ReadTxn&) const { return {}; }
-  /// Any caller may ask; query::hide() filters the rows.
-  Status operator()(
-      const model::OneOf<
-          model::ListNodes, model::ListServices, model::ListServiceInstances, model::GetNodeServices,
-          model::ListNodeDetails, model::FindNodeByAddress, model::FindServiceByAddress,
-          model::ListNodeChecks, model::ListServiceChecks, model::ListChecksInState, model::GetSession,
-          model::ListSessions, model::ListNodeSessions, model::ListLockedKeys, model::ListConfigEntries,
-          model::ListExportedServices, model::ListPreparedQueries, model::ExecutePreparedQuery> auto&) const {
-    return {};
-  }
-
- private:
-  Status read(Resource resource, std::string_view name = {}) const {
-    return who_.require(resource, Access::kRead, name);
-  }
-  template <class Rows>
-  Status if_shown(const model::Query& query) const {
-    auto found = state::evaluate(query, state_.snapshot());
-    const auto* rows = found ? std::get_if<Rows>(&found->value) : nullptr;
-    if (rows == nullptr || rows->empty()) return {};
-    query::hide(query, found->value, who_);
-    return rows->empty() ? acl::permission_denied() : Status();
-  }
-  Status list(std::string_view prefix) const {
-    // For a witness: whoever lists keys will want to see those that come later as well.
-    if (who_.witness) who_.allows_keys_below(key_list_policy_ ? Access::kList : Access::kRead, prefix);
-    return key_list_policy_ ? who_.require(Resource::kKey, Access::kList, prefix) : Status();
-  }
-
-  const Identity& who_;
-  const state::Store& state_;
-  const bool key_list_policy_, conceal_;
-};
-
 }  // namespace
 
 Status session_not_found(std::string_view id) {
@@ -561,10 +435,6 @@ void HiddenGets::renumber(std::vector<model::TxnError>& errors) const {
   for (model::TxnError& error : errors) {
     for (const std::size_t place : places_) error.operation += place <= error.operation ? 1 : 0;
   }
-}
-
-Status AccessControl::permit(const Identity& who, const model::Query& query) const {
-  return std::visit(PermitQuery(who, state_, options_), query);
 }
 
 }  // namespace discovery::server

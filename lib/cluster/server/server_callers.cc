@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "lib/cluster/query/evaluation.h"
+#include "lib/cluster/query/permissions.h"
 #include "lib/cluster/server/decisions.h"
 #include "lib/cluster/server/server.h"
 #include "lib/cluster/state/acl.h"
@@ -54,44 +55,6 @@ void conceal_template(const acl::Identity& who, const state::Store& store, model
   if (found.ok() && *found && (*found)->is_template() && !may_read(who, **found))
     *id = "00000000-0000-0000-0000-000000000000";
 }
-
-/// Finds the name in a question whose answer could show its caller nothing; null if there is none.
-struct HiddenName {
-  const acl::Authorizer& rights;
-  const state::Store& store;
-
-  std::string* unless_read(acl::Resource resource, std::string& name) const {
-    return name.empty() || rights.reads_some_spelling(resource, name) ? nullptr : &name;
-  }
-  std::string* operator()(model::GetNodeServices& query) const {
-    const model::NodePtr by_id = state::find_node_by_id(store.snapshot(), query.node);
-    if (by_id && rights.allows(acl::Resource::kNode, acl::Access::kRead, by_id->name)) return nullptr;
-    return unless_read(acl::Resource::kNode, query.node);
-  }
-  std::string* operator()(model::ListNodeDetails& query) const {
-    return unless_read(acl::Resource::kNode, query.node);
-  }
-  std::string* operator()(model::ListNodeChecks& query) const {
-    return unless_read(acl::Resource::kNode, query.node);
-  }
-  std::string* operator()(model::ListNodeSessions& query) const {
-    return unless_read(acl::Resource::kSession, query.node);
-  }
-  std::string* operator()(model::ListServiceChecks& query) const {
-    return unless_read(acl::Resource::kService, query.service);
-  }
-  template <class Query>
-  std::string* operator()([[maybe_unused]] Query& query) const {
-    if constexpr (requires { query.prefix; }) {
-      return rights.reads_some_key_below(query.prefix) ? nullptr : &query.prefix;
-    } else if constexpr (requires { query.role; }) {
-      const bool named = query.role == model::ServiceRole::kPlain;
-      return named ? unless_read(acl::Resource::kService, query.service) : nullptr;
-    } else {
-      return nullptr;
-    }
-  }
-};
 
 /// An execution that shows nothing but the name of a hidden service becomes that of no query. The answer is
 /// looked at, not the question: the query may be made or changed while somebody waits.
@@ -334,7 +297,7 @@ Async<model::Answer> Server::query_as(acl::IdentityPtr who, model::Query&& query
   auto again = waits ? std::make_unique<std::pair<model::Query, model::Read>>(query, read) : nullptr;
   if (options_.acl.conceal) {
     // What is not looked at shows neither in the time, nor in the index, nor in when he is woken.
-    if (std::string* name = std::visit(HiddenName{*read.viewer->rights, machine_.store()}, query))
+    if (std::string* name = query::concealed_name(query, *read.viewer, machine_.store()))
       *name = access_.absent_name();
   }
   if (!waits) return query_here(std::move(query), std::move(read));

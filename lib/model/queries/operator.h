@@ -1,0 +1,42 @@
+#pragma once
+
+/// \file
+/// Declarations of the status and operator queries.
+
+#include "lib/model/queries/traits.h"
+
+namespace discovery::model::queries {
+
+template <>
+struct Traits<GetLeader> : NoArguments, AnyCaller, Unfiltered, NoConcealedName, Cheap {};
+
+template <>
+struct Traits<ListPeers> : NoArguments, AnyCaller, Unfiltered, NoConcealedName, Cheap {};
+
+template <>
+struct Traits<GetAutopilotConfig> : NoArguments, Unfiltered, NoConcealedName, Cheap {
+  static Status permit(const GetAutopilotConfig&, const AclCheck& check) {
+    return check.read(Resource::kOperator);
+  }
+};
+
+template <>
+struct Traits<ListFederationStates> : Unfiltered, NoConcealedName, Cheap {
+  static void cache_key(const ListFederationStates& query, CacheKey& key) { key.text(query.datacenter); }
+  static Status permit(const ListFederationStates&, const AclCheck& check) {
+    return check.read(Resource::kOperator);
+  }
+};
+
+template <>
+struct Traits<CountRecords> : NoArguments, Unfiltered, NoConcealedName {
+  static Status permit(const CountRecords&, const AclCheck& check) { return check.read(Resource::kOperator); }
+  static Cost cost(const CountRecords&, const TableSizes& sizes) {
+    // Counting a row is cheaper than visiting it.
+    return {(sizes.rows(Table::kInstances) + sizes.rows(Table::kChecks) + sizes.rows(Table::kKeys) +
+             sizes.rows(Table::kSessions)) /
+            4};
+  }
+};
+
+}  // namespace discovery::model::queries
