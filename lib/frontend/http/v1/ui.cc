@@ -15,6 +15,7 @@
 #include "lib/frontend/http/v1/routes.h"
 #include "lib/frontend/http/v1/ui_summaries.h"
 #include "lib/model/config/config_entry.h"
+#include "lib/model/mesh/intention.h"
 
 namespace discovery::http::v1 {
 namespace {
