@@ -274,7 +274,7 @@ TEST_CASE("What has no proxy is reached through a terminating gateway", "[gatewa
 
 /// Each as "service:kind:SNI@created-modified", with a `*` before it if it is there by one.
 std::string rows_behind(const Mesh& mesh, const std::string& gateway) {
-  const Evaluation found = read(model::ListGatewayServices{gateway}, mesh.store.snapshot());
+  const Evaluation found = *evaluate(model::ListGatewayServices{gateway}, mesh.store.snapshot());
   std::string text;
   for (const model::GatewayServicePtr& row : std::get<model::GatewayServices>(found.value)) {
     text += (row->from_wildcard ? "*" : "") + row->service + ":" + row->service_kind + ":" + row->sni + "@" +
@@ -381,7 +381,7 @@ TEST_CASE("Intentions of one precedence are listed by their sources", "[intentio
       mesh.write(
               R"({"Kind": "service-intentions", "Name": "b", "Sources": [{"Name": "y", "Action": "deny"}]})")
           .empty());
-  const auto found = read(model::ListIntentions{}, mesh.store.snapshot());
+  const auto found = *evaluate(model::ListIntentions{}, mesh.store.snapshot());
   CHECK(std::get<model::Intentions>(found.value).at(0)->source == "y");
 }
 
@@ -395,7 +395,7 @@ TEST_CASE("The most exact intention decides", "[intention]") {
               R"({"Kind": "service-intentions", "Name": "*", "Sources": [{"Name": "*", "Action": "allow"}]})")
           .empty());
   const auto decide = [&](const std::string& source, const std::string& destination) {
-    const auto found = read(model::MatchIntentions{false, {destination}}, mesh.store.snapshot());
+    const auto found = *evaluate(model::MatchIntentions{false, {destination}}, mesh.store.snapshot());
     const auto& matches = std::get<model::IntentionLists>(found.value).front().second;
     return model::find_decisive(matches, source)->action;
   };
