@@ -188,7 +188,7 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
          });
   }
 
-  void query(bool repeats, model::Query query, model::Read read, SharedWaits::Answered done) {
+  void query(bool repeats, model::Query&& query, model::Read&& read, SharedWaits::Answered done) {
     const QueryMethod* method = method_of(query);
     if (method == nullptr) return done(invalid_argument("there is no RPC method for this question"), false);
     const auto* authority = std::get_if<model::GetAuthority>(&query);
@@ -226,7 +226,7 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
   }
 
   /// The same, by one call for all who wait alike.
-  void share(model::Query asked, model::Read read, Async<model::Answer>::Callback done) {
+  void share(model::Query&& asked, model::Read&& read, Async<model::Answer>::Callback done) {
     // A shared answer may have left the server before this query began, which is not linearizable.
     if (read.min_index == 0 || read.call.timeout > Duration::zero() ||
         read.consistency == Consistency::kConsistent) {

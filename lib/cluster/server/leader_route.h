@@ -60,6 +60,9 @@ class LeaderRoute {
     std::function<Async<T>(model::Backend&)> ask;
     typename Async<T>::Callback done;
     Duration due;
+    // Of the current attempt; kept here so that its callback needs no allocation.
+    Duration asked{};
+    std::uint64_t reign = 0;
   };
   struct Held {
     Duration due{};    ///< then it is told that nobody leads
@@ -71,20 +74,22 @@ class LeaderRoute {
   void attempt(std::shared_ptr<Question<T>> question) {
     if (leader_ == nullptr) return wait(std::move(question), false);
     const bool elsewhere = leader_ != &self_;
-    question->ask(*leader_).then([this, elsewhere, question, reign = reign_, asked = env_.clock().monotonic(),
-                                  life = lifetime_.token()](Result<T> result) mutable {
-      if (result.ok() || life.expired()) return question->done(std::move(result));
-      const Code code = result.status().code();
-      const bool replaced = reign != reign_;
-      const bool refused = code == Code::kNotLeader || (elsewhere && code == Code::kUnavailable) ||
-                           (elsewhere && replaced && code == Code::kCancelled);
-      const Duration now = env_.clock().monotonic();
-      // The time for which a blocking query was with a leader is no time without one.
-      if (now - asked > std::max<Duration>(hold_timeout_ / 2, kMinBlockedTime))
-        question->due = now + hold_timeout_;
-      if (!refused || now >= question->due) return question->done(std::move(result));
-      wait(std::move(question), true);
-    });
+    question->asked = env_.clock().monotonic();
+    question->reign = reign_;
+    question->ask(*leader_).then(
+        [this, elsewhere, question, life = lifetime_.token()](Result<T> result) mutable {
+          if (result.ok() || life.expired()) return question->done(std::move(result));
+          const Code code = result.status().code();
+          const bool replaced = question->reign != reign_;
+          const bool refused = code == Code::kNotLeader || (elsewhere && code == Code::kUnavailable) ||
+                               (elsewhere && replaced && code == Code::kCancelled);
+          const Duration now = env_.clock().monotonic();
+          // The time for which a blocking query was with a leader is no time without one.
+          if (now - question->asked > std::max<Duration>(hold_timeout_ / 2, kMinBlockedTime))
+            question->due = now + hold_timeout_;
+          if (!refused || now >= question->due) return question->done(std::move(result));
+          wait(std::move(question), true);
+        });
   }
   template <class T>
   void wait(std::shared_ptr<Question<T>> question, bool refused) {
