@@ -153,7 +153,9 @@ class Pool::Conversation {
         const auto remote = read_push_pull(body);
         if (!remote || exchange_.seq_no != 0) break;
         if (only_looks_) return finish(pool_.serf_->swim().admits(*remote));
-        return finish(merge(*remote));
+        const Status merged = merge(*remote);
+        if (merged.ok()) pool_.check_own_name(*remote);
+        return finish(merged);
       }
       case MessageType::kAck: {
         Ack ack;
@@ -431,6 +433,14 @@ struct Pool::Joining {
     code = why;
     failures.push_back(std::move(text));
   }
+  Status summary() const {
+    if (failures.empty()) return {};
+    std::string text;
+    for (const std::string& failure : failures) text += (text.empty() ? "" : "; ") + failure;
+    if (text.find("decrypt") != std::string::npos || text.find("ncrypt") != std::string::npos)
+      return {Code::kPermissionDenied, text + " (check the gossip key)"};
+    return {code == Code::kPermissionDenied ? code : Code::kUnavailable, text};
+  }
   void finish() {
     if (--pending > 0) return;
     joined > 0 || failures.empty() ? done(joined) : done(Status(code, base::join_errors(failures)));
@@ -477,7 +487,10 @@ void Pool::join_address(const env::Endpoint& at, const std::string& name, bool i
 void Pool::join(const std::vector<std::string>& addresses, bool ignore_old_events,
                 UniqueFunction<void(Result<std::size_t>)> done) {
   const auto joining = std::make_shared<Joining>();
-  joining->done = std::move(done);
+  joining->done = [this, &attempt = *joining, done = std::move(done)](Result<std::size_t> joined) mutable {
+    join_failure_ = attempt.summary();
+    done(std::move(joined));
+  };
   const std::uint16_t port = serf_->options().swim.address.port;
   for (const std::string& text : addresses) {
     const std::size_t slash = text.find('/');

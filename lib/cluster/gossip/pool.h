@@ -68,6 +68,11 @@ class Pool {
   void join(const std::vector<std::string>& addresses, bool ignore_old_events,
             UniqueFunction<void(Result<std::size_t>)> done);
 
+  /// Why the last join() failed at one or more addresses. Ok while another member is alive.
+  Status join_failure() const;
+  /// kFailedPrecondition while the other members know this member's name at another address.
+  const Status& name_conflict() const noexcept { return name_conflict_; }
+
   /// Streams that others have opened at a time, and the memory of all streams together. Who comes with one
   /// more is not heard.
   static constexpr std::size_t kMaxAccepted = 64, kMaxBuffered = std::size_t{64} << 20;
@@ -91,6 +96,9 @@ class Pool {
   void note(const SerfEvent& event);
   void join_address(const env::Endpoint& at, const std::string& name, bool ignore_old_events,
                     const std::shared_ptr<Joining>& joining);
+  std::vector<const Member*> live_peers() const;
+  void check_own_name(const PushPull& remote);
+  void reclaim_name_in(Duration pause);
   void rejoin(std::vector<std::string> previous);
   void exchange_join(const env::Endpoint& at, const std::string& name, bool ignore_old_events,
                      UniqueFunction<void(Status)> done);
@@ -115,7 +123,8 @@ class Pool {
   std::unique_ptr<Serf> serf_;
   std::unique_ptr<env::Listener> listener_;
   std::unique_ptr<env::DatagramSocket> socket_;
-  std::unique_ptr<env::Timer> timer_, snapshot_timer_;
+  std::unique_ptr<env::Timer> timer_, snapshot_timer_, reclaim_timer_;
+  Status join_failure_, name_conflict_;
   std::unique_ptr<env::Workers> workers_;
   Time armed_ = kNever;
   bool delivering_ = false;  // a task is posted for it

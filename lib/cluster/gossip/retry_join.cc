@@ -1,11 +1,24 @@
 #include "lib/cluster/gossip/retry_join.h"
 
+#include <string_view>
 #include <utility>
 
 #include "lib/foundation/base/go_time.h"
+#include "lib/foundation/base/strings.h"
 #include "lib/foundation/env/env.h"
 
 namespace discovery::gossip {
+
+std::string join_error_line(const Status& failure) {
+  std::string line;
+  for (std::string_view part : base::split(failure.message(), '\n')) {
+    part = base::trim(part);
+    if (part.empty()) continue;
+    if (!line.empty()) line += ' ';
+    line += part;
+  }
+  return line;
+}
 
 RetryJoin::RetryJoin(env::Env& env, RetryJoinOptions options, Attempt attempt,
                      UniqueFunction<void(Result<std::size_t>)> done)
@@ -36,11 +49,12 @@ void RetryJoin::finish(const Result<std::size_t>& joined) {
     return done_(joined);
   }
   if (options_.max_attempts > 0 && attempts_ >= options_.max_attempts) {
-    log(Level::kError, "max join retry exhausted, exiting error=" + joined.status().message());
+    log(Level::kError, "max join retry exhausted, exiting error=" + join_error_line(joined.status()));
     return done_(joined);
   }
-  log(Level::kWarn, "Join cluster failed, will retry retry_interval=" +
-                        base::format_go_duration(options_.interval) + " error=" + joined.status().message());
+  log(Level::kWarn,
+      "Join cluster failed, will retry retry_interval=" + base::format_go_duration(options_.interval) +
+          " error=" + join_error_line(joined.status()));
   timer_->start(options_.interval, [this] { attempt(); });
 }
 

@@ -17,6 +17,9 @@
 
 namespace discovery::gossip {
 
+/// The message of a failed Pool::join(), which lists one error per line, as a single line for the log.
+std::string join_error_line(const Status& failure);
+
 struct RetryJoinOptions {
   std::vector<std::string> addresses{};  ///< as Pool::join() takes them; names are looked up for each attempt
   Duration interval = std::chrono::seconds(30);
