@@ -5,6 +5,7 @@
 #include <variant>
 
 #include "lib/foundation/env/log_tap.h"
+#include "lib/model/errors.h"
 
 namespace discovery::agent {
 namespace {
@@ -17,7 +18,20 @@ bool is_denied(const Status& status) {
 /// How a command ended: what is to be removed and is not there counts as removed.
 Status outcome_of(const Result<model::Outcome>& outcome, bool removal) {
   Status status = outcome.status();
+  // A cluster's first leader takes requests a moment before it has created the initial tokens.
+  if (status.message().find("ACL system must be bootstrapped") != std::string::npos)
+    return {Code::kUnavailable, status.message()};
   return removal && status.code() == Code::kNotFound ? Status() : status;
+}
+
+Status transaction_status(const Result<model::Outcome>& outcome) {
+  if (!outcome.ok() || outcome->result) return outcome_of(outcome, false);
+  const auto* results =
+      outcome->details ? std::get_if<model::TxnResults>(&outcome->details->value()) : nullptr;
+  if (results == nullptr || results->errors.empty())
+    return {Code::kInternal, "the catalog refused a part of them"};
+  const std::string& error = results->errors.front().what;
+  return {model::code_of_failure(error, true), error};
 }
 
 model::NodeOperation node_operation(const model::RegisterCommand& command) {
@@ -57,6 +71,10 @@ void log_push(LogSink& log, Level level, const SyncUnit& unit, const Push& push,
 
 }  // namespace
 
+bool is_refusal(const Status& status) noexcept {
+  return is_denied(status) || status.code() == Code::kInvalidArgument;
+}
+
 AntiEntropy::AntiEntropy(env::Env& env, model::Backend& backend, LocalState& state, std::string node_name,
                          const Options& options)
     : env_(env),
@@ -80,7 +98,9 @@ void AntiEntropy::when_told(UniqueFunction<void()> done) {
 
 void AntiEntropy::answer_waiters() {
   if (waiters_.empty()) return;
-  const std::uint64_t next = pushes_.empty() ? begun_ + 1 : *pushes_.begin();
+  const std::uint64_t next = !pushes_.empty()                  ? *pushes_.begin()
+                             : queue_.empty() && held_.empty() ? UINT64_MAX
+                                                               : begun_ + 1;
   const Duration now = env_.clock().monotonic();
   std::vector<UniqueFunction<void()>> answered;  // they may come back here
   for (; !waiters_.empty() && (waiters_.front().last_push < next || waiters_.front().due <= now);
@@ -114,9 +134,12 @@ void AntiEntropy::await(Async<T> operation, F result) {
 
 void AntiEntropy::push(SyncUnit& unit) {
   if (unit.queued || unit.pushing) return;
-  unit.queued = true;
-  queue_.push_back(&unit);
+  enqueue(unit);
   start_pushes();
+}
+
+void AntiEntropy::enqueue(SyncUnit& unit) {
+  if (!std::exchange(unit.queued, true)) queue_.push_back(&unit);
 }
 
 void AntiEntropy::start_pushes() {
@@ -131,6 +154,13 @@ void AntiEntropy::start_pushes() {
       continue;
     }
     unit.queued = false;
+    if (unit.pushing) continue;  // as part of a batch
+    if (unit.batch) {
+      const bool takes_part = unit.service && unit.dirty;
+      start_batch(unit);
+      if (takes_part) continue;
+      unit.batch.reset();
+    }
     if (auto push = state_.next_push(unit)) {
       start_push(unit, std::move(*push));
     } else {
@@ -142,6 +172,7 @@ void AntiEntropy::start_pushes() {
 
 void AntiEntropy::start_push(SyncUnit& unit, Push&& push) {
   unit.pushing = true;
+  unit.pushing_whole = push.whole;
   const std::uint64_t number = begin_push();
   Call call{.token = push.token};
   auto operation = backend_.apply(std::move(push.command), std::move(call));
@@ -153,6 +184,32 @@ void AntiEntropy::start_push(SyncUnit& unit, Push&& push) {
 }
 
 void AntiEntropy::push_together(const std::vector<SyncUnit*>& units) {
+  std::map<std::string, std::shared_ptr<std::vector<std::string>>> by_token;
+  for (SyncUnit* unit : units) {
+    auto& batch = by_token[unit->token];
+    if (!batch) batch = std::make_shared<std::vector<std::string>>();
+    if (unit->batch == batch) continue;  // listed twice
+    batch->push_back(unit->id);
+    unit->batch = batch;
+    if (!unit->pushing) enqueue(*unit);
+  }
+  start_pushes();
+}
+
+void AntiEntropy::start_batch(SyncUnit& member) {
+  std::vector<SyncUnit*> units;
+  for (const std::string& id : *member.batch) {
+    const auto found = state_.units().find(id);
+    if (found == state_.units().end()) continue;
+    SyncUnit& unit = found->second;
+    if (unit.batch != member.batch || !unit.service || !unit.dirty) continue;
+    if (unit.pushing) return;
+    units.push_back(&unit);
+  }
+  start_transaction(units);
+}
+
+void AntiEntropy::start_transaction(const std::vector<SyncUnit*>& units) {
   struct Part {
     SyncUnit* unit;
     Push push;
@@ -160,11 +217,6 @@ void AntiEntropy::push_together(const std::vector<SyncUnit*>& units) {
   std::vector<Part> parts;
   model::TxnCommand together;
   for (SyncUnit* unit : units) {
-    if (unit->queued || unit->pushing) continue;  // it goes by itself
-    if (waits_for_node(*unit)) {
-      this->push(*unit);
-      continue;
-    }
     auto push = state_.next_push(*unit);
     if (!push) continue;
     auto* registration = std::get_if<model::RegisterCommand>(&push->command);
@@ -175,7 +227,7 @@ void AntiEntropy::push_together(const std::vector<SyncUnit*>& units) {
     if (parts.empty() && push->node) together.operations.emplace_back(node_operation(*registration));
     push->node = push->node && parts.empty();
     append_operations(std::move(*registration), together.operations);
-    unit->pushing = true;
+    unit->pushing = unit->pushing_whole = true;
     parts.push_back({unit, *std::move(push)});
   }
   if (parts.empty()) return;
@@ -183,22 +235,28 @@ void AntiEntropy::push_together(const std::vector<SyncUnit*>& units) {
   Call call{.token = parts.front().push.token};
   await(backend_.apply(std::move(together), std::move(call)),
         [this, number, parts = std::move(parts)](const Result<model::Outcome>& outcome) mutable {
-          const bool failed = outcome.ok() && !outcome->result;
-          const Status status =
-              failed ? Status(Code::kInternal, "the catalog refused a part of them") : outcome.status();
-          for (Part& part : parts) settle(*part.unit, part.push, status);
+          const Status status = transaction_status(outcome);
+          const Code code = status.code();
+          const bool repeats =
+              code == Code::kUnavailable || code == Code::kUnknownOutcome || code == Code::kDeadlineExceeded;
+          for (Part& part : parts) {
+            if (!repeats && !part.unit->dirty) part.unit->batch.reset();
+            settle(*part.unit, part.push, status);
+          }
           end_push(number);
         });
 }
 
 void AntiEntropy::settle(SyncUnit& unit, Push& push, const Status& status) {
-  unit.pushing = false;
+  unit.pushing = unit.pushing_whole = false;
+  const bool superseded = unit.dirty;
   // One warning for all that fails until something works.
   const Level level = status.ok() ? Level::kInfo : failing_ ? Level::kDebug : Level::kWarn;
   log_push(env_.log(), level, unit, push, status);
   const bool denied = is_denied(status);
   if (denied) push.node = false;
   state_.push_done(unit, push, status.ok() || denied);
+  record(unit, push, status);
   if (status.ok()) {
     note_success();
   } else {
@@ -210,10 +268,62 @@ void AntiEntropy::settle(SyncUnit& unit, Push& push, const Status& status) {
       for (SyncUnit* held : std::exchange(held_, {})) queue_.push_back(held);
     }
     // Also where nothing is left to tell: then it is forgotten if it is idle.
-    unit.queued = true;
-    queue_.push_back(&unit);
+    enqueue(unit);
   } else {
+    if (superseded && is_refusal(status)) enqueue(unit);  // the refusal does not apply to the new definition
     schedule(options_.retry_interval);
+  }
+}
+
+void AntiEntropy::record(const SyncUnit& unit, const Push& push, const Status& status) {
+  const auto earlier = failures_.find(unit.id);
+  // The result for a check says nothing about a service that is missing.
+  if (push.whole || earlier == failures_.end() || !earlier->second.whole) {
+    if (status.ok()) {
+      failures_.erase(unit.id);
+    } else {
+      failures_[unit.id] = {status, push.whole, state_.version()};
+    }
+  }
+  if (status.ok() && push.node) {
+    node_known_ = true;
+    failures_.erase("");
+  }
+  if (settled_) settled_(unit.id);
+}
+
+AntiEntropy::Progress AntiEntropy::progress(const std::string& id, Scope scope) const {
+  const bool with_checks = scope == Scope::kWithChecks;
+  Progress result;
+  if (const auto found = state_.units().find(id); found != state_.units().end()) {
+    const SyncUnit& unit = found->second;
+    result.pending = with_checks ? unit.wants_push() || unit.pushing : unit.dirty || unit.pushing_whole;
+    result.in_flight = result.pending && (unit.queued || unit.pushing);
+  }
+  const auto failed = failures_.find(id);
+  if (failed != failures_.end() && (with_checks || failed->second.whole))
+    result.failure = failed->second.status;
+  return result;
+}
+
+Status AntiEntropy::status() const {
+  bool pending = !node_known_;
+  for (const auto& [id, unit] : state_.units()) {
+    if (!id.empty() && !unit.service) continue;
+    const Progress reached = progress(id, Scope::kService);
+    if (!reached.failure.ok()) return reached.failure;
+    pending = pending || reached.pending;
+  }
+  if (!pending) return {};
+  return compare_failure_.ok()
+             ? Status(Code::kUnavailable, "no cluster leader has confirmed the registration yet")
+             : compare_failure_;
+}
+
+void AntiEntropy::retry(const std::string& id) {
+  for (const std::string& each : {std::string(), id}) {
+    const auto found = state_.units().find(each);
+    if (found != state_.units().end() && found->second.wants_push()) push(found->second);
   }
 }
 
@@ -246,11 +356,21 @@ void AntiEntropy::finish_compare(const model::Answer& services, const model::Ans
   note_success();
   schedule(options_.sync_interval);
   node_denied_ = false;  // the agent may have another token by now
-  for (SyncUnit* unit : state_.reconcile(*remote_services, *remote_checks, since)) push(*unit);
+  node_known_ = true;
+  compare_failure_ = {};
+  const std::vector<SyncUnit*> outdated = state_.reconcile(*remote_services, *remote_checks, since);
+  std::erase_if(failures_, [&](const auto& entry) {
+    return entry.second.version <= since && !progress(entry.first, Scope::kWithChecks).pending;
+  });
+  for (SyncUnit* unit : outdated) push(*unit);
 }
 
 void AntiEntropy::fail_compare(const Status& status) {
   comparing_ = false;
+  compare_failure_ = status;
+  std::erase_if(failures_, [this](const auto& entry) {
+    return entry.second.version < state_.version() && !state_.units().contains(entry.first);
+  });
   note_failure(status);
   schedule(options_.retry_interval);
 }

@@ -4,6 +4,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <map>
 #include <memory>
 #include <optional>
 #include <set>
@@ -20,6 +21,9 @@
 #include "lib/model/backend.h"
 
 namespace discovery::agent {
+
+/// Whether the servers rejected a change, so that repeating it does not help.
+bool is_refusal(const Status& status) noexcept;
 
 /// Makes the catalog follow the agent's services and checks: tells it of each change at once, and compares
 /// everything now and then (https://developer.hashicorp.com/consul/docs/architecture/anti-entropy).
@@ -49,8 +53,8 @@ class AntiEntropy {
   /// Tells the catalog what it has yet to hear of this unit: now, or when what is under way is over. What
   /// fails is tried again with the unit's next change, or by the next comparison, which then comes soon.
   void push(SyncUnit& unit);
-  /// Tells the catalog of several units by one command, so that others see all of them or none. What does not
-  /// fit in (another token, a push under way) is told by itself; what fails as well, later.
+  /// Writes several services in one transaction per token, so that readers see all of them or none, also
+  /// after a retry. If the catalog rejects the transaction, later retries write them one by one.
   void push_together(const std::vector<SyncUnit*>& units);
   /// Calls `done`, perhaps at once, when the catalog has heard what it is to hear by now, or when telling it
   /// has failed; after kPatience in any case, and when this goes.
@@ -58,7 +62,28 @@ class AntiEntropy {
   /// Compares everything now; a comparison that is under way will do.
   void compare();
 
+  /// Which changes of a unit are of interest.
+  enum class Scope : std::uint8_t { kService, kWithChecks };
+  struct Progress {
+    bool pending = false;    ///< a change has yet to be committed
+    bool in_flight = false;  ///< its push is under way or queued
+    Status failure{};        ///< of the last push; final unless `pending`
+  };
+  /// How far the catalog is with a service, or (empty ID) the node.
+  Progress progress(const std::string& id, Scope scope) const;
+  /// Ok if the node and its services are in the catalog, else the last cause.
+  Status status() const;
+  /// Repeats a failed push of a service, and of the node, without waiting for the next comparison.
+  void retry(const std::string& id);
+  /// `settled` is called with the unit's ID after each push. It must change nothing.
+  void on_settled(UniqueFunction<void(const std::string&)> settled) { settled_ = std::move(settled); }
+
  private:
+  struct Failure {
+    Status status;
+    bool whole = false;         ///< of the service or node itself, not only of checks
+    std::uint64_t version = 0;  ///< of the state at that time
+  };
   struct Waiter {
     std::uint64_t last_push;  ///< that is waited for
     Duration due;
@@ -68,6 +93,11 @@ class AntiEntropy {
   bool waits_for_node(const SyncUnit& unit) const { return !node_denied_ && state_.needs_node_first(unit); }
   void start_pushes();
   void start_push(SyncUnit& unit, Push&& push);
+  /// Does nothing while an earlier push of one of its services is under way; the end of that push resumes it.
+  void start_batch(SyncUnit& member);
+  void start_transaction(const std::vector<SyncUnit*>& units);
+  void record(const SyncUnit& unit, const Push& push, const Status& status);
+  void enqueue(SyncUnit& unit);
   /// Counts a push in, and out.
   std::uint64_t begin_push();
   void end_push(std::uint64_t number);
@@ -98,6 +128,10 @@ class AntiEntropy {
   std::uint64_t begun_ = 0;
   std::deque<Waiter> waiters_;
   std::unique_ptr<env::Timer> patience_;
+  std::map<std::string, Failure> failures_;  ///< by unit, until a push or a comparison shows it in sync
+  Status compare_failure_;
+  bool node_known_ = false;  ///< the node has been compared or written
+  UniqueFunction<void(const std::string&)> settled_;
   bool starting_pushes_ = false;
   bool comparing_ = false;
   bool failing_ = false;

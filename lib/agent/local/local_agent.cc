@@ -161,9 +161,10 @@ Status NodeAgent::refusal(const model::ServiceSpec& service) const {
   return {};
 }
 
-Result<SyncUnit*> NodeAgent::register_and_keep(model::ServiceSpec spec) {
+Result<SyncUnit*> NodeAgent::register_and_keep(model::ServiceSpec spec, bool owned) {
+  if (!owned_.empty()) owned_.erase(spec.service.id.str());
   if (!store_) return state_.register_service(std::move(spec), now());
-  const StoredService stored{spec.service, spec.token, spec.is_sidecar};
+  const StoredService stored{spec.service, spec.token, spec.is_sidecar, owned};
   const auto keep = [&, configured = spec.origin == model::Origin::kConfig] {
     if (configured) {
       store_->erase_service(stored.service.id);

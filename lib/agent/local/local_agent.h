@@ -21,6 +21,7 @@
 #include "lib/agent/health/probe.h"
 #include "lib/agent/local/anti_entropy.h"
 #include "lib/agent/local/config.h"
+#include "lib/agent/local/confirmations.h"
 #include "lib/agent/local/definition_store.h"
 #include "lib/agent/local/local_state.h"
 #include "lib/agent/local/remote_aliases.h"
@@ -101,6 +102,32 @@ class NodeAgent final : public model::LocalAgent {
   using PoolMembers = std::function<std::vector<model::Member>(bool wan)>;
   void set_pools(PoolMembers pools) { pools_ = std::move(pools); }
 
+  /// Whether set_pools() was called. Threads: the loop.
+  bool in_cluster() const noexcept { return pools_ != nullptr; }
+  /// Options::data_dir.
+  const std::string& data_dir() const noexcept { return options_.data_dir; }
+  /// Lets gossip explain why the node is not in the catalog. Threads: the loop.
+  void set_membership(std::function<Membership()> membership) {
+    confirmations_.set_membership(std::move(membership));
+  }
+  /// Ok if the node and its services are in the catalog, as of the last push or comparison. Otherwise the
+  /// cause: a name conflict, a refusal, a join failure, or kUnavailable. Costs O(services). Threads: the
+  /// loop.
+  Status sync_status() const { return confirmations_.status(); }
+
+  /// \name Services that the host process owns
+  /// These are not restored after a restart, and unlike in Consul's agent API the catalog's refusal is the
+  /// result of the call (see Confirmations::await()). Threads: the loop.
+  /// @{
+  /// Registers all or none. On failure, owned services that these replaced are put back. No sidecars.
+  void register_owned(std::vector<model::ServiceSpec> specs, const Call& call, Async<Unit>::Callback done);
+  void deregister_owned(const std::string& id, Async<Unit>::Callback done);
+  void set_owned_maintenance(const std::string& id, bool enable, const std::string& reason,
+                             Async<Unit>::Callback done);
+  /// From now on the service is restored after a restart.
+  void release_owned(const std::string& id);
+  /// @}
+
   /// Whether one of its own services fits. Threads: the loop.
   bool any_service(const std::function<bool(const model::ServiceInstance&)>& fits);
   /// Its own check with this ID, or null.
@@ -135,6 +162,17 @@ class NodeAgent final : public model::LocalAgent {
     std::optional<Stop> stop;
   };
 
+  struct Owned;
+  using OwnedPtr = std::shared_ptr<Owned>;
+
+  /// The last definition of a service that register_owned() has reported as registered, or null.
+  OwnedPtr confirmed_definition(const std::string& id) const;
+  void roll_back(Owned& failed);
+  void note_reverted(const std::string& id);
+  /// Calls `done` once the current change is both on disk and confirmed by the catalog.
+  void keep_and_confirm(std::vector<std::string> ids, AntiEntropy::Scope scope, const Call& call,
+                        Async<Unit>::Callback done);
+
   /// An operation that runs `work` on the loop, with what it must call with the result.
   template <class T, class F>
   Async<T> on_loop(F work);
@@ -152,7 +190,7 @@ class NodeAgent final : public model::LocalAgent {
   /// Fills in what a definition leaves open, if it may be registered, and returns that of its sidecar.
   Result<std::optional<model::ServiceSpec>> check_and_complete(model::ServiceSpec& spec) const;
   /// Registers a complete definition, and keeps it.
-  Result<SyncUnit*> register_and_keep(model::ServiceSpec spec);
+  Result<SyncUnit*> register_and_keep(model::ServiceSpec spec, bool owned = false);
   void drop_orphans();
   void on_check_added(const model::CheckSpec& spec, std::size_t max_output);
   void on_check_removed(const std::string& id);
@@ -196,6 +234,8 @@ class NodeAgent final : public model::LocalAgent {
   const filter::Schema check_schema_;
   LocalState state_;
   AntiEntropy sync_;
+  Confirmations confirmations_{env_, sync_};
+  std::map<std::string, OwnedPtr> owned_;                        // by service ID
   std::unique_ptr<DefinitionStore> store_;                       // null: nothing is kept
   DefinitionStore::Content kept_;                                // between load() and restore()
   std::map<std::string, StoredState, std::less<>> kept_states_;  // from before the start

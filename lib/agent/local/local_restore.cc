@@ -31,6 +31,7 @@ void NodeAgent::keep_check(const CheckSpec& spec) {
 }
 
 void NodeAgent::on_service_removed(const std::string& id) {
+  owned_.erase(id);
   if (store_ && !restoring_) store_->erase_service(id);
 }
 
@@ -133,7 +134,14 @@ void NodeAgent::restore_service(StoredService stored) {
     store_->erase_service(stored.service.id);  // a configuration file defines it now
     return;
   }
-  take_up(std::move(stored));
+  if (!stored.owned) return take_up(std::move(stored));
+  // Its process has ended. It passes through the state so that its own token removes it from the catalog.
+  const std::string id = stored.service.id.str();
+  store_->erase_service(id);
+  model::ServiceSpec spec;
+  spec.service = std::move(stored.service);
+  spec.token = std::move(stored.token);
+  if (state_.register_service(std::move(spec), now()).ok()) after_change(state_.deregister_service(id));
 }
 
 void NodeAgent::restore_check(StoredCheck stored) {
@@ -191,7 +199,10 @@ void NodeAgent::take_up(StoredCheck stored) {
 
 void NodeAgent::revert(DefinitionStore::Reverted kept) {
   restoring_ = true;
-  for (auto& stored : kept.services) take_up(std::move(stored));
+  for (auto& stored : kept.services) {
+    note_reverted(stored.service.id.str());
+    take_up(std::move(stored));
+  }
   for (const auto& id : kept.missing_checks) after_change(state_.deregister_check(id));
   for (auto& stored : kept.checks) take_up(std::move(stored));
   for (const auto& id : kept.missing_services) after_change(state_.deregister_service(id));

@@ -8,6 +8,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <optional>
 #include <set>
 #include <string>
@@ -80,6 +81,9 @@ struct SyncUnit {
   bool dirty = false;                         ///< the catalog has yet to hear of the service (or the node)
   bool queued = false;                        ///< waits for a push (AntiEntropy's)
   bool pushing = false;                       ///< a push is under way (AntiEntropy's)
+  bool pushing_whole = false;                 ///< that push has the service, or the node (AntiEntropy's)
+  /// The IDs of the services that must appear together with this one (AntiEntropy's).
+  std::shared_ptr<const std::vector<std::string>> batch;
 
   bool wants_push() const { return dirty || !dirty_checks.empty(); }
 };

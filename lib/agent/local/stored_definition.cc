@@ -20,6 +20,7 @@ struct ServiceFile {
   model::ServiceInstance service;
   std::string source = "remote";
   bool sidecar = false;
+  bool owned = false;
 };
 
 template <class Archive, codec::Described<ServiceFile> R>
@@ -28,6 +29,7 @@ void describe(Archive& archive, R& file) {
   archive.field("Service", file.service);
   archive.field("Source", file.source);
   archive.field("LocallyRegisteredAsSidecar", file.sidecar, {.omit_empty = true});
+  archive.field("OwnedByProcess", file.owned, {.omit_empty = true});
 }
 
 struct CheckType {
@@ -92,7 +94,7 @@ Status parse(std::string_view text, StoredService& stored) {
   ServiceFile file;
   if (Status status = codec::from_json(text, file, kRead); !status.ok()) return status;
   if (file.service.id.empty() || file.service.name.empty()) return incomplete();
-  stored = {std::move(file.service), std::move(file.token), file.sidecar};
+  stored = {std::move(file.service), std::move(file.token), file.sidecar, file.owned};
   return {};
 }
 
@@ -117,7 +119,7 @@ Status parse(std::string_view text, StoredState& stored) {
 }
 
 std::string to_json(const StoredService& stored) {
-  return codec::to_json(ServiceFile{stored.token, stored.service, "remote", stored.sidecar});
+  return codec::to_json(ServiceFile{stored.token, stored.service, "remote", stored.sidecar, stored.owned});
 }
 
 std::string to_json(const StoredCheck& stored) {

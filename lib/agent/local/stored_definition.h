@@ -22,6 +22,7 @@ struct StoredService {
   model::ServiceInstance service;
   std::string token;
   bool sidecar = false;  ///< it was defined inside of its parent
+  bool owned = false;    ///< it ends with the process that registered it
 };
 
 /// A check as it was kept: how it is shown, and what it does.
