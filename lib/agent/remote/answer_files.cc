@@ -22,6 +22,7 @@ struct Header {
   std::int64_t at_ms = 0;
   Index index = 0;
   std::int64_t status = 200;
+  bool filtered = false;
 };
 
 template <class Archive, codec::Described<Header> R>
@@ -30,6 +31,7 @@ void describe(Archive& archive, R& header) {
   archive.field("AtMs", header.at_ms);
   archive.field("Index", header.index);
   archive.field("Status", header.status);
+  archive.field("Filtered", header.filtered, {.omit_empty = true});
 }
 
 std::string name_of(std::string_view question) {
@@ -44,7 +46,8 @@ Status damaged(std::string_view why) {
 
 std::string encode_kept(std::string_view question, const KeptAnswer& answer) {
   const auto at = std::chrono::duration_cast<std::chrono::milliseconds>(answer.at.time_since_epoch());
-  std::string rest = codec::to_json(Header{std::string(question), at.count(), answer.index, answer.status});
+  std::string rest = codec::to_json(
+      Header{std::string(question), at.count(), answer.index, answer.status, answer.filtered_by_acls});
   rest += '\n';
   rest += *answer.body;
   return std::string(kMagic) + base::sha256_hex(rest) + '\n' + rest;
@@ -69,6 +72,7 @@ Result<KeptAnswer> decode_kept(std::string_view question, std::string_view text)
       std::chrono::system_clock::time_point(std::chrono::duration_cast<std::chrono::system_clock::duration>(
           std::chrono::milliseconds(header.at_ms)));
   answer.index = header.index;
+  answer.filtered_by_acls = header.filtered;
   answer.status = static_cast<int>(header.status);
   answer.body = std::make_shared<const std::string>(text.substr(line + 1));
   return answer;

@@ -24,6 +24,7 @@ struct KeptAnswer {
   Index index = 0;                             ///< 0: none was given
   int status = 200;
   std::shared_ptr<const std::string> body{};
+  bool filtered_by_acls = false;
 };
 
 /// \name The text of a file

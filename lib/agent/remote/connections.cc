@@ -12,6 +12,14 @@ namespace {
 /// A turn that has not ended by itself after so many times its length is ended.
 constexpr int kTurnPatience = 2;
 
+/// Whether a read failed with a TLS alert about the client's certificate (RFC 8446, section 6.2).
+bool rejects_certificate(std::string_view failure) {
+  const std::size_t alert = failure.find(" alert ");
+  if (alert == std::string_view::npos) return false;
+  return failure.find("certificate", alert) != std::string_view::npos ||
+         failure.find("unknown ca", alert) != std::string_view::npos;
+}
+
 }  // namespace
 
 class Connections::Sending final : public Ticket {
@@ -174,7 +182,7 @@ class Connections::Sending final : public Ticket {
 
   void ask() {
     if (Status status = encode(encoded_); !status.ok()) return fail(status);
-    sent_ = true;
+    sent_before_ = std::exchange(sent_, true);
     const http1::ClientLimits limits{.timeout = left(),
                                      .max_body_bytes = pool_.options_.limits.max_answer_bytes};
     connection_->round_trip(encoded_, limits, [this](Result<http1::ClientResponse> response) {
@@ -201,6 +209,12 @@ class Connections::Sending final : public Ticket {
       return end({std::move(response), true});
     }
     const Code code = response.status().code();
+    // In TLS 1.3 the server's verdict arrives after the request was written, but the server has not read it.
+    if (url().tls && !reused_ && !heard && rejects_certificate(response.status().message())) {
+      sent_ = sent_before_;
+      return on_unreachable(
+          {Code::kUnavailable, "the client certificate was refused: " + response.status().message()});
+    }
     // A kept connection may have been closed long ago; that says nothing of the agent.
     if (code == Code::kUnavailable && std::exchange(reused_, false) && !heard && request_.repeatable) {
       return dial_first();
@@ -241,6 +255,7 @@ class Connections::Sending final : public Ticket {
   Status failure_;
   bool reused_ = false;
   bool sent_ = false;
+  bool sent_before_ = false;  // on an earlier connection
   http1::EncodedRequest encoded_;
   std::unique_ptr<health::Dialer::Attempt> attempt_;
   std::unique_ptr<tls::Handshake> handshake_;
@@ -309,6 +324,10 @@ void Connections::break_off(const Status& why) {
   for (const auto& [sending, life] : ending) {
     if (!life.expired()) sending->interrupt(why, false);
   }
+}
+
+std::unique_ptr<Connections> Connections::to_url(std::size_t url) const {
+  return std::make_unique<Connections>(env_, options_, std::vector{urls_.at(url)}, tls_);
 }
 
 void Connections::try_next_url() {

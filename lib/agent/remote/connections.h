@@ -71,6 +71,10 @@ class Connections {
   void break_off(const Status& why);
   /// The next URL's turn, if there are several.
   void try_next_url();
+  /// The position of the URL in use.
+  std::size_t current_url() const noexcept { return current_; }
+  /// Separate connections to one of the URLs, without failover.
+  std::unique_ptr<Connections> to_url(std::size_t url) const;
   /// Says what to do when the agent closes a connection that nobody uses.
   void on_idle_closed(UniqueFunction<void()> closed) { idle_closed_ = std::move(closed); }
   /// How many connections are open and used by nobody.

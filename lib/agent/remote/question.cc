@@ -53,8 +53,8 @@ void Question::start() {
 void Question::add(const WatchingPtr& watching) {
   watchers_.push_back(watching);
   const std::lock_guard lock(watching->mutex);
-  if (watching->sink != nullptr && !trouble_.ok()) watching->sink->on_error(trouble_);
   if (watching->sink != nullptr && latest_) watching->sink->on_answer(*latest_);
+  if (watching->sink != nullptr && !trouble_.ok() && !trouble_deferred_) watching->sink->on_error(trouble_);
 }
 
 bool Question::remove(const WatchingPtr& watching) {
@@ -108,7 +108,7 @@ void Question::on_ending(Ending ending) {
   if (const Status failure = failure_of(response, false); !failure.ok() && !is_answer) return fail(failure);
   phase_ = Phase::kDecoding;
   KeptAnswer raw{env().clock().wall(), head.meta.index, response.status,
-                 std::make_shared<const std::string>(std::move(response.body))};
+                 std::make_shared<const std::string>(std::move(response.body)), head.meta.filtered_by_acls};
   const auto body = raw.body;
   const int status = raw.status;
   world_.decoding.decode(query_, status, body,
@@ -196,31 +196,45 @@ void Question::trouble(const Status& why) {
   const bool first = trouble_.ok();
   const bool news = first || trouble_.code() != why.code();
   trouble_ = why;
-  if (news) {
+  const bool unreachable = why.code() == Code::kUnavailable || why.code() == Code::kDeadlineExceeded;
+  if (unreachable) show_kept();
+  // A caller that waits for the first view must get the saved one, not this error.
+  trouble_deferred_ = unreachable && loading_kept_ && !latest_;
+  if (news && !trouble_deferred_) {
     tell([&](model::Sink& sink) { sink.on_error(why); });
   }
   if (latest_ && latest_->meta.live) {
     model::Answer last = *latest_;
     last.meta.live = false;
     last.meta.as_of = heard_at_;
-    return show(std::move(last));
+    show(std::move(last));
   }
-  const bool unreachable = why.code() == Code::kUnavailable || why.code() == Code::kDeadlineExceeded;
-  if (unreachable) show_kept();
+}
+
+void Question::finish_loading() {
+  loading_kept_ = false;
+  if (std::exchange(trouble_deferred_, false) && !trouble_.ok())
+    tell([why = trouble_](model::Sink& sink) { sink.on_error(why); });
 }
 
 void Question::show_kept() {
   if (latest_ || world_.files == nullptr || std::exchange(kept_asked_for_, true)) return;
+  loading_kept_ = true;
   world_.files->load(name_, lifetime_.guard([this](Result<KeptAnswer> loaded) {
-    if (!loaded.ok()) return;
+    if (!loaded.ok()) return finish_loading();
     const auto body = loaded->body;
     const int status = loaded->status;
     auto publish = [this, kept = *std::move(loaded)](auto decoded) {
-      if (latest_ || !decoded.ok()) return;
-      Meta meta{.index = kept.index, .epoch = epoch_, .live = false, .as_of = kept.at};
+      if (latest_ || !decoded.ok()) return finish_loading();
+      Meta meta{.index = kept.index,
+                .epoch = epoch_,
+                .live = false,
+                .as_of = kept.at,
+                .filtered_by_acls = kept.filtered_by_acls};
       heard_at_ = kept.at;
       digest_ = digest_of(*kept.body, (*decoded)->value());
       show({meta, *std::move(decoded)});
+      finish_loading();
     };
     world_.decoding.decode(query_, status, body, lifetime_.guard(std::move(publish)));
   }));

@@ -84,6 +84,7 @@ class Question final : private Link::Observer {
   void fail(const Status& why);
   void trouble(const Status& why);
   void show_kept();
+  void finish_loading();
   void show(model::Answer answer);
   template <class Tell>
   void tell(Tell tell);
@@ -112,9 +113,11 @@ class Question final : private Link::Observer {
   Status trouble_;          // ok: the agent answers
   Status lost_;             // why the latest question was not answered
   bool kept_asked_for_ = false;
-  std::uint32_t failures_ = 0;  // answers in a row that were none
-  std::uint32_t losses_ = 0;    // questions in a row that got no answer
-  std::uint32_t stalls_ = 0;    // answers in a row that came at once and told nothing new
+  bool loading_kept_ = false;
+  bool trouble_deferred_ = false;  // until the saved answer is loaded
+  std::uint32_t failures_ = 0;     // answers in a row that were none
+  std::uint32_t losses_ = 0;       // questions in a row that got no answer
+  std::uint32_t stalls_ = 0;       // answers in a row that came at once and told nothing new
   base::Lifetime lifetime_;
 };
 

@@ -76,7 +76,13 @@ struct Registrations::Round {
   bool failed = false;
 };
 
-Registrations::Registrations(Link& link) : link_(link), timer_(link.env().make_timer()) {}
+Registrations::Registrations(Link& link)
+    : link_(link),
+      timer_(link.env().make_timer()),
+      // Two URLs may lead to one agent, so a removed copy may have been the only one.
+      copies_(
+          link, [this](const std::string& id) { return services_.contains(id); },
+          [this] { verify_soon(Duration::zero()); }) {}
 
 Registrations::~Registrations() {
   lifetime_.end();
@@ -106,6 +112,7 @@ void Registrations::keep(const model::ServiceSpec& spec, const Caller& caller) {
   }
   removed_services_.erase(id);
   services_.insert_or_assign(id, Service{spec, caller});
+  copies_.note_present(id, caller);
   look_after();
 }
 
@@ -203,7 +210,11 @@ void Registrations::compare(const std::shared_ptr<Round>& round, std::set<std::s
                             std::set<std::string> checks) {
   std::size_t forgotten = 0;
   for (const auto& [id, service] : services_) {
-    if (services.contains(id)) continue;
+    if (services.contains(id)) {
+      copies_.note_present(id, service.caller);
+      continue;
+    }
+    copies_.note_absent(id);
     ++forgotten;
     put_service(round, id);
   }
@@ -244,6 +255,7 @@ void Registrations::put_service(const std::shared_ptr<Round>& round, const std::
   send(round, register_request(service.spec), service.caller,
        [this, round, id, caller = service.caller](bool done) {
          if (!done) return;
+         copies_.note_present(id, caller);
          const auto found = services_.find(id);
          if (found == services_.end()) return remove(round, true, id, caller);  // deregistered meanwhile
          put_reports(round, check_ids(found->second.spec), caller);

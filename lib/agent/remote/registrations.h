@@ -14,6 +14,7 @@
 
 #include "lib/agent/remote/connections.h"
 #include "lib/agent/remote/link.h"
+#include "lib/agent/remote/service_copies.h"
 #include "lib/foundation/base/lifetime.h"
 #include "lib/model/agent/check_spec.h"
 #include "lib/model/agent/local_agent.h"
@@ -47,6 +48,8 @@ class Registrations final : private Link::Observer {
   void keep(const model::CheckSpec& spec, const Caller& caller);
   void keep_report(const std::string& check, const std::string& status, const std::string& output);
   void forget_service(const std::string& id);
+  /// The agent in use has confirmed the removal of a service.
+  void note_removed(const std::string& id) { copies_.note_absent(id); }
   void forget_check(const std::string& id);
   /// It could not be removed, and is to go when the agent is there again.
   void owe_removal_of_service(const std::string& id, const Caller& caller);
@@ -107,6 +110,7 @@ class Registrations final : private Link::Observer {
   std::vector<UniqueFunction<void()>> waiting_;
   std::uint32_t failures_ = 0;
   std::unique_ptr<env::Timer> timer_;
+  ServiceCopies copies_;
   base::Lifetime lifetime_;
 };
 

@@ -95,6 +95,7 @@ class RemoteAgent::Impl final : public std::enable_shared_from_this<Impl>, priva
     change(deregister_request(is_service, id), call,
            [is_service, id, token = call.token, done = std::move(done)](Impl* self, Status status) mutable {
              if (status.code() == Code::kNotFound) status = {};
+             if (self != nullptr && is_service && status.ok()) self->registrations_.note_removed(id);
              if (self != nullptr && in_vain(status.code())) {
                is_service ? self->registrations_.owe_removal_of_service(id, token)
                           : self->registrations_.owe_removal_of_check(id, token);
@@ -247,8 +248,10 @@ class RemoteAgent::Impl final : public std::enable_shared_from_this<Impl>, priva
       const auto self = weak.lock();
       // While it cannot be reached, on_up() tells when to ask again.
       if (!self || found.ok() || in_vain(found.status().code())) return;
+      const bool lacks_permission =
+          found.status().code() == Code::kPermissionDenied;  // agent:read is optional
       self->link_.env().log().write(
-          Level::kWarn, "remote",
+          lacks_permission ? Level::kDebug : Level::kWarn, "remote",
           "the agent does not say who it is: " + std::string(found.status().message()));
     });
   }

@@ -10,6 +10,7 @@
 #include "lib/agent/remote/answers.h"
 #include "lib/agent/remote/connections.h"
 #include "lib/agent/remote/decoding.h"
+#include "lib/agent/remote/prepared_queries.h"
 #include "lib/agent/remote/question.h"
 #include "lib/agent/remote/spelling.h"
 #include "lib/foundation/base/digest.h"
@@ -140,6 +141,8 @@ class RemoteBackend::Impl : public std::enable_shared_from_this<Impl> {
 
   void apply(model::Command command, const Call& call, Async<model::Outcome>::Callback done) {
     if (Status status = check(command); !status.ok()) return done(std::move(status));
+    if (const auto* prepared = std::get_if<model::PreparedQueryCommand>(&command))
+      return apply_prepared_query(*link_, *prepared, call, datacenter(call), std::move(done));
     bool sets_key = false;
     auto* kv = std::get_if<model::KvOperation>(&command);
     if (kv != nullptr) {  // a transaction would take it, but nobody could read it then
@@ -179,6 +182,8 @@ class RemoteBackend::Impl : public std::enable_shared_from_this<Impl> {
   }
 
   void query(model::Query query, model::Read read, Async<model::Answer>::Callback done) {
+    if (std::holds_alternative<model::ListPreparedQueries>(query))
+      return list_prepared_queries(*link_, read, datacenter(read.call), std::move(done));
     auto asking = std::make_shared<Asking>(std::move(query), std::move(read), std::move(done));
     if (!can_wait(*asking->query)) asking->read.min_index = 0;
     asking->until = now();
@@ -296,7 +301,7 @@ class RemoteBackend::Impl : public std::enable_shared_from_this<Impl> {
     if (early && asking->until > now()) return ask(asking);
     if (!decoding_) return asking->answer(Status(Code::kCancelled, "the instance is stopping"));
     KeptAnswer raw{env_.clock().wall(), head.meta.index, response.status,
-                   std::make_shared<const std::string>(std::move(response.body))};
+                   std::make_shared<const std::string>(std::move(response.body)), head.meta.filtered_by_acls};
     const auto body = raw.body;
     const int status = raw.status;
     decoding_->decode(
@@ -336,7 +341,11 @@ class RemoteBackend::Impl : public std::enable_shared_from_this<Impl> {
       const auto self = weak.lock();
       const bool found = self && self->decoding_ && kept.ok();
       if (!found) return failure.ok() ? void() : asking->answer(failure);
-      Meta meta{.index = kept->index, .epoch = 1, .live = false, .as_of = kept->at};
+      Meta meta{.index = kept->index,
+                .epoch = 1,
+                .live = false,
+                .as_of = kept->at,
+                .filtered_by_acls = kept->filtered_by_acls};
       self->decoding_->decode(asking->query, kept->status, kept->body, [asking, failure, meta](auto decoded) {
         if (decoded.ok()) {
           asking->answer(model::Answer{meta, *std::move(decoded)});
