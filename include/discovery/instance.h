@@ -41,6 +41,14 @@ constexpr std::string_view to_string(Health health) noexcept {
   return "critical";
 }
 
+/// An address with a port, e.g. of a service as another network sees it.
+struct TaggedAddress {
+  std::string address{};
+  std::uint16_t port = 0;
+
+  friend bool operator==(const TaggedAddress&, const TaggedAddress&) = default;
+};
+
 /// One instance of a service. Its health is the worst of its own checks and its node's. Threads: a value, and
 /// immutable where it is shared.
 struct Instance {
@@ -55,6 +63,7 @@ struct Instance {
   std::vector<std::string> tags{};
   Labels meta{};
   Duration rtt{};  ///< the estimated round trip from here; 0: not known
+  std::map<std::string, TaggedAddress> tagged_addresses{};  ///< the service's, e.g. "lan", "wan"
 
   friend bool operator==(const Instance&, const Instance&) = default;
 };

@@ -20,6 +20,7 @@
 
 namespace discovery::api {
 class AgentCore;
+struct HandleAccess;
 }  // namespace discovery::api
 
 namespace discovery::inline v0 {
@@ -39,8 +40,8 @@ struct KvPair {
 /// Keys in order.
 using KvPairs = std::vector<KvPair>;
 
-/// Sets a key. Keys are any bytes but zero, at most 4 KiB; values at most 512 KiB unless configured
-/// otherwise.
+/// Sets a key. Keys are any bytes but zero. Their length has no limit of its own, but over HTTP a key must
+/// fit into the request's URL. Values are at most 512 KiB unless configured otherwise.
 struct Put {
   std::string key{};
   std::string value{};
@@ -105,6 +106,7 @@ class DISCOVERY_EXPORT KVStore {
 
  private:
   friend class Agent;
+  friend struct api::HandleAccess;
   friend class LeaderElection;
   explicit KVStore(std::shared_ptr<api::AgentCore> core);
   std::shared_ptr<api::AgentCore> core_;

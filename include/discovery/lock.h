@@ -65,7 +65,7 @@ class DISCOVERY_EXPORT Lock {
   /// Waits until the lock is held, and says so. kCancelled: Call::stop was requested or the agent has
   /// stopped; kDeadlineExceeded: Call::timeout; in neither case the lock is held, or kept.
   /// kFailedPrecondition: the session is lost, it holds this lock already, or the key is in use for something
-  /// else.
+  /// else. The session's token and datacenter apply; kInvalidArgument: Call::datacenter names another.
   Async<Held> acquire(const Call& call = {});
   /// Takes the lock if it is free. kConflict: somebody else holds it, or a lock-delay is not over.
   Async<Held> try_acquire(const Call& call = {});

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include <discovery/async.h>
+#include <discovery/catalog.h>
 #include <discovery/check.h>
 #include <discovery/export.h>
 #include <discovery/instance.h>
@@ -23,15 +24,10 @@
 namespace discovery::api {
 class AgentCore;
 class RegisteredService;
+struct HandleAccess;
 }  // namespace discovery::api
 
 namespace discovery::inline v0 {
-
-/// An address with a port, e.g. of a service as another network sees it.
-struct TaggedAddress {
-  std::string address{};
-  std::uint16_t port = 0;
-};
 
 /// A service as its owner defines it
 /// (https://developer.hashicorp.com/consul/docs/services/configuration/services-configuration-reference).
@@ -91,10 +87,14 @@ class [[nodiscard]] DISCOVERY_EXPORT Registration {
   /// Errors as deregister(), when that is over.
   Async<Unit> drain(Duration grace, std::string reason = {});
 
-  /// Takes the service off the agent now, and says how that went. kUnavailable, kUnknownOutcome.
+  /// Takes the service off the agent now, and says how that went. kUnavailable, kUnknownOutcome;
+  /// kUnauthenticated, kPermissionDenied: the catalog refused. A cluster member that reaches no leader
+  /// succeeds, and updates the catalog later.
   Async<Unit> deregister();
 
-  /// Lets the service stay when this goes. Its CallChecks and its lease end.
+  /// Lets the service stay when this goes. Its CallChecks and its lease end. With a data_dir it then also
+  /// survives a restart; that is written to disk in the background, at the latest when the Agent is
+  /// destroyed.
   void release() noexcept;
 
  private:
@@ -111,13 +111,17 @@ class [[nodiscard]] DISCOVERY_EXPORT Registration {
 /// kPermissionDenied, kUnavailable (the remote agent or its servers cannot be reached).
 class DISCOVERY_EXPORT Registry {
  public:
-  /// Registers a service on the agent, or replaces the one with its id; a find() that follows sees it. With
-  /// Call::timeout a remote agent that cannot be reached yet is waited for so long.
-  /// kInvalidArgument: the message says what is wrong with it.
+  /// Registers a service on the agent, or replaces the one with its id; a find() that follows sees it.
+  ///
+  /// With Call::timeout it waits for the catalog, or for a remote agent, and then fails with the cause:
+  /// kUnavailable, kPermissionDenied (gossip key, datacenter) or kFailedPrecondition (the node's name is
+  /// taken). Without one, a cluster member that reaches no leader succeeds, and registers the service later.
+  /// kUnauthenticated, kPermissionDenied: the token was refused. kInvalidArgument: the message says what is
+  /// wrong. A failure is rolled back, to this process's earlier registration of the id if there is one.
   Async<Registration> add(const ServiceSpec& service, const Call& call = {});
 
   /// Registers several at once: all become visible together, or none is registered. A remote agent takes them
-  /// one by one: there, the first that fails takes those before it back. kInvalidArgument.
+  /// one by one: there, the first that fails takes those before it back. Errors as add().
   Async<std::vector<Registration>> add_all(const std::vector<ServiceSpec>& services, const Call& call = {});
 
   /// The instances of a service, once. None is no error. kInvalidArgument: the filter.
@@ -139,8 +143,45 @@ class DISCOVERY_EXPORT Registry {
   /// The names of all services with the union of their instances' tags. kInvalidArgument: the filter.
   Async<View<std::map<std::string, std::vector<std::string>>>> services(Read read = {});
 
+  /// All nodes of a datacenter. kInvalidArgument: the filter.
+  Async<View<std::vector<CatalogNode>>> nodes(Read read = {});
+
+  /// The known datacenters, nearest first.
+  Async<std::vector<std::string>> datacenters(const Call& call = {});
+
+  /// The checks of a service's instances, without those of their nodes; with an empty name, all checks of the
+  /// datacenter. kInvalidArgument: the filter.
+  Async<View<std::vector<CatalogCheck>>> checks(std::string service = {}, Read read = {});
+
+  /// The checks of a node and its services. kInvalidArgument: the filter, or an empty name.
+  Async<View<std::vector<CatalogCheck>>> node_checks(std::string node, Read read = {});
+
+  /// Writes a service and its node to the catalog, where they stay until they are removed. Do not name the
+  /// node of an agent, which would remove the service. kInvalidArgument.
+  Async<Unit> add_external(const ExternalService& service, const Call& call = {});
+
+  /// Removes a service and its checks from the catalog. kInvalidArgument: an empty name or ID.
+  Async<Unit> remove_external(std::string node, std::string service_id, const Call& call = {});
+
+  /// Removes a node from the catalog, with its services, checks and sessions. kInvalidArgument: an empty
+  /// name.
+  Async<Unit> remove_external_node(std::string node, const Call& call = {});
+
+  /// Creates a prepared query and returns its ID. kInvalidArgument; kConflict: the name is taken.
+  Async<std::string> create_query(const PreparedQuerySpec& query, const Call& call = {});
+
+  /// Replaces the prepared query with `query.id`. kNotFound, and errors as create_query().
+  Async<Unit> update_query(const PreparedQuerySpec& query, const Call& call = {});
+
+  /// Deletes a prepared query by its ID. kNotFound; kInvalidArgument: it is not a UUID.
+  Async<Unit> delete_query(std::string id, const Call& call = {});
+
+  /// The prepared queries that the token may read. kInvalidArgument: `read.filter` is not supported.
+  Async<View<std::vector<PreparedQuerySpec>>> queries(Read read = {});
+
  private:
   friend class Agent;
+  friend struct api::HandleAccess;
   explicit Registry(std::shared_ptr<api::AgentCore> core);
   std::shared_ptr<api::AgentCore> core_;
 };

@@ -16,6 +16,7 @@
 
 namespace discovery::api {
 class OpenSession;
+struct HandleAccess;
 }  // namespace discovery::api
 
 namespace discovery::inline v0 {
@@ -31,6 +32,12 @@ struct SessionSpec {
   /// resources that trust a former holder; a resource that checks fences needs none, hence the short one.
   Duration lock_delay = std::chrono::seconds(1);
   bool delete_keys = false;  ///< when it ends, the keys that it holds are deleted instead of released
+  /// In remote mode: the session depends on neither its node's health nor the connection, so it survives a
+  /// failover to another URL. A crashed holder then keeps its locks until the TTL expires, as in other modes.
+  bool outlive_agent = false;
+  /// The catalog node that the session belongs to, and is removed with; empty: the agent's. A session in
+  /// another datacenter needs a node of that datacenter.
+  std::string node{};
 };
 
 /// An open session, shared by all copies of this handle and by the locks that were made with it; it is closed
@@ -57,6 +64,7 @@ class DISCOVERY_EXPORT Session {
 
  private:
   friend class Agent;
+  friend struct api::HandleAccess;
   friend class Lock;
   friend class Semaphore;
   friend class LeaderElection;

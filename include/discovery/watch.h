@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <stop_token>
 #include <type_traits>
 #include <utility>
 #include <vector>
@@ -81,8 +82,8 @@ class DISCOVERY_EXPORT Channel : public std::enable_shared_from_this<Channel> {
 
   /// \name The consumer's. Threads: any.
   /// @{
-  void first(Next done);
-  void next(Next done);
+  void first(Next done, const std::stop_token& stop = {});
+  void next(Next done, const std::stop_token& stop = {});
   void on_change(OnChange callback);
   /// No callback runs after this, and none is running, unless it is the caller.
   void cancel() noexcept;
@@ -102,6 +103,8 @@ class DISCOVERY_EXPORT Channel : public std::enable_shared_from_this<Channel> {
 
  private:
   struct Impl;
+  Next until_stopped(Next done, const std::stop_token& stop);
+  void cancel_stopped();
   void post_delivery();
   void deliver();
   void answer_first(const Result<Delivery>& answer);
@@ -174,14 +177,16 @@ class [[nodiscard]] Watch {
     }
     /// As Watch::first().
     Async<View<T>> first() const {
-      return Async<View<T>>::pending(
-          [channel = channel_](typename Async<View<T>>::Callback done) {
+      std::stop_source stop;
+      return Async<View<T>>::stoppable(
+          [channel = channel_, token = stop.get_token()](typename Async<View<T>>::Callback done) {
             channel->first(
                 [done = std::move(done)](const Result<detail::Channel::Delivery>& delivery) mutable {
                   delivery.ok() ? done(typed(delivery)->view) : done(delivery.status());
-                });
+                },
+                token);
           },
-          channel_->executor());
+          stop, channel_->executor());
     }
 
    private:
@@ -198,15 +203,18 @@ class [[nodiscard]] Watch {
   /// The first view, or the next one that is newer than what was delivered last. One at a time. kUnavailable:
   /// the source cannot be reached; the watch goes on, and the next call waits for what comes then (a view
   /// that is not live, if one is known). kCancelled: it has ended. kFailedPrecondition: a call waits already,
-  /// or there is an on_change().
+  /// or there is an on_change(). A call that is cancelled by its Async::stop_source() consumes no view.
   Async<Update<T>> next() {
-    return Async<Update<T>>::pending(
-        [channel = channel_](typename Async<Update<T>>::Callback done) mutable {
-          channel->next([done = std::move(done)](const Result<detail::Channel::Delivery>& delivery) mutable {
-            done(typed(delivery));
-          });
+    std::stop_source stop;
+    return Async<Update<T>>::stoppable(
+        [channel = channel_, token = stop.get_token()](typename Async<Update<T>>::Callback done) mutable {
+          channel->next(
+              [done = std::move(done)](const Result<detail::Channel::Delivery>& delivery) mutable {
+                done(typed(delivery));
+              },
+              token);
         },
-        channel_->executor());
+        stop, channel_->executor());
   }
 
   /// As Reader::latest(), for the thread that holds the watch.

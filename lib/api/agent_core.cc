@@ -3,6 +3,9 @@
 #include <exception>
 #include <string>
 
+#include "lib/agent/local/local_agent.h"
+#include "lib/api/cluster_views.h"
+
 namespace discovery::api {
 namespace {
 
@@ -40,6 +43,8 @@ void report_thrown(const AgentCore* core) noexcept {
 
 AgentCore::AgentCore(std::shared_ptr<Executor> host) : host_(std::move(host)) {}
 
+AgentCore::~AgentCore() = default;
+
 std::shared_ptr<AgentCore> AgentCore::create(std::shared_ptr<Executor> host) {
   std::shared_ptr<AgentCore> core(new AgentCore(host));
   core->executor_ = host ? std::move(host) : std::make_shared<LoopExecutor>(core);
@@ -62,6 +67,19 @@ FunctionChecks& AgentCore::function_checks() {
   return *function_checks_;
 }
 
+agent::NodeAgent* AgentCore::node_agent() const noexcept {
+  return in_process_ ? dynamic_cast<agent::NodeAgent*>(parts_.local) : nullptr;
+}
+
+ClusterViews* AgentCore::cluster_views() {
+  if (cluster_views_) return cluster_views_.get();
+  const agent::NodeAgent* const own = node_agent();
+  if (own == nullptr || !own->in_cluster()) return nullptr;
+  cluster_views_ =
+      std::make_unique<ClusterViews>(*parts_.env, *parts_.backend, own->self().datacenter, own->data_dir());
+  return cluster_views_.get();
+}
+
 void AgentCore::detach() {
   function_checks_.reset();
   delayed_.reset();
@@ -70,19 +88,23 @@ void AgentCore::detach() {
     attached_.erase(attached_.begin());
     attached->end();
   }
-  std::deque<UniqueFunction<void()>> dropped;  // not under the lock: who waits is told, and may ask again
+  cluster_views_.reset();
+  std::deque<Task> dropped;  // not under the lock: who waits is told, and may ask again
   {
     const std::lock_guard lock(mutex_);
     env_ = nullptr;
     dropped.swap(tasks_);
   }
+  for (Task& task : dropped) {
+    if (task.essential) task.run();
+  }
   is_attached_ = false;
 }
 
-bool AgentCore::post(UniqueFunction<void()> task) {
+bool AgentCore::enqueue(Task task) {
   if (forked()) {
     // What it holds is of the parent's loop, and would reach there even by its end.
-    (void)new UniqueFunction<void()>(std::move(task));
+    (void)new Task(std::move(task));
     return false;
   }
   {
@@ -93,7 +115,7 @@ bool AgentCore::post(UniqueFunction<void()> task) {
       return true;
     }
   }
-  task = nullptr;  // not under the lock: it may answer somebody who asks again
+  task.run = nullptr;  // not under the lock: it may answer somebody who asks again
   return false;
 }
 
@@ -102,7 +124,7 @@ void AgentCore::run_next() {
   {
     const std::lock_guard lock(mutex_);
     if (tasks_.empty()) return;  // the agent has gone
-    task = std::move(tasks_.front());
+    task = std::move(tasks_.front().run);
     tasks_.pop_front();
   }
   task();

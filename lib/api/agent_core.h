@@ -1,5 +1,7 @@
 #pragma once
 
+#include <algorithm>
+#include <chrono>
 #include <cstdint>
 #include <deque>
 #include <functional>
@@ -23,6 +25,10 @@
 #include "lib/foundation/env/loop_tasks.h"
 #include "lib/node/stack.h"
 
+namespace discovery::agent {
+class NodeAgent;
+}  // namespace discovery::agent
+
 namespace discovery::api {
 
 /// How a call that was given up ends.
@@ -32,6 +38,23 @@ enum class CallKind : std::uint8_t {
 };
 
 class AgentCore;
+class ClusterViews;
+
+/// `operation` with its value passed through `convert`, which returns a U or a Result<U>. Failures, the
+/// executor and the stop source carry over.
+template <class U, class T, class Convert>
+Async<U> map_async(Async<T> operation, Convert convert) {
+  std::shared_ptr<Executor> executor = operation.executor();
+  std::stop_source stop = operation.stop_source();
+  auto start = [operation = std::move(operation),
+                convert = std::move(convert)](typename Async<U>::Callback done) mutable {
+    operation.then([convert = std::move(convert), done = std::move(done)](Result<T> result) mutable {
+      if (!result.ok()) return done(result.status());
+      done(convert(*std::move(result)));
+    });
+  };
+  return Async<U>::stoppable(std::move(start), std::move(stop), std::move(executor));
+}
 
 /// A callback of the host has thrown, right now: the log is told. `core` may be null.
 void report_thrown(const AgentCore* core) noexcept;
@@ -52,32 +75,63 @@ class Completion {
     if (state_) state_->finish(Status(Code::kCancelled, "the agent has stopped"));
   }
 
-  void operator()(Result<T> result) { std::exchange(state_, nullptr)->finish(std::move(result)); }
+  void operator()(Result<T> result) {
+    const std::shared_ptr<State> state = std::exchange(state_, nullptr);
+    // The backend has seen the stop first, but its kCancelled does not mean that a write was not sent.
+    if (result.status().code() == Code::kCancelled && state->source.stop_requested())
+      return state->finish(state->stopped());
+    state->finish(std::move(result));
+  }
 
-  /// Is told, on the loop, when the caller has got its answer before by limit().
+  /// Is told, on the loop, when the caller has got its answer before by a timeout or a stop.
   void on_given_up(UniqueFunction<void()> told) { state_->given_up = std::move(told); }
 
-  /// Answers for whoever answers too late.
-  void limit(env::Env& env, const Call& call, CallKind kind) {
-    const bool write = kind == CallKind::kWrite;
-    if (call.timeout > Duration::zero()) {
-      state_->timer = env.make_timer();
-      state_->timer->start(call.timeout, [weak = std::weak_ptr(state_), write] {
-        if (const auto state = weak.lock())
-          state->give_up(Status(write ? Code::kUnknownOutcome : Code::kDeadlineExceeded,
-                                "no answer in the time that the call was given"));
-      });
-    }
-    if (!call.stop.stop_possible()) return;
-    state_->stop.emplace(call.stop, [weak = std::weak_ptr(state_), write, &env] {
-      env.post([weak, write] {
-        if (const auto state = weak.lock())
-          state->give_up(Status(write ? Code::kUnknownOutcome : Code::kCancelled, "the caller has given up"));
-      });
-    });
+  /// Requested by Call::stop and by the operation's Async::stop_source(). For passing on to a backend.
+  std::stop_token stop_token() const noexcept { return state_->source.get_token(); }
+
+  /// Runs `work(completion)`, and answers in its place after a timeout or a stop.
+  template <class Work>
+  static void run(Completion completion, env::Env& env, const Call& call, CallKind kind,
+                  std::stop_source stop, Work work) {
+    const std::shared_ptr<State> state = completion.state_;
+    state->write = kind == CallKind::kWrite;
+    state->source = std::move(stop);
+    state->stop.emplace(state->source.get_token(), GiveUp{state, &env});
+    if (call.stop.stop_possible()) state->forward.emplace(call.stop, Forward{state->source});
+    const bool timed = call.timeout > Duration::zero();
+    if (timed && !state->write) start_timer(state, env, call.timeout);
+    work(std::move(completion));
+    // The backend's timer for the same timeout fires first, because only it knows whether a write was sent.
+    constexpr Duration kMargin = std::chrono::milliseconds(1);
+    if (timed && state->write && state->done)
+      start_timer(state, env, std::min(call.timeout, Duration::max() - kMargin) + kMargin);
   }
 
  private:
+  struct State;
+  struct GiveUp {
+    std::weak_ptr<State> weak;
+    env::Env* env;
+    void operator()() const {
+      env->post([target = weak] {
+        if (const auto state = target.lock()) state->give_up(state->stopped());
+      });
+    }
+  };
+  struct Forward {
+    std::stop_source to;
+    void operator()() { to.request_stop(); }
+  };
+
+  static void start_timer(const std::shared_ptr<State>& timed, env::Env& env, Duration timeout) {
+    timed->timer = env.make_timer();
+    timed->timer->start(timeout, [weak = std::weak_ptr(timed)] {
+      if (const auto state = weak.lock())
+        state->give_up(Status(state->write ? Code::kUnknownOutcome : Code::kDeadlineExceeded,
+                              "no answer in the time that the call was given"));
+    });
+  }
+
   struct State {
     State(std::shared_ptr<Executor> executor, std::shared_ptr<const AgentCore> agent, Callback callback)
         : host(std::move(executor)), core(std::move(agent)), done(std::move(callback)) {}
@@ -87,6 +141,7 @@ class Completion {
       Callback callback = std::move(done);
       done = nullptr;
       timer.reset();
+      forward.reset();
       stop.reset();
       if (!host) {
         try {
@@ -104,6 +159,10 @@ class Completion {
       host->post([held] { held->callback(std::move(held->result)); });
     }
 
+    Status stopped() const {
+      return {write ? Code::kUnknownOutcome : Code::kCancelled, "the caller has given up"};
+    }
+
     void give_up(Status status) {
       UniqueFunction<void()> told = std::move(given_up);
       given_up = nullptr;
@@ -116,7 +175,10 @@ class Completion {
     Callback done;
     UniqueFunction<void()> given_up;
     std::unique_ptr<env::Timer> timer;
-    std::optional<std::stop_callback<std::function<void()>>> stop;
+    bool write = false;
+    std::stop_source source{std::nostopstate};
+    std::optional<std::stop_callback<GiveUp>> stop;
+    std::optional<std::stop_callback<Forward>> forward;
   };
   std::shared_ptr<State> state_;
 };
@@ -136,6 +198,7 @@ class AgentCore : public std::enable_shared_from_this<AgentCore> {
 
   /// Completions run on `host`; without one, on the loop.
   static std::shared_ptr<AgentCore> create(std::shared_ptr<Executor> host);
+  ~AgentCore();
 
   /// The agent is there. Threads: the loop's.
   void attach(Parts parts);
@@ -147,7 +210,9 @@ class AgentCore : public std::enable_shared_from_this<AgentCore> {
 
   /// Runs `task` on the loop, where it finds the parts; false, and nothing, once the agent has gone. If it
   /// goes before the task's turn, that is destroyed without having run. Threads: any.
-  bool post(UniqueFunction<void()> task);
+  bool post(UniqueFunction<void()> task) { return enqueue({std::move(task), false}); }
+  /// The same for a task that detach() runs rather than drops. It must not call the host.
+  bool post_essential(UniqueFunction<void()> task) { return enqueue({std::move(task), true}); }
   /// Runs a callback of the host on the loop; at once, if there is none any more. Threads: any, without a
   /// lock that the callback may want.
   void call_back(std::function<void()> callback);
@@ -166,6 +231,10 @@ class AgentCore : public std::enable_shared_from_this<AgentCore> {
   /// They outlive detach() by what the agent still lets end. Threads: the loop's.
   const Parts& parts() const noexcept { return parts_; }
   FunctionChecks& function_checks();
+  /// Parts::local if the agent runs in this process, else null. Threads: the loop's.
+  agent::NodeAgent* node_agent() const noexcept;
+  /// Null unless the agent is a client or a server of a cluster. Threads: the loop's.
+  ClusterViews* cluster_views();
   void add(Attached& attached) { attached_.insert(&attached); }
   void remove(Attached& attached) { attached_.erase(&attached); }
   /// Whether more may hang on the agent.
@@ -182,38 +251,48 @@ class AgentCore : public std::enable_shared_from_this<AgentCore> {
   /// A call: runs `work(parts, completion)` on the loop, and limits how long it may take.
   template <class T, class Work>
   Async<T> ask(const Call& call, CallKind kind, Work work) {
-    auto begin = [core = shared_from_this(), call, kind,
+    std::stop_source stop;
+    auto begin = [core = shared_from_this(), call, kind, stop,
                   work = std::move(work)](typename Async<T>::Callback done) mutable {
-      if (call.stop.stop_requested()) return done(Status(Code::kCancelled, "the caller has given up"));
-      core->begin<T>(call, kind, std::move(work), Completion<T>(core->host_, core, std::move(done)));
+      if (call.stop.stop_requested() || stop.stop_requested())
+        return done(Status(Code::kCancelled, "the caller has given up"));
+      core->begin<T>(call, kind, std::move(stop), std::move(work),
+                     Completion<T>(core->host_, core, std::move(done)));
     };
-    return Async<T>::pending(std::move(begin), executor_);
+    return Async<T>::stoppable(std::move(begin), std::move(stop), executor_);
   }
 
  private:
+  struct Task {
+    UniqueFunction<void()> run;
+    bool essential;
+  };
+
   explicit AgentCore(std::shared_ptr<Executor> host);
+  bool enqueue(Task task);
   void run_next();
 
   template <class T, class Work>
-  void begin(const Call& call, CallKind kind, Work work, Completion<T> completion) {
+  void begin(const Call& call, CallKind kind, std::stop_source stop, Work work, Completion<T> completion) {
     if (forked()) return completion(Status(Code::kCancelled, "the agent is that of the parent process"));
-    (void)post([core = this, self = shared_from_this(), call, kind, work = std::move(work),
-                completion = std::move(completion)]() mutable {
-      completion.limit(*core->parts_.env, call, kind);
-      work(core->parts_, std::move(completion));
+    (void)post([core = this, self = shared_from_this(), call, kind, stop = std::move(stop),
+                work = std::move(work), completion = std::move(completion)]() mutable {
+      Completion<T>::run(std::move(completion), *core->parts_.env, call, kind, std::move(stop),
+                         [&](Completion<T> done) { work(core->parts_, std::move(done)); });
     });
   }
 
   const base::ForkMark process_;
   const std::shared_ptr<Executor> host_;
   std::shared_ptr<Executor> executor_;
-  bool in_process_ = true;                    // as attach() has said, before there were handles
-  bool is_attached_ = false;                  // the loop's
-  mutable std::mutex mutex_;                  ///< guards the next two
-  env::Env* env_ = nullptr;                   ///< null: there is no loop (any more)
-  std::deque<UniqueFunction<void()>> tasks_;  ///< the loop has a turn for each
+  bool in_process_ = true;    // as attach() has said, before there were handles
+  bool is_attached_ = false;  // the loop's
+  mutable std::mutex mutex_;  ///< guards the next two
+  env::Env* env_ = nullptr;   ///< null: there is no loop (any more)
+  std::deque<Task> tasks_;    ///< the loop has a turn for each
   Parts parts_;
   std::unique_ptr<FunctionChecks> function_checks_;  // made when there is one
+  std::unique_ptr<ClusterViews> cluster_views_;      // likewise
   std::set<Attached*> attached_;
   std::optional<env::DelayedTasks> delayed_;
   std::map<std::string, std::uint64_t> owners_;  // by the ids of services

@@ -14,6 +14,8 @@ namespace {
 
 constexpr std::uint64_t kIdle = ~std::uint64_t{0};
 
+Status wait_cancelled() { return {Code::kCancelled, "the caller has given up"}; }
+
 const Status& parents() {
   static const Status status(Code::kCancelled, "the watch is that of the parent process");
   return status;
@@ -34,6 +36,11 @@ struct Channel::Impl {
     View view;
   };
 
+  struct FirstWaiter {
+    Next done;
+    std::stop_token stop;
+  };
+
   /// In the child of a fork the source's thread may have left anything locked, or half done.
   const base::ForkMark process;
   std::shared_ptr<Executor> executor;
@@ -52,7 +59,8 @@ struct Channel::Impl {
   Status lost;  ///< why nothing newer comes; ok: the source is reached
   std::optional<Status> closed;
   Next waiting;
-  std::vector<Next> waiting_first;
+  std::stop_token waiting_stop;
+  std::vector<FirstWaiter> waiting_first;
   std::shared_ptr<const OnChange> callback;
   bool posted = false;
   bool cancelled = false;
@@ -107,7 +115,7 @@ Channel::Channel(std::shared_ptr<Executor> executor, View first)
 Channel::~Channel() {
   const Status ended(Code::kCancelled, "the watch has ended");
   if (impl_->waiting) impl_->waiting(ended);
-  for (Next& waiting : impl_->waiting_first) waiting(ended);
+  for (Impl::FirstWaiter& waiter : impl_->waiting_first) waiter.done(ended);
 }
 
 const std::shared_ptr<Executor>& Channel::executor() const noexcept { return impl_->executor; }
@@ -179,10 +187,10 @@ void Channel::close(Status status, View last) {
 void Channel::answer_first(const Result<Delivery>& answer) {
   std::unique_lock lock(impl_->mutex);
   if (impl_->waiting_first.empty()) return;
-  auto waiting = std::make_shared<std::vector<Next>>(std::exchange(impl_->waiting_first, {}));
+  auto waiting = std::make_shared<std::vector<Impl::FirstWaiter>>(std::exchange(impl_->waiting_first, {}));
   lock.unlock();
   impl_->executor->post([waiting, answer] {
-    for (Next& done : *waiting) done(answer);
+    for (Impl::FirstWaiter& waiter : *waiting) waiter.done(answer);
   });
 }
 
@@ -215,11 +223,41 @@ void Channel::deliver() {
   post_delivery();
 }
 
-void Channel::first(Next done) {
+/// The result must not be destroyed under the mutex: it waits for a running stop callback, which takes that.
+Channel::Next Channel::until_stopped(Next done, const std::stop_token& stop) {
+  auto cancel = [weak = weak_from_this()] {
+    if (const auto channel = weak.lock()) channel->cancel_stopped();
+  };
+  return [on_stop = std::make_unique<std::stop_callback<decltype(cancel)>>(stop, std::move(cancel)),
+          done = std::move(done)](Result<Delivery> delivery) mutable { done(std::move(delivery)); };
+}
+
+void Channel::cancel_stopped() {
+  if (impl_->process.inherited()) return;
+  const auto stopped = std::make_shared<std::vector<Next>>();
+  {
+    const std::lock_guard lock(impl_->mutex);
+    if (impl_->waiting && impl_->waiting_stop.stop_requested())
+      stopped->push_back(std::exchange(impl_->waiting, nullptr));
+    for (Impl::FirstWaiter& waiter : impl_->waiting_first) {
+      if (waiter.stop.stop_requested()) stopped->push_back(std::exchange(waiter.done, nullptr));
+    }
+    std::erase_if(impl_->waiting_first, [](const Impl::FirstWaiter& waiter) { return !waiter.done; });
+  }
+  if (stopped->empty()) return;
+  impl_->executor->post([stopped] {
+    for (Next& done : *stopped) done(wait_cancelled());
+  });
+}
+
+void Channel::first(Next done, const std::stop_token& stop) {
   if (impl_->process.inherited()) return done(parents());
+  done = until_stopped(std::move(done), stop);
   std::unique_lock lock(impl_->mutex);
   std::optional<Result<Delivery>> answer;
-  if (impl_->newest) {
+  if (stop.stop_requested()) {
+    answer = wait_cancelled();
+  } else if (impl_->newest) {
     answer = Delivery{impl_->newest, nullptr};
   } else if (impl_->cancelled) {
     answer = Status(Code::kCancelled, "the watch has ended");
@@ -228,17 +266,20 @@ void Channel::first(Next done) {
   } else if (!impl_->lost.ok()) {
     answer = impl_->lost;
   } else {
-    return impl_->waiting_first.push_back(std::move(done));
+    return impl_->waiting_first.push_back({std::move(done), stop});
   }
   lock.unlock();
   done(*std::move(answer));
 }
 
-void Channel::next(Next done) {
+void Channel::next(Next done, const std::stop_token& stop) {
   if (impl_->process.inherited()) return done(parents());
+  done = until_stopped(std::move(done), stop);
   std::unique_lock lock(impl_->mutex);
   Status refusal;
-  if (impl_->cancelled) {
+  if (stop.stop_requested()) {
+    refusal = wait_cancelled();
+  } else if (impl_->cancelled) {
     refusal = Status(Code::kCancelled, "the watch has ended");
   } else if (impl_->closed) {
     refusal = *impl_->closed;  // at once: nobody may be left to bring it
@@ -246,6 +287,7 @@ void Channel::next(Next done) {
     refusal = Status(Code::kFailedPrecondition, "the watch has somebody who waits for its next view already");
   } else {
     impl_->waiting = std::move(done);
+    impl_->waiting_stop = stop;
   }
   lock.unlock();
   refusal.ok() ? post_delivery() : done(std::move(refusal));  // NOLINT(bugprone-use-after-move): or refused

@@ -109,8 +109,9 @@ Async<std::string> Events::fire(Event event, const Call& call) {
   fired.tag_filter = std::move(event.tag_filter);
   return core_->ask<std::string>(
       call, api::CallKind::kWrite,
-      [fired = std::make_unique<model::UserEvent>(std::move(fired)), call](
+      [fired = std::make_unique<model::UserEvent>(std::move(fired)), call = call](
           const AgentCore::Parts& parts, api::Completion<std::string> done) mutable {
+        call.stop = done.stop_token();
         parts.events->fire(std::move(*fired), call)
             .then([done = std::move(done)](Result<model::UserEvent> result) mutable {
               result.ok() ? done(std::move(result->id)) : done(result.status());

@@ -52,7 +52,7 @@ class HeldLock::Guard final : public Attached, private model::Sink {
         session_lost_(session_->state()->lost(), [lost = lost_]() mutable { lost.request_stop(); }) {
     core().add(*this);
     model::Read read;
-    read.call.token = session_->token();
+    read.call = session_->scope();
     handle_ = core().parts().backend->watch(kind_.watched, std::move(read), *this);
   }
   Guard(const Guard&) = delete;
@@ -116,9 +116,8 @@ bool HeldLock::alive() const { return guard_ && guard_->alive(); }
 std::stop_token HeldLock::lost() const noexcept { return guard_->lost(); }
 
 Async<Unit> HeldLock::release() {
-  const Call call{.token = session_->token()};
   return session_->state()->core()->ask<Unit>(
-      call, CallKind::kWrite,
+      session_->scope(), CallKind::kWrite,
       [guard = guard_](const AgentCore::Parts&, Completion<Unit> done) { guard->release(std::move(done)); });
 }
 
@@ -131,12 +130,18 @@ void Acquisition::end() {
   fail({Code::kCancelled, "the agent has stopped"});
 }
 
-void Acquisition::begin(const std::string& reserved) {
+void Acquisition::begin(const std::string& reserved, const std::string& datacenter) {
   done_.on_given_up([weak = weak_from_this()] {
     if (const auto self = weak.lock()) self->abandon();
   });
   pause_ = parts_.env->make_timer();
   session_->state()->core()->add(*this);
+  if (!datacenter.empty()) {
+    const std::string home =
+        scope().datacenter.empty() ? parts_.local->self().datacenter : scope().datacenter;
+    if (!home.empty() && home != datacenter)
+      return fail(invalid_argument("Call::datacenter: the session was opened in " + home));
+  }
   take(reserved);
 }
 

@@ -89,8 +89,8 @@ class Acquisition : public Attached, public std::enable_shared_from_this<Acquisi
 
   void end() override;
 
-  /// `reserved` is what the session may hold only once.
-  void begin(const std::string& reserved);
+  /// `reserved` is what the session may hold only once. `datacenter` is empty or must be the session's.
+  void begin(const std::string& reserved, const std::string& datacenter);
 
  protected:
   /// Looks how things stand, once they have moved beyond an index, and goes on from there.
@@ -99,7 +99,7 @@ class Acquisition : public Attached, public std::enable_shared_from_this<Acquisi
   virtual LettingGo::Release release() const = 0;
 
   const std::string& session_id() const noexcept { return session_->state()->id(); }
-  const std::string& token() const noexcept { return session_->token(); }
+  const Call& scope() const noexcept { return session_->scope(); }
   const AgentCore::Parts& parts() const noexcept { return parts_; }
   bool wait() const noexcept { return wait_; }
 
@@ -109,7 +109,8 @@ class Acquisition : public Attached, public std::enable_shared_from_this<Acquisi
     model::Read read;
     read.min_index = beyond;
     read.consistency = consistency;
-    read.call = {.token = session_->token(), .stop = stop_.get_token()};
+    read.call = scope();
+    read.call.stop = stop_.get_token();
     parts_.backend->query(std::move(query), std::move(read))
         .then(
             [self = shared_from_this(), next = std::move(next)](const Result<model::Answer>& answer) mutable {
@@ -121,7 +122,7 @@ class Acquisition : public Attached, public std::enable_shared_from_this<Acquisi
   template <class Next>
   void apply(model::Command command, Next next) {
     applying_ = true;
-    parts_.backend->apply(std::move(command), {.token = session_->token()})
+    parts_.backend->apply(std::move(command), scope())
         .then([self = shared_from_this(),
                next = std::move(next)](const Result<model::Outcome>& outcome) mutable {
           self->applying_ = false;

@@ -15,30 +15,20 @@ namespace {
 constexpr std::string_view kNodeMaintenance = "_node_maintenance";
 constexpr std::string_view kServiceMaintenance = "_service_maintenance:";
 
-Health health_of(const model::CheckServiceNode& row) {
+Health worst_health(const model::CheckServiceNode& row) {
   Health worst = Health::kPassing;
-  for (const model::CheckPtr& check : row.checks) {
-    const std::string_view id = check->check_id;
-    if (id == kNodeMaintenance || id.starts_with(kServiceMaintenance)) return Health::kMaintenance;
-    if (check->status == model::kCritical) {
-      worst = Health::kCritical;
-    } else if (check->status == model::kWarning) {
-      worst = std::max(worst, Health::kWarning);
-    }
-  }
+  for (const model::CheckPtr& check : row.checks) worst = std::max(worst, health_of_check(*check));
   return worst;
+}
+
+std::uint16_t to_port(std::int64_t port) {
+  return static_cast<std::uint16_t>(std::clamp<std::int64_t>(port, 0, 65535));
 }
 
 std::uint32_t weight_of(const model::Weights& weights, Health health) {
   if (health != Health::kPassing && health != Health::kWarning) return 0;
   const std::int64_t weight = health == Health::kPassing ? weights.passing : weights.warning;
   return static_cast<std::uint32_t>(std::clamp<std::int64_t>(weight, 0, 65535));
-}
-
-Labels to_labels(const model::Labels& labels) {
-  Labels result;
-  for (const auto& [name, value] : labels) result.emplace_hint(result.end(), name, value);
-  return result;
 }
 
 /// Made from the same records.
@@ -73,6 +63,19 @@ class RowFinder {
 
 }  // namespace
 
+Labels to_labels(const model::Labels& labels) {
+  Labels result;
+  for (const auto& [name, value] : labels) result.emplace_hint(result.end(), name, value);
+  return result;
+}
+
+Health health_of_check(const model::HealthCheck& check) {
+  const std::string_view id = check.check_id;
+  if (id == kNodeMaintenance || id.starts_with(kServiceMaintenance)) return Health::kMaintenance;
+  if (check.status == model::kCritical) return Health::kCritical;
+  return check.status == model::kWarning ? Health::kWarning : Health::kPassing;
+}
+
 Instance to_instance(const model::CheckServiceNode& row) {
   Instance instance;
   instance.node = row.node->name.str();
@@ -80,11 +83,13 @@ Instance to_instance(const model::CheckServiceNode& row) {
   instance.name = row.service->name.str();
   instance.datacenter = row.node->datacenter.str();
   instance.address = row.service->address.empty() ? row.node->address.str() : row.service->address.str();
-  instance.port = static_cast<std::uint16_t>(std::clamp<std::int64_t>(row.service->port, 0, 65535));
-  instance.health = health_of(row);
+  instance.port = to_port(row.service->port);
+  instance.health = worst_health(row);
   instance.weight = weight_of(row.service->weights, instance.health);
   for (const model::Text& tag : row.service->tags) instance.tags.push_back(tag.str());
   instance.meta = to_labels(row.service->meta);
+  for (const auto& [tag, at] : row.service->tagged_addresses)
+    instance.tagged_addresses[tag] = {at.address, to_port(at.port)};
   return instance;
 }
 

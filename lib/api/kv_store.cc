@@ -4,6 +4,7 @@
 #include <discovery/kv_store.h>
 
 #include "lib/api/agent_core.h"
+#include "lib/api/reads.h"
 #include "lib/api/watch_source.h"
 
 namespace discovery::inline v0 {
@@ -32,22 +33,6 @@ std::shared_ptr<const KvPairs> to_pairs(const model::Value& value) {
   pairs.reserve(entries.size());
   for (const model::KvEntryRef& entry : entries) pairs.push_back(to_pair(*entry));
   return std::make_shared<const KvPairs>(std::move(pairs));
-}
-
-/// Asks a query and shows its answer as a T.
-template <class T, class Convert>
-Async<View<T>> ask(AgentCore& core, model::Query query, model::Read read, Convert convert) {
-  const Call call = read.call;
-  return core.ask<View<T>>(
-      call, CallKind::kRead,
-      [query = std::make_unique<model::Query>(std::move(query)), read = std::move(read), convert](
-          const AgentCore::Parts& parts, Completion<View<T>> done) mutable {
-        parts.backend->query(std::move(*query), std::move(read))
-            .then([done = std::move(done), convert](const Result<model::Answer>& answer) mutable {
-              if (!answer.ok()) return done(answer.status());
-              done(View<T>{answer->meta, convert(answer->value())});
-            });
-      });
 }
 
 Status conflict(const std::string& key) {
@@ -109,20 +94,21 @@ Status check_size(const model::TxnCommand& command, const AgentCore::Parts& part
 }
 
 Async<Index> apply(AgentCore& core, const Call& call, model::KvOperation command) {
-  return core.ask<Index>(
-      call, CallKind::kWrite,
-      [command = std::move(command), call](const AgentCore::Parts& parts, Completion<Index> done) mutable {
-        if (command.value.size() > parts.max_value_size)
-          return done(too_large(command.value.size(), parts.max_value_size));
-        std::string key = command.key;
-        parts.backend->apply(std::move(command), call)
-            .then([done = std::move(done),
-                   key = std::move(key)](const Result<model::Outcome>& outcome) mutable {
-              if (!outcome.ok()) return done(outcome.status());
-              if (!outcome->result) return done(conflict(key));
-              done(outcome->index);
-            });
-      });
+  return core.ask<Index>(call, CallKind::kWrite,
+                         [command = std::move(command), call = call](const AgentCore::Parts& parts,
+                                                                     Completion<Index> done) mutable {
+                           if (command.value.size() > parts.max_value_size)
+                             return done(too_large(command.value.size(), parts.max_value_size));
+                           std::string key = command.key;
+                           call.stop = done.stop_token();
+                           parts.backend->apply(std::move(command), call)
+                               .then([done = std::move(done),
+                                      key = std::move(key)](const Result<model::Outcome>& outcome) mutable {
+                                 if (!outcome.ok()) return done(outcome.status());
+                                 if (!outcome->result) return done(conflict(key));
+                                 done(outcome->index);
+                               });
+                         });
 }
 
 /// Why a transaction failed: its first error, with the place of its operation.
@@ -138,20 +124,21 @@ Status failure_of(const model::TxnResults& results) {
 KVStore::KVStore(std::shared_ptr<AgentCore> core) : core_(std::move(core)) {}
 
 Async<View<std::optional<KvPair>>> KVStore::get(std::string key, Read read) {
-  return ask<std::optional<KvPair>>(*core_, model::GetKey{std::move(key)}, to_model(std::move(read)), to_key);
+  return api::read_view<std::optional<KvPair>>(*core_, model::GetKey{std::move(key)},
+                                               to_model(std::move(read)), to_key);
 }
 
 Async<View<KvPairs>> KVStore::list(std::string prefix, Read read) {
-  return ask<KvPairs>(*core_, model::ListKeysWithValues{std::move(prefix)}, to_model(std::move(read)),
-                      to_pairs);
+  return api::read_view<KvPairs>(*core_, model::ListKeysWithValues{std::move(prefix)},
+                                 to_model(std::move(read)), to_pairs);
 }
 
 Async<View<std::vector<std::string>>> KVStore::keys(std::string prefix, std::string separator, Read read) {
   const auto to_names = [](const model::Value& value) {
     return std::make_shared<const std::vector<std::string>>(std::get<model::Names>(value));
   };
-  return ask<std::vector<std::string>>(*core_, model::ListKeys{std::move(prefix), std::move(separator)},
-                                       to_model(std::move(read)), to_names);
+  return api::read_view<std::vector<std::string>>(
+      *core_, model::ListKeys{std::move(prefix), std::move(separator)}, to_model(std::move(read)), to_names);
 }
 
 Async<Index> KVStore::put(Put put, const Call& call) {
@@ -172,9 +159,10 @@ Async<Index> KVStore::commit(std::vector<KvOperation> operations, const Call& ca
   }
   return core_->ask<Index>(
       call, CallKind::kWrite,
-      [command = std::make_unique<model::TxnCommand>(std::move(command)), call](
+      [command = std::make_unique<model::TxnCommand>(std::move(command)), call = call](
           const AgentCore::Parts& parts, Completion<Index> done) mutable {
         if (Status status = check_size(*command, parts); !status.ok()) return done(std::move(status));
+        call.stop = done.stop_token();
         parts.backend->apply(std::move(*command), call)
             .then([done = std::move(done)](const Result<model::Outcome>& outcome) mutable {
               if (!outcome.ok()) return done(outcome.status());

@@ -61,9 +61,9 @@ class LockAcquisition final : public Acquisition {
 
   LettingGo::Release release() const override {
     if (!tried_) return nullptr;
-    return [unlock = command(model::Verb::kUnlock), token = token()](const AgentCore::Parts& parts,
+    return [unlock = command(model::Verb::kUnlock), scope = scope()](const AgentCore::Parts& parts,
                                                                      Completion<Unit> done) {
-      parts.backend->apply(unlock, {.token = token})
+      parts.backend->apply(unlock, scope)
           .then([done = std::move(done)](const Result<model::Outcome>& outcome) mutable {
             if (!outcome.ok()) return done(outcome.status());
             outcome->result ? done(Unit{}) : done(Status(Code::kNotFound, "the lock was lost before"));
@@ -93,10 +93,10 @@ Async<std::shared_ptr<HeldLock>> acquire_lock(const std::shared_ptr<OpenSession>
   using Lock = std::shared_ptr<HeldLock>;
   return session->state()->core()->ask<Lock>(
       call, CallKind::kRead,
-      [session, key = std::move(key), value = std::move(value), wait](const AgentCore::Parts& parts,
-                                                                      Completion<Lock> done) mutable {
+      [session, key = std::move(key), value = std::move(value), wait, datacenter = call.datacenter](
+          const AgentCore::Parts& parts, Completion<Lock> done) mutable {
         std::make_shared<LockAcquisition>(session, parts, key, std::move(value), wait, std::move(done))
-            ->begin(key);
+            ->begin(key, datacenter);
       });
 }
 
@@ -129,16 +129,8 @@ std::stop_token Held::lost() const noexcept { return lock_->lost(); }
 Async<Unit> Held::release() { return lock_->release(); }
 
 Async<Held> Held::hold(Async<std::shared_ptr<api::HeldLock>> acquired) {
-  std::shared_ptr<Executor> executor = acquired.executor();
-  return Async<Held>::pending(
-      [acquired = std::move(acquired)](Async<Held>::Callback done) mutable {
-        std::move(acquired).then(
-            [done = std::move(done)](Result<std::shared_ptr<api::HeldLock>> lock) mutable {
-              if (!lock.ok()) return done(lock.status());
-              done(Held(*std::move(lock)));
-            });
-      },
-      std::move(executor));
+  return api::map_async<Held>(std::move(acquired),
+                              [](std::shared_ptr<api::HeldLock> lock) { return Held(std::move(lock)); });
 }
 
 Lock::Lock(Session session, std::string key, std::string value)
@@ -166,7 +158,7 @@ Async<Held> LeaderElection::campaign(const Call& call) {
 }
 Watch<std::optional<Leader>> LeaderElection::leader() const {
   Read read;
-  read.call.token = session_.session_->token();
+  read.call = session_.session_->scope();
   return api::make_watch<std::optional<Leader>>(session_.session_->state()->core(), model::GetKey{key_},
                                                 api::to_model(std::move(read)), to_leader);
 }

@@ -27,9 +27,8 @@ void SessionState::leave_key(const std::string& key) {
   for (auto& waiting : left.mapped().waiting) waiting();
 }
 
-SessionKeeper::SessionKeeper(std::shared_ptr<SessionState> state, Duration ttl, Duration begun,
-                             std::string token)
-    : state_(std::move(state)), ttl_(ttl), token_(std::move(token)) {
+SessionKeeper::SessionKeeper(std::shared_ptr<SessionState> state, Duration ttl, Duration begun, Call scope)
+    : state_(std::move(state)), ttl_(ttl), scope_(std::move(scope)) {
   AgentCore& core = *state_->core();
   core.add(*this);
   if (ttl_ > Duration::zero()) {
@@ -39,7 +38,7 @@ SessionKeeper::SessionKeeper(std::shared_ptr<SessionState> state, Duration ttl, 
     renew_in(ttl_ / kRenewals);
   }
   model::Read read;
-  read.call.token = token_;
+  read.call = scope_;
   handle_ = core.parts().backend->watch(model::GetSession{state_->id()}, std::move(read), *this);
 }
 
@@ -62,10 +61,8 @@ void SessionKeeper::close_quietly() {
   command.verb = model::SessionVerb::kDestroy;
   command.session.id = state_->id();
   // What does not arrive is made good by the TTL.
-  state_->core()
-      ->parts()
-      .backend->apply(std::move(command), {.token = token_})
-      .then([](const Result<model::Outcome>&) {});
+  state_->core()->parts().backend->apply(std::move(command), scope_).then([](const Result<model::Outcome>&) {
+  });
   detach();
   state_->end();
 }
@@ -97,7 +94,9 @@ void SessionKeeper::renew() {
   const Duration begun = now();
   state_->core()
       ->parts()
-      .backend->renew_session(state_->id(), {.token = token_, .timeout = ttl_ / kRenewals})
+      .backend
+      ->renew_session(state_->id(),
+                      {.token = scope_.token, .datacenter = scope_.datacenter, .timeout = ttl_ / kRenewals})
       .then(lifetime_.guard([this, begun](const Result<model::SessionPtr>& renewed) {
         if (renewed.ok()) {
           state_->set_deadline(std::max(state_->deadline(), begun + ttl_));
@@ -116,13 +115,13 @@ OpenSession::~OpenSession() {
 
 Async<Unit> OpenSession::close() {
   return state_->core()->ask<Unit>(
-      {.token = token_}, CallKind::kWrite,
-      [keeper = keeper_, state = state_, token = token_](const AgentCore::Parts& parts,
+      scope_, CallKind::kWrite,
+      [keeper = keeper_, state = state_, scope = scope_](const AgentCore::Parts& parts,
                                                          Completion<Unit> done) mutable {
         model::SessionCommand command;
         command.verb = model::SessionVerb::kDestroy;
         command.session.id = state->id();
-        auto operation = parts.backend->apply(std::move(command), {.token = token});
+        auto operation = parts.backend->apply(std::move(command), scope);
         keeper->end();
         std::move(operation).then([done = std::move(done)](const Result<model::Outcome>& outcome) mutable {
           // Servers that conceal say so of a session that has ended before.
@@ -160,10 +159,13 @@ Async<std::shared_ptr<OpenSession>> OpenSession::open(const std::shared_ptr<Agen
   return core->ask<Opened>(
       call, CallKind::kWrite,
       [core, spec = std::move(spec), call](const AgentCore::Parts& parts, Completion<Opened> done) mutable {
-        const Duration ttl = parts.ends_with_process ? Duration::zero() : spec.ttl;
+        const model::AgentSelf self = parts.local->self();
+        const bool is_local = call.datacenter.empty() || call.datacenter == self.datacenter;
+        const Duration ttl = parts.ends_with_process && is_local ? Duration::zero() : spec.ttl;
         model::SessionCommand command;
         command.session.name = spec.name;
-        command.session.node = parts.local->self().node_name;
+        command.session.node = spec.node.empty() ? self.node_name : spec.node;
+        if (spec.outlive_agent) command.session.node_checks.emplace();
         command.session.lock_delay = spec.lock_delay;
         command.session.behavior = spec.delete_keys ? model::kDeleteKeys : model::kReleaseKeys;
         if (ttl > Duration::zero()) command.session.ttl = base::format_go_duration(ttl);
@@ -173,14 +175,15 @@ Async<std::shared_ptr<OpenSession>> OpenSession::open(const std::shared_ptr<Agen
         wait.call = call;
         wait.wait = std::chrono::seconds(1);
         create_session(
-            core, command, std::move(wait), parts.ends_with_process ? 0 : kTries,
-            [core, ttl, begun, token = call.token,
+            core, command, std::move(wait),
+            parts.ends_with_process || !is_local || !spec.node.empty() ? 0 : kTries,
+            [core, ttl, begun, scope = Call{.token = call.token, .datacenter = call.datacenter},
              done = std::move(done)](const Result<model::Outcome>& outcome) mutable {
               if (!outcome.ok()) return done(outcome.status());
               if (!core->attached()) return;  // nobody would keep it
               auto state = std::make_shared<SessionState>(core, outcome->id.str());
-              auto keeper = std::make_shared<SessionKeeper>(state, ttl, begun, token);
-              done(std::make_shared<OpenSession>(std::move(state), std::move(keeper), std::move(token)));
+              auto keeper = std::make_shared<SessionKeeper>(state, ttl, begun, scope);
+              done(std::make_shared<OpenSession>(std::move(state), std::move(keeper), std::move(scope)));
             });
       });
 }

@@ -67,7 +67,7 @@ class SessionState {
 class SessionKeeper final : public Attached, private model::Sink {
  public:
   /// With a TTL it is renewed; without, it lives by itself. `begun` is when its making was asked for.
-  SessionKeeper(std::shared_ptr<SessionState> state, Duration ttl, Duration begun, std::string token);
+  SessionKeeper(std::shared_ptr<SessionState> state, Duration ttl, Duration begun, Call scope);
   ~SessionKeeper() override;
   SessionKeeper(const SessionKeeper&) = delete;
   SessionKeeper& operator=(const SessionKeeper&) = delete;
@@ -91,7 +91,7 @@ class SessionKeeper final : public Attached, private model::Sink {
 
   const std::shared_ptr<SessionState> state_;
   const Duration ttl_;
-  const std::string token_;
+  const Call scope_;
   std::unique_ptr<model::WatchHandle> handle_;
   std::unique_ptr<env::Timer> renewal_;
   std::unique_ptr<env::Timer> expiry_;
@@ -101,14 +101,15 @@ class SessionKeeper final : public Attached, private model::Sink {
 /// What is behind a Session. Threads: any.
 class OpenSession {
  public:
-  OpenSession(std::shared_ptr<SessionState> state, std::shared_ptr<SessionKeeper> keeper, std::string token)
-      : state_(std::move(state)), keeper_(std::move(keeper)), token_(std::move(token)) {}
+  OpenSession(std::shared_ptr<SessionState> state, std::shared_ptr<SessionKeeper> keeper, Call scope)
+      : state_(std::move(state)), keeper_(std::move(keeper)), scope_(std::move(scope)) {}
   ~OpenSession();
   OpenSession(const OpenSession&) = delete;
   OpenSession& operator=(const OpenSession&) = delete;
 
   const std::shared_ptr<SessionState>& state() const noexcept { return state_; }
-  const std::string& token() const noexcept { return token_; }
+  /// The token and the datacenter of every call for this session and its locks.
+  const Call& scope() const noexcept { return scope_; }
   Async<Unit> close();
 
   /// Makes a session, and what keeps it. Threads: any.
@@ -118,7 +119,7 @@ class OpenSession {
  private:
   const std::shared_ptr<SessionState> state_;
   std::shared_ptr<SessionKeeper> keeper_;
-  const std::string token_;
+  const Call scope_;
 };
 
 }  // namespace discovery::api

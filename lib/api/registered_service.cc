@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "lib/agent/local/local_agent.h"
 #include "lib/api/service_conversion.h"
 
 namespace discovery::api {
@@ -17,6 +18,15 @@ constexpr int kLeasesUntilRemoval = 10;
 std::string lease_id(const std::string& service_id) { return "lease:" + service_id; }
 
 void forget_result(const Result<Unit>&) {}
+
+/// Deregisters a service, unless it has a newer owner. Threads: the loop's.
+void remove_service(AgentCore& core, const std::string& id, std::uint64_t owner, const Call& call,
+                    Async<Unit>::Callback done) {
+  if (!core.owns(id, owner)) return done(Unit());
+  core.disown(id, owner);
+  if (agent::NodeAgent* const own = core.node_agent()) return own->deregister_owned(id, std::move(done));
+  core.parts().local->deregister_service(id, call).then(std::move(done));
+}
 
 }  // namespace
 
@@ -71,9 +81,10 @@ RegisteredService::RegisteredService(std::shared_ptr<AgentCore> core, Definition
 RegisteredService::~RegisteredService() {
   if (owner_ == 0) return;
   (void)core_->post([core = core_, id = id(), owner = owner_, running = std::move(running_),
-                     lease = std::move(lease_)]() mutable {
+                     lease = std::move(lease_), released = released_, call = call()]() mutable {
     lease.reset();
-    core->disown(id, owner);
+    // Still its owner if deregister() or drain() was cancelled before it began.
+    released ? core->disown(id, owner) : remove_service(*core, id, owner, call, forget_result);
     for (const std::uint64_t number : running) core->function_checks().remove(number);
   });
 }
@@ -119,37 +130,48 @@ Async<Unit> RegisteredService::change(Work work) {
                           });
 }
 
+void RegisteredService::change_maintenance(bool enable, const std::string& reason,
+                                           Async<Unit>::Callback done) {
+  if (agent::NodeAgent* const own = core_->node_agent())
+    return own->set_owned_maintenance(id(), enable, reason, std::move(done));
+  core_->parts().local->set_service_maintenance(id(), enable, reason, call()).then(std::move(done));
+}
+
 Async<Unit> RegisteredService::set_maintenance(bool enable, std::string reason) {
-  return change(
-      [this, enable, reason = std::move(reason)](model::LocalAgent& local, Completion<Unit> done) mutable {
-        local.set_service_maintenance(id(), enable, std::move(reason), call()).then(std::move(done));
-      });
+  return change([this, enable, reason = std::move(reason)](model::LocalAgent&, Completion<Unit> done) {
+    change_maintenance(enable, reason, std::move(done));
+  });
 }
 
 Async<Unit> RegisteredService::deregister() {
-  return change([this](model::LocalAgent& local, Completion<Unit> done) {
-    core_->disown(id(), owner_);
-    local.deregister_service(id(), call()).then([done = std::move(done)](Result<Unit> result) mutable {
-      // Somebody else was faster: it is gone, as was wanted.
-      result.status().code() == Code::kNotFound ? done(Unit()) : done(std::move(result));
-    });
+  return change([this](model::LocalAgent&, Completion<Unit> done) {
+    remove_service(*core_, id(), owner_, call(), std::move(done));
   });
 }
 
 Async<Unit> RegisteredService::drain(Duration grace, std::string reason) {
-  return change([this, grace, reason = std::move(reason)](model::LocalAgent& local,
-                                                          Completion<Unit> done) mutable {
+  return change([this, grace, reason = std::move(reason)](model::LocalAgent&, Completion<Unit> done) {
     // It goes in any case, but who looks for it should know first.
-    local.set_service_maintenance(id(), true, std::move(reason), call())
-        .then([self = shared_from_this(), grace, done = std::move(done)](const Result<Unit>&) mutable {
+    change_maintenance(
+        true, reason,
+        [self = shared_from_this(), grace, done = std::move(done)](const Result<Unit>& disabled) mutable {
           if (!self->core_->attached()) return;
-          self->core_->post_after(
-              grace, [self, done = std::move(done)]() mutable { self->deregister().then(std::move(done)); });
+          auto finish = [disabled, done = std::move(done)](const Result<Unit>& removed) mutable {
+            done(removed.ok() && agent::is_refusal(disabled.status()) ? disabled : removed);
+          };
+          self->core_->post_after(grace, [self, finish = std::move(finish)]() mutable {
+            remove_service(*self->core_, self->id(), self->owner_, self->call(), std::move(finish));
+          });
         });
   });
 }
 
 void RegisteredService::keep() {
+  released_ = true;
+  (void)core_->post_essential([core = core_, id = id(), owner = owner_] {
+    agent::NodeAgent* const own = core->node_agent();
+    if (own != nullptr && core->owns(id, owner)) own->release_owned(id);
+  });
   if (!has_lease()) return;
   change([this](model::LocalAgent& local, Completion<Unit> done) {
     local.deregister_check(lease_id(id()), call()).then(std::move(done));

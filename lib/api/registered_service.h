@@ -55,12 +55,15 @@ class RegisteredService : public std::enable_shared_from_this<RegisteredService>
   class Lease;
   template <class Work>
   Async<Unit> change(Work work);
+  /// Threads: the loop's.
+  void change_maintenance(bool enable, const std::string& reason, Async<Unit>::Callback done);
   Call call() const { return {.token = definition_.token}; }
   bool has_lease() const noexcept { return definition_.lease > Duration::zero(); }
 
   const std::shared_ptr<AgentCore> core_;
   const Definition definition_;
-  std::uint64_t owner_ = 0;             // what AgentCore::own() gave
+  std::uint64_t owner_ = 0;  // what AgentCore::own() gave
+  bool released_ = false;
   std::vector<std::uint64_t> running_;  // functions, by their numbers
   std::shared_ptr<Lease> lease_;        // the loop's
 };

@@ -2,8 +2,10 @@
 
 #include <discovery/registry.h>
 
+#include "lib/agent/local/local_agent.h"
 #include "lib/api/agent_core.h"
 #include "lib/api/instances.h"
+#include "lib/api/reads.h"
 #include "lib/api/registered_service.h"
 #include "lib/api/watch_source.h"
 #include "lib/model/catalog/prepared_query.h"
@@ -37,6 +39,13 @@ Result<Prepared> prepare(const std::shared_ptr<AgentCore>& core, const ServiceSp
   }
   if (kept.lease > Duration::zero()) spec->checks.push_back(api::lease_check(kept.id, kept.lease));
   return Prepared{*std::move(spec), std::make_shared<RegisteredService>(core, std::move(kept))};
+}
+
+void register_all(AgentCore& core, std::vector<model::ServiceSpec> specs, Call call,
+                  Async<Unit>::Callback done) {
+  if (agent::NodeAgent* const own = core.node_agent())
+    return own->register_owned(std::move(specs), call, std::move(done));
+  core.parts().local->register_services(std::move(specs), std::move(call)).then(std::move(done));
 }
 
 model::ListServiceHealth to_query(std::string service, const Lookup& lookup) {
@@ -107,18 +116,21 @@ Registry::Registry(std::shared_ptr<AgentCore> core) : core_(std::move(core)) {}
 Async<Registration> Registry::add(const ServiceSpec& service, const Call& call) {
   Result<Prepared> prepared = prepare(core_, service, call);
   if (!prepared.ok()) return prepared.status();
-  // The time is the agent's affair, which knows whether anything was sent when it is over.
-  return core_->ask<Registration>({.stop = call.stop}, CallKind::kWrite,
-                                  [prepared = std::make_unique<Prepared>(*std::move(prepared)), call](
-                                      const AgentCore::Parts& parts, Completion<Registration> done) mutable {
-                                    parts.local->register_service(std::move(prepared->spec), call)
-                                        .then([held = std::move(prepared->held),
-                                               done = std::move(done)](const Result<Unit>& result) mutable {
-                                          if (!result.ok()) return done(result.status());
-                                          held->begin();
-                                          done(Registration(std::move(held)));
-                                        });
-                                  });
+  return core_->ask<Registration>(
+      call, CallKind::kWrite,
+      [core = core_, prepared = std::make_unique<Prepared>(*std::move(prepared)), call = call](
+          const AgentCore::Parts&, Completion<Registration> done) mutable {
+        call.stop = done.stop_token();
+        std::vector<model::ServiceSpec> specs;
+        specs.push_back(std::move(prepared->spec));
+        register_all(
+            *core, std::move(specs), call,
+            [held = std::move(prepared->held), done = std::move(done)](const Result<Unit>& result) mutable {
+              if (!result.ok()) return done(result.status());
+              held->begin();
+              done(Registration(std::move(held)));
+            });
+      });
 }
 
 Async<std::vector<Registration>> Registry::add_all(const std::vector<ServiceSpec>& services,
@@ -139,36 +151,30 @@ Async<std::vector<Registration>> Registry::add_all(const std::vector<ServiceSpec
   }
   return core_->ask<std::vector<Registration>>(
       call, CallKind::kWrite,
-      [batch = std::move(batch), call](const AgentCore::Parts& parts,
-                                       Completion<std::vector<Registration>> done) mutable {
-        parts.local->register_services(std::move(batch->specs), call)
-            .then(
-                [held = std::move(batch->held), done = std::move(done)](const Result<Unit>& result) mutable {
-                  if (!result.ok()) return done(result.status());
-                  std::vector<Registration> registrations;
-                  registrations.reserve(held.size());
-                  for (auto& service : held) {
-                    service->begin();
-                    registrations.push_back(Registration(std::move(service)));
-                  }
-                  done(std::move(registrations));
-                });
+      [core = core_, batch = std::move(batch), call = call](
+          const AgentCore::Parts&, Completion<std::vector<Registration>> done) mutable {
+        // A stop would also cancel the rollback at a remote agent.
+        call.stop = core->in_process() ? done.stop_token() : std::stop_token();
+        register_all(
+            *core, std::move(batch->specs), call,
+            [held = std::move(batch->held), done = std::move(done)](const Result<Unit>& result) mutable {
+              if (!result.ok()) return done(result.status());
+              std::vector<Registration> registrations;
+              registrations.reserve(held.size());
+              for (auto& service : held) {
+                service->begin();
+                registrations.push_back(Registration(std::move(service)));
+              }
+              done(std::move(registrations));
+            });
       });
 }
 
 Async<View<Instances>> Registry::find(std::string service, Lookup lookup) {
-  const Call call = lookup.read.call;
   model::ListServiceHealth query = to_query(std::move(service), lookup);
-  return core_->ask<View<Instances>>(
-      call, CallKind::kRead,
-      [query = std::move(query), read = to_read(std::move(lookup))](
-          const AgentCore::Parts& parts, Completion<View<Instances>> done) mutable {
-        parts.backend->query(std::move(query), std::move(read))
-            .then([done = std::move(done)](const Result<model::Answer>& answer) mutable {
-              if (!answer.ok()) return done(answer.status());
-              const auto& rows = std::get<model::CheckServiceNodes>(answer->value());
-              done(View<Instances>{answer->meta, api::InstanceViews().next(rows)});
-            });
+  return api::read_view<Instances>(
+      *core_, std::move(query), to_read(std::move(lookup)), [](const model::Value& value) {
+        return api::InstanceViews().next(std::get<model::CheckServiceNodes>(value));
       });
 }
 
@@ -181,18 +187,12 @@ Watch<Instances> Registry::watch(std::string service, Lookup lookup) {
 }
 
 Async<View<Instances>> Registry::execute(std::string prepared_query, Read read) {
-  const Call call = read.call;
-  return core_->ask<View<Instances>>(
-      call, CallKind::kRead,
-      [query = model::ExecutePreparedQuery{std::move(prepared_query)}, read = api::to_model(std::move(read))](
-          const AgentCore::Parts& parts, Completion<View<Instances>> done) mutable {
-        parts.backend->query(std::move(query), std::move(read))
-            .then([done = std::move(done)](const Result<model::Answer>& answer) mutable {
-              if (!answer.ok()) return done(answer.status());
-              const model::CheckServiceNodes* rows = nodes_of(answer->value());
-              if (rows == nullptr) return done(Status(Code::kNotFound, "Query not found"));
-              done(View<Instances>{answer->meta, api::InstanceViews().next(*rows)});
-            });
+  return api::read_once<View<Instances>>(
+      *core_, model::ExecutePreparedQuery{std::move(prepared_query)}, api::to_model(std::move(read)),
+      [](const model::Answer& answer) -> Result<View<Instances>> {
+        const model::CheckServiceNodes* rows = nodes_of(answer.value());
+        if (rows == nullptr) return Status(Code::kNotFound, "Query not found");
+        return View<Instances>{api::meta_of(answer), api::InstanceViews().next(*rows)};
       });
 }
 
@@ -207,22 +207,15 @@ Watch<Instances> Registry::watch_query(std::string prepared_query, Read read) {
 
 Async<View<std::map<std::string, std::vector<std::string>>>> Registry::services(Read read) {
   using Services = std::map<std::string, std::vector<std::string>>;
-  const Call call = read.call;
-  return core_->ask<View<Services>>(
-      call, CallKind::kRead,
-      [read = api::to_model(std::move(read))](const AgentCore::Parts& parts,
-                                              Completion<View<Services>> done) mutable {
-        parts.backend->query(model::ListServices{}, std::move(read))
-            .then([done = std::move(done)](const Result<model::Answer>& answer) mutable {
-              if (!answer.ok()) return done(answer.status());
-              auto services = std::make_shared<Services>();
-              for (const auto& [name, tags] : std::get<model::ServiceTags>(answer->value())) {
-                std::vector<std::string>& list = (*services)[name.str()];
-                for (const model::Text& tag : tags) list.push_back(tag.str());
-              }
-              done(View<Services>{answer->meta, std::move(services)});
-            });
-      });
+  return api::read_view<Services>(*core_, model::ListServices{}, api::to_model(std::move(read)),
+                                  [](const model::Value& value) {
+                                    auto services = std::make_shared<Services>();
+                                    for (const auto& [name, tags] : std::get<model::ServiceTags>(value)) {
+                                      std::vector<std::string>& list = (*services)[name.str()];
+                                      for (const model::Text& tag : tags) list.push_back(tag.str());
+                                    }
+                                    return services;
+                                  });
 }
 
 }  // namespace discovery::inline v0

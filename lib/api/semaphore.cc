@@ -53,13 +53,12 @@ model::KvOperation holders_command(const Keys& keys, const Standing& standing) {
 /// does not reach is made good by the session's end. Threads: the loop's.
 class Departure : public std::enable_shared_from_this<Departure> {
  public:
-  Departure(const AgentCore::Parts& parts, Keys keys, std::int64_t permits, std::string session,
-            std::string token)
+  Departure(const AgentCore::Parts& parts, Keys keys, std::int64_t permits, std::string session, Call scope)
       : parts_(parts),
         keys_(std::move(keys)),
         permits_(permits),
         session_(std::move(session)),
-        token_(std::move(token)) {}
+        scope_(std::move(scope)) {}
 
   void begin(Completion<Unit> done) {
     done_.emplace(std::move(done));
@@ -69,7 +68,7 @@ class Departure : public std::enable_shared_from_this<Departure> {
  private:
   void look() {
     model::Read read;
-    read.call.token = token_;
+    read.call = scope_;
     parts_.backend->query(model::ListKeysWithValues{keys_.prefix + "/"}, std::move(read))
         .then([self = shared_from_this()](const Result<model::Answer>& answer) {
           if (!answer.ok()) return self->finish(answer.status());
@@ -84,7 +83,7 @@ class Departure : public std::enable_shared_from_this<Departure> {
       was_held_ = false;
       return remove_key();
     }
-    parts_.backend->apply(holders_command(keys_, *standing), {.token = token_})
+    parts_.backend->apply(holders_command(keys_, *standing), scope_)
         .then([self = shared_from_this()](const Result<model::Outcome>& outcome) {
           if (!outcome.ok()) return self->finish(outcome.status());
           outcome->result ? self->remove_key() : self->look();
@@ -95,7 +94,7 @@ class Departure : public std::enable_shared_from_this<Departure> {
     model::KvOperation command;
     command.verb = model::Verb::kDelete;
     command.key = keys_.contender(session_);
-    parts_.backend->apply(std::move(command), {.token = token_})
+    parts_.backend->apply(std::move(command), scope_)
         .then([self = shared_from_this()](const Result<model::Outcome>& outcome) {
           if (!outcome.ok()) return self->finish(outcome.status());
           self->finish(self->was_held_ ? Status() : Status(Code::kNotFound, "the permit was lost before"));
@@ -108,7 +107,7 @@ class Departure : public std::enable_shared_from_this<Departure> {
   const Keys keys_;
   const std::int64_t permits_;
   const std::string session_;
-  const std::string token_;
+  const Call scope_;
   std::optional<Completion<Unit>> done_;
   bool was_held_ = true;
 };
@@ -188,9 +187,9 @@ class PermitAcquisition final : public Acquisition {
 
   LettingGo::Release release() const override {
     if (!contends_) return nullptr;
-    return [keys = keys_, permits = permits_, session = session_id(), token = token()](
+    return [keys = keys_, permits = permits_, session = session_id(), scope = scope()](
                const AgentCore::Parts& parts, Completion<Unit> done) {
-      std::make_shared<Departure>(parts, keys, permits, session, token)->begin(std::move(done));
+      std::make_shared<Departure>(parts, keys, permits, session, scope)->begin(std::move(done));
     };
   }
 
@@ -210,10 +209,10 @@ Async<std::shared_ptr<HeldLock>> acquire_permit(const std::shared_ptr<OpenSessio
   while (prefix.ends_with('/')) prefix.pop_back();
   return session->state()->core()->ask<Lock>(
       call, CallKind::kRead,
-      [session, prefix = std::move(prefix), permits, wait](const AgentCore::Parts& parts,
-                                                           Completion<Lock> done) mutable {
+      [session, prefix = std::move(prefix), permits, wait, datacenter = call.datacenter](
+          const AgentCore::Parts& parts, Completion<Lock> done) mutable {
         std::make_shared<PermitAcquisition>(session, parts, prefix, permits, wait, std::move(done))
-            ->begin(prefix + "/");
+            ->begin(prefix + "/", datacenter);
       });
 }
 

@@ -59,6 +59,12 @@ void set_probe(const CallCheck& probe, model::CheckSpec& spec) {
 
 }  // namespace
 
+model::Labels to_model_labels(const Labels& labels) {
+  model::Labels result;
+  for (const auto& [name, value] : labels) result.set(name, value);
+  return result;
+}
+
 std::string_view status_word(Health health) noexcept {
   return to_string(health == Health::kMaintenance ? Health::kCritical : health);
 }
@@ -88,7 +94,7 @@ Result<model::ServiceSpec> to_model(const ServiceSpec& service) {
   instance.address = service.address;
   instance.port = service.port;
   for (const std::string& tag : service.tags) instance.tags.emplace_back(tag);
-  for (const auto& [name, value] : service.meta) instance.meta.set(name, value);
+  instance.meta = to_model_labels(service.meta);
   for (const auto& [name, tagged] : service.tagged_addresses)
     instance.tagged_addresses[name] = {tagged.address, tagged.port};
   instance.weights = {service.weight, service.warning_weight};

@@ -20,6 +20,9 @@ Result<model::ServiceSpec> to_model(const ServiceSpec& service);
 /// A check of the same; as above. Pure.
 Result<model::CheckSpec> to_model(const CheckSpec& check);
 
+/// Metadata in the model's form. Pure.
+model::Labels to_model_labels(const Labels& labels);
+
 /// The catalog's word for a health; what is in maintenance counts as critical. Pure.
 std::string_view status_word(Health health) noexcept;
 

@@ -7,6 +7,8 @@
 #include <discovery/watch.h>
 
 #include "lib/api/agent_core.h"
+#include "lib/api/cluster_views.h"
+#include "lib/api/reads.h"
 
 namespace discovery::inline v0::detail {
 
@@ -38,7 +40,9 @@ class WatchSource final : public Attached, private model::Sink {
   void begin(const model::Query& query, model::Read read) {
     core_->add(*this);
     read.pace = kPace;
-    handle_ = core_->parts().backend->watch(query, std::move(read), *this);
+    ClusterViews* const views = core_->cluster_views();
+    handle_ = views != nullptr ? views->watch(query, std::move(read), *this)
+                               : core_->parts().backend->watch(query, std::move(read), *this);
   }
   /// Ends without a word. Threads: the loop's.
   void stop() {
@@ -60,7 +64,7 @@ class WatchSource final : public Attached, private model::Sink {
 
   void on_answer(const model::Answer& answer) override {
     channel_->publish(
-        std::make_shared<detail::PublishedView<T>>(View<T>{answer.meta, convert_(answer.value())}));
+        std::make_shared<detail::PublishedView<T>>(View<T>{meta_of(answer), convert_(answer.value())}));
   }
   void on_error(const Status& status) override { channel_->fail(status); }
 
@@ -104,15 +108,6 @@ Watch<T> make_watch(const std::shared_ptr<AgentCore>& core, model::Query query, 
     (void)core->post([source = std::move(source)] { source->stop(); });
   });
   return detail::WatchAccess::make<T>(std::move(channel), std::move(guard));
-}
-
-/// A public read as the model has it.
-inline model::Read to_model(Read read) {
-  model::Read result;
-  result.consistency = read.consistency;
-  result.filter = std::move(read.filter);
-  result.call = std::move(read.call);
-  return result;
 }
 
 }  // namespace discovery::api
