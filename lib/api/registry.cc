@@ -7,6 +7,7 @@
 #include "lib/api/instances.h"
 #include "lib/api/reads.h"
 #include "lib/api/registered_service.h"
+#include "lib/api/service_conversion.h"
 #include "lib/api/watch_source.h"
 #include "lib/model/catalog/prepared_query.h"
 
