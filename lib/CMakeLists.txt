@@ -41,7 +41,7 @@ discovery_module(node BACKEND DEPENDS auth base ca client codec dial dns env gos
 # A separate object, so that only hosts that use the simulator link it.
 set_source_files_properties(api/simulation.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 discovery_module(api BACKEND DEPENDS balance base config dial env health http http1 local metrics model node raft remote
-                 sim tls)
+                 rpc sim tls)
 
 target_compile_definitions(discovery_base PRIVATE DISCOVERY_VERSION="${PROJECT_VERSION}")
 target_include_directories(discovery_tls SYSTEM PRIVATE ${OPENSSL_INCLUDE_DIR}) # loaded at run time, not linked

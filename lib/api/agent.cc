@@ -35,16 +35,9 @@ KVStore Agent::kv() const { return KVStore(running_->core()); }
 Events Agent::events() const { return Events(running_->core()); }
 
 Async<Session> Agent::open_session(SessionSpec spec, const Call& call) {
-  auto opening = api::OpenSession::open(running_->core(), std::move(spec), call);
-  std::shared_ptr<Executor> executor = opening.executor();
-  return Async<Session>::pending(
-      [opening = std::move(opening)](Async<Session>::Callback done) mutable {
-        std::move(opening).then(
-            [done = std::move(done)](Result<std::shared_ptr<api::OpenSession>> opened) mutable {
-              opened.ok() ? done(Session(*std::move(opened))) : done(opened.status());
-            });
-      },
-      std::move(executor));
+  return api::map_async<Session>(
+      api::OpenSession::open(running_->core(), std::move(spec), call),
+      [](std::shared_ptr<api::OpenSession> opened) { return Session(std::move(opened)); });
 }
 
 Async<Unit> Agent::leave(const Call& call) {

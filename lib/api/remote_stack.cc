@@ -48,7 +48,7 @@ Status RemoteStack::set_credentials(AgentOptions options) {
   const Result<remote::Options> remote = to_remote(options);
   if (Status status = remote.ok() ? backend_->set_credentials(*remote) : remote.status(); !status.ok())
     return status;
-  program_->set_token(remote->token);
+  if (program_->set_token(remote->token)) agent_->on_token_changed();
   options_ = std::move(options);
   return {};
 }

@@ -200,6 +200,10 @@ class WholeAgent final : public AgentStack {
                                                     [this] { return client_->backend.servers().any(); },
                                                     [this] { agent_->sync_after_start(); }});
     }
+    agent_->set_membership([this] {
+      const gossip::Pool* const lan = pools_ ? pools_->lan_pool() : nullptr;
+      return lan ? agent::Membership{lan->join_failure(), lan->name_conflict()} : agent::Membership();
+    });
     if (pools_) agent_->set_pools([this](bool wan) { return pools_->members(wan); });
     if (const auto push = push_options(config_); push.wanted()) pusher_.emplace(env, metrics_, push);
   }
@@ -294,7 +298,8 @@ class WholeAgent final : public AgentStack {
   Status readiness() override {
     if (!pools_) return {};
     if (leaves()) return {Code::kFailedPrecondition, "this agent has left the cluster"};
-    if (!lacks_servers()) return {};
+    if (!lacks_servers()) return agent_->sync_status();
+    if (Status joined = pools_->lan_pool()->join_failure(); !joined.ok()) return joined;
     std::string cause = client_ ? "No known Consul servers" : "No cluster leader";
     if (server_) cause += "; servers alive: " + std::to_string(pools_->members_alive("consul"));
     if (config_.bootstrap_expect > 0)

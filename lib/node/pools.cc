@@ -191,8 +191,9 @@ void Pools::schedule_rejoin(Part& part) {
                            std::string("Looking for servers with retry_join cluster=") + title(part.kind));
     part.pool->join(config.retry_join, true, [this, &part](const Result<std::size_t>& joined) {
       if (!joined.ok())
-        parts_.env.log().write(Level::kWarn, "agent",
-                               "Join cluster failed, will retry: " + joined.status().message());
+        parts_.env.log().write(
+            Level::kWarn, "agent",
+            "Join cluster failed, will retry: " + gossip::join_error_line(joined.status()));
       schedule_rejoin(part);
     });
   });
@@ -208,7 +209,7 @@ bool Pools::knows_other_datacenter() const {
 }
 
 void Pools::give_up(const Status& why) {
-  parts_.env.log().write(Level::kError, "agent", "Retry join failed: " + why.message());
+  parts_.env.log().write(Level::kError, "agent", "Retry join failed: " + gossip::join_error_line(why));
   if (parts_.join_failed) parts_.join_failed(why);
 }
 

@@ -83,6 +83,8 @@ class Pools {
   std::size_t members_alive(std::string_view role = {}) const;
   /// Fires a user event in the datacenter's pool. kInvalidArgument with Serf's text.
   Status fire(std::string name, std::string payload);
+  /// The datacenter's pool; null before start().
+  const gossip::Pool* lan_pool() const noexcept { return lan_.pool.get(); }
   bool encrypted() const { return !lan_.pool->keyring().empty(); }
   /// The key that it speaks with there. REQUIRES: encrypted().
   const std::string& primary_key() const { return lan_.pool->keyring().keys().front(); }

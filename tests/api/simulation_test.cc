@@ -66,6 +66,7 @@ TEST_CASE("what an agent keeps survives a crash of its machine", "[simulation]")
   auto registration = world.wait(agent->registry().add(web(1h)));
   REQUIRE(registration.ok());
   registration->release();
+  world.run_for(1s);  // release() does not wait for the disk
   world.crash(std::move(agent));
   agent = start(world, {.data_dir = "/data"});
   REQUIRE(world.wait(agent->registry().find("web", {.passing_only = false}))->value->size() == 1);

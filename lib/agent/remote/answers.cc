@@ -223,6 +223,7 @@ AnswerHead read_head(const http1::ClientResponse& response) {
     head.has_index = true;
     head.meta.index = std::max<Index>(*index, 1);  // 0 would make the next question not wait
   }
+  head.meta.filtered_by_acls = response.header("X-Consul-Results-Filtered-By-ACLs") == "true";
   head.meta.known_leader = response.header("X-Consul-KnownLeader") != "false";
   constexpr std::uint64_t kMostMilliseconds = 1'000'000'000'000;
   if (const auto contact = read_number(response.header("X-Consul-LastContact"))) {

@@ -57,6 +57,10 @@ class Connections {
   Connections(const Connections&) = delete;
   Connections& operator=(const Connections&) = delete;
 
+  bool uses_tls() const noexcept { return tls_ != nullptr; }
+  /// For connections that are opened from now on.
+  void set_tls(std::shared_ptr<const tls::Context> tls) { tls_ = std::move(tls); }
+
   /// Sends a request as soon as there is a connection for it. `done` is called from the loop, never inside
   /// this call. Failures: kUnavailable (no connection, or it broke), kDeadlineExceeded, kResourceExhausted
   /// (Limits), kInvalidArgument (no HTTP request can be made of it).
@@ -112,7 +116,7 @@ class Connections {
   env::Env& env_;
   const Options& options_;
   const std::vector<ServerUrl> urls_;
-  const std::shared_ptr<const tls::Context> tls_;
+  std::shared_ptr<const tls::Context> tls_;
   health::Dialer dialer_;
   http1::BufferPool buffers_;
   std::size_t current_ = 0;  // the URL that was reached last

@@ -164,6 +164,12 @@ void Registrations::owe_removal_of_check(const std::string& id, const Caller& ca
   look_after();
 }
 
+void Registrations::on_token_changed() {
+  for (auto& [id, service] : services_) service.has_old_token = service.caller.empty();
+  if (const auto round = round_.lock()) round->failed = true;  // another one follows it
+  if (!services_.empty()) verify_soon(Duration::zero());
+}
+
 void Registrations::on_up() { verify_soon(Duration::zero()); }
 
 void Registrations::verify_soon(Duration delay) {
@@ -212,6 +218,7 @@ void Registrations::compare(const std::shared_ptr<Round>& round, std::set<std::s
   for (const auto& [id, service] : services_) {
     if (services.contains(id)) {
       copies_.note_present(id, service.caller);
+      if (service.has_old_token) put_service(round, id);
       continue;
     }
     copies_.note_absent(id);
@@ -252,12 +259,15 @@ void Registrations::send(const std::shared_ptr<Round>& round, Request request, c
 
 void Registrations::put_service(const std::shared_ptr<Round>& round, const std::string& id) {
   const Service& service = services_.at(id);
-  send(round, register_request(service.spec), service.caller,
-       [this, round, id, caller = service.caller](bool done) {
+  model::ServiceSpec spec = service.spec;
+  if (service.has_old_token) spec.replace_existing_checks = false;  // keeps maintenance mode
+  send(round, register_request(spec), service.caller,
+       [this, round, id, caller = service.caller, token = link_.options().token](bool done) {
          if (!done) return;
          copies_.note_present(id, caller);
          const auto found = services_.find(id);
          if (found == services_.end()) return remove(round, true, id, caller);  // deregistered meanwhile
+         if (token == link_.options().token) found->second.has_old_token = false;
          put_reports(round, check_ids(found->second.spec), caller);
          for (const auto& [check, kept] : checks_) {
            if (kept.spec.service_id == id) put_check(round, check);

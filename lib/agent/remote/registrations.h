@@ -65,11 +65,15 @@ class Registrations final : private Link::Observer {
   }
   /// Compares with what the agent has, and mends it; `done` is called when that is over, however it went.
   void verify(UniqueFunction<void()> done);
+  /// The agent syncs a service with the token that registered it, so services that use the default token
+  /// are registered again when that changes.
+  void on_token_changed();
 
  private:
   struct Service {
     model::ServiceSpec spec;
     Caller caller;
+    bool has_old_token = false;
   };
   struct Check {
     model::CheckSpec spec;

@@ -66,6 +66,7 @@ class RemoteAgent::Impl final : public std::enable_shared_from_this<Impl>, priva
   Impl& operator=(const Impl&) = delete;
 
   env::Env& env() const noexcept { return link_.env(); }
+  void on_token_changed() { registrations_.on_token_changed(); }
 
   void start() {
     link_.observe(*this);
@@ -392,6 +393,8 @@ Async<std::vector<model::ServiceHealth>> RemoteAgent::service_health_by_name(std
                         read_health_list, std::move(done));
       });
 }
+
+void RemoteAgent::on_token_changed() { impl_->on_token_changed(); }
 
 model::AgentSelf RemoteAgent::self() const { return impl_->self(); }
 

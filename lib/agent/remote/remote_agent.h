@@ -52,6 +52,8 @@ class RemoteAgent final : public model::LocalAgent {
 
   /// Who the agent is, asked now; self() is that from then on.
   Async<model::AgentSelf> fetch_self(Call call);
+  /// Call this after Options::token has changed. Threads: the loop's.
+  void on_token_changed();
 
  private:
   class Impl;

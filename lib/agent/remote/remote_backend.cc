@@ -134,6 +134,17 @@ class RemoteBackend::Impl : public std::enable_shared_from_this<Impl> {
   }
 
   env::Env& env() const noexcept { return env_; }
+
+  Status set_credentials(const Options& fresh) {
+    if (link_->connections().uses_tls()) {
+      auto context = tls::Context::create(fresh.tls);
+      if (!context.ok()) return context.status();
+      link_->connections().set_tls(*std::move(context));
+    }
+    options_.token = fresh.token;
+    options_.tls_server_name = fresh.tls_server_name;
+    return {};
+  }
   Link& link() const noexcept { return *link_; }
   LinkFacts facts() const {
     return {link_->up(), link_->connections().idle(), link_->connections().waiting(), questions_.size()};
@@ -357,7 +368,7 @@ class RemoteBackend::Impl : public std::enable_shared_from_this<Impl> {
   }
 
   env::Env& env_;
-  const Options options_;
+  Options options_;
   std::string source_;
   std::unique_ptr<Decoding> decoding_;
   std::unique_ptr<AnswerFiles> files_;  // null: nothing is kept
@@ -417,6 +428,8 @@ Result<std::unique_ptr<RemoteBackend>> RemoteBackend::create(env::Env& env, Opti
 RemoteBackend::RemoteBackend(std::shared_ptr<Impl> impl) : impl_(std::move(impl)) {}
 
 RemoteBackend::~RemoteBackend() { impl_->end(); }
+
+Status RemoteBackend::set_credentials(const Options& options) { return impl_->set_credentials(options); }
 
 template <class T, class Work>
 Async<T> RemoteBackend::on_loop(Work work) {

@@ -53,6 +53,10 @@ class RemoteBackend final : public model::Backend {
   Async<model::SessionPtr> renew_session(std::string id, Call call) override;
   std::unique_ptr<model::WatchHandle> watch(model::Query query, model::Read read, model::Sink& sink) override;
 
+  /// Takes the token and the TLS settings of `options` for later requests and connections. Errors as
+  /// create().
+  Status set_credentials(const Options& options);
+
   LinkFacts facts() const;
   /// For a RemoteAgent beside it, which shares its connections.
   Link& link() noexcept;

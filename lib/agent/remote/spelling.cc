@@ -273,7 +273,8 @@ class CommandSpeller {
     Target target(creates ? "/v1/session/create" : path("/v1/session/destroy/", command.session.id));
     target.add_if("dc", datacenter_);
     // To a Consul it means nothing; a discoveryd lets the session end with the connection.
-    if (creates) target.add("while-connected");
+    const bool outlives_agent = command.session.node_checks && command.session.node_checks->empty();
+    if (creates && !outlives_agent) target.add("while-connected");
     http1::ClientRequest message{.method = "PUT", .target = std::move(target).take()};
     if (creates) message.body = to_lean_json(SessionBody{command.session});
     return SpelledCommand{std::move(message), !creates};

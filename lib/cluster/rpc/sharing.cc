@@ -82,6 +82,8 @@ class WatchedQuestion {
   std::optional<model::Answer> latest_;
   std::uint64_t epoch_ = 1;
   Duration pause_{};  ///< after a failure
+  Status failure_;    ///< of the last query
+  std::chrono::system_clock::time_point answered_at_{};
   const std::unique_ptr<env::Timer> timer_;
   base::Lifetime lifetime_;
 };
@@ -101,9 +103,9 @@ WatchedQuestion::~WatchedQuestion() { stop_.request_stop(); }
 
 void WatchedQuestion::add(const WatcherPtr& watcher) {
   watchers_.push_back(watcher);
-  if (!latest_) return;
   const std::lock_guard lock(watcher->mutex);
-  if (watcher->sink != nullptr) watcher->sink->on_answer(*latest_);
+  if (watcher->sink != nullptr && latest_) watcher->sink->on_answer(*latest_);
+  if (watcher->sink != nullptr && !failure_.ok()) watcher->sink->on_error(failure_);
 }
 
 bool WatchedQuestion::remove(const WatcherPtr& watcher) {
@@ -121,7 +123,9 @@ void WatchedQuestion::ask() {
 }
 
 void WatchedQuestion::on_answer(Result<model::Answer> answer) {
+  failure_ = answer.status();
   if (!answer.ok()) {
+    if (latest_ && std::exchange(latest_->meta.live, false)) latest_->meta.as_of = answered_at_;
     const bool is_news = pause_ == Duration::zero();
     pause_ = std::clamp(2 * pause_, kFirstRetry, kLongestRetry);
     read_.min_index = 0;  // the end of an outage is news, whatever has changed
@@ -129,6 +133,7 @@ void WatchedQuestion::on_answer(Result<model::Answer> answer) {
     if (is_news) tell([&](model::Sink& sink) { sink.on_error(answer.status()); });
     return;
   }
+  answered_at_ = env_.clock().wall();
   const bool recovered = std::exchange(pause_, Duration::zero()) > Duration::zero();
   const Index before = latest_ ? latest_->meta.index : 0;
   const bool polls = std::holds_alternative<model::ExecutePreparedQuery>(query_);

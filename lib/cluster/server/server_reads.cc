@@ -196,6 +196,7 @@ class Server::Watch final : public model::WatchHandle {
       const std::lock_guard lock(state->mutex);
       if (state->sink == nullptr) return;
       if (!answer.ok()) {
+        state->read.min_index = 0;  // recovery is reported even if nothing has changed
         state->sink->on_error(answer.status());
       } else if (state->read.min_index == 0 || answer->meta.index > state->read.min_index ||
                  answer->meta.epoch != state->epoch) {
