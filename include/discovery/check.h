@@ -4,6 +4,7 @@
 /// Checks: how it is found out whether something is healthy
 /// (https://developer.hashicorp.com/consul/docs/services/usage/checks).
 
+#include <cstddef>
 #include <functional>
 #include <map>
 #include <stop_token>
@@ -79,6 +80,7 @@ struct HttpCheck {
 class Probe {
  public:
   Probe() = default;
+  Probe(std::nullptr_t) noexcept {}                                                      // NOLINT: implicit
   Probe(std::function<Status(std::stop_token)> function) : run_(std::move(function)) {}  // NOLINT: implicit
   template <class Function, class = std::enable_if_t<!std::is_same_v<std::decay_t<Function>, Probe> &&
                                                      (std::is_invocable_v<Function&, std::stop_token> ||
@@ -93,6 +95,7 @@ class Probe {
         }) {}
 
   explicit operator bool() const noexcept { return run_ != nullptr; }
+  bool operator==(std::nullptr_t) const noexcept { return run_ == nullptr; }
   Status operator()(std::stop_token stop) const { return run_(std::move(stop)); }
 
  private:
