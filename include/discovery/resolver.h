@@ -4,6 +4,7 @@
 /// Calls to a service: a Resolver picks an instance of the latest view by a Balancer, tells it how the call
 /// ended, and tries the next instance where that may help.
 
+#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -11,6 +12,7 @@
 #include <stop_token>
 #include <type_traits>
 #include <utility>
+#include <vector>
 
 #include <discovery/async.h>
 #include <discovery/balance.h>
@@ -33,6 +35,11 @@ struct ResolverOptions {
   bool retry_deadline_exceeded = false;
   std::uint64_t seed = 0;          ///< for the balancer; 0 draws one from the system
   std::shared_ptr<Clock> clock{};  ///< null: the system's
+  /// Further sources in order of preference, such as Watch::source() of other datacenters. Keep those watches
+  /// alive; calls do not wait for their first views. A call moves on when a source has no healthy instance
+  /// that it has not tried, for its last attempt, and when the retry budget is empty. After five consecutive
+  /// failures a source gets one call a second, until one succeeds.
+  std::vector<std::function<View<Instances>()>> failover{};
 };
 
 /// What goes with one call.
@@ -48,6 +55,7 @@ struct ResolverStats {
   std::uint64_t failures = 0;  ///< calls that ended in the instances' failure, or found none
   std::uint64_t retries = 0;
   std::uint64_t refused_retries = 0;  ///< there was no budget for them
+  std::uint64_t failovers{};  ///< attempts and picks that went to a source in ResolverOptions::failover
 };
 
 /// Binds the views of a service, e.g. a Watch, to a Balancer.
@@ -102,6 +110,7 @@ class DISCOVERY_EXPORT Resolver {
     std::shared_ptr<const Instances> view_;
     Pick pick_;
     Duration began_{};
+    std::size_t tier_ = 0;
   };
   /// Picks an instance, or nothing if there is none (yet). Blocks: never.
   std::optional<Lease> pick(const Routing& routing = {});
@@ -129,26 +138,33 @@ class DISCOVERY_EXPORT Resolver {
 
   /// The same for a function that returns an Async<T>: it begins when what is returned is consumed, and the
   /// next attempt begins where the last one has completed. The instance is valid until the attempt's Async
-  /// completes. The operation may outlive the resolver. Blocks: never.
+  /// completes. The operation may outlive the resolver. Its stop_source() also stops the attempt in progress,
+  /// if that is stoppable. Blocks: never.
   template <class Function>
   auto call_async(Function function, Routing routing = {}) {
     using Operation = decltype(invoke(function, std::declval<const Instance&>(), Duration()));
     using T = typename OperationValue<Operation>::type;
-    return Async<T>::pending([owner = owner_, function = std::move(function),
-                              routing = std::move(routing)](typename Async<T>::Callback done) mutable {
+    std::stop_source source;
+    auto begin = [owner = owner_, function = std::move(function), routing = std::move(routing),
+                  stop = source.get_token()](typename Async<T>::Callback done) mutable {
       auto result = std::make_shared<std::optional<Result<T>>>();
-      auto attempt = [function = std::move(function), result](const Instance& at, Duration left,
-                                                              StatusDone ended) mutable {
-        invoke(function, at, left).then([result, ended = std::move(ended)](Result<T> value) mutable {
+      auto attempt = [function = std::move(function), result, stop](const Instance& at, Duration left,
+                                                                    StatusDone ended) mutable {
+        Operation operation = invoke(function, at, left);
+        auto link =
+            std::make_unique<std::stop_callback<ForwardStop>>(stop, ForwardStop{operation.stop_source()});
+        operation.then([result, link = std::move(link), ended = std::move(ended)](Result<T> value) mutable {
           Status status = value.status();
           result->emplace(std::move(value));
           ended(std::move(status));
         });
       };
-      run_async(owner, std::move(attempt), routing, [result, done = std::move(done)](Status status) mutable {
-        done(status.ok() ? std::move(**result) : Result<T>(std::move(status)));
-      });
-    });
+      run_async(owner, std::move(attempt), routing, stop,
+                [result, done = std::move(done)](Status status) mutable {
+                  done(status.ok() ? std::move(**result) : Result<T>(std::move(status)));
+                });
+    };
+    return Async<T>::stoppable(std::move(begin), std::move(source));
   }
 
   /// Blocks: never.
@@ -160,6 +176,10 @@ class DISCOVERY_EXPORT Resolver {
   using Attempt = std::function<Status(const Instance&, Duration left)>;
   using AsyncAttempt = UniqueFunction<void(const Instance&, Duration left, StatusDone)>;
   struct AsyncCall;
+  struct ForwardStop {
+    std::stop_source target;
+    void operator()() const { std::stop_source(target).request_stop(); }  // a copy: it may destroy this
+  };
 
   template <class Operation>
   struct OperationValue;
@@ -179,7 +199,7 @@ class DISCOVERY_EXPORT Resolver {
 
   Status run(const Attempt& attempt, const Routing& routing);
   static void run_async(std::shared_ptr<Owner> owner, AsyncAttempt attempt, const Routing& routing,
-                        StatusDone done);
+                        const std::stop_token& stop, StatusDone done);
 
   std::shared_ptr<Owner> owner_;
   std::unique_ptr<Watch<Instances>> watch_;

@@ -17,6 +17,22 @@ namespace discovery::inline v0 {
 namespace {
 
 constexpr unsigned kMaxAttempts = 16;
+/// After so many consecutive failures a source gets one call per interval, as long as another one can serve.
+constexpr unsigned kFailuresToSuspend = 5;
+constexpr Duration kSuspendedProbeInterval = std::chrono::seconds(1);
+
+/// The attempts of one call. Tickets identify instances only within a tier.
+struct AttemptHistory {
+  std::array<std::uint64_t, kMaxAttempts> tickets{};
+  std::array<std::size_t, kMaxAttempts> tiers{};
+  std::size_t count = 0;
+  bool over_budget = false;  ///< only a further tier may be tried
+
+  /// The first tier beyond all that were tried.
+  std::size_t further_tier() const {
+    return count == 0 ? 0 : *std::max_element(tiers.begin(), tiers.begin() + count) + 1;
+  }
+};
 
 /// Whether an instance has failed, rather than whoever called it.
 bool blames_instance(Code code) noexcept {
@@ -37,20 +53,33 @@ struct Resolver::Lease::Owner {
   using First = std::function<Async<View<Instances>>()>;
 
   Owner(Source from, First first_view, BalancerPtr pattern, ResolverOptions given)
-      : source(std::move(from)),
-        first(std::move(first_view)),
+      : first(std::move(first_view)),
         has_first(first == nullptr),
         options(std::move(given)),
         clock(options.clock ? options.clock : env::make_system_clock()),
-        balancer((pattern ? std::move(pattern) : eject_outliers(least_loaded()))->fresh(seed_of(options))),
         budget(options.retry_ratio, options.min_retries_per_second) {
     options.attempts = std::clamp(options.attempts, 1U, kMaxAttempts);
+    if (!pattern) pattern = eject_outliers(least_loaded());
+    tiers.push_back({std::move(from), pattern->fresh(seed_of(options))});
+    for (Source& further : options.failover)
+      tiers.push_back({std::move(further), pattern->fresh(seed_of(options))});
   }
+
+  /// A source, and what was learned about its instances.
+  struct Tier {
+    Source source;
+    BalancerPtr balancer;
+    unsigned failures = 0;  ///< consecutive, up to kFailuresToSuspend
+    Duration next_probe{};
+  };
+  /// What a pick accepts.
+  enum class Accept : std::uint8_t { kHealthy, kUntried, kAny };
 
   struct Picked {
     std::shared_ptr<const Instances> view;
     Pick pick;
     Duration began{};
+    std::size_t tier = 0;
   };
 
   Duration now() const { return clock->monotonic(); }
@@ -59,10 +88,33 @@ struct Resolver::Lease::Owner {
   }
 
   /// kUnavailable, kInternal.
-  Result<Picked> pick(std::uint64_t hash, std::span<const std::uint64_t> avoid) {
+  Result<Picked> pick(std::uint64_t hash, const AttemptHistory& history) {
+    if (tiers.size() == 1) return pick_in(0, hash, history, Accept::kAny);
+    const bool moves_on = history.over_budget || history.count + 1 == options.attempts;
+    const std::size_t start = moves_on ? history.further_tier() : 0;
+    const std::size_t end = history.over_budget ? tiers.size() : start + tiers.size();
+    for (const Accept accept : {Accept::kHealthy, Accept::kUntried, Accept::kAny}) {
+      for (std::size_t i = start; i < end; ++i) {
+        auto picked = pick_in(i % tiers.size(), hash, history, accept);
+        if (picked.status().code() != Code::kUnavailable) return picked;
+      }
+    }
+    return no_instance();
+  }
+
+  static Status no_instance() { return {Code::kUnavailable, "there is no instance to call"}; }
+
+  Result<Picked> pick_in(std::size_t index, std::uint64_t hash, const AttemptHistory& history,
+                         Accept accept) {
+    Tier& tier = tiers[index];
+    std::array<std::uint64_t, kMaxAttempts> tried;
+    std::size_t count = 0;
+    for (std::size_t i = 0; i < history.count; ++i)
+      if (history.tiers[i] == index) tried[count++] = history.tickets[i];
+    const auto avoid = std::span(tried).first(count);
     View<Instances> view;
     try {
-      view = source();
+      view = tier.source();
     } catch (const std::exception& error) {
       return thrown(error.what());
     } catch (...) {
@@ -70,29 +122,41 @@ struct Resolver::Lease::Owner {
     }
     const Duration began = now();
     const std::lock_guard lock(mutex);
-    const auto found = balancer->pick(view.value, {.hash = hash, .now = began, .avoid = avoid});
-    if (!found) return Status(Code::kUnavailable, "there is no instance to call");
-    return Picked{std::move(view.value), *found, began};
+    if (accept == Accept::kHealthy && tier.failures == kFailuresToSuspend && began < tier.next_probe)
+      return no_instance();
+    const auto found = tier.balancer->pick(view.value, {.hash = hash, .now = began, .avoid = avoid});
+    if (!found) return no_instance();
+    if ((accept != Accept::kAny && std::find(avoid.begin(), avoid.end(), found->ticket) != avoid.end()) ||
+        (accept == Accept::kHealthy && found->instance->health == Health::kCritical)) {
+      tier.balancer->done(found->ticket, {.known = false});
+      return no_instance();
+    }
+    tier.next_probe = began + kSuspendedProbeInterval;
+    if (index > 0) ++stats.failovers;
+    return Picked{std::move(view.value), *found, began, index};
   }
 
-  void done(std::uint64_t ticket, const CallOutcome& outcome) noexcept {
+  void done(std::size_t index, std::uint64_t ticket, const CallOutcome& outcome) noexcept {
     const std::lock_guard lock(mutex);
-    balancer->done(ticket, outcome);
+    Tier& tier = tiers[index];
+    tier.balancer->done(ticket, outcome);
+    if (!outcome.known) return;
+    tier.failures = outcome.ok ? 0 : std::min(tier.failures + 1, kFailuresToSuspend);
+    tier.next_probe = outcome.now + kSuspendedProbeInterval;
   }
 
   void done(const Picked& picked, const Status& status) noexcept {
     const Duration ended = now();
-    done(picked.pick.ticket,
+    done(picked.tier, picked.pick.ticket,
          {.latency = ended - picked.began, .ok = !blames_instance(status.code()), .now = ended});
   }
 
-  const Source source;
   const First first;            ///< waits for the source's first view; null: it has one
   std::atomic<bool> has_first;  ///< it was waited for
   ResolverOptions options;
   const std::shared_ptr<Clock> clock;
   mutable std::mutex mutex;  ///< guards all below
-  const BalancerPtr balancer;
+  std::vector<Tier> tiers;   ///< their number and sources are fixed, and read without the mutex
   balance::RetryBudget budget;
   ResolverStats stats;
 };
@@ -103,7 +167,8 @@ namespace {
 template <class Owner>
 class Journey {
  public:
-  Journey(Owner& owner, const Routing& routing) : owner_(owner), hash_(routing.hash), stop_(routing.stop) {
+  Journey(Owner& owner, const Routing& routing, std::stop_token operation_stop = {})
+      : owner_(owner), hash_(routing.hash), stop_(routing.stop), operation_stop_(std::move(operation_stop)) {
     const Duration timeout = routing.timeout > Duration::zero() ? routing.timeout : owner.options.timeout;
     if (timeout > Duration::zero()) deadline_ = owner.now() + timeout;
     const std::lock_guard lock(owner.mutex);
@@ -139,11 +204,13 @@ class Journey {
 
   /// The next instance to be at.
   Result<typename Owner::Picked> next() {
-    if (stop_.stop_requested()) return Status(Code::kCancelled, "the caller has given up");
+    if (stopped()) return Status(Code::kCancelled, "the caller has given up");
     if (deadline_ && owner_.now() >= *deadline_)
       return Status(Code::kDeadlineExceeded, "the time of the call was over before it could be made");
-    auto picked = owner_.pick(hash_, std::span(been_at_).first(count_));
-    if (picked.ok()) been_at_[count_++] = picked->pick.ticket;
+    auto picked = owner_.pick(hash_, history_);
+    if (!picked.ok()) return picked;
+    history_.tiers[history_.count] = picked->tier;
+    history_.tickets[history_.count++] = picked->pick.ticket;
     return picked;
   }
 
@@ -155,12 +222,14 @@ class Journey {
     const bool may_help = code == Code::kUnavailable ||
                           (code == Code::kDeadlineExceeded && owner_.options.retry_deadline_exceeded);
     const Duration now = owner_.now();
-    if (!may_help || count_ >= owner_.options.attempts || stop_.stop_requested()) return false;
+    if (!may_help || history_.count >= owner_.options.attempts || stopped()) return false;
     if (deadline_ && now >= *deadline_) return false;
     const std::lock_guard lock(owner_.mutex);
     const bool affordable = owner_.budget.spend(now);
     ++(affordable ? owner_.stats.retries : owner_.stats.refused_retries);
-    return affordable;
+    history_.over_budget = !affordable;
+    // A first attempt at another tier multiplies no tier's load.
+    return affordable || history_.further_tier() < owner_.tiers.size();
   }
 
   void end(Code code) {
@@ -170,12 +239,13 @@ class Journey {
   }
 
  private:
+  bool stopped() const { return stop_.stop_requested() || operation_stop_.stop_requested(); }
+
   Owner& owner_;
   const std::uint64_t hash_;
-  const std::stop_token stop_;
+  const std::stop_token stop_, operation_stop_;
   std::optional<Duration> deadline_;
-  std::array<std::uint64_t, kMaxAttempts> been_at_{};  // tickets
-  std::size_t count_ = 0;
+  AttemptHistory history_;
 };
 
 }  // namespace
@@ -188,22 +258,24 @@ Resolver::Resolver(const Watch<Instances>::Source& watch, BalancerPtr balancer, 
 
 Resolver::Lease& Resolver::Lease::operator=(Lease&& other) noexcept {
   if (this == &other) return *this;
-  if (owner_) owner_->done(pick_.ticket, {.known = false});
+  if (owner_) owner_->done(tier_, pick_.ticket, {.known = false});
   owner_ = std::move(other.owner_);
   view_ = std::move(other.view_);
   pick_ = other.pick_;
   began_ = other.began_;
+  tier_ = other.tier_;
   return *this;
 }
 
 Resolver::Lease::~Lease() {
-  if (owner_) owner_->done(pick_.ticket, {.known = false});
+  if (owner_) owner_->done(tier_, pick_.ticket, {.known = false});
 }
 
 void Resolver::Lease::done(bool ok) noexcept {
   if (!owner_) return;
   const Duration ended = owner_->now();
-  std::exchange(owner_, nullptr)->done(pick_.ticket, {.latency = ended - began_, .ok = ok, .now = ended});
+  std::exchange(owner_, nullptr)
+      ->done(tier_, pick_.ticket, {.latency = ended - began_, .ok = ok, .now = ended});
 }
 
 std::optional<Resolver::Lease> Resolver::pick(const Routing& routing) {
@@ -214,6 +286,7 @@ std::optional<Resolver::Lease> Resolver::pick(const Routing& routing) {
   lease.view_ = std::move(picked->view);
   lease.pick_ = picked->pick;
   lease.began_ = picked->began;
+  lease.tier_ = picked->tier;
   return lease;
 }
 
@@ -245,14 +318,26 @@ Status Resolver::run(const Attempt& attempt, const Routing& routing) {
 
 /// An asynchronous call. It holds itself by what the attempt under way will call.
 struct Resolver::AsyncCall : std::enable_shared_from_this<AsyncCall> {
-  AsyncCall(std::shared_ptr<Owner> of, AsyncAttempt what, const Routing& routing, StatusDone then)
-      : owner(std::move(of)), attempt(std::move(what)), journey(*owner, routing), done(std::move(then)) {}
+  AsyncCall(std::shared_ptr<Owner> of, AsyncAttempt what, const Routing& routing, const std::stop_token& stop,
+            StatusDone then)
+      : owner(std::move(of)),
+        attempt(std::move(what)),
+        journey(*owner, routing, stop),
+        done(std::move(then)) {}
 
-  void begin() {
+  /// Waits for the first view, or for a stop request on either token.
+  void begin(const std::array<std::stop_token, 2>& stops) {
     if (owner->has_first) return next();
-    owner->first().then([self = shared_from_this()](const Result<View<Instances>>& view) {
+    Async<View<Instances>> first = owner->first();
+    const auto wake = [weak = weak_from_this(), executor = first.executor()] {
+      const auto self = weak.lock();
+      if (!self || self->resumed.exchange(true)) return;
+      executor ? executor->post([self] { self->next(); }) : self->next();
+    };
+    for (std::size_t i = 0; i < stops.size(); ++i) on_stop[i].emplace(stops[i], wake);
+    first.then([self = shared_from_this()](const Result<View<Instances>>& view) {
       self->owner->note_first(view);
-      self->next();
+      if (!self->resumed.exchange(true)) self->next();
     });
   }
 
@@ -285,7 +370,7 @@ struct Resolver::AsyncCall : std::enable_shared_from_this<AsyncCall> {
 
   void end(Status status) {
     journey.end(status.code());
-    done(std::move(status));
+    std::exchange(done, nullptr)(std::move(status));  // the watch may hold this call until its first view
   }
 
   const std::shared_ptr<Owner> owner;
@@ -294,13 +379,16 @@ struct Resolver::AsyncCall : std::enable_shared_from_this<AsyncCall> {
   StatusDone done;
   Owner::Picked picked;
   Status last;
-  unsigned number = 0;  // of the attempt
-  unsigned over = 0;    // the attempt that has ended
+  unsigned number = 0;                // of the attempt
+  unsigned over = 0;                  // the attempt that has ended
+  std::atomic<bool> resumed = false;  // the wait for the first view is over
+  std::array<std::optional<std::stop_callback<std::function<void()>>>, 2> on_stop;
 };
 
 void Resolver::run_async(std::shared_ptr<Owner> owner, AsyncAttempt attempt, const Routing& routing,
-                         StatusDone done) {
-  std::make_shared<AsyncCall>(std::move(owner), std::move(attempt), routing, std::move(done))->begin();
+                         const std::stop_token& stop, StatusDone done) {
+  std::make_shared<AsyncCall>(std::move(owner), std::move(attempt), routing, stop, std::move(done))
+      ->begin({routing.stop, stop});
 }
 
 ResolverStats Resolver::stats() const {
