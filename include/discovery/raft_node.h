@@ -20,6 +20,7 @@
 #include <discovery/metric.h>
 #include <discovery/raft_parts.h>
 #include <discovery/status.h>
+#include <discovery/tls.h>
 #include <discovery/types.h>
 #include <discovery/watch.h>
 
@@ -100,6 +101,13 @@ struct RaftOptions {
   std::shared_ptr<SnapshotStore> snapshot_store{};  ///< null: likewise
   std::shared_ptr<RaftTransport> transport{};       ///< null: TCP, at `listen`
   /// @}
+
+  /// Mutual TLS for the built-in transport, on all servers or none. Needs a CA, a certificate and its key.
+  /// With `server_name`, every peer's certificate must have that name. Without it, a certificate must match
+  /// the host of its server's address, and any certificate of the CA may connect.
+  TlsOptions tls{};
+  /// Addresses of some members, through which a server that is not yet a member can call set_member().
+  std::vector<std::string> contacts{};
 };
 
 /// How a cluster stands, as one of its servers sees it.
@@ -108,12 +116,14 @@ struct RaftView {
   std::string leader{};    ///< the id of who leads; empty: nobody, as far as this server knows
   bool leads = false;      ///< this server does, and its state has all that was accepted before
   std::vector<RaftMember> members{};
+  bool removed{};    ///< a peer reports that this server is no longer a member; it has stopped campaigning
+  bool lost_data{};  ///< a peer knows this ID with another `data_dir`, which is unsafe: replace this server
 };
 
 /// One server of a cluster, within this process. Several may live side by side.
 ///
-/// Others are spoken to in the clear, and whoever reaches the port is taken for one of them: it belongs into
-/// a network of the servers' own, or behind a RaftTransport of the host's.
+/// Without RaftOptions::tls, traffic is unencrypted and anything that reaches the port is trusted as a
+/// member.
 ///
 /// Threads: safe. Results come on Environment::executor or, without one, on the node's own thread. Owns: that
 /// thread; one for the disk and one for snapshots, once there is something to write; none but those on a
@@ -148,9 +158,12 @@ class DISCOVERY_EXPORT RaftNode {
   Async<Unit> read_barrier(const Call& call = {});
 
   /// Adds a server, or changes the address or the vote of one that belongs. A new one that votes has no vote
-  /// until it has the state, which the call waits for. On the leader, which makes one change after the other.
-  /// kNotLeader, kUnavailable, kInvalidArgument, kFailedPrecondition (nobody would vote any more),
-  /// kUnknownOutcome.
+  /// until it has the state, which the call waits for. If it is unreachable, the call times out with
+  /// kUnknownOutcome and the server stays a non-voter: repeat the call once it runs, or remove it.
+  ///
+  /// On any server; the leader makes one change after the other. The default timeout is 30 seconds, and none
+  /// on the leader. kNotLeader (no member or contact is known, or the leader runs version 0.1.0),
+  /// kUnavailable, kInvalidArgument, kFailedPrecondition (no voter would remain), kUnknownOutcome.
   Async<Unit> set_member(RaftMember member, const Call& call = {});
   /// Removes a server, which may be the leader itself. It hears no more of the others; stop it then. Errors:
   /// as set_member(), and kNotFound.
@@ -159,7 +172,11 @@ class DISCOVERY_EXPORT RaftNode {
   /// leader. kNotLeader, kNotFound, kFailedPrecondition, kUnavailable: nobody took over in time.
   Async<Unit> transfer_leadership(std::string to = {}, const Call& call = {});
 
-  /// Who leads, and who belongs.
+  /// Replaces RaftOptions::tls for new connections; established ones stay open. Blocks: reads the files.
+  /// kInvalidArgument (the previous certificates stay in use), kFailedPrecondition (started without TLS).
+  Async<Unit> set_tls(const TlsOptions& tls);
+
+  /// Who leads, and who belongs. Equal views are delivered once.
   Watch<RaftView> watch() const;
   /// What the node has counted and measured so far, by name.
   Async<std::vector<Metric>> metrics() const;

@@ -7,6 +7,16 @@
 #include "lib/api/watch_source.h"
 
 namespace discovery::inline v0 {
+namespace {
+
+/// For calls whose timeout the stack enforces, because only it knows whether the request has left this
+/// server.
+Call timed_by_raft_stack(Call call) {
+  call.timeout = {};
+  return call;
+}
+
+}  // namespace
 
 Result<std::unique_ptr<RaftNode>> RaftNode::start(const RaftOptions& options,
                                                   std::shared_ptr<StateMachine> machine,
@@ -34,7 +44,7 @@ Async<T> RaftNode::ask(const Call& call, bool writes, Work work) const {
 }
 
 Async<std::string> RaftNode::propose(std::string command, const Call& call) {
-  return ask<std::string>(call, true,
+  return ask<std::string>(timed_by_raft_stack(call), true,
                           [command = std::move(command), timeout = call.timeout](
                               api::RaftStack& stack, api::Completion<std::string> done) {
                             stack.propose(command, timeout, std::move(done));
@@ -48,16 +58,18 @@ Async<Unit> RaftNode::read_barrier(const Call& call) {
 }
 
 Async<Unit> RaftNode::set_member(RaftMember member, const Call& call) {
-  return ask<Unit>(call, true,
-                   [member = std::move(member)](api::RaftStack& stack, api::Completion<Unit> done) mutable {
-                     stack.set_member(std::move(member), std::move(done));
+  return ask<Unit>(timed_by_raft_stack(call), true,
+                   [member = std::move(member), timeout = call.timeout](api::RaftStack& stack,
+                                                                        api::Completion<Unit> done) mutable {
+                     stack.set_member(std::move(member), timeout, std::move(done));
                    });
 }
 
 Async<Unit> RaftNode::remove_member(std::string id, const Call& call) {
-  return ask<Unit>(call, true,
-                   [id = std::move(id)](api::RaftStack& stack, api::Completion<Unit> done) mutable {
-                     stack.remove_member(std::move(id), std::move(done));
+  return ask<Unit>(timed_by_raft_stack(call), true,
+                   [id = std::move(id), timeout = call.timeout](api::RaftStack& stack,
+                                                                api::Completion<Unit> done) mutable {
+                     stack.remove_member(std::move(id), timeout, std::move(done));
                    });
 }
 
@@ -65,6 +77,15 @@ Async<Unit> RaftNode::transfer_leadership(std::string to, const Call& call) {
   return ask<Unit>(call, true, [to = std::move(to)](api::RaftStack& stack, api::Completion<Unit> done) {
     stack.transfer_leadership(to, std::move(done));
   });
+}
+
+Async<Unit> RaftNode::set_tls(const TlsOptions& tls) {
+  auto loaded = api::RaftCredentials::load(tls);
+  if (!loaded.ok()) return loaded.status();
+  return ask<Unit>({}, true,
+                   [credentials = *std::move(loaded)](api::RaftStack& stack, api::Completion<Unit> done) {
+                     stack.set_credentials(credentials, std::move(done));
+                   });
 }
 
 Watch<RaftView> RaftNode::watch() const {

@@ -41,6 +41,12 @@ Status validate(const RaftOptions& options) {
     return wrong("listen: \"" + options.listen + "\" is no IP address with a port");
   if (options.election_timeout < std::chrono::milliseconds(10))
     return wrong("election_timeout: less than 10 ms is less than a disk and a scheduler may take");
+  if (RaftCredentials::requested(options.tls) && (options.transport || options.address.empty()))
+    return wrong("tls: it applies to the built-in transport, so set `address` and no `transport`");
+  for (const std::string& contact : options.contacts) {
+    if (options.address.empty()) return wrong("contacts: a server without an address cannot join others");
+    if (!options.transport && !port_of(contact)) return wrong("contacts: \"" + contact + "\" has no port");
+  }
   const auto& first = options.first_members;
   if (first.empty()) return {};
   const bool known = std::any_of(first.begin(), first.end(), [&](const RaftMember& member) {
@@ -63,17 +69,43 @@ Status guarded(const char* what, Call&& call) {
   });
 }
 
-Result<std::unique_ptr<raft::Transport>> open_transport(env::Env& env, const RaftOptions& options) {
+Result<std::unique_ptr<raft::Transport>> open_transport(env::Env& env, const RaftOptions& options,
+                                                        const RaftCredentials& credentials) {
   if (options.transport)
     return raft::adapt(options.transport, env, options.address, options.election_timeout);
-  auto tcp = std::make_unique<raft::TcpTransport>(
-      env, raft::TcpTransport::Options{options.address, options.election_timeout});
   const std::string& wanted = options.listen.empty() ? options.address : options.listen;
   const auto at = env::Endpoint::parse(wanted, 0);
-  if (Status status = tcp->listen(at ? *at : env::Endpoint{"0.0.0.0", *port_of(wanted)}); !status.ok())
-    return status;
-  return std::unique_ptr<raft::Transport>(std::move(tcp));
+  const auto listening = [&](auto transport) -> Result<std::unique_ptr<raft::Transport>> {
+    if (Status status = transport->listen(at ? *at : env::Endpoint{"0.0.0.0", *port_of(wanted)});
+        !status.ok())
+      return status;
+    return std::unique_ptr<raft::Transport>(std::move(transport));
+  };
+  if (credentials.server)
+    return listening(
+        std::make_unique<RaftTlsTransport>(env, options.address, options.election_timeout, credentials));
+  return listening(std::make_unique<raft::TcpTransport>(
+      env, raft::TcpTransport::Options{options.address, options.election_timeout}));
 }
+
+bool same_raft_view(const RaftView& a, const RaftView& b) {
+  return a.term == b.term && a.leader == b.leader && a.leads == b.leads && a.removed == b.removed &&
+         a.lost_data == b.lost_data &&
+         std::equal(a.members.begin(), a.members.end(), b.members.begin(), b.members.end(),
+                    [](const RaftMember& x, const RaftMember& y) { return to_server(x) == to_server(y); });
+}
+
+/// A proposal whose caller still waits, unless `done` is empty.
+struct OpenProposal {
+  explicit OpenProposal(Completion<std::string> completion) : done(std::move(completion)) {}
+  void finish(Result<std::string> result) {
+    timer.reset();
+    if (done) (*done)(std::move(result));
+    done.reset();
+  }
+  std::optional<Completion<std::string>> done;
+  std::unique_ptr<env::Timer> timer;
+};
 
 /// For a call that returns nothing but its success.
 UniqueFunction<void(Status)> ending(Completion<Unit> done) {
@@ -84,10 +116,12 @@ UniqueFunction<void(Status)> ending(Completion<Unit> done) {
 
 }  // namespace
 
-RaftStack::RaftStack(env::Env& env, RaftOptions options, std::shared_ptr<StateMachine> machine,
-                     std::function<void(Status)> broken, std::shared_ptr<RaftStack*> place)
+RaftStack::RaftStack(env::Env& env, RaftOptions options, RaftCredentials credentials,
+                     std::shared_ptr<StateMachine> machine, std::function<void(Status)> broken,
+                     std::shared_ptr<RaftStack*> place)
     : env_(env),
       options_(std::move(options)),
+      credentials_(std::move(credentials)),
       machine_(std::move(machine)),
       broken_(std::move(broken)),
       place_(std::move(place)),
@@ -107,9 +141,14 @@ Result<node::MakeStack> RaftStack::maker(const RaftOptions& options, std::shared
                                          std::shared_ptr<RaftStack*> place) {
   if (Status status = validate(options); !status.ok()) return status;
   if (!machine) return invalid_argument("a node without a state machine has nothing to do");
-  return node::MakeStack([options, machine = std::move(machine), broken = std::move(broken),
+  Result<RaftCredentials> loaded = RaftCredentials();
+  if (RaftCredentials::requested(options.tls)) loaded = RaftCredentials::load(options.tls);
+  if (!loaded.ok()) return loaded.status();
+  return node::MakeStack([options, credentials = *std::move(loaded), machine = std::move(machine),
+                          broken = std::move(broken),
                           place = std::move(place)](env::Env& env) -> Result<std::unique_ptr<node::Stack>> {
-    return std::unique_ptr<node::Stack>(std::make_unique<RaftStack>(env, options, machine, broken, place));
+    return std::unique_ptr<node::Stack>(
+        std::make_unique<RaftStack>(env, options, credentials, machine, broken, place));
   });
 }
 
@@ -138,7 +177,7 @@ Status RaftStack::start() {
   if (options_.address.empty()) {
     options.bootstrap = {{raft::Server::kVoter, options_.id, std::string(kNoAddress)}};
   } else {
-    auto opened = open_transport(env_, options_);
+    auto opened = open_transport(env_, options_, credentials_);
     if (!opened.ok()) return opened.status();
     transport_ = *std::move(opened);
   }
@@ -147,7 +186,10 @@ Status RaftStack::start() {
   raft::Consumer& consumer = *this;
   node_ = std::make_unique<raft::Node>(env_, std::move(options), consumer, transport_.get());
   if (Status status = node_->start(); !status.ok()) return status;
-  router_ = std::make_unique<raft::Router>(env_, *node_, transport_.get());
+  router_ = std::make_unique<raft::Router>(env_, *node_, transport_.get(), options_.transport != nullptr);
+  membership_ = std::make_unique<raft::Membership>(
+      env_, *node_, *router_,
+      raft::Membership::Options{transport_ != nullptr, options_.contacts, [this] { publish(); }});
   return {};
 }
 
@@ -182,6 +224,7 @@ void RaftStack::end() {
   idle_.reset();
   node_.reset();
   router_.reset();
+  membership_.reset();
   transport_.reset();
   std::exchange(ended_, nullptr)();
 }
@@ -189,40 +232,59 @@ void RaftStack::end() {
 // --- what is asked for ----------------------------------------------------------------------------------
 
 void RaftStack::propose(std::string_view command, Duration timeout, Completion<std::string> done) {
+  if (membership_->removed_by())
+    return done(Status(Code::kUnavailable, "this server was removed from the cluster; nothing was changed"));
   const Duration began = env_.clock().monotonic();
-  router_->propose(command, timeout,
-                   [this, began, done = std::move(done)](Result<std::string> result) mutable {
-                     if (result.ok()) {
-                       metrics_.add(proposed_);
-                       metrics_.add_since(commit_time_, began);
-                     }
-                     done(std::move(result));
-                   });
+  const auto open = std::make_shared<OpenProposal>(std::move(done));
+  const std::uint64_t id =
+      router_->propose(command, timeout, [this, began, open](Result<std::string> result) {
+        if (result.ok()) {
+          metrics_.add(proposed_);
+          metrics_.add_since(commit_time_, began);
+        }
+        open->finish(std::move(result));
+      });
+  if (!open->done) return;
+  const auto expire = [this, id, weak = std::weak_ptr(open)] {
+    const auto late = weak.lock();
+    if (!late) return;
+    router_->withdraw(id);
+    late->finish(Status(Code::kUnknownOutcome, "there was no answer in time; the change may have been made"));
+  };
+  open->done->on_given_up(expire);
+  if (timeout <= Duration::zero()) return;
+  open->timer = env_.make_timer();
+  open->timer->start(timeout, expire);
 }
 
 void RaftStack::read_barrier(Duration timeout, Completion<Unit> done) {
   node_->barrier(timeout, ending(std::move(done)));
 }
 
-void RaftStack::set_member(RaftMember member, Completion<Unit> done) {
+void RaftStack::set_member(RaftMember member, Duration timeout, Completion<Unit> done) {
   using Kind = raft::Change::Kind;
   if (!options_.transport && !port_of(member.address))
     return done(invalid_argument("\"" + member.address + "\" is no address with a port"));
-  const raft::Server* known = node_->core().configuration().find(member.id);
-  const bool demoted = !member.votes && known != nullptr && known->votes();
-  raft::Change change{member.votes ? Kind::kAddVoter : Kind::kAddNonVoter, std::move(member.id),
-                      std::move(member.address)};
-  if (!demoted) return node_->change(change, ending(std::move(done)));
-  // One step takes the vote, and another one may give it another address.
-  raft::Change first = change;
-  first.kind = Kind::kDemote;
-  node_->change(first, [this, change, done = ending(std::move(done))](Status status) mutable {
-    status.ok() ? node_->change(change, std::move(done)) : done(std::move(status));
-  });
+  change_members(
+      {member.votes ? Kind::kAddVoter : Kind::kAddNonVoter, std::move(member.id), std::move(member.address)},
+      timeout, std::move(done));
 }
 
-void RaftStack::remove_member(std::string id, Completion<Unit> done) {
-  node_->change({raft::Change::Kind::kRemove, std::move(id), {}}, ending(std::move(done)));
+void RaftStack::remove_member(std::string id, Duration timeout, Completion<Unit> done) {
+  change_members({raft::Change::Kind::kRemove, std::move(id), {}}, timeout, std::move(done));
+}
+
+void RaftStack::change_members(raft::Change change, Duration timeout, Completion<Unit> done) {
+  const auto abandon = std::make_shared<UniqueFunction<void()>>();
+  done.on_given_up([abandon] { (*abandon)(); });
+  *abandon = membership_->change(std::move(change), timeout, ending(std::move(done)));
+}
+
+void RaftStack::set_credentials(RaftCredentials credentials, Completion<Unit> done) {
+  if (!credentials_.server)
+    return done(Status(Code::kFailedPrecondition, "the node was started without TLS"));
+  credentials_ = std::move(credentials);
+  done(Unit());
 }
 
 void RaftStack::transfer_leadership(const std::string& to, Completion<Unit> done) {
@@ -278,18 +340,20 @@ void RaftStack::lead(bool leads) {
 }
 
 void RaftStack::changed() {
+  if (membership_) membership_->changed();
   publish();
   if (router_) router_->changed();
 }
 
 void RaftStack::receive(raft::Message&& message) {
-  if (router_) router_->receive(std::move(message));
+  if (router_) router_->receive(std::move(message), *membership_);
 }
 
 RaftView RaftStack::view() const {
   const raft::Core& core = node_->core();
-  RaftView view{core.term(), core.leader(), leads_, {}};
-  for (const raft::Server& server : core.configuration().servers)
+  const auto& removed_by = membership_->removed_by();
+  RaftView view{core.term(), core.leader(), leads_, {}, removed_by.has_value(), membership_->lost_data()};
+  for (const raft::Server& server : (removed_by ? *removed_by : core.configuration()).servers)
     view.members.push_back({server.id, server.address, server.votes()});
   return view;
 }
@@ -298,10 +362,15 @@ void RaftStack::publish() {
   std::erase_if(watchers_, [](const Watcher& watcher) { return watcher.life.expired(); });
   if (watchers_.empty()) return;
   const RaftView now = view();
-  for (const Watcher& watcher : watchers_) show(watcher, now);
+  for (Watcher& watcher : watchers_) {
+    if (same_raft_view(watcher.shown, now)) continue;
+    watcher.shown = now;
+    show(watcher);
+  }
 }
 
-void RaftStack::show(const Watcher& watcher, const RaftView& view) const {
+void RaftStack::show(const Watcher& watcher) const {
+  const RaftView& view = watcher.shown;
   View<RaftView> shown{{}, std::make_shared<const RaftView>(view)};
   shown.meta.index = node_->applied();
   shown.meta.known_leader = !view.leader.empty();
@@ -310,8 +379,8 @@ void RaftStack::show(const Watcher& watcher, const RaftView& view) const {
 
 void RaftStack::watch(std::shared_ptr<detail::Channel> channel, std::weak_ptr<void> life) {
   std::erase_if(watchers_, [](const Watcher& watcher) { return watcher.life.expired(); });
-  watchers_.push_back({std::move(channel), std::move(life)});
-  show(watchers_.back(), view());
+  watchers_.push_back({std::move(channel), std::move(life), view()});
+  show(watchers_.back());
 }
 
 void RaftStack::collect() {

@@ -137,7 +137,7 @@ TEST_CASE("a cluster in one process replicates, and goes on without its leader",
   const int first = cluster.leader();
   const int follower = (first + 1) % 3;
   CHECK(*cluster.nodes[follower]->propose("two").get() == "8");  // passed on
-  CHECK(cluster.nodes[follower]->remove_member("a").get().status().code() == Code::kNotLeader);
+  CHECK(cluster.nodes[follower]->remove_member("z").get().status().code() == Code::kNotFound);
 
   cluster.nodes.erase(first);
   CHECK(*cluster.nodes[follower]->propose("three").get() == "14");  // waits for the next leader, if it must

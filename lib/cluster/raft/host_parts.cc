@@ -197,7 +197,8 @@ class HostTransport final : public Transport {
 
   Duration patience_for(const Message& request) const {
     constexpr int kForWrites = 10;
-    if (std::holds_alternative<CommandRequest>(request.body)) return kForWrites * patience_;
+    if (const auto* routed = std::get_if<CommandRequest>(&request.body))
+      return routed->kind == CommandRequest::Kind::kCommand ? kForWrites * patience_ : patience_;
     const auto* snapshot = std::get_if<SnapshotRequest>(&request.body);
     if (snapshot == nullptr) return patience_;
     // The last piece is answered when all of the state is on the disk.

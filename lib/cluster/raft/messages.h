@@ -92,7 +92,17 @@ struct ReadReply {
 
 /// A command that a follower was given. The core knows nothing of it, see lib/cluster/raft/router.h.
 struct CommandRequest {
+  enum class Kind : std::uint8_t {
+    kCommand,  ///< for the state machine
+    kChange,   ///< of the membership; see membership.h
+    kStatus    ///< a query that any server answers; likewise
+  };
   base::Text command{};
+  Kind kind = Kind::kCommand;
+  bool resent = false;
+  std::uint64_t session = 0;   ///< identifies one run of the sender; 0 from version 0.1.0
+  std::uint64_t sequence = 0;  ///< identifies the request within the session
+  std::uint64_t floor = 0;     ///< the sender awaits no reply to lower sequence numbers
 };
 struct CommandReply {
   enum class Outcome : std::uint8_t {
@@ -103,6 +113,7 @@ struct CommandReply {
   };
   Outcome outcome = Outcome::kUnknown;
   std::string text{};
+  bool recorded = false;  ///< every copy of the request has this outcome
 };
 
 struct Message {

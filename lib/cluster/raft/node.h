@@ -165,6 +165,9 @@ class Node {
   /// as there, and kUnavailable: nobody has taken over in time.
   void transfer(std::string_view to, UniqueFunction<void(Status)> done);
 
+  /// Whether this server may campaign.
+  void set_electable(bool electable) { core_->set_electable(electable); }
+
   const Core& core() const noexcept { return *core_; }
   const NodeStats& stats() const noexcept { return stats_; }
   bool leads() const noexcept { return leads_; }

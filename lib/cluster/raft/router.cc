@@ -2,14 +2,32 @@
 
 #include <algorithm>
 #include <utility>
+#include <vector>
 
 namespace discovery::raft {
 namespace {
 
 constexpr Duration kDefaultTimeout = std::chrono::seconds(30);
+constexpr int kTicksPerElectionTimeout = 10;
+/// Keeps resent requests from overflowing the queue that dropped them.
+constexpr int kMaxResendsPerTick = 64;
 
 Status unknown(const std::string& why) {
   return {Code::kUnknownOutcome, why + "; the change may have been made"};
+}
+
+Status no_leader_in_time() {
+  return {Code::kUnavailable, "no server has led in time, and nothing was changed"};
+}
+
+CommandReply final_reply(Result<std::string> result) {
+  using Outcome = CommandReply::Outcome;
+  const Code code = result.status().code();
+  const Outcome outcome = result.ok()                     ? Outcome::kApplied
+                          : code == Code::kUnknownOutcome ? Outcome::kUnknown
+                          : code == Code::kNotLeader      ? Outcome::kNotLeader
+                                                          : Outcome::kRefused;
+  return {outcome, result.ok() ? *std::move(result) : result.status().message(), true};
 }
 
 }  // namespace
@@ -26,26 +44,49 @@ class Router::Pending final : public Routed {
   Order order_;
 };
 
-Router::Router(env::Env& env, Node& node, Transport* transport)
+Router::Router(env::Env& env, Node& node, Transport* transport, bool lossy)
     : env_(env),
       node_(node),
       transport_(transport),
-      pause_(node.core().options().election_timeout / 10),
+      pause_(node.core().options().election_timeout / kTicksPerElectionTimeout),
+      lossy_(lossy),
+      session_(env.random().next() / 2 + 1),
       timer_(env.make_timer()) {}
 
 Router::~Router() {
-  for (Order& order : std::exchange(kept_, {}))
+  for (auto& [id, order] : std::exchange(kept_, {}))
     order.done(Status(Code::kCancelled, "the server has stopped, and nothing was changed"));
   for (auto& [number, sent] : std::exchange(sent_, {})) sent.order.done(unknown("the server has stopped"));
 }
 
-void Router::propose(base::Text command, Duration timeout, Done done) {
-  const std::size_t size = command.size();
-  if (bytes_ + size > kMostBytes)
-    return done(Status(Code::kResourceExhausted, "too many changes wait for a leader; nothing was changed"));
-  bytes_ += size;
+std::uint64_t Router::propose(base::Text command, Duration timeout, Done done) {
+  const std::uint64_t id = ++last_;
+  if (bytes_ + command.size() > kMostBytes) {
+    done(Status(Code::kResourceExhausted, "too many changes wait for a leader; nothing was changed"));
+    return id;
+  }
+  bytes_ += command.size();
   route({std::move(command), now() + (timeout > Duration::zero() ? timeout : kDefaultTimeout),
-         std::move(done)});
+         std::move(done), true, id});
+  return id;
+}
+
+void Router::withdraw(std::uint64_t id) {
+  if (auto kept = kept_.extract(id)) end(std::move(kept.mapped()), no_leader_in_time());
+}
+
+void Router::forward_change(const Server& leader, std::uint64_t term, base::Text request, Time due,
+                            Done done) {
+  forward({{std::move(request), due, std::move(done), false}, leader, term, CommandRequest::Kind::kChange});
+}
+
+void Router::query_status(const Server& server, base::Text request, Done done) {
+  queries_.emplace(++last_, std::move(done));
+  transport_->send(server, {node_.core().options().id,
+                            server.id,
+                            0,
+                            {.round = last_},
+                            CommandRequest{std::move(request), CommandRequest::Kind::kStatus}});
 }
 
 void Router::route(Order order) {
@@ -56,19 +97,33 @@ void Router::route(Order order) {
     const Duration timeout = std::max(order.due - now(), Duration(1));
     return node_.propose(std::move(command), timeout, std::make_unique<Pending>(*this, std::move(order)));
   }
+  if (leader == nullptr || transport_ == nullptr) return keep(std::move(order));
+  forward({std::move(order), *leader, node_.core().term()});
+}
+
+void Router::keep(Order order) {
+  const std::uint64_t id = order.id;
+  kept_.emplace(id, std::move(order));
   watch();
-  if (leader == nullptr || transport_ == nullptr) {
-    kept_.push_back(std::move(order));
-    return;
-  }
+}
+
+void Router::forward(Sent sent) {
   const std::uint64_t number = ++last_;
-  Message message{node_.core().options().id,
-                  leader->id,
-                  node_.core().term(),
-                  {.round = number},
-                  CommandRequest{order.command}};
-  sent_.emplace(number, Sent{std::move(order), leader->id});
-  transport_->send(*leader, std::move(message));
+  transmit(number, sent_.emplace(number, std::move(sent)).first->second);
+  watch();
+}
+
+void Router::transmit(std::uint64_t number, Sent& sent) {
+  sent.sent_at = now();
+  sent.unanswered = false;
+  CommandRequest request{sent.order.command, sent.kind, sent.resent, session_, number, sent_.begin()->first};
+  transport_->send(sent.to,
+                   {node_.core().options().id, sent.to.id, sent.term, {.round = number}, std::move(request)});
+}
+
+bool Router::needs_resend(const Sent& sent) const {
+  if (sent.unanswered && sent.kind == CommandRequest::Kind::kChange) return true;
+  return (sent.unanswered || lossy_) && now() - sent.sent_at >= kTicksPerElectionTimeout * pause_;
 }
 
 void Router::end(Order order, Result<std::string> result) {
@@ -82,58 +137,78 @@ void Router::refused(Order order, Status why) {
                                                           node_.broken().ok() && node_.core().transferring());
   if (another && !order.own) why = Status(Code::kNotLeader, why.message());
   if (!another || !order.own) return end(std::move(order), std::move(why));
-  kept_.push_back(std::move(order));
-  watch();
+  keep(std::move(order));
 }
 
-void Router::receive(Message message) {
-  if (auto* request = std::get_if<CommandRequest>(&message.body)) {
-    base::Text command = std::move(request->command);
-    Order order{{},
-                {},
-                [this, message = std::move(message)](Result<std::string> result) {
-                  answer(message, std::move(result));
-                },
-                false};
-    return node_.propose(std::move(command), {}, std::make_unique<Pending>(*this, std::move(order)));
+void Router::receive(Message message, Control& control) {
+  if (std::holds_alternative<CommandRequest>(message.body)) return serve(std::move(message), control);
+  take_reply(message.ticket.round, std::get<CommandReply>(std::move(message.body)));
+}
+
+void Router::serve(Message message, Control& control) {
+  auto& request = std::get<CommandRequest>(message.body);
+  base::Text payload = std::exchange(request.command, {});
+  if (request.kind == CommandRequest::Kind::kStatus)
+    return answer(message, final_reply(control.serve_status(message.from, payload)));
+  const bool leads = node_.core().role() == Role::kLeader && node_.core().term() == message.term;
+  if (auto reply = replies_.admit(message.term, request, leads)) return answer(message, *std::move(reply));
+  // A change can take minutes and would hold up later replies on its connection, so its sender polls.
+  const bool polled = request.kind == CommandRequest::Kind::kChange;
+  if (polled) answer(message, {});
+  Done done = [this, polled, message = std::move(message)](Result<std::string> result) {
+    CommandReply reply = final_reply(std::move(result));
+    replies_.record(message.term, std::get<CommandRequest>(message.body), reply);
+    if (!polled) answer(message, std::move(reply));
+  };
+  if (polled) return control.serve_change(payload, std::move(done));
+  node_.propose(std::move(payload), {},
+                std::make_unique<Pending>(*this, Order{{}, {}, std::move(done), false}));
+}
+
+void Router::take_reply(std::uint64_t number, CommandReply reply) {
+  using Outcome = CommandReply::Outcome;
+  if (auto query = queries_.extract(number)) {
+    if (reply.outcome == Outcome::kApplied) return query.mapped()(std::move(reply.text));
+    return query.mapped()(Status(Code::kUnavailable, "the server did not reply"));
   }
-  auto* reply = std::get_if<CommandReply>(&message.body);
-  const auto sent = sent_.find(message.ticket.round);
-  if (reply == nullptr || sent == sent_.end()) return;
+  const auto sent = sent_.find(number);
+  if (sent == sent_.end()) return;
+  // That one copy found no leader says nothing about the other copies.
+  const bool open =
+      reply.outcome == Outcome::kUnknown || (reply.outcome == Outcome::kNotLeader && sent->second.resent);
+  if (open && !reply.recorded) {
+    sent->second.unanswered = true;
+    return;
+  }
   Order order = std::move(sent->second.order);
   sent_.erase(sent);
-  switch (reply->outcome) {
-    case CommandReply::Outcome::kApplied:
-      return end(std::move(order), std::move(reply->text));
-    case CommandReply::Outcome::kNotLeader:
+  switch (reply.outcome) {
+    case Outcome::kApplied:
+      return end(std::move(order), std::move(reply.text));
+    case Outcome::kNotLeader:
       return refused(std::move(order), {Code::kNotLeader, "no server leads now"});
-    case CommandReply::Outcome::kRefused:
-      return end(std::move(order), Status(Code::kUnavailable, std::move(reply->text)));
-    case CommandReply::Outcome::kUnknown:
+    case Outcome::kRefused:
+      return end(std::move(order), Status(Code::kUnavailable, std::move(reply.text)));
+    case Outcome::kUnknown:
       return end(std::move(order), unknown("the leader has given no answer"));
   }
 }
 
-void Router::answer(const Message& request, Result<std::string> result) {
-  using Outcome = CommandReply::Outcome;
-  const Code code = result.status().code();
-  CommandReply reply;
-  reply.outcome = result.ok()                     ? Outcome::kApplied
-                  : code == Code::kUnknownOutcome ? Outcome::kUnknown
-                  : code == Code::kNotLeader      ? Outcome::kNotLeader
-                                                  : Outcome::kRefused;
-  reply.text = result.ok() ? *std::move(result) : result.status().message();
+void Router::answer(const Message& request, CommandReply reply) {
   transport_->send({Server::kVoter, request.from, {}},
                    {request.to, request.from, 0, request.ticket, std::move(reply)});
 }
 
 /// Who leads is another, maybe. What a former leader was given he has answered soon, or never will.
 void Router::changed() {
-  const Time soon = now() + 10 * pause_;
-  for (auto& [number, sent] : sent_)
-    if (sent.to != node_.core().leader()) sent.order.due = std::min(sent.order.due, soon);
+  const Time soon = now() + kTicksPerElectionTimeout * pause_;
+  for (auto& [number, sent] : sent_) {
+    const bool command = sent.kind == CommandRequest::Kind::kCommand;
+    if (sent.term < node_.core().term() || (command && sent.to.id != node_.core().leader()))
+      sent.order.due = std::min(sent.order.due, command && sent.unanswered ? now() : soon);
+  }
   if (!node_.core().leader().empty())
-    for (Order& order : std::exchange(kept_, {})) route(std::move(order));
+    for (auto& [id, order] : std::exchange(kept_, {})) route(std::move(order));
 }
 
 void Router::watch() {
@@ -145,8 +220,14 @@ void Router::tick() {
   watching_ = false;
   const Time moment = now();
   std::vector<Order> late;
+  int resends = 0;
   for (auto sent = sent_.begin(); sent != sent_.end();) {
     if (sent->second.order.due > moment) {
+      if (resends < kMaxResendsPerTick && needs_resend(sent->second)) {
+        ++resends;
+        sent->second.resent = true;
+        transmit(sent->first, sent->second);
+      }
       ++sent;
       continue;
     }
@@ -154,11 +235,11 @@ void Router::tick() {
     sent = sent_.erase(sent);
   }
   for (Order& order : late) end(std::move(order), unknown("there was no answer in time"));
-  for (Order& order : std::exchange(kept_, {})) {
+  for (auto& [id, order] : std::exchange(kept_, {})) {
     if (order.due > moment) {
       route(std::move(order));
     } else {
-      end(std::move(order), Status(Code::kUnavailable, "no server has led in time, and nothing was changed"));
+      end(std::move(order), no_leader_in_time());
     }
   }
   if (!sent_.empty() || !kept_.empty()) watch();

@@ -5,22 +5,23 @@
 #include <map>
 #include <memory>
 #include <string>
+#include <string_view>
 #include <utility>
-#include <vector>
 
 #include <discovery/async.h>
 #include <discovery/status.h>
 
 #include "lib/cluster/raft/messages.h"
 #include "lib/cluster/raft/node.h"
+#include "lib/cluster/raft/reply_cache.h"
 #include "lib/foundation/base/text.h"
 #include "lib/foundation/env/env.h"
 
 namespace discovery::raft {
 
 /// Brings commands to whoever leads, from any server: proposes them here, passes them on, or keeps them until
-/// somebody leads. None is proposed twice unless it is certain that it was not accepted before. Threads: the
-/// loop's.
+/// somebody leads. None is proposed twice unless it is certain that it was not accepted before. Lost requests
+/// are resent to the same leader, whose ReplyCache recognises them. Threads: the loop's.
 class Router {
  public:
   /// What applying the command gave, or why it was not applied.
@@ -32,17 +33,34 @@ class Router {
     virtual void succeed(std::string result) = 0;
   };
 
-  /// `transport` may be null for a server that is alone. All outlive it.
-  Router(env::Env& env, Node& node, Transport* transport);
+  /// Serves the requests that are not for the state machine.
+  class Control {
+   public:
+    virtual std::string serve_status(const std::string& from, std::string_view request) = 0;
+    virtual void serve_change(std::string_view request, Done done) = 0;
+
+   protected:
+    ~Control() = default;
+  };
+
+  /// `transport` may be null for a server that is alone; it is `lossy` if it does not notice lost messages.
+  /// All outlive the router.
+  Router(env::Env& env, Node& node, Transport* transport, bool lossy);
   ~Router();
   Router(const Router&) = delete;
   Router& operator=(const Router&) = delete;
 
   /// kUnavailable, kResourceExhausted: nothing was changed, also when nobody has led for `timeout` (0: the
-  /// node's own); kUnknownOutcome.
-  void propose(base::Text command, Duration timeout, Done done);
+  /// node's own); kUnknownOutcome. Returns an ID for withdraw().
+  std::uint64_t propose(base::Text command, Duration timeout, Done done);
+  /// Ends a proposal with kUnavailable if it is still waiting for a leader.
+  void withdraw(std::uint64_t id);
+  /// Has the leader of `term` run Control::serve_change(), at most once. kNotLeader, kUnknownOutcome.
+  void forward_change(const Server& leader, std::uint64_t term, base::Text request, Time due, Done done);
+  /// Has any server run Control::serve_status(). kUnavailable: no reply, as from version 0.1.0.
+  void query_status(const Server& server, base::Text request, Done done);
   /// Consumer::receive() and changed() belong here.
-  void receive(Message message);
+  void receive(Message message, Control& control);
   void changed();
 
   /// Of commands that wait for a leader, or for his answer.
@@ -53,11 +71,17 @@ class Router {
     base::Text command{};
     Time due{};
     Done done{};
-    bool own = true;  ///< else another server has passed it on, and will do so again
+    bool own = true;  ///< else its source counts its bytes and retries at the next leader
+    std::uint64_t id = 0;
   };
   struct Sent {
     Order order{};
-    std::string to{};
+    Server to{};
+    std::uint64_t term = 0;
+    CommandRequest::Kind kind = CommandRequest::Kind::kCommand;
+    Time sent_at{};
+    bool resent = false;
+    bool unanswered = false;  ///< the latest copy was lost, or its reply had no outcome
   };
   class Pending;
 
@@ -65,7 +89,13 @@ class Router {
   void route(Order order);
   void end(Order order, Result<std::string> result);
   void refused(Order order, Status why);
-  void answer(const Message& request, Result<std::string> result);
+  void keep(Order order);
+  void forward(Sent sent);
+  void transmit(std::uint64_t number, Sent& sent);
+  bool needs_resend(const Sent& sent) const;
+  void serve(Message message, Control& control);
+  void take_reply(std::uint64_t number, CommandReply reply);
+  void answer(const Message& request, CommandReply reply);
   void watch();
   void tick();
 
@@ -73,8 +103,12 @@ class Router {
   Node& node_;
   Transport* const transport_;
   const Duration pause_;
-  std::vector<Order> kept_;             ///< for the next leader
-  std::map<std::uint64_t, Sent> sent_;  ///< by the numbers in their tickets
+  const bool lossy_;
+  const std::uint64_t session_;
+  ReplyCache replies_;
+  std::map<std::uint64_t, Done> queries_;
+  std::map<std::uint64_t, Order> kept_;  ///< for the next leader, by ID
+  std::map<std::uint64_t, Sent> sent_;   ///< by the numbers in their tickets
   std::uint64_t last_ = 0;
   std::size_t bytes_ = 0;
   bool watching_ = false;

@@ -27,7 +27,7 @@ constexpr std::size_t kMostOutput = std::size_t{1} << 20;
 /// What a connection begins with.
 constexpr char kRaft = 1;
 
-enum Lane : int { kUrgent, kEntries, kCommands };
+enum Lane : int { kUrgent, kEntries, kCommands, kStatusQueries };
 
 /// The answer to a request that nobody has heard: a command may be given to somebody else then.
 Message unsent(Message answer) {
@@ -37,7 +37,8 @@ Message unsent(Message answer) {
 }
 
 Lane lane_of(const Message& message) {
-  if (std::holds_alternative<CommandRequest>(message.body)) return kCommands;
+  if (const auto* request = std::get_if<CommandRequest>(&message.body))
+    return request->kind == CommandRequest::Kind::kStatus ? kStatusQueries : kCommands;
   const auto* append = std::get_if<AppendRequest>(&message.body);
   return append != nullptr && !append->heartbeat() ? kEntries : kUrgent;
 }
@@ -455,8 +456,9 @@ void TcpTransport::send(const Server& to, Message message) {
   const Lane lane = lane_of(message);
   auto& link = links_[{address, lane}];
   if (!link) {
-    link = std::make_unique<Link>(*this, address, lane,
-                                  lane == kUrgent ? options_.heartbeat_timeout : options_.timeout);
+    link = std::make_unique<Link>(
+        *this, address, lane,
+        lane == kUrgent || lane == kStatusQueries ? options_.heartbeat_timeout : options_.timeout);
   }
   link->send(message);
 }

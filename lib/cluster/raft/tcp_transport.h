@@ -43,6 +43,10 @@ class TcpTransport final : public Transport {
   /// Takes up a connection that another server has opened, behind its first byte, which whoever owns the port
   /// has read.
   void accept(std::unique_ptr<env::Stream> stream);
+  /// The same; `greeted` says whether the first byte has been read.
+  void begin_session(std::unique_ptr<env::Stream> stream, bool greeted);
+  /// Opens a plain TCP connection: the default of Options::dial.
+  void dial(const std::string& address, Options::Opened done);
   /// Reaches a server at `address` instead of its address in the Raft configuration; empty undoes that.
   void set_address(const std::string& id, const std::string& address);
   /// Has the port for itself. Errors: as env::Env::listen().
@@ -61,8 +65,6 @@ class TcpTransport final : public Transport {
 
   /// Hands a message over, outside of all that is under way.
   void deliver(Message message);
-  void begin_session(std::unique_ptr<env::Stream> stream, bool greeted);
-  void dial(const std::string& address, Options::Opened done);
   void drop(std::uint64_t number);
   /// Heartbeats are not answered there any more: what else was sent will not be either. New connections are
   /// sooner of use than old ones that try again more and more seldom.

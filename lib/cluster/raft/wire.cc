@@ -127,12 +127,19 @@ struct RequestWriter {
         .number("Term", message.term);
   }
   void operator()(const CommandRequest& request) const {
-    begin(Rpc::kCommand);
-    MapWriter(out, 4)
+    const bool plain = request.kind == CommandRequest::Kind::kCommand && !request.resent;
+    begin(plain ? Rpc::kCommand : Rpc::kRouted);
+    MapWriter(out, 10)
         .bytes("Addr", address)
         .bytes("Command", request.command)
+        .number("Floor", request.floor)
         .bytes("ID", message.from)
-        .number("ProtocolVersion", kProtocol);
+        .number("Kind", static_cast<std::uint64_t>(request.kind))
+        .number("ProtocolVersion", kProtocol)
+        .truth("Resent", request.resent)
+        .number("Sequence", request.sequence)
+        .number("Session", request.session)
+        .number("Term", message.term);
   }
   template <class Answer>
   void operator()(const Answer& /*answer*/) const {}
@@ -175,7 +182,10 @@ struct AnswerWriter {
     MapWriter(out, 2).number("Index", reply.index).number("Term", message.term);
   }
   void operator()(const CommandReply& reply) const {
-    MapWriter(out, 2).number("Outcome", static_cast<std::uint64_t>(reply.outcome)).bytes("Text", reply.text);
+    MapWriter(out, 3)
+        .number("Outcome", static_cast<std::uint64_t>(reply.outcome))
+        .truth("Recorded", reply.recorded)
+        .bytes("Text", reply.text);
   }
   template <class Request>
   void operator()(const Request& /*request*/) const {}
@@ -189,7 +199,8 @@ struct RequestFields {
   std::int64_t protocol = 0, size = 0;
   std::uint64_t term = 0, previous = 0, previous_term = 0, commit = 0, last = 0, last_term = 0;
   std::uint64_t configuration_index = 0, read = 0, offset = 0, total = 0;
-  bool transfer = false;
+  std::uint64_t kind = 0, session = 0, sequence = 0, floor = 0;
+  bool transfer = false, resent = false;
   base::Text command;
   std::vector<Entry> entries;
 };
@@ -201,7 +212,9 @@ void describe(Archive& archive, RequestFields& request) {
   archive.field("Configuration", request.configuration);
   archive.field("ConfigurationIndex", request.configuration_index);
   archive.field("Entries", request.entries);
+  archive.field("Floor", request.floor);
   archive.field("ID", request.id);
+  archive.field("Kind", request.kind);
   archive.field("LastLogIndex", request.last);
   archive.field("LastLogTerm", request.last_term);
   archive.field("Leader", request.leader);
@@ -212,6 +225,9 @@ void describe(Archive& archive, RequestFields& request) {
   archive.field("PrevLogTerm", request.previous_term);
   archive.field("ProtocolVersion", request.protocol);
   archive.field("Read", request.read);
+  archive.field("Resent", request.resent);
+  archive.field("Sequence", request.sequence);
+  archive.field("Session", request.session);
   archive.field("Size", request.size);
   archive.field("Term", request.term);
   archive.field("Total", request.total);
@@ -220,7 +236,7 @@ void describe(Archive& archive, RequestFields& request) {
 /// And any answer.
 struct AnswerFields {
   std::uint64_t term = 0, last = 0, index = 0;
-  bool success = false, mismatch = false, granted = false;
+  bool success = false, mismatch = false, granted = false, recorded = false;
   std::uint64_t outcome = 0;
   std::optional<std::uint64_t> received;
   std::string text, id;
@@ -234,6 +250,7 @@ void describe(Archive& archive, AnswerFields& answer) {
   archive.field("NoRetryBackoff", answer.mismatch);
   archive.field("Outcome", answer.outcome);
   archive.field("Received", answer.received);
+  archive.field("Recorded", answer.recorded);
   archive.field("Success", answer.success);
   archive.field("Term", answer.term);
   archive.field("Text", answer.text);
@@ -273,7 +290,14 @@ Result<ReceivedRequest> to_request(Rpc kind, RequestFields& fields) {
       message.body = ReadRequest{fields.read};
       return received;
     case Rpc::kCommand:
-      message.body = CommandRequest{std::move(fields.command)};
+    case Rpc::kRouted:
+      if (fields.kind > static_cast<std::uint64_t>(CommandRequest::Kind::kStatus)) break;
+      message.body = CommandRequest{std::move(fields.command),
+                                    static_cast<CommandRequest::Kind>(fields.kind),
+                                    fields.resent,
+                                    fields.session,
+                                    fields.sequence,
+                                    fields.floor};
       return received;
   }
   return invalid_argument(std::string(kUnexpected));
@@ -297,6 +321,7 @@ void fill_in(CommandReply& reply, const AnswerFields& fields) {
   const auto last = static_cast<std::uint64_t>(Outcome::kUnknown);
   reply.outcome = static_cast<Outcome>(std::min(fields.outcome, last));
   reply.text = fields.text;
+  reply.recorded = fields.recorded;
 }
 template <class Request>
 void fill_in(Request& /*request*/, const AnswerFields& /*fields*/) {}

@@ -29,8 +29,8 @@ enum class Rpc : std::uint8_t {
   kRequestPreVote = 4,
   kReadIndex = 64,  ///< ours, as those behind it
   kCommand = 65,
-  kSnapshotPiece = 66  ///< as kInstallSnapshot, with a part of the state
-
+  kSnapshotPiece = 66,  ///< as kInstallSnapshot, with a part of the state
+  kRouted = 67          ///< a CommandRequest that version 0.1.0 must not execute: resent, or of another kind
 };
 
 /// The longest message that is taken; what follows a kInstallSnapshot does not count.

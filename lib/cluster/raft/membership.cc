@@ -1,0 +1,263 @@
+#include "lib/cluster/raft/membership.h"
+
+#include <utility>
+
+#include "lib/foundation/codec/msgpack.h"
+
+namespace discovery::raft {
+
+/// The reply to a status query. The query itself is the sender's data ID.
+struct PeerStatus {
+  std::string id, leader;
+  std::uint64_t term = 0, data_id = 0;
+  Configuration members;
+  Index members_index = 0;  ///< 0 unless `members` is committed
+  bool sender_lost_data = false;
+};
+template <class Archive, codec::Described<PeerStatus> R>
+void describe(Archive& archive, R& status) {
+  archive.field("Configuration", status.members);
+  archive.field("ConfigurationIndex", status.members_index);
+  archive.field("DataID", status.data_id);
+  archive.field("ID", status.id);
+  archive.field("Leader", status.leader);
+  archive.field("SenderLostData", status.sender_lost_data);
+  archive.field("Term", status.term);
+}
+
+namespace {
+
+constexpr Duration kForwardedChangeTimeout = std::chrono::seconds(30);
+/// A leader that sends heartbeats but ignores so many status queries is taken for version 0.1.0.
+constexpr int kMaxIgnoredQueries = 5;
+
+bool takes_changes(const Core& core) { return core.ready() && !core.transferring(); }
+
+std::string encode_change(const Change& change) {
+  return codec::to_msgpack(static_cast<std::uint8_t>(change.kind)) + codec::to_msgpack(change.id) +
+         codec::to_msgpack(change.address);
+}
+
+Result<Change> decode_change(std::string_view bytes) {
+  Change change;
+  std::uint8_t kind = 0;
+  if (!codec::take_msgpack(bytes, kind).ok() || kind > static_cast<std::uint8_t>(Change::Kind::kRemove) ||
+      !codec::take_msgpack(bytes, change.id).ok() || !codec::take_msgpack(bytes, change.address).ok())
+    return invalid_argument("malformed membership change");
+  change.kind = static_cast<Change::Kind>(kind);
+  return change;
+}
+
+/// Empty for success; otherwise one byte for the code, then the message.
+std::string encode_change_result(const Status& status) {
+  return status.ok() ? std::string() : static_cast<char>(status.code()) + status.message();
+}
+
+Status decode_change_result(const std::string& bytes) {
+  if (bytes.empty()) return {};
+  const auto code = static_cast<Code>(bytes.front());
+  return {code > Code::kOk && code <= Code::kInternal ? code : Code::kUnknownOutcome, bytes.substr(1)};
+}
+
+std::string lost_data_message(const std::string& id) {
+  return "server " + id +
+         " has lost its data directory and reuses its ID, which can lose committed entries. "
+         "Remove it and add it under a new ID";
+}
+
+}  // namespace
+
+/// A change that was requested at this server.
+struct Membership::Request {
+  Change change;
+  Time due{};
+  Done done;  ///< null once it has run
+  std::unique_ptr<env::Timer> timer;
+  bool submitted = false;  ///< a leader may be executing it
+  std::size_t next_contact = 0;
+  std::optional<Server> hint;  ///< the leader according to the last reply
+  int ignored_queries = 0;
+
+  void finish(Status status) {
+    timer.reset();
+    if (done) std::exchange(done, nullptr)(std::move(status));
+  }
+  void expire() {
+    if (!submitted) return finish({Code::kUnavailable, "no leader was found in time; nothing was changed"});
+    std::string message = "the change was not confirmed, and may still be made";
+    if (change.kind == Change::Kind::kAddVoter)
+      message += "; " + change.id + " may be a non-voter until it has caught up";
+    finish({Code::kUnknownOutcome, std::move(message)});
+  }
+};
+
+Membership::Membership(env::Env& env, Node& node, Router& router, Options options)
+    : env_(env),
+      node_(node),
+      router_(router),
+      options_(std::move(options)),
+      election_timeout_(node.core().options().election_timeout),
+      later_(env) {
+  if (!options_.has_transport) return;
+  data_ids_.emplace(env, node.directory(), node.core().options().id);
+  later_.run_after(election_timeout_, [this] { poll_peers(); });
+}
+
+UniqueFunction<void()> Membership::change(Change change, Duration timeout, Done done) {
+  const auto request = std::make_shared<Request>();
+  request->change = std::move(change);
+  request->due = env_.clock().monotonic() + (timeout > Duration::zero() ? timeout : kForwardedChangeTimeout);
+  request->done = std::move(done);
+  auto expire = [weak = std::weak_ptr(request)] {
+    if (const RequestPtr pending = weak.lock()) pending->expire();
+  };
+  if (timeout > Duration::zero()) {
+    request->timer = env_.make_timer();
+    request->timer->start(timeout, expire);
+  }
+  route(request);
+  return expire;
+}
+
+void Membership::route(const RequestPtr& request) {
+  if (!request->done || env_.clock().monotonic() >= request->due) return request->expire();
+  const Core& core = node_.core();
+  if (takes_changes(core) || !node_.broken().ok() || !options_.has_transport) {
+    request->submitted = true;
+    return execute(request->change, [this, request](Status status) { conclude(request, std::move(status)); });
+  }
+  if (core.role() == Role::kLeader) return retry(request);
+  if (const Server* leader = node_.leader()) return route_via(*leader, request);
+  if (const auto hint = std::exchange(request->hint, std::nullopt)) return route_via(*hint, request);
+  std::vector<Server> known = core.configuration().servers;
+  for (const std::string& address : options_.contacts) known.push_back({Server::kVoter, {}, address});
+  if (known.empty()) return request->finish({Code::kNotLeader, "this server knows no members or contacts"});
+  const Server& next = known[request->next_contact++ % known.size()];
+  next.id == core.options().id ? retry(request) : route_via(next, request);
+}
+
+void Membership::route_via(const Server& server, const RequestPtr& request) {
+  query(server, [this, server, request, asked = env_.clock().monotonic()](const PeerStatus* peer) {
+    if (!request->done) return;
+    if (peer == nullptr) {
+      return later_.run_after(election_timeout_ / 4, [this, server, request, asked] {
+        const bool alive =
+            !server.id.empty() && server.id == node_.core().leader() && node_.core().last_contact() > asked;
+        if (!alive || ++request->ignored_queries < kMaxIgnoredQueries) return route(request);
+        request->finish(
+            {Code::kNotLeader, "the leader is " + server.id + ", which takes no forwarded changes"});
+      });
+    }
+    if (peer->leader != peer->id || peer->members_index == 0) {
+      if (const Server* leader = peer->members.find(peer->leader)) request->hint = *leader;
+      return retry(request);
+    }
+    request->submitted = true;
+    router_.forward_change({Server::kVoter, peer->id, server.address}, peer->term,
+                           encode_change(request->change), request->due,
+                           [this, request](const Result<std::string>& reply) {
+                             if (reply.status().code() == Code::kUnknownOutcome) return request->expire();
+                             conclude(request, reply.ok() ? decode_change_result(*reply) : reply.status());
+                           });
+  });
+}
+
+void Membership::retry(const RequestPtr& request) {
+  later_.run_after(election_timeout_ / 10, [this, request] { route(request); });
+}
+
+void Membership::conclude(const RequestPtr& request, Status status) {
+  if (status.code() != Code::kNotLeader) return request->finish(std::move(status));
+  retry(request);  // it stays submitted: the former leader may have committed the first of two steps
+}
+
+void Membership::execute(const Change& change, Done done) {
+  if (change.kind != Change::Kind::kAddNonVoter || !node_.core().configuration().votes(change.id))
+    return node_.change(change, std::move(done));
+  // One step takes the vote, and another one may change the address.
+  node_.change({Change::Kind::kDemote, change.id, change.address},
+               [this, change, done = std::move(done)](Status status) mutable {
+                 status.ok() ? node_.change(change, std::move(done)) : done(std::move(status));
+               });
+}
+
+void Membership::serve_change(std::string_view request, Router::Done done) {
+  const Result<Change> change = decode_change(request);
+  if (!change.ok()) return done(encode_change_result(change.status()));
+  if (!takes_changes(node_.core())) return done(Status(Code::kNotLeader, "the leader is not ready"));
+  execute(*change,
+          [done = std::move(done)](const Status& status) mutable { done(encode_change_result(status)); });
+}
+
+std::string Membership::serve_status(const std::string& from, std::string_view request) {
+  const Core& core = node_.core();
+  const Index index = core.log().configuration_index();
+  std::uint64_t data_id = 0;
+  const bool lost = codec::from_msgpack(request, data_id).ok() && !has_same_data(from, data_id);
+  return codec::to_msgpack(PeerStatus{core.options().id, core.leader(), core.term(), data_ids_->own(),
+                                      core.configuration(), index <= core.commit() ? index : 0, lost});
+}
+
+/// Queries each member once, and repeatedly while no leader is known.
+void Membership::poll_peers() {
+  if (!node_.broken().ok()) return;
+  later_.run_after(election_timeout_, [this] { poll_peers(); });
+  data_ids_->save();
+  if (removed_by_) return;
+  const Core& core = node_.core();
+  for (const Server& server : core.configuration().servers) {
+    if (server.id != core.options().id && (core.leader().empty() || !greeted_.contains(server.id)))
+      query(server, [](const PeerStatus*) {});
+  }
+}
+
+void Membership::query(const Server& server, UniqueFunction<void(const PeerStatus*)> done) {
+  router_.query_status(
+      server, codec::to_msgpack(data_ids_->own()),
+      [this, id = server.id, done = std::move(done)](const Result<std::string>& reply) mutable {
+        PeerStatus peer;
+        if (!reply.ok() || !codec::from_msgpack(*reply, peer).ok()) return done(nullptr);
+        if (peer.id == id) learn(peer);
+        done(peer.id == id || id.empty() ? &peer : nullptr);
+      });
+}
+
+void Membership::learn(const PeerStatus& peer) {
+  const Core& core = node_.core();
+  const std::string& self = core.options().id;
+  greeted_.insert(peer.id);
+  has_same_data(peer.id, peer.data_id);
+  if (peer.sender_lost_data && !std::exchange(lost_data_, true)) {
+    env_.log().write(Level::kError, "raft", lost_data_message(self));
+    options_.on_change();
+  }
+  if (removed_by_ || !core.leader().empty() || peer.members_index == 0 || peer.members.find(self) != nullptr)
+    return;
+  // A peer that lags behind may not know yet that this server was added.
+  const bool current = peer.members_index >= core.log().configuration_index() ||
+                       (peer.leader == peer.id && peer.term > core.term());
+  if (!current) return;
+  removed_by_ = peer.members;
+  node_.set_electable(false);
+  env_.log().write(Level::kWarn, "raft", "this server was removed from the cluster, according to " + peer.id);
+  options_.on_change();
+}
+
+bool Membership::has_same_data(const std::string& member, std::uint64_t data_id) {
+  if (node_.core().configuration().find(member) == nullptr || data_ids_->check(member, data_id)) return true;
+  if (reported_.insert(member).second) env_.log().write(Level::kError, "raft", lost_data_message(member));
+  return false;
+}
+
+void Membership::changed() {
+  const Configuration& members = node_.core().configuration();
+  const auto left = [&](const std::string& id) { return members.find(id) == nullptr; };
+  std::erase_if(greeted_, left);
+  std::erase_if(reported_, left);
+  if (data_ids_) data_ids_->retain(members);
+  if (!removed_by_ || node_.core().leader().empty()) return;
+  removed_by_.reset();  // a leader contacts only members, so this server was added again
+  node_.set_electable(true);
+}
+
+}  // namespace discovery::raft

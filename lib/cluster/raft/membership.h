@@ -1,0 +1,78 @@
+#pragma once
+
+#include <cstddef>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "lib/cluster/raft/data_ids.h"
+#include "lib/cluster/raft/node.h"
+#include "lib/cluster/raft/router.h"
+#include "lib/foundation/env/loop_tasks.h"
+
+namespace discovery::raft {
+
+struct PeerStatus;
+
+/// Membership for a cluster without gossip: takes changes to the leader, and asks the peers whether this
+/// server was removed or has lost its data. Threads: the loop's.
+class Membership final : public Router::Control {
+ public:
+  using Done = UniqueFunction<void(Status)>;
+  struct Options {
+    bool has_transport = true;
+    std::vector<std::string> contacts{};  ///< addresses to ask for the leader, besides those of the members
+    std::function<void()> on_change{};    ///< of removed_by() or lost_data()
+  };
+
+  /// `node` has started. Blocks: reads and may write a file.
+  Membership(env::Env& env, Node& node, Router& router, Options options);
+
+  /// Has the leader make a change; kAddNonVoter also demotes a voter. With `timeout` 0 the leader waits
+  /// without limit, and another server for 30 s. Errors: those of Node::change(); kUnavailable: no leader was
+  /// found; kNotLeader: the leader takes no forwarded changes. Returns a function that abandons the change.
+  UniqueFunction<void()> change(Change change, Duration timeout, Done done);
+  /// Consumer::changed() belongs here.
+  void changed();
+
+  /// The committed configuration that no longer lists this server, if a peer has reported one.
+  const std::optional<Configuration>& removed_by() const noexcept { return removed_by_; }
+  /// Whether a peer knows this server's ID with another data directory.
+  bool lost_data() const noexcept { return lost_data_; }
+
+  std::string serve_status(const std::string& from, std::string_view request) override;
+  void serve_change(std::string_view request, Router::Done done) override;
+
+ private:
+  struct Request;
+  using RequestPtr = std::shared_ptr<Request>;
+
+  void route(const RequestPtr& request);
+  void route_via(const Server& server, const RequestPtr& request);
+  void retry(const RequestPtr& request);
+  void conclude(const RequestPtr& request, Status status);
+  void execute(const Change& change, Done done);
+
+  void poll_peers();
+  void query(const Server& server, UniqueFunction<void(const PeerStatus*)> done);
+  void learn(const PeerStatus& peer);
+  bool has_same_data(const std::string& member, std::uint64_t data_id);
+
+  env::Env& env_;
+  Node& node_;
+  Router& router_;
+  const Options options_;
+  const Duration election_timeout_;
+  std::optional<DataIds> data_ids_;
+  std::set<std::string> greeted_;   ///< members that have replied to a status query
+  std::set<std::string> reported_;  ///< members that were logged as having lost their data
+  std::optional<Configuration> removed_by_;
+  bool lost_data_ = false;
+  env::DelayedTasks later_;
+};
+
+}  // namespace discovery::raft
