@@ -30,7 +30,7 @@ include(DiscoveryDependencies) # third parties
 
 # --- the library -----------------------------------------------------------------------------------------------------
 # The modules are compiled once. The installed library is made of their objects, and so is the archive that tests link,
-# because a shared library hides the private symbols that they use.
+# because the installed library hides or renames private symbols that they use.
 
 # Before 1.0 each minor version has an ABI of its own (docs/versioning.md).
 set(discovery_abi "${PROJECT_VERSION_MAJOR}")
@@ -41,17 +41,20 @@ endif()
 include(DiscoveryModules)
 add_subdirectory(lib)
 discovery_module_objects(library_objects api)
+include(DiscoveryIsolation)
+
+add_library(discovery_archive STATIC EXCLUDE_FROM_ALL ${library_objects})
+target_link_libraries(discovery_archive PRIVATE ${DISCOVERY_DEPENDENCIES} discovery_flags)
+target_compile_features(discovery_archive PUBLIC cxx_std_20)
 
 if(DISCOVERY_SHARED)
   add_library(discovery SHARED ${library_objects})
-  add_library(discovery_archive STATIC ${library_objects})
-  target_link_libraries(discovery_archive PRIVATE ${DISCOVERY_DEPENDENCIES})
   set_target_properties(discovery PROPERTIES VERSION ${PROJECT_VERSION} SOVERSION ${discovery_abi}
                                              LINK_DEPENDS "${PROJECT_SOURCE_DIR}/cmake/discovery.map")
   target_link_options(discovery PRIVATE "-Wl,--version-script=${PROJECT_SOURCE_DIR}/cmake/discovery.map")
 else()
   add_library(discovery STATIC ${library_objects})
-  add_library(discovery_archive ALIAS discovery)
+  discovery_rename_third_party_symbols(discovery)
   target_compile_definitions(discovery INTERFACE DISCOVERY_STATIC)
 endif()
 add_library(discovery::discovery ALIAS discovery)
@@ -59,7 +62,7 @@ target_compile_features(discovery PUBLIC cxx_std_20)
 target_include_directories(discovery PUBLIC $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/include>
                                             $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>)
 # The flags are for linking (sanitizers, linker) and stay inside this build.
-target_link_libraries(discovery PRIVATE ${DISCOVERY_DEPENDENCIES} $<BUILD_INTERFACE:discovery_flags>)
+target_link_libraries(discovery PRIVATE ${DISCOVERY_EXPORTED_DEPENDENCIES} $<BUILD_INTERFACE:discovery_flags>)
 
 # What a program of this repository links: the archive with its private headers.
 add_library(discovery_internal INTERFACE)

@@ -1,15 +1,22 @@
 # Third parties, all from Debian 12 (docs/decisions.md says what each is for). They are private to the library: no public
-# header includes one, except discovery/asio.h, which a host opts into.
+# header includes one, except the Asio adapters, which a host opts into.
 
 find_package(Threads REQUIRED)
 find_package(OpenSSL 3.0 REQUIRED) # its headers; tests link it, the library loads it when it is needed (lib/net/tls/openssl.h)
 find_package(ZLIB REQUIRED)
-find_package(absl REQUIRED)
+if(NOT TARGET absl::strings) # a host that builds this project may bring its own
+  find_package(absl REQUIRED)
+endif()
 find_package(LevelDB REQUIRED)
 find_package(Libdeflate REQUIRED)
 find_package(Nettle REQUIRED)
 find_package(Nghttp2 REQUIRED)
-find_package(RE2 REQUIRED)
+if(TARGET re2::re2 AND NOT TARGET RE2::RE2) # likewise; a process can hold only one version of RE2
+  add_library(RE2::RE2 INTERFACE IMPORTED)
+  target_link_libraries(RE2::RE2 INTERFACE re2::re2)
+else()
+  find_package(RE2 REQUIRED)
+endif()
 
 # Header-only libraries, expected in the compiler's default search path.
 foreach(header asio.hpp rapidjson/document.h msgpack.hpp boost/beast/http/basic_parser.hpp)

@@ -69,7 +69,6 @@ if(NOT DISCOVERY_SHARED)
   install(
     FILES "${PROJECT_SOURCE_DIR}/cmake/FindLevelDB.cmake" "${PROJECT_SOURCE_DIR}/cmake/FindLibdeflate.cmake"
           "${PROJECT_SOURCE_DIR}/cmake/FindNettle.cmake" "${PROJECT_SOURCE_DIR}/cmake/FindNghttp2.cmake"
-          "${PROJECT_SOURCE_DIR}/cmake/FindRE2.cmake"
     DESTINATION "${package_dir}"
     COMPONENT dev)
 endif()
@@ -80,14 +79,9 @@ if(DISCOVERY_SHARED)
   set(pc_libs "")
   set(pc_cflags "")
 else()
-  set(pc_requires libdeflate libnghttp2 nettle re2 zlib)
-  foreach(dependency ${DISCOVERY_DEPENDENCIES})
-    if(dependency MATCHES "^absl::(.+)$")
-      list(APPEND pc_requires "absl_${CMAKE_MATCH_1}")
-    endif()
-  endforeach()
-  list(JOIN pc_requires " " pc_requires)
-  set(pc_libs "-lleveldb -ldl -pthread")
+  set(pc_requires "libdeflate libnghttp2 nettle zlib")
+  list(JOIN DISCOVERY_PINNED_FILES " " pc_libs)
+  string(APPEND pc_libs " -lleveldb -ldl -pthread")
   set(pc_cflags "-DDISCOVERY_STATIC")
 endif()
 file(RELATIVE_PATH pc_includedir "/${CMAKE_INSTALL_LIBDIR}" "/${CMAKE_INSTALL_INCLUDEDIR}")

@@ -3,12 +3,10 @@
 /// \file
 /// For programs that use standalone Asio (https://think-async.com/Asio): an agent on the program's own
 /// io_context, completions on any of its executors, and operations started with a completion token
-/// (asio::use_awaitable, asio::use_future, a callback). Opt-in: the one header here that needs more than the
-/// standard library.
+/// (asio::use_awaitable, asio::use_future, a callback). Opt-in, because it includes Asio. Only run_on() needs
+/// the version that the library was built with. For Boost.Asio, see discovery/boost_asio.h.
 
-#include <chrono>
 #include <functional>
-#include <future>
 #include <memory>
 #include <utility>
 
@@ -20,54 +18,35 @@
 #include <asio/io_context.hpp>
 #include <asio/post.hpp>
 #include <asio/version.hpp>
+#if ASIO_VERSION >= 101900
+#include <asio/associated_cancellation_slot.hpp>
+#endif
 
+#include <discovery/asio_adapter.h>
 #include <discovery/async.h>
 #include <discovery/env.h>
+#include <discovery/export.h>
 
 namespace discovery::inline v0 {
 
 namespace detail {
 
-/// Which executor runs a task on this thread now, if any.
-inline thread_local const void* running_asio_executor = nullptr;
-
-/// An executor that a program runs, or has yet to run.
-class HostExecutor : public Executor {
- public:
-  Status may_wait() override {
-    if (Status status = Executor::may_wait(); !status.ok()) return status;
-    const auto turn = std::make_shared<std::promise<void>>();
-    const auto turned = turn->get_future();
-    post([turn] { turn->set_value(); });
-    if (turned.wait_for(kPatience) == std::future_status::ready) return {};
-    return {
-        Code::kFailedPrecondition,
-        "get() would wait for ever: nobody runs the io_context. Run it on another thread, or use then() or "
-        "co_await and run it afterwards"};
+/// Standalone Asio, for discovery/asio_adapter.h.
+struct StandaloneAsio {
+  using AnyExecutor = asio::any_io_executor;
+  static void post(const auto& executor, auto task) { asio::post(executor, std::move(task)); }
+  static auto work_of(const auto& handler) {
+    return asio::make_work_guard(asio::get_associated_executor(handler));
   }
-
- private:
-  static constexpr Duration kPatience = std::chrono::seconds(3);
+#if ASIO_VERSION >= 101900
+  using Cancellation = asio::cancellation_type;
+  static auto slot_of(const auto& handler) { return asio::get_associated_cancellation_slot(handler); }
+#endif
 };
 
-class AsioExecutor final : public HostExecutor {
- public:
-  explicit AsioExecutor(asio::any_io_executor executor) : executor_(std::move(executor)) {}
-
-  void post(std::function<void()> task) override {
-    asio::post(executor_, [this, self = self_.lock(), task = std::move(task)] {
-      const void* outer = std::exchange(running_asio_executor, this);
-      task();
-      running_asio_executor = outer;
-    });
-  }
-  bool running_in_this_thread() const noexcept override { return running_asio_executor == this; }
-
-  std::weak_ptr<AsioExecutor> self_{};
-
- private:
-  const asio::any_io_executor executor_;
-};
+/// The library has a private copy of Asio's code and thread-local variables. This tells that copy how to find
+/// the calling thread's state in a scheduler that the host's copy runs. Ignored for another version.
+DISCOVERY_EXPORT void share_scheduler_threads(int asio_version, void* (*find)(void* scheduler)) noexcept;
 
 /// The executor of an io_context, which knows its threads.
 class IoContextExecutor final : public HostExecutor {
@@ -87,9 +66,7 @@ class IoContextExecutor final : public HostExecutor {
 /// An executor for Environment::executor that runs completions on one of Asio's. Use a strand where several
 /// threads run its context: completions come one after another then. Threads: safe.
 inline std::shared_ptr<Executor> make_executor(asio::any_io_executor executor) {
-  auto made = std::make_shared<detail::AsioExecutor>(std::move(executor));
-  made->self_ = made;
-  return made;
+  return std::make_shared<detail::AsioExecutor<detail::StandaloneAsio>>(std::move(executor));
 }
 
 /// Lets an instance that is started with `environment` live on `io`: no thread of its own, and completions
@@ -98,28 +75,23 @@ inline std::shared_ptr<Executor> make_executor(asio::any_io_executor executor) {
 /// `io` outlives the instance, and is this very version of Asio (else its start fails: kFailedPrecondition).
 /// An agent that is destroyed breaks off what is being answered.
 inline void run_on(asio::io_context& io, Environment& environment) {
+  detail::share_scheduler_threads(ASIO_VERSION, [](void* scheduler) -> void* {
+    using Stack = asio::detail::call_stack<asio::detail::thread_context, asio::detail::thread_info_base>;
+    return Stack::contains(static_cast<asio::detail::thread_context*>(scheduler));
+  });
   environment.io_context = &io;
   environment.asio_version = ASIO_VERSION;
   if (!environment.executor) environment.executor = std::make_shared<detail::IoContextExecutor>(io);
 }
 
 /// Starts an operation; `token` says how its Result<T> is taken. The handler runs on its associated executor.
+/// Terminal or partial cancellation requests a stop on Async::stop_source(); the result says how it ended.
 /// With g++ 12 name the operation first: `auto found = registry.find("web"); co_await start(std::move(found),
 /// asio::use_awaitable)`.
 template <class T, class Token>
 auto start(Async<T> operation, Token&& token) {
-  return asio::async_initiate<Token, void(Result<T>)>(
-      [](auto handler, Async<T> begun) {
-        auto executor = asio::get_associated_executor(handler);
-        auto work = asio::make_work_guard(executor);
-        std::move(begun).then(
-            [handler = std::move(handler), executor, work = std::move(work)](Result<T> result) mutable {
-              asio::post(executor, [handler = std::move(handler), result = std::move(result)]() mutable {
-                std::move(handler)(std::move(result));
-              });
-            });
-      },
-      token, std::move(operation));
+  return asio::async_initiate<Token, void(Result<T>)>(detail::Initiation<detail::StandaloneAsio>(), token,
+                                                      std::move(operation));
 }
 
 }  // namespace discovery::inline v0

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include <asio/awaitable.hpp>
+#include <asio/bind_cancellation_slot.hpp>
 #include <asio/bind_executor.hpp>
 #include <asio/co_spawn.hpp>
 #include <asio/detached.hpp>
@@ -125,6 +126,25 @@ TEST_CASE("another Asio than the library's is refused", "[asio]") {
   run_on(io, environment);
   environment.asio_version += 1;
   REQUIRE(Agent::start({}, environment).status().code() == Code::kFailedPrecondition);
+}
+
+TEST_CASE("a cancellation slot requests a stop, unless it asks for total cancellation", "[asio]") {
+  using Type = asio::cancellation_type;
+  const Type type = GENERATE(Type::terminal, Type::partial, Type::total);
+  asio::io_context io;
+  asio::cancellation_signal signal;
+  std::stop_source stop;
+  Async<int>::Callback complete;
+  std::optional<Result<int>> result;
+  start(Async<int>::stoppable([&](Async<int>::Callback done) { complete = std::move(done); }, stop),
+        asio::bind_cancellation_slot(
+            signal.slot(), asio::bind_executor(io, [&](Result<int> value) { result = std::move(value); })));
+  signal.emit(type);
+  CHECK(stop.stop_requested() == (type != Type::total));
+  complete(7);
+  io.run();
+  REQUIRE(result);
+  CHECK(**result == 7);
 }
 
 }  // namespace

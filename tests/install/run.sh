@@ -56,6 +56,11 @@ cmake --install "$build" --prefix "$work/static" >/dev/null
 by_cmake "static, find_package" find_package -DCMAKE_PREFIX_PATH="$work/static"
 by_pkg_config "static, pkg-config" "$work/static"
 
+# The linker can take no third-party code of the archive for the host's. The shared library is checked below.
+exposed=$(nm -gP --defined-only "$(find "$work/static" -name libdiscovery.a)" | awk '!/:$/ && $1 !~ /[.]discovery$/ { print $1 }' |
+  c++filt | grep -E '(asio|boost|rapidjson|absl|msgpack|re2|leveldb)::|^[a-z]\w*$' || true)
+[ -z "$exposed" ] || fail "the archive exposes: $(head -n 5 <<<"$exposed")"
+
 # OpenSSL is loaded when TLS is first spoken, and the program tells whoever packages it.
 consumer="$work/build-static,-find_package/consumer"
 if ldd "$consumer" | grep -E 'libssl|libcrypto'; then fail "OpenSSL is loaded at start"; fi
