@@ -91,6 +91,11 @@ endforeach()
 add_library(test_main OBJECT "${support_dir}/main.cc") # no precompiled header: it configures Catch2
 discovery_test_code(test_main)
 
+set(test_filter "")
+if(CMAKE_CROSSCOMPILING_EMULATOR)
+  set(test_filter "~[seccomp]") # qemu-user does not implement it
+endif()
+
 # The folders mirror lib/. Those below simulation/ run several modules together, and become test_<folder>_simulation.
 set(layers foundation net cluster agent frontend simulation)
 list(TRANSFORM layers PREPEND "${CMAKE_CURRENT_SOURCE_DIR}/")
@@ -117,7 +122,7 @@ foreach(folder ${folders})
   discovery_batches(sources test_${name} SOURCES ${sources})
   add_executable(test_${name} ${sources} $<TARGET_OBJECTS:test_main>)
   discovery_test_code(test_${name})
-  add_test(NAME test_${name} COMMAND test_${name} --order decl --rng-seed 1 WORKING_DIRECTORY "${PROJECT_SOURCE_DIR}")
+  add_test(NAME test_${name} COMMAND test_${name} ${test_filter} --order decl --rng-seed 1 WORKING_DIRECTORY "${PROJECT_SOURCE_DIR}")
 
   set(uses_backend TRUE)
   if(TARGET discovery_${name} AND NOT name STREQUAL "daemon")
