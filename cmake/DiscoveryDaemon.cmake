@@ -12,7 +12,7 @@ discovery_product_code(discovery_daemon)
 discovery_use_pch(discovery_daemon library)
 
 # The daemon does not need the public API, the remote backend or the simulator.
-discovery_module_objects(node_objects node)
+discovery_module_objects(node_objects node config)
 add_executable(discoveryd ${program_sources} $<TARGET_OBJECTS:discovery_daemon> ${node_objects})
 set_target_properties(discoveryd PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}")
 target_link_options(discoveryd PRIVATE $<$<CONFIG:Release>:LINKER:--gc-sections,--exclude-libs=ALL>)

@@ -26,10 +26,10 @@ function(discovery_module folder)
   endif()
 endfunction()
 
-# Sets `result` to the objects of a module and of everything it depends on. CMake does not link object libraries
+# Sets `result` to the objects of these modules and of their dependencies. CMake does not link object libraries
 # transitively.
-function(discovery_module_objects result name)
-  set(pending ${name})
+function(discovery_module_objects result) # MODULES...
+  set(pending ${ARGN})
   set(modules "")
   while(pending)
     list(POP_FRONT pending module)

@@ -23,8 +23,8 @@ def headers():
     for folder, folders, files in os.walk(os.path.join(ROOT, "discovery")):
         folders.sort()
         for name in sorted(files):
-            # The one that brings Asio with it is for those who have it already.
-            if name.endswith(".h") and name != "asio.h":
+            # Those that include Asio are for those who have it already.
+            if name.endswith(".h") and name not in ("asio.h", "boost_asio.h"):
                 yield os.path.relpath(os.path.join(folder, name), ROOT)
 
 

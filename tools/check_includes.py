@@ -8,7 +8,7 @@ What is held:
   * a module lives in its layer, and sees itself and the modules before it in LAYERS; those in RESTRICTED see less
   * a module includes only the modules that lib/CMakeLists.txt declares as its dependencies
   * private headers are included by their path from the root ("lib/foundation/codec/json_writer.h"), public ones as <discovery/x.h>
-  * public headers see the standard library and each other only; discovery/asio.h may see Asio
+  * public headers see the standard library and each other only; discovery/asio.h and boost_asio.h may see their Asio
   * pure code (PURE) has no clock, randomness, socket, thread or lock: neither the headers nor the calls
   * THIRD_PARTY says which rooms may see a library that is kept in few places
   * examples see the public headers only, cpp-httplib, and Asio
@@ -88,6 +88,8 @@ def check_angle(path, room, header):
         return None
     if header.startswith(("lib/", "daemon/")):
         return 'private headers are included with quotes: "%s"' % header
+    if path == "include/discovery/boost_asio.h" and header.startswith("boost/asio/"):
+        return None
     asio_face = path == "include/discovery/asio.h"
     if room in ("public", "examples"):
         standard = "/" not in header and "." not in header
@@ -222,6 +224,7 @@ SELF_TEST = [  # (path, text, number of offences)
     ("include/discovery/a.h", "#include <string>\n#include <discovery/status.h>\n", 0),
     ("include/discovery/a.h", '#include <absl/strings/cord.h>\n#include "lib/foundation/base/a.h"\n#include <sys/types.h>\n', 3),
     ("include/discovery/a.h", "#include <asio.hpp>\n", 1),
+    ("include/discovery/boost_asio.h", "#include <boost/asio/post.hpp>\n#include <asio.hpp>\n", 1),
     ("include/discovery/asio.h", "#include <asio.hpp>\n#include <asio/any_io_executor.hpp>\n", 0),
     ("include/discovery/testing/simulation.h", "#include <discovery/env.h>\n", 0),
     ("examples/a.cc", '#include <discovery/agent.h>\n#include <httplib.h>\n#include "lib/foundation/base/a.h"\n', 1),

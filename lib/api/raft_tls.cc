@@ -2,12 +2,12 @@
 
 #include <algorithm>
 
+#include "lib/api/option_checks.h"
+
 namespace discovery::api {
 
 bool RaftCredentials::requested(const TlsOptions& options) {
-  return options.skip_verify || !options.server_name.empty() || !options.ca_file.empty() ||
-         !options.ca_path.empty() || !options.ca_pem.empty() || !options.cert_file.empty() ||
-         !options.key_file.empty() || !options.cert_pem.empty() || !options.key_pem.empty();
+  return options.skip_verify || !options.server_name.empty() || names_certificates(options);
 }
 
 Result<RaftCredentials> RaftCredentials::load(const TlsOptions& options) {
@@ -19,13 +19,8 @@ Result<RaftCredentials> RaftCredentials::load(const TlsOptions& options) {
       options.cert_pem.empty() != options.key_pem.empty() ||
       options.cert_file.empty() == options.cert_pem.empty())
     return invalid_argument(prefix + "set either cert_file and key_file, or cert_pem and key_pem");
-  tls::Context::Options context{.ca_file = options.ca_file,
-                                .ca_path = options.ca_path,
-                                .ca_text = options.ca_pem,
-                                .cert_file = options.cert_file,
-                                .key_file = options.key_file,
-                                .only_1_3 = true};
-  if (!options.cert_pem.empty()) context.identity_text = options.cert_pem + "\n" + options.key_pem;
+  tls::Context::Options context = *to_context_options(options);  // its checks are among those above
+  context.only_1_3 = true;
   RaftCredentials credentials{.peer_name = options.server_name};
   for (const bool serves : {true, false}) {
     context.serves = serves;

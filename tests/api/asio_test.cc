@@ -19,6 +19,7 @@
 
 #include <discovery/agent.h>
 #include <discovery/asio.h>
+#include <discovery/lock.h>
 
 namespace discovery {
 namespace {
@@ -145,6 +146,25 @@ TEST_CASE("a cancellation slot requests a stop, unless it asks for total cancell
   io.run();
   REQUIRE(result);
   CHECK(**result == 7);
+}
+
+TEST_CASE("a cancellation slot ends the wait for a lock", "[asio]") {
+  auto agent = Agent::start();
+  REQUIRE(agent.ok());
+  auto first = (*agent)->open_session({}).get(), second = (*agent)->open_session({}).get();
+  REQUIRE((first.ok() && second.ok()));
+  Lock holder(*first, "job"), waiter(*second, "job");
+  const auto held = holder.acquire().get();
+  REQUIRE(held.ok());
+  asio::io_context io;
+  asio::cancellation_signal signal;
+  Code code = Code::kOk;
+  const auto done = [&](const Result<Held>& result) { code = result.status().code(); };
+  start(waiter.acquire({.timeout = 30s}),
+        asio::bind_cancellation_slot(signal.slot(), asio::bind_executor(io, done)));
+  signal.emit(asio::cancellation_type::terminal);
+  io.run();
+  CHECK(code == Code::kCancelled);
 }
 
 }  // namespace

@@ -55,7 +55,7 @@ TEST_CASE("An exit status that the kernel discarded is an error", "[process]") {
   CHECK(result.status().message().find("ignores SIGCHLD") != std::string::npos);
 }
 
-TEST_CASE("Programs run without pidfd_open", "[process]") {
+TEST_CASE("Programs run without pidfd_open", "[process][seccomp]") {
   with_failing_call(SYS_pidfd_open, ENOSYS, [] {
     const auto result = run_failing_script();
     REQUIRE(result.ok());
@@ -64,7 +64,7 @@ TEST_CASE("Programs run without pidfd_open", "[process]") {
   });
 }
 
-TEST_CASE("An unsupported file operation warns once, and an I/O error fails", "[files]") {
+TEST_CASE("An unsupported file operation warns once, and an I/O error fails", "[files][seccomp]") {
   const unsigned call = GENERATE(as<unsigned>(), SYS_fsync, SYS_fallocate, SYS_flock);
   const unsigned error = GENERATE(as<unsigned>(), EINVAL, EOPNOTSUPP, EIO);
   CAPTURE(call, error);
