@@ -121,9 +121,9 @@ class [[nodiscard]] Async {
     return Async(Pending{}, std::move(start), std::move(executor));
   }
   /// The same for an operation that ends early when a stop is requested on `stop`.
-  static Async stoppable(Start start, std::stop_source stop, std::shared_ptr<Executor> executor = {}) {
+  static Async stoppable(Start start, const std::stop_source& stop, std::shared_ptr<Executor> executor = {}) {
     Async operation(Pending{}, std::move(start), std::move(executor));
-    operation.stop_ = std::move(stop);
+    operation.stop_ = stop;
     return operation;
   }
 

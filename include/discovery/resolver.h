@@ -164,7 +164,7 @@ class DISCOVERY_EXPORT Resolver {
                   done(status.ok() ? std::move(**result) : Result<T>(std::move(status)));
                 });
     };
-    return Async<T>::stoppable(std::move(begin), std::move(source));
+    return Async<T>::stoppable(std::move(begin), source);
   }
 
   /// Blocks: never.

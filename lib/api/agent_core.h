@@ -53,7 +53,7 @@ Async<U> map_async(Async<T> operation, Convert convert) {
       done(convert(*std::move(result)));
     });
   };
-  return Async<U>::stoppable(std::move(start), std::move(stop), std::move(executor));
+  return Async<U>::stoppable(std::move(start), stop, std::move(executor));
 }
 
 /// A callback of the host has thrown, right now: the log is told. `core` may be null.
@@ -92,7 +92,7 @@ class Completion {
   /// Runs `work(completion)`, and answers in its place after a timeout or a stop.
   template <class Work>
   static void run(Completion completion, env::Env& env, const Call& call, CallKind kind,
-                  std::stop_source stop, Work work) {
+                  std::stop_source&& stop, Work work) {
     const std::shared_ptr<State> state = completion.state_;
     state->write = kind == CallKind::kWrite;
     state->source = std::move(stop);
@@ -259,7 +259,7 @@ class AgentCore : public std::enable_shared_from_this<AgentCore> {
       core->begin<T>(call, kind, std::move(stop), std::move(work),
                      Completion<T>(core->host_, core, std::move(done)));
     };
-    return Async<T>::stoppable(std::move(begin), std::move(stop), executor_);
+    return Async<T>::stoppable(std::move(begin), stop, executor_);
   }
 
  private:

@@ -8,6 +8,7 @@
 #include "lib/model/agent/check_spec.h"
 #include "lib/model/catalog/records.h"
 #include "lib/model/catalog/validation.h"
+#include "lib/model/config/config_entry.h"
 #include "lib/model/config/shape.h"
 #include "lib/model/extensions.h"
 

@@ -298,6 +298,8 @@ class WholeAgent final : public AgentStack {
   Status readiness() override {
     if (!pools_) return {};
     if (leaves()) return {Code::kFailedPrecondition, "this agent has left the cluster"};
+    if (const Status issued = certificate_ ? certificate_->failure() : Status(); !issued.ok())
+      return {issued.code(), "auto_encrypt: " + issued.message()};
     if (!lacks_servers()) return agent_->sync_status();
     if (Status joined = pools_->lan_pool()->join_failure(); !joined.ok()) return joined;
     std::string cause = client_ ? "No known Consul servers" : "No cluster leader";

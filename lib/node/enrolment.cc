@@ -262,6 +262,7 @@ void IssuedCertificate::take(const Result<std::string>& identity) {
   Status status = identity.ok() ? use(*identity) : identity.status();
   if (status.ok() && parts_.config.auto_config.enabled)
     status = parts_.env.files().replace(identity_file(parts_.config), *identity);
+  last_result_ = status;
   if (!status.ok()) {
     parts_.env.log().write(Level::kWarn, "agent.tls",
                            "no new certificate for this agent: " + status.message());

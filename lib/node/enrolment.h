@@ -81,6 +81,8 @@ class IssuedCertificate final : private model::Sink {
   Status start();
   /// Asks at once if it has none: a server has become known, or the agent's token has changed.
   void hurry();
+  /// Why the servers have not issued a first certificate; ok if they have, or have not been asked yet.
+  Status failure() const { return issuer_.empty() ? last_result_ : Status(); }
 
  private:
   void renew_in(Duration pause);
@@ -95,6 +97,7 @@ class IssuedCertificate final : private model::Sink {
   std::string issuer_;  ///< the ID of its key; empty: there is no certificate yet
   std::string root_;    ///< likewise, of the mesh's root when it was seen last
   Duration pause_{};    ///< after the last failure
+  Status last_result_;
   base::Lifetime lifetime_;
   const std::unique_ptr<env::Timer> timer_;
   std::unique_ptr<model::WatchHandle> roots_;

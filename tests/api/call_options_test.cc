@@ -38,12 +38,14 @@ TEST_CASE("cancelled waits hold no lock and lose no update", "[call]") {
   value_of(fleet, host->kv().put("config/a", "b"));
   auto unstarted = watch.next();
   unstarted.stop_source().request_stop();
-  CHECK(code_of(fleet, std::move(unstarted)) == "cancelled");
+  const auto unstarted_code = code_of(fleet, std::move(unstarted));
+  CHECK(unstarted_code == "cancelled");
   CHECK(value_of(fleet, watch.next()).changes().added.size() == 1);
 
   auto removal = value_of(fleet, host->registry().add({.name = "web"})).deregister();
   removal.stop_source().request_stop();
-  CHECK(code_of(fleet, std::move(removal)) == "cancelled");
+  const auto removal_code = code_of(fleet, std::move(removal));
+  CHECK(removal_code == "cancelled");
   CHECK(fleet.eventually([&] { return value_of(fleet, host->registry().find("web")).value->empty(); }, 5s));
 }
 

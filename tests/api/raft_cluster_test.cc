@@ -72,8 +72,9 @@ struct SimulatedRaft {
     if (i <= 3) own.first_members = {member(1), member(2), member(3)};
     if (queued) own.transport = std::make_shared<Queue>(*this, own.address);
     auto node = world.start(own, states[i] = std::make_shared<ApplyCounts>(), own.id);
-    if (node.ok()) nodes[i] = *std::move(node);
-    return node.status();
+    if (!node.ok()) return node.status();
+    nodes[i] = *std::move(node);
+    return {};
   }
   void restart(int i) {
     world.crash(std::move(nodes[i]));

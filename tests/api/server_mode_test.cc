@@ -72,6 +72,11 @@ TEST_CASE("a client is told why it cannot join", "[server]") {
     options.datacenter = "dc2";
     cause = "datacenter";
   }
+  SECTION("auto_encrypt, which these servers do not offer") {
+    options.tls = {.ca_pem = options.tls.ca_pem};
+    options.auto_encrypt = true;
+    cause = "auto_encrypt: ";
+  }
   SECTION("token") {
     options.token = "unknown";
     cause = "ACL not found";

@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "tests/daemon/cli_fake_agent.h"
-#include "tests/lib/agent/config_fixture.h"
+#include "tests/daemon/config_fixture.h"
 
 namespace discovery::config {
 namespace {

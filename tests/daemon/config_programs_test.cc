@@ -5,7 +5,7 @@
 
 #include <catch2/catch.hpp>
 
-#include "tests/lib/agent/config_fixture.h"
+#include "tests/daemon/config_fixture.h"
 
 namespace discovery::config {
 namespace {

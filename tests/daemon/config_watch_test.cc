@@ -6,7 +6,7 @@
 #include <string>
 
 #include "lib/agent/config/files.h"
-#include "tests/lib/agent/config_fixture.h"
+#include "tests/daemon/config_fixture.h"
 
 namespace discovery {
 namespace {

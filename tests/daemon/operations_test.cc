@@ -21,7 +21,7 @@
 #include "lib/net/tls/connection.h"
 #include "lib/net/tls/openssl.h"
 #include "tests/daemon/cli_fake_agent.h"
-#include "tests/lib/agent/config_fixture.h"
+#include "tests/daemon/config_fixture.h"
 
 namespace discovery::cli::testing {
 namespace {

@@ -12,7 +12,7 @@
 #include <string>
 
 #include "lib/agent/config/syslog_facility.h"
-#include "tests/lib/agent/config_fixture.h"
+#include "tests/daemon/config_fixture.h"
 
 namespace discovery {
 namespace {

@@ -32,11 +32,13 @@ def main() -> int:
 
     # Imported modules may be exempt, so their errors and missing annotations are not reported.
     mypy = ["mypy", "--strict", "--follow-imports=silent", "--allow-untyped-calls", f"--cache-dir={options.cache}/mypy"]
+    # Boost.Asio 1.74 cannot share a translation unit with standalone Asio.
+    units = [[path for path in files["c++"] if ("boost_asio" in path) == boost] for boost in (False, True)]
     results = {
         "shellcheck": passes(["shellcheck", "--external-sources"], files["shell"]),
         "ruff": passes(["ruff", "check", "--no-cache"], files["python"]),
         "mypy": all([passes(mypy, [path]) for path in files["python"] if not path.startswith("tests/")]),
-        "clang-tidy": tidy.check(files["c++"], options.cache / "tidy"),
+        "clang-tidy": all([tidy.check(group, options.cache / "tidy") for group in units]),
     }
     failed = [name for name, passed in results.items() if not passed]
     print(f"lint: {len(paths)} files, " + (f"findings by {', '.join(failed)}" if failed else "no findings"))

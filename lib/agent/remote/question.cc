@@ -8,6 +8,7 @@
 
 #include "lib/agent/remote/spelling.h"
 #include "lib/foundation/codec/json_writer.h"
+#include "lib/model/catalog/prepared_query.h"
 
 namespace discovery::remote {
 namespace {

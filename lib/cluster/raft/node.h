@@ -5,6 +5,7 @@
 /// connections. It does what the core says and tells it what came of that; what may be said and done when is
 /// decided there.
 
+#include <algorithm>
 #include <atomic>
 #include <chrono>
 #include <cstddef>
@@ -342,5 +343,14 @@ class Node {
   const std::unique_ptr<env::Workers> disk_;
   const std::unique_ptr<env::Workers> snapshot_worker_, chores_;
 };
+
+template <class Which>
+void Node::fail_waiting(Which&& which, const Status& why) {
+  if (std::none_of(waiting_.begin(), waiting_.end(), which)) return;
+  std::deque<Waiting> kept, failed;
+  for (Waiting& each : waiting_) (which(each) ? failed : kept).push_back(std::move(each));
+  waiting_ = std::move(kept);  // first: who is told may propose again
+  for (const Waiting& each : failed) each.own->fail(why);
+}
 
 }  // namespace discovery::raft

@@ -103,13 +103,4 @@ Proposal* Node::own(const Entry& entry, std::deque<Waiting>::const_iterator& fro
   return nullptr;
 }
 
-template <class Which>
-void Node::fail_waiting(Which&& which, const Status& why) {
-  if (std::none_of(waiting_.begin(), waiting_.end(), which)) return;
-  std::deque<Waiting> kept, failed;
-  for (Waiting& each : waiting_) (which(each) ? failed : kept).push_back(std::move(each));
-  waiting_ = std::move(kept);  // first: who is told may propose again
-  for (const Waiting& each : failed) each.own->fail(why);
-}
-
 }  // namespace discovery::raft

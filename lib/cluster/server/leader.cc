@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "lib/cluster/state/sessions.h"
+#include "lib/model/config/config_entry.h"
 
 namespace discovery::server {
 

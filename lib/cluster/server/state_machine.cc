@@ -21,6 +21,7 @@
 #include "lib/cluster/state/store.h"
 #include "lib/cluster/state/txn.h"
 #include "lib/cluster/state/virtual_ips.h"
+#include "lib/model/catalog/prepared_query.h"
 #include "lib/model/mesh/intention.h"
 
 namespace discovery::server {

@@ -24,6 +24,7 @@
 #include "lib/foundation/base/read_ahead.h"
 #include "lib/foundation/codec/msgpack.h"
 #include "lib/model/acl/acl.h"
+#include "lib/model/acl/policy_templates.h"
 #include "lib/model/catalog/prepared_query.h"
 #include "lib/model/cluster/autopilot.h"
 #include "lib/model/cluster/federation.h"
@@ -31,6 +32,7 @@
 #include "lib/model/mesh/authority.h"
 #include "lib/model/mesh/peering.h"
 #include "lib/model/mesh/peering_snapshot.h"
+#include "lib/model/mesh/topology.h"
 
 namespace discovery::state {
 namespace {

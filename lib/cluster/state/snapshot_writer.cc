@@ -19,9 +19,13 @@
 #include "lib/cluster/state/usage.h"
 #include "lib/cluster/state/virtual_ips.h"
 #include "lib/foundation/codec/msgpack.h"
+#include "lib/model/acl/acl.h"
+#include "lib/model/catalog/prepared_query.h"
+#include "lib/model/cluster/autopilot.h"
 #include "lib/model/command.h"
 #include "lib/model/mesh/authority.h"
 #include "lib/model/mesh/peering.h"
+#include "lib/model/mesh/topology.h"
 
 namespace discovery::state {
 namespace {
@@ -171,7 +175,6 @@ void write_authority(const Snapshot& snapshot, ImageWriter& out) {
   for (const model::CaKey& key : ca_keys(snapshot)) out.record(kCaProviderRecord, key);
   if (authority) out.record(kCaConfigRecord, model::StoredCaConfig{authority->config});
 }
-using Row = std::variant<NodePart, model::KvEntryRef, Tombstone, std::unique_ptr<RareRow>>;
 
 void write_before_keys(const Snapshot& snapshot, ImageWriter& out) {
   out.value(ImageHeader{snapshot.last_index()});

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "lib/foundation/codec/msgpack.h"
+#include "lib/model/catalog/prepared_query.h"
 #include "lib/model/command.h"
 #include "lib/model/log/log_entry.h"
 

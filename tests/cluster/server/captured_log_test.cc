@@ -24,6 +24,7 @@
 #include "lib/foundation/codec/json_writer.h"
 #include "lib/model/acl/acl.h"
 #include "lib/model/catalog/prepared_query.h"
+#include "lib/model/cluster/autopilot.h"
 #include "lib/model/config/config_entry.h"
 #include "lib/model/mesh/authority.h"
 #include "lib/model/mesh/intention.h"

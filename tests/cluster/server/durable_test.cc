@@ -15,6 +15,7 @@
 #include "lib/cluster/server/raft_log.h"
 #include "lib/cluster/server/server.h"
 #include "lib/foundation/sim/sim_env.h"
+#include "lib/model/config/config_entry.h"
 
 namespace discovery::server {
 namespace {

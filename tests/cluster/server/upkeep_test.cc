@@ -7,6 +7,7 @@
 #include <catch2/catch.hpp>
 
 #include "lib/cluster/state/image.h"
+#include "lib/model/cluster/federation.h"
 #include "lib/model/mesh/peering.h"
 #include "tests/cluster/server/server_world.h"
 

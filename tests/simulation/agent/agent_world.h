@@ -17,15 +17,20 @@
 
 namespace discovery::node::testing {
 
-/// An agent that serves on its machine.
-inline std::unique_ptr<AgentStack> make_agent(env::SimEnv& machine, agent::Config config,
-                                              AgentHost host = {}) {
+inline Result<std::unique_ptr<AgentStack>> create_agent(env::SimEnv& machine, agent::Config config,
+                                                        AgentHost host = {}) {
   config.dev_mode = true;
   config.node_id = "8d85027d-1b8b-63af-a8a8-08c1179ed0a3";
   config.bind_addr = machine.address();
   config.client_addr = {machine.address()};
   host.dns_over_udp = false;
-  auto agent = AgentStack::create(machine, std::move(config), std::move(host));
+  return AgentStack::create(machine, std::move(config), std::move(host));
+}
+
+/// An agent that serves on its machine.
+inline std::unique_ptr<AgentStack> make_agent(env::SimEnv& machine, agent::Config config,
+                                              AgentHost host = {}) {
+  auto agent = create_agent(machine, std::move(config), std::move(host));
   REQUIRE(agent.ok());
   return *std::move(agent);
 }

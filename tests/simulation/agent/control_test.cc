@@ -56,7 +56,8 @@ TEST_CASE("a broken definition is refused at the start with its place", "[sim]")
   env::SimEnv& machine = simulation.add_env("server");
   const auto start = [&](agent::Config config) {
     config.node_name = "one";
-    return std::string(testing::make_agent(machine, std::move(config))->start().message());
+    const auto agent = testing::create_agent(machine, std::move(config));
+    return std::string((agent.ok() ? (*agent)->start() : agent.status()).message());
   };
   const auto service = [&](const std::string& text) {
     agent::Config config;
