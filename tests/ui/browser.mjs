@@ -397,6 +397,9 @@ const tests = {
   async "memory does not grow with changes, and an idle page costs the agent nothing"(agent) {
     const page = await open(agent.port, "overview");
     await sees(page, "This agent");
+    // On a busy machine the previous test's 10,000 services arrive late, and would count as growth.
+    const services = await page.evaluate(async () => Object.keys(await (await fetch("/v1/catalog/services")).json()).length);
+    if (services >= 10_000) await page.getByText(/^Of \S+ services/).waitFor({ timeout: 60_000 });
     const session = await page.context().newCDPSession(page);
     const heap = async () => {
       await session.send("HeapProfiler.collectGarbage");
