@@ -29,6 +29,7 @@ discovery_module(cluster/client BACKEND DEPENDS auth base env gossip metrics mod
 
 discovery_module(agent/health DEPENDS base codec dial env http1 http2 model tls)
 discovery_module(agent/remote BACKEND DEPENDS base codec dial env http1 model tls)
+discovery_module(agent/proxycfg BACKEND DEPENDS base codec env hcl model)
 discovery_module(agent/local BACKEND DEPENDS base codec dial env filter gossip hcl health http1 model)
 discovery_module(agent/config DEPENDS base filter hcl local model)
 

@@ -20,11 +20,11 @@ import tempfile
 
 # The folders of lib/ and their modules, from the bottom up. A layer with one module has no subfolder for it.
 LAYERS = {"foundation": "base balance env sim codec metrics hcl filter".split(),
-          "net": "tls http1 http2 dial".split(),
+          "net": "tls http1 http2 grpc dial".split(),
           "model": ["model"],
           "cluster": "raft gossip state rpc auth ca query server client".split(),
-          "agent": "health remote local config".split(),
-          "frontend": "http dns".split(),
+          "agent": "health remote proxycfg local config".split(),
+          "frontend": "http dns envoy xds proxy".split(),
           "node": ["node"],
           "api": ["api"]}
 # "public" is include/discovery.
@@ -35,7 +35,7 @@ RESTRICTED = {"http": {"public", "base", "env", "http1", "codec", "metrics", "mo
               # It speaks to another agent, and so has nothing to do with the state of this one.
               "remote": {"public", "base", "env", "tls", "http1", "codec", "model", "dial", "remote"}}
 # Pure code: whole rooms, and single files of others (beginnings of paths).
-PURE_ROOMS = {"balance", "codec", "hcl", "filter", "model", "state"}
+PURE_ROOMS = {"balance", "codec", "hcl", "filter", "model", "state", "envoy"}
 PURE_FILES = ("lib/net/http1/parser", "lib/frontend/dns/message", "lib/frontend/dns/answer", "lib/frontend/dns/encoded_answer", "lib/agent/health/grpc_health",
               *("lib/cluster/rpc/" + name for name in ("arguments", "method", "yamux")),
               *("lib/cluster/raft/" + name for name in ("core", "log.", "wire")),
@@ -51,7 +51,7 @@ IMPURE_CALLS = re.compile(r"\b(?:steady|system|high_resolution)_clock::now|\bthi
 # The store has one writer and readers on any thread; Beast's parser takes its input as Asio's buffers, which are plain views.
 IMPURE_ALLOWED = {"state": {"mutex", "shared_mutex"}, "http1": {"boost/asio/buffer.hpp"}}
 THIRD_PARTY = {"asio": {"env", "api", "daemon"}, "httplib.h": set(), "leveldb": {"raft", "local"},
-               "boost": {"http1"}, "nghttp2": {"http2"}, "openssl": {"tls"}, "nettle": {"base", "tls"}}
+               "boost": {"http1"}, "nghttp2": {"http2"}, "google": {"xds"}, "openssl": {"tls"}, "nettle": {"base", "tls"}}
 
 INCLUDE = re.compile(r'^\s*#\s*include\s*(?:<([^>]+)>|"([^"]+)")')
 COMMENT_OR_STRING = re.compile(r'//[^\n]*|/\*.*?\*/|"(?:\\.|[^"\\\n])*"', re.S)

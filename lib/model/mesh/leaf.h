@@ -6,6 +6,7 @@
 
 #include <memory>
 #include <string>
+#include <vector>
 
 #include <discovery/async.h>
 #include <discovery/types.h>
@@ -35,6 +36,7 @@ struct LeafQuery {
   Index min_index = 0;       ///< wait for one that is newer; 0: the one that is valid now
   Duration wait{};           ///< at most so long; 0: five minutes
   Call call{};
+  std::vector<std::string> dns_names{};  ///< additional subject alternative names
 };
 struct LeafAnswer {
   LeafPtr leaf;

@@ -1,0 +1,123 @@
+#pragma once
+
+/// \file
+/// Everything that one proxy, gateway or native service needs to know, as an immutable value.
+
+#include <compare>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "lib/model/config/config_entry.h"
+#include "lib/model/mesh/leaf.h"
+#include "lib/model/query.h"
+
+namespace discovery::proxycfg {
+
+inline constexpr std::string_view kMeshGateway = "mesh-gateway";
+
+/// Who uses a snapshot, which decides what is fetched for it.
+enum class Consumer : std::uint8_t {
+  kEnvoy,       ///< a sidecar or a gateway: everything
+  kBuiltIn,     ///< the built-in proxy or a native service: identity and explicit upstreams, no entries
+  kGrpcClient,  ///< explicit upstreams with their plain instances; no identity
+};
+
+/// Names a list of instances.
+struct InstanceKey {
+  enum class Source : std::uint8_t {
+    kMesh,           ///< sidecars, native instances and terminating gateways of `service`
+    kPlain,          ///< the instances of `service` itself
+    kPreparedQuery,  ///< the mesh results of the query named `service`
+    kMeshGateways,   ///< the mesh gateways of `datacenter`
+  };
+  Source source = Source::kMesh;
+  std::string service{};
+  std::string datacenter{};  ///< never empty, except for a peer
+  std::string filter{};      ///< of a subset; already applied to the list
+  std::string peer{};
+  auto operator<=>(const InstanceKey&) const = default;
+};
+/// Instances of any health. Proxies with the same token share one list, so the pointer can be a cache key.
+using InstancesPtr = std::shared_ptr<const model::CheckServiceNodes>;
+
+/// A service that the proxy connects to.
+struct Upstream {
+  /// With central configuration merged. Only upstreams that a sidecar names have a local address.
+  model::Upstream definition{};
+  /// Null for a prepared query, and if the token may not read the service.
+  model::DiscoveryChainPtr chain{};
+  /// By target ID, the instances of each target of the chain. A prepared query has one entry, with ID "".
+  std::map<std::string, InstanceKey> targets{};
+  /// By target ID, the mesh gateways to dial instead of the instances, if any.
+  std::map<std::string, InstanceKey> gateways{};
+  bool operator==(const Upstream&) const = default;
+};
+
+/// A service whose certificate the proxy presents.
+struct Identity {
+  model::LeafPtr leaf{};
+  model::Intentions intentions{};  ///< with it as the destination, by precedence
+  bool operator==(const Identity&) const = default;
+};
+
+/// A service behind a terminating or mesh gateway.
+struct LinkedService {
+  model::GatewayServicePtr link{};  ///< null at a mesh gateway
+  /// By subset name; "" has all instances. Empty for a service-defaults Destination.
+  std::map<std::string, InstanceKey> subsets{};
+  bool operator==(const LinkedService&) const = default;
+};
+
+/// The part of a snapshot that does not change when instances do.
+struct ProxyConfig {
+  Consumer consumer = Consumer::kEnvoy;
+  /// The registration with central configuration merged; `proxy` is never null. Exposed checks are among the
+  /// exposed paths, marked `parsed_from_check`.
+  model::ServicePtr service{};
+  std::string datacenter{};
+  std::string node_address{};  ///< the agent's advertised address
+  bool default_allow = true;   ///< the decision where no intention matches
+  bool permissive_mtls = false;
+  model::AuthorityPtr authority{};  ///< never null
+  /// By service name: the sidecar's destination, an ingress or API gateway itself, or each service behind a
+  /// terminating gateway. With TLS, an ingress gateway's leaf also has its DNS names.
+  std::map<std::string, Identity> identities{};
+  /// A sidecar's explicit upstreams, then those that intentions allow a transparent proxy. For an ingress or
+  /// API gateway, one per service that it routes to.
+  std::vector<Upstream> upstreams{};
+  model::GatewayServices ingress_services{};  ///< per listener and service, wildcards expanded
+  std::map<std::string, LinkedService> linked_services{};
+  /// By name, the Destinations that a transparent proxy may reach, with their terminating gateways.
+  std::map<std::string, InstanceKey> destinations{};
+  /// At a mesh gateway: the gateways of each other datacenter.
+  std::map<std::string, InstanceKey> remote_gateways{};
+  /// By kind and name, those that exist of: mesh, proxy-defaults; the jwt-providers that intentions name; the
+  /// gateway's own entry, its bound-api-gateway, routes and certificates; the service-defaults of
+  /// destinations and of services behind a terminating gateway; the service-resolvers of linked services.
+  std::map<std::pair<std::string, std::string>, model::ConfigEntryPtr> entries{};
+
+  /// The service that the proxy stands for; a gateway's own name.
+  std::string_view name() const;
+  /// Null if there is none.
+  model::ConfigEntryPtr entry(std::string_view kind, std::string_view entry_name) const;
+  bool operator==(const ProxyConfig&) const = default;
+};
+
+/// Threads: safe.
+struct Snapshot {
+  /// The same pointer as in the previous snapshot if only instances have changed.
+  std::shared_ptr<const ProxyConfig> config{};
+  /// A non-null list for each key in `config`.
+  std::map<InstanceKey, InstancesPtr> instances{};
+};
+using SnapshotPtr = std::shared_ptr<const Snapshot>;
+
+/// The service that a proxy stands for, or the name of any other service.
+std::string_view represented_service(const model::ServiceInstance& service);
+
+}  // namespace discovery::proxycfg
