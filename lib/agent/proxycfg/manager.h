@@ -26,6 +26,7 @@ struct AgentSettings {
   std::string node_address{};
   bool default_allow = true;
   std::vector<std::string> dns_domains{};  ///< without the final dot; for the names of ingress gateways
+  bool leaves_check_permission = false;    ///< whether the LeafSource itself checks service:write
 };
 
 /// Receives a proxy's snapshots. Calls come from the loop, never inside a call by the observer, which may
@@ -59,6 +60,7 @@ class Manager {
 
   std::unique_ptr<ProxyWatch> watch(Registration registration, Observer& observer);
 
+  const AgentSettings& settings() const { return settings_; }
   SharedWatches& shared_watches() { return *watches_; }
 
  private:

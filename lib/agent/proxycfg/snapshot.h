@@ -49,7 +49,7 @@ using InstancesPtr = std::shared_ptr<const model::CheckServiceNodes>;
 struct Upstream {
   /// With central configuration merged. Only upstreams that a sidecar names have a local address.
   model::Upstream definition{};
-  /// Null for a prepared query, and if the token may not read the service.
+  /// Null for a prepared query or a peer's service, and if the token may not read the service.
   model::DiscoveryChainPtr chain{};
   /// By target ID, the instances of each target of the chain. A prepared query has one entry, with ID "".
   std::map<std::string, InstanceKey> targets{};

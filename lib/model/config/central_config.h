@@ -20,4 +20,12 @@ ServicePtr merge_central_config(const ServiceInstance& service, const FindEntry&
 /// their configuration. REQUIRES: takes_central_config(). Pure.
 ConnectProxy central_config(const ServiceInstance& service, const FindEntry& find);
 
+/// The MutualTLSMode of a service's proxies; empty if no entry sets it.
+inline std::string mutual_tls_mode(std::string_view service, const FindEntry& find) {
+  for (const ConfigEntryPtr& entry : {find(kServiceDefaults, service), find(kProxyDefaults, "global")}) {
+    if (entry && entry->root().has("MutualTLSMode")) return std::string(entry->root().text("MutualTLSMode"));
+  }
+  return {};
+}
+
 }  // namespace discovery::model

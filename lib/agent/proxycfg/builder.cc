@@ -1,0 +1,354 @@
+#include "lib/agent/proxycfg/builder.h"
+
+#include <algorithm>
+#include <charconv>
+#include <chrono>
+#include <set>
+
+#include "lib/foundation/base/strings.h"
+#include "lib/foundation/hcl/hcl.h"
+#include "lib/model/catalog/prepared_query.h"
+#include "lib/model/config/central_config.h"
+#include "lib/model/mesh/authority.h"
+#include "lib/model/mesh/discovery_chain.h"
+#include "lib/model/mesh/intention.h"
+#include "lib/model/mesh/topology.h"
+
+namespace discovery::proxycfg {
+namespace {
+
+using Need = Reader::Need;
+using KeySource = InstanceKey::Source;
+
+hcl::Value parsed(const codec::Opaque& opaque) {
+  if (opaque.json.empty()) return {};
+  Result<hcl::Value> value = hcl::parse_json(opaque.json);
+  return value.ok() ? *std::move(value) : hcl::Value();
+}
+
+/// Consul also accepts a number as a string. Consumers report values of other types.
+Duration milliseconds_in(const hcl::Value& value) {
+  double number = 0;
+  if (value.as_int() != nullptr) number = static_cast<double>(*value.as_int());
+  if (value.as_double() != nullptr) number = *value.as_double();
+  if (const std::string* text = value.as_string())
+    std::from_chars(text->data(), text->data() + text->size(), number);
+  constexpr double kMax = 1e12;
+  return std::chrono::milliseconds(number > 0 ? static_cast<std::int64_t>(std::min(number, kMax)) : 0);
+}
+
+model::CompileChain chain_query(const model::Upstream& upstream) {
+  model::CompileChain query{upstream.destination_name, upstream.datacenter};
+  query.mesh_gateway = upstream.mesh_gateway.mode;
+  const hcl::Value config = parsed(upstream.config);
+  if (config.as_object() == nullptr) return query;
+  for (const hcl::Member& setting : *config.as_object()) {
+    const std::string key = base::to_lower(setting.key);
+    if (key == "protocol" && setting.value.as_string() != nullptr)
+      query.protocol = base::to_lower(*setting.value.as_string());
+    if (key == "connect_timeout_ms") query.connect_timeout = milliseconds_in(setting.value);
+  }
+  return query;
+}
+
+void collect_providers(const hcl::Value* requirement, std::set<std::string>& names) {
+  const hcl::Value* const providers = requirement != nullptr ? requirement->find("Providers") : nullptr;
+  if (providers == nullptr || providers->as_list() == nullptr) return;
+  for (const hcl::Value& provider : *providers->as_list()) {
+    const hcl::Value* const name = provider.find("Name");
+    if (name != nullptr && name->as_string() != nullptr) names.insert(*name->as_string());
+  }
+}
+
+std::set<std::string> jwt_providers(const model::Intentions& intentions) {
+  std::set<std::string> names;
+  for (const model::IntentionPtr& intention : intentions) {
+    const hcl::Value jwt = parsed(intention->jwt);
+    collect_providers(&jwt, names);
+    const hcl::Value permissions = parsed(intention->permissions);
+    if (permissions.as_list() == nullptr) continue;
+    for (const hcl::Value& permission : *permissions.as_list())
+      collect_providers(permission.find("JWT"), names);
+  }
+  return names;
+}
+
+bool serves_tls(const model::Part& ingress) {
+  const auto enabled = [](const model::Part& part) { return part.record("TLS").flag("Enabled"); };
+  const std::vector<model::Part> listeners = ingress.records("Listeners");
+  return enabled(ingress) || std::any_of(listeners.begin(), listeners.end(), enabled);
+}
+
+class Builder {
+ public:
+  Builder(const Registration& registration, const AgentSettings& settings, Reader& reader)
+      : settings_(settings),
+        reader_(reader),
+        config_{.consumer = registration.consumer,
+                .service = registration.service,
+                .datacenter = settings.datacenter,
+                .node_address = settings.node_address,
+                .default_allow = settings.default_allow},
+        name_(config_.name()) {}
+
+  Snapshot build() && {
+    config_.authority =
+        reader_.first<model::Authorities>(model::GetAuthority{}, Need::kRequired, {"CA roots"});
+    if (for_envoy()) {
+      add_entry(model::kMesh, "mesh", Need::kRequired);
+      add_entry(model::kProxyDefaults, "global", Need::kRequired);
+    }
+    const std::string_view kind = config_.service->kind.view();
+    if (kind == model::kIngressGateway) {
+      add_ingress_gateway();
+    } else if (kind == model::kApiGateway) {
+      add_api_gateway();
+    } else if (kind == model::kTerminatingGateway) {
+      add_terminating_gateway();
+    } else if (kind == kMeshGateway) {
+      add_mesh_gateway();
+    } else {
+      add_sidecar();
+    }
+    return {std::make_shared<const ProxyConfig>(std::move(config_)), std::move(instances_)};
+  }
+
+ private:
+  bool for_envoy() const { return config_.consumer == Consumer::kEnvoy; }
+
+  model::ConfigEntryPtr add_entry(std::string_view kind, std::string_view name, Need need) {
+    model::ConfigEntryPtr entry = reader_.entry(kind, name, need);
+    if (entry) config_.entries.try_emplace({std::string(kind), std::string(name)}, entry);
+    return entry;
+  }
+
+  /// False if the certificate or the intentions are not available.
+  bool add_identity(const std::string& service, Need need) {
+    model::LeafPtr leaf = reader_.leaf(service, {}, need);
+    const auto matches = reader_.rows<model::IntentionLists>(model::MatchIntentions{false, {service}}, need,
+                                                             {"intentions of", service});
+    if (!leaf || !matches) return false;
+    Identity& identity = config_.identities[service];
+    identity.leaf = std::move(leaf);
+    if (!matches->empty()) identity.intentions = matches->front().second;
+    if (!for_envoy()) return true;
+    for (const std::string& provider : jwt_providers(identity.intentions))
+      add_entry(model::kJwtProvider, provider, Need::kRequired);
+    return true;
+  }
+
+  InstancesPtr read_instances(const InstanceKey& key) {
+    const std::string datacenter = key.datacenter == settings_.datacenter ? std::string() : key.datacenter;
+    if (key.source == KeySource::kPreparedQuery) {
+      const auto results = reader_.rows<model::QueryExecutions>(
+          model::ExecutePreparedQuery{
+              .id_or_name = key.service, .connect = true, .agent = settings_.node_name},
+          Need::kOptional, {"prepared query", key.service}, datacenter);
+      return results && !results->empty() ? InstancesPtr(results, &results->front()->nodes) : nullptr;
+    }
+    model::ListServiceHealth query;
+    if (key.source == KeySource::kMeshGateways) {
+      query.role = model::ServiceRole::kAny;
+      return reader_.rows<model::CheckServiceNodes>(std::move(query), Need::kOptional,
+                                                    {"mesh gateways of", key.datacenter}, datacenter,
+                                                    R"(Service.Kind == "mesh-gateway")");
+    }
+    query.service = key.service;
+    query.peer = key.peer;
+    if (key.source == KeySource::kMesh) query.role = model::ServiceRole::kConnect;
+    return reader_.rows<model::CheckServiceNodes>(std::move(query), Need::kOptional,
+                                                  {"instances of", key.service}, datacenter, key.filter);
+  }
+
+  InstanceKey add_instances(InstanceKey key) {
+    static const InstancesPtr kNone = std::make_shared<const model::CheckServiceNodes>();
+    if (InstancesPtr& list = instances_[key]; !list) {
+      list = read_instances(key);
+      if (!list) list = kNone;
+    }
+    return key;
+  }
+
+  void add_targets(Upstream& upstream) {
+    const bool direct = config_.consumer == Consumer::kGrpcClient;
+    for (const auto& [id, target] : upstream.chain->targets) {
+      upstream.targets[id] = add_instances({direct ? KeySource::kPlain : KeySource::kMesh, target.service,
+                                            target.datacenter, target.filter, target.peer});
+      if (direct || !target.peer.empty() || target.datacenter == settings_.datacenter) continue;
+      if (target.mesh_gateway != "local" && target.mesh_gateway != "remote") continue;
+      upstream.gateways[id] =
+          add_instances({KeySource::kMeshGateways,
+                         {},
+                         target.mesh_gateway == "local" ? settings_.datacenter : target.datacenter});
+    }
+  }
+
+  void add_upstream(const model::Upstream& definition) {
+    Upstream& upstream = config_.upstreams.emplace_back(Upstream{definition});
+    const std::string& name = definition.destination_name;
+    if (definition.destination_type == "prepared_query") {
+      upstream.targets[""] =
+          add_instances({KeySource::kPreparedQuery, name,
+                         definition.datacenter.empty() ? settings_.datacenter : definition.datacenter});
+      return;
+    }
+    if (!definition.destination_peer.empty()) return;
+    upstream.chain = reader_.first<model::DiscoveryChains>(chain_query(definition), Need::kOptional,
+                                                           {"discovery chain of", name});
+    if (upstream.chain) add_targets(upstream);
+  }
+
+  void add_upstreams(const std::set<std::string>& services) {
+    model::Upstream definition;
+    for (const std::string& service : services) {
+      definition.destination_name = service;
+      add_upstream(definition);
+    }
+  }
+
+  void add_sidecar() {
+    const model::ConnectProxy& proxy = *config_.service->proxy;
+    if (config_.consumer != Consumer::kGrpcClient) add_identity(name_, Need::kRequired);
+    for (const model::Upstream& upstream : proxy.upstreams) {
+      if (!upstream.centrally_configured && upstream.destination_name != "*") add_upstream(upstream);
+    }
+    if (!for_envoy()) return;
+    config_.permissive_mtls =
+        model::mutual_tls_mode(name_, [this](std::string_view kind, std::string_view name) {
+          return reader_.entry(kind, name, Need::kRequired);
+        }) == "permissive";
+    if (proxy.mode == "transparent") add_transparent_upstreams(proxy);
+  }
+
+  model::Names allowed_upstreams(model::ListUpstreams::Among among) {
+    const auto names = reader_.rows<model::Names>(model::ListUpstreams{name_, among, settings_.default_allow},
+                                                  Need::kOptional, {"allowed upstreams of", name_});
+    return names ? *names : model::Names();
+  }
+
+  void add_transparent_upstreams(const model::ConnectProxy& proxy) {
+    std::map<std::string_view, const model::Upstream*> configured;
+    for (const model::Upstream& upstream : proxy.upstreams) {
+      if (upstream.destination_type != "prepared_query" && upstream.destination_peer.empty() &&
+          upstream.datacenter.empty())
+        configured.emplace(upstream.destination_name, &upstream);
+    }
+    for (const std::string& service : allowed_upstreams(model::ListUpstreams::Among::kServices)) {
+      auto found = configured.find(service);
+      if (found != configured.end() && !found->second->centrally_configured) continue;
+      if (found == configured.end()) found = configured.find("*");
+      model::Upstream definition;
+      definition.mesh_gateway = proxy.mesh_gateway;
+      if (found != configured.end()) definition = *found->second;
+      definition.destination_name = service;
+      add_upstream(definition);
+    }
+    for (const std::string& service : allowed_upstreams(model::ListUpstreams::Among::kDestinations)) {
+      const model::ConfigEntryPtr defaults = add_entry(model::kServiceDefaults, service, Need::kOptional);
+      if (defaults && defaults->root().has("Destination"))
+        config_.destinations[service] = add_instances({KeySource::kMesh, service, settings_.datacenter});
+    }
+  }
+
+  model::GatewayServices gateway_services() {
+    const auto rows = reader_.rows<model::GatewayServices>(model::ListGatewayServices{name_}, Need::kRequired,
+                                                           {"services of gateway", name_});
+    model::GatewayServices services = rows ? *rows : model::GatewayServices();
+    std::erase_if(services, [&](const model::GatewayServicePtr& row) {
+      return row->service == "*" || row->gateway_kind != config_.service->kind.view();
+    });
+    return services;
+  }
+
+  void add_ingress_gateway() {
+    const model::ConfigEntryPtr entry = add_entry(model::kIngressGateway, name_, Need::kRequired);
+    config_.ingress_services = gateway_services();
+    if (!reader_.complete()) return;  // the certificate's names are not known yet
+    std::set<std::string> services, hosts;
+    for (const model::GatewayServicePtr& row : config_.ingress_services) {
+      services.insert(row->service);
+      for (const std::string& host : row->hosts) hosts.insert(host.substr(0, host.find(':')));
+    }
+    for (const std::string& domain : settings_.dns_domains) {
+      hosts.insert("*.ingress." + domain);
+      hosts.insert("*.ingress." + settings_.datacenter + "." + domain);
+    }
+    if (!entry || !serves_tls(entry->root())) hosts.clear();
+    config_.identities[name_].leaf = reader_.leaf(name_, {hosts.begin(), hosts.end()}, Need::kRequired);
+    add_upstreams(services);
+  }
+
+  void add_api_gateway() {
+    config_.identities[name_].leaf = reader_.leaf(name_, {}, Need::kRequired);
+    add_entry(model::kApiGateway, name_, Need::kRequired);
+    const model::ConfigEntryPtr bound = add_entry(model::kBoundApiGateway, name_, Need::kRequired);
+    if (!bound) return;
+    std::set<std::string> services;
+    for (const model::Part& listener : bound->root().records("Listeners")) {
+      for (const model::Part& certificate : listener.records("Certificates"))
+        add_entry(model::kInlineCertificate, certificate.text("Name"), Need::kRequired);
+      for (const model::Part& reference : listener.records("Routes")) {
+        const model::ConfigEntryPtr route =
+            add_entry(reference.text("Kind"), reference.text("Name"), Need::kRequired);
+        if (!route) continue;
+        const bool is_http = route->kind->name == model::kHttpRoute;
+        for (const model::Part& rule :
+             is_http ? route->root().records("Rules") : std::vector{route->root()}) {
+          for (const model::Part& service : rule.records("Services")) services.emplace(service.text("Name"));
+        }
+      }
+    }
+    add_upstreams(services);
+  }
+
+  void add_subsets(const std::string& service, KeySource source) {
+    auto& subsets = config_.linked_services[service].subsets;
+    subsets[""] = add_instances({source, service, settings_.datacenter});
+    const model::ConfigEntryPtr resolver = add_entry(model::kServiceResolver, service, Need::kOptional);
+    if (!resolver) return;
+    for (const auto& [name, subset] : resolver->root().record_map("Subsets"))
+      subsets[name] =
+          add_instances({source, service, settings_.datacenter, std::string(subset.text("Filter"))});
+  }
+
+  /// A service for which the token gets no certificate is left out, so that the others work.
+  void add_terminating_gateway() {
+    for (const model::GatewayServicePtr& row : gateway_services()) {
+      if (!add_identity(row->service, Need::kOptional)) continue;
+      config_.linked_services[row->service].link = row;
+      const model::ConfigEntryPtr defaults =
+          add_entry(model::kServiceDefaults, row->service, Need::kRequired);
+      if (!defaults || !defaults->root().has("Destination")) add_subsets(row->service, KeySource::kPlain);
+    }
+  }
+
+  void add_mesh_gateway() {
+    const auto services =
+        reader_.rows<model::ServiceTags>(model::ListServices{}, Need::kRequired, {"services"});
+    const auto datacenters =
+        reader_.rows<model::Names>(model::ListDatacenters{}, Need::kRequired, {"datacenters"});
+    if (!services || !datacenters) return;
+    for (const auto& [name, tags] : *services) {
+      const InstancesPtr instances = read_instances({KeySource::kMesh, name.str(), settings_.datacenter});
+      if (instances && !instances->empty()) add_subsets(name.str(), KeySource::kMesh);
+    }
+    for (const std::string& datacenter : *datacenters) {
+      if (datacenter != settings_.datacenter)
+        config_.remote_gateways[datacenter] = add_instances({KeySource::kMeshGateways, {}, datacenter});
+    }
+  }
+
+  const AgentSettings& settings_;
+  Reader& reader_;
+  ProxyConfig config_;
+  const std::string name_;
+  std::map<InstanceKey, InstancesPtr> instances_;
+};
+
+}  // namespace
+
+Snapshot build_snapshot(const Registration& registration, const AgentSettings& settings, Reader& reader) {
+  return Builder(registration, settings, reader).build();
+}
+
+}  // namespace discovery::proxycfg

@@ -1,0 +1,28 @@
+#pragma once
+
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "lib/model/answer.h"
+#include "lib/model/mesh/leaf.h"
+
+namespace discovery::proxycfg {
+
+/// The latest result of a watch. All is empty until the first one; a later error keeps the value.
+struct Input {
+  std::shared_ptr<const model::SharedAnswer> answer{};
+  model::LeafPtr leaf{};
+  Status error{};
+};
+
+/// What a computation reads. Asking for an input is what subscribes to it.
+class Inputs {
+ public:
+  virtual ~Inputs() = default;
+  /// An empty `datacenter` is the agent's own.
+  virtual const Input& read(model::Query query, const std::string& datacenter, const std::string& filter) = 0;
+  virtual const Input& leaf(const std::string& service, const std::vector<std::string>& dns_names) = 0;
+};
+
+}  // namespace discovery::proxycfg
