@@ -23,6 +23,7 @@
 #include "lib/foundation/metrics/pusher.h"
 #include "lib/frontend/http/api.h"
 #include "lib/net/http1/server.h"
+#include "lib/node/agent_mesh.h"
 #include "lib/node/agent_tokens.h"
 #include "lib/node/backups.h"
 #include "lib/node/cluster_member.h"
@@ -171,6 +172,7 @@ class WholeAgent final : public AgentStack {
                                     on_member(), [this] { return lacks_servers(); }})
                               : nullptr),
         leaves_(std::make_unique<mesh::Leaves>(env, own_, config_.datacenter)),
+        mesh_(std::make_unique<AgentMesh>(env, config_, state_, *leaves_, *agent_)),
         registrar_(env, *agent_),
         control_({env, identity_, config_, host_,
                   [this](Config fresh) { return take_over(std::move(fresh)); },
@@ -181,7 +183,8 @@ class WholeAgent final : public AgentStack {
             backend(), config_.acl.enabled ? static_cast<model::LocalAgent&>(guarded_) : *agent_, env,
             http_options(config_),
             {&control_, config_.acl.enabled ? static_cast<model::EventBus*>(&guarded_events_) : events_.get(),
-             &metrics_, host_.log, server_ ? server_->chronicle() : nullptr, host_.site, leaves_.get()}),
+             &metrics_, host_.log, server_ ? server_->chronicle() : nullptr, host_.site, leaves_.get(),
+             [this](const std::string& id) { return mesh_->proxies().status(id); }}),
         http_(env, connection_options(config_), api_),
         gauges_(env, metrics_, server_.get(), http_.counters()),
         backups_(env, control_, config_.snapshot_dir, config_.datacenter),
@@ -218,6 +221,7 @@ class WholeAgent final : public AgentStack {
     if (cluster_) cluster_->end();
     pools_.reset();
     events_.reset();
+    mesh_.reset();
     leaves_.reset();
     agent_.reset();
     server_.reset();
@@ -421,6 +425,7 @@ class WholeAgent final : public AgentStack {
     server_ ? server_->access().set_tokens(recovery, config_.acl.tokens.replication)
             : client_->backend.tokens().set_recovery_token(recovery);
     if (certificate_) certificate_->hurry();
+    mesh_->proxies().on_tokens_changed();
     if (config_.acl.enabled || token_changed) agent_->sync_after_start();
   }
 
@@ -468,6 +473,7 @@ class WholeAgent final : public AgentStack {
   const std::unique_ptr<env::Timer> comparing_, parting_;
   std::unique_ptr<Pools> pools_;  // null: it is in none
   std::unique_ptr<mesh::Leaves> leaves_;
+  std::unique_ptr<AgentMesh> mesh_;
   std::optional<IssuedCertificate> certificate_;
   Registrar registrar_;
   Control control_;

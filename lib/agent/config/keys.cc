@@ -338,7 +338,7 @@ constexpr AgentKey kKeys[] = {
      },
      [](Draft& to, const Draft& from) { to.config_entries = from.config_entries; },
      [](const Draft& a, const Draft& b) { return a.config_entries == b.config_entries; }},
-    later("enable_central_service_config", Type::kBool),
+    at<&C::enable_central_service_config>("enable_central_service_config"),
     later("peering.enabled", Type::kBool),
     at<&D::primary_gateways>("primary_gateways", kLater),
     later("primary_gateways_interval", Type::kDuration),

@@ -309,6 +309,7 @@ struct Config {
   TlsConfig tls{};
   AutoEncryptConfig auto_encrypt{};
   AutoConfig auto_config{};
+  bool enable_central_service_config = true;
   bool connect_enabled = true;              ///< whether there is a mesh: its certificate authority
   std::string ca_provider;                  ///< empty or "consul"; the daemon refuses others
   std::string ca_cluster_id;                ///< a UUID that its trust domain begins with; empty: by chance

@@ -5,6 +5,7 @@
 #include <string_view>
 #include <type_traits>
 
+#include "lib/agent/local/local_proxies.h"
 #include "lib/foundation/env/env.h"
 #include "lib/foundation/env/log_tap.h"
 #include "lib/foundation/env/loop_tasks.h"
@@ -35,6 +36,13 @@ Result<filter::Filter> compile(const std::string& text, const filter::Schema& sc
   std::string_view message = status.message();
   if (message.starts_with(kIntroduction)) message.remove_prefix(kIntroduction.size());
   return Status(status.code(), std::string(message));
+}
+
+/// The ID of the proxy or gateway that a definition registers; empty if there is none.
+std::string proxy_id_in(const model::ServiceSpec& spec) {
+  const base::Text& id = spec.service.id.empty() ? spec.service.name : spec.service.id;
+  if (spec.sidecar) return sidecar_id(id);
+  return spec.service.kind.empty() ? std::string() : id.str();
 }
 
 }  // namespace
@@ -70,6 +78,9 @@ LocalState::Options NodeAgent::state_options() {
     const Duration interval = options_.check_update_interval;
     return interval / 2 + env_.random().below(interval);
   };
+  options.registering = [this](model::ServiceSpec& spec) {
+    if (proxies_ != nullptr) proxies_->on_registering(spec);
+  };
   options.service_changed = [this](const std::string& id) { wake(id); };
   options.check_added = [this](const model::CheckSpec& spec, std::size_t max_output) {
     on_check_added(spec, max_output);
@@ -89,13 +100,14 @@ Async<T> NodeAgent::on_loop(F work) {
 }
 
 template <class F>
-Async<Unit> NodeAgent::change(F change) {
-  return on_loop<Unit>([this, change = std::move(change)](Async<Unit>::Callback done) mutable {
-    if (Status status = refuse_if_full(); !status.ok()) return done(std::move(status));
-    Result<SyncUnit*> unit = change();
-    if (unit.ok()) after_change(*unit);
-    answer_when_kept(unit.status(), once_told(std::move(done)));
-  });
+Async<Unit> NodeAgent::change(F change, std::string proxy_id) {
+  return on_loop<Unit>(
+      [this, change = std::move(change), proxy_id = std::move(proxy_id)](Async<Unit>::Callback done) mutable {
+        if (Status status = refuse_if_full(); !status.ok()) return done(std::move(status));
+        Result<SyncUnit*> unit = change();
+        if (unit.ok()) after_change(*unit);
+        answer_when_kept(unit.status(), once_merged(std::move(proxy_id), once_told(std::move(done))));
+      });
 }
 
 Async<Unit>::Callback NodeAgent::once_told(Async<Unit>::Callback done) {
@@ -115,14 +127,16 @@ void NodeAgent::reconfigure(const Reloadable& fresh) {
 }
 
 Async<Unit> NodeAgent::register_service(model::ServiceSpec spec, Call) {
-  return change([this, spec = std::move(spec)]() mutable -> Result<SyncUnit*> {
+  std::string proxy_id = proxy_id_in(spec);
+  auto work = [this, spec = std::move(spec)]() mutable -> Result<SyncUnit*> {
     const auto sidecar = check_and_complete(spec);
     if (!sidecar.ok()) return sidecar.status();
     auto unit = register_and_keep(std::move(spec));
     if (!unit.ok() || !*sidecar) return unit;
     after_change(*unit);
     return register_and_keep(**sidecar);
-  });
+  };
+  return change(std::move(work), std::move(proxy_id));
 }
 
 Async<Unit> NodeAgent::register_services(std::vector<model::ServiceSpec> specs, Call) {

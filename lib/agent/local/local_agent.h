@@ -35,6 +35,8 @@
 
 namespace discovery::agent {
 
+class LocalProxies;
+
 /// The LocalAgent of this node: it keeps the services and checks that were registered here, lets checks
 /// expire, and makes the catalog follow.
 ///
@@ -128,6 +130,15 @@ class NodeAgent final : public model::LocalAgent {
   void release_owned(const std::string& id);
   /// @}
 
+  /// \name For LocalProxies
+  /// These changes are not stored. Threads: the loop, outside of other changes.
+  /// @{
+  void set_proxies(LocalProxies* proxies) { proxies_ = proxies; }
+  void set_proxy(const std::string& id, std::shared_ptr<const model::ConnectProxy> proxy);
+  std::vector<std::string> check_ids(const std::string& service_id);
+  void reroute_check(const model::CheckSpec& spec, std::int64_t exposed_port);
+  /// @}
+
   /// Whether one of its own services fits. Threads: the loop.
   bool any_service(const std::function<bool(const model::ServiceInstance&)>& fits);
   /// Its own check with this ID, or null.
@@ -178,7 +189,7 @@ class NodeAgent final : public model::LocalAgent {
   Async<T> on_loop(F work);
   /// An operation that changes something and pushes it. `change` returns a Result<SyncUnit*> or a SyncUnit*.
   template <class F>
-  Async<Unit> change(F change);
+  Async<Unit> change(F change, std::string proxy_id = {});
 
   Duration now() const { return env_.clock().monotonic(); }
   LocalState::Options state_options();
@@ -214,6 +225,8 @@ class NodeAgent final : public model::LocalAgent {
   void answer_when_kept(const Status& changed, Async<Unit>::Callback done);
   /// `done`, but not before the catalog has heard of the change: who has registered something finds it.
   Async<Unit>::Callback once_told(Async<Unit>::Callback done);
+  /// Delays `done` until central configuration is merged into that proxy, if one is named.
+  Async<Unit>::Callback once_merged(std::string proxy_id, Async<Unit>::Callback done);
   /// What a check that runs does next, and what of it has been seen.
   void add_counts(model::CheckHistory& history) const;
   /// Pushes the unit, if there is one, and looks after the deadlines.
@@ -244,6 +257,7 @@ class NodeAgent final : public model::LocalAgent {
   health::Checker checker_;
   RemoteAliases aliases_;
   PoolMembers pools_;
+  LocalProxies* proxies_ = nullptr;
   std::unique_ptr<env::Timer> timer_;
   std::optional<Duration> armed_;  // when the timer fires; not later than the next deadline
   std::map<WaiterKey, Waiter> waiters_;

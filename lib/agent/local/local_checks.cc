@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "lib/agent/local/local_agent.h"
+#include "lib/agent/local/local_proxies.h"
 #include "lib/foundation/base/go_time.h"
 #include "lib/foundation/env/log_tap.h"
 #include "lib/model/catalog/records.h"
@@ -38,6 +39,7 @@ void NodeAgent::on_check_added(const model::CheckSpec& spec, std::size_t max_out
     }
     checker_.add(spec, max_output);
   }
+  if (proxies_ != nullptr) proxies_->on_check_added(spec);
   keep_check(spec);
 }
 
@@ -46,6 +48,7 @@ void NodeAgent::on_check_removed(const std::string& id) {
   aliases_.remove(id);
   kept_until_.erase(id);
   kept_states_.erase(id);
+  if (proxies_ != nullptr) proxies_->on_check_removed(id, state_.checks().at(id).service_id.str());
   if (!store_ || restoring_) return;
   store_->erase_check(id, state_.checks().find(id)->second.service_id);
 }

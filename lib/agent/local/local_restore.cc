@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "lib/agent/local/local_agent.h"
+#include "lib/agent/local/local_proxies.h"
 #include "lib/model/catalog/validation.h"
 
 namespace discovery::agent {
@@ -32,6 +33,7 @@ void NodeAgent::keep_check(const CheckSpec& spec) {
 
 void NodeAgent::on_service_removed(const std::string& id) {
   owned_.erase(id);
+  if (proxies_ != nullptr) proxies_->on_service_removed(id);
   if (store_ && !restoring_) store_->erase_service(id);
 }
 

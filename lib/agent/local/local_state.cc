@@ -231,6 +231,7 @@ SyncUnit* LocalState::take_orphan() {
 
 Result<SyncUnit*> LocalState::register_service(ServiceSpec spec, Duration now) {
   if (Status status = complete(spec); !status.ok()) return status;
+  options_.registering(spec);
   SyncUnit& unit = this->unit(spec.service.id);
   const bool renamed =
       unit.service && (unit.service->name != spec.service.name || unit.service->tags != spec.service.tags);

@@ -120,6 +120,8 @@ class LocalState {
     bool defer_output = true;
     /// How long then; asked for each time, so that it may vary.
     UniqueFunction<Duration()> output_delay = [] { return Duration(std::chrono::minutes(5)); };
+    /// May change a valid definition just before it is registered.
+    UniqueFunction<void(model::ServiceSpec&)> registering = [](model::ServiceSpec&) {};
     /// Told the id of each own service that is another now, or gone.
     UniqueFunction<void(const std::string&)> service_changed = [](const std::string&) {};
     /// Told of each check that is there now, with its output's limit, and of each that is gone.
@@ -180,6 +182,9 @@ class LocalState {
   /// stays as it is.
   SyncUnit* report(std::string_view id, std::optional<health::Health> health, std::string_view output,
                    const model::Evidence& evidence, Duration now);
+  SyncUnit* set_proxy(std::string_view id, std::shared_ptr<const model::ConnectProxy> proxy);
+  /// REQUIRES: the check exists.
+  SyncUnit* set_exposed_port(const std::string& check_id, std::int64_t port);
   /// Brings one alias up to date whose target has changed; nothing when none is left.
   std::optional<SyncUnit*> refresh_alias(Duration now);
   /// @}

@@ -213,10 +213,10 @@ class Builder {
       if (!upstream.centrally_configured && upstream.destination_name != "*") add_upstream(upstream);
     }
     if (!for_envoy()) return;
-    config_.permissive_mtls =
-        model::mutual_tls_mode(name_, [this](std::string_view kind, std::string_view name) {
-          return reader_.entry(kind, name, Need::kRequired);
-        }) == "permissive";
+    const auto find = [this](std::string_view kind, std::string_view name) {
+      return reader_.entry(kind, name, Need::kRequired);
+    };
+    config_.permissive_mtls = settings_.central_config && model::mutual_tls_mode(name_, find) == "permissive";
     if (proxy.mode == "transparent") add_transparent_upstreams(proxy);
   }
 

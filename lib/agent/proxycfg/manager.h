@@ -27,6 +27,7 @@ struct AgentSettings {
   bool default_allow = true;
   std::vector<std::string> dns_domains{};  ///< without the final dot; for the names of ingress gateways
   bool leaves_check_permission = false;    ///< whether the LeafSource itself checks service:write
+  bool central_config = true;  ///< whether service-defaults and proxy-defaults apply to registrations
 };
 
 /// Receives a proxy's snapshots. Calls come from the loop, never inside a call by the observer, which may

@@ -55,7 +55,9 @@ Status fill_in(model::Leaf& leaf, Duration& lifetime) {
 }  // namespace
 
 struct Leaves::Entry {
+  std::string key;
   std::string service;
+  std::vector<std::string> dns_names;
   model::LeafPtr leaf{};
   Duration signed_at{};
   Duration renew_at{};
@@ -71,6 +73,8 @@ struct Leaves::Entry {
 };
 
 struct Leaves::Fetch {
+  std::string key;
+  std::vector<std::string> dns_names;
   std::string datacenter;
   Call call;
   std::string request{};
@@ -95,7 +99,7 @@ Leaves::~Leaves() {
 Async<model::LeafAnswer> Leaves::leaf(model::LeafQuery query) {
   if (query.service.empty())
     return Status(Code::kInternal, "URI must be either service, agent, server, or kind");
-  Entry& entry = entry_of(query.service);
+  Entry& entry = entry_of(query);
   const Duration now = env_.clock().monotonic();
   if (entry.leaf && query.min_index > 0 && entry.leaf->index.modify > query.min_index)
     return model::LeafAnswer{entry.leaf, true, now - entry.signed_at};
@@ -103,7 +107,7 @@ Async<model::LeafAnswer> Leaves::leaf(model::LeafQuery query) {
   if (waiting_ >= kMaxWaiting) return Status(Code::kResourceExhausted, "too many wait for certificates");
   return Async<model::LeafAnswer>::pending(
       [this, query = std::make_unique<model::LeafQuery>(std::move(query))](Callback done) {
-        Entry& asked = entry_of(query->service);
+        Entry& asked = entry_of(*query);
         Waiter waiter{std::move(done), std::move(query->call), {}};
         ++waiting_;
         if (!asked.leaf || query->min_index == 0) {
@@ -118,9 +122,11 @@ Async<model::LeafAnswer> Leaves::leaf(model::LeafQuery query) {
       });
 }
 
-Leaves::Entry& Leaves::entry_of(const std::string& service) {
+Leaves::Entry& Leaves::entry_of(const model::LeafQuery& query) {
+  std::string key = std::to_string(query.service.size()) + ':' + query.service;
+  for (const std::string& name : query.dns_names) key += ',' + name;
   const Duration now = env_.clock().monotonic();
-  auto found = entries_.find(service);
+  auto found = entries_.find(key);
   if (found == entries_.end()) {
     if (now >= next_sweep_) {
       next_sweep_ = now + kSweep;
@@ -136,8 +142,10 @@ Leaves::Entry& Leaves::entry_of(const std::string& service) {
           });
       if (oldest->second->idle()) entries_.erase(oldest);
     }
-    found = entries_.emplace(service, std::make_unique<Entry>()).first;
-    found->second->service = service;
+    found = entries_.emplace(key, std::make_unique<Entry>()).first;
+    found->second->key = key;
+    found->second->service = query.service;
+    found->second->dns_names = query.dns_names;
   }
   found->second->used_at = now;
   return *found->second;
@@ -164,10 +172,10 @@ void Leaves::end(std::vector<Waiter> waiters, const Result<model::LeafAnswer>& r
 void Leaves::look(Entry& entry, std::string datacenter) {
   if (std::exchange(entry.fetching, true)) return;
   backend_.query(model::GetAuthority{}, {})
-      .then([this, alive = lifetime_.token(), service = entry.service,
+      .then([this, alive = lifetime_.token(), key = entry.key,
              datacenter = std::move(datacenter)](const Result<model::Answer>& answer) mutable {
         if (alive.expired()) return;
-        Entry& asked = *entries_.find(service)->second;
+        Entry& asked = *entries_.find(key)->second;
         const model::Authority* const authority = authority_in(answer);
         if (authority == nullptr)
           return fail(asked, answer.ok() ? Status(Code::kInternal, "cluster has no CA bootstrapped yet")
@@ -184,6 +192,8 @@ void Leaves::look(Entry& entry, std::string datacenter) {
 /// Makes a key and a request off the loop.
 void Leaves::fetch(Entry& entry, std::string datacenter, const std::string& trust_domain) {
   auto fetch = std::make_shared<Fetch>();
+  fetch->key = entry.key;
+  fetch->dns_names = entry.dns_names;
   fetch->leaf.service = entry.service;
   fetch->leaf.uri =
       model::service_uri(trust_domain, datacenter.empty() ? datacenter_ : datacenter, entry.service);
@@ -193,7 +203,7 @@ void Leaves::fetch(Entry& entry, std::string datacenter, const std::string& trus
   run(
       fetch,
       [](Fetch& made) {
-        auto request = tls::make_signing_request(made.leaf.uri);
+        auto request = tls::make_signing_request(made.leaf.uri, made.dns_names);
         if (!request.ok()) return request.status();
         made.request = std::move(request->request);
         made.leaf.private_key = std::move(request->private_key);
@@ -208,9 +218,9 @@ void Leaves::run(const std::shared_ptr<Fetch>& fetch, Status (*work)(Fetch&), Un
   const Status begun = workers_->run([fetch, work] { fetch->status = work(*fetch); },
                                      [this, fetch, next = std::move(next)]() mutable {
                                        if (fetch->status.ok()) return next();
-                                       fail(*entries_.find(fetch->leaf.service)->second, fetch->status);
+                                       fail(*entries_.find(fetch->key)->second, fetch->status);
                                      });
-  if (!begun.ok()) fail(*entries_.find(fetch->leaf.service)->second, begun);
+  if (!begun.ok()) fail(*entries_.find(fetch->key)->second, begun);
 }
 
 void Leaves::sign(const std::shared_ptr<Fetch>& fetch) {
@@ -221,7 +231,7 @@ void Leaves::sign(const std::shared_ptr<Fetch>& fetch) {
   backend_.apply(model::AuthorityCommand{std::move(change)}, fetch->call)
       .then([this, alive = lifetime_.token(), fetch](const Result<model::Outcome>& outcome) {
         if (alive.expired()) return;
-        if (!outcome.ok()) return fail(*entries_.find(fetch->leaf.service)->second, outcome.status());
+        if (!outcome.ok()) return fail(*entries_.find(fetch->key)->second, outcome.status());
         fetch->leaf.certificate = std::get<model::Names>(outcome->details->value()).at(0);
         fetch->leaf.index = {outcome->index, outcome->index};
         run(
@@ -231,7 +241,7 @@ void Leaves::sign(const std::shared_ptr<Fetch>& fetch) {
 }
 
 void Leaves::take(Fetch& fetch) {
-  Entry& entry = *entries_.find(fetch.leaf.service)->second;
+  Entry& entry = *entries_.find(fetch.key)->second;
   const Duration now = env_.clock().monotonic();
   entry.fetching = entry.root_moved = false;
   entry.signed_at = now;

@@ -61,7 +61,7 @@ class Leaves final : public model::LeafSource, private model::Sink {
   /// A certificate that is being asked for.
   struct Fetch;
 
-  Entry& entry_of(const std::string& service);
+  Entry& entry_of(const model::LeafQuery& query);
   void end(std::vector<Waiter> waiters, const Result<model::LeafAnswer>& result);
   void forget_gone();
   void look(Entry& entry, std::string datacenter);

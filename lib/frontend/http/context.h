@@ -3,6 +3,7 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string_view>
 #include <vector>
@@ -24,6 +25,7 @@
 #include "lib/model/backend.h"
 #include "lib/model/cluster/history.h"
 #include "lib/model/mesh/leaf.h"
+#include "lib/model/mesh/proxy_status.h"
 #include "lib/net/http1/message.h"
 
 namespace discovery::http {
@@ -53,6 +55,7 @@ struct Surroundings {
   std::shared_ptr<const model::Chronicle> chronicle{};  ///< null: nothing is known of when things happened
   SiteBundle site{};
   model::LeafSource* leaves = nullptr;
+  std::function<model::ProxyStatus(const std::string& proxy_id)> proxy_status{};
 };
 
 /// What all endpoints of one API work with. Threads: the loop's.

@@ -1,5 +1,6 @@
 #include "lib/model/config/central_config.h"
 
+#include <algorithm>
 #include <map>
 #include <memory>
 #include <string>
@@ -271,7 +272,12 @@ ServicePtr merge_central_config(const ServiceInstance& service, const FindEntry&
   Config config = to_config(proxy->config);
   fill_in(config, central.config);
   proxy->config = to_opaque(config);
-  proxy->envoy_extensions = central.extensions;
+  std::vector<EnvoyExtension> extensions = central.extensions;
+  for (const EnvoyExtension& own : proxy->envoy_extensions) {
+    if (own.required && std::find(extensions.begin(), extensions.end(), own) == extensions.end())
+      extensions.push_back(own);
+  }
+  proxy->envoy_extensions = std::move(extensions);
   fill_in(proxy->mode, central.mode);
   fill_in(proxy->mesh_gateway, central.mesh_gateway);
   fill_in(proxy->expose.checks, central.expose.checks);

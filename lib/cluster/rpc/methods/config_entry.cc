@@ -242,21 +242,23 @@ struct CentralConfig {
   static Result<Question> read(std::string_view bytes);
   static void write(std::string& out, const model::Answer& answer, const Showing& showing) {
     const auto& entries = std::get<model::ConfigEntries>(answer.value());
-    const model::ConnectProxy said =
-        model::central_config(*showing.proxy, [&](std::string_view kind, std::string_view name) {
-          const auto found = std::find_if(entries.begin(), entries.end(), [&](const auto& each) {
-            return each->kind->name == kind && each->name == name;
-          });
-          return found == entries.end() ? nullptr : *found;
-        });
+    const auto find = [&](std::string_view kind, std::string_view name) {
+      const auto found = std::find_if(entries.begin(), entries.end(), [&](const auto& each) {
+        return each->kind->name == kind && each->name == name;
+      });
+      return found == entries.end() ? nullptr : *found;
+    };
+    const model::ConnectProxy said = model::central_config(*showing.proxy, find);
     std::string reply;
     MsgpackWriter writer = writer_of(reply);
-    writer.map(8 + kMetaMembers);
+    writer.map(9 + kMetaMembers);
     writer.field("AccessLogs", said.access_logs);
     writer.field("EnvoyExtensions", said.envoy_extensions);
     writer.field("Expose", said.expose);
     writer.field("MeshGateway", said.mesh_gateway);
     writer.field("Mode", said.mode);
+    writer.field("MutualTLSMode",
+                 model::mutual_tls_mode(showing.proxy->proxy->destination_service_name, find));
     writer.field("ProxyConfig", said.config);
     writer.field("TransparentProxy", said.transparent_proxy);
     writer.raw("UpstreamConfigs");

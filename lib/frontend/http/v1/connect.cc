@@ -266,10 +266,26 @@ void agent_connect_authorize(Request& request, Reply reply) {
       });
 }
 
+/// GET /v1/agent/connect/status/:id: the state of a proxy's xDS streams, for callers who may read the proxy.
+void agent_connect_status(Request& request, Reply reply) {
+  const auto& status_of = request.context.around.proxy_status;
+  if (!status_of) return std::move(reply).text(501, "This agent configures no proxies");
+  request.context.agent.service(std::string(request.tail), {}, {}, request.call())
+      .then([&status_of, reply = std::move(reply)](const Result<model::AgentService>& proxy) mutable {
+        if (proxy.status().code() == Code::kNotFound)
+          return std::move(reply).text(404, proxy.status().message());
+        if (!proxy.ok()) return std::move(reply).fail(proxy.status());
+        if (proxy->service->kind.empty())
+          return std::move(reply).text(400, "The service is not a proxy or gateway");
+        std::move(reply).json(status_of(proxy->service->id.str()));
+      });
+}
+
 constexpr Route kConnectRoutes[] = {
     {"/v1/agent/connect/authorize", kPost, agent_connect_authorize},
     {"/v1/agent/connect/ca/leaf/", kGet, agent_connect_ca_leaf, kLeaves},
     {"/v1/agent/connect/ca/roots", kGet, agent_connect_ca_roots},
+    {"/v1/agent/connect/status/", kGet, agent_connect_status},
     {"/v1/connect/ca/configuration", kGetPut, connect_ca_configuration},
     {"/v1/connect/ca/roots", kGet, connect_ca_roots},
 };
