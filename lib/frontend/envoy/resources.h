@@ -4,6 +4,7 @@
 /// Turns a snapshot into xDS resources, in the JSON mapping of Envoy's v3 API. Pure.
 
 #include <compare>
+#include <cstdint>
 #include <string>
 #include <vector>
 
@@ -24,9 +25,19 @@ struct Resource {
 /// How to render a ClusterLoadAssignment. Equal values with the same lists give equal text, so that proxies
 /// can share the result.
 struct Assignment {
+  enum class Layout : std::uint8_t {
+    kInstances,       ///< the instances of the only list, if there is one
+    kGateways,        ///< the gateways of the second list, healthy while the first has a healthy instance
+    kGrpcRoundRobin,  ///< a priority per list, and in it a locality per weight
+    kGrpcRingHash,    ///< a priority per list, with weighted endpoints
+  };
   std::string name{};
   std::vector<proxycfg::InstanceKey> lists{};  ///< all that render_assignment() reads of the snapshot
-  auto operator<=>(const Assignment&) const = default;
+  std::vector<bool> only_passing{};            ///< per list: whether a warning makes an instance unhealthy
+  std::string datacenter{};                    ///< instances outside it are dialed at their WAN address
+  Layout layout = Layout::kInstances;
+  bool has_failover = false;  ///< traffic must stay here until no instance is healthy
+  auto operator<=>(const Assignment&) const = default;  // NOLINT(modernize-use-nullptr)
 };
 
 struct Resources {
@@ -43,6 +54,7 @@ struct Resources {
 /// the setting, if one cannot be honoured: nothing of this snapshot may then be sent.
 Result<Resources> generate(const proxycfg::Snapshot& snapshot);
 
+/// The ClusterLoadAssignment. Instances without an IP address are left out.
 std::string render_assignment(const Assignment& assignment, const proxycfg::Snapshot& snapshot);
 
 }  // namespace discovery::envoy

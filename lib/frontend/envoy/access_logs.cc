@@ -1,0 +1,64 @@
+#include "lib/frontend/envoy/access_logs.h"
+
+#include <string_view>
+
+#include "lib/foundation/base/strings.h"
+#include "lib/frontend/envoy/transport.h"
+
+namespace discovery::envoy {
+namespace {
+
+/// The fields of Consul's default format.
+Json default_log_fields() {
+  Json fields{{"authority", "%REQ(:AUTHORITY)%"},
+              {"method", "%REQ(:METHOD)%"},
+              {"path", "%REQ(X-ENVOY-ORIGINAL-PATH?:PATH)%"},
+              {"request_id", "%REQ(X-REQUEST-ID)%"},
+              {"upstream_service_time", "%RESP(X-ENVOY-UPSTREAM-SERVICE-TIME)%"},
+              {"user_agent", "%REQ(USER-AGENT)%"},
+              {"x_forwarded_for", "%REQ(X-FORWARDED-FOR)%"}};
+  for (const char* variable :
+       {"BYTES_RECEIVED", "BYTES_SENT", "CONNECTION_TERMINATION_DETAILS", "DOWNSTREAM_LOCAL_ADDRESS",
+        "DOWNSTREAM_REMOTE_ADDRESS", "DURATION", "PROTOCOL", "REQUESTED_SERVER_NAME", "RESPONSE_CODE",
+        "RESPONSE_CODE_DETAILS", "RESPONSE_FLAGS", "ROUTE_NAME", "START_TIME", "UPSTREAM_CLUSTER",
+        "UPSTREAM_HOST", "UPSTREAM_LOCAL_ADDRESS", "UPSTREAM_TRANSPORT_FAILURE_REASON"})
+    fields.set(base::to_lower(variable), concat({"%", variable, "%"}));
+  return fields;
+}
+
+Json log_format(Context& context) {
+  const model::AccessLogs& logs = context.proxy.access_logs;
+  if (!logs.json_format.empty()) {
+    const Result<hcl::Value> format = hcl::parse_json(logs.json_format);
+    if (format && format->as_object() != nullptr) return {{"json_format", Json(*format)}};
+    context.fail("AccessLogs.JSONFormat must be a JSON object");
+  }
+  if (!logs.text_format.empty()) return {{"text_format_source", inline_lines(logs.text_format)}};
+  return {{"json_format", default_log_fields()}};
+}
+
+Json access_logger(Context& context, std::string_view name) {
+  const model::AccessLogs& logs = context.proxy.access_logs;
+  Json fields{{"log_format", log_format(context)}};
+  if (logs.type == "file")
+    return extension(name, "access_loggers.file.v3.FileAccessLog", fields.set("path", logs.path));
+  if (logs.type == "stderr") return extension(name, "access_loggers.stream.v3.StderrAccessLog", fields);
+  if (!logs.type.empty() && logs.type != "stdout")
+    context.fail("AccessLogs.Type must be stdout, stderr or file");
+  return extension(name, "access_loggers.stream.v3.StdoutAccessLog", fields);
+}
+
+}  // namespace
+
+Json traffic_logs(Context& context) {
+  if (!context.proxy.access_logs.enabled) return {};
+  return Json::list({access_logger(context, "Consul Listener Filter Log")});
+}
+
+Json listener_logs(Context& context) {
+  if (!context.proxy.access_logs.enabled || context.proxy.access_logs.disable_listener_logs) return {};
+  const Json no_route{{"response_flag_filter", {{"flags", Json::list({"NR"})}}}};
+  return Json::list({access_logger(context, "Consul Listener Log").set("filter", no_route)});
+}
+
+}  // namespace discovery::envoy

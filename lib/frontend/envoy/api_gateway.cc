@@ -1,0 +1,163 @@
+// An API gateway has a listener for each port with bound routes.
+
+#include <cstdint>
+#include <map>
+#include <set>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "lib/foundation/base/strings.h"
+#include "lib/frontend/envoy/gateways.h"
+#include "lib/frontend/envoy/http_routes.h"
+#include "lib/frontend/envoy/kinds.h"
+#include "lib/frontend/envoy/listeners.h"
+#include "lib/frontend/envoy/transport.h"
+#include "lib/frontend/envoy/upstreams.h"
+
+namespace discovery::envoy {
+namespace {
+
+/// The listeners of the entry that share a port.
+class ApiGatewayPort {
+ public:
+  ApiGatewayPort(Context& context, const Part& gateway, std::int64_t port)
+      : context_(context), gateway_tls_(gateway.record("TLS")), port_(port), table_(context) {
+    parameters_.overlay(gateway_tls_);
+    tls_ = gateway_tls_.flag("Enabled") || gateway_tls_.has("SDS");
+  }
+
+  void add(const Part& listener, const Part& bound) {
+    protocol_ = listener.text("Protocol");
+    const Part tls = listener.record("TLS");
+    parameters_.overlay(tls, "");
+    for (const Part& reference : tls.records("Certificates")) certificates_.emplace(reference.text("Name"));
+    tls_ = tls_ || !certificates_.empty() || tls.has("MinVersion") || tls.has("MaxVersion") ||
+           !tls.texts("CipherSuites").empty();
+    if (!is_http() && (listener.record("Default").has("JWT") || listener.record("Override").has("JWT")))
+      context_.fail(
+          concat({"listener ", base::go_quote(listener.text("Name")), ": JWT needs the protocol http"}));
+    const std::string_view kind = is_http() ? model::kHttpRoute : model::kTcpRoute;
+    for (const Part& reference : bound.records("Routes")) {
+      const Part route = context_.entry(kind, reference.text("Name"));
+      if (!route || reference.text("Kind") != kind) continue;
+      if (is_http()) {
+        table_.add(listener, route);
+      } else if (const std::vector<Part> services = route.records("Services"); !services.empty()) {
+        tcp_services_[route.text("Name")] = services.front().text("Name");
+      }
+    }
+  }
+
+  void finish(const std::map<std::string_view, Json>& tcp_filters) {
+    const std::string closed = concat({"port ", std::to_string(port_), " stays closed: "});
+    for (const std::string& name : certificates_) {
+      if (!context_.entry(model::kInlineCertificate, name))
+        return context_.warn(
+            concat({closed, "inline-certificate ", base::go_quote(name), " is not available"}));
+    }
+    if (tcp_services_.size() > 1) return context_.warn(closed + "it has more than one tcp-route");
+    std::string_view name = protocol_;
+    if (is_http()) {
+      const Json hosts = table_.virtual_hosts(port_);
+      if (hosts.absent()) return;
+      context_.add_routes(std::to_string(port_), hosts);
+    } else {
+      if (tcp_services_.empty() || !tcp_filters.contains(tcp_services_.begin()->second)) return;
+      name = tcp_services_.begin()->second;
+      tcp_filter_ = tcp_filters.at(name);
+    }
+    for (const std::string& host : gateway_hosts(context_)) {
+      add_tcp_listener(context_, name, host, port_, "OUTBOUND",
+                       {{"listener_filters", when(!certificates_.empty(), Json::list({tls_inspector()}))},
+                        {"filter_chains", chains()}});
+    }
+  }
+
+ private:
+  bool is_http() const { return model::is_http_like(protocol_); }
+
+  Json chain(const std::string& label, const Json& certificate, const Json& match = {}) {
+    Json filter = tcp_filter_;
+    if (is_http()) {
+      HttpProxy proxy{"ingress_upstream_" + label, protocol_,
+                      discovered_routes(context_, std::to_string(port_)), table_.filters()};
+      // Otherwise "/public/../private" would avoid the JWT requirement of a route.
+      if (!proxy.filters.absent()) proxy.routes.extend(request_normalization(context_));
+      filter = http_proxy(context_, proxy);
+    }
+    return filter_chain(Json::list({filter}), match,
+                        tls_ ? public_server_tls(context_, certificate, parameters_, protocol_) : Json());
+  }
+
+  Json named_certificate(const std::string& name) const {
+    const Part entry = context_.entry(model::kInlineCertificate, name);
+    return inline_certificate(entry.text("Certificate"), entry.text("PrivateKey"));
+  }
+
+  Json default_certificate() {
+    const Part sds = gateway_tls_.record("SDS");
+    if (!sds) return leaf_certificate(context_, context_.config.name());
+    if (!sds.has("ClusterName") || !sds.has("CertResource"))
+      context_.fail("TLS.SDS of the gateway needs both ClusterName and CertResource");
+    return sds_certificate(sds.text("ClusterName"), sds.text("CertResource"));
+  }
+
+  /// Among several certificates, a server name selects the first that has it.
+  Json chains() {
+    if (certificates_.empty()) return Json::list({chain(std::to_string(port_), default_certificate())});
+    if (certificates_.size() == 1)
+      return Json::list({chain(*certificates_.begin(), named_certificate(*certificates_.begin()))});
+    std::set<std::string> taken;
+    Json list;
+    for (const std::string& name : certificates_) {
+      const auto hosts = context_.config.certificate_hosts.find(name);
+      if (hosts == context_.config.certificate_hosts.end()) continue;
+      Json names;
+      for (const std::string& host : hosts->second) {
+        const bool valid =
+            !host.empty() && host.find('*', host.starts_with("*.") ? 1 : 0) == std::string::npos;
+        if (valid && taken.insert(base::to_lower(host)).second) names.push(base::to_lower(host));
+      }
+      if (!names.absent()) list.push(chain(name, named_certificate(name), {{"server_names", names}}));
+    }
+    return list.push(chain("default", default_certificate()));
+  }
+
+  Context& context_;
+  const Part gateway_tls_;
+  const std::int64_t port_;
+  HttpRouteTable table_;
+  std::map<std::string_view, std::string_view> tcp_services_;  ///< by route
+  Json tcp_filter_;
+  std::string_view protocol_;
+  bool tls_ = false;
+  TlsParameters parameters_;
+  std::set<std::string> certificates_;
+};
+
+}  // namespace
+
+void add_api_gateway(Context& context) {
+  std::map<std::string_view, Json> tcp_filters;
+  for (const proxycfg::Upstream& upstream : context.config.upstreams) {
+    UpstreamResources resources(context, upstream);
+    resources.add_clusters();
+    tcp_filters[upstream.definition.destination_name] = resources.tcp_filter();
+  }
+  std::map<std::string_view, Part> bound;
+  for (const Part& listener :
+       context.entry(model::kBoundApiGateway, context.config.name()).records("Listeners"))
+    bound[listener.text("Name")] = listener;
+  const Part gateway = context.entry(model::kApiGateway, context.config.name());
+  std::map<std::int64_t, std::vector<Part>> by_port;
+  for (const Part& listener : gateway.records("Listeners"))
+    by_port[listener.integer("Port")].push_back(listener);
+  for (const auto& [number, listeners] : by_port) {
+    ApiGatewayPort port(context, gateway, number);
+    for (const Part& listener : listeners) port.add(listener, bound[listener.text("Name")]);
+    port.finish(tcp_filters);
+  }
+}
+
+}  // namespace discovery::envoy

@@ -1,0 +1,73 @@
+#pragma once
+
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "lib/frontend/envoy/diagnostics.h"
+#include "lib/frontend/envoy/json.h"
+#include "lib/frontend/envoy/resources.h"
+#include "lib/frontend/envoy/settings.h"
+
+namespace discovery::envoy {
+
+using model::Part;
+
+/// The inputs and the growing result of one call of generate().
+class Context : public Diagnostics {
+ public:
+  explicit Context(const proxycfg::Snapshot& snapshot);
+  Context(const Context&) = delete;
+  Context& operator=(const Context&) = delete;
+
+  const proxycfg::ProxyConfig& config;
+  const model::ConnectProxy& proxy;
+  const std::string trust_domain;
+  const Settings settings;  ///< the proxy's `config`
+  const Part mesh;
+
+  bool for_grpc() const { return config.consumer == proxycfg::Consumer::kGrpcClient; }
+  /// An empty part if there is no such entry.
+  Part entry(std::string_view kind, std::string_view name) const;
+  /// Fails, and gives one without a leaf, if there is none.
+  const proxycfg::Identity& identity(std::string_view service);
+  /// Reading a list makes the result depend on instances.
+  const model::CheckServiceNodes& instances(const proxycfg::InstanceKey& key);
+  /// A ConfigSource for the stream itself.
+  Json ads() const;
+
+  /// \name Cluster names, which are also server names in TLS
+  /// @{
+  std::string datacenter_sni(std::string_view datacenter) const;
+  std::string service_sni(std::string_view service, std::string_view subset = {}) const;
+  std::string destination_sni(std::string_view service, std::string_view address) const;
+  /// @}
+
+  bool has_cluster(const std::string& name) const { return clusters_.contains(name); }
+  /// Replaces a cluster of the same name. `fields` are all but the name.
+  void add_cluster(const std::string& name, const Json& fields, std::optional<Assignment> assignment = {},
+                   std::string origin = {});
+  /// Notes what the listener that is added next contains.
+  void use_route(const std::string& name) { next_routes_.insert(name); }
+  void use_override(std::string origin) { next_origin_ = std::move(origin); }
+  /// Fails if a different listener has this name.
+  void add_listener(const std::string& name, const Json& fields);
+  void add_routes(const std::string& name, const Json& virtual_hosts);
+
+  /// Everything that was added, by name, or the first failure.
+  Result<Resources> finish();
+
+ private:
+  const proxycfg::Snapshot& snapshot_;
+  const proxycfg::Identity no_identity_;
+  std::map<std::string, Resource> clusters_, listeners_, routes_;
+  std::map<std::string, Assignment> assignments_;
+  std::set<std::string> next_routes_;
+  std::string next_origin_;
+  bool read_instances_ = false;
+};
+
+}  // namespace discovery::envoy

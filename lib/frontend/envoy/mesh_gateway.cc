@@ -1,0 +1,68 @@
+// A mesh gateway forwards TLS connections by their server name, without decrypting them.
+
+#include <string_view>
+
+#include "lib/foundation/base/strings.h"
+#include "lib/frontend/envoy/clusters.h"
+#include "lib/frontend/envoy/gateways.h"
+#include "lib/frontend/envoy/kinds.h"
+#include "lib/frontend/envoy/listeners.h"
+
+namespace discovery::envoy {
+namespace {
+
+void add_mesh_gateway_clusters(Context& context) {
+  for (const auto& [datacenter, gateways] : context.config.remote_gateways) {
+    add_external_cluster(context,
+                         {.name = context.datacenter_sni(datacenter),
+                          .lists = {gateways},
+                          .datacenter = context.config.datacenter},
+                         gateway_cluster_options(context, {}, true));
+  }
+  for (const auto& [service, linked] : context.config.linked_services) {
+    const Part resolver = context.entry(model::kServiceResolver, service);
+    Json options = gateway_cluster_options(context, resolver, false).extend(discovered_endpoints(context));
+    // There is no request to hash.
+    if (const Part policy = resolver.record("LoadBalancer"); !is_hash_based(policy))
+      options.extend(balancing(context, policy));
+    for (const auto& [subset, key] : linked.subsets) {
+      Assignment instances = subset_assignment(context, service, subset);
+      instances.name = base::to_lower(instances.name);  // as Envoy reports server names
+      context.add_cluster(instances.name, options, instances);
+    }
+  }
+}
+
+Json datacenter_match(const Context& context, std::string_view datacenter) {
+  return {{"server_names", Json::list({"*." + context.datacenter_sni(datacenter)})}};
+}
+
+}  // namespace
+
+void add_mesh_gateway(Context& context) {
+  if (const base::Text* federation = context.config.service->meta.find("consul-wan-federation");
+      federation != nullptr && *federation == "1")
+    context.warn("consul-wan-federation is not applied: the gateway carries no traffic between servers");
+  if (context.mesh.record("Peering").flag("PeerThroughMeshGateways"))
+    context.warn("PeerThroughMeshGateways is not applied: the gateway carries no traffic between peers");
+  add_mesh_gateway_clusters(context);
+  for (const auto& [name, bind] : gateway_addresses(context)) {
+    Json chains;
+    for (const auto& [datacenter, gateways] : context.config.remote_gateways) {
+      const Json proxy = tcp_proxy(context, concat({"mesh_gateway_remote.", name, ".", datacenter}),
+                                   context.datacenter_sni(datacenter));
+      chains.push(filter_chain(Json::list({proxy}), datacenter_match(context, datacenter)));
+    }
+    // The server name selects any cluster, so it is limited to services: the bootstrap has one for the agent.
+    const Json by_name =
+        extension("envoy.filters.network.sni_cluster", "filters.network.sni_cluster.v3.SniCluster");
+    const Json local = tcp_proxy(context, "mesh_gateway_local." + name, "");
+    chains.push(
+        filter_chain(Json::list({by_name, local}), datacenter_match(context, context.config.datacenter)));
+    chains.push(filter_chain(Json::list({local})));
+    add_tcp_listener(context, name, bind.address, bind.port, "",
+                     {{"listener_filters", Json::list({tls_inspector()})}, {"filter_chains", chains}});
+  }
+}
+
+}  // namespace discovery::envoy

@@ -1,0 +1,185 @@
+#include "lib/frontend/envoy/rbac.h"
+
+#include <cstddef>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "lib/foundation/base/strings.h"
+#include "lib/foundation/codec/json_reader.h"
+#include "lib/frontend/envoy/jwt.h"
+#include "lib/frontend/envoy/matchers.h"
+#include "lib/frontend/envoy/permissions.h"
+#include "lib/model/mesh/intention.h"
+#include "lib/model/mesh/spiffe.h"
+
+namespace discovery::envoy {
+namespace {
+
+/// Bounds the rules of one service, which grow quadratically if allow and deny permissions alternate.
+constexpr std::size_t kMaxRuleBytes = std::size_t{4} << 20;
+
+Json http_permission(const Part& http) {
+  Json rules;
+  if (const PathCondition path = path_condition(http); !path.value.empty())
+    rules.push({{"url_path", {{"path", string_matcher(path.kind, path.value)}}}});
+  for (const Part& header : http.records("Header")) rules.push({{"header", named_matcher(header)}});
+  if (const Json methods = method_matcher(http.texts("Methods")); !methods.absent())
+    rules.push({{"header", methods}});
+  return all_rules(rules);
+}
+
+/// The fields of an intention that it holds as JSON text.
+class RequestConditions {
+ public:
+  RequestConditions(Context& context, const model::Intention& intention)
+      : source_(read(context, "Permissions", intention.permissions, model::source_shape())),
+        entry_(read(context, "JWT", intention.jwt, entry_shape())) {}
+
+  std::vector<Part> permissions() const {
+    return Part(model::source_shape(), &source_).records("Permissions");
+  }
+  Part jwt() const { return Part(entry_shape(), &entry_).record("JWT"); }
+  bool empty() const { return permissions().empty() && jwt().records("Providers").empty(); }
+
+ private:
+  static const model::Shape& entry_shape() {
+    return *model::find_config_kind(model::kServiceIntentions)->shape;
+  }
+
+  static hcl::Value read(Context& context, std::string_view field, const codec::Opaque& value,
+                         const model::Shape& shape) {
+    if (value.empty()) return {};
+    const std::string text = concat({"{\"", field, "\":", value.json, "}"});
+    Result<codec::Tree> tree = codec::parse_json(text);
+    std::vector<std::string> unknown;
+    Result<hcl::Value> content =
+        tree ? model::read_content(tree->root(), shape, unknown, true) : tree.status();
+    if (content && unknown.empty()) return *std::move(content);
+    context.fail("an intention cannot be enforced: " +
+                 (content ? "unknown field " + unknown.front() : content.status().message()));
+    return {};
+  }
+
+  const hcl::Value source_, entry_;
+};
+
+class RuleBuilder {
+ public:
+  /// Without `jwt`, the rules are for connections.
+  RuleBuilder(Context& context, JwtVerifier* jwt)
+      : context_(context), jwt_(jwt), default_allow_(context.config.default_allow) {}
+
+  Json build(std::string_view service) {
+    std::set<std::string_view> seen;
+    Json named;
+    for (const model::IntentionPtr& intention : context_.identity(service).intentions) {
+      // No peer's certificate is trusted, and its intentions say nothing about a local service of that name.
+      if (!intention->source_peer.empty() || !seen.insert(intention->source).second) continue;
+      if (intention->source == "*") {
+        add(*intention, everyone_but(named));
+        break;  // it hides all intentions of lower precedence
+      }
+      const std::string uri = model::service_uri("", "", intention->source);
+      const Json source = principal(escape_regex(std::string_view(uri).substr(uri.find("/svc/"))));
+      add(*intention, source);
+      named.push(source);
+    }
+    if (!layer4_.absent())
+      policies_.set("consul-intentions-layer4",
+                    {{"permissions", Json::list({always()})}, {"principals", layer4_}});
+    return {{"action", default_allow_ ? "DENY" : "ALLOW"}, {"policies", policies_}};
+  }
+
+ private:
+  Json principal(std::string_view tail) const {
+    const std::string pattern =
+        concat({"^spiffe://", escape_regex(context_.trust_domain), "/ns/default/dc/[^/]+", tail, "$"});
+    return {{"authenticated", {{"principal_name", string_matcher("regex", pattern)}}}};
+  }
+
+  /// A wildcard admits only services, but shuts out every certificate, such as an agent's.
+  Json everyone_but(const Json& named) const {
+    Json everyone = default_allow_ ? always() : principal("/svc/[^/]+");
+    if (named.absent()) return everyone;
+    const Json others{{"not_id", {{"or_ids", {{"ids", named}}}}}};
+    return {{"and_ids", {{"ids", Json::list({everyone, others})}}}};
+  }
+
+  void add(const model::Intention& intention, const Json& source) {
+    const RequestConditions conditions(context_, intention);
+    bool allow = intention.action == model::kAllow;
+    if (!conditions.empty() && (allow || !conditions.permissions().empty())) {
+      if (jwt_ != nullptr) return add_layer7(conditions, source);
+      context_.warn(concat({"the intention from ", base::go_quote(intention.source), " to ",
+                            base::go_quote(intention.destination),
+                            " needs an HTTP listener, so it denies all connections"}));
+      allow = false;
+    }
+    if (allow != default_allow_) layer4_.push(source);
+  }
+
+  void add_layer7(const RequestConditions& conditions, const Json& source) {
+    const std::vector<Part> permissions = conditions.permissions();
+    Json rules = exceptions(permissions);
+    if (const Json token = jwt_->require(conditions.jwt()); !token.absent()) {
+      if (default_allow_) {
+        rules.push(negated(token));
+      } else {
+        rules = Json::list({permissions.empty() ? token : all_rules(Json::list({token, any_rule(rules)}))});
+      }
+    }
+    if (rules.absent() || !fits(rules)) return;
+    policies_.set("consul-intentions-layer7-" + std::to_string(layer7_count_++),
+                  {{"permissions", rules}, {"principals", Json::list({source})}});
+  }
+
+  /// The first permission whose HTTP conditions match decides. If its JWT requirement is not met, an allow
+  /// permission denies, and a deny permission leaves the request to the default.
+  Json exceptions(const std::vector<Part>& permissions) {
+    Json rules, earlier;
+    for (const Part& permission : permissions) {
+      const bool allow = permission.text("Action") == model::kAllow;
+      const bool differs = allow != default_allow_;
+      const Json match = http_permission(permission.record("HTTP"));
+      const Json token = jwt_->require(permission.record("JWT"));
+      if (differs || (allow && !token.absent())) {
+        rules.push(all_rules(Json::list(
+            {match, differs ? token : negated(token), when(!earlier.absent(), negated(any_rule(earlier)))})));
+      }
+      if (!differs || !token.absent()) earlier.push(match);
+      if (!fits(rules)) break;
+    }
+    return rules;
+  }
+
+  bool fits(const Json& rules) {
+    if (policies_.text().size() + rules.text().size() > kMaxRuleBytes)
+      context_.fail("the Permissions of the intentions need more than 4 MiB of RBAC rules");
+    return context_.failure.ok();
+  }
+
+  Context& context_;
+  JwtVerifier* const jwt_;
+  const bool default_allow_;
+  Json policies_, layer4_;
+  int layer7_count_ = 0;
+};
+
+}  // namespace
+
+Json connection_authorization(Context& context, std::string_view service) {
+  return extension(
+      "envoy.filters.network.rbac", "filters.network.rbac.v3.RBAC",
+      {{"stat_prefix", "connect_authz"}, {"rules", RuleBuilder(context, nullptr).build(service)}});
+}
+
+Json request_authorization(Context& context, std::string_view service) {
+  JwtVerifier jwt(context);
+  const Json rules = RuleBuilder(context, &jwt).build(service);
+  return Json::list(
+      {jwt.filter(), extension(kHttpRbacFilter, "filters.http.rbac.v3.RBAC", {{"rules", rules}})});
+}
+
+}  // namespace discovery::envoy

@@ -1,0 +1,150 @@
+#include "lib/frontend/envoy/transport.h"
+
+#include <utility>
+
+#include "lib/foundation/base/strings.h"
+#include "lib/frontend/envoy/endpoints.h"
+#include "lib/model/config/field_checks.h"
+#include "lib/model/mesh/authority.h"
+#include "lib/model/mesh/topology.h"
+
+namespace discovery::envoy {
+namespace {
+
+constexpr std::string_view kTls13 = "TLSv1_3";
+
+/// From the IANA name to BoringSSL's.
+std::string cipher_name(Context& context, std::string_view suite) {
+  using Names = std::pair<std::string_view, std::string_view>;
+  constexpr Names kExchanges[] = {{"ECDHE_ECDSA", "ECDHE-ECDSA-"}, {"ECDHE_RSA", "ECDHE-RSA-"}, {"RSA", ""}};
+  constexpr Names kCiphers[] = {{"AES_128_GCM_SHA256", "AES128-GCM-SHA256"},
+                                {"AES_256_GCM_SHA384", "AES256-GCM-SHA384"},
+                                {"AES_128_CBC_SHA", "AES128-SHA"},
+                                {"AES_256_CBC_SHA", "AES256-SHA"},
+                                {"CHACHA20_POLY1305_SHA256", "CHACHA20-POLY1305"}};
+  for (const Names& exchange : kExchanges) {
+    for (const Names& cipher : kCiphers) {
+      if (suite == concat({"TLS_", exchange.first, "_WITH_", cipher.first}))
+        return concat({exchange.second, cipher.second});
+    }
+  }
+  context.fail("CipherSuites: Envoy does not support " + base::go_quote(suite));
+  return {};
+}
+
+Json tls_params(Context& context, const TlsParameters& parameters) {
+  Json suites;
+  for (const std::string_view suite : parameters.cipher_suites) suites.push(cipher_name(context, suite));
+  return {{"tls_minimum_protocol_version", if_set(parameters.min_version)},
+          {"tls_maximum_protocol_version", if_set(parameters.max_version)},
+          {"cipher_suites", suites}};
+}
+
+Json mesh_validation(const Context& context, const Json& names) {
+  std::string roots;
+  for (const model::CaRoot& root : context.config.authority->roots)
+    roots.append(root.root_cert).append(root.root_cert.ends_with('\n') ? "" : "\n");
+  return {{"trusted_ca", inline_lines(roots)}, {"match_typed_subject_alt_names", names}};
+}
+
+Json subject_name(std::string_view type, std::string_view name) {
+  return {{"san_type", type}, {"matcher", {{"exact", name}}}};
+}
+
+Json server_tls(Context& context, Json common, const TlsParameters& parameters, std::string_view protocol,
+                bool mutual) {
+  common.set("tls_params", tls_params(context, parameters));
+  if (model::is_http_like(protocol))
+    common.set("alpn_protocols", Json::list({when(protocol != "http", "h2"), "http/1.1"}));
+  if (mutual) common.set("validation_context", mesh_validation(context, {}));
+  return extension("tls", "transport_sockets.tls.v3.DownstreamTlsContext",
+                   {{"common_tls_context", common}, {"require_client_certificate", mutual}});
+}
+
+Json key_pair(const Json& certificate, const Json& private_key) {
+  return {{"tls_certificates",
+           Json::list({Json{{"certificate_chain", certificate}, {"private_key", private_key}}})}};
+}
+
+TlsParameters mesh_parameters(const Context& context, std::string_view direction) {
+  return TlsParameters().overlay(context.mesh.record("TLS").record(direction));
+}
+
+}  // namespace
+
+TlsParameters& TlsParameters::overlay(const Part& tls, std::string_view prefix) {
+  if (const std::string_view version = tls.text(concat({prefix, "MinVersion"})); !version.empty())
+    min_version = version;
+  if (const std::string_view version = tls.text(concat({prefix, "MaxVersion"})); !version.empty())
+    max_version = version;
+  if (auto suites = tls.texts("CipherSuites"); !suites.empty()) cipher_suites = std::move(suites);
+  return *this;
+}
+
+Json inline_lines(std::string_view text) {
+  return {{"inline_string", concat({text, text.ends_with('\n') ? "" : "\n"})}};
+}
+
+Json inline_certificate(std::string_view certificate, std::string_view private_key) {
+  return key_pair(inline_lines(certificate), inline_lines(private_key));
+}
+
+Json leaf_certificate(Context& context, std::string_view service) {
+  const model::LeafPtr& leaf = context.identity(service).leaf;
+  return leaf ? inline_certificate(leaf->certificate, leaf->private_key) : Json();
+}
+
+Json sds_certificate(std::string_view cluster, std::string_view resource) {
+  const Json service{{"envoy_grpc", {{"cluster_name", cluster}}}, {"timeout", "5s"}};
+  const Json api{
+      {"api_type", "GRPC"}, {"transport_api_version", "V3"}, {"grpc_services", Json::list({service})}};
+  const Json secret{{"name", resource},
+                    {"sds_config", {{"api_config_source", api}, {"resource_api_version", "V3"}}}};
+  return {{"tls_certificate_sds_secret_configs", Json::list({secret})}};
+}
+
+Json mesh_server_tls(Context& context, std::string_view service, std::string_view protocol) {
+  return server_tls(context, leaf_certificate(context, service), mesh_parameters(context, "Incoming"),
+                    protocol, true);
+}
+
+Json public_server_tls(Context& context, const Json& certificate, const TlsParameters& parameters,
+                       std::string_view protocol) {
+  return server_tls(context, certificate, parameters, protocol, false);
+}
+
+Json client_tls(const Json& common_context, std::string_view sni) {
+  return extension("tls", "transport_sockets.tls.v3.UpstreamTlsContext",
+                   {{"common_tls_context", common_context}, {"sni", if_set(sni)}});
+}
+
+Json mesh_client_tls(Context& context, std::string_view sni, const std::set<std::string>& uris) {
+  TlsParameters parameters = mesh_parameters(context, "Outgoing");
+  // As a client, Envoy offers at most TLS 1.2 by default.
+  const bool needs_tls13 =
+      parameters.min_version == kTls13 || mesh_parameters(context, "Incoming").min_version == kTls13;
+  if (needs_tls13 && model::checks::is_one_of(parameters.max_version, {"", "TLS_AUTO"}))
+    parameters.max_version = kTls13;
+  Json names;
+  for (const std::string& uri : uris) names.push(subject_name("URI", uri));
+  Json common = leaf_certificate(context, context.config.name());
+  common.set("tls_params", tls_params(context, parameters));
+  common.set("validation_context", mesh_validation(context, names));
+  return client_tls(common, sni);
+}
+
+Json linked_service_tls(const model::GatewayService& link) {
+  if (link.ca_file.empty()) return {};
+  Json validation{{"trusted_ca", {{"filename", link.ca_file}}}};
+  if (!link.sni.empty()) {
+    validation.set("match_typed_subject_alt_names",
+                   Json::list({subject_name(is_ip(link.sni) ? "IP_ADDRESS" : "DNS", link.sni),
+                               subject_name("URI", link.sni)}));
+  }
+  Json common{{"validation_context", validation}};
+  if (!link.cert_file.empty())
+    common.extend(key_pair({{"filename", link.cert_file}}, {{"filename", link.key_file}}));
+  return client_tls(common, link.sni);
+}
+
+}  // namespace discovery::envoy

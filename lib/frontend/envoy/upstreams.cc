@@ -1,0 +1,188 @@
+#include "lib/frontend/envoy/upstreams.h"
+
+#include <cstddef>
+#include <set>
+
+#include "lib/foundation/base/strings.h"
+#include "lib/frontend/envoy/clusters.h"
+#include "lib/frontend/envoy/listeners.h"
+#include "lib/frontend/envoy/overrides.h"
+#include "lib/frontend/envoy/routes.h"
+#include "lib/frontend/envoy/transport.h"
+#include "lib/model/mesh/spiffe.h"
+
+namespace discovery::envoy {
+namespace {
+
+bool is_prepared_query(const model::Upstream& upstream) {
+  return upstream.destination_type == "prepared_query";
+}
+
+std::string upstream_id(const model::Upstream& upstream) {
+  const std::string name =
+      concat({is_prepared_query(upstream) ? "prepared_query:" : "", upstream.destination_name});
+  if (!upstream.destination_peer.empty()) return concat({name, "?peer=", upstream.destination_peer});
+  return concat({name, upstream.datacenter.empty() ? "" : "?dc=", upstream.datacenter});
+}
+
+void warn_of_peer(Context& context, std::string_view service, std::string_view peer) {
+  context.warn(concat({"service ", base::go_quote(service), " of peer ", base::go_quote(peer),
+                       " has no endpoints: traffic to peers is not supported"}));
+}
+
+}  // namespace
+
+void append_target(Context& context, const proxycfg::Upstream& upstream, const std::string& target_id,
+                   Assignment& assignment) {
+  const model::ChainTarget& target = upstream.chain->targets.at(target_id);
+  if (!target.peer.empty()) return warn_of_peer(context, target.service, target.peer);
+  assignment.datacenter = context.config.datacenter;
+  assignment.lists.push_back(upstream.targets.at(target_id));
+  assignment.only_passing.push_back(target.only_passing);
+}
+
+std::vector<std::string> targets_in_order(Context& context, const model::ChainNode& resolver) {
+  if (!resolver.failover.empty() && resolver.failover_policy.part.text("Mode") == "order-by-locality")
+    context.warn("the failover policy order-by-locality is not supported, so targets are tried in sequence");
+  std::vector<std::string> targets = resolver.failover;
+  targets.insert(targets.begin(), resolver.target);
+  return targets;
+}
+
+std::string add_unavailable_cluster(Context& context, const model::Upstream& upstream) {
+  if (upstream.destination_peer.empty()) {
+    context.warn(concat({"upstream ", base::go_quote(upstream_id(upstream)),
+                         " has no endpoints: its discovery chain is not available"}));
+  } else {
+    warn_of_peer(context, upstream.destination_name, upstream.destination_peer);
+  }
+  std::string name = "unavailable~" + upstream.destination_name;
+  const auto layout =
+      context.for_grpc() ? Assignment::Layout::kGrpcRoundRobin : Assignment::Layout::kInstances;
+  context.add_cluster(name, discovered_endpoints(context), Assignment{.name = name, .layout = layout});
+  return name;
+}
+
+UpstreamResources::UpstreamResources(Context& context, const proxycfg::Upstream& upstream)
+    : context_(context),
+      upstream_(upstream),
+      chain_(upstream.chain.get()),
+      id_(upstream_id(upstream.definition)),
+      settings_(context, "the config of upstream " + base::go_quote(id_), upstream.definition.config.json),
+      protocol_(settings_.protocol(chain_ != nullptr ? chain_->protocol : "")) {}
+
+bool UpstreamResources::has_override(std::string_view key) const {
+  if (settings_.text(key).empty()) return false;
+  if (chain_ != nullptr ? chain_->is_default : is_prepared_query(upstream_.definition)) return true;
+  context_.warn(settings_.describe(key) + " is not applied: it needs the default discovery chain");
+  return false;
+}
+
+void UpstreamResources::add_clusters() {
+  add_clusters(settings_.block("limits"), settings_.block("passive_health_check"));
+}
+
+void UpstreamResources::add_clusters(const Settings& limits, const Settings& passive_health_check) {
+  Json options = discovered_endpoints(context_);
+  options.extend(circuit_breakers(limits))
+      .extend(outlier_detection(passive_health_check))
+      .extend(protocol_options(protocol_));
+  // A chain has this timeout compiled in, but a malformed value must still be reported.
+  const Duration timeout = connect_timeout(settings_, "connect_timeout_ms");
+  if (is_prepared_query(upstream_.definition))
+    return add_prepared_query(options.set("connect_timeout", timeout));
+  if (chain_ == nullptr) {
+    cluster_ = add_unavailable_cluster(context_, upstream_.definition);
+    return;
+  }
+  cluster_ = shares_of(context_, *chain_, default_node(*chain_)).at(0).cluster;
+  for (const auto& [key, node] : chain_->nodes) {
+    if (node.type == "resolver") add_resolver(node, options);
+  }
+}
+
+void UpstreamResources::add_cluster(const Assignment& endpoints, const Json& tls, const Json& options) {
+  if (has_override("envoy_cluster_json")) {
+    cluster_ = add_custom_cluster(context_, settings_, "envoy_cluster_json", endpoints.name, tls, endpoints);
+  } else {
+    context_.add_cluster(endpoints.name, Json(options).set("transport_socket", tls), endpoints);
+  }
+}
+
+void UpstreamResources::add_resolver(const model::ChainNode& node, const Json& options) {
+  const std::string name = target_cluster(context_, *chain_, node.target);
+  // If several upstreams lead to a service, the settings of the one that names it win.
+  if (context_.has_cluster(name) && chain_->targets.at(node.target).service != chain_->service) return;
+  const std::vector<std::string> targets = targets_in_order(context_, node);
+  const Json timeout = if_set(node.connect_timeout);
+  Json members;
+  for (std::size_t i = 0; i < targets.size(); ++i) {
+    Assignment endpoints{.name = name, .has_failover = targets.size() > 1};
+    if (endpoints.has_failover) endpoints.name = concat({"failover-target~", std::to_string(i), "~", name});
+    append_target(context_, upstream_, targets[i], endpoints);
+    if (const auto gateways = upstream_.gateways.find(targets[i]); gateways != upstream_.gateways.end()) {
+      endpoints.lists.push_back(gateways->second);
+      endpoints.layout = Assignment::Layout::kGateways;
+    }
+    const model::ChainTarget& target = chain_->targets.at(targets[i]);
+    const std::string uri = model::service_uri(context_.trust_domain, target.datacenter, target.service);
+    Json fields{{"alt_stat_name", endpoints.name}, {"connect_timeout", timeout}};
+    fields.extend(options).extend(balancing(context_, node.load_balancer.part));
+    add_cluster(endpoints, mesh_client_tls(context_, target.sni, {uri}), fields);
+    members.push(endpoints.name);
+  }
+  if (targets.size() == 1) return;
+  const Json aggregate =
+      extension("envoy.clusters.aggregate", "clusters.aggregate.v3.ClusterConfig", {{"clusters", members}});
+  context_.add_cluster(name, {{"alt_stat_name", name},
+                              {"connect_timeout", timeout},
+                              {"lb_policy", "CLUSTER_PROVIDED"},
+                              {"cluster_type", aggregate}});
+}
+
+void UpstreamResources::add_prepared_query(const Json& options) {
+  const proxycfg::InstanceKey& key = upstream_.targets.at("");
+  cluster_ = concat({key.service, ".default.", key.datacenter, ".query.", context_.trust_domain});
+  // Only the results tell which service and datacenter a query leads to.
+  std::set<std::string> uris;
+  for (const model::CheckServiceNode& instance : context_.instances(key)) {
+    const std::string_view datacenter =
+        instance.node->datacenter.empty() ? key.datacenter : instance.node->datacenter.view();
+    uris.insert(model::service_uri(context_.trust_domain, datacenter,
+                                   proxycfg::represented_service(*instance.service)));
+  }
+  // An empty list would accept every service; this ID is nobody's.
+  if (uris.empty()) uris.insert(model::service_uri(context_.trust_domain, key.datacenter, ""));
+  add_cluster({.name = cluster_, .lists = {key}, .datacenter = context_.config.datacenter},
+              mesh_client_tls(context_, cluster_, uris), options);
+}
+
+std::string UpstreamResources::stat_prefix() const {
+  const model::Upstream& definition = upstream_.definition;
+  if (chain_ != nullptr)
+    return concat({"upstream.", chain_->service, ".default.default.", chain_->datacenter});
+  if (definition.destination_peer.empty()) return "upstream." + id_;
+  return concat({"upstream_peered.", definition.destination_name, ".default.", definition.destination_peer});
+}
+
+Json UpstreamResources::tcp_filter() const { return tcp_proxy(context_, stat_prefix(), cluster_); }
+
+Json UpstreamResources::routes() const {
+  return chain_ == nullptr || chain_->is_default ? single_route({{"cluster", cluster_}})
+                                                 : chain_routes(context_, *chain_);
+}
+
+Json UpstreamResources::filter() const {
+  if (!model::is_http_like(protocol_)) return tcp_filter();
+  HttpProxy proxy{stat_prefix(), protocol_};
+  if (chain_ == nullptr || chain_->is_default) {
+    proxy.routes =
+        inline_routes(id_, virtual_host(proxy.stat_prefix.substr(proxy.stat_prefix.find('.') + 1), routes()));
+  } else {
+    context_.add_routes(id_, Json::list({virtual_host(id_, routes())}));
+    proxy.routes = discovered_routes(context_, id_);
+  }
+  return http_proxy(context_, proxy);
+}
+
+}  // namespace discovery::envoy

@@ -1,0 +1,55 @@
+#pragma once
+
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "lib/frontend/envoy/context.h"
+#include "lib/model/mesh/discovery_chain.h"
+
+namespace discovery::envoy {
+
+/// Makes the resources that lead to one upstream of a sidecar, an ingress gateway or an API gateway.
+class UpstreamResources {
+ public:
+  UpstreamResources(Context& context, const proxycfg::Upstream& upstream);
+
+  /// The name of its listener and routes, such as "db?dc=dc2".
+  const std::string& id() const { return id_; }
+  const Settings& settings() const { return settings_; }
+  /// Whether the override in `key` applies. As in Consul, it does not with a router, splitter or resolver.
+  bool has_override(std::string_view key) const;
+
+  /// Call one of these before the functions below. The first takes the limits from the upstream's config.
+  void add_clusters();
+  void add_clusters(const Settings& limits, const Settings& passive_health_check);
+
+  /// The network filter for the upstream's protocol. Adds the routes that it needs.
+  Json filter() const;
+  Json tcp_filter() const;
+  Json routes() const;
+
+ private:
+  void add_resolver(const model::ChainNode& node, const Json& options);
+  void add_prepared_query(const Json& options);
+  void add_cluster(const Assignment& endpoints, const Json& tls, const Json& options);
+  std::string stat_prefix() const;
+
+  Context& context_;
+  const proxycfg::Upstream& upstream_;
+  const model::DiscoveryChain* const chain_;
+  const std::string id_;
+  const Settings settings_;
+  const std::string protocol_;
+  std::string cluster_;  ///< for traffic that is neither routed nor split
+};
+
+/// Appends the instances of a chain's target to an assignment. A peer's service has none.
+void append_target(Context& context, const proxycfg::Upstream& upstream, const std::string& target_id,
+                   Assignment& assignment);
+/// A resolver's target, then its failover targets.
+std::vector<std::string> targets_in_order(Context& context, const model::ChainNode& resolver);
+/// Adds a cluster without endpoints for an upstream that has no chain, warns of it, and returns its name.
+std::string add_unavailable_cluster(Context& context, const model::Upstream& upstream);
+
+}  // namespace discovery::envoy
