@@ -1,0 +1,191 @@
+#include <regex.h>
+
+#include <algorithm>
+#include <random>
+
+#include "tests/frontend/envoy/generated.h"
+
+namespace discovery::test {
+namespace {
+
+using envoy::Json;
+
+struct MeshRequest {
+  std::string source, path, method;
+  std::string role;  ///< the claim in a verified token; empty: there is no token
+};
+
+// --- RBAC as Envoy evaluates it
+
+bool text_matches(const hcl::Value& matcher, const std::string& text) {
+  if (const hcl::Value* exact = matcher.find("exact")) return text == *exact->as_string();
+  if (const hcl::Value* prefix = matcher.find("prefix")) return text.starts_with(*prefix->as_string());
+  const std::string& pattern = *matcher.find("safe_regex")->find("regex")->as_string();
+  regex_t compiled;
+  if (regcomp(&compiled, pattern.c_str(), REG_EXTENDED) != 0) FAIL(pattern);
+  regmatch_t match;
+  const bool found = regexec(&compiled, text.c_str(), 1, &match, 0) == 0;
+  regfree(&compiled);
+  return found && match.rm_eo - match.rm_so == std::ssize(text);
+}
+
+/// A principal, a permission, or a list of alternatives.
+bool rule_holds(const hcl::Value& rule, const MeshRequest& request) {
+  const auto holds = [&](const hcl::Value& inner) { return rule_holds(inner, request); };
+  if (const auto* list = rule.as_list()) return std::any_of(list->begin(), list->end(), holds);
+  const auto& [kind, body] = rule.as_object()->at(0);
+  if (kind == "any") return true;
+  if (kind.starts_with("not_")) return !holds(body);
+  const hcl::Value& last = body.as_object()->back().value;
+  if (kind.starts_with("or_")) return holds(last);
+  if (kind.starts_with("and_")) return std::all_of(last.as_list()->begin(), last.as_list()->end(), holds);
+  if (kind == "authenticated")
+    return text_matches(last, "spiffe://td.consul/ns/default/dc/dc2/svc/" + request.source);
+  if (kind == "url_path") return text_matches(last, request.path);
+  if (kind == "header") return text_matches(last, request.method);
+  const bool issuer = *body.find("path")->as_list()->back().find("key")->as_string() == "iss";
+  return !request.role.empty() && text_matches(*last.find("string_match"), issuer ? "local" : request.role);
+}
+
+bool rbac_allows(const hcl::Value& rules, const MeshRequest& request) {
+  bool matched = false;
+  if (const hcl::Value* policies = rules.find("policies")) {
+    for (const auto& [name, policy] : *policies->as_object())
+      matched = matched || (rule_holds(*policy.find("permissions"), request) &&
+                            rule_holds(*policy.find("principals"), request));
+  }
+  return matched == (*rules.find("action")->as_string() == "ALLOW");
+}
+
+hcl::Value rbac_of(const SnapshotBuilder& b) {
+  return Generated(b).listener("public").at("rules").values.back();
+}
+
+// --- intentions as they are documented
+
+bool has_token(const model::Part& owner, const MeshRequest& request) {
+  return !owner.has("JWT") ||
+         owner.record("JWT").records("Providers")[0].records("VerifyClaims")[0].text("Value") == request.role;
+}
+
+bool source_allows(const model::Part& source, const MeshRequest& request, bool default_allow) {
+  if (source.has("Action")) return source.text("Action") == "allow";
+  for (const model::Part& permission : source.records("Permissions")) {
+    const model::Part http = permission.record("HTTP");
+    if (!request.path.starts_with(http.text("PathPrefix"))) continue;
+    if (http.has("Methods") && http.texts("Methods")[0] != request.method) continue;
+    if (permission.text("Action") == "allow") return has_token(permission, request);
+    return default_allow && !has_token(permission, request);
+  }
+  return default_allow;
+}
+
+bool intentions_allow(const proxycfg::ProxyConfig& config, const MeshRequest& request, bool http) {
+  for (const char* destination : {"web", "*"}) {
+    const model::ConfigEntryPtr entry = config.entry(model::kServiceIntentions, destination);
+    if (!entry) continue;
+    for (const std::string& name : {request.source, std::string("*")}) {
+      for (const model::Part& source : entry->root().records("Sources")) {
+        if (source.has("Peer") || source.text("Name") != name) continue;
+        if (!http) return source.text("Action") == "allow" && !entry->root().has("JWT");
+        return has_token(entry->root(), request) && source_allows(source, request, config.default_allow);
+      }
+    }
+  }
+  return config.default_allow;
+}
+
+const char* pick(std::mt19937& random, std::initializer_list<const char*> choices) {
+  return choices.begin()[random() % choices.size()];
+}
+
+Json random_jwt(std::mt19937& random) {
+  if (random() % 3 != 0) return {};
+  const Json claim{{"Path", Json::list({"role"})}, {"Value", pick(random, {"admin", "user"})}};
+  return {{"Providers", Json::list({Json{{"Name", "local"}, {"VerifyClaims", Json::list({claim})}}})}};
+}
+
+void add_random_intentions(SnapshotBuilder& b, std::mt19937& random, std::string_view destination) {
+  Json sources;
+  for (const char* name : {"a.b", "a+", "a", "*"}) {
+    for (const char* peer : {"", "other"}) {
+      if (random() % 2 == 0) continue;
+      Json permissions;
+      for (auto left = destination == "*" || random() % 3 == 0 ? 0 : random() % 5; left > 0; --left) {
+        const Json http{{"PathPrefix", pick(random, {"/", "/a", "/a/b", "/c"})},
+                        {"Methods", Json::list({envoy::if_set(pick(random, {"", "GET", "PUT"}))})}};
+        permissions.push(
+            {{"Action", pick(random, {"allow", "deny"})}, {"HTTP", http}, {"JWT", random_jwt(random)}});
+      }
+      sources.push({{"Name", name},
+                    {"Peer", peer},
+                    {"Permissions", permissions},
+                    {"Action", envoy::when(permissions.absent(), pick(random, {"allow", "deny"}))}});
+    }
+  }
+  if (sources.absent()) return;
+  b.entries({Json{{"Kind", "service-intentions"},
+                  {"Name", destination},
+                  {"Sources", sources},
+                  {"JWT", random_jwt(random)}}
+                 .text()});
+}
+
+TEST_CASE("RBAC rules decide as the intentions do") {
+  for (unsigned seed = 0; seed < 300; ++seed) {
+    std::mt19937 random(seed);
+    const bool http = seed % 3 != 0;
+    SnapshotBuilder b;
+    b.protocol(http ? "http" : "tcp");
+    b.config.default_allow = seed % 2 == 0;
+    add_jwt_providers(b);
+    add_random_intentions(b, random, "web");
+    add_random_intentions(b, random, "*");
+    const hcl::Value rules = rbac_of(b);
+    for (int i = 0; i < 40; ++i) {
+      const MeshRequest request{pick(random, {"a.b", "axb", "a+", "aa", "a"}),
+                                pick(random, {"/", "/a", "/a/b", "/c"}), pick(random, {"GET", "PUT"}),
+                                pick(random, {"", "admin", "user"})};
+      CAPTURE(seed, request.source, request.path, request.method, request.role);
+      REQUIRE(rbac_allows(rules, request) == intentions_allow(b.config, request, http));
+    }
+  }
+}
+
+TEST_CASE("a missing JWT provider accepts no token") {
+  SnapshotBuilder b;
+  b.protocol("http");
+  b.entries({R"({"Kind":"service-intentions","Name":"web","JWT":{"Providers":[{"Name":"local"}]},
+      "Sources":[{"Name":"a","Action":"allow"}]})"});
+  CHECK_FALSE(rbac_allows(rbac_of(b), {"a", "/", "GET", "admin"}));
+  add_jwt_providers(b);
+  CHECK(rbac_allows(rbac_of(b), {"a", "/", "GET", "admin"}));
+}
+
+TEST_CASE("a remote key set gets a cluster") {
+  const Generated out(http_sidecar());
+  CHECK(out.cluster("jwks_cluster_remote")["socket_address"] ==
+        R"({"address":"localhost","port_value":8443})");
+  CHECK(out.cluster("jwks_cluster_remote")["sni"] == "localhost");
+  CHECK(out.listener("public")["http_uri.timeout"] == "0.500s");
+  CHECK(out.listener("public")["cache_duration"] == "60s");
+}
+
+TEST_CASE("permissions that cannot be enforced are refused") {
+  SnapshotBuilder b;
+  b.protocol("http");
+  const auto intention = std::make_shared<model::Intention>();
+  intention->source = "a";
+  b.config.identities["web"].intentions.push_back(intention);
+  intention->permissions.json = R"([{"Action":"allow","HTTP":{"Weekday":"Monday"}}])";
+  check_refused(b, "Weekday");
+  Json alternating;
+  for (int i = 0; i < 2000; ++i)
+    alternating.push(
+        {{"Action", i % 2 == 0 ? "allow" : "deny"}, {"HTTP", {{"PathExact", "/" + std::to_string(i)}}}});
+  intention->permissions.json = alternating.text();
+  check_refused(b, "4 MiB");
+}
+
+}  // namespace
+}  // namespace discovery::test
