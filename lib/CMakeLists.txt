@@ -29,12 +29,13 @@ discovery_module(cluster/client BACKEND DEPENDS auth base env gossip metrics mod
 
 discovery_module(agent/health DEPENDS base codec dial env http1 http2 model tls)
 discovery_module(agent/remote BACKEND DEPENDS base codec dial env http1 model tls)
-discovery_module(agent/proxycfg BACKEND DEPENDS base codec env hcl model)
+discovery_module(agent/proxycfg BACKEND DEPENDS base codec env hcl model tls)
 discovery_module(agent/local BACKEND DEPENDS base codec dial env filter gossip hcl health http1 model proxycfg)
 discovery_module(agent/config DEPENDS base filter hcl local model)
 
 discovery_module(frontend/http BACKEND BATCH_PER_FOLDER DEPENDS base codec env http1 metrics model)
 discovery_module(frontend/dns BACKEND DEPENDS base env metrics model)
+discovery_module(frontend/envoy BACKEND DEPENDS base codec dns hcl model proxycfg)
 
 discovery_module(node BACKEND DEPENDS auth base ca client codec dial dns env gossip hcl health http http1 local metrics
                  model proxycfg raft rpc server tls)

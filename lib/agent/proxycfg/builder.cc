@@ -13,6 +13,7 @@
 #include "lib/model/mesh/discovery_chain.h"
 #include "lib/model/mesh/intention.h"
 #include "lib/model/mesh/topology.h"
+#include "lib/net/tls/certificate.h"
 
 namespace discovery::proxycfg {
 namespace {
@@ -278,15 +279,33 @@ class Builder {
     add_upstreams(services);
   }
 
+  void add_certificate(std::string_view name) {
+    const model::ConfigEntryPtr entry = add_entry(model::kInlineCertificate, name, Need::kRequired);
+    if (!entry || config_.certificate_hosts.contains(entry->name)) return;
+    if (auto facts = tls::inspect_certificate(std::string(entry->root().text("Certificate"))))
+      config_.certificate_hosts[entry->name] = std::move(facts->hosts);
+  }
+
+  /// `owner` is a record with a `JWT` field.
+  void add_providers(const model::Part& owner) {
+    for (const model::Part& provider : owner.record("JWT").records("Providers"))
+      add_entry(model::kJwtProvider, provider.text("Name"), Need::kRequired);
+  }
+
   void add_api_gateway() {
     config_.identities[name_].leaf = reader_.leaf(name_, {}, Need::kRequired);
-    add_entry(model::kApiGateway, name_, Need::kRequired);
+    if (const model::ConfigEntryPtr gateway = add_entry(model::kApiGateway, name_, Need::kRequired)) {
+      for (const model::Part& listener : gateway->root().records("Listeners")) {
+        add_providers(listener.record("Default"));
+        add_providers(listener.record("Override"));
+      }
+    }
     const model::ConfigEntryPtr bound = add_entry(model::kBoundApiGateway, name_, Need::kRequired);
     if (!bound) return;
     std::set<std::string> services;
     for (const model::Part& listener : bound->root().records("Listeners")) {
       for (const model::Part& certificate : listener.records("Certificates"))
-        add_entry(model::kInlineCertificate, certificate.text("Name"), Need::kRequired);
+        add_certificate(certificate.text("Name"));
       for (const model::Part& reference : listener.records("Routes")) {
         const model::ConfigEntryPtr route =
             add_entry(reference.text("Kind"), reference.text("Name"), Need::kRequired);
@@ -294,7 +313,11 @@ class Builder {
         const bool is_http = route->kind->name == model::kHttpRoute;
         for (const model::Part& rule :
              is_http ? route->root().records("Rules") : std::vector{route->root()}) {
-          for (const model::Part& service : rule.records("Services")) services.emplace(service.text("Name"));
+          if (is_http) add_providers(rule.record("Filters"));
+          for (const model::Part& service : rule.records("Services")) {
+            services.emplace(service.text("Name"));
+            if (is_http) add_providers(service.record("Filters"));
+          }
         }
       }
     }
@@ -313,6 +336,7 @@ class Builder {
 
   /// A service for which the token gets no certificate is left out, so that the others work.
   void add_terminating_gateway() {
+    add_entry(model::kTerminatingGateway, name_, Need::kOptional);
     for (const model::GatewayServicePtr& row : gateway_services()) {
       if (!add_identity(row->service, Need::kOptional)) continue;
       config_.linked_services[row->service].link = row;

@@ -96,10 +96,12 @@ struct ProxyConfig {
   std::map<std::string, InstanceKey> destinations{};
   /// At a mesh gateway: the gateways of each other datacenter.
   std::map<std::string, InstanceKey> remote_gateways{};
-  /// By kind and name, those that exist of: mesh, proxy-defaults; the jwt-providers that intentions name; the
+  /// By kind and name, those that exist of: mesh, proxy-defaults; the jwt-providers that are referred to; the
   /// gateway's own entry, its bound-api-gateway, routes and certificates; the service-defaults of
   /// destinations and of services behind a terminating gateway; the service-resolvers of linked services.
   std::map<std::pair<std::string, std::string>, model::ConfigEntryPtr> entries{};
+  /// By name, the host names of each inline certificate in `entries`.
+  std::map<std::string, std::vector<std::string>> certificate_hosts{};
 
   /// The service that the proxy stands for; a gateway's own name.
   std::string_view name() const;

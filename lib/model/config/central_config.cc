@@ -182,6 +182,7 @@ class Central {
         {"Protocol", kProtocol},
         {"BalanceInboundConnections", "balance_inbound_connections"},
         {"MaxInboundConnections", "max_inbound_connections"},
+        {"MaxRequestHeadersKB", "max_request_headers_kb"},
         {"LocalConnectTimeoutMs", "local_connect_timeout_ms"},
         {"LocalRequestTimeoutMs", "local_request_timeout_ms"}};
     for (const auto& [field, name] : kTold) {

@@ -375,6 +375,7 @@ Result<CertificateFacts> inspect_certificate(const std::string& certificate) {
   facts.key_bits = api.EVP_PKEY_get_bits(key);
   facts.authority = api.X509_check_ca(it) > 0;
   facts.uris = uris_of(api, it);
+  facts.hosts = hosts_of(api, it);
   api.ERR_clear_error();
   return facts;
 }
