@@ -90,6 +90,10 @@ Status check_names(const LeafOrder& order, tls::RequestedNames& names) {
     return invalid_argument("CSR SAN contains an invalid number of URIs: " +
                             std::to_string(names.uris.size()));
   if (!names.emails.empty()) return invalid_argument("CSR SAN does not allow specifying email addresses");
+  // Envoy also matches intentions against DNS names, so one must not be able to pass for a SPIFFE ID.
+  for (const std::string& name : names.dns) {
+    if (name.find('/') != std::string::npos) return invalid_argument("CSR SAN contains an invalid DNS name");
+  }
   const std::optional<model::SpiffeId> id = model::parse_spiffe_id(names.uris[0]);
   if (!id) return invalid_argument("SPIFFE ID is not in the expected format: " + names.uris[0]);
   if (id->kind == Kind::kAuthority)

@@ -242,10 +242,10 @@ TEST_CASE("a provider's state is kept, and given back", "[mesh]") {
 TEST_CASE("nobody is given a certificate of somebody else", "[mesh]") {
   World world;
   const std::string domain = world.authority()->trust_domain();
-  const auto sign = [&](const std::string& uri) {
+  const auto sign = [&](const std::string& uri, const std::vector<std::string>& hosts = {}) {
     model::AuthorityChange change;
     change.verb = model::AuthorityVerb::kSign;
-    change.request = tls::make_signing_request(uri)->request;
+    change.request = tls::make_signing_request(uri, hosts)->request;
     return world.apply(std::move(change));
   };
   CHECK(sign("spiffe://" + domain + "/ns/default/dc/dc1/svc/web").ok());
@@ -254,6 +254,10 @@ TEST_CASE("nobody is given a certificate of somebody else", "[mesh]") {
   CHECK(sign("spiffe://" + domain + "/ns/default/dc/dc9/svc/web").status().message() ==
         "SPIFFE ID in CSR from a different datacenter: dc9, we are dc1");
   CHECK_FALSE(sign("spiffe://" + domain).ok());
+  const std::string services = "spiffe://" + domain + "/ns/default/dc/dc1/svc/";
+  CHECK(sign(services + "web", {"*.ingress.consul"}).ok());
+  CHECK(sign(services + "web", {services + "admin"}).status().message() ==
+        "CSR SAN contains an invalid DNS name");
   // An agent does not know yet whose mesh it is in.
   const auto agent = sign("spiffe://dummy.trustdomain/agent/client/dc/dc1/id/n1");
   REQUIRE(agent.ok());
