@@ -151,6 +151,12 @@ std::unique_ptr<Command> make_secure();
 // migrate.cc
 std::unique_ptr<Command> make_migrate_check();
 
+// daemon/mesh
+std::unique_ptr<Command> make_connect_envoy();
+std::unique_ptr<Command> make_connect_explain();
+std::unique_ptr<Command> make_connect_grpc_bootstrap();
+std::unique_ptr<Command> make_connect_redirect_traffic();
+
 // connect_expose.cc
 std::unique_ptr<Command> make_connect_expose();
 

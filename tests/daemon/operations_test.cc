@@ -85,8 +85,9 @@ TEST_CASE("migrate check stops at a primary with other datacenters", "[operation
   FakeAgent agent;
   agent.on("GET /v1/agent/self",
            R"({"Config": {"Server": true, "Datacenter": "a", "PrimaryDatacenter": "a"}, "DebugConfig": {}})");
-  for (const std::string path : {"agent/members", "operator/autopilot/state", "peerings",
-                                 "connect/ca/configuration", "internal/ui/services", "acl/auth-methods"})
+  for (const std::string path :
+       {"agent/members", "operator/autopilot/state", "peerings", "connect/ca/configuration",
+        "internal/ui/nodes", "config/proxy-defaults", "config/service-defaults", "acl/auth-methods"})
     agent.on("GET /v1/" + path, "[]");
   agent.on_each("GET /v1/catalog/datacenters", {{.body = R"(["a"])"}, {.body = R"(["a", "b", "c"])"}});
   CHECK(run_cli(agent, {"operator", "migrate", "check"}).code == 0);
@@ -94,6 +95,17 @@ TEST_CASE("migrate check stops at a primary with other datacenters", "[operation
   CHECK(run.code == 1);
   CHECK(run.out.find("STOP  other datacenters: ") != std::string::npos);
   CHECK(run.out.ends_with(": b, c\n"));
+}
+
+TEST_CASE("migrate check stops at proxies without an agent and at Envoy extensions", "[operations]") {
+  FakeAgent agent;
+  agent.on("GET /v1/internal/ui/nodes", R"([{"Services": [{"ID": "in-pod", "Kind": "connect-proxy"}]},
+      {"Checks": [{"CheckID": "serfHealth"}], "Services": [{"ID": "on-host", "Kind": "connect-proxy"}]}])");
+  agent.on("GET /v1/config/service-defaults", R"([{"Name": "web", "EnvoyExtensions": [{"Name": "lua"}]}])");
+  const Outcome run = run_cli(agent, {"operator", "migrate", "check"});
+  CHECK(run.out.find("STOP  proxies: in-pod ") != std::string::npos);
+  CHECK(run.out.find("on-host") == std::string::npos);
+  CHECK(run.out.find(R"(web uses the Envoy extension "lua")") != std::string::npos);
 }
 
 TEST_CASE("debug archives what it gets and reports the rest", "[operations]") {

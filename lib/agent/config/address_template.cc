@@ -47,8 +47,8 @@ Result<Value> field_of(const Value& subject, std::string_view chain) {
 /// Runs a parsed template. The parser bounds the recursion, a budget bounds time and memory.
 class Evaluator {
  public:
-  explicit Evaluator(const AddressList& machine)
-      : machine_(machine), variables_{{"$", machine}, {".", machine}} {}
+  explicit Evaluator(const AddressList& machine, const TemplateFields* fields = nullptr)
+      : machine_(machine), fields_(fields), variables_{{"$", machine}, {".", machine}} {}
 
   Status run(const std::vector<Action>& actions) {
     for (const Action& action : actions) {
@@ -132,6 +132,11 @@ class Evaluator {
       if (!slot.ok()) return slot.status();
       return **slot;
     }
+    if (expression.kind == Expression::Kind::kField && fields_ != nullptr) {
+      const auto found = fields_->find(expression.name.substr(1));
+      if (found == fields_->end()) return invalid_argument("unknown field " + std::string(expression.name));
+      return Value(found->second);
+    }
     Result<Value> value = evaluate(expression.operands.front());
     if (value.ok() && expression.kind == Expression::Kind::kField) return field_of(*value, expression.name);
     for (std::size_t i = 1; value.ok() && i < expression.operands.size(); ++i)
@@ -155,6 +160,7 @@ class Evaluator {
   }
 
   const AddressList& machine_;
+  const TemplateFields* const fields_;                         // of "."; null in address templates
   std::vector<std::pair<std::string_view, Value>> variables_;  // the innermost last
   std::optional<Action::Kind> jump_;                           // a pending break or continue
   std::string output_;
@@ -176,6 +182,15 @@ Result<std::string> expand_address_template(std::string_view text,
       addresses.push_back({*network, &at});
   }
   tmpl::Evaluator evaluator(addresses);
+  if (Status status = evaluator.run(*actions); !status.ok()) return status;
+  return evaluator.output();
+}
+
+Result<std::string> expand_text_template(std::string_view text, const TemplateFields& fields) {
+  const Result<std::vector<tmpl::Action>> actions = tmpl::parse_template(text);
+  if (!actions.ok()) return actions.status();
+  const tmpl::AddressList none;
+  tmpl::Evaluator evaluator(none, &fields);
   if (Status status = evaluator.run(*actions); !status.ok()) return status;
   return evaluator.output();
 }

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <map>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -27,5 +28,10 @@ bool is_address_template(std::string_view text);
 /// Pure. Errors: kInvalidArgument, with what cannot be read.
 Result<std::string> expand_address_template(std::string_view text,
                                             const std::vector<InterfaceAddress>& machine);
+
+using TemplateFields = std::map<std::string_view, std::string>;
+
+/// The same language, with named strings ({{ .Name }}) instead of the machine's addresses.
+Result<std::string> expand_text_template(std::string_view text, const TemplateFields& fields);
 
 }  // namespace discovery::config

@@ -44,10 +44,11 @@ model::CompileChain chain_query(const model::Upstream& upstream) {
   const hcl::Value config = parsed(upstream.config);
   if (config.as_object() == nullptr) return query;
   for (const hcl::Member& setting : *config.as_object()) {
-    const std::string key = base::to_lower(setting.key);
+    std::string key = base::to_lower(setting.key);
+    std::erase(key, '_');
     if (key == "protocol" && setting.value.as_string() != nullptr)
       query.protocol = base::to_lower(*setting.value.as_string());
-    if (key == "connect_timeout_ms") query.connect_timeout = milliseconds_in(setting.value);
+    if (key == "connecttimeoutms") query.connect_timeout = milliseconds_in(setting.value);
   }
   return query;
 }

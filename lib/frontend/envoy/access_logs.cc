@@ -26,25 +26,23 @@ Json default_log_fields() {
   return fields;
 }
 
-Json log_format(Context& context) {
-  const model::AccessLogs& logs = context.proxy.access_logs;
+Json log_format(const model::AccessLogs& logs, Diagnostics& diagnostics) {
   if (!logs.json_format.empty()) {
     const Result<hcl::Value> format = hcl::parse_json(logs.json_format);
     if (format && format->as_object() != nullptr) return {{"json_format", Json(*format)}};
-    context.fail("AccessLogs.JSONFormat must be a JSON object");
+    diagnostics.fail("AccessLogs.JSONFormat must be a JSON object");
   }
   if (!logs.text_format.empty()) return {{"text_format_source", inline_lines(logs.text_format)}};
   return {{"json_format", default_log_fields()}};
 }
 
-Json access_logger(Context& context, std::string_view name) {
-  const model::AccessLogs& logs = context.proxy.access_logs;
-  Json fields{{"log_format", log_format(context)}};
+Json access_logger(const model::AccessLogs& logs, Diagnostics& diagnostics, std::string_view name) {
+  Json fields{{"log_format", log_format(logs, diagnostics)}};
   if (logs.type == "file")
     return extension(name, "access_loggers.file.v3.FileAccessLog", fields.set("path", logs.path));
   if (logs.type == "stderr") return extension(name, "access_loggers.stream.v3.StderrAccessLog", fields);
   if (!logs.type.empty() && logs.type != "stdout")
-    context.fail("AccessLogs.Type must be stdout, stderr or file");
+    diagnostics.fail("AccessLogs.Type must be stdout, stderr or file");
   return extension(name, "access_loggers.stream.v3.StdoutAccessLog", fields);
 }
 
@@ -52,13 +50,18 @@ Json access_logger(Context& context, std::string_view name) {
 
 Json traffic_logs(Context& context) {
   if (!context.proxy.access_logs.enabled) return {};
-  return Json::list({access_logger(context, "Consul Listener Filter Log")});
+  return Json::list({access_logger(context.proxy.access_logs, context, "Consul Listener Filter Log")});
+}
+
+Json admin_logs(const model::AccessLogs& logs, Diagnostics& diagnostics) {
+  return logs.enabled ? Json::list({access_logger(logs, diagnostics, "Consul Admin Log")}) : Json();
 }
 
 Json listener_logs(Context& context) {
   if (!context.proxy.access_logs.enabled || context.proxy.access_logs.disable_listener_logs) return {};
   const Json no_route{{"response_flag_filter", {{"flags", Json::list({"NR"})}}}};
-  return Json::list({access_logger(context, "Consul Listener Log").set("filter", no_route)});
+  return Json::list(
+      {access_logger(context.proxy.access_logs, context, "Consul Listener Log").set("filter", no_route)});
 }
 
 }  // namespace discovery::envoy

@@ -8,5 +8,6 @@ namespace discovery::envoy {
 Json traffic_logs(Context& context);
 /// The same for a listener, which logs only the connections that match no filter chain.
 Json listener_logs(Context& context);
+Json admin_logs(const model::AccessLogs& logs, Diagnostics& diagnostics);
 
 }  // namespace discovery::envoy

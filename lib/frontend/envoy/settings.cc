@@ -72,6 +72,19 @@ std::string Settings::text(std::string_view key) const {
   return {};
 }
 
+std::vector<std::string> Settings::texts(std::string_view key) const {
+  const hcl::Value* const value = find(key);
+  if (value == nullptr) return {};
+  if (value->as_list() == nullptr) return {text(key)};
+  std::vector<std::string> all;
+  for (const hcl::Value& element : *value->as_list()) {
+    if (element.as_string() != nullptr) all.push_back(*element.as_string());
+  }
+  if (all.size() != value->as_list()->size())
+    diagnostics_->fail(describe(key) + " must be a list of strings");
+  return all;
+}
+
 bool Settings::flag(std::string_view key) const {
   const hcl::Value* const value = find(key);
   if (value == nullptr) return false;

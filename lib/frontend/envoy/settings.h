@@ -31,6 +31,8 @@ class Settings {
   void overlay(const hcl::Value* map);
 
   std::string text(std::string_view key) const;
+  /// A list of strings, or one.
+  std::vector<std::string> texts(std::string_view key) const;
   bool flag(std::string_view key) const;
   /// A negative number counts as unset, with a warning.
   std::optional<std::int64_t> number(std::string_view key, std::int64_t max = UINT32_MAX) const;

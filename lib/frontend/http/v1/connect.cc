@@ -277,7 +277,9 @@ void agent_connect_status(Request& request, Reply reply) {
         if (!proxy.ok()) return std::move(reply).fail(proxy.status());
         if (proxy->service->kind.empty())
           return std::move(reply).text(400, "The service is not a proxy or gateway");
-        std::move(reply).json(status_of(proxy->service->id.str()));
+        std::string json;
+        codec::append_json(json, status_of(proxy->service->id.str()), reply.style());
+        std::move(reply).json(std::move(json));
       });
 }
 
