@@ -214,6 +214,7 @@ GHOSTS = [*(("GET", path, "") for path in """
     connect/intentions connect/intentions/exact?source=a&destination=ghost connect/intentions/match?by=destination&name=ghost
     connect/intentions/check?source=a&destination=ghost acl/policy/name/ghost acl/role/name/ghost acl/auth-method/ghost peering/ghost
     agent/service/ghost agent/health/service/id/ghost agent/health/service/name/ghost agent/services agent/checks agent/connect/ca/leaf/ghost
+    agent/connect/status/ghost
     internal/ui/node/ghost internal/ui/service-topology/ghost?kind= internal/ui/gateway-services-nodes/ghost""".split()),
     *(("PUT", path, "") for path in "kv/ghost kv/ghost?cas=0 agent/service/deregister/ghost agent/service/maintenance/ghost?enable=true".split()),
     *(("DELETE", path, "") for path in """

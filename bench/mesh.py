@@ -1,0 +1,196 @@
+"""Measures the mesh beside Consul and Envoy in one run, in an empty network namespace. Needs root.
+
+    tests/mesh/python bench/mesh.py --agent build/release/discoveryd --consul PATH [--only NAME]
+
+failover  time from failing a TTL check to the last request that Envoy sends to the instance; median of 12
+streams   500 sidecars of 50 services, three upstreams each, one shared by all: the agent's memory per proxy, and its
+          CPU time per health change of the shared upstream until every stream has it
+proxy     CPU time of two sidecars per round trip, per megabyte and per connection; median of 3
+"""
+
+import argparse
+import asyncio
+import contextlib
+import importlib
+import multiprocessing
+import os
+import pathlib
+import socket
+import socketserver
+import statistics
+import sys
+import threading
+import time
+from collections.abc import Callable
+from typing import Any
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "tests/mesh"))
+harness = importlib.import_module("harness")
+
+Figures = dict[str, float]
+CLUSTER, ENDPOINTS, LISTENER = (f"type.googleapis.com/envoy.config.{name}" for name in (
+    "cluster.v3.Cluster", "endpoint.v3.ClusterLoadAssignment", "listener.v3.Listener"))
+DELTA = "/envoy.service.discovery.v3.AggregatedDiscoveryService/DeltaAggregatedResources"
+PROXIES, SERVICES, CHANGES = 500, 50, 10
+
+
+def cpu_seconds(*programs: Any) -> float:
+    """Of all threads, also those that have ended. The clock ID is that of clock_getcpuclockid()."""
+    return sum(time.clock_gettime(~program.process.pid << 3 | 2) for program in programs)
+
+
+def resident_kib(program: Any) -> float:
+    return int(pathlib.Path(f"/proc/{program.process.pid}/statm").read_text().split()[1]) * os.sysconf("SC_PAGE_SIZE") / 1024
+
+
+def failover(program: str) -> Figures:
+    agent = harness.Agent(program=program)
+    agent.speak("http")
+    web = harness.Instance(agent, "web-1", ["api"]).envoy()
+    first, _ = (harness.Instance(agent, name).envoy() for name in ("api-1", "api-2"))
+    delays = []
+    for _ in range(12):
+        first.turn("pass")
+        harness.leads(web.to["api"], "api-1", "api-2", within=harness.START)
+        time.sleep(1.1)  # beyond Envoy's window for merging updates
+        began = last = time.monotonic()
+        threading.Thread(target=first.turn, args=["fail"]).start()
+        while time.monotonic() < last + 0.5:
+            if harness.ask(web.to["api"]).outcome == "api-1":
+                last = time.monotonic()
+        delays.append(last - began)
+    return {"ms to the last request": statistics.median(delays) * 1000}
+
+
+async def follow(proxy_id: str, healthy: dict[str, int]) -> None:
+    """Subscribes and acknowledges as Envoy does, and records how many instances of `shared` are healthy."""
+    grpc, messages, endpoint = map(importlib.import_module, (
+        "grpc", "envoy.service.discovery.v3.discovery_pb2", "envoy.config.endpoint.v3.endpoint_pb2"))
+    request = messages.DeltaDiscoveryRequest
+    async with grpc.aio.insecure_channel("127.0.0.1:8502", [("grpc.use_local_subchannel_pool", 1)]) as channel:
+        stream = channel.stream_stream(DELTA, request.SerializeToString, messages.DeltaDiscoveryResponse.FromString)()
+        await stream.write(request(type_url=CLUSTER, node={"id": proxy_id}))
+        await stream.write(request(type_url=LISTENER))
+        async for response in stream:
+            if response.type_url == CLUSTER:
+                names = [each.name for each in response.resources if each.name != "local_app"]
+                await stream.write(request(type_url=ENDPOINTS, resource_names_subscribe=names))
+            await stream.write(request(type_url=response.type_url, response_nonce=response.nonce))
+            for each in response.resources:
+                if response.type_url == ENDPOINTS and each.name.startswith("shared."):
+                    groups = endpoint.ClusterLoadAssignment.FromString(each.resource.value).endpoints
+                    healthy[proxy_id] = sum(host.health_status == 1 for group in groups for host in group.lb_endpoints)
+
+
+async def measure_streams(agent: Any) -> Figures:
+    def register(id: str, service: str, upstreams: list[str]) -> None:
+        agent.put("/v1/agent/service/register", {
+            "Kind": "connect-proxy", "ID": id, "Name": f"{service}-proxy", "Port": harness.new_port(),
+            "Check": {"CheckID": id, "TTL": "1h", "Status": "passing"},
+            "Proxy": {"DestinationServiceName": service, "LocalServicePort": 80, "Upstreams": [
+                {"DestinationName": name, "LocalBindPort": 9000 + n} for n, name in enumerate(upstreams)]}})
+
+    async def all_see(count: int) -> None:
+        async with asyncio.timeout(180):
+            while list(healthy.values()).count(count) < PROXIES:
+                await asyncio.sleep(0.02)
+
+    for n in range(10):
+        register(f"shared-{n}", "shared", [])
+    before = resident_kib(agent)
+    for n in range(PROXIES):
+        register(f"p{n}", f"s{n % SERVICES}", ["shared", f"s{(n + 1) % SERVICES}", f"s{(n + 2) % SERVICES}"])
+    healthy: dict[str, int] = {}
+    tasks = [asyncio.create_task(follow(f"p{n}", healthy)) for n in range(PROXIES)]
+    await all_see(10)
+    await asyncio.sleep(3)
+    began = cpu_seconds(agent)
+    for n in range(CHANGES):
+        agent.put(f"/v1/agent/check/{'pass' if n % 2 else 'fail'}/shared-0")
+        await all_see(9 + n % 2)
+    figures = {"CPU ms per change": (cpu_seconds(agent) - began) / CHANGES * 1000,
+               "KiB per proxy": (resident_kib(agent) - before) / PROXIES}
+    for task in tasks:
+        task.cancel()
+    return figures
+
+
+def streams(program: str) -> Figures:
+    return asyncio.run(measure_streams(harness.Agent(program=program)))
+
+
+class Echo(socketserver.BaseRequestHandler):
+    def handle(self) -> None:
+        self.request.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        with contextlib.suppress(ConnectionError):
+            while data := self.request.recv(1 << 18):
+                self.request.sendall(data)
+
+
+def echo_backend(_: str, place: tuple[str, int]) -> None:
+    server = socketserver.ThreadingTCPServer(place, Echo)
+    server.daemon_threads = True
+    threading.Thread(target=server.serve_forever, daemon=True).start()
+
+
+def exchange(place: tuple[str, int], connections: int, messages: int, size: int) -> None:
+    message = bytes(size)
+    for _ in range(connections):
+        with socket.create_connection(place) as connection:
+            connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            for _ in range(messages):
+                connection.sendall(message)
+                harness.expect("bytes", len(connection.recv(size, socket.MSG_WAITALL)), size)
+
+
+def proxy(kind: str) -> Figures:
+    agent = harness.Agent()
+    db = getattr(harness.Instance(agent, "db-1", backend=echo_backend), kind)()
+    harness.healthy(db)
+    web = getattr(harness.Instance(agent, "web-1", ["db"]), kind)()
+    harness.healthy(web)
+
+    def cost(connections: int, messages: int, size: int) -> float:
+        samples = []
+        for _ in range(3):
+            began = cpu_seconds(web.sidecar, db.sidecar)
+            exchange(web.to["db"], connections, messages, size)
+            samples.append(cpu_seconds(web.sidecar, db.sidecar) - began)
+        return statistics.median(samples) * 1e6
+
+    return {"CPU us per round trip": cost(1, 4000, 200) / 4000, "CPU us per MB": cost(1, 500, 200_000) / 200,
+            "CPU us per connection": cost(300, 1, 200) / 300}
+
+
+def compare(measure: Callable[[str], Figures], ours: str, theirs: str) -> None:
+    results = []
+    for side, subject in enumerate((ours, theirs)):
+        with harness.isolated(pathlib.Path(f"/run/{measure.__name__}-{side}")):
+            # A process of its own, because gRPC's threads would stay in the first network namespace.
+            with multiprocessing.get_context("fork").Pool(1) as pool:
+                results.append(pool.apply(measure_and_stop, (measure, subject)))
+    for name, value in results[0].items():
+        print(f"{name:26} ours {value:9.1f}  {os.path.basename(theirs):7} {results[1][name]:9.1f}  "
+              f"ratio {value / results[1][name]:.3f}", flush=True)
+
+
+def measure_and_stop(measure: Callable[[str], Figures], subject: str) -> Figures:
+    with contextlib.closing(harness.Run.cleanup):
+        return measure(subject)
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawTextHelpFormatter)
+    parser.add_argument("--agent", required=True, type=os.path.abspath)
+    parser.add_argument("--consul", required=True, type=os.path.abspath)
+    parser.add_argument("--only", action="append", choices=["failover", "streams", "proxy"])
+    options = parser.parse_args()
+    harness.Run.agent, harness.Run.envoy = options.agent, os.environ["ENVOY"]
+    harness.enter_own_namespaces()
+    for measure in failover, streams, proxy:
+        if not options.only or measure.__name__ in options.only:
+            compare(measure, *(("builtin", "envoy") if measure is proxy else (options.agent, options.consul)))
+
+
+if __name__ == "__main__":
+    main()

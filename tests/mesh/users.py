@@ -1,0 +1,140 @@
+"""Scenarios for the guide, diagnosis, services without a sidecar, and clusters shared with another implementation."""
+
+import os
+import pathlib
+import re
+import subprocess
+
+from harness import (
+    START,
+    Agent,
+    Instance,
+    Process,
+    Run,
+    contains,
+    environment,
+    expect,
+    failure_of,
+    gateway,
+    grpc_backend,
+    grpc_calls,
+    leads,
+    new_address,
+    new_port,
+    nothing_rejected,
+    route,
+    step,
+    until,
+    write,
+)
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+
+
+def guide():
+    with step("the commands of docs/mesh.md give a denied and then an allowed call"):
+        section = (ROOT / "docs/mesh.md").read_text().split("\n## ")[1]
+        script = "".join(re.findall(r"^```sh\n(.*?)^```", section, re.M | re.S))
+        log = Run.folder / "guide.log"
+        with log.open("w") as output:
+            subprocess.run(["bash", "-c", script], cwd=Run.folder, stdout=output, stderr=output, timeout=120,
+                           env=environment(PATH=f"{os.path.dirname(Run.agent)}:{os.environ['PATH']}"))
+        denied, _, allowed = log.read_text().partition("web cannot reach api")
+        contains(denied, "curl: (", "* => *")
+        expect("an answer before the intention", "hello from api" in denied, False)
+        contains(allowed, "hello from api")
+
+
+def explain():
+    def says(*parts, destination="api"):
+        until("the explanation", lambda: contains(failure_of(agent, "connect", "explain", "web", destination), *parts), None)
+
+    with step("a working path is confirmed", needed=True):
+        agent = Agent()
+        agent.speak("http")
+        web, api = Instance(agent, "web-1", ["api"]).envoy(), Instance(agent, "api-1").envoy()
+        leads(web.to["api"], "api-1", within=START)
+        contains(agent.cli("connect", "explain", "web", "api"), "web can reach api", str(web.to["api"][1]))
+    with step("a missing upstream and missing instances are named"):
+        says("no upstream", "no instance", destination="apy")
+    with step("a failing check is named"):
+        api.turn("fail")
+        says("follows", "critical")
+        api.turn("pass")
+    with step("the intention of a redirect's target counts"):
+        agent.configure("service-resolver", "old", Redirect={"Service": "api"})
+        agent.intend("api", others="deny")
+        web.register(["api", "old"])
+        says("* => api", "cannot reach", destination="old")
+        agent.intend("api", web="allow")
+    with step("an update that Envoy rejects is shown"):
+        web.register(["api", {"DestinationName": "old", "LocalBindPort": api.port}])
+        says("Address already in use", destination="old")
+        web.sidecar.stop()
+
+
+def proxyless():
+    def register(id, weight):
+        place = (new_address(), new_port())
+        grpc_backend(id, place)
+        agent.put("/v1/agent/service/register", {
+            "ID": id, "Name": id.rpartition("-")[0], "Address": place[0], "Port": place[1],
+            "Weights": {"Passing": weight, "Warning": 1}, "Check": {"CheckID": id, "TTL": "1h", "Status": "passing"}})
+
+    def calls(count, token):
+        bootstrap = write("grpc.json", agent.cli("connect", "grpc-bootstrap", token=token))
+        return grpc_calls("xds:///web", count, GRPC_XDS_BOOTSTRAP=bootstrap)
+
+    def shared(percents):
+        def measured():
+            came = calls(400, token)
+            near = came.keys() == percents.keys() and all(abs(came[key] / 4 - percents[key]) <= 10 for key in came)
+            return percents if near else came
+        until("shares", measured, percents, START)
+
+    with step("an unmodified gRPC client follows the weights of instances", needed=True):
+        agent = Agent(acl=True)
+        token = agent.token_for("client")
+        for id, weight in ("web-1", 3), ("web-2", 1), ("next-1", 1):
+            register(id, weight)
+        shared({"web-1": 75, "web-2": 25})
+    with step("it avoids a critical instance"):
+        agent.put("/v1/agent/check/fail/web-1")
+        shared({"web-2": 100})
+    with step("it follows a splitter"):
+        agent.speak("grpc")
+        agent.configure("service-splitter", "web", Splits=[{"Weight": 20}, {"Weight": 80, "Service": "next"}])
+        shared({"web-2": 20, "next-1": 80})
+    with step("without permission it reaches nothing"):
+        expect("answers", set(calls(1, "")) - {"UNAVAILABLE", "DEADLINE_EXCEEDED"}, set())
+
+
+#NATIVE
+
+
+def mixed_cluster():
+    for name, programs in ("our server", (Run.agent, Run.other)), ("our client agent", (Run.other, Run.agent)):
+        with step(f"{name} shares the mesh with the other program"):
+            server = Agent(acl=True, program=programs[0])
+            client = Agent(server, acl=True, program=programs[1])
+            server.speak("http")
+            server.configure("service-intentions", "api", Sources=[
+                {"Name": "web", "Permissions": [{"Action": "allow", "HTTP": {"PathPrefix": "/v2"}}]},
+                {"Name": "edge", "Action": "allow"}])
+            web = Instance(client, "web-1", ["api"], token=server.token_for("web")).envoy()
+            near, far = (Instance(at, id, token=server.token_for("api")).envoy()
+                         for at, id in ((client, "api-1"), (server, "api-2")))
+            leads(web.to["api"], "api-1", "api-2", path="/v2", within=START)
+            leads(web.to["api"], 403)
+            server.configure("service-router", "api", Routes=[route({"PathPrefix": "/"}, PrefixRewrite="/v2/")])
+            far.turn("fail")
+            leads(web.to["api"], "api-1")
+            server.configure("service-defaults", "web", Mode="transparent")
+            until("the outbound listener", lambda web=web: "outbound_listener:127.0.0.1:15001" in web.sidecar.listeners())
+            edge, port = gateway(client, "ingress", "edge", server.token_for("edge")), new_port()
+            server.configure("ingress-gateway", "edge", TLS={"Enabled": True},
+                             Listeners=[{"Port": port, "Protocol": "http", "Services": [{"Name": "*"}]}])
+            leads((edge.place[0], port), near.id, tls=server.tls(), headers={"Host": "api.ingress.consul"}, within=START)
+        nothing_rejected()
+        for program in list(Process.running):
+            program.stop()
