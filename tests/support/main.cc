@@ -7,6 +7,7 @@
 #include <cstdlib>
 #include <fstream>
 #include <string>
+#include <vector>
 
 #include <catch2/catch.hpp>
 
@@ -47,4 +48,9 @@ CATCH_REGISTER_LISTENER(Tally)
 
 }  // namespace
 
-int main(int argc, char** argv) { return Catch::Session().run(argc, argv); }
+// DISCOVERY_TEST_FILTER holds a Catch2 test specification, for runs through ctest.
+int main(int argc, char** argv) {
+  std::vector<char*> arguments(argv, argv + argc);
+  if (char* filter = std::getenv("DISCOVERY_TEST_FILTER")) arguments.push_back(filter);
+  return Catch::Session().run(static_cast<int>(arguments.size()), arguments.data());
+}
