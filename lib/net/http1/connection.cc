@@ -14,8 +14,6 @@ namespace {
 
 /// Bodies up to this size are copied behind the head; larger ones are sent from where they are.
 constexpr std::size_t kSmallBody = 2048;
-/// How much of a body is written at once: the write timeout counts for each slice.
-constexpr std::size_t kSlice = 256U << 10;
 /// The room for a head's next bytes, and for those of a body whose length is not known.
 constexpr std::size_t kHeadRoom = 512;
 constexpr std::size_t kBodyRoom = 16384;
@@ -24,8 +22,6 @@ constexpr std::size_t kBodyAtOnce = 64U << 10;
 
 constexpr std::string_view kContinue = "HTTP/1.1 100 Continue\r\n\r\n";
 constexpr std::string_view kChunkEnd = "\r\n";
-constexpr const char* kNoRoomToSend = "Too many large answers are being sent, please try again later";
-constexpr const char* kNoMemory = "There is no memory for this request";
 
 /// Status line and text for a head that is no request, as Go's net/http has them.
 struct Refusal {
@@ -169,7 +165,7 @@ void Connection::await_request() {
   phase_ = Phase::kHead;
   scanner_ = {};
   if (!in_.empty()) return read_head();
-  wait_for(is_listened_to() ? Wait::kNothing : Wait::kRequest);
+  wait_for(end_listeners_.any() ? Wait::kNothing : Wait::kRequest);
   in_.release(server_->buffers);
   note_memory();
   read();

@@ -8,9 +8,9 @@
 #include <span>
 #include <string>
 #include <string_view>
-#include <vector>
 
 #include "lib/foundation/base/lifetime.h"
+#include "lib/net/http1/end_listeners.h"
 #include "lib/net/http1/server_state.h"
 
 namespace discovery::http1 {
@@ -18,27 +18,17 @@ namespace discovery::http1 {
 /// One connection of a server. It serves one request after the other, and deletes itself when it has ended:
 /// when its stream is closed and no Responder points to it any more. While a request waits for its answer the
 /// connection has no buffer, and likewise while it waits for a request: only a read of a few bytes.
-class Connection final : public Exchange {
+class Connection final : public Exchange, public Supervised {
  public:
   /// Serves the requests that come. `address`: in whose count of connections this one is; empty for none.
   static void serve(ServerState& server, std::unique_ptr<env::Stream> stream, std::string address);
   /// Sends a ready answer without waiting for a request, and ends.
   static void refuse(ServerState& server, std::unique_ptr<env::Stream> stream, std::string_view answer);
 
-  /// What it waited for did not come in time: ends it. May delete it.
-  void time_out();
-  /// The server ends: ends it if it is idle. May delete it.
-  void end_if_idle();
-  /// Ends it, whatever it does. May delete it.
-  void cut();
-  /// The server is gone: as cut(), but nobody is told.
-  void detach();
-
-  Duration deadline() const noexcept { return deadline_; }
-  const base::ListLink<Connection>& all_link() const noexcept { return all_link_; }
-  const base::ListLink<Connection>& load_link() const noexcept { return load_link_; }
-  /// When the present slice of a large answer began to go out.
-  Duration slice_begun() const noexcept { return slice_begun_; }
+  void time_out() override;
+  void end_if_idle() override;
+  void cut() override;
+  void detach() override;
 
   void send(Response&& response) override;
   void start_stream(Response&& head) override;
@@ -48,8 +38,6 @@ class Connection final : public Exchange {
   void on_disconnect(UniqueFunction<void()> callback) override;
   bool disconnected() const noexcept override { return client_gone_; }
   bool on_connection_end(std::weak_ptr<EndListener> listener) override;
-
-  static constexpr std::size_t kMaxEndListeners = 1024;
 
  private:
   enum class Phase : std::uint8_t {
@@ -62,7 +50,7 @@ class Connection final : public Exchange {
   };
 
   Connection(ServerState& server, std::unique_ptr<env::Stream> stream, std::string address);
-  ~Connection();
+  ~Connection() override;
 
   // Reading.
   void read();
@@ -103,21 +91,12 @@ class Connection final : public Exchange {
   void close();
   void report_end();
   void report_disconnect();
-  void tell_end_listeners();
-  bool is_listened_to();
   void call_later(void (Connection::*what)());
   const base::Lifetime& lifetime();
   void wait_for(Wait what);
 
   ServerState* server_;                  // null once detached
   std::unique_ptr<env::Stream> stream_;  // null once closed
-  base::ListLink<Connection> all_link_{this};
-  base::ListLink<Connection> wait_link_{this};
-  base::ListLink<Connection> load_link_{this};  // while it holds much of a request, or is refused
-  base::ListLink<Connection> out_link_{this};   // while a large answer goes out
-  Duration deadline_{};
-  Duration slice_begun_{};
-  std::size_t held_ = 0;  // what the server knows of the memory that the request takes
   const std::string address_;
 
   Phase phase_ = Phase::kHead;
@@ -148,7 +127,7 @@ class Connection final : public Exchange {
   Body piece_;
   UniqueFunction<void(Status)> piece_done_;
   UniqueFunction<void()> on_disconnect_;
-  std::unique_ptr<std::vector<std::weak_ptr<EndListener>>> end_listeners_;  // null: nobody yet
+  EndListeners end_listeners_;
   std::optional<base::Lifetime> lifetime_;  // created on demand, since it allocates
   std::array<char, 496> watch_;             // most requests fit
 };

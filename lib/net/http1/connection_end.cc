@@ -1,6 +1,5 @@
 /// How a connection ends, and who hears of that.
 
-#include <algorithm>
 #include <utility>
 
 #include "lib/net/http1/connection.h"
@@ -25,7 +24,7 @@ bool Connection::end_waiting() {
 
 void Connection::close() {
   stream_.reset();
-  tell_end_listeners();
+  end_listeners_.notify(*server_);
   wait_link_.unlink();
   forget_request();
   forget_body();
@@ -71,7 +70,7 @@ void Connection::detach() {
 
 void Connection::report_end() {
   if (!std::exchange(client_gone_, true)) ++server_->counters.disconnects;
-  tell_end_listeners();
+  end_listeners_.notify(*server_);
   const auto alive = lifetime().token();
   if (!stream_ && piece_done_) {
     UniqueFunction<void(Status)> done = std::move(piece_done_);
@@ -92,30 +91,9 @@ void Connection::on_disconnect(UniqueFunction<void()> callback) {
 }
 
 bool Connection::on_connection_end(std::weak_ptr<EndListener> listener) {
-  if (server_ == nullptr) return false;
-  if (!end_listeners_) end_listeners_ = std::make_unique<std::vector<std::weak_ptr<EndListener>>>();
-  auto& listeners = *end_listeners_;
-  if (listeners.size() == listeners.capacity())
-    std::erase_if(listeners, [](const auto& l) { return l.expired(); });
-  if (listeners.size() >= kMaxEndListeners) return false;
-  listeners.push_back(std::move(listener));
-  if (client_gone_ || !stream_) tell_end_listeners();
+  if (server_ == nullptr || !end_listeners_.add(std::move(listener))) return false;
+  if (client_gone_ || !stream_) end_listeners_.notify(*server_);
   return true;
-}
-
-bool Connection::is_listened_to() {
-  return end_listeners_ && std::any_of(end_listeners_->begin(), end_listeners_->end(),
-                                       [](const auto& listener) { return !listener.expired(); });
-}
-
-/// Later, since a listener may do anything. Not when the server ends: then no client has gone.
-void Connection::tell_end_listeners() {
-  if (!end_listeners_ || server_->closing) return;
-  server_->env.post([listeners = std::move(end_listeners_)] {
-    for (const std::weak_ptr<EndListener>& weak : *listeners) {
-      if (const auto listener = weak.lock()) listener->on_connection_end();
-    }
-  });
 }
 
 void Connection::call_later(void (Connection::*what)()) {

@@ -11,13 +11,12 @@ namespace discovery::http1 {
 namespace {
 
 /// What Consul answers to a client with too many connections.
-constexpr std::string_view kTooManyConnections =
+constexpr std::string_view kTooManyConnectionsHead =
     "HTTP/1.1 429 Too Many Requests\r\n"
     "Content-Type: text/plain\r\n"
     "Content-Length: 80\r\n"
     "Connection: close\r\n"
-    "\r\n"
-    "Your IP is issuing too many concurrent connections, please rate limit your calls";
+    "\r\n";
 
 }  // namespace
 
@@ -28,15 +27,16 @@ class Server::Impl {
   Impl(const Impl&) = delete;
   Impl& operator=(const Impl&) = delete;
   ~Impl() {
-    while (Connection* connection = state_.connections.front()) connection->detach();
-    while (Connection* connection = state_.orphans.front()) connection->detach();
+    while (Supervised* connection = state_.connections.front()) connection->detach();
+    while (Supervised* connection = state_.orphans.front()) connection->detach();
   }
 
   ServerState& state() noexcept { return state_; }
 
-  void serve(std::unique_ptr<env::Listener> listener) {
+  void serve(std::unique_ptr<env::Listener> listener, const AlternateProtocol& alternate) {
     listeners_.push_back(std::move(listener));
-    listeners_.back()->start([this](std::unique_ptr<env::Stream> stream) { accept(std::move(stream)); });
+    listeners_.back()->start(
+        [this, alternate](std::unique_ptr<env::Stream> stream) { accept(std::move(stream), alternate); });
   }
 
   void shutdown(Duration grace, UniqueFunction<void()> done) {
@@ -46,15 +46,15 @@ class Server::Impl {
       ender_->start(Duration::zero(), std::move(done));
     };
     ender_->start(grace, [this] { cut_all(); });
-    for (Connection* next = state_.connections.front(); next != nullptr;) {
-      Connection* connection = std::exchange(next, state_.connections.next(next->all_link()));
+    for (Supervised* next = state_.connections.front(); next != nullptr;) {
+      Supervised* connection = std::exchange(next, state_.connections.next(next->all_link()));
       connection->end_if_idle();
     }
     if (state_.counters.open == 0) state_.report_empty();
   }
 
  private:
-  void accept(std::unique_ptr<env::Stream> stream) {
+  void accept(std::unique_ptr<env::Stream> stream, const AlternateProtocol& alternate) {
     ServerCounters& counters = state_.counters;
     ++counters.accepted;
     if (counters.open >= state_.options.max_connections && !state_.push_out_idle()) {
@@ -67,11 +67,13 @@ class Server::Impl {
     }
     const env::Endpoint& remote = stream->remote();
     std::string address = remote.is_unix() ? std::string() : remote.address;
-    if (!state_.has_room_for(address)) {
-      ++counters.refused_per_address;
-      Connection::refuse(state_, std::move(stream), kTooManyConnections);
-      return;
-    }
+    const bool refused = !state_.has_room_for(address);
+    if (refused) ++counters.refused_per_address;
+    if (alternate.is_spoken_on != nullptr && alternate.is_spoken_on(*stream))
+      return alternate.serve(state_, std::move(stream), refused);
+    if (refused)
+      return Connection::refuse(state_, std::move(stream),
+                                std::string(kTooManyConnectionsHead) + kTooManyConnections);
     Connection::serve(state_, std::move(stream), std::move(address));
   }
 
@@ -89,7 +91,7 @@ class Server::Impl {
   }
 
   void cut_all() {
-    while (Connection* connection = state_.connections.front()) connection->cut();
+    while (Supervised* connection = state_.connections.front()) connection->cut();
   }
 
   ServerState state_;
@@ -102,7 +104,9 @@ Server::Server(env::Env& env, ServerOptions options, Handler& handler)
     : impl_(std::make_unique<Impl>(env, options, handler)) {}
 Server::~Server() = default;
 
-void Server::serve(std::unique_ptr<env::Listener> listener) { impl_->serve(std::move(listener)); }
+void Server::serve(std::unique_ptr<env::Listener> listener, const AlternateProtocol& alternate) {
+  impl_->serve(std::move(listener), alternate);
+}
 void Server::set_options(const ServerOptions& options) { impl_->state().options = options; }
 void Server::shutdown(Duration grace, UniqueFunction<void()> done) {
   impl_->shutdown(grace, std::move(done));

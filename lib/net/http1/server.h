@@ -63,6 +63,15 @@ struct ServerCounters {
   std::uint64_t unanswered = 0;       ///< Responders destroyed before their client had gone (answered 500)
 };
 
+class ServerState;
+
+/// Another version of HTTP, served with the same handler, limits and counters.
+struct AlternateProtocol {
+  bool (*is_spoken_on)(const env::Stream& stream) = nullptr;
+  /// Takes over a connection. `refused`: its client has too many, and gets 429.
+  void (*serve)(ServerState& server, std::unique_ptr<env::Stream> stream, bool refused) = nullptr;
+};
+
 /// Serves requests on any number of listeners. Keep-alive, pipelining (one request at a time, answers in
 /// order), chunked bodies, Expect: 100-continue, HTTP/1.0. Threads: the loop's. Blocks: never. Owns: its
 /// listeners and connections, not `handler` and `env`, which outlive it. Destroying it closes all at once;
@@ -75,7 +84,7 @@ class Server {
   Server& operator=(const Server&) = delete;
 
   /// Serves the connections of a listener as well.
-  void serve(std::unique_ptr<env::Listener> listener);
+  void serve(std::unique_ptr<env::Listener> listener, const AlternateProtocol& alternate = {});
 
   /// Changes the limits, for connections and requests to come.
   void set_options(const ServerOptions& options);

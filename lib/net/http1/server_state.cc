@@ -4,7 +4,6 @@
 #include <string>
 #include <utility>
 
-#include "lib/net/http1/connection.h"
 #include "lib/net/http1/message.h"
 #include "lib/net/http1/server.h"
 
@@ -22,7 +21,7 @@ void ServerState::refresh() {
   date = format_date(second);
 }
 
-void ServerState::wait_for(Wait what, base::ListLink<Connection>& link, Duration& deadline) {
+void ServerState::wait_for(Wait what, base::ListLink<Supervised>& link, Duration& deadline) {
   if (what == Wait::kNothing) {
     link.unlink();
     return;
@@ -55,13 +54,13 @@ bool ServerState::has_room_for(const std::string& address) const {
   return found == per_address_.end() || found->second < options.max_connections_per_address;
 }
 
-void ServerState::joined(base::ListLink<Connection>& link, const std::string& address) {
+void ServerState::joined(base::ListLink<Supervised>& link, const std::string& address) {
   connections.push_back(link);
   ++counters.open;
   if (!address.empty()) ++per_address_[address];
 }
 
-void ServerState::left(base::ListLink<Connection>& link, const std::string& address) {
+void ServerState::left(base::ListLink<Supervised>& link, const std::string& address) {
   link.unlink();
   --counters.open;
   if (!address.empty()) {
@@ -71,25 +70,25 @@ void ServerState::left(base::ListLink<Connection>& link, const std::string& addr
   if (counters.open == 0) report_empty();
 }
 
-void ServerState::refuses(base::ListLink<Connection>& link) {
+void ServerState::refuses(base::ListLink<Supervised>& link) {
   refused_.push_back(link);
   if (++refused_count_ > options.max_refusals) refused_.front()->cut();
 }
 
-void ServerState::refused(base::ListLink<Connection>& link) {
+void ServerState::refused(base::ListLink<Supervised>& link) {
   link.unlink();
   --refused_count_;
 }
 
 bool ServerState::push_out_idle() {
-  Connection* const idle = waits[static_cast<std::size_t>(Wait::kRequest)].front();
+  Supervised* const idle = waits[static_cast<std::size_t>(Wait::kRequest)].front();
   if (idle == nullptr) return false;
   ++counters.pushed_out;
   idle->cut();
   return true;
 }
 
-void ServerState::holds(base::ListLink<Connection>& link, std::size_t& held, std::size_t bytes) {
+void ServerState::holds(base::ListLink<Supervised>& link, std::size_t& held, std::size_t bytes) {
   counters.incoming_bytes += bytes - held;  // the difference may be negative, and wraps twice then
   held = bytes;
   if (bytes == 0) return link.unlink();
@@ -99,12 +98,12 @@ void ServerState::holds(base::ListLink<Connection>& link, std::size_t& held, std
   room_->start(Duration::zero(), [this] { make_room_for_incoming(nullptr); });
 }
 
-void ServerState::make_room_for_incoming(const Connection* spared) {
+void ServerState::make_room_for_incoming(const Supervised* spared) {
   room_wanted_ = false;
   while (counters.incoming_bytes > options.max_incoming_bytes) {
-    Connection* first = incoming_large_.front();
+    Supervised* first = incoming_large_.front();
     if (first == nullptr) return;
-    Connection* const second = base::IntrusiveList<Connection>::next(first->load_link());
+    Supervised* const second = base::IntrusiveList<Supervised>::next(first->load_link());
     if (second == nullptr) return;
     if (first == spared) first = second;
     ++counters.cut_incoming;
@@ -118,7 +117,7 @@ bool ServerState::has_room_to_send(std::string_view body) {
            counters.outgoing_bytes + body.size() <= options.max_outgoing_bytes;
   };
   while (!fits()) {
-    Connection* const slowest = outgoing_.front();
+    Supervised* const slowest = outgoing_.front();
     if (slowest == nullptr || slowest->slice_begun() + kSlowSlice > now) {
       ++counters.refused_answers;
       return false;
@@ -129,12 +128,12 @@ bool ServerState::has_room_to_send(std::string_view body) {
   return true;
 }
 
-void ServerState::sends(base::ListLink<Connection>& link, std::string_view body) {
+void ServerState::sends(base::ListLink<Supervised>& link, std::string_view body) {
   outgoing_.push_back(link);
   if (++senders_[body.data()] == 1) counters.outgoing_bytes += body.size();
 }
 
-void ServerState::sent(base::ListLink<Connection>& link, std::string_view body) {
+void ServerState::sent(base::ListLink<Supervised>& link, std::string_view body) {
   link.unlink();
   const auto found = senders_.find(body.data());
   if (--found->second > 0) return;

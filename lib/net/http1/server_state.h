@@ -18,10 +18,17 @@
 #include "lib/net/http1/parser.h"
 #include "lib/net/http1/read_buffer.h"
 #include "lib/net/http1/server.h"
+#include "lib/net/http1/supervised.h"
 
 namespace discovery::http1 {
 
-class Connection;
+/// How much of a body is written at once: the write timeout counts for each slice.
+inline constexpr std::size_t kSlice = 256U << 10;
+
+inline constexpr const char* kNoRoomToSend = "Too many large answers are being sent, please try again later";
+inline constexpr const char* kNoMemory = "There is no memory for this request";
+inline constexpr const char* kTooManyConnections =
+    "Your IP is issuing too many concurrent connections, please rate limit your calls";
 
 /// A request while it comes in and until its handler has returned.
 struct Incoming {
@@ -46,34 +53,34 @@ class ServerState {
   /// Reads the clocks. Called each kTick, and before a first connection.
   void refresh();
   /// Sets what `link`'s connection waits for; it ends up to two ticks after its timeout.
-  void wait_for(Wait what, base::ListLink<Connection>& link, Duration& deadline);
+  void wait_for(Wait what, base::ListLink<Supervised>& link, Duration& deadline);
   Duration timeout_of(Wait what) const noexcept;
 
   /// Whether an address may have one connection more. Empty is no address and always may.
   bool has_room_for(const std::string& address) const;
   /// A connection begins and ends.
-  void joined(base::ListLink<Connection>& link, const std::string& address);
-  void left(base::ListLink<Connection>& link, const std::string& address);
+  void joined(base::ListLink<Supervised>& link, const std::string& address);
+  void left(base::ListLink<Supervised>& link, const std::string& address);
   /// A connection waits for a client that is not served: to hear why, but not for long if there are many.
-  void refuses(base::ListLink<Connection>& link);
-  void refused(base::ListLink<Connection>& link);
+  void refuses(base::ListLink<Supervised>& link);
+  void refused(base::ListLink<Supervised>& link);
   /// Ends the connection that has been idle for longest. False if none is.
   bool push_out_idle();
 
   /// What `link`'s connection holds of a request that comes in: `held` until now, `bytes` from now on. If all
   /// hold too much, some are cut off before another one reads on, or else soon.
-  void holds(base::ListLink<Connection>& link, std::size_t& held, std::size_t bytes);
+  void holds(base::ListLink<Supervised>& link, std::size_t& held, std::size_t bytes);
   /// To be called before `reader`, who is not in the middle of anything, holds more. Does not cut `reader`
   /// off.
-  void before_more_comes(const Connection& reader) {
+  void before_more_comes(const Supervised& reader) {
     if (room_wanted_) make_room_for_incoming(&reader);
   }
   /// Whether a large answer may go out. Cuts slow ones off to make room for it.
   bool has_room_to_send(std::string_view body);
   /// A large answer begins to go out, goes on to its next slice, and ends.
-  void sends(base::ListLink<Connection>& link, std::string_view body);
-  void sends_on(base::ListLink<Connection>& link) { outgoing_.push_back(link); }
-  void sent(base::ListLink<Connection>& link, std::string_view body);
+  void sends(base::ListLink<Supervised>& link, std::string_view body);
+  void sends_on(base::ListLink<Supervised>& link) { outgoing_.push_back(link); }
+  void sent(base::ListLink<Supervised>& link, std::string_view body);
 
   /// After std::bad_alloc: makes some memory free, with which the rest of a turn and an answer can be made.
   void free_reserve() noexcept { reserve_.reset(); }
@@ -95,9 +102,9 @@ class ServerState {
   BufferPool buffers;
   std::string date;
   Duration now{};
-  base::IntrusiveList<Connection> connections;
-  base::IntrusiveList<Connection> orphans;                    // closed, but a Responder still leads to them
-  std::array<base::IntrusiveList<Connection>, kWaits> waits;  ///< each in the order of its deadlines
+  base::IntrusiveList<Supervised> connections;
+  base::IntrusiveList<Supervised> orphans;                    // closed, but a Responder still leads to them
+  std::array<base::IntrusiveList<Supervised>, kWaits> waits;  ///< each in the order of its deadlines
   std::array<char, 65536> discarded;                          ///< where bytes go that nobody wants
 
   static constexpr Duration kTick = std::chrono::milliseconds(250);
@@ -107,7 +114,7 @@ class ServerState {
   static constexpr Duration kSlowSlice = std::chrono::seconds(1);
 
  private:
-  void make_room_for_incoming(const Connection* spared);
+  void make_room_for_incoming(const Supervised* spared);
 
   static constexpr std::size_t kKept = 256;
   static constexpr std::size_t kLargestKeptOutput = 16384;
@@ -120,10 +127,10 @@ class ServerState {
   std::vector<std::unique_ptr<Incoming>> incoming_;
   std::size_t kept_bodies_ = 0;  // the memory of bodies in incoming_
   std::vector<std::string> outputs_;
-  base::IntrusiveList<Connection> refused_;
+  base::IntrusiveList<Supervised> refused_;
   std::size_t refused_count_ = 0;
-  base::IntrusiveList<Connection> incoming_large_;         // in the order in which they began
-  base::IntrusiveList<Connection> outgoing_;               // in the order in which their present slices began
+  base::IntrusiveList<Supervised> incoming_large_;         // in the order in which they began
+  base::IntrusiveList<Supervised> outgoing_;               // in the order in which their present slices began
   absl::flat_hash_map<const char*, std::size_t> senders_;  // of each large body, by where it is
   std::unique_ptr<env::Timer> room_;
   bool room_wanted_ = false;

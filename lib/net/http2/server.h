@@ -14,7 +14,7 @@
 
 #include "lib/foundation/base/lifetime.h"
 #include "lib/foundation/env/env.h"
-#include "lib/net/http2/nghttp2.h"
+#include "lib/net/http2/server_session.h"
 
 namespace discovery::http2 {
 
@@ -30,7 +30,7 @@ struct Incoming {
 ///
 /// Threads: the loop's. Blocks: never. It may be destroyed at any
 /// time, also by what it calls; answers that are being given may outlive it.
-class ServerConnection {
+class ServerConnection final : private ServerSession::Owner {
  public:
   /// The answer to one request: a head, data as they come, and trailers. Destroying one that has not ended
   /// breaks it off.
@@ -77,7 +77,7 @@ class ServerConnection {
   /// over.
   static Result<std::unique_ptr<ServerConnection>> open(env::Env& env, std::unique_ptr<env::Stream> stream,
                                                         const Limits& limits, Take take, Ended ended);
-  ~ServerConnection();
+  ~ServerConnection() override;
   ServerConnection(const ServerConnection&) = delete;
   ServerConnection& operator=(const ServerConnection&) = delete;
 
@@ -88,45 +88,33 @@ class ServerConnection {
   /// A request and its answer.
   struct Exchange {
     Incoming request{};
-    std::size_t field_bytes = 0;
     std::size_t pending_bytes = 0;  ///< its share of pending_bytes_
-    std::string data{};
-    std::size_t sent = 0;  ///< of `data`
     bool ended = false;
-    std::vector<Field> trailers{};
     std::shared_ptr<UniqueFunction<void()>> drained{};  ///< it may go while it is called
     UniqueFunction<void()> gone{};
   };
-  struct Callbacks;  // what nghttp2 calls
-  using Session = std::unique_ptr<nghttp2_session, decltype(&::nghttp2_session_del)>;
 
   ServerConnection(env::Env& env, std::unique_ptr<env::Stream> stream, const Limits& limits, Take take,
                    Ended ended);
-  Status begin();
-  void read();
-  void send();
-  void send_soon();
-  void end();
-  void tell();
+  void on_request(StreamId id, RequestHead head) override;
+  void on_data(StreamId id, std::string_view data) override;
+  void on_request_end(StreamId id) override;
+  void on_drained(StreamId id) override;
+  void on_stream_closed(StreamId id) override;
+  void on_session_closed() override;
   Exchange* find(std::int32_t stream);
   /// Counts more bytes of a request. If they exceed the budget, resets the request and returns false.
   bool charge(std::int32_t stream, Exchange& exchange, std::size_t bytes);
   /// Discards an incomplete request at once, so that frames that follow cannot complete it.
-  void reset(std::int32_t stream, const Exchange& exchange, std::uint32_t error);
+  void reset(std::int32_t stream, const Exchange& exchange, ResetCode code);
 
   env::Env& env_;
   const Limits limits_;
   const Take take_;
   Ended ended_;
-  std::unique_ptr<env::Stream> stream_;  ///< null: it is over
-  Session session_;
   std::map<std::int32_t, Exchange> exchanges_;
-  std::vector<UniqueFunction<void()>> decided_;  ///< what is to be told
   std::size_t pending_bytes_ = 0;
-  bool writing_ = false;
-  bool posted_ = false;
-  std::string out_;
-  std::string in_;
+  ServerSession session_;
   base::Lifetime lifetime_;
 };
 

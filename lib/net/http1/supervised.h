@@ -1,0 +1,42 @@
+#pragma once
+
+#include <cstddef>
+
+#include <discovery/types.h>
+
+#include "lib/foundation/base/intrusive_list.h"
+
+namespace discovery::http1 {
+
+/// What a server's timeouts and memory budgets apply to: a connection, or one request of a multiplexed
+/// connection. It owns itself, and each virtual function may delete it. Threads: the loop's.
+class Supervised {
+ public:
+  /// Its deadline has passed.
+  virtual void time_out() = 0;
+  /// The server is shutting down: it takes no more requests.
+  virtual void end_if_idle() = 0;
+  /// Ends it at once.
+  virtual void cut() = 0;
+  /// The server is being destroyed: as cut(), but without callbacks.
+  virtual void detach() = 0;
+
+  Duration deadline() const noexcept { return deadline_; }
+  const base::ListLink<Supervised>& all_link() const noexcept { return all_link_; }
+  const base::ListLink<Supervised>& load_link() const noexcept { return load_link_; }
+  /// When the current slice of a large response began to be sent.
+  Duration slice_begun() const noexcept { return slice_begun_; }
+
+ protected:
+  virtual ~Supervised() = default;
+
+  base::ListLink<Supervised> all_link_{this};
+  base::ListLink<Supervised> wait_link_{this};
+  base::ListLink<Supervised> load_link_{this};  ///< while it holds a large request, or is refused
+  base::ListLink<Supervised> out_link_{this};   ///< while it sends a large response
+  Duration deadline_{};
+  Duration slice_begun_{};
+  std::size_t held_ = 0;  ///< its share of ServerCounters::incoming_bytes
+};
+
+}  // namespace discovery::http1
