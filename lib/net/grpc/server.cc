@@ -1,0 +1,320 @@
+#include "lib/net/grpc/server.h"
+
+#include <optional>
+#include <utility>
+
+#include "lib/foundation/base/lifetime.h"
+#include "lib/net/http2/server_session.h"
+
+namespace discovery::grpc {
+namespace {
+
+constexpr std::size_t kWritableBelowBytes = std::size_t{64} << 10;
+
+std::string_view find_field(const http2::RequestHead& head, std::string_view name) {
+  for (const http2::Field& field : head.fields) {
+    if (field.name == name) return field.value;
+  }
+  return {};
+}
+
+}  // namespace
+
+class Server::Connection final : private http2::ServerSession::Owner {
+ public:
+  Connection(Server& server, std::uint64_t number, std::unique_ptr<env::Stream> stream);
+  ~Connection() override;
+
+ private:
+  friend class Server;
+  friend class ActiveCall;
+
+  void on_request(http2::StreamId id, http2::RequestHead head) override;
+  void on_data(http2::StreamId id, std::string_view data) override;
+  void on_request_end(http2::StreamId id) override;
+  void on_drained(http2::StreamId id) override;
+  void on_stream_closed(http2::StreamId id) override;
+  void on_session_closed() override { close(); }
+
+  /// Destroys this.
+  void close() { server_.connections_.extract(number_); }
+  ActiveCall* find(http2::StreamId id);
+  /// The call that holds most memory, among its own and `other`.
+  ActiveCall* largest_call(ActiveCall* other);
+
+  Server& server_;
+  const std::uint64_t number_;
+  base::ListLink<Connection> idle_link_{this};
+  std::size_t bytes_ = 0;
+  http2::ServerSession session_;
+  std::map<http2::StreamId, std::unique_ptr<ActiveCall>> calls_;
+};
+
+class Server::ActiveCall final : public ServerCall {
+ public:
+  ActiveCall(Connection& connection, http2::StreamId id, http2::RequestHead head)
+      : server_(connection.server_), connection_(connection), id_(id), head_(std::move(head)) {
+    ++server_.calls_;
+  }
+  ~ActiveCall() override {
+    release();
+    handler_.reset();
+    --server_.calls_;
+  }
+
+  std::string_view metadata(std::string_view key) const override { return find_field(head_, key); }
+
+  void send(std::string_view message) override {
+    if (ended_) return;
+    if (!std::exchange(responded_, true)) session().respond(id_, http2::name_values(response_head()), true);
+    session().send(id_, frame(message));
+    congested_ = congested_ || session().unsent(id_) >= kWritableBelowBytes;
+    account();
+  }
+
+  bool writable() const override { return !ended_ && !congested_; }
+
+  void finish(StatusCode code, std::string_view message) override {
+    if (std::exchange(ended_, true)) return;
+    if (responded_) {
+      session().finish(id_, trailers(code, message));
+    } else {
+      session().respond(id_, http2::name_values(trailers_only(code, message)), false);
+    }
+    server_.env_.post(lifetime_.guard([this] { handler_.reset(); }));
+  }
+
+  void set_paused(bool paused) override {
+    if (std::exchange(paused_, paused) && !paused) server_.env_.post(lifetime_.guard([this] { deliver(); }));
+  }
+
+  void set_retained_bytes(std::size_t bytes) override {
+    retained_ = bytes;
+    account();
+  }
+
+  void start(const Method& method) {
+    handler_ = method(*this);
+    account();
+  }
+
+  void on_data(std::string_view data) {
+    if (ended_) return;
+    input_ += data;
+    unconsumed_ += data.size();
+    deliver();
+  }
+
+  void on_request_end() {
+    half_close_due_ = true;
+    deliver();
+  }
+
+  void on_drained() {
+    account();
+    if (std::exchange(congested_, false) && !ended_) handler_->on_writable();
+  }
+
+  void stop_if_for(std::string_view path) {
+    if (head_.path != path) return;
+    finish(StatusCode::kUnavailable, "the agent is shutting down");
+    handler_.reset();
+  }
+
+  /// Frees the output at once and the rest in the loop's next turn. Clients report RESOURCE_EXHAUSTED.
+  void evict() {
+    release();
+    session().reset(id_, http2::ResetCode::kExcessiveLoad);
+  }
+
+  /// Ends the call and takes it out of the budgets.
+  void release() {
+    ended_ = true;
+    charge(0);
+  }
+
+  std::size_t bytes() const { return bytes_; }
+
+ private:
+  http2::ServerSession& session() { return connection_.session_; }
+
+  void deliver() {
+    std::string_view rest = input_;
+    while (!ended_ && !paused_) {
+      const std::optional<std::string_view> message = take_message(rest);
+      if (!message) break;
+      handler_->on_message(*message);
+    }
+    if (rest.size() != input_.size()) std::string(rest).swap(input_);
+    account();
+    if (ended_ || paused_) return;
+    session().consume(id_, std::exchange(unconsumed_, 0));
+    if (!std::exchange(half_close_due_, false)) return;
+    input_.empty() ? handler_->on_half_close()
+                   : finish(StatusCode::kInternal, "the last message is truncated");
+  }
+
+  /// Nothing if the next message is incomplete, or unacceptable, which finishes the call.
+  std::optional<std::string_view> take_message(std::string_view& rest) {
+    const std::optional<Prefix> prefix = read_prefix(rest);
+    if (!prefix) return std::nullopt;
+    const std::size_t size = prefix->message_bytes, limit = server_.options_.max_message_bytes;
+    if (prefix->compressed) {
+      finish(StatusCode::kUnimplemented, "compressed messages are not supported");
+    } else if (size > limit) {
+      finish(StatusCode::kResourceExhausted,
+             "a message of " + std::to_string(size) + " bytes exceeds the limit of " + std::to_string(limit));
+    }
+    if (ended_ || rest.size() - Prefix::kBytes < size) return std::nullopt;
+    const std::string_view message = rest.substr(Prefix::kBytes, size);
+    rest.remove_prefix(Prefix::kBytes + size);
+    return message;
+  }
+
+  void charge(std::size_t bytes) {
+    connection_.bytes_ = connection_.bytes_ - bytes_ + bytes;
+    server_.bytes_ = server_.bytes_ - bytes_ + bytes;
+    bytes_ = bytes;
+  }
+
+  void account() {
+    if (ended_) return;
+    charge(head_.bytes + input_.capacity() + session().buffered(id_) + retained_);
+    if (bytes_ > server_.options_.max_call_bytes) evict();
+    while (connection_.bytes_ > server_.options_.max_connection_bytes)
+      connection_.largest_call(this)->evict();
+    server_.enforce_memory_limit();
+  }
+
+  Server& server_;
+  Connection& connection_;
+  const http2::StreamId id_;
+  const http2::RequestHead head_;
+  std::string input_;
+  std::size_t unconsumed_ = 0;  // received, and not yet returned to the client's window
+  std::size_t retained_ = 0;
+  std::size_t bytes_ = 0;  // its share of the connection's and the server's memory
+  bool responded_ = false;
+  bool congested_ = false;
+  bool paused_ = false;
+  bool half_close_due_ = false;
+  bool ended_ = false;
+  std::unique_ptr<CallHandler> handler_;
+  base::Lifetime lifetime_;
+};
+
+Server::Connection::Connection(Server& server, std::uint64_t number, std::unique_ptr<env::Stream> stream)
+    : server_(server),
+      number_(number),
+      session_(server.env_, std::move(stream),
+               {.max_streams = server.options_.max_calls_per_connection,
+                .max_head_bytes = server.options_.max_metadata_bytes,
+                .head_timeout = server.options_.handshake_timeout,
+                .write_timeout = server.options_.write_timeout,
+                .keepalive_interval = server.options_.keepalive_interval,
+                .keepalive_timeout = server.options_.keepalive_timeout},
+               *this) {
+  server_.idle_.push_back(idle_link_);
+}
+
+Server::Connection::~Connection() {
+  // A handler's destructor may use other calls, so none of these may count or be usable by then.
+  for (const auto& [id, call] : calls_) call->release();
+}
+
+void Server::Connection::on_request(http2::StreamId id, http2::RequestHead head) {
+  const auto refuse = [&](StatusCode code, const std::string& message, const char* http_status = "200") {
+    std::vector<http2::Field> fields = trailers_only(code, message);
+    fields.front().value = http_status;
+    session_.respond(id, http2::name_values(fields), false);
+  };
+  if (head.too_large) return refuse(StatusCode::kResourceExhausted, "the metadata are too large");
+  if (head.method != "POST") return refuse(StatusCode::kInternal, "gRPC requires POST", "405");
+  if (!find_field(head, "content-type").starts_with(kContentType))
+    return refuse(StatusCode::kInvalidArgument, "the content type is not application/grpc", "415");
+  const auto method = server_.methods_.find(head.path);
+  if (method == server_.methods_.end())
+    return refuse(StatusCode::kUnimplemented, "unknown method " + head.path);
+  if (server_.calls_ >= server_.options_.max_calls)
+    return refuse(StatusCode::kResourceExhausted, "this agent has too many open gRPC calls");
+  idle_link_.unlink();
+  calls_.emplace(id, std::make_unique<ActiveCall>(*this, id, std::move(head)))
+      .first->second->start(method->second);
+}
+
+void Server::Connection::on_data(http2::StreamId id, std::string_view data) {
+  if (ActiveCall* const call = find(id)) call->on_data(data);
+}
+
+void Server::Connection::on_request_end(http2::StreamId id) {
+  if (ActiveCall* const call = find(id)) call->on_request_end();
+}
+
+void Server::Connection::on_drained(http2::StreamId id) {
+  if (ActiveCall* const call = find(id)) call->on_drained();
+}
+
+void Server::Connection::on_stream_closed(http2::StreamId id) {
+  const auto closed = calls_.extract(id);
+  if (closed && calls_.empty()) server_.idle_.push_back(idle_link_);
+}
+
+Server::ActiveCall* Server::Connection::find(http2::StreamId id) {
+  const auto found = calls_.find(id);
+  return found == calls_.end() ? nullptr : found->second.get();
+}
+
+Server::ActiveCall* Server::Connection::largest_call(ActiveCall* other) {
+  for (const auto& [id, call] : calls_) {
+    if (other == nullptr || call->bytes() > other->bytes()) other = call.get();
+  }
+  return other;
+}
+
+Server::Server(env::Env& env, const ServerOptions& options) : env_(env), options_(options) {}
+
+Server::~Server() {
+  while (!connections_.empty()) connections_.begin()->second->close();
+}
+
+void Server::add_method(std::string path, Method method) { methods_[std::move(path)] = std::move(method); }
+
+void Server::remove_method(std::string_view path) {
+  const auto method = methods_.find(path);
+  if (method == methods_.end()) return;
+  for (const auto& [number, connection] : connections_) {
+    for (const auto& [id, call] : connection->calls_) call->stop_if_for(path);
+  }
+  methods_.erase(method);
+}
+
+void Server::serve(std::unique_ptr<env::Listener> listener) {
+  listeners_.push_back(std::move(listener));
+  listeners_.back()->start([this](std::unique_ptr<env::Stream> stream) { accept(std::move(stream)); });
+}
+
+void Server::shutdown() {
+  listeners_.clear();
+  while (!methods_.empty()) remove_method(methods_.begin()->first);
+  for (const auto& [number, connection] : connections_) connection->session_.drain();
+}
+
+void Server::accept(std::unique_ptr<env::Stream> stream) {
+  if (connections_.size() >= options_.max_connections) {
+    if (idle_.empty()) return;
+    idle_.front()->close();
+  }
+  ++last_connection_;
+  connections_.emplace(last_connection_,
+                       std::make_unique<Connection>(*this, last_connection_, std::move(stream)));
+}
+
+void Server::enforce_memory_limit() {
+  while (bytes_ > options_.max_server_bytes) {
+    ActiveCall* largest = nullptr;
+    for (const auto& [number, connection] : connections_) largest = connection->largest_call(largest);
+    largest->evict();
+  }
+}
+
+}  // namespace discovery::grpc

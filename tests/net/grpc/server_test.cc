@@ -1,0 +1,154 @@
+#include "lib/net/grpc/server.h"
+
+#include <catch2/catch.hpp>
+
+#include "lib/foundation/sim/sim_env.h"
+#include "tests/net/grpc/echo.h"
+#include "tests/net/http2/duplex_client.h"
+
+namespace discovery::grpc {
+namespace {
+
+using http2::DuplexClient;
+
+struct EchoServer {
+  explicit EchoServer(const ServerOptions& options = {}) : server(machine, options) {
+    server.serve(*machine.listen(address, {}));
+    server.add_method("/test/Echo", [this](ServerCall& call) {
+      last_call = &call;
+      return std::make_unique<Echo>(call);
+    });
+    run();
+  }
+  void run(int seconds = 1) { world.run_for(std::chrono::seconds(seconds)); }
+  DuplexClient::Stream& open(const std::string& path = "/test/Echo", const std::string& metadata = "value") {
+    auto& stream = client.open("POST", path, {{"content-type", "application/grpc"}, {"key", metadata}});
+    run();
+    return stream;
+  }
+  bool echoes(DuplexClient::Stream& stream, const std::string& bytes = frame("hello")) {
+    stream.received.clear();
+    client.send(stream, bytes);
+    run();
+    return stream.received == bytes;
+  }
+
+  env::Simulation world{1};
+  env::SimEnv& machine = world.add_env("agent");
+  const env::Endpoint address{machine.address(), 8502};
+  Server server;
+  DuplexClient client{machine, address};
+  ServerCall* last_call = nullptr;
+};
+
+TEST_CASE_METHOD(EchoServer, "messages flow in both directions until the call ends", "[grpc]") {
+  auto& stream = open();
+  CHECK(last_call->metadata("key") == "value");
+  CHECK(echoes(stream, frame("") + frame("a") + frame(std::string(500'000, 'x')) + frame("b")));
+  CHECK(server.usage().bytes < 1000);
+  world.set_link({.segment_bytes = 1});
+  CHECK(echoes(stream));
+  client.send(stream, "", true);
+  run();
+  CHECK(stream.fields["grpc-status"] == "0");
+  CHECK(server.usage().calls + server.usage().bytes == 0);
+}
+
+TEST_CASE_METHOD(EchoServer, "a status follows the queued messages, with its text escaped", "[grpc]") {
+  auto& stream = open();
+  last_call->send("last");
+  last_call->finish(StatusCode::kAborted, "100% \"ü\"\nend");
+  run();
+  CHECK(only_message(stream.received) == "last");
+  CHECK(stream.fields["grpc-status"] == "10");
+  CHECK(stream.fields["grpc-message"] == "100%25 \"%C3%BC\"%0Aend");
+  CHECK(stream.closed == 0U);
+}
+
+TEST_CASE("a bad call gets its status and harms no other", "[grpc]") {
+  EchoServer it({.max_calls = 2, .max_metadata_bytes = 1000, .max_message_bytes = 10});
+  auto& good = it.open();
+  const auto status_for = [&](const std::string& body) {
+    auto& stream = it.open();
+    it.client.send(stream, body, true);
+    it.run();
+    return stream.fields["grpc-status"];
+  };
+  CHECK(status_for(frame("eleven byte")) == "8");
+  CHECK(status_for(frame("cut").substr(0, 6)) == "13");
+  CHECK(status_for("\1" + frame("packed").substr(1)) == "12");
+  CHECK(it.open("/test/Other").fields["grpc-status"] == "12");
+  CHECK(it.open("/test/Echo", std::string(1000, 'x')).fields["grpc-status"] == "8");
+  auto& plain = it.client.open("POST", "/test/Echo");
+  CHECK_FALSE(it.open().closed);
+  CHECK(it.open().fields["grpc-status"] == "8");
+  CHECK(plain.fields[":status"] == "415");
+  CHECK(it.echoes(good));
+}
+
+TEST_CASE_METHOD(EchoServer, "a client that does not read is slowed down, then reset", "[grpc]") {
+  auto &slow = open(), &other = open();
+  slow.reads = false;
+  for (int i = 0; i < 1000; ++i) client.send(slow, frame(std::string(1000, 'x')));
+  CHECK(echoes(other));
+  CHECK(slow.unsent.size() > 700'000);
+  CHECK(server.usage().bytes < 300'000);
+  run(61);
+  CHECK(slow.closed == NGHTTP2_CANCEL);
+  CHECK(echoes(other));
+}
+
+TEST_CASE("the largest call is reset when memory runs out", "[grpc]") {
+  ServerOptions options;
+  const int level = GENERATE(0, 1, 2);
+  if (level == 0) options.max_call_bytes = 80'000;
+  if (level == 1) options.max_connection_bytes = 100'000;
+  if (level == 2) options.max_server_bytes = 100'000;
+  EchoServer it(options);
+  auto& large = it.open();
+  it.last_call->set_retained_bytes(90'000);
+  CHECK(it.echoes(it.open(), frame(std::string(20'000, 'x'))));
+  CHECK(large.closed == NGHTTP2_ENHANCE_YOUR_CALM);
+  CHECK(it.server.usage().calls == 1);
+}
+
+TEST_CASE_METHOD(EchoServer, "silent clients are disconnected", "[grpc]") {
+  DuplexClient without_preface(machine, address);
+  without_preface.silent = true;
+  run(11);
+  CHECK(without_preface.ended);
+  auto& stream = open();
+  run(600);
+  CHECK(echoes(stream));
+  client.silent = true;
+  run(48);
+  CHECK_FALSE(client.ended);
+  run(2);
+  CHECK(client.ended);
+  CHECK(server.usage().connections + server.usage().calls == 0);
+}
+
+TEST_CASE("only a connection without calls makes room for another", "[grpc]") {
+  EchoServer it({.max_connections = 1});
+  auto& stream = it.open();
+  const DuplexClient refused(it.machine, it.address);
+  it.run();
+  CHECK(refused.ended);
+  it.client.cancel(stream);
+  it.run();
+  const DuplexClient admitted(it.machine, it.address);
+  it.run();
+  CHECK(it.client.ended);
+  CHECK_FALSE(admitted.ended);
+}
+
+TEST_CASE_METHOD(EchoServer, "shutdown ends calls with UNAVAILABLE", "[grpc]") {
+  auto& stream = open();
+  server.shutdown();
+  run();
+  CHECK(stream.fields["grpc-status"] == "14");
+  CHECK(server.usage().connections == 0);
+}
+
+}  // namespace
+}  // namespace discovery::grpc
