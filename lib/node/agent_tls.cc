@@ -13,11 +13,11 @@ namespace {
 constexpr std::string_view kHttpsOnlyReply =
     "HTTP/1.0 400 Bad Request\r\n\r\nClient sent an HTTP request to an HTTPS server.\n";
 
-enum class TlsRole : std::uint8_t { kClient, kUnverifiedClient, kRpcServer, kHttpsServer };
+enum class TlsRole : std::uint8_t { kClient, kUnverifiedClient, kRpcServer, kHttpsServer, kGrpcServer };
 
 Status load_context(const agent::TlsStanza& stanza, TlsRole role, const AgentTls::Issued& issued,
                     std::shared_ptr<const tls::Context>& context) {
-  const bool serves = role == TlsRole::kRpcServer || role == TlsRole::kHttpsServer;
+  const bool serves = role != TlsRole::kClient && role != TlsRole::kUnverifiedClient;
   tls::Context::Options options{
       .verify = serves ? *stanza.verify_incoming : role == TlsRole::kClient,
       .ca_file = stanza.ca_file,
@@ -28,7 +28,13 @@ Status load_context(const agent::TlsStanza& stanza, TlsRole role, const AgentTls
       .identity_text = issued.identity.empty() ? stanza.identity_text : issued.identity,
       .only_1_3 = stanza.tls_min_version.ends_with('3'),
       .serves = serves};
-  if (role == TlsRole::kHttpsServer) options.plaintext_reply = kHttpsOnlyReply;
+  if (role == TlsRole::kGrpcServer) options.protocols = "h2";
+  if (role == TlsRole::kHttpsServer) {
+    options.plaintext_reply = kHttpsOnlyReply;
+    // Browsers abort an HTTP/2 connection with a CBC suite (RFC 9113, section 9.2.2).
+    options.protocols =
+        stanza.tls_cipher_suites.find("_CBC_") == std::string::npos ? "h2,http/1.1" : "http/1.1";
+  }
   for (const std::string_view suite : base::split(stanza.tls_cipher_suites, ','))
     if (!suite.empty()) options.cipher_suites.emplace_back(base::trim(suite));
   auto made = tls::Context::create(options);
@@ -39,16 +45,18 @@ Status load_context(const agent::TlsStanza& stanza, TlsRole role, const AgentTls
 
 }  // namespace
 
-class AgentTls::HttpsListener final : public env::Listener {
+class AgentTls::SecuredListener final : public env::Listener {
  public:
-  HttpsListener(AgentTls& owner, std::unique_ptr<env::Listener> plain)
-      : owner_(owner), plain_(std::move(plain)) {}
+  SecuredListener(AgentTls& owner, std::unique_ptr<env::Listener> plain, bool for_grpc)
+      : owner_(owner), for_grpc_(for_grpc), plain_(std::move(plain)) {}
 
   void start(Accepted accepted) override {
     accepted_ = std::move(accepted);
     plain_->start([this](std::unique_ptr<env::Stream> stream) {
+      const Setup& setup = owner_.setup_;
       owner_.accept(
-          std::move(stream), owner_.setup_.https, timeout_or_none(owner_.setup_.https_handshake_timeout),
+          std::move(stream), for_grpc_ ? setup.grpc : setup.https,
+          for_grpc_ ? kHandshakeTimeout : timeout_or_none(setup.https_handshake_timeout),
           lifetime_.guard([this](std::unique_ptr<env::Stream> secured) { accepted_(std::move(secured)); }));
     });
   }
@@ -56,6 +64,7 @@ class AgentTls::HttpsListener final : public env::Listener {
 
  private:
   AgentTls& owner_;
+  const bool for_grpc_;
   Accepted accepted_;
   const std::unique_ptr<env::Listener> plain_;
   base::Lifetime lifetime_;
@@ -64,7 +73,8 @@ class AgentTls::HttpsListener final : public env::Listener {
 Result<AgentTls::Setup> AgentTls::load(const agent::Config& config) const {
   const agent::TlsStanza https = config.tls.complete(config.tls.https);
   const agent::TlsStanza rpc = config.tls.complete(config.tls.internal_rpc);
-  for (const std::string& version : {https.tls_min_version, rpc.tls_min_version}) {
+  const agent::TlsStanza for_grpc = config.tls.complete(config.tls.grpc);
+  for (const std::string& version : {https.tls_min_version, for_grpc.tls_min_version, rpc.tls_min_version}) {
     if (!version.ends_with('0') && !version.ends_with('1')) continue;
     env_.log().write(Level::kWarn, "agent.tls",
                      "tls_min_version " + version + " is not supported: peers must speak TLS 1.2 or later");
@@ -81,6 +91,11 @@ Result<AgentTls::Setup> AgentTls::load(const agent::Config& config) const {
   const Issued own{.identity = issued_.identity};
   if (config.ports.https != agent::kPortOff && (has_certificate(https) || !own.identity.empty()))
     status = load_context(https, TlsRole::kHttpsServer, has_certificate(https) ? Issued() : own, setup.https);
+  const bool grpc_auto = config.tls.grpc_use_auto_cert && !has_certificate(for_grpc);
+  setup.grpc_awaits_certificate = grpc_auto && setup.awaits_certificate;
+  if (status.ok() && config.ports.grpc_tls != agent::kPortOff &&
+      (grpc_auto ? !own.identity.empty() : has_certificate(for_grpc)))
+    status = load_context(for_grpc, TlsRole::kGrpcServer, grpc_auto ? own : Issued(), setup.grpc);
   if (status.ok() && config.server && has_certificate(rpc))
     status = load_context(rpc, TlsRole::kRpcServer, issued_, setup.incoming);
   if (status.ok() && (config.auto_encrypt.allow_tls || config.auto_config.authorizes)) {
@@ -126,7 +141,11 @@ Status AgentTls::take(const agent::Config& config, Issued issued) {
 }
 
 std::unique_ptr<env::Listener> AgentTls::https(std::unique_ptr<env::Listener> plain) {
-  return std::make_unique<HttpsListener>(*this, std::move(plain));
+  return std::make_unique<SecuredListener>(*this, std::move(plain), false);
+}
+
+std::unique_ptr<env::Listener> AgentTls::grpc(std::unique_ptr<env::Listener> plain) {
+  return std::make_unique<SecuredListener>(*this, std::move(plain), true);
 }
 
 void AgentTls::secure(std::unique_ptr<env::Stream> stream, rpc::Protocol protocol, rpc::Port::Take secured) {

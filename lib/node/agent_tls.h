@@ -18,7 +18,7 @@
 
 namespace discovery::node {
 
-/// An agent's TLS: for HTTPS, and at both ends of the servers' port
+/// An agent's TLS: for HTTPS and gRPC, and at both ends of the servers' port
 /// (https://developer.hashicorp.com/consul/docs/agent/config/config-files#tls). Who is refused is logged.
 ///
 /// Threads: the loop's. Blocks: load() only. It outlives what it hands out.
@@ -33,10 +33,10 @@ class AgentTls final : public rpc::Port::Guard {
   };
   /// What a configuration comes to. A context that is null means no TLS there.
   struct Setup {
-    std::shared_ptr<const tls::Context> https, incoming, outgoing;
+    std::shared_ptr<const tls::Context> https, grpc, incoming, outgoing;
     std::shared_ptr<const tls::Context> enrolling;  ///< asks for no certificate
     bool verify_incoming = false, verify_server_hostname = false;
-    bool awaits_certificate = false;
+    bool awaits_certificate = false, grpc_awaits_certificate = false;
     std::string datacenter, domain;
     ForChecks checks;
     Duration https_handshake_timeout = kHandshakeTimeout;  ///< zero or less: none
@@ -73,6 +73,9 @@ class AgentTls final : public rpc::Port::Guard {
   bool serves_https() const noexcept { return setup_.https != nullptr || setup_.awaits_certificate; }
   /// A listener whose connections come once their handshake is over.
   std::unique_ptr<env::Listener> https(std::unique_ptr<env::Listener> plain);
+  /// The same for gRPC.
+  bool serves_grpc() const noexcept { return setup_.grpc != nullptr || setup_.grpc_awaits_certificate; }
+  std::unique_ptr<env::Listener> grpc(std::unique_ptr<env::Listener> plain);
   /// How servers of a datacenter are reached.
   rpc::ServerConnection::Dial dial(std::string datacenter, Duration timeout = std::chrono::seconds(3),
                                    rpc::Protocol greeting = rpc::Protocol::kTls);
@@ -81,7 +84,7 @@ class AgentTls final : public rpc::Port::Guard {
   bool admits(const env::Stream& stream, rpc::Protocol protocol, bool secured) override;
 
  private:
-  class HttpsListener;
+  class SecuredListener;
   struct Dialling {
     std::unique_ptr<env::Stream> stream{};  ///< until the handshake has it
     rpc::ServerConnection::Opened done{};

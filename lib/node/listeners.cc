@@ -6,6 +6,7 @@
 
 #include "lib/foundation/base/process.h"
 #include "lib/model/catalog/validation.h"
+#include "lib/net/http2/handler_connection.h"
 #include "lib/node/gauges.h"
 #include "lib/node/settings.h"
 
@@ -50,10 +51,64 @@ std::uint32_t octal(const std::string& digits) {
   return value;
 }
 
+env::ListenOptions listen_options(const Config& config, const std::vector<std::string>& addresses) {
+  return {.unix_mode = octal(config.unix_sockets.mode),
+          .unix_user = config.unix_sockets.user,
+          .unix_group = config.unix_sockets.group,
+          .dual_stack = is_dual_stack(addresses, config.client_addr)};
+}
+
+bool negotiated_http2(const env::Stream& stream) { return tls::negotiated_protocol(stream) == "h2"; }
+
+bool is_default_grpc_port(const Config& config, bool secured) {
+  return secured ? config.ports.grpc_tls_is_default : config.ports.grpc_is_default;
+}
+
+/// Opens a gRPC port at all of its addresses. A default port that cannot be opened yields a warning and none.
+Result<std::vector<std::unique_ptr<env::Listener>>> open_grpc_port(env::Env& env, const Config& config,
+                                                                   bool secured) {
+  const std::vector<std::string>& addresses = secured ? config.addresses.grpc_tls : config.addresses.grpc;
+  std::vector<std::unique_ptr<env::Listener>> listeners;
+  for (const Endpoint& at :
+       endpoints(addresses, config.client_addr, secured ? config.ports.grpc_tls : config.ports.grpc)) {
+    auto listener = env.listen(at, listen_options(config, addresses));
+    if (listener.ok()) {
+      listeners.push_back(*std::move(listener));
+      continue;
+    }
+    const std::string cause = (secured ? "ports.grpc_tls: " : "ports.grpc: ") + listener.status().message();
+    if (!is_default_grpc_port(config, secured)) return Status(listener.status().code(), cause);
+    env.log().write(Level::kWarn, "agent", "gRPC is not served at the default of " + cause);
+    listeners.clear();
+    break;
+  }
+  return listeners;
+}
+
 }  // namespace
+
+void drop_unusable_grpc_defaults(env::Env& env, Config& config, bool serves) {
+  for (const bool secured : {false, true}) {
+    if (is_default_grpc_port(config, secured) && (!serves || open_grpc_port(env, config, secured)->empty()))
+      (secured ? config.ports.grpc_tls : config.ports.grpc) = agent::kPortOff;
+  }
+}
+
+grpc::ServerOptions grpc_options(const Config& config) {
+  constexpr Duration kShortest = std::chrono::seconds(1);
+  grpc::ServerOptions options;
+  // Like the limit for HTTP, this one leaves file descriptors for the rest of the agent.
+  options.max_connections = std::min<std::size_t>(options.max_connections, config.limits.http_max_conns);
+  options.keepalive_interval = std::max(config.grpc_keepalive_interval, kShortest);
+  options.keepalive_timeout = std::max(config.grpc_keepalive_timeout, kShortest);
+  return options;
+}
 
 Status Listeners::start() {
   if (Status status = listen_http(); !status.ok()) return status;
+  for (const bool secured : {false, true}) {
+    if (Status status = listen_grpc(secured); !status.ok()) return status;
+  }
   return listen_dns();
 }
 
@@ -90,11 +145,7 @@ Result<std::shared_ptr<const dns::Zone>> Listeners::make_zone(const Config& conf
 }
 
 Status Listeners::listen_http() {
-  env::ListenOptions options;
-  options.unix_mode = octal(parts_.config.unix_sockets.mode);
-  options.unix_user = parts_.config.unix_sockets.user;
-  options.unix_group = parts_.config.unix_sockets.group;
-  options.dual_stack = is_dual_stack(parts_.config.addresses.http, parts_.config.client_addr);
+  env::ListenOptions options = listen_options(parts_.config, parts_.config.addresses.http);
   for (const Endpoint& at :
        endpoints(parts_.config.addresses.http, parts_.config.client_addr, parts_.config.ports.http)) {
     auto listener = parts_.env.listen(at, options);
@@ -113,8 +164,23 @@ Status Listeners::listen_http() {
     }
     auto listener = parts_.env.listen(at, options);
     if (!listener.ok()) return {listener.status().code(), "HTTPS: " + listener.status().message()};
-    parts_.http.serve(parts_.tls.https(*std::move(listener)));
+    parts_.http.serve(parts_.tls.https(*std::move(listener)), {negotiated_http2, http2::serve_handler});
   }
+  return {};
+}
+
+Status Listeners::listen_grpc(bool secured) {
+  if (parts_.grpc == nullptr) return {};
+  if (secured && !parts_.tls.serves_grpc()) {
+    if (parts_.config.ports.grpc_tls != agent::kPortOff)
+      parts_.env.log().write(Level::kWarn, "agent",
+                             "ports.grpc_tls is not served: tls.grpc.cert_file is not set");
+    return {};
+  }
+  auto listeners = open_grpc_port(parts_.env, parts_.config, secured);
+  if (!listeners.ok()) return listeners.status();
+  for (std::unique_ptr<env::Listener>& listener : *listeners)
+    parts_.grpc->serve(secured ? parts_.tls.grpc(std::move(listener)) : std::move(listener));
   return {};
 }
 

@@ -7,12 +7,19 @@
 #include "lib/frontend/dns/forwarder.h"
 #include "lib/frontend/dns/tcp_server.h"
 #include "lib/frontend/dns/udp_server.h"
+#include "lib/net/grpc/server.h"
 #include "lib/net/http1/server.h"
 #include "lib/node/agent_tls.h"
 
 namespace discovery::node {
 
-/// Opens an agent's HTTP, HTTPS and DNS ports, and owns its DNS servers. Threads: the loop's.
+/// Turns off the gRPC ports that are only defaults, if the agent `serves` no gRPC or they are in use, so that
+/// several agents can share a host and none announces another's port.
+void drop_unusable_grpc_defaults(env::Env& env, agent::Config& config, bool serves);
+
+grpc::ServerOptions grpc_options(const agent::Config& config);
+
+/// Opens an agent's HTTP, HTTPS, gRPC and DNS ports, and owns its DNS servers. Threads: the loop's.
 class Listeners {
  public:
   struct Parts {
@@ -23,6 +30,7 @@ class Listeners {
     model::Backend& backend;
     http1::Server& http;
     bool dns_over_udp;
+    grpc::Server* grpc = nullptr;  ///< null: no gRPC port is opened
   };
   explicit Listeners(const Parts& parts) : parts_(parts), forwarder_(parts.env) {}
 
@@ -43,6 +51,7 @@ class Listeners {
 
  private:
   Status listen_http();
+  Status listen_grpc(bool secured);
   Status listen_dns();
   Status listen_udp();
 
