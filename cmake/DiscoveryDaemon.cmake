@@ -11,8 +11,16 @@ add_library(discovery_daemon STATIC ${daemon_sources} "${DISCOVERY_UI_SOURCE}")
 discovery_product_code(discovery_daemon)
 discovery_use_pch(discovery_daemon library)
 
+# Modules that are not part of the library. Tests get them through discovery_daemon.
+set(daemon_modules xds)
+discovery_module_objects(daemon_objects ${daemon_modules})
+list(REMOVE_ITEM daemon_objects ${library_objects})
+add_library(discovery_daemon_modules STATIC EXCLUDE_FROM_ALL ${daemon_objects})
+target_link_libraries(discovery_daemon_modules PRIVATE discovery_archive protobuf::libprotobuf)
+target_link_libraries(discovery_daemon INTERFACE discovery_daemon_modules)
+
 # The daemon does not need the public API, the remote backend or the simulator.
-discovery_module_objects(node_objects node config)
+discovery_module_objects(node_objects node config ${daemon_modules})
 add_executable(discoveryd ${program_sources} $<TARGET_OBJECTS:discovery_daemon> ${node_objects})
 set_target_properties(discoveryd PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}")
 target_link_options(discoveryd PRIVATE $<$<CONFIG:Release>:LINKER:--gc-sections,--exclude-libs=ALL>)
@@ -21,7 +29,7 @@ target_link_options(discoveryd PRIVATE $<$<CONFIG:Release>:LINKER:--gc-sections,
 # load it. Their archives come first on the linker's command line, so --as-needed drops the shared ones.
 if(DISCOVERY_STATIC_RUNTIME AND CMAKE_BUILD_TYPE STREQUAL "Release" AND NOT DISCOVERY_SANITIZE AND NOT DISCOVERY_COVERAGE)
   set(archives "")
-  foreach(library deflate leveldb snappy re2 absl_base)
+  foreach(library deflate leveldb snappy re2 protobuf absl_base)
     find_library(DISCOVERY_STATIC_${library} "lib${library}.a")
     mark_as_advanced(DISCOVERY_STATIC_${library})
     list(APPEND archives "${DISCOVERY_STATIC_${library}}")
@@ -43,4 +51,5 @@ if(DISCOVERY_STATIC_RUNTIME AND CMAKE_BUILD_TYPE STREQUAL "Release" AND NOT DISC
     message(STATUS "discoveryd links the shared libstdc++: a dependency has no usable static library")
   endif()
 endif()
+target_link_libraries(discoveryd PRIVATE protobuf::libprotobuf)
 discovery_product_code(discoveryd)

@@ -51,7 +51,7 @@ discovery_add_pch(backend_tests discovery_test_code library backend tests)
 
 file(GLOB fuzz_sources CONFIGURE_DEPENDS "${CMAKE_CURRENT_SOURCE_DIR}/fuzz/*_fuzz.cc")
 if(NOT TARGET discovery_daemon)
-  list(FILTER fuzz_sources EXCLUDE REGEX "/config_fuzz.cc$")
+  list(FILTER fuzz_sources EXCLUDE REGEX "/(config|envoy|proxy|xds)[a-z_]*_fuzz.cc$")
 endif()
 add_library(replay_main OBJECT "${support_dir}/fuzz_replay_main.cc")
 discovery_product_code(replay_main)
@@ -115,6 +115,9 @@ foreach(folder ${folders})
     continue()
   endif()
   get_filename_component(name "${folder}" NAME)
+  if(name MATCHES "^(envoy|proxy|xds)$" AND NOT TARGET discovery_daemon)
+    continue() # only the daemon has these modules
+  endif()
   if(name STREQUAL "raft_planted" AND DISCOVERY_SANITIZE)
     continue() # a planted bug may well end in one of this build's checks
   endif()

@@ -1,0 +1,22 @@
+# What the module xds needs beyond the others: libprotobuf, and its schema as an embedded descriptor set. Only the daemon
+# and its tests link it.
+
+find_package(Protobuf 3.21 REQUIRED GLOBAL)
+if(NOT Protobuf_PROTOC_EXECUTABLE)
+  message(FATAL_ERROR "protoc is missing; scripts/setup installs what the build needs")
+endif()
+
+block()
+  set(folder "${PROJECT_SOURCE_DIR}/lib/frontend/xds/schema")
+  set(script "${PROJECT_SOURCE_DIR}/cmake/embed_xds_schema.cmake")
+  file(GLOB files CONFIGURE_DEPENDS "${folder}/*.proto")
+  add_custom_command(
+    OUTPUT xds_schema.cc
+    BYPRODUCTS xds_schema.pb
+    COMMAND "${Protobuf_PROTOC_EXECUTABLE}" "-I${folder}" "-I${Protobuf_INCLUDE_DIR}" --include_imports -oxds_schema.pb ${files}
+    COMMAND "${CMAKE_COMMAND}" -DINPUT=xds_schema.pb -DOUTPUT=xds_schema.cc -P "${script}"
+    DEPENDS ${files} "${script}"
+    VERBATIM)
+endblock()
+target_sources(discovery_xds PRIVATE "${CMAKE_CURRENT_BINARY_DIR}/xds_schema.cc")
+target_include_directories(discovery_xds SYSTEM PRIVATE "${Protobuf_INCLUDE_DIR}")

@@ -1,0 +1,45 @@
+#pragma once
+
+/// \file
+/// Encoded xDS resources. Immutable, and shared between streams.
+
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace discovery::xds {
+
+/// In the order of sending. Also an index into the arrays below.
+enum ResourceType : std::uint8_t { kClusters, kEndpoints, kListeners, kRoutes };
+inline constexpr std::size_t kTypeCount = 4;
+inline constexpr std::array<ResourceType, kTypeCount> kTypes = {kClusters, kEndpoints, kListeners, kRoutes};
+inline constexpr std::array<std::string_view, kTypeCount> kTypeNames = {"cluster", "endpoint", "listener",
+                                                                        "route"};
+inline constexpr std::array<std::string_view, kTypeCount> kTypeUrls = {
+    "type.googleapis.com/envoy.config.cluster.v3.Cluster",
+    "type.googleapis.com/envoy.config.endpoint.v3.ClusterLoadAssignment",
+    "type.googleapis.com/envoy.config.listener.v3.Listener",
+    "type.googleapis.com/envoy.config.route.v3.RouteConfiguration"};
+
+/// Whether resources of this type name children, which are of the next type.
+constexpr bool is_parent(ResourceType type) { return type == kClusters || type == kListeners; }
+
+struct Resource {
+  std::string name{};
+  std::string version{};  ///< the hex SHA-256 of `bytes`
+  std::string bytes{};
+  std::vector<std::string> children{};
+};
+using ResourcePtr = std::shared_ptr<const Resource>;
+
+/// By name; the keys point into the values.
+using ResourceMap = std::map<std::string_view, ResourcePtr>;
+/// A proxy's configuration. A type keeps its pointer while it is unchanged. All null: none is known yet.
+using ResourceSet = std::array<std::shared_ptr<const ResourceMap>, kTypeCount>;
+
+}  // namespace discovery::xds

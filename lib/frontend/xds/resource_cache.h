@@ -1,0 +1,34 @@
+#pragma once
+
+#include <cstddef>
+#include <map>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "lib/frontend/envoy/resources.h"
+#include "lib/frontend/xds/resource.h"
+#include "lib/frontend/xds/schema.h"
+
+namespace discovery::xds {
+
+/// Encodes each distinct resource once for all streams. An entry lasts as long as a stream holds it, and the
+/// cache must outlive what it returns. Threads: the loop's.
+class ResourceCache {
+ public:
+  /// kInvalidArgument names the resource, its origin and the field.
+  Result<ResourcePtr> encode(ResourceType type, const envoy::Resource& source);
+  /// The same, but it skips rendering for lists that it has already seen.
+  Result<ResourcePtr> encode(const envoy::Assignment& assignment, const proxycfg::Snapshot& snapshot);
+
+  std::size_t size() const { return by_text_.size() + by_lists_.size(); }
+
+ private:
+  Schema schema_;
+  std::map<std::pair<ResourceType, std::string>, std::weak_ptr<const Resource>> by_text_;  ///< by digest
+  std::map<std::pair<std::vector<proxycfg::InstancesPtr>, envoy::Assignment>, std::weak_ptr<const Resource>>
+      by_lists_;
+};
+
+}  // namespace discovery::xds

@@ -1,0 +1,41 @@
+#pragma once
+
+#include <memory>
+
+#include "lib/agent/proxycfg/directory.h"
+#include "lib/agent/proxycfg/manager.h"
+#include "lib/foundation/metrics/registry.h"
+#include "lib/net/grpc/server.h"
+
+namespace discovery::xds {
+
+struct StreamContext;
+
+/// Envoy's AggregatedDiscoveryService: delta streams for registered proxies, and state-of-the-world streams
+/// for gRPC clients. The schema is loaded with the first stream. Threads: the loop's. Blocks: never.
+class Service {
+ public:
+  /// All of them outlive the service.
+  struct Parts {
+    env::Env& env;
+    grpc::Server& server;
+    model::Backend& backend;  ///< resolves tokens
+    proxycfg::Directory& directory;
+    proxycfg::Manager& manager;
+    metrics::Registry& metrics;
+  };
+
+  explicit Service(const Parts& parts);
+  /// Finishes its streams with UNAVAILABLE.
+  ~Service();
+  Service(const Service&) = delete;
+  Service& operator=(const Service&) = delete;
+
+ private:
+  StreamContext& context();
+
+  const Parts parts_;
+  std::shared_ptr<StreamContext> context_;  ///< null before the first stream
+};
+
+}  // namespace discovery::xds

@@ -1,0 +1,91 @@
+#pragma once
+
+#include <array>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "lib/foundation/base/lifetime.h"
+#include "lib/frontend/xds/ads_state.h"
+#include "lib/frontend/xds/proxy_resources.h"
+#include "lib/frontend/xds/service.h"
+
+namespace discovery::xds {
+
+/// What the streams of a service share.
+struct StreamContext : Service::Parts {
+  explicit StreamContext(const Service::Parts& parts) : Service::Parts(parts) {}
+
+  ResourceCache cache;
+  std::uint32_t streams = 0, streams_with_token = 0;
+};
+
+/// Drives an AdsState from a call and from snapshots. The token is checked before anything is sent, and
+/// periodically. A subclass says where the snapshots come from. Threads: the loop's.
+class Stream : public grpc::CallHandler {
+ public:
+  ~Stream() override;
+
+  void on_message(std::string_view message) final;
+  void on_half_close() final;
+  void on_writable() final { check_token(); }
+
+ protected:
+  Stream(StreamContext& context, grpc::ServerCall& call, Protocol protocol);
+
+  /// The first node. This and on_request() may call close().
+  virtual void on_node(const Node& node) = 0;
+  virtual void on_request(const Request& /*request*/) {}
+  /// The node is known and the token valid, so snapshots may be requested. Called after every check.
+  virtual void watch() = 0;
+  /// Why the latest snapshot is not in effect, whenever that changes.
+  virtual void report(const Status& /*outcome*/) {}
+  virtual std::size_t watch_bytes() const { return 0; }
+
+  /// Requires service:write from now on, and discards the resources of a previous service.
+  void require_service(const std::string& service);
+  void set_snapshot(const proxycfg::SnapshotPtr& snapshot);
+  /// Does nothing if the stream has a token. REQUIRES: no check is under way.
+  void offer_token(std::string_view token);
+  /// Then sends what is due.
+  void check_token();
+  void close(grpc::StatusCode code, std::string_view message);
+  void log(Level level, std::string_view what, std::string_view cause) const;
+
+  StreamContext& context() const { return context_; }
+  const std::string& token() const { return token_; }
+  const std::string& node_id() const { return *node_id_; }
+
+ private:
+  void fail(const Status& status);
+  void read_node(std::string_view message);
+  void on_identity(const Result<model::Answer>& answer);
+  void schedule_check(Duration delay);
+  void apply_snapshot();
+  void report_outcome();
+
+  StreamContext& context_;
+  grpc::ServerCall& call_;
+  const Protocol protocol_;
+  const std::unique_ptr<AdsState> state_;
+  std::string token_;
+  std::optional<std::string> node_id_, service_;
+  proxycfg::SnapshotPtr snapshot_;  ///< not yet applied
+  ProxyResources resources_;
+  Status build_status_;
+  std::array<std::string, kTypeCount> logged_rejections_;
+  std::optional<std::string> reported_;
+  std::optional<Duration> opened_at_;  ///< until the first resources are built
+  bool checking_ = false, closed_ = false;
+  const std::unique_ptr<env::Timer> timer_;
+  base::Lifetime lifetime_;
+};
+
+/// Delta ADS for the registered proxy whose service ID is the node's ID.
+std::unique_ptr<grpc::CallHandler> serve_proxy(StreamContext& context, grpc::ServerCall& call);
+/// State-of-the-world ADS for a gRPC client. The listeners that it requests are the services that it dials.
+std::unique_ptr<grpc::CallHandler> serve_grpc_client(StreamContext& context, grpc::ServerCall& call);
+
+}  // namespace discovery::xds

@@ -1,0 +1,61 @@
+#include "lib/frontend/xds/schema.h"
+
+#include <catch2/catch.hpp>
+
+#include "lib/foundation/codec/protobuf.h"
+#include "lib/frontend/xds/resource.h"
+
+namespace discovery::xds {
+namespace {
+
+std::string nested(unsigned number, const std::string& content) {
+  std::string bytes;
+  codec::ProtobufWriter(bytes).bytes(number, content);
+  return bytes;
+}
+
+/// The bytes, or the error.
+std::string encoded_cluster(const std::string& json) {
+  const Result<std::string> bytes = Schema().encode(kTypeUrls[kClusters], json);
+  return bytes.ok() ? *bytes : bytes.status().message();
+}
+
+std::string encoded_any(const std::string& json) {
+  return encoded_cluster(R"({"transport_socket":{"typed_config":)" + json + "}}");
+}
+
+std::string expected_any(const std::string& type, const std::string& value) {
+  return nested(24, nested(3, nested(1, "type.googleapis.com/" + type) + nested(2, value)));
+}
+
+TEST_CASE("an empty message is not an absent one", "[xds]") {
+  CHECK(encoded_cluster(R"({"name":"a","outlierDetection":{},"metadata":null})") ==
+        nested(1, "a") + nested(19, ""));
+  CHECK(encoded_cluster(R"({"type":"STATIC"})") == std::string("\x10\0", 2));
+  const std::string rbac = "envoy.extensions.filters.network.rbac.v3.RBAC";
+  CHECK(encoded_any(R"({"rules":{},"@type":"type.googleapis.com/)" + rbac + "\"}") ==
+        expected_any(rbac, nested(1, "")));
+}
+
+TEST_CASE("an unknown extension becomes a TypedStruct", "[xds]") {
+  const std::string members = R"("a":[1.5,"x",[true],[]],"b":{"@type":"t/inner","c":{}},"d":null})";
+  CHECK(encoded_any(R"({"@type":"t/own.Filter",)" + members) ==
+        expected_any("xds.type.v3.TypedStruct",
+                     nested(1, "t/own.Filter") + nested(2, codec::to_protobuf_struct("{" + members))));
+}
+
+TEST_CASE("a mistake in JSON is named", "[xds]") {
+  using Catch::Matchers::StartsWith;
+  CHECK(encoded_cluster(R"({"filters":[{},{"nme":1}]})") ==
+        "filters[1].nme: unknown field of envoy.config.cluster.v3.Filter");
+  CHECK_THAT(encoded_any(R"({"@type":"t/envoy.extensions.filters.http.lua.v3.Lua","code":""})"),
+             StartsWith("transport_socket.typed_config.code: unknown field"));
+  CHECK(encoded_any(R"({"a":1})") == R"(transport_socket.typed_config: "@type" is missing)");
+  CHECK(encoded_cluster(R"({"lb_policy":1,"lbPolicy":2})") == "lbPolicy: the field is set twice");
+  CHECK(encoded_cluster(R"({"filters":{}})") == "filters: expected an array");
+  for (const std::string field : {"lb_policy", "connect_timeout", "respect_dns_ttl"})
+    CHECK(encoded_cluster("{\"" + field + R"(":"wrong"})").find(field) != std::string::npos);
+}
+
+}  // namespace
+}  // namespace discovery::xds
