@@ -17,7 +17,7 @@ option(DISCOVERY_INSTALL "Create the rules for installing" "${PROJECT_IS_TOP_LEV
 option(DISCOVERY_PACKAGES "Create the rules for Debian packages" OFF)
 option(DISCOVERY_WERROR "Treat warnings as errors" OFF)
 option(DISCOVERY_PCH "Precompile heavy headers" ON)
-option(DISCOVERY_STATIC_RUNTIME "Link libstdc++, RE2 and Abseil into discoveryd" ON)
+option(DISCOVERY_STATIC_RUNTIME "Link libstdc++, RE2, Abseil and Protobuf into discoveryd" ON)
 option(DISCOVERY_LTO "Optimise across translation units at link time" OFF)
 option(DISCOVERY_COVERAGE "Instrument for coverage (gcov)" OFF)
 option(DISCOVERY_FUZZ "Build the fuzz targets as libFuzzer programs; needs clang" OFF)

@@ -12,7 +12,8 @@ discovery_module(foundation/filter DEPENDS base codec)
 
 discovery_module(net/tls DEPENDS base env)
 discovery_module(net/http1 DEPENDS base env)
-discovery_module(net/http2 DEPENDS base env)
+discovery_module(net/http2 DEPENDS base env http1)
+discovery_module(net/grpc DEPENDS base env http2)
 discovery_module(net/dial DEPENDS base env http1 tls)
 
 discovery_module(model BACKEND DEPENDS base codec filter hcl)
@@ -20,14 +21,14 @@ discovery_module(model BACKEND DEPENDS base codec filter hcl)
 discovery_module(cluster/raft DEPENDS base codec env)
 discovery_module(cluster/gossip DEPENDS base codec env filter model tls)
 discovery_module(cluster/state BACKEND DEPENDS base codec model)
-discovery_module(cluster/rpc BACKEND DEPENDS base codec env http2 model raft tls)
+discovery_module(cluster/rpc BACKEND DEPENDS base codec env http2 model raft tls grpc)
 discovery_module(cluster/auth BACKEND DEPENDS base codec dial env filter hcl model tls)
 discovery_module(cluster/ca BACKEND DEPENDS base env hcl model state tls)
 discovery_module(cluster/query BACKEND DEPENDS base codec env filter model state)
 discovery_module(cluster/server BACKEND DEPENDS auth base ca codec env gossip http1 metrics model query raft state tls)
 discovery_module(cluster/client BACKEND DEPENDS auth base env gossip metrics model rpc)
 
-discovery_module(agent/health DEPENDS base codec dial env http1 http2 model tls)
+discovery_module(agent/health DEPENDS base codec dial env http1 http2 model tls grpc)
 discovery_module(agent/remote BACKEND DEPENDS base codec dial env http1 model tls)
 discovery_module(agent/proxycfg BACKEND DEPENDS base codec env hcl model tls)
 discovery_module(agent/local BACKEND DEPENDS base codec dial env filter gossip hcl health http1 model proxycfg)
@@ -35,10 +36,15 @@ discovery_module(agent/config DEPENDS base filter hcl local model)
 
 discovery_module(frontend/http BACKEND BATCH_PER_FOLDER DEPENDS base codec env http1 metrics model)
 discovery_module(frontend/dns BACKEND DEPENDS base env metrics model)
-discovery_module(frontend/envoy BACKEND DEPENDS base codec dns hcl model proxycfg)
+
+if(DISCOVERY_BUILD_DAEMON)
+  discovery_module(frontend/envoy BACKEND DEPENDS base codec dns hcl model proxycfg)
+  discovery_module(frontend/xds BACKEND DEPENDS base codec env envoy grpc metrics model proxycfg)
+  include(DiscoveryXds)
+endif()
 
 discovery_module(node BACKEND DEPENDS auth base ca client codec dial dns env gossip hcl health http http1 local metrics
-                 model proxycfg raft rpc server tls)
+                 model proxycfg raft rpc server tls grpc http2)
 
 # A separate object, so that only hosts that use the simulator link it.
 set_source_files_properties(api/simulation.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)

@@ -37,6 +37,7 @@ RESTRICTED = {"http": {"public", "base", "env", "http1", "codec", "metrics", "mo
 # Pure code: whole rooms, and single files of others (beginnings of paths).
 PURE_ROOMS = {"balance", "codec", "hcl", "filter", "model", "state", "envoy"}
 PURE_FILES = ("lib/net/http1/parser", "lib/frontend/dns/message", "lib/frontend/dns/answer", "lib/frontend/dns/encoded_answer", "lib/agent/health/grpc_health",
+              "lib/net/grpc/framing", *("lib/frontend/xds/" + name for name in ("delta_state", "messages", "sotw_state")),
               *("lib/cluster/rpc/" + name for name in ("arguments", "method", "yamux")),
               *("lib/cluster/raft/" + name for name in ("core", "log.", "wire")),
               *("lib/cluster/gossip/" + name for name in ("broadcasts", "coordinate", "keyring", "member_snapshot", "records", "serf", "swim",
@@ -157,7 +158,7 @@ def check_declared(path, text, declarations):
     if not path.startswith("lib/"):
         return
     module = room_of(path)
-    declared = re.search(r"^discovery_module\((?:\w+/)?%s\b([^)]*)\)" % module, declarations, re.M)
+    declared = re.search(r"^ *discovery_module\((?:\w+/)?%s\b([^)]*)\)" % module, declarations, re.M)
     if not declared:
         yield 1, "lib/CMakeLists.txt does not declare the module %s" % module
         return

@@ -24,9 +24,11 @@
 #include "lib/agent/config/files.h"
 #include "lib/agent/config/load.h"
 #include "lib/foundation/env/log_tap.h"
+#include "lib/frontend/xds/service.h"
 #include "lib/node/agent_stack.h"
 #include "lib/node/embedded_agent.h"
 #include "lib/node/enrolment.h"
+#include "lib/node/grpc_parts.h"
 
 namespace discovery {
 namespace {
@@ -62,8 +64,8 @@ std::string banner(const agent::Config& config, const node::AgentFacts& facts) {
       << "            Server: " << yes_no(config.server) << " (Bootstrap: " << yes_no(config.bootstrap)
       << ")\n"
       << "       Client Addr: [" << joined(config.client_addr) << "] (HTTP: " << port_text(config.ports.http)
-      << ", HTTPS: " << port_text(config.ports.https) << ", gRPC: " << port_text(config.ports.grpc)
-      << ", DNS: " << port_text(config.ports.dns) << ")\n"
+      << ", HTTPS: " << port_text(config.ports.https) << ", gRPC: " << port_text(facts.grpc_port)
+      << ", gRPC-TLS: " << port_text(facts.grpc_tls_port) << ", DNS: " << port_text(config.ports.dns) << ")\n"
       << "      Cluster Addr: " << facts.advertised << " (LAN: " << port_text(config.ports.serf_lan)
       << ", WAN: " << port_text(config.ports.serf_wan) << ")\n"
       << "           Encrypt: Gossip: " << yes_no(facts.encrypted)
@@ -72,6 +74,11 @@ std::string banner(const agent::Config& config, const node::AgentFacts& facts) {
       << ", Auto-Encrypt-TLS: " << yes_no(config.auto_encrypt.tls || config.auto_encrypt.allow_tls) << "\n"
       << "\n==> Log data will now stream in as it occurs:\n\n";
   return std::move(out).str();
+}
+
+std::shared_ptr<void> add_xds(const node::GrpcParts& parts) {
+  return std::make_shared<xds::Service>(xds::Service::Parts{parts.env, parts.server, parts.backend,
+                                                            parts.directory, parts.manager, parts.metrics});
 }
 
 int fail(const Status& status) {
@@ -186,7 +193,8 @@ class AgentProcess {
             .left = [this] { loop_->stop(0); },
             .join_failed = [this](const Status&) { loop_->stop(kFailure); },
             .broken = [this](const Status&) { loop_->stop(kFailure); },
-            .site = ui::bundle()};
+            .site = ui::bundle(),
+            .add_grpc_services = add_xds};
   }
 
   /// What the configuration is now: the running one with all that a reload may change.

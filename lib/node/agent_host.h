@@ -13,6 +13,8 @@
 
 namespace discovery::node {
 
+struct GrpcParts;
+
 /// What surrounds an agent, and does for it what it cannot do itself. All of it may be left out.
 struct AgentHost {
   using Done = std::function<void(Status)>;
@@ -44,6 +46,8 @@ struct AgentHost {
   bool dns_over_udp = true;
   /// Whether a reload keeps services that callers registered, even in development mode.
   bool keeps_registrations = false;
+  /// Adds services to the gRPC server, and returns their owner. Left out: no gRPC port is opened.
+  std::function<std::shared_ptr<void>(const GrpcParts& parts)> add_grpc_services{};
 };
 
 }  // namespace discovery::node

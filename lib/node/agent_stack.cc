@@ -30,6 +30,7 @@
 #include "lib/node/control.h"
 #include "lib/node/definitions.h"
 #include "lib/node/gauges.h"
+#include "lib/node/grpc_parts.h"
 #include "lib/node/listeners.h"
 #include "lib/node/node_id.h"
 #include "lib/node/own_backend.h"
@@ -190,7 +191,11 @@ class WholeAgent final : public AgentStack {
         backups_(env, control_, config_.snapshot_dir, config_.datacenter),
         watches_(env, api_, *events_, agent_options_.checker.tls, agent_options_.checker.tls_unverified,
                  config_.proxies),
-        listeners_({env, config_, tls_, metrics_, backend(), http_, host_.dns_over_udp}) {
+        listeners_({env, config_, tls_, metrics_, backend(), http_, host_.dns_over_udp,
+                    host_.add_grpc_services ? &grpc_ : nullptr}) {
+    if (host_.add_grpc_services)
+      grpc_services_ =
+          host_.add_grpc_services({env, grpc_, state_, mesh_->proxies(), mesh_->manager(), metrics_});
     rpc_accounting_.set_limit(config_.limits.rpc_rate, config_.limits.rpc_max_burst);
     tls_.on_checks_changed([this](const AgentTls::ForChecks& own) {
       const health::Checker::Options& usual = agent_options_.checker;
@@ -214,6 +219,7 @@ class WholeAgent final : public AgentStack {
   /// The agent and the server answer those who still wait when they go, and these answers go out through the
   /// API.
   ~WholeAgent() override {
+    grpc_services_.reset();
     listeners_.stop_dns();
     api_.end_feeds();
     watches_.replace({});
@@ -255,6 +261,8 @@ class WholeAgent final : public AgentStack {
     watches_.replace(std::move(initial_.watches));
     if (Status status = listeners_.start(); !status.ok()) return status;
     facts_.http = listeners_.http_endpoints();
+    facts_.grpc_port = config_.ports.grpc;
+    if (tls_.serves_grpc()) facts_.grpc_tls_port = config_.ports.grpc_tls;
     facts_.dns = listeners_.dns_endpoints();
     if (Status status = cluster_ ? cluster_->listen() : Status(); !status.ok()) return status;
     if (Status status = pools_ ? pools_->start() : Status(); !status.ok()) return status;
@@ -265,6 +273,7 @@ class WholeAgent final : public AgentStack {
   }
 
   void shutdown(Duration grace, UniqueFunction<void()> done) override {
+    grpc_.shutdown();
     listeners_.stop_dns();
     api_.end_feeds();
     watches_.replace({});
@@ -483,6 +492,8 @@ class WholeAgent final : public AgentStack {
   std::optional<ServerMetrics> server_metrics_;
   Backups backups_;
   Watches watches_;
+  grpc::Server grpc_{env_, grpc_options(config_)};
+  std::shared_ptr<void> grpc_services_;
   Listeners listeners_;
   AgentFacts facts_;
 };
@@ -490,7 +501,8 @@ class WholeAgent final : public AgentStack {
 }  // namespace
 
 Result<std::unique_ptr<AgentStack>> AgentStack::create(env::Env& env, Config config, AgentHost host) {
-  config.server = config.server || !config.gossip;             // who is in no pool would find none
+  config.server = config.server || !config.gossip;  // who is in no pool would find none
+  drop_unusable_grpc_defaults(env, config, host.add_grpc_services != nullptr);
   Result<Inputs> inputs = read_inputs(config, AgentTls(env));  // before anything is written
   if (!inputs.ok()) return inputs.status();
   Result<std::shared_ptr<void>> lock = lock_data_dir(env, config);

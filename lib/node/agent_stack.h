@@ -22,6 +22,7 @@ struct AgentFacts {
   std::vector<env::Endpoint> http;  ///< where HTTP is served, with the ports that were found
   std::vector<env::Endpoint> dns;   ///< where DNS is served, by UDP and TCP
   bool encrypted = false;           ///< whether its pool is
+  int grpc_port = agent::kPortOff, grpc_tls_port = agent::kPortOff;
 };
 
 /// A server, which holds the state itself, or a client agent, which asks servers: with its own services, HTTP

@@ -46,7 +46,6 @@ TEST_CASE("missing: what would only look safe is refused by its key", "[config]"
       {"retry_join = [\"10.0.0.1\", \"provider=aws tag_key=role\"]", "retry_join: "},
       {"retry_join_wan = [\"provider=gce\"]", "retry_join_wan: "},
       {"connect { ca_provider = \"vault\" }", "connect.ca_provider: "},
-      {"tls { grpc { verify_incoming = true } }", "tls.grpc.verify_incoming: "},
   };
   for (const auto& [fragment, beginning] : asked) {
     INFO(fragment);

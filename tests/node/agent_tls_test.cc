@@ -90,6 +90,7 @@ TEST_CASE_METHOD(TlsAgent, "running checks follow the agent's TLS settings", "[a
   });
   for (const std::string server_name : {"", "other", "node-1"}) {
     AgentTls::Setup setup = *agent_tls.load(config);
+    setup.https = setup.incoming;  // offers no HTTP/2, which the listener above does not speak
     REQUIRE(agent_tls.load_for_checks(config, server_name, setup.checks).ok());
     agent_tls.use(setup);
     world.run_for(std::chrono::seconds(3));

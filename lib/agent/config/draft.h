@@ -13,7 +13,7 @@ namespace discovery::config {
 struct Draft : agent::Config {
   std::string source{};  ///< the file or fragment that is being added
   std::string client_text = "127.0.0.1";
-  std::string dns_text{}, http_text{}, https_text{}, grpc_text{};
+  std::string dns_text{}, http_text{}, https_text{}, grpc_text{}, grpc_tls_text{};
   std::string advertise_ipv4_text{}, advertise_ipv6_text{}, advertise_wan_ipv4_text{},
       advertise_wan_ipv6_text{};
 

@@ -134,6 +134,23 @@ void share_open_files(agent::Config& config, const Host& host) {
   }
 }
 
+/// A server has gRPC over TLS by default, if it has the certificates and no other use for the port.
+void default_grpc_ports(agent::Config& config, const Merge& merge) {
+  constexpr int kGrpcTlsPort = 8503;
+  agent::PortsConfig& ports = config.ports;
+  ports.grpc_is_default = !merge.places().contains("ports.grpc");
+  ports.grpc_tls_is_default = !merge.places().contains("ports.grpc_tls");
+  const agent::TlsStanza tls = config.tls.complete(config.tls.grpc);
+  if (!ports.grpc_tls_is_default || !config.server || !has_certificate(tls) ||
+      (*tls.verify_incoming && !has_ca(tls)))
+    return;
+  for (const int other :
+       {ports.dns, ports.http, ports.https, ports.grpc, ports.server, ports.serf_lan, ports.serf_wan}) {
+    if (other == kGrpcTlsPort) return;
+  }
+  ports.grpc_tls = kGrpcTlsPort;
+}
+
 /// Makes of what the sources say a configuration that is complete and makes sense.
 Result<LoadedConfig> complete(const Merge& merge, const Sources& sources, const Host& host,
                               LoadedConfig loaded) {
@@ -146,6 +163,7 @@ Result<LoadedConfig> complete(const Merge& merge, const Sources& sources, const 
   Result<agent::Config> config = resolve(std::move(draft), host, merge.problems(), loaded.warnings);
   if (!config.ok()) return config.status();
   loaded.config = std::move(*config);
+  default_grpc_ports(loaded.config, merge);
 
   Result<std::vector<std::string>> warnings = agent::validate(loaded.config);
   if (!warnings.ok()) return warnings.status();

@@ -42,8 +42,6 @@ constexpr Missing kMissing[] = {
     {"connect.enable_mesh_gateway_wan_federation",
      "mesh gateways are not supported: servers would contact other datacenters directly",
      "leave it out and use retry_join_wan"},
-    {"tls.grpc.verify_incoming",
-     "nothing is served at the ports for gRPC yet: proxies would find nobody there", "leave it out"},
 };
 
 }  // namespace

@@ -200,6 +200,7 @@ void resolve_listeners(Draft& draft, Addresses& addresses, std::vector<std::stri
   draft.addresses.http = listeners("addresses.http", draft.http_text);
   draft.addresses.https = listeners("addresses.https", draft.https_text);
   draft.addresses.grpc = listeners("addresses.grpc", draft.grpc_text);
+  draft.addresses.grpc_tls = listeners("addresses.grpc_tls", draft.grpc_tls_text);
 }
 
 /// The agent is in its pools. A template among the addresses to join stands for any number of them.

@@ -7,13 +7,11 @@
 
 #include "lib/foundation/base/encoding.h"
 #include "lib/foundation/base/strings.h"
+#include "lib/net/grpc/framing.h"
 #include "lib/net/http1/message.h"
 
 namespace discovery::health {
 namespace {
-
-/// Before each message: whether it is compressed, and its size.
-constexpr std::size_t kPrefix = 5;
 
 // Wire types of protocol buffers (https://protobuf.dev/programming-guides/encoding/).
 constexpr std::uint64_t kVarint = 0;
@@ -150,9 +148,7 @@ http2::Request grpc_health_request(std::string_view service) {
   request.path = "/grpc.health.v1.Health/Check";
   request.fields = {
       {"content-type", "application/grpc"}, {"user-agent", "Consul Health Check"}, {"te", "trailers"}};
-  request.body += '\0';
-  for (const int shift : {24, 16, 8, 0}) request.body += static_cast<char>(message.size() >> shift);
-  request.body += message;
+  request.body = grpc::frame(message);
   return request;
 }
 
@@ -161,13 +157,13 @@ Result<std::string> grpc_serving_status(const http2::Response& response) {
     return failure(code_of_http(response.status), wrong);
   if (Status status = call_status(response); !status.ok()) return status;
   const std::string_view body = response.body;
-  if (body.size() < kPrefix) return failure("Internal", "unexpected EOF");
-  if (body.front() != '\0')
+  const std::optional<grpc::Prefix> prefix = grpc::read_prefix(body);
+  if (!prefix) return failure("Internal", "unexpected EOF");
+  if (prefix->compressed)
     return failure("Internal", "grpc: compressed flag set with identity or empty encoding");
-  std::uint32_t size = 0;
-  for (const char byte : body.substr(1, 4)) size = size << 8 | static_cast<std::uint8_t>(byte);
-  if (size > body.size() - kPrefix) return failure("Internal", "unexpected EOF");
-  const auto status = read_serving_status(body.substr(kPrefix, size));
+  const std::size_t size = prefix->message_bytes;
+  if (size > body.size() - grpc::Prefix::kBytes) return failure("Internal", "unexpected EOF");
+  const auto status = read_serving_status(body.substr(grpc::Prefix::kBytes, size));
   if (!status) return failure("Internal", "grpc: failed to unmarshal the received message");
   return serving_word(*status);
 }

@@ -211,7 +211,8 @@ Status check_addresses(const Config& config, Warnings& warnings) {
         check_listen_addresses("addresses.dns", config.addresses.dns),
         check_listen_addresses("addresses.http", config.addresses.http),
         check_listen_addresses("addresses.https", config.addresses.https),
-        check_listen_addresses("addresses.grpc", config.addresses.grpc)}) {
+        check_listen_addresses("addresses.grpc", config.addresses.grpc),
+        check_listen_addresses("addresses.grpc_tls", config.addresses.grpc_tls)}) {
     if (!status.ok()) return status;
   }
   const auto is_unix = [](const std::string& address) { return address.starts_with(kUnixPrefix); };
@@ -482,20 +483,27 @@ Status check_enrolment(const Config& config) {
 Status check_tls(const Config& config) {
   constexpr std::string_view kVersions[] = {"",        "TLS_AUTO", "TLSv1_0", "TLSv1_1", "TLSv1_2",
                                             "TLSv1_3", "tls10",    "tls11",   "tls12",   "tls13"};
-  for (const TlsStanza* given : {&config.tls.https, &config.tls.internal_rpc}) {
+  for (const TlsStanza* given : {&config.tls.https, &config.tls.internal_rpc, &config.tls.grpc}) {
     const TlsStanza tls = config.tls.complete(*given);
-    const bool is_https = given == &config.tls.https;
+    const bool is_https = given == &config.tls.https, is_grpc = given == &config.tls.grpc;
     const auto wrong = [&](const std::string& what) {
-      return invalid_argument((is_https ? "tls.https: " : "tls.internal_rpc: ") + what);
+      return invalid_argument((is_https  ? "tls.https: "
+                               : is_grpc ? "tls.grpc: "
+                                         : "tls.internal_rpc: ") +
+                              what);
     };
     const bool trusts = has_ca(tls);
     const bool certified = has_certificate(tls) || config.auto_encrypt.tls || config.auto_config.enabled;
+    // A stanza that no listener uses may be incomplete, unless it asks for verification itself.
+    if (is_grpc && (config.ports.grpc_tls == kPortOff || !certified) &&
+        !given->verify_incoming.value_or(false))
+      continue;
     if (tls.cert_file.empty() != tls.key_file.empty())
       return wrong("cert_file and key_file belong together: give both");
     if (*tls.verify_incoming && (!trusts || !certified))
       return wrong(
           "verify_incoming needs ca_file or ca_path, cert_file and key_file: `discoveryd secure` makes them");
-    if (!is_https && *tls.verify_outgoing && !trusts)
+    if (!is_https && !is_grpc && *tls.verify_outgoing && !trusts)
       return wrong("verify_outgoing needs ca_file or ca_path");
     if (std::find(std::begin(kVersions), std::end(kVersions), tls.tls_min_version) == std::end(kVersions))
       return wrong("tls_min_version \"" + tls.tls_min_version + "\" is unknown: say TLSv1_2 or TLSv1_3");

@@ -29,7 +29,7 @@ inline constexpr int kPortOff = -1;
 /// Where each listener listens: IP addresses, and "unix:///path" except for DNS. Empty: at
 /// Config::client_addr.
 struct AddressesConfig {
-  std::vector<std::string> dns, http, https, grpc;
+  std::vector<std::string> dns, http, https, grpc, grpc_tls;
 };
 
 /// 1 to 65535, or kPortOff.
@@ -46,6 +46,7 @@ struct PortsConfig {
   int proxy_min_port = 20000, proxy_max_port = 20255;
   int sidecar_min_port = 21000, sidecar_max_port = 21255;
   int expose_min_port = 21500, expose_max_port = 21755;
+  bool grpc_is_default = false, grpc_tls_is_default = false;  ///< then it is no error if the port is in use
 };
 
 /// Who owns Unix sockets that the agent makes; empty members leave it to the system.
@@ -179,9 +180,10 @@ inline bool has_certificate(const TlsStanza& tls) {
 }
 
 struct TlsConfig {
-  TlsStanza defaults{}, https{}, internal_rpc{};
+  TlsStanza defaults{}, https{}, internal_rpc{}, grpc{};
+  bool grpc_use_auto_cert = true;  ///< without a certificate of its own, gRPC presents the issued one
 
-  /// One of the last two, with the defaults filled in.
+  /// A stanza, with the defaults filled in.
   TlsStanza complete(TlsStanza stanza) const;
 };
 
@@ -255,6 +257,8 @@ struct Config {
   std::string data_dir;      ///< must be set except in dev_mode
   int raft_multiplier = 1;   ///< scales the timing of elections, 1 to 10
   int raft_protocol = 3;
+  Duration grpc_keepalive_interval = std::chrono::seconds(30);
+  Duration grpc_keepalive_timeout = std::chrono::seconds(20);
   Duration rpc_hold_timeout = std::chrono::seconds(7);  ///< how long a request waits for a leader
   Duration server_rejoin_age_max{};  ///< a server that was down for longer refuses to start; 0: no limit
   AutopilotConfig autopilot{};

@@ -14,6 +14,7 @@
 #include "lib/model/catalog/describe_records.h"
 #include "lib/model/catalog/protobuf_records.h"
 #include "lib/model/errors.h"
+#include "lib/net/grpc/framing.h"
 #include "lib/net/http2/client.h"
 
 namespace discovery::rpc {
@@ -23,17 +24,6 @@ using Reply = http2::ServerConnection::Reply;
 
 /// A subscriber that has so much to read yet is told only what there is once it has.
 constexpr std::size_t kMostUnsent = std::size_t{1} << 20;
-
-/// Codes of gRPC (https://grpc.io/docs/guides/status-codes/).
-enum class Grpc : std::uint8_t {
-  kUnknown = 2,
-  kInvalidArgument = 3,
-  kPermissionDenied = 7,
-  kFailedPrecondition = 9,
-  kAborted = 10,
-  kUnimplemented = 12,
-  kUnavailable = 14
-};
 
 enum class Topic : std::uint8_t { kUnknown = 0, kHealth = 1, kConnectHealth = 2 };
 
@@ -61,24 +51,6 @@ void describe_wire(Archive& archive, R& request) {
   archive.field(4, request.index);
   archive.field(5, request.datacenter);
   archive.field(10, request.subject);
-}
-
-/// A message behind its prefix: that it is not compressed, and its size.
-std::string frame(std::string_view message) {
-  std::string out(1, '\0');
-  for (int shift = 24; shift >= 0; shift -= 8) out += static_cast<char>(message.size() >> shift & 0xFFU);
-  out += message;
-  return out;
-}
-
-/// The only message of a request's body; none if it is not whole, or compressed.
-std::optional<std::string_view> message_of(std::string_view body) {
-  constexpr std::size_t kPrefix = 5;
-  if (body.size() < kPrefix || body[0] != '\0') return std::nullopt;
-  std::size_t size = 0;
-  for (const char byte : body.substr(1, 4)) size = size << 8U | static_cast<unsigned char>(byte);
-  body.remove_prefix(kPrefix);
-  return body.size() == size ? std::optional(body) : std::nullopt;
 }
 
 /// \name Events, each with the index at which it is true
@@ -115,11 +87,8 @@ std::string batch(Index index, const std::vector<std::string>& events) {
 }
 /// @}
 
-void refuse(Reply reply, Grpc code, std::string message) {
-  reply.refuse({{":status", "200"},
-                {"content-type", "application/grpc"},
-                {"grpc-status", std::to_string(static_cast<int>(code))},
-                {"grpc-message", std::move(message)}});
+void refuse(Reply reply, grpc::StatusCode code, std::string_view message) {
+  reply.refuse(grpc::trailers_only(code, message));
 }
 
 constexpr std::string_view kTransferPath =
@@ -171,7 +140,7 @@ class GrpcService::Subscriber final : private model::Sink {
  public:
   Subscriber(GrpcService& owner, std::uint64_t number, const SubscribeRequest& request, Reply reply)
       : owner_(owner), number_(number), resumes_(request.index > 0), reply_(std::move(reply)) {
-    reply_.begin({{":status", "200"}, {"content-type", "application/grpc"}});
+    reply_.begin(grpc::response_head());
     reply_.watch([this] { show(); }, [this] { owner_.drop(number_); });
     model::ListServiceHealth query;
     query.service = request.subject->key;
@@ -194,11 +163,11 @@ class GrpcService::Subscriber final : private model::Sink {
   void on_error(const Status& status) override {
     const bool forbidden =
         status.code() == Code::kPermissionDenied || status.code() == Code::kUnauthenticated;
-    end(forbidden ? Grpc::kPermissionDenied : Grpc::kUnavailable, status.message());
+    end(forbidden ? grpc::StatusCode::kPermissionDenied : grpc::StatusCode::kUnavailable, status.message());
   }
 
-  void end(Grpc code, const std::string& why) {
-    reply_.end({{"grpc-status", std::to_string(static_cast<int>(code))}, {"grpc-message", why}});
+  void end(grpc::StatusCode code, const std::string& why) {
+    reply_.end(grpc::trailers(code, why));
     owner_.env_.post([&owner = owner_, number = number_, life = lifetime_.token()] {
       if (!life.expired()) owner.drop(number);
     });
@@ -215,15 +184,15 @@ class GrpcService::Subscriber final : private model::Sink {
   void show() {
     if (!latest_ || (shown_ && shown_->shared == latest_->shared)) return;
     if (shown_ && shown_->meta.epoch != latest_->meta.epoch)
-      return end(Grpc::kAborted, "the state was replaced, subscribe again");
+      return end(grpc::StatusCode::kAborted, "the state was replaced, subscribe again");
     const Index index = std::max<Index>(latest_->meta.index, 1);
     if (!shown_) {
-      if (resumes_) reply_.send(frame(new_snapshot(index)));
+      if (resumes_) reply_.send(grpc::frame(new_snapshot(index)));
       for (const model::CheckServiceNode& row : std::get<model::CheckServiceNodes>(latest_->value()))
-        reply_.send(frame(health_event(index, row, false)));
-      reply_.send(frame(end_of_snapshot(index)));
+        reply_.send(grpc::frame(health_event(index, row, false)));
+      reply_.send(grpc::frame(end_of_snapshot(index)));
     } else if (const std::vector<std::string> events = changes(index); !events.empty()) {
-      reply_.send(frame(batch(index, events)));
+      reply_.send(grpc::frame(batch(index, events)));
     }
     shown_ = latest_;
   }
@@ -275,23 +244,24 @@ void GrpcService::serve(const http2::Incoming& request, Reply reply) {
   if (request.path == kTransferPath) return transfer(request, std::move(reply));
   // By this code Consul's agents know that their proxies need not wait for peers.
   if (request.path.starts_with("/hashicorp.consul.internal.peering.PeeringService/"))
-    return refuse(std::move(reply), Grpc::kFailedPrecondition,
+    return refuse(std::move(reply), grpc::StatusCode::kFailedPrecondition,
                   "peering must be enabled to use this endpoint");
   if (request.path != "/subscribe.StateChangeSubscription/Subscribe") {
     const std::string_view path = request.path;
     const std::size_t slash = std::min(path.rfind('/'), path.size());
-    return refuse(std::move(reply), Grpc::kUnimplemented,
+    return refuse(std::move(reply), grpc::StatusCode::kUnimplemented,
                   "unknown service " + std::string(path.substr(std::min<std::size_t>(path.size(), 1),
                                                                slash > 0 ? slash - 1 : 0)));
   }
   SubscribeRequest wanted;
-  const auto message = message_of(request.body);
+  const auto message = grpc::only_message(request.body);
   codec::ProtobufReader reader(message.value_or(std::string_view()));
   describe_wire(reader, wanted);
   if (!message || !reader.ok())
-    return refuse(std::move(reply), Grpc::kInvalidArgument, "the request cannot be read");
+    return refuse(std::move(reply), grpc::StatusCode::kInvalidArgument, "the request cannot be read");
   if ((wanted.topic != Topic::kHealth && wanted.topic != Topic::kConnectHealth) || !wanted.subject)
-    return refuse(std::move(reply), Grpc::kInvalidArgument, "nothing is published about this topic");
+    return refuse(std::move(reply), grpc::StatusCode::kInvalidArgument,
+                  "nothing is published about this topic");
   const std::uint64_t number = ++last_number_;
   subscribers_.emplace(number, std::make_unique<Subscriber>(*this, number, wanted, std::move(reply)));
 }
@@ -300,22 +270,22 @@ void GrpcService::drop(std::uint64_t number) { subscribers_.erase(number); }
 
 void GrpcService::transfer(const http2::Incoming& request, Reply reply) {
   std::string id;
-  const auto message = message_of(request.body);
+  const auto message = grpc::only_message(request.body);
   codec::ProtobufReader reader(message.value_or(std::string_view()));
   reader.field(1, id);
   if (!message || !reader.ok())
-    return refuse(std::move(reply), Grpc::kInvalidArgument, "the request cannot be read");
+    return refuse(std::move(reply), grpc::StatusCode::kInvalidArgument, "the request cannot be read");
   Call call;
   for (const http2::Field& field : request.fields)
     if (field.name == kTokenField) call.token = field.value;
   cluster_.transfer_leadership(std::move(id), std::move(call))
       .then([reply = std::move(reply)](const Result<Unit>& done) mutable {
-        if (!done.ok()) return refuse(std::move(reply), Grpc::kUnknown, done.status().message());
+        if (!done.ok()) return refuse(std::move(reply), grpc::StatusCode::kUnknown, done.status().message());
         std::string success;
         codec::ProtobufWriter(success).field(1, true);
-        reply.begin({{":status", "200"}, {"content-type", "application/grpc"}});
-        reply.send(frame(success));
-        reply.end({{"grpc-status", "0"}});
+        reply.begin(grpc::response_head());
+        reply.send(grpc::frame(success));
+        reply.end(grpc::trailers(grpc::StatusCode::kOk));
       });
 }
 
@@ -330,7 +300,7 @@ Async<Unit> ask_to_transfer(env::Env& env, const ServerConnection::Dial& dial, s
                      .fields = {{"content-type", "application/grpc"},
                                 {"te", "trailers"},
                                 {std::string(kTokenField), call.token}},
-                     .body = frame(message)};
+                     .body = grpc::frame(message)};
   return Async<Unit>::pending([&env, dial, asking](Async<Unit>::Callback done) {
     asking->done = std::move(done);
     asking->timer = env.make_timer();

@@ -29,6 +29,21 @@ std::string without_final_dot(std::string name) {
   return name;
 }
 
+/// OpenSSL's callback for ALPN; `options` are the context's. Without a common protocol none is chosen.
+int choose_protocol(SSL*, const unsigned char** chosen, unsigned char* chosen_size,
+                    const unsigned char* offered, unsigned size, void* options) {
+  const std::string_view list(reinterpret_cast<const char*>(offered), size);
+  for (const std::string_view own : base::split(static_cast<Context::Options*>(options)->protocols, ',')) {
+    for (std::size_t at = 0; at < size; at += 1U + offered[at]) {
+      if (list.substr(at + 1, offered[at]) != own) continue;
+      *chosen = offered + at + 1;
+      *chosen_size = offered[at];
+      return SSL_TLSEXT_ERR_OK;
+    }
+  }
+  return SSL_TLSEXT_ERR_NOACK;
+}
+
 Status choose_ciphers(const OpenSsl& api, SSL_CTX& context, const Context::Options& options) {
   std::string list = options.serves && options.cipher_suites.empty() ? "ECDHE+AESGCM:ECDHE+CHACHA20" : "";
   for (const std::string& suite : options.cipher_suites) {
@@ -52,6 +67,8 @@ Result<SslContext> load(const OpenSsl& api, const Context::Options& options) {
   api.SSL_CTX_set_security_level(context.get(), 1);
   api.SSL_CTX_set_options(context.get(), SSL_OP_NO_RENEGOTIATION | SSL_OP_LEGACY_SERVER_CONNECT);
   if (Status status = choose_ciphers(api, *context, options); !status.ok()) return status;
+  if (!options.protocols.empty())
+    api.SSL_CTX_set_alpn_select_cb(context.get(), choose_protocol, const_cast<Context::Options*>(&options));
   if (options.serves) {
     // Sessions are tickets that clients keep.
     constexpr unsigned char kSessions[] = "discovery";

@@ -37,6 +37,7 @@ class Context {
     std::vector<std::string> cipher_suites{};  ///< of TLS 1.2, by IANA's names; none: OpenSSL's choice
     bool serves = false;                 ///< it is for accept(), whose choice is forward secrecy with AEAD
     std::string_view plaintext_reply{};  ///< static text that accept() sends to a client of plain HTTP
+    std::string protocols{};             ///< what accept() chooses from by ALPN, best first: "h2,http/1.1"
   };
   virtual ~Context() = default;
   /// kInvalidArgument if the certificates that are named cannot be read, or the key does not belong to the
