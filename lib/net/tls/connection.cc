@@ -11,9 +11,12 @@
 #include <utility>
 #include <vector>
 
+#include "lib/foundation/base/adaptive_buffer.h"
 #include "lib/foundation/base/strings.h"
+#include "lib/net/tls/client_sessions.h"
 #include "lib/net/tls/credentials.h"
 #include "lib/net/tls/openssl.h"
+#include "lib/net/tls/wire_buffers.h"
 
 namespace discovery::tls {
 namespace {
@@ -69,11 +72,23 @@ Result<SslContext> load(const OpenSsl& api, const Context::Options& options) {
   return context;
 }
 
+void adapt_to_proxy(const OpenSsl& api, SSL_CTX& context, bool serves, Context::ProxyOptions proxy) {
+  if (proxy.only_1_2) api.SSL_CTX_ctrl(&context, SSL_CTRL_SET_MAX_PROTO_VERSION, TLS1_2_VERSION, nullptr);
+  if (!serves) return;
+  // A ticket holds the client's certificate, and OpenSSL 3.0 takes longer to parse that than to resume.
+  api.SSL_CTX_set_options(&context, SSL_OP_NO_TICKET);
+  api.SSL_CTX_ctrl(&context, SSL_CTRL_SET_SESS_CACHE_MODE, SSL_SESS_CACHE_SERVER, nullptr);
+  api.SSL_CTX_ctrl(&context, SSL_CTRL_SET_SESS_CACHE_SIZE, kMaxSessions, nullptr);
+}
+
 /// Loading OpenSSL and reading what the system trusts takes some 20 ms and several megabytes, so it is put
 /// off until the first handshake, and done off the loop then.
 class LoadedContext final : public Context {
  public:
-  explicit LoadedContext(Options options) : options_(std::move(options)) {}
+  explicit LoadedContext(Options options, std::optional<ProxyOptions> proxy = {})
+      : options_(std::move(options)),
+        proxy_(proxy),
+        sessions_(proxy && !options_.serves ? std::make_shared<ClientSessions>() : nullptr) {}
 
   Status prepare() const {
     std::call_once(loaded_, [this] {
@@ -87,6 +102,8 @@ class LoadedContext final : public Context {
   /// REQUIRES: prepare() went well.
   Ssl make() const { return {api_->SSL_new(context_.get()), api_->SSL_free}; }
   const OpenSsl* api() const noexcept { return api_; }
+  bool for_proxy() const noexcept { return proxy_.has_value(); }
+  const std::shared_ptr<ClientSessions>& sessions() const noexcept { return sessions_; }
   bool verify() const noexcept { return options_.verify; }
   std::string_view plaintext_reply() const noexcept { return options_.plaintext_reply; }
 
@@ -109,10 +126,13 @@ class LoadedContext final : public Context {
     Result<SslContext> context = load(*api_, options_);
     if (!context.ok()) return context.status();
     context_ = *std::move(context);
+    if (proxy_) adapt_to_proxy(*api_, *context_, options_.serves, *proxy_);
     return {};
   }
 
   const Options options_;
+  const std::optional<ProxyOptions> proxy_;
+  const std::shared_ptr<ClientSessions> sessions_;  // null: connect() does not resume
   mutable std::once_flag loaded_;
   mutable std::atomic<bool> prepared_{false};
   mutable const OpenSsl* api_ = nullptr;
@@ -124,18 +144,28 @@ class LoadedContext final : public Context {
 class TlsStream final : public env::Stream, public std::enable_shared_from_this<TlsStream> {
  public:
   TlsStream(env::Env& env, std::unique_ptr<env::Stream> below, const LoadedContext& context)
-      : env_(env), below_(std::move(below)), api_(*context.api()), ssl_(context.make()) {
-    in_ = api_.BIO_new(api_.BIO_s_mem());
-    out_ = api_.BIO_new(api_.BIO_s_mem());
-    api_.SSL_set_bio(ssl_.get(), in_, out_);
+      : env_(env),
+        below_(std::move(below)),
+        api_(*context.api()),
+        ssl_(context.make()),
+        for_proxy_(context.for_proxy()),
+        sessions_(context.sessions()) {
+    attach_buffers(api_, *ssl_, wire_);
   }
+  ~TlsStream() override {
+    // Otherwise OpenSSL discards the session of a connection that ends without close_notify.
+    if (for_proxy_ && stepped_ && stepped_->ok()) api_.SSL_set_shutdown(ssl_.get(), SSL_SENT_SHUTDOWN);
+  }
+  TlsStream(const TlsStream&) = delete;
+  TlsStream& operator=(const TlsStream&) = delete;
 
   /// Makes it the server's end.
   void serve(const LoadedContext& context) {
     verifies_ = context.verify();
     plaintext_reply_ = context.plaintext_reply();
     api_.SSL_set_accept_state(ssl_.get());
-    workers_ = env_.make_workers(1);
+    serves_ = true;
+    if (!for_proxy_) workers_ = env_.make_workers(1);
   }
   bool peer_is(const std::string& name) const {
     X509* const peer = api_.SSL_get0_peer_certificate(ssl_.get());
@@ -147,6 +177,8 @@ class TlsStream final : public env::Stream, public std::enable_shared_from_this<
     X509* const peer = api_.SSL_get0_peer_certificate(ssl_.get());
     return peer == nullptr ? std::vector<std::string>() : uris_of(api_, peer);
   }
+
+  bool resumed() const { return api_.SSL_session_reused(ssl_.get()) == 1; }
 
   std::string_view protocol() const {
     const unsigned char* name = nullptr;
@@ -165,7 +197,11 @@ class TlsStream final : public env::Stream, public std::enable_shared_from_this<
     if (!is_address && !name.empty()) {
       std::string copy = name;  // OpenSSL has no const here
       api_.SSL_ctrl(ssl_.get(), SSL_CTRL_SET_TLSEXT_HOSTNAME, TLSEXT_NAMETYPE_host_name, copy.data());
-      if (verify) api_.SSL_set1_host(ssl_.get(), name.c_str());
+      if (verify && !for_proxy_) api_.SSL_set1_host(ssl_.get(), name.c_str());
+    }
+    if (sessions_) {
+      session_key_ = below_->remote().to_string() + ' ' + name;
+      sessions_->offer(api_, session_key_, *ssl_);
     }
     if (!server.protocol.empty()) {
       std::string list;
@@ -180,7 +216,7 @@ class TlsStream final : public env::Stream, public std::enable_shared_from_this<
   /// Calls `done` from the loop, once.
   void handshake(UniqueFunction<void(Status)> done) {
     handshake_done_ = std::move(done);
-    workers_ ? fill() : shake();  // a client speaks first
+    serves_ ? fill() : shake();  // a client speaks first
   }
 
   void read_some(std::span<char> buffer, ReadDone done) override {
@@ -198,7 +234,7 @@ class TlsStream final : public env::Stream, public std::enable_shared_from_this<
 
   void write(std::span<const std::string_view> pieces, WriteDone done) override {
     write_done_ = std::move(done);
-    api_.ERR_clear_error();  // as before each call: what others on this thread have left would pass for ours
+    clear_errors();
     // Short pieces make one record.
     std::array<char, kChunk / 4> gathered;  // NOLINT(cppcoreguidelines-pro-type-member-init)
     std::size_t size = 0;
@@ -226,6 +262,11 @@ class TlsStream final : public env::Stream, public std::enable_shared_from_this<
  private:
   static constexpr std::size_t kChunk = 16384;
 
+  /// Errors that others have left on this thread would pass for ours. Looking is cheaper than clearing.
+  void clear_errors() const {
+    if (api_.ERR_peek_error() != 0) api_.ERR_clear_error();
+  }
+
   void encrypt(std::string_view bytes) {
     std::size_t written = 0;
     if (!bytes.empty() && api_.SSL_write_ex(ssl_.get(), bytes.data(), bytes.size(), &written) != 1)
@@ -233,13 +274,13 @@ class TlsStream final : public env::Stream, public std::enable_shared_from_this<
   }
 
   /// Whether more has come from below than was handed over.
-  bool has_unread() const { return api_.SSL_pending(ssl_.get()) > 0 || api_.BIO_ctrl_pending(in_) > 0; }
+  bool has_unread() const { return api_.SSL_pending(ssl_.get()) > 0 || !wire_.input.empty() || final_read_; }
 
   /// One step of the handshake; nothing: more has to come. Threads: any, while nothing else touches `ssl_`.
   std::optional<Status> step() {
     api_.ERR_clear_error();
     const int result = api_.SSL_do_handshake(ssl_.get());
-    if (result == 1) return Status();
+    if (result == 1) return accept_session();
     if (api_.SSL_get_error(ssl_.get(), result) == SSL_ERROR_WANT_READ) return std::nullopt;
     const long verified = api_.SSL_get_verify_result(ssl_.get());
     std::string why = verified == X509_V_OK ? "tls: " + api_.last_error()
@@ -247,6 +288,13 @@ class TlsStream final : public env::Stream, public std::enable_shared_from_this<
                                                   api_.X509_verify_cert_error_string(verified);
     api_.ERR_clear_error();
     return Status(Code::kUnavailable, std::move(why));
+  }
+
+  Status accept_session() {
+    if (for_proxy_ && resumed() && peer_has_expired(api_, *api_.SSL_get_session(ssl_.get())))
+      return {Code::kUnavailable, "tls: the certificate of the resumed session has expired"};
+    if (sessions_) sessions_->keep(api_, session_key_, *ssl_);
+    return {};
   }
 
   /// Whether the next step of a server may compute with public keys. What is left of TLS 1.3 once a server
@@ -277,17 +325,16 @@ class TlsStream final : public env::Stream, public std::enable_shared_from_this<
     });
   }
 
-  /// Reads from below, and goes on with what was waiting for it.
+  /// Reads from below, and goes on with what was waiting for it. REQUIRES: OpenSSL has consumed all input.
   void fill() {
     if (filling_) return;
     filling_ = true;
-    if (!memory_) memory_ = std::make_unique<std::array<char, kChunk>>();
-    below_->read_some(*memory_, [this](const Result<std::size_t>& size) {
+    below_->read_some(memory_.prepare(), [this](const Result<std::size_t>& size) {
       filling_ = false;
       take(size);
       // An HTTP method starts with a capital letter; no TLS record does.
       const std::string_view reply = std::exchange(plaintext_reply_, {});
-      if (!reply.empty() && !ended_ && memory_->front() >= 'A' && memory_->front() <= 'Z')
+      if (!reply.empty() && !ended_ && wire_.input.front() >= 'A' && wire_.input.front() <= 'Z')
         return refuse_plaintext(reply);
       if (handshake_done_) return ended_ ? finish_handshake(broken()) : shake();
       if (read_done_) try_read();
@@ -304,7 +351,7 @@ class TlsStream final : public env::Stream, public std::enable_shared_from_this<
   /// Hands what has come from below, into memory_, to OpenSSL.
   void take(const Result<std::size_t>& size) {
     if (size.ok() && *size > 0) {
-      api_.BIO_write(in_, memory_->data(), static_cast<int>(*size));
+      wire_.input = memory_.commit(*size);
       return;
     }
     ended_ = true;
@@ -320,20 +367,33 @@ class TlsStream final : public env::Stream, public std::enable_shared_from_this<
     if (!read_done_) return;
     auto result = decrypt(buffer_);
     if (!result) return fill();
+    // TLS 1.3 sends its ticket after the handshake.
+    if (sessions_) std::exchange(sessions_, nullptr)->keep(api_, session_key_, *ssl_);
     auto done = std::move(read_done_);
     done(*std::move(result));  // may destroy this
   }
 
   /// The next plain bytes, the end, or why there are none; nothing if more has to come from below for that.
   std::optional<Result<std::size_t>> decrypt(std::span<char> buffer) {
-    std::size_t got = 0;
-    api_.ERR_clear_error();
-    const int result = api_.SSL_read_ex(ssl_.get(), buffer.data(), buffer.size(), &got);
-    const int error = result == 1 ? SSL_ERROR_NONE : api_.SSL_get_error(ssl_.get(), result);
-    if (api_.BIO_ctrl_pending(out_) > 0) flush();
-    if (result == 1) return got;
-    if (error == SSL_ERROR_ZERO_RETURN) return std::size_t{0};
-    if (error != SSL_ERROR_WANT_READ) return Status(Code::kUnavailable, "tls: " + api_.last_error());
+    std::size_t total = 0;
+    clear_errors();
+    while (!final_read_ && total < buffer.size() && has_unread()) {
+      std::size_t got = 0;
+      if (api_.SSL_read_ex(ssl_.get(), buffer.data() + total, buffer.size() - total, &got) == 1) {
+        total += got;
+        continue;
+      }
+      const int error = api_.SSL_get_error(ssl_.get(), 0);
+      if (error == SSL_ERROR_WANT_READ && wire_.input.empty()) break;
+      if (error == SSL_ERROR_ZERO_RETURN) {
+        final_read_.emplace(std::size_t{0});
+      } else {
+        final_read_.emplace(Status(Code::kUnavailable, "tls: " + api_.last_error()));
+      }
+    }
+    if (!wire_.output.empty()) flush();
+    if (total > 0 || buffer.empty()) return total;
+    if (final_read_) return final_read_;
     if (!ended_) return std::nullopt;
     if (read_failure_.ok()) return std::size_t{0};
     return read_failure_;
@@ -342,12 +402,7 @@ class TlsStream final : public env::Stream, public std::enable_shared_from_this<
   /// Carries what OpenSSL has written to the stream below, and ends the caller's write once all is gone.
   void flush() {
     if (flushing_) return;
-    char* bytes = nullptr;
-    const long size = api_.BIO_ctrl(out_, BIO_CTRL_INFO, 0, &bytes);
-    if (size > 0) {
-      pending_.assign(bytes, static_cast<std::size_t>(size));
-      api_.BIO_ctrl(out_, BIO_CTRL_RESET, 0, nullptr);
-    }
+    if (!wire_.output.empty()) pending_.swap(wire_.output);
     if (pending_.empty() && !write_done_) return finish_shutdown();
     flushing_ = true;
     const std::array<std::string_view, 1> pieces = {pending_};
@@ -355,7 +410,8 @@ class TlsStream final : public env::Stream, public std::enable_shared_from_this<
       flushing_ = false;
       pending_.clear();
       if (!status.ok()) write_failure_ = std::move(status);
-      if (api_.BIO_ctrl_pending(out_) > 0 && write_failure_.ok()) return flush();
+      if (!wire_.output.empty() && write_failure_.ok()) return flush();
+      if (wire_.output.empty()) pending_.swap(wire_.output);  // so that only one of them grows
       if (shutting_down_) finish_shutdown();
       if (!write_done_) return;
       auto done = std::move(write_done_);
@@ -370,18 +426,22 @@ class TlsStream final : public env::Stream, public std::enable_shared_from_this<
   env::Env& env_;
   std::unique_ptr<env::Stream> below_;
   const OpenSsl& api_;
+  WireBuffers wire_;
   Ssl ssl_;
-  BIO* in_;   // of ssl_
-  BIO* out_;  // of ssl_
+  const bool for_proxy_;
+  std::shared_ptr<ClientSessions> sessions_;  // until the first read
+  std::string session_key_;
   UniqueFunction<void(Status)> handshake_done_;
   std::span<char> buffer_;
   ReadDone read_done_;
   WriteDone write_done_;
   Status write_failure_;
   Status read_failure_;
-  std::unique_ptr<std::array<char, kChunk>> memory_;
+  std::optional<Result<std::size_t>> final_read_;  // close_notify or a protocol error
+  base::AdaptiveBuffer memory_;
   std::string pending_;
   std::string_view plaintext_reply_;  // until the first bytes arrive
+  bool serves_ = false;
   bool filling_ = false;
   bool verifies_ = false;  // its clients
   bool flushing_ = false;
@@ -478,6 +538,12 @@ Result<std::shared_ptr<const Context>> Context::create(const Options& options) {
   return std::shared_ptr<const Context>(std::move(context));
 }
 
+Result<std::shared_ptr<const Context>> Context::create_for_proxy(const Options& options, ProxyOptions proxy) {
+  auto context = std::make_shared<LoadedContext>(options, proxy);
+  if (Status status = context->prepare(); !status.ok()) return status;
+  return std::shared_ptr<const Context>(std::move(context));
+}
+
 std::unique_ptr<Handshake> connect(env::Env& env, std::unique_ptr<env::Stream> stream,
                                    const std::shared_ptr<const Context>& context, Server server,
                                    Duration timeout,
@@ -503,6 +569,11 @@ bool peer_is(const env::Stream& stream, const std::string& name) {
 std::vector<std::string> peer_uris(const env::Stream& stream) {
   const auto* const secured = dynamic_cast<const OwnedStream*>(&stream);
   return secured == nullptr ? std::vector<std::string>() : secured->shared().peer_uris();
+}
+
+bool is_resumed(const env::Stream& stream) {
+  const auto* const secured = dynamic_cast<const OwnedStream*>(&stream);
+  return secured != nullptr && secured->shared().resumed();
 }
 
 std::string_view negotiated_protocol(const env::Stream& stream) {

@@ -44,6 +44,13 @@ class Context {
   /// that is put off until the first handshakes, which await a worker that does it.
   static Result<std::shared_ptr<const Context>> create(const Options& options);
 
+  struct ProxyOptions {
+    bool only_1_2 = false;  ///< whether TLS 1.3 is refused
+  };
+  /// As create(), for a mesh proxy. Both ends cache sessions, and handshakes run on the loop. Server::name is
+  /// only sent: the caller must check peer_uris() before it uses a stream.
+  static Result<std::shared_ptr<const Context>> create_for_proxy(const Options& options, ProxyOptions proxy);
+
   /// When this end's certificate expires; nothing if it has none.
   virtual std::optional<std::chrono::system_clock::time_point> certificate_expiry() const = 0;
 
@@ -84,6 +91,9 @@ bool peer_is(const env::Stream& stream, const std::string& name);
 
 /// The URIs in the certificate of such a stream's other end.
 std::vector<std::string> peer_uris(const env::Stream& stream);
+
+/// Whether such a stream has resumed an earlier session.
+bool is_resumed(const env::Stream& stream);
 
 /// The protocol that ALPN chose for such a stream; empty if none.
 std::string_view negotiated_protocol(const env::Stream& stream);
