@@ -7,6 +7,8 @@
 #include <utility>
 #include <vector>
 
+#include "lib/agent/remote/connections.h"
+#include "lib/agent/remote/mesh_answers.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/model/answer.h"
 #include "lib/model/answer_forms.h"
@@ -134,6 +136,13 @@ class Decoder {
         model::QueryExecutions{std::make_shared<const model::QueryExecution>(std::move(form.found))});
   }
   Decoded operator()(const model::ReadTxn&) const { return as_value(decode_txn(body_)); }
+  Decoded operator()(const model::GetAuthority&) const { return as_value(decode_roots(body_)); }
+  Decoded operator()(const model::MatchIntentions&) const { return as_value(decode_intention_match(body_)); }
+  Decoded operator()(const model::CompileChain&) const { return as_value(decode_chain(body_)); }
+  Decoded operator()(const model::GetConfigEntry& query) const {
+    return missing_ ? Decoded(model::Value(model::ConfigEntries()))
+                    : as_value(decode_config_entry(query.kind, body_));
+  }
   template <class Other>
   Decoded operator()(const Other&) const {
     return invalid_argument("this question cannot be asked over HTTP");
@@ -214,6 +223,7 @@ bool may_be_missing(const model::Query& query) noexcept {
   return std::holds_alternative<model::GetKey>(query) || std::holds_alternative<model::ListKeys>(query) ||
          std::holds_alternative<model::ListKeysWithValues>(query) ||
          std::holds_alternative<model::ListCoordinates>(query) ||
+         std::holds_alternative<model::GetConfigEntry>(query) ||
          std::holds_alternative<model::ExecutePreparedQuery>(query);
 }
 
@@ -242,6 +252,10 @@ Status failure_of(const http1::ClientResponse& response, bool writes) {
   const Code code = code_of(response.status, text, writes);
   if (text.empty()) text = "the agent answers " + std::to_string(response.status) + " " + response.reason;
   return {code, std::move(text)};
+}
+
+Status read_failure(const Ending& ending) {
+  return ending.response.ok() ? failure_of(*ending.response, false) : ending.response.status();
 }
 
 Status failure_of(const Status& failure, bool sent, bool writes) {

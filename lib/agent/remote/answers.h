@@ -44,6 +44,10 @@ Status failure_of(const http1::ClientResponse& response, bool writes);
 /// A failure to get any answer, as the caller of a read or a write is told. Pure.
 Status failure_of(const Status& failure, bool sent, bool writes);
 
+struct Ending;
+/// Why a read did not end with status 200; ok if it did. Pure.
+Status read_failure(const Ending& ending);
+
 /// The failure that stands for an answer which makes no sense.
 Status makes_no_sense(std::string_view why);
 

@@ -9,6 +9,7 @@
 #include "lib/foundation/base/encoding.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/foundation/codec/json_writer.h"
+#include "lib/model/catalog/describe_records.h"
 
 namespace discovery::remote {
 namespace {
@@ -55,11 +56,13 @@ class QuestionSpeller {
     if (query.role == model::ServiceRole::kIngress) {
       return invalid_argument("the gateways that expose a service are listed with their health only");
     }
+    if (query.role == model::ServiceRole::kAny) return no_dump();
     const bool plain = query.role == model::ServiceRole::kPlain;
     return tagged(Target(path(plain ? "/v1/catalog/service/" : "/v1/catalog/connect/", query.service)),
                   query);
   }
   Spelled operator()(const model::ListServiceHealth& query) const {
+    if (query.role == model::ServiceRole::kAny) return mesh_gateways(query);
     std::string_view folder = "/v1/health/service/";
     if (query.role == model::ServiceRole::kConnect) folder = "/v1/health/connect/";
     if (query.role == model::ServiceRole::kIngress) folder = "/v1/health/ingress/";
@@ -68,6 +71,8 @@ class QuestionSpeller {
     return tagged(std::move(target), query);
   }
   Spelled operator()(const model::GetNodeServices& query) const {
+    if (query.merged)
+      return invalid_argument("a node's services cannot be read with central configuration over HTTP");
     return rows(Target(path("/v1/catalog/node/", query.node)));
   }
   Spelled operator()(const model::FindNodeByAddress& query) const {
@@ -110,6 +115,23 @@ class QuestionSpeller {
     if (query.connect) target.add("connect", "true");
     return finish(std::move(target.add_if("near", read_.near)));
   }
+  Spelled operator()(const model::GetAuthority& query) const {
+    if (query.with_configuration)
+      return invalid_argument("the CA's configuration cannot be read with its roots over HTTP");
+    return finish(Target("/v1/connect/ca/roots"));
+  }
+  Spelled operator()(const model::GetConfigEntry& query) const {
+    if (query.kind.empty() || query.name.empty()) return invalid_argument("Missing kind or name");
+    return finish(Target(path(path("/v1/config/", query.kind) + "/", query.name)));
+  }
+  Spelled operator()(const model::MatchIntentions& query) const {
+    if (query.names.size() != 1 || query.purpose != model::MatchIntentions::Purpose::kShow)
+      return invalid_argument("over HTTP, intentions can only be shown, and for one name at a time");
+    return finish(Target("/v1/connect/intentions/match")
+                      .add("by", query.by_source ? "source" : "destination")
+                      .add("name", query.names.front()));
+  }
+  Spelled operator()(const model::CompileChain& query) const;
   /// What has no endpoint.
   template <class Other>
   Spelled operator()(const Other&) const {
@@ -117,6 +139,16 @@ class QuestionSpeller {
   }
 
  private:
+  static Status no_dump() {
+    return invalid_argument("the instances of all services cannot be listed over HTTP");
+  }
+  /// No endpoint lists instances by kind, so only gateways with the default service name are found.
+  Spelled mesh_gateways(model::ListServiceHealth query) const {
+    if (read_.filter != R"(Service.Kind == "mesh-gateway")") return no_dump();
+    query.service = "mesh-gateway";
+    query.role = model::ServiceRole::kPlain;
+    return (*this)(query);
+  }
   Spelled finish(Target target) const {
     target.add_if("dc", datacenter_);
     if (read_.consistency == Consistency::kConsistent) target.add("consistent");
@@ -143,6 +175,8 @@ class QuestionSpeller {
   Spelled tagged(Target target, const Tagged& query) const {
     if (query.service.empty()) return invalid_argument("Missing service name");
     for (const std::string& tag : query.tags) target.add("tag", tag);
+    if (query.merged) target.add("merge-central-config");
+    target.add_if("peer", query.peer);
     return rows(std::move(target), query.node_meta);
   }
 
@@ -203,6 +237,22 @@ QuestionSpeller::Spelled QuestionSpeller::operator()(const model::ReadTxn& query
   Spelled message = finish(Target("/v1/txn"));
   message->method = "PUT";
   message->body = txn_body(query.operations);
+  return message;
+}
+
+QuestionSpeller::Spelled QuestionSpeller::operator()(const model::CompileChain& query) const {
+  if (query.service.empty()) return invalid_argument("Missing chain name");
+  Spelled message =
+      finish(Target(path("/v1/discovery-chain/", query.service)).add_if("compile-dc", query.datacenter));
+  if (query.protocol.empty() && query.mesh_gateway.empty() && query.connect_timeout == Duration::zero())
+    return message;
+  message->method = "POST";
+  codec::JsonWriter writer(message->body);
+  writer.begin_object();
+  writer.field("OverrideProtocol", query.protocol, {.omit_empty = true});
+  writer.duration("OverrideConnectTimeout", query.connect_timeout, {.omit_empty = true});
+  writer.field("OverrideMeshGateway", model::MeshGateway{query.mesh_gateway});
+  writer.end_object();
   return message;
 }
 
