@@ -1,0 +1,117 @@
+#include "lib/frontend/proxy/proxy.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace discovery::proxy {
+namespace {
+
+BalancerPtr make_balancer(std::string_view policy, std::uint64_t seed) {
+  if (policy == "random") return weighted_random({.seed = seed});
+  if (policy == "least_request") return least_loaded({.seed = seed});
+  return smooth_weighted({.seed = seed});
+}
+
+}  // namespace
+
+Proxy::Proxy(env::Env& env, std::function<void(const Status&)> failed)
+    : state_{env}, failed_(std::move(failed)) {}
+
+void Proxy::apply(const proxycfg::Snapshot& snapshot) {
+  const bool first = !state_.config;
+  if (snapshot.config != state_.config) {
+    const Status status = state_.tls.update(*snapshot.config);
+    if (!status.ok() && first) return failed_(status);
+    if (!status.ok()) log(Level::kError, "keeping the previous certificates: " + status.message());
+    state_.config = snapshot.config;
+  }
+  Plan plan = make_plan(snapshot);
+  for (const std::string& warning : plan.warnings) {
+    if (!warnings_.contains(warning)) log(Level::kWarn, warning);
+  }
+  warnings_ = std::move(plan.warnings);
+  std::erase_if(ports_, [&](const auto& port) {
+    const ListenerPlan& old = port.second.state->plan;
+    const auto next = plan.listeners.find(port.first);
+    if (next != plan.listeners.end() && next->second.socket_mode == old.socket_mode) return false;
+    log(Level::kInfo, old.name + ": stopped listening on " + port.first);
+    return true;
+  });
+  for (auto& [address, listener] : plan.listeners) {
+    const auto [found, added] = ports_.try_emplace(address);
+    Port& port = found->second;
+    configure(port, std::move(listener));
+    if (!added) continue;
+    port.required = first && port.state->plan.local;
+    port.retry = state_.env.make_timer();
+    open(port);
+  }
+}
+
+void Proxy::configure(Port& port, ListenerPlan plan) {
+  auto next = std::make_shared<ListenerState>(ListenerState{std::move(plan)});
+  for (const Route& route : next->plan.routes) {
+    for (const Target& target : route.targets) {
+      const std::pair key(target.id, target.policy);
+      const bool known = port.state && port.state->balancers.contains(key);
+      next->balancers[key] =
+          known ? port.state->balancers.at(key) : make_balancer(target.policy, state_.env.random().next());
+    }
+  }
+  port.state = std::move(next);
+}
+
+void Proxy::open(Port& port) {
+  const auto found = [this, &port](const Result<health::Dialer::Addresses>& addresses) {
+    const Status status = addresses.ok() ? listen(port, *addresses) : addresses.status();
+    if (status.ok()) return;
+    const std::string failure = port.state->plan.name + ": " + status.message();
+    if (port.required) return failed_({status.code(), failure});
+    if (std::exchange(port.failure, failure) != failure) log(Level::kError, failure + "; retrying");
+    port.retry->start(kListenRetry, [this, &port] { open(port); });
+  };
+  port.lookup = state_.dialer.find(port.state->plan.bind.address, kDefaultConnectTimeout, found);
+}
+
+Status Proxy::listen(Port& port, const health::Dialer::Addresses& addresses) {
+  const ListenerPlan& plan = port.state->plan;
+  const auto ipv4 = std::find_if(addresses.begin(), addresses.end(), [](const std::string& address) {
+    return address.find(':') == std::string::npos;
+  });
+  const env::Endpoint at{ipv4 == addresses.end() ? addresses.front() : *ipv4, plan.bind.port};
+  auto socket = state_.env.listen(at, {.unix_mode = plan.socket_mode});
+  if (!socket.ok()) return socket.status();
+  port.socket = *std::move(socket);
+  port.socket->start([this, &port](std::unique_ptr<env::Stream> stream) { accept(port, std::move(stream)); });
+  log(Level::kInfo, plan.name + ": listening on " + at.to_string());
+  return {};
+}
+
+void Proxy::accept(Port& port, std::unique_ptr<env::Stream> stream) {
+  const ListenerPlan& plan = port.state->plan;
+  if (*port.open >= plan.max_connections)
+    return log_connection(Level::kWarn, plan.name + ": refused a connection: the limit of " +
+                                            std::to_string(plan.max_connections) + " is reached");
+  ++*port.open;
+  const auto connection = connections_.emplace(connections_.end(), state_, port.state, std::move(stream));
+  connection->start([this, connection, count = port.open](Level level, const std::string& line) {
+    if (!line.empty()) log_connection(level, line);
+    --*count;
+    connections_.erase(connection);
+  });
+}
+
+void Proxy::log(Level level, const std::string& line) { state_.env.log().write(level, "proxy", line); }
+
+void Proxy::log_connection(Level level, const std::string& line) {
+  if (level < Level::kWarn) return log(level, line);
+  if (const Duration now = state_.env.clock().monotonic(); now >= warning_window_end_) {
+    warning_window_end_ = now + std::chrono::seconds(1);
+    warnings_in_window_ = 0;
+  }
+  log(++warnings_in_window_ <= kMaxWarningsPerSecond ? level : Level::kDebug, line);
+  if (warnings_in_window_ == kMaxWarningsPerSecond + 1)
+    log(level, "more connections are failing; the debug level shows all");
+}
+
+}  // namespace discovery::proxy

@@ -1,0 +1,152 @@
+#include "lib/frontend/proxy/routes.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "lib/foundation/base/strings.h"
+#include "lib/model/mesh/authority.h"
+#include "lib/model/mesh/discovery_chain.h"
+
+namespace discovery::proxy {
+namespace {
+
+/// 0: the instance gets no connections.
+std::uint32_t usable_weight(const model::CheckServiceNode& row, bool only_passing) {
+  std::int64_t weight = std::max<std::int64_t>(row.service->weights.passing, 1);
+  for (const model::CheckPtr& check : row.checks) {
+    if (check->status == model::kCritical || (only_passing && check->status != model::kPassing)) return 0;
+    if (check->status == model::kWarning) weight = row.service->weights.warning;
+  }
+  return static_cast<std::uint32_t>(std::clamp<std::int64_t>(weight, 0, UINT16_MAX));
+}
+
+model::ServiceAddress dialed_address(const model::CheckServiceNode& row, bool wan) {
+  model::ServiceAddress result{row.service->address.str(), row.service->port};
+  if (const auto tagged = row.service->tagged_addresses.find("wan");
+      wan && tagged != row.service->tagged_addresses.end()) {
+    result.address = tagged->second.address;
+    if (tagged->second.port != 0) result.port = tagged->second.port;
+  }
+  for (const auto& [tag, address] : row.node->tagged_addresses) {
+    if (wan && tag == "wan" && result.address.empty()) result.address = address;
+  }
+  if (result.address.empty()) result.address = row.node->address.str();
+  return result;
+}
+
+struct RouteResolver {
+  const proxycfg::Snapshot& snapshot;
+  const proxycfg::Upstream& upstream;
+  const std::string& owner;
+  Warnings& warnings;
+
+  void warn(const std::string& text) const { warnings.insert(owner + ": " + text); }
+
+  void add_endpoint(Instances& endpoints, const model::CheckServiceNode& row, bool only_passing,
+                    std::string_view service, std::string_view datacenter) const {
+    const std::uint32_t weight = usable_weight(row, only_passing);
+    if (weight == 0) return;
+    const std::string_view location = row.node->datacenter;
+    model::ServiceAddress at =
+        dialed_address(row, !location.empty() && location != snapshot.config->datacenter);
+    if (at.port <= 0 || at.port > UINT16_MAX || at.address.starts_with('/'))
+      return warn("the instance " + base::go_quote(row.service->id) + " has no TCP address and is left out");
+    endpoints.push_back(std::make_shared<const Instance>(Instance{.node = row.node->name.str(),
+                                                                  .id = row.service->id.str(),
+                                                                  .name = std::string(service),
+                                                                  .datacenter = std::string(datacenter),
+                                                                  .address = std::move(at.address),
+                                                                  .port = static_cast<std::uint16_t>(at.port),
+                                                                  .weight = weight}));
+  }
+
+  Target of_query(Duration timeout) const {
+    const proxycfg::InstanceKey& key = upstream.targets.at("");
+    auto endpoints = std::make_shared<Instances>();
+    for (const model::CheckServiceNode& row : *snapshot.instances.at(key)) {
+      if (row.service->kind == model::kTerminatingGateway) {
+        warn("a prepared query cannot lead through a terminating gateway");
+      } else {
+        add_endpoint(*endpoints, row, false, proxycfg::represented_service(*row.service),
+                     row.node->datacenter.empty() ? key.datacenter : row.node->datacenter.view());
+      }
+    }
+    return {.sni = key.service + ".default." + key.datacenter + ".query." +
+                   snapshot.config->authority->trust_domain(),
+            .connect_timeout = timeout,
+            .endpoints = std::move(endpoints)};
+  }
+
+  Instances endpoints_of(const std::string& id, const model::ChainTarget& target) const {
+    Instances endpoints;
+    if (!target.peer.empty()) {
+      warn("the target " + id + " is in a peer cluster, which is not supported");
+      return endpoints;
+    }
+    for (const model::CheckServiceNode& row : *snapshot.instances.at(upstream.targets.at(id)))
+      add_endpoint(endpoints, row, target.only_passing, target.service, target.datacenter);
+    const auto gateways = upstream.gateways.find(id);
+    if (gateways == upstream.gateways.end() || endpoints.empty()) return endpoints;
+    endpoints.clear();
+    for (const model::CheckServiceNode& row : *snapshot.instances.at(gateways->second))
+      add_endpoint(endpoints, row, false, target.service, target.datacenter);
+    if (endpoints.empty())
+      warn(gateways->second.datacenter +
+           " has no healthy mesh gateway with the service name \"mesh-gateway\"");
+    return endpoints;
+  }
+
+  Route of_resolver(const model::ChainNode& node, double weight) const {
+    const std::string policy(node.load_balancer.part ? node.load_balancer.part.text("Policy") : "");
+    if (!policy.empty() && policy != "round_robin" && policy != "random" && policy != "least_request")
+      warn("the load balancing policy " + policy + " needs Envoy; using round_robin");
+    if (node.request_timeout > Duration::zero()) warn("RequestTimeout needs Envoy and has no effect");
+    std::vector<std::string> ids = node.failover;
+    ids.insert(ids.begin(), node.target);
+    Route route{weight};
+    for (const std::string& id : ids) {
+      const model::ChainTarget& target = upstream.chain->targets.at(id);
+      route.targets.push_back(
+          {id, target.sni, policy,
+           node.connect_timeout > Duration::zero() ? node.connect_timeout : kDefaultConnectTimeout,
+           std::make_shared<const Instances>(endpoints_of(id, target))});
+    }
+    return route;
+  }
+
+  /// A compiled chain has at most one router and one splitter before each resolver.
+  std::vector<Route> of_chain() const {
+    const auto& nodes = upstream.chain->nodes;
+    const model::ChainNode* node = &nodes.at(upstream.chain->start);
+    if (node->type == "router") {
+      warn("the service-router needs Envoy; all connections take the default route");
+      node = &nodes.at(node->branches.back().next);
+    }
+    if (node->type == "resolver") return {of_resolver(*node, 100)};
+    warn("the service-splitter divides connections, not requests, and changes no headers");
+    std::vector<Route> routes;
+    for (const model::ChainBranch& split : node->branches) {
+      const model::ChainNode& next = nodes.at(split.next);
+      if (split.weight > 0 && next.type == "resolver") routes.push_back(of_resolver(next, split.weight));
+    }
+    return routes;
+  }
+};
+
+}  // namespace
+
+Result<std::vector<Route>> resolve_routes(const proxycfg::Snapshot& snapshot,
+                                          const proxycfg::Upstream& upstream, Duration query_timeout,
+                                          const std::string& owner, Warnings& warnings) {
+  const RouteResolver resolver{snapshot, upstream, owner, warnings};
+  if (!upstream.definition.destination_peer.empty())
+    return Status(Code::kFailedPrecondition, "peer clusters are not supported");
+  if (upstream.definition.destination_type == "prepared_query")
+    return std::vector{Route{.targets = {resolver.of_query(query_timeout)}}};
+  if (!upstream.chain) return Status(Code::kFailedPrecondition, "its discovery chain cannot be read");
+  std::vector<Route> routes = resolver.of_chain();
+  if (routes.empty()) return Status(Code::kFailedPrecondition, "its discovery chain has no target");
+  return routes;
+}
+
+}  // namespace discovery::proxy
