@@ -15,6 +15,7 @@
 #include <discovery/events.h>
 #include <discovery/export.h>
 #include <discovery/kv_store.h>
+#include <discovery/mesh.h>
 #include <discovery/metric.h>
 #include <discovery/registry.h>
 #include <discovery/session.h>
@@ -77,6 +78,12 @@ class DISCOVERY_EXPORT Agent {
 
   /// Opens a session, to hold locks with. kInvalidArgument (the TTL), kUnavailable, kUnknownOutcome.
   Async<Session> open_session(SessionSpec spec = {}, const Call& call = {});
+
+  /// Joins the service mesh as `service`, which needs service:write. Completes when the certificate, the
+  /// roots and the intentions are known. It registers nothing. With Call::timeout it retries that long, and
+  /// then fails with the cause. kPermissionDenied, kUnauthenticated, kUnavailable; kInvalidArgument: the
+  /// name, or Call::datacenter is set. kFailedPrecondition: a client has a token, but no AgentOptions::acl.
+  Async<Mesh> join_mesh(std::string service, const Call& call = {});
 
   /// Succeeds if the cluster has a leader and, for a client or server, the node and its services are in the
   /// catalog. With Call::timeout it waits for that; without, it checks once. The error names the cause.

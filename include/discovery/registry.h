@@ -48,6 +48,8 @@ struct ServiceSpec {
   /// is critical soon after its program was killed, and removed after ten times as long (a minute at least).
   /// 0: it stays as it is.
   Duration lease = std::chrono::seconds(30);
+  /// Consul's Connect.Native: `port` accepts the mesh's mutual TLS without a sidecar. See discovery/mesh.h.
+  bool connect_native{};
 };
 
 /// Which instances are wanted, and how they are read.
@@ -56,6 +58,8 @@ struct Lookup {
   std::vector<std::string> tags{};  ///< those that have all of them
   std::string near{};               ///< in the order of their distance from this node; "_agent": this one
   Read read{};
+  /// Finds where the service accepts mesh connections: native instances, sidecars and terminating gateways.
+  bool connect{};
 };
 
 /// A registered service: it is deregistered when this goes, unless it was released, or its id was registered

@@ -11,11 +11,13 @@ namespace {
 
 /// Runs `change` on the agent's loop.
 Async<Unit> change_settings(api::AgentCore& core, std::function<Status(api::ModeStack&)> change) {
-  return core.ask<Unit>({}, api::CallKind::kWrite,
-                        [change = std::move(change)](const node::Parts& parts, api::Completion<Unit> done) {
-                          const Status status = change(api::ModeStack::of(parts));
-                          status.ok() ? done(Unit{}) : done(status);
-                        });
+  return core.ask<Unit>(
+      {}, api::CallKind::kWrite,
+      [&core, change = std::move(change)](const node::Parts& parts, api::Completion<Unit> done) {
+        const Status status = change(api::ModeStack::of(parts));
+        core.announce_settings();
+        status.ok() ? done(Unit{}) : done(status);
+      });
 }
 
 }  // namespace

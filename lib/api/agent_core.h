@@ -189,6 +189,8 @@ class Attached {
   virtual ~Attached() = default;
   /// The agent stops. Threads: the loop's.
   virtual void end() = 0;
+  /// The agent's token may have changed. Must not call the host. Threads: the loop's.
+  virtual void on_settings_changed() {}
 };
 
 /// What all handles of one agent share: the way to its loop, as long as there is one.
@@ -237,6 +239,9 @@ class AgentCore : public std::enable_shared_from_this<AgentCore> {
   ClusterViews* cluster_views();
   void add(Attached& attached) { attached_.insert(&attached); }
   void remove(Attached& attached) { attached_.erase(&attached); }
+  void announce_settings() {
+    for (Attached* attached : attached_) attached->on_settings_changed();
+  }
   /// Whether more may hang on the agent.
   bool attached() const noexcept { return is_attached_; }
 

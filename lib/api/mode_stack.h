@@ -2,6 +2,7 @@
 
 #include <discovery/agent_options.h>
 
+#include "lib/agent/proxycfg/manager.h"
 #include "lib/net/http1/client.h"
 #include "lib/node/stack.h"
 
@@ -25,6 +26,13 @@ class ModeStack : public node::Stack {
   virtual void leave(UniqueFunction<void()> done) = 0;
   /// Calls the HTTP API. `call.stop` is requested on the loop only, and may drop `done`.
   virtual void request(http1::ClientRequest request, const Call& call, Responded done) = 0;
+  /// The token of calls that have none.
+  virtual std::string default_token() const = 0;
+  /// Whether a caller with this token can rely on the default intention decision. kFailedPrecondition.
+  virtual Status check_mesh_default(const std::string& /*token*/) const { return {}; }
+  /// As proxycfg::Manager::watch().
+  virtual std::unique_ptr<proxycfg::ProxyWatch> watch_mesh(proxycfg::Registration registration,
+                                                           proxycfg::Observer& observer) = 0;
 };
 
 }  // namespace discovery::api

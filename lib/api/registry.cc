@@ -54,6 +54,7 @@ model::ListServiceHealth to_query(std::string service, const Lookup& lookup) {
   query.service = std::move(service);
   query.tags = lookup.tags;
   query.passing_only = lookup.passing_only;
+  if (lookup.connect) query.role = model::ServiceRole::kConnect;
   return query;
 }
 

@@ -4,6 +4,7 @@
 
 #include "lib/agent/remote/answers.h"
 #include "lib/api/option_checks.h"
+#include "lib/frontend/proxy/remote_watch.h"
 
 namespace discovery::api {
 namespace {
@@ -60,6 +61,11 @@ void RemoteStack::request(http1::ClientRequest request, const Call& call, Respon
                           if (ending.response.ok()) return done(std::move(ending.response));
                           done(remote::failure_of(ending.response.status(), ending.sent, writes));
                         });
+}
+
+std::unique_ptr<proxycfg::ProxyWatch> RemoteStack::watch_mesh(proxycfg::Registration registration,
+                                                              proxycfg::Observer& observer) {
+  return proxy::watch_remotely(*backend_, std::move(registration), observer);
 }
 
 void RemoteStack::show_link() {

@@ -31,6 +31,9 @@ class RemoteStack final : public ModeStack {
   Status readiness() override { return {}; }
   void leave(UniqueFunction<void()> done) override { done(); }
   void request(http1::ClientRequest request, const Call& call, Responded done) override;
+  std::string default_token() const override { return backend_->link().options().token; }
+  std::unique_ptr<proxycfg::ProxyWatch> watch_mesh(proxycfg::Registration registration,
+                                                   proxycfg::Observer& observer) override;
 
  private:
   /// Sets the gauges that tell of the way to the other agent.

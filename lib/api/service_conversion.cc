@@ -99,6 +99,7 @@ Result<model::ServiceSpec> to_model(const ServiceSpec& service) {
     instance.tagged_addresses[name] = {tagged.address, tagged.port};
   instance.weights = {service.weight, service.warning_weight};
   instance.enable_tag_override = service.enable_tag_override;
+  instance.connect.native = service.connect_native;
   spec.replace_existing_checks = true;
   for (const CheckSpec& check : service.checks) {
     Result<model::CheckSpec> made = to_model(check);

@@ -13,6 +13,10 @@
 #include "lib/model/agent/local_agent.h"
 #include "lib/model/backend.h"
 
+namespace discovery::proxycfg {
+class Manager;
+}  // namespace discovery::proxycfg
+
 namespace discovery::node {
 
 class Stack;
@@ -29,7 +33,8 @@ struct Parts {
   /// What the state takes in one go; a remote agent says it itself.
   std::size_t max_value_size = SIZE_MAX;
   std::size_t max_operations = SIZE_MAX;
-  Stack* stack = nullptr;  ///< the owner of these parts
+  Stack* stack = nullptr;             ///< the owner of these parts
+  proxycfg::Manager* mesh = nullptr;  ///< null unless `in_process`
 };
 
 /// One agent's objects on one env, whatever its kind. Threads: the loop's.
