@@ -12,14 +12,14 @@ discovery_product_code(discovery_daemon)
 discovery_use_pch(discovery_daemon library)
 
 # Modules that are not part of the library. Tests get them through discovery_daemon.
-set(daemon_modules xds)
+set(daemon_modules proxy xds)
 discovery_module_objects(daemon_objects ${daemon_modules})
 list(REMOVE_ITEM daemon_objects ${library_objects})
 add_library(discovery_daemon_modules STATIC EXCLUDE_FROM_ALL ${daemon_objects})
 target_link_libraries(discovery_daemon_modules PRIVATE discovery_archive protobuf::libprotobuf)
 target_link_libraries(discovery_daemon INTERFACE discovery_daemon_modules)
 
-# The daemon does not need the public API, the remote backend or the simulator.
+# The daemon does not need the public API or the simulator.
 discovery_module_objects(node_objects node config ${daemon_modules})
 add_executable(discoveryd ${program_sources} $<TARGET_OBJECTS:discovery_daemon> ${node_objects})
 set_target_properties(discoveryd PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}")

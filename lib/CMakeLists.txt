@@ -42,14 +42,15 @@ if(DISCOVERY_BUILD_DAEMON)
   discovery_module(frontend/xds BACKEND DEPENDS base codec env envoy grpc metrics model proxycfg)
   include(DiscoveryXds)
 endif()
+discovery_module(frontend/proxy BACKEND DEPENDS balance base codec dial env hcl model proxycfg remote tls)
 
 discovery_module(node BACKEND DEPENDS auth base ca client codec dial dns env gossip hcl health http http1 local metrics
                  model proxycfg raft rpc server tls grpc http2)
 
 # A separate object, so that only hosts that use the simulator link it.
 set_source_files_properties(api/simulation.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
-discovery_module(api BACKEND DEPENDS balance base config dial env health http http1 local metrics model node raft remote
-                 rpc sim tls)
+discovery_module(api BACKEND DEPENDS balance base config dial env health http http1 local metrics model node proxy
+                 proxycfg raft remote rpc sim tls)
 
 target_compile_definitions(discovery_base PRIVATE DISCOVERY_VERSION="${PROJECT_VERSION}")
 target_include_directories(discovery_tls SYSTEM PRIVATE ${OPENSSL_INCLUDE_DIR}) # loaded at run time, not linked

@@ -80,13 +80,14 @@ endforeach()
 add_custom_target(e2e_programs)
 add_dependencies(e2e_programs header_test)
 foreach(source e2e/dns_flood e2e/embedded_server e2e/gossip_member e2e/raft_member ../examples/embedded_cluster
-               ../examples/secure_client)
+               ../examples/mesh_service ../examples/secure_client)
   cmake_path(GET source FILENAME program)
   add_executable(${program} EXCLUDE_FROM_ALL ${source}.cc)
   discovery_own_code(${program})
   target_link_libraries(${program} PRIVATE discovery_internal)
   add_dependencies(e2e_programs ${program})
 endforeach()
+target_link_libraries(mesh_service PRIVATE PkgConfig::HTTPLIB OpenSSL::SSL OpenSSL::Crypto)
 
 # --- unit tests ------------------------------------------------------------------------------------------------------
 

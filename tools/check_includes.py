@@ -8,7 +8,8 @@ What is held:
   * a module lives in its layer, and sees itself and the modules before it in LAYERS; those in RESTRICTED see less
   * a module includes only the modules that lib/CMakeLists.txt declares as its dependencies
   * private headers are included by their path from the root ("lib/foundation/codec/json_writer.h"), public ones as <discovery/x.h>
-  * public headers see the standard library and each other only; discovery/asio.h and boost_asio.h may see their Asio
+  * public headers see the standard library and each other only; discovery/asio.h and boost_asio.h may see their Asio,
+    and discovery/openssl.h OpenSSL
   * pure code (PURE) has no clock, randomness, socket, thread or lock: neither the headers nor the calls
   * THIRD_PARTY says which rooms may see a library that is kept in few places
   * examples see the public headers only, cpp-httplib, and Asio
@@ -90,6 +91,8 @@ def check_angle(path, room, header):
     if header.startswith(("lib/", "daemon/")):
         return 'private headers are included with quotes: "%s"' % header
     if path == "include/discovery/boost_asio.h" and header.startswith("boost/asio/"):
+        return None
+    if top(header) == "openssl" and path == "include/discovery/openssl.h":
         return None
     asio_face = path == "include/discovery/asio.h"
     if room in ("public", "examples"):

@@ -107,7 +107,7 @@ constexpr std::array kCommands{
     Entry{"connect expose", Kind::kCommand, "Exposes a service on an ingress gateway", &make_connect_expose},
     Entry{"connect grpc-bootstrap", Kind::kCommand, "Prints the xDS bootstrap for gRPC clients",
           &make_connect_grpc_bootstrap},
-    Entry{"connect proxy", Kind::kUnavailable, "there is no built-in proxy"},
+    Entry{"connect proxy", Kind::kCommand, "Runs the built-in proxy", &make_connect_proxy},
     Entry{"connect redirect-traffic", Kind::kCommand, "Redirects traffic through a transparent proxy",
           &make_connect_redirect_traffic},
     Entry{"debug", Kind::kCommand, "Records an agent's state, metrics and log", &make_debug},

@@ -160,4 +160,7 @@ std::unique_ptr<Command> make_connect_redirect_traffic();
 // connect_expose.cc
 std::unique_ptr<Command> make_connect_expose();
 
+// connect_proxy.cc
+std::unique_ptr<Command> make_connect_proxy();
+
 }  // namespace discovery::cli

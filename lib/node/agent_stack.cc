@@ -297,7 +297,8 @@ class WholeAgent final : public AgentStack {
             .metrics = &metrics_,
             .ends_with_process = server_ && (config_.dev_mode || config_.data_dir.empty()),
             .max_value_size = config_.limits.kv_max_value_size,
-            .max_operations = config_.limits.txn_max_operations};
+            .max_operations = config_.limits.txn_max_operations,
+            .mesh = &mesh_->manager()};
   }
   std::string http_address() const override { return first_of(facts_.http); }
   std::string dns_address() const override { return first_of(facts_.dns); }

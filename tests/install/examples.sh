@@ -11,8 +11,8 @@ cmake --install "$root/build/${DISCOVERY_PRESET:-quick}" --prefix "$work/prefix"
 cd "$work"
 PKG_CONFIG_PATH=$(dirname "$(find prefix -name discovery.pc)")
 export PKG_CONFIG_PATH
-read -ra compile_flags < <(pkg-config --cflags discovery cpp-httplib)
-read -ra link_flags < <(pkg-config --libs discovery cpp-httplib)
+read -ra compile_flags < <(pkg-config --cflags discovery cpp-httplib openssl)
+read -ra link_flags < <(pkg-config --libs discovery cpp-httplib openssl)
 for source in *.cc; do
   CCACHE_BASEDIR=$work ccache g++ -std=c++20 -Wall -Wextra -Werror "${compile_flags[@]}" -c "$source"
   g++ -fuse-ld=mold "${source%.cc}.o" "${link_flags[@]}" -o "${source%.cc}"

@@ -6,11 +6,13 @@ import re
 import subprocess
 
 from harness import (
+    CUT,
     START,
     Agent,
     Instance,
     Process,
     Run,
+    ask,
     contains,
     environment,
     expect,
@@ -109,7 +111,22 @@ def proxyless():
         expect("answers", set(calls(1, "")) - {"UNAVAILABLE", "DEADLINE_EXCEEDED"}, set())
 
 
-#NATIVE
+def native():
+    with step("the C++ example is called through Envoy, and calls a service behind Envoy", needed=True):
+        agent = Agent(acl=True)
+        agent.intend("shop", web="allow")
+        agent.intend("web", shop="allow")
+        web = Instance(agent, "web-1", ["shop"], token=agent.token_for("web")).envoy()
+        example = str(pathlib.Path(Run.agent).parent / "tests/mesh_service")
+        Process("shop", [example, "shop", new_address(), str(new_port()), "web"], **agent.variables_for(agent.token_for("shop")))
+        shop = web.to["shop"]
+        until("greeting", lambda: ask(shop).body.decode(), f"shop greets {agent.spiffe('web')}\n", START)
+        until("the call back", lambda: ask(shop, "/call").seen["path"], "/", START)
+    with step("intentions hold in both directions"):
+        agent.intend("web", shop="deny")
+        until("status", lambda: ask(shop, "/call").status, 502)
+        agent.intend("shop", web="deny")
+        leads(shop, CUT)
 
 
 def mixed_cluster():

@@ -96,10 +96,8 @@ class Builder {
   Snapshot build() && {
     config_.authority =
         reader_.first<model::Authorities>(model::GetAuthority{}, Need::kRequired, {"CA roots"});
-    if (for_envoy()) {
-      add_entry(model::kMesh, "mesh", Need::kRequired);
-      add_entry(model::kProxyDefaults, "global", Need::kRequired);
-    }
+    if (config_.consumer != Consumer::kGrpcClient) add_entry(model::kMesh, "mesh", Need::kRequired);
+    if (for_envoy()) add_entry(model::kProxyDefaults, "global", Need::kRequired);
     const std::string_view kind = config_.service->kind.view();
     if (kind == model::kIngressGateway) {
       add_ingress_gateway();

@@ -23,7 +23,7 @@ inline constexpr std::string_view kMeshGateway = "mesh-gateway";
 /// Who uses a snapshot, which decides what is fetched for it.
 enum class Consumer : std::uint8_t {
   kEnvoy,       ///< a sidecar or a gateway: everything
-  kBuiltIn,     ///< the built-in proxy or a native service: identity and explicit upstreams, no entries
+  kBuiltIn,     ///< the built-in proxy or a native service: identity, explicit upstreams, the mesh entry
   kGrpcClient,  ///< explicit upstreams with their plain instances; no identity
 };
 

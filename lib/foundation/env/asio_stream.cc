@@ -1,3 +1,5 @@
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <sys/socket.h>
 #include <sys/uio.h>
 #include <unistd.h>
@@ -53,6 +55,11 @@ class Connection final : public Outgoing {
     piece_count_ = pieces.size();
     if (!socket_.is_open()) {
       finish_write(ECANCELED);
+    } else if (pieces.empty() && !wrote_) {
+      // The caller may not speak first, so the ACK that begin_connect() holds back must go now.
+      const int on = 1;
+      ::setsockopt(socket_.native_handle(), IPPROTO_TCP, TCP_QUICKACK, &on, sizeof on);
+      finish_write(0);
     } else if (send_small_ones_at_once(); is_short()) {
       waits_to_flush_ = true;
       loop_->flush_soon(base::Ref<Outgoing>::share(this));

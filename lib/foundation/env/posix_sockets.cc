@@ -49,7 +49,7 @@ bool set_flag(int fd, int level, int option) {
 
 /// Lets the handshake's last acknowledgement go with the first bytes that are sent, or by itself after a
 /// while. All who connect from here speak first, and so there is a packet less, and the other side is woken
-/// once. (What a TCP check sends is the end.)
+/// once. (What a TCP check sends is the end; the mesh proxy sends an empty write.)
 void hold_back_first_ack(int fd) {
   const int off = 0;
   ::setsockopt(fd, IPPROTO_TCP, TCP_QUICKACK, &off, sizeof off);  // refused by a Unix socket, which is fine
