@@ -20,6 +20,7 @@ from harness import (
     gateway,
     grpc_backend,
     grpc_calls,
+    healthy,
     leads,
     new_address,
     new_port,
@@ -56,6 +57,7 @@ def explain():
         agent.speak("http")
         web, api = Instance(agent, "web-1", ["api"]).envoy(), Instance(agent, "api-1").envoy()
         leads(web.to["api"], "api-1", within=START)
+        healthy(web, api)
         contains(agent.cli("connect", "explain", "web", "api"), "web can reach api", str(web.to["api"][1]))
     with step("a missing upstream and missing instances are named"):
         says("no upstream", "no instance", destination="apy")
