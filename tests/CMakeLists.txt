@@ -96,7 +96,7 @@ discovery_test_code(test_main)
 
 set(test_filter "")
 if(CMAKE_CROSSCOMPILING_EMULATOR)
-  set(test_filter "~[seccomp]") # qemu-user does not implement it
+  set(test_filter "~[seccomp]~[vfork]") # qemu-user has no seccomp, and its vfork hides exec errors from posix_spawn
 endif()
 
 # The folders mirror lib/. Those below simulation/ run several modules together, and become test_<folder>_simulation.

@@ -74,7 +74,7 @@ TEST_CASE("lock: a program runs while the lock is held", "[cli][lock]") {
   CHECK(agent.was_asked("PUT /v1/session/destroy/s-1"));
 }
 
-TEST_CASE("lock: what a program's failure means", "[cli][lock]") {
+TEST_CASE("lock: what a program's failure means", "[cli][lock][vfork]") {
   Agent agent;
   agent.on_each(kPath, held());
   CHECK(run_cli(agent, {"lock", "p", "exit 3"}).code == 0);

@@ -110,7 +110,7 @@ TEST_CASE("watch: a program runs at the start and with each change, until it fai
                                           "GET /v1/kv/a?index=9"});
 }
 
-TEST_CASE("watch: a program of its own, without a shell", "[cli][watch]") {
+TEST_CASE("watch: a program of its own, without a shell", "[cli][watch][vfork]") {
   WatchedAgent agent;
   agent.on("GET /v1/catalog/nodes", "[]");
   const TemporaryFile out("out", "");

@@ -86,7 +86,7 @@ TEST_CASE("A timeout kills the whole process group", "[process]") {
   }));
 }
 
-TEST_CASE("A program that cannot be started says why", "[process]") {
+TEST_CASE("A program that cannot be started says why", "[process][vfork]") {
   RealWorld world;
   CHECK(run(world, {.arguments = {"no-such-program-anywhere"}}).status().code() == Code::kNotFound);
   CHECK(run(world, {.arguments = {world.directory()}}).status().code() == Code::kPermissionDenied);
