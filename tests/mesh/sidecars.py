@@ -140,6 +140,10 @@ def bootstrap():
         lines = web.sidecar.tells("/stats/prometheus?usedonly").splitlines()
         expect("a line with both tags", any('consul_source_service="web"' in line and
                                             'consul_destination_service="db"' in line for line in lines), True)
+    with step("the tags remove a passthrough cluster's whole name from its metrics"):
+        metric = "cluster.passthrough~db.default.dc1.internal.td.consul.upstream_cx_total"
+        found = [re.match(tag["regex"], metric) for tag in printed["stats_config"]["stats_tags"] if "regex" in tag]
+        expect("what precedes the name", metric[:min(match.start(1) for match in found if match)], "cluster.")
     with step("a service that is not registered is an error"):
         try:
             agent.cli("connect", "envoy", "-sidecar-for", "nobody-1", "-bootstrap")

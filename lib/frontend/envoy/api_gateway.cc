@@ -49,7 +49,7 @@ class ApiGatewayPort {
     }
   }
 
-  void finish(const std::map<std::string_view, Json>& tcp_filters) {
+  void finish(const std::map<std::string_view, UpstreamResources>& upstreams) {
     const std::string closed = concat({"port ", std::to_string(port_), " stays closed: "});
     for (const std::string& name : certificates_) {
       if (!context_.entry(model::kInlineCertificate, name))
@@ -63,9 +63,9 @@ class ApiGatewayPort {
       if (hosts.absent()) return;
       context_.add_routes(std::to_string(port_), hosts);
     } else {
-      if (tcp_services_.empty() || !tcp_filters.contains(tcp_services_.begin()->second)) return;
+      if (tcp_services_.empty() || !upstreams.contains(tcp_services_.begin()->second)) return;
       name = tcp_services_.begin()->second;
-      tcp_filter_ = tcp_filters.at(name);
+      tcp_upstream_ = &upstreams.at(name);
     }
     for (const std::string& host : gateway_hosts(context_)) {
       add_tcp_listener(context_, name, host, port_, "OUTBOUND",
@@ -78,13 +78,18 @@ class ApiGatewayPort {
   bool is_http() const { return model::is_http_like(protocol_); }
 
   Json chain(const std::string& label, const Json& certificate, const Json& match = {}) {
-    Json filter = tcp_filter_;
+    Json filter;
     if (is_http()) {
       HttpProxy proxy{"ingress_upstream_" + label, protocol_,
                       discovered_routes(context_, std::to_string(port_)), table_.filters()};
+      proxy.traced = false;
       // Otherwise "/public/../private" would avoid the JWT requirement of a route.
       if (!proxy.filters.absent()) proxy.routes.extend(request_normalization(context_));
       filter = http_proxy(context_, proxy);
+    } else {
+      filter = certificates_.empty()
+                   ? tcp_upstream_->tcp_filter()
+                   : tcp_proxy(context_, "ingress_upstream_" + label, tcp_upstream_->cluster());
     }
     return filter_chain(Json::list({filter}), match,
                         tls_ ? public_server_tls(context_, certificate, parameters_, protocol_) : Json());
@@ -129,7 +134,7 @@ class ApiGatewayPort {
   const std::int64_t port_;
   HttpRouteTable table_;
   std::map<std::string_view, std::string_view> tcp_services_;  ///< by route
-  Json tcp_filter_;
+  const UpstreamResources* tcp_upstream_ = nullptr;
   std::string_view protocol_;
   bool tls_ = false;
   TlsParameters parameters_;
@@ -139,11 +144,11 @@ class ApiGatewayPort {
 }  // namespace
 
 void add_api_gateway(Context& context) {
-  std::map<std::string_view, Json> tcp_filters;
+  std::map<std::string_view, UpstreamResources> upstreams;
   for (const proxycfg::Upstream& upstream : context.config.upstreams) {
     UpstreamResources resources(context, upstream);
     resources.add_clusters();
-    tcp_filters[upstream.definition.destination_name] = resources.tcp_filter();
+    upstreams.emplace(upstream.definition.destination_name, resources);
   }
   std::map<std::string_view, Part> bound;
   for (const Part& listener :
@@ -156,7 +161,7 @@ void add_api_gateway(Context& context) {
   for (const auto& [number, listeners] : by_port) {
     ApiGatewayPort port(context, gateway, number);
     for (const Part& listener : listeners) port.add(listener, bound[listener.text("Name")]);
-    port.finish(tcp_filters);
+    port.finish(upstreams);
   }
 }
 

@@ -8,11 +8,6 @@
 #include "lib/model/config/field_checks.h"
 
 namespace discovery::envoy {
-namespace {
-
-Json without_panic_mode() { return {{"common_lb_config", {{"healthy_panic_threshold", Json::object()}}}}; }
-
-}  // namespace
 
 bool is_hash_based(const Part& load_balancer) {
   return model::checks::is_one_of(load_balancer.text("Policy"), {"ring_hash", "maglev"});
@@ -23,15 +18,17 @@ Duration connect_timeout(const Settings& settings, std::string_view key) {
   return timeout.count() > 0 ? timeout : kDefaultConnectTimeout;
 }
 
+Json gateway_endpoints(const Context& context) {
+  return {{"type", "EDS"}, {"eds_cluster_config", {{"eds_config", context.ads()}}}};
+}
+
 Json discovered_endpoints(const Context& context) {
-  return Json{{"type", "EDS"}, {"eds_cluster_config", {{"eds_config", context.ads()}}}}.extend(
-      without_panic_mode());
+  return gateway_endpoints(context).set("common_lb_config", {{"healthy_panic_threshold", Json::object()}});
 }
 
 Json fixed_endpoint(Context& context, std::string_view cluster, std::string_view host, std::int64_t port,
                     bool healthy) {
   Json fields{{"load_assignment", single_endpoint(cluster, socket_address(host, port), healthy)}};
-  if (!healthy) fields.extend(without_panic_mode());
   if (is_ip(host)) return fields.set("type", "STATIC");
   constexpr std::string_view kKey = "envoy_dns_discovery_type";
   const std::string type = base::to_lower(context.settings.text(kKey));

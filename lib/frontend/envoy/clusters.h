@@ -20,6 +20,8 @@ Duration connect_timeout(const Settings& settings, std::string_view key);
 
 /// Endpoints come over the stream, and unhealthy ones are never used.
 Json discovered_endpoints(const Context& context);
+/// The same with Envoy's panic mode: if fewer than half are healthy, all are used.
+Json gateway_endpoints(const Context& context);
 /// One IP address, or a name that Envoy resolves.
 Json fixed_endpoint(Context& context, std::string_view cluster, std::string_view host, std::int64_t port,
                     bool healthy = true);

@@ -12,8 +12,6 @@ namespace discovery::envoy {
 namespace {
 
 constexpr std::int64_t kMaxEnvoyWeight = 128;  // as in Consul
-/// In percent: one healthy instance in 10,000 keeps all traffic from the next failover target.
-constexpr int kFailoverOverprovisioning = 1'000'000;
 
 /// One endpoint that a client cannot parse would make it reject them all.
 bool is_dialable(const InstanceEndpoint& endpoint) {
@@ -143,10 +141,9 @@ Json single_endpoint(std::string_view cluster, const Json& address, bool healthy
 std::string render_assignment(const Assignment& assignment, const proxycfg::Snapshot& snapshot) {
   const bool grpc = assignment.layout == Assignment::Layout::kGrpcRoundRobin ||
                     assignment.layout == Assignment::Layout::kGrpcRingHash;
-  Json result{
+  const Json result{
       {"cluster_name", assignment.name},
       {"endpoints", grpc ? grpc_localities(assignment, snapshot) : envoy_localities(assignment, snapshot)}};
-  if (assignment.has_failover) result.set("policy", {{"overprovisioning_factor", kFailoverOverprovisioning}});
   return result.text();
 }
 

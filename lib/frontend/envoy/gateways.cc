@@ -89,7 +89,7 @@ void add_external_cluster(Context& context, const Assignment& instances, Json op
     }
   }
   if (!named)
-    return context.add_cluster(instances.name, options.extend(discovered_endpoints(context)), instances);
+    return context.add_cluster(instances.name, options.extend(gateway_endpoints(context)), instances);
   if (count > 1)
     context.warn(
         concat({"cluster ", instances.name, " uses only the instance with the host name ", named->address}));

@@ -91,8 +91,10 @@ class IngressListener {
   }
 
   Json http_filters(const std::string& routes) {
-    return Json::list({http_proxy(
-        context_, {"ingress_upstream_" + routes, protocol_, discovered_routes(context_, routes)})});
+    return Json::list({http_proxy(context_, {.stat_prefix = "ingress_upstream_" + routes,
+                                             .protocol = protocol_,
+                                             .routes = discovered_routes(context_, routes),
+                                             .traced = false})});
   }
 
   /// A service's settings replace the listener's, and those the gateway's. Absent for plain text.

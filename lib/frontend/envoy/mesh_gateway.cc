@@ -21,7 +21,7 @@ void add_mesh_gateway_clusters(Context& context) {
   }
   for (const auto& [service, linked] : context.config.linked_services) {
     const Part resolver = context.entry(model::kServiceResolver, service);
-    Json options = gateway_cluster_options(context, resolver, false).extend(discovered_endpoints(context));
+    Json options = gateway_cluster_options(context, resolver, false).extend(gateway_endpoints(context));
     // There is no request to hash.
     if (const Part policy = resolver.record("LoadBalancer"); !is_hash_based(policy))
       options.extend(balancing(context, policy));

@@ -36,7 +36,6 @@ struct Assignment {
   std::vector<bool> only_passing{};            ///< per list: whether a warning makes an instance unhealthy
   std::string datacenter{};                    ///< instances outside it are dialed at their WAN address
   Layout layout = Layout::kInstances;
-  bool has_failover = false;  ///< traffic must stay here until no instance is healthy
   auto operator<=>(const Assignment&) const = default;  // NOLINT(modernize-use-nullptr)
 };
 

@@ -101,7 +101,8 @@ std::optional<std::int64_t> Settings::number(std::string_view key, std::int64_t 
   if (value == nullptr) return std::nullopt;
   const std::optional<std::int64_t> integer = weak_integer(*value);
   if (!integer || *integer > max) {
-    diagnostics_->fail(concat({describe(key), " must be a number up to ", std::to_string(max)}));
+    diagnostics_->warn(
+        concat({describe(key), " must be a number up to ", std::to_string(max), ", so the default applies"}));
     return std::nullopt;
   }
   if (*integer >= 0) return integer;

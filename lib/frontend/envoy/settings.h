@@ -19,7 +19,7 @@ std::string fold_key(std::string_view key);
 
 /// The `config` map of a proxy or an upstream, weakly typed as in Consul: strings, numbers and booleans
 /// convert to each other, and a list of maps (an HCL block) counts as a map. A value that does not convert is
-/// a failure.
+/// a failure, unless a number is wanted.
 class Settings {
  public:
   static constexpr std::int64_t kMaxPort = 65535;
@@ -34,7 +34,7 @@ class Settings {
   /// A list of strings, or one.
   std::vector<std::string> texts(std::string_view key) const;
   bool flag(std::string_view key) const;
-  /// A negative number counts as unset, with a warning.
+  /// A malformed or out-of-range number counts as unset, with a warning.
   std::optional<std::int64_t> number(std::string_view key, std::int64_t max = UINT32_MAX) const;
   std::optional<Duration> milliseconds(std::string_view key) const;
   /// From text such as "10s", or from nanoseconds.

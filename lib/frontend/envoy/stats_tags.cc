@@ -18,13 +18,14 @@ std::string tag_regex(std::string_view layout, std::string_view wanted) {
   return regex.append(layout);
 }
 
-std::string cluster_layout(std::string_view label) {
+std::string cluster_layout(std::string_view label, std::string_view skipped) {
   std::string name =
       R"((?:<custom_hash>~)?(?:<service_subset>\.)?<service>\.<namespace>\.(?:<partition>\.)?<datacenter>)";
   if (label == "target") name = concat({"(", name, ")"});
-  name += R"(\.<routing_type>\.<trust_domain>)";
+  name += label == "partition" || label == "datacenter" ? R"(\.internal[^.]*)" : R"(\.<routing_type>)";
+  name += R"(\.<trust_domain>)";
   if (label == "full_target") name = concat({"(", name, ")"});
-  return concat({R"(^cluster\.(?:passthrough~)?()", name, R"(\.consul\.))"});
+  return concat({R"(^cluster\.)", skipped, "(", name, R"(\.consul\.))"});
 }
 
 }  // namespace
@@ -37,8 +38,8 @@ Json name_tags(bool deprecated) {
   for (const std::string_view label :
        {"custom_hash", "service_subset", "service", "namespace", "partition", "datacenter", "routing_type",
         "trust_domain", "target", "full_target"}) {
-    add("consul.destination.", label, cluster_layout(label));
-    if (deprecated && label != "partition") add("consul.", label, cluster_layout(label));
+    add("consul.destination.", label, cluster_layout(label, "(?:passthrough~)?"));
+    if (deprecated && label != "partition") add("consul.", label, cluster_layout(label, ""));
   }
   for (const char* label : {"service", "namespace", "partition", "datacenter"})
     add("consul.upstream.", label,

@@ -117,8 +117,8 @@ void UpstreamResources::add_resolver(const model::ChainNode& node, const Json& o
   const Json timeout = if_set(node.connect_timeout);
   Json members;
   for (std::size_t i = 0; i < targets.size(); ++i) {
-    Assignment endpoints{.name = name, .has_failover = targets.size() > 1};
-    if (endpoints.has_failover) endpoints.name = concat({"failover-target~", std::to_string(i), "~", name});
+    Assignment endpoints{.name = name};
+    if (targets.size() > 1) endpoints.name = concat({"failover-target~", std::to_string(i), "~", name});
     append_target(context_, upstream_, targets[i], endpoints);
     if (const auto gateways = upstream_.gateways.find(targets[i]); gateways != upstream_.gateways.end()) {
       endpoints.lists.push_back(gateways->second);

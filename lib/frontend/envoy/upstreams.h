@@ -27,6 +27,7 @@ class UpstreamResources {
   /// The network filter for the upstream's protocol. Adds the routes that it needs.
   Json filter() const;
   Json tcp_filter() const;
+  const std::string& cluster() const { return cluster_; }
   Json routes() const;
 
  private:

@@ -73,5 +73,23 @@ TEST_CASE("a mesh gateway forwards only server names of the mesh") {
   CHECK(out.cluster("db")["tcp_keepalive"].empty());
 }
 
+TEST_CASE("statistics of a TCP listener with TLS are named after the certificate") {
+  CHECK(Generated(api_gateway()).listener("db:127.0.0.1:8002")["stat_prefix"] ==
+        "ingress_upstream_one ingress_upstream_two ingress_upstream_default");
+}
+
+TEST_CASE("ingress and API gateways start no traces") {
+  for (SnapshotBuilder b : {ingress_gateway(), api_gateway()}) {
+    b.proxy.config.json = envoy::Json{{"envoy_listener_tracing_json", R"({"verbose":true})"}}.text();
+    CHECK(Generated(b).listener("http:").nth(0)["tracing"] == R"({"random_sampling":{}})");
+  }
+}
+
+TEST_CASE("only terminating and mesh gateways keep panic mode") {
+  CHECK(Generated(terminating_gateway()).cluster("")["healthy_panic_threshold"].empty());
+  CHECK(Generated(mesh_gateway()).cluster("")["healthy_panic_threshold"].empty());
+  CHECK(Generated(ingress_gateway()).cluster("api")["healthy_panic_threshold"] == "{}");
+}
+
 }  // namespace
 }  // namespace discovery::test

@@ -32,8 +32,6 @@ TEST_CASE("resources refer only to resources that exist") {
 TEST_CASE("a setting that cannot be honoured is refused by name") {
   SnapshotBuilder b;
   for (const auto& [key, value] : std::vector<std::pair<std::string, std::string>>{
-           {"bind_port", "many"},
-           {"bind_port", "70000"},
            {"envoy_local_cluster_json", "{"},
            {"envoy_local_cluster_json", "[]"},
            {"envoy_public_listener_json", R"({"@type":"x/envoy.api.v2.Listener"})"},

@@ -133,5 +133,18 @@ TEST_CASE("permissive mode opens only the service's own port") {
   CHECK(Generated(b).warns("permissive"));
 }
 
+TEST_CASE("failover starts at Envoy's default share of unhealthy instances") {
+  CHECK(Generated(tcp_sidecar()).endpoints("failover-target")["overprovisioning_factor"].empty());
+}
+
+TEST_CASE("a malformed number gives a warning and the default") {
+  SnapshotBuilder b;
+  b.proxy.config.json = R"({"local_connect_timeout_ms":"2s","bind_port":70000})";
+  const Generated out(b);
+  CHECK(out.warns("bind_port"));
+  CHECK(out.warns("local_connect_timeout_ms"));
+  CHECK(out.cluster("local_app")["connect_timeout"] == "5s");
+}
+
 }  // namespace
 }  // namespace discovery::test
