@@ -179,8 +179,12 @@ class ConnectEnvoy final : public Command {
         ready_port_ != 0 ? model::ServiceAddress{ready_address_, ready_port_} : gateway_.ready_address();
     options_.use_proxy_config = !no_config_;
     options_.environment = context.env;
-    if (Status status = resolve_into(parse_host_port("-admin-bind", admin_), options_.admin); !status.ok())
+    const bool any_port = admin_.ends_with(":0");  // Envoy picks one, but the parser refuses port 0
+    if (Status status =
+            resolve_into(parse_host_port("-admin-bind", any_port ? admin_ + "1" : admin_), options_.admin);
+        !status.ok())
       return status;
+    if (any_port) options_.admin.port = 0;
 
     envoy::BootstrapOptions::Tls& metrics = options_.prometheus_tls;
     const bool no_ca = prometheus_ca_file_.empty() && prometheus_ca_path_.empty();

@@ -144,6 +144,9 @@ def bootstrap():
         metric = "cluster.passthrough~db.default.dc1.internal.td.consul.upstream_cx_total"
         found = [re.match(tag["regex"], metric) for tag in printed["stats_config"]["stats_tags"] if "regex" in tag]
         expect("what precedes the name", metric[:min(match.start(1) for match in found if match)], "cluster.")
+    with step("Envoy may pick its admin port"):
+        text = agent.cli("connect", "envoy", "-sidecar-for", "web-1", "-admin-bind", "localhost:0", "-bootstrap")
+        expect("address", json.loads(text)["admin"]["address"], {"socket_address": {"address": "127.0.0.1", "port_value": 0}})
     with step("a service that is not registered is an error"):
         try:
             agent.cli("connect", "envoy", "-sidecar-for", "nobody-1", "-bootstrap")
