@@ -16,9 +16,9 @@ using JsonValue = rapidjson::Value;
 
 /// A member, or null.
 const JsonValue& child(const JsonValue& object, const std::string& name) {
-  static const JsonValue kNull;
+  static const JsonValue absent;
   const JsonValue* const found = find_member(object, name.c_str());
-  return found != nullptr ? *found : kNull;
+  return found != nullptr ? *found : absent;
 }
 
 std::span<const JsonValue> elements(const JsonValue& array) {
@@ -247,13 +247,17 @@ class Explainer {
       const std::string name = text_of(member.value, "Service");
       const bool on_path = name == source_ || receivers_.contains(name) ||
                            text_of(child(member.value, "Proxy"), "DestinationServiceName") == source_;
-      if (on_path && !text_of(member.value, "Kind").empty()) check_proxy(text_of(member.value, "ID"));
+      const std::string kind = text_of(member.value, "Kind");
+      if (on_path && !kind.empty()) check_proxy(text_of(member.value, "ID"), kind != "connect-proxy");
     }
   }
 
-  void check_proxy(const std::string& id) {
+  void check_proxy(const std::string& id, bool is_gateway) {
     const auto status = read("proxy", "/v1/agent/connect/status/" + id);
     if (!status) return;
+    if (is_gateway && number_of(*status, "Streams") == 0)
+      return add(Grade::kPartial, "proxy",
+                 id + " has no Envoy connected; start one with `connect envoy -gateway`");
     if (number_of(*status, "Streams") == 0)
       return add(Grade::kNote, "proxy",
                  id + " has no Envoy connected; a built-in proxy reports to its own log");

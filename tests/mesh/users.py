@@ -59,6 +59,10 @@ def explain():
         leads(web.to["api"], "api-1", within=START)
         healthy(web, api)
         contains(agent.cli("connect", "explain", "web", "api"), "web can reach api", str(web.to["api"][1]))
+    with step("a gateway without an Envoy is named"):
+        agent.put("/v1/agent/service/register", {"Name": "edge", "Kind": "ingress-gateway"})
+        agent.configure("ingress-gateway", "edge", Listeners=[{"Port": 80, "Protocol": "http", "Services": [{"Name": "api"}]}])
+        contains(failure_of(agent, "connect", "explain", "edge", "api"), "edge has no Envoy", "may not always")
     with step("a missing upstream and missing instances are named"):
         says("no upstream", "no instance", destination="apy")
     with step("a failing check is named"):
