@@ -158,6 +158,11 @@ def mixed_cluster():
             server.configure("ingress-gateway", "edge", TLS={"Enabled": True},
                              Listeners=[{"Port": port, "Protocol": "http", "Services": [{"Name": "*"}]}])
             leads((edge.place[0], port), near.id, tls=server.tls(), headers={"Host": "api.ingress.consul"}, within=START)
+            server.configure("service-defaults", "bank", Destination={"Addresses": ["127.0.0.9"], "Port": 443})
+            server.configure("terminating-gateway", "egress", Services=[{"Name": "bank"}])
+            egress = gateway(client, "terminating", "egress", server.token)
+            until("the Destination's cluster", lambda egress=egress: any(
+                name.startswith("destination.127-0-0-9.bank.") for name in egress.clusters()), within=START)
         nothing_rejected()
         for program in list(Process.running):
             program.stop()
