@@ -59,6 +59,10 @@ def explain():
         leads(web.to["api"], "api-1", within=START)
         healthy(web, api)
         contains(agent.cli("connect", "explain", "web", "api"), "web can reach api", str(web.to["api"][1]))
+    with step("a gateway without an Envoy is named"):
+        agent.put("/v1/agent/service/register", {"Name": "edge", "Kind": "ingress-gateway"})
+        agent.configure("ingress-gateway", "edge", Listeners=[{"Port": 80, "Protocol": "http", "Services": [{"Name": "api"}]}])
+        contains(failure_of(agent, "connect", "explain", "edge", "api"), "edge has no Envoy", "may not always")
     with step("a missing upstream and missing instances are named"):
         says("no upstream", "no instance", destination="apy")
     with step("a failing check is named"):
@@ -154,6 +158,11 @@ def mixed_cluster():
             server.configure("ingress-gateway", "edge", TLS={"Enabled": True},
                              Listeners=[{"Port": port, "Protocol": "http", "Services": [{"Name": "*"}]}])
             leads((edge.place[0], port), near.id, tls=server.tls(), headers={"Host": "api.ingress.consul"}, within=START)
+            server.configure("service-defaults", "bank", Destination={"Addresses": ["127.0.0.9"], "Port": 443})
+            server.configure("terminating-gateway", "egress", Services=[{"Name": "bank"}])
+            egress = gateway(client, "terminating", "egress", server.token)
+            until("the Destination's cluster", lambda egress=egress: any(
+                name.startswith("destination.127-0-0-9.bank.") for name in egress.clusters()), within=START)
         nothing_rejected()
         for program in list(Process.running):
             program.stop()
