@@ -251,8 +251,18 @@ struct CentralConfig {
     const model::ConnectProxy said = model::central_config(*showing.proxy, find);
     std::string reply;
     MsgpackWriter writer = writer_of(reply);
-    writer.map(9 + kMetaMembers);
+    const model::ConfigEntryPtr own =
+        find(model::kServiceDefaults, showing.proxy->proxy->destination_service_name);
+    const model::Part destination = own ? own->root().record("Destination") : model::Part();
+    writer.map((destination ? 10 : 9) + kMetaMembers);
     writer.field("AccessLogs", said.access_logs);
+    if (destination) {
+      const std::vector<std::string_view> addresses = destination.texts("Addresses");
+      writer.raw("Destination");
+      writer.map(2);
+      writer.field("Addresses", std::vector<std::string>(addresses.begin(), addresses.end()));
+      writer.field("Port", destination.integer("Port"));
+    }
     writer.field("EnvoyExtensions", said.envoy_extensions);
     writer.field("Expose", said.expose);
     writer.field("MeshGateway", said.mesh_gateway);
