@@ -63,13 +63,6 @@ std::string refuse_name(const std::string& name) {
   return message;
 }
 
-/// The right to register some service, whichever it is.
-Status require_any_service(const acl::Identity& who) {
-  return who.rights->allows_any(acl::Resource::kService, acl::Access::kWrite)
-             ? Status()
-             : who.denied(acl::Resource::kService, acl::Access::kWrite, "any service");
-}
-
 }  // namespace
 
 Status may_read(const acl::Identity& who, const ConfigKind& kind, std::string_view name) {
@@ -86,7 +79,9 @@ Status may_read(const acl::Identity& who, const ConfigKind& kind, std::string_vi
     case ConfigAccess::kAnyService:
       break;
   }
-  return require_any_service(who);
+  // Sidecars read these with a service's token; operators and replication with mesh:read.
+  if (who.rights->allows_any(acl::Resource::kService, acl::Access::kWrite)) return {};
+  return who.require(acl::Resource::kMesh, acl::Access::kRead);
 }
 
 Status may_write(const acl::Identity& who, const ConfigKind& kind, std::string_view name) {
