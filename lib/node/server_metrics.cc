@@ -18,6 +18,32 @@ void ServerMetrics::collect() {
   registry_.set(is_leader_, server_.leader() != nullptr ? 1 : 0);
   if (const auto* const log = dynamic_cast<const server::RaftLog*>(&server_.log())) collect_raft(log->node());
   collect_ca();
+  collect_replication();
+}
+
+void ServerMetrics::collect_replication() {
+  using Seconds = std::chrono::duration<double>;
+  const std::vector<metrics::Series*> reported = std::exchange(lags_, {});
+  if (server_.leader() == nullptr) {
+    for (metrics::Series* lag : reported) registry_.set(lag, 0);  // ends alerts about a former leader
+    return;
+  }
+  for (const server::Replication& replication : server_.leader()->replications()) {
+    const server::Replication::Progress& progress = replication.progress();
+    for (const server::Replication::Table& table : progress.tables) {
+      const auto series = [&](const char* suffix) {
+        return registry_.series(metrics::Kind::kGauge,
+                                "leader.replication." + std::string(table.name) + suffix);
+      };
+      registry_.set(series(".status"),
+                    !progress.failing && progress.last_success != Duration::zero() ? 1 : 0);
+      registry_.set(series(".index"), static_cast<double>(table.replicated));
+      registry_.set(lags_.emplace_back(series(".lag")), Seconds(replication.lag()).count());
+      if (progress.last_error != Duration::zero())
+        registry_.set(series(".last_error_age"),
+                      Seconds(clock_.wall().time_since_epoch() - progress.last_error).count());
+    }
+  }
 }
 
 void ServerMetrics::collect_raft(const raft::Node& node) {

@@ -215,6 +215,8 @@ server::ServerOptions server_options(const Config& config, const agent::AgentIde
   autopilot->min_quorum = config.autopilot.min_quorum;
   autopilot->server_stabilization_time = config.autopilot.server_stabilization_time;
   options.autopilot = std::move(autopilot);
+  if (config.primary_datacenter != config.datacenter) options.primary = config.primary_datacenter;
+  options.data_dir = config.data_dir;
   options.acl = {.enabled = config.acl.enabled,
                  .default_allow = config.acl.default_policy != "deny",
                  .key_list_policy = config.acl.enable_key_list_policy,
@@ -222,9 +224,7 @@ server::ServerOptions server_options(const Config& config, const agent::AgentIde
                  .initial_management = config.acl.tokens.initial_management,
                  .agent_recovery = config.acl.tokens.agent_recovery,
                  .reset_file = config.data_dir.empty() ? "" : config.data_dir + "/acl-bootstrap-reset",
-                 .primary = config.acl.enabled && config.primary_datacenter != config.datacenter
-                                ? config.primary_datacenter
-                                : "",
+                 .primary = config.acl.enabled ? options.primary : "",
                  .token_replication = config.acl.enable_token_replication,
                  .replication_token = config.acl.tokens.replication,
                  .down_policy = config.acl.down_policy,

@@ -111,6 +111,8 @@ class Fleet {
     world.restart(hosts_[number].machine);
     start(number);
   }
+  /// The configuration for an agent's next start.
+  agent::Config& config_of(std::size_t number) { return hosts_[number].config; }
   /// Gives a crashed agent another IP address.
   void move(std::size_t number, const std::string& address) {
     Host& host = hosts_[number];

@@ -5,6 +5,7 @@
 #include <optional>
 #include <utility>
 
+#include "lib/cluster/ca/intermediate.h"
 #include "lib/cluster/state/ca.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/foundation/env/env.h"
@@ -20,6 +21,8 @@ using Verb = model::AuthorityVerb;
 
 /// So many certificates are signed at a time; more wait for a thread.
 constexpr std::size_t kMaxSigning = 1024;
+/// How long a request waits for a secondary's first intermediate.
+constexpr Duration kPrimaryWait = 5s;
 
 Status internal(std::string text) { return {Code::kInternal, std::move(text)}; }
 std::string text_of(const Status& status) { return std::string(status.message()); }
@@ -43,6 +46,12 @@ std::string signing_key(const model::CaRoot& root, const std::vector<model::CaKe
     if (key.root_cert == root.root_cert) return key.private_key;
   }
   return root.signing_key;
+}
+
+/// REQUIRES: there is an active root.
+bool signs_with_intermediate(const state::Snapshot& snapshot) {
+  return find_intermediate(*state::find_authority(snapshot)->active_root(), state::ca_keys(snapshot)) !=
+         nullptr;
 }
 
 /// The built-in provider needs no state; clients try out with this member that a provider's is kept.
@@ -108,7 +117,17 @@ void CertificateAuthority::await(Done done) {
   if (waiting_.size() >= kMaxWaiting)
     return done({Code::kResourceExhausted, "too many wait for the mesh's first certificate"});
   waiting_.push_back(std::move(done));
-  if (waiting_.size() == 1) make_first();
+  if (waiting_.size() == 1) options_.primary.empty() ? make_first() : await_primary(kPrimaryWait);
+}
+
+void CertificateAuthority::await_primary(Duration left) {
+  static constexpr Duration kPoll = 100ms;
+  const model::AuthorityPtr authority = state::find_authority(state_.snapshot());
+  if (authority && authority->active_root() != nullptr) return finish({});
+  if (left <= Duration::zero())
+    return finish(internal("CA is uninitialized: no intermediate certificate from the primary datacenter " +
+                           options_.primary + " yet"));
+  no_thread_->start(kPoll, [this, left] { await_primary(left - kPoll); });
 }
 
 void CertificateAuthority::make_first() {
@@ -165,6 +184,10 @@ Async<model::Outcome> CertificateAuthority::carry_out(Change change) {
         await([this, job = job](const Status& there) {
           if (!there.ok()) return job->end(there);
           if (job->asked.verb == Verb::kConfigure) return configure(job);
+          if (job->asked.verb == Verb::kSignIntermediate) {
+            if (options_.primary.empty() && !signs_with_intermediate(state_.snapshot())) return sign(job);
+            return job->end(internal("not the primary datacenter"));
+          }
           job->until = env_.clock().monotonic() + kMaxDelay;
           admit(job);
         });
@@ -228,24 +251,31 @@ void CertificateAuthority::sign(const JobPtr& job) {
     const model::AuthorityPtr authority = state::find_authority(snapshot);
     const auto rules = model::read_ca_rules(authority->config.config);
     const model::CaRoot& root = *authority->active_root();
+    const std::vector<model::CaKey> keys = state::ca_keys(snapshot);
     LeafOrder order{.request = std::move(job->asked.request),
                     .root = root,
-                    .signing_key = signing_key(root, state::ca_keys(snapshot)),
+                    .signing_key = signing_key(root, keys),
                     .trust_domain = authority->trust_domain(),
                     .datacenter = options_.datacenter,
                     .serial_number = serial.number,
                     .lifetime = rules.ok() ? rules->leaf_ttl : model::CaRules().leaf_ttl,
                     .now = env_.clock().wall(),
                     .caller = job->asked.caller,
-                    .issuer = issuer_root_ == root.id ? issuer_ : nullptr};
+                    .issuer = issuer_root_ == root.id + root.signing_key_id ? issuer_ : nullptr};
+    if (const model::CaKey* key = find_intermediate(root, keys)) {
+      order.signing_key = key->private_key;
+      order.intermediate = root.intermediate_certs.back();
+    }
+    const bool for_ca = job->asked.verb == Verb::kSignIntermediate;
+    if (for_ca) order.lifetime = rules.ok() ? rules->intermediate_ttl : model::CaRules().intermediate_ttl;
     auto held = std::make_shared<LeafOrder>(std::move(order));
     auto signed_leaf = std::make_shared<Result<std::string>>(internal("not signed"));
     if (!leaf_workers_) leaf_workers_ = env_.make_workers(kMaxSigning);
     const Status begun = leaf_workers_->run(
-        [signed_leaf, held] { *signed_leaf = sign_leaf(*held); },
+        [signed_leaf, held, for_ca] { *signed_leaf = for_ca ? sign_intermediate(*held) : sign_leaf(*held); },
         [this, job, signed_leaf, held] {
           issuer_ = held->issuer;
-          issuer_root_ = held->root.id;
+          issuer_root_ = held->root.id + held->root.signing_key_id;
           if (!signed_leaf->ok()) return job->end(signed_leaf->status());
           propose(job, {.verb = Verb::kIncrementLeafIndex}, [job, signed_leaf](model::Outcome outcome) {
             outcome.details = std::make_shared<const model::SharedAnswer>(model::Names{**signed_leaf});
@@ -291,7 +321,8 @@ void CertificateAuthority::consider(const JobPtr& job) {
   const std::vector<model::CaKey> keys = state::ca_keys(snapshot);
   const std::string id = rules->key_id();
   const auto kept = std::find_if(keys.begin(), keys.end(), [&](const auto& key) { return key.id == id; });
-  if (kept != keys.end() && kept->root_cert == authority->active_root()->root_cert)
+  if (!options_.primary.empty() ||
+      (kept != keys.end() && kept->root_cert == authority->active_root()->root_cert))
     return propose(job, {.verb = Verb::kSetConfig, .config = wanted},
                    [job](const model::Outcome& outcome) { job->end(outcome); });
   rotate(job, {.rules = *rules,
@@ -303,7 +334,9 @@ void CertificateAuthority::consider(const JobPtr& job) {
 
 void CertificateAuthority::rotate(const JobPtr& job, RootPlan plan) {
   const auto current = model::read_ca_rules(state::find_authority(state_.snapshot())->config.config);
-  const bool alone = current.ok() && current->disable_cross_signing;
+  // A former secondary lacks the key of its root.
+  const bool alone =
+      (current.ok() && current->disable_cross_signing) || signs_with_intermediate(state_.snapshot());
   const bool forced = job->asked.config->force_without_cross_signing;
   if (alone && !forced)
     return job->end(
@@ -392,13 +425,15 @@ void CertificateAuthority::install(const JobPtr& job, const MadeRoot& made) {
 
 void CertificateAuthority::prune_later() {
   const model::AuthorityPtr authority = state::find_authority(state_.snapshot());
-  if (authority && authority->roots.size() > 1) pruning_->start(kPruneInterval, [this] { prune(); });
+  if (!options_.primary.empty() || (authority && authority->roots.size() > 1))
+    pruning_->start(kPruneInterval, [this] { prune(); });
 }
 
 /// A root is needed as long as a leaf may be valid that it has signed; and once more as long, to be safe.
 void CertificateAuthority::prune() {
   const state::Snapshot snapshot = state_.snapshot();
   const model::AuthorityPtr authority = state::find_authority(snapshot);
+  if (!authority) return prune_later();
   const auto rules = model::read_ca_rules(authority->config.config);
   const Duration kept = 2 * (rules.ok() ? rules->leaf_ttl : model::CaRules().leaf_ttl);
   const std::string oldest =

@@ -38,6 +38,7 @@ class CertificateAuthority {
     std::string cluster_id;  ///< a UUID; empty: by chance
     codec::Opaque config;    ///< of the first authority; empty: that of a fresh cluster of Consul's
     Index as_of = 1;         ///< at which index the first one counts as made
+    std::string primary{};   ///< the datacenter whose roots are replicated here; empty: this one creates them
   };
 
   /// `state` outlives it.
@@ -72,6 +73,7 @@ class CertificateAuthority {
   using Next = UniqueFunction<void(const model::Outcome&)>;
 
   env::Workers& root_workers();
+  void await_primary(Duration left);
   void make_first();
   void install_first(const Result<MadeRoot>& made, model::CaConfig config);
   void finish(const Status& status);
@@ -101,7 +103,7 @@ class CertificateAuthority {
   std::multimap<Duration, JobPtr> admissions_;  ///< by when it is their turn
   Duration next_turn_{};
   tls::LoadedIssuerPtr issuer_;  ///< the root that has signed last, with its key
-  std::string issuer_root_;      ///< its id
+  std::string issuer_root_;      ///< its id and that of the signing key
   const std::shared_ptr<UnderWay> signing_ = std::make_shared<UnderWay>(0);
   const std::shared_ptr<UnderWay> reconfiguring_ = std::make_shared<UnderWay>(0);  ///< at most one
   std::unique_ptr<env::Workers> root_workers_, leaf_workers_;  ///< null until they are needed

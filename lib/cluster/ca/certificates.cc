@@ -168,9 +168,20 @@ Result<std::string> sign_leaf(LeafOrder& order) {
     return Status(Code::kFailedPrecondition,
                   "root expired: certificate expired, expiration date: " + order.root.not_after);
   const auto from = std::chrono::floor<std::chrono::seconds>(order.now - kClockDrift);
+  if (!order.intermediate.empty()) {
+    const auto facts = tls::inspect_certificate(order.intermediate);
+    if (!facts.ok()) return facts.status();
+    if (facts->not_after < from + kClockDrift)
+      return Status(
+          Code::kFailedPrecondition,
+          "intermediate expired: certificate expired, expiration date: " + format_time(facts->not_after));
+  }
   if (!order.issuer) {
-    auto issuer = tls::load_issuer({order.root.root_cert, order.signing_key});
+    auto issuer = tls::load_issuer(
+        {order.intermediate.empty() ? order.root.root_cert : order.intermediate, order.signing_key});
     if (!issuer.ok()) return issuer.status();
+    if (!tls::has_matching_key(**issuer))
+      return Status(Code::kFailedPrecondition, "the CA's private key does not match its certificate");
     order.issuer = *std::move(issuer);
   }
   auto leaf = tls::sign_leaf(
@@ -178,8 +189,19 @@ Result<std::string> sign_leaf(LeafOrder& order) {
       {order.serial_number, from, from + std::chrono::floor<std::chrono::seconds>(order.lifetime)},
       [&](tls::RequestedNames& names) { return check_names(order, names); });
   if (!leaf.ok()) return leaf.status();
-  for (const std::string& certificate : order.root.intermediate_certs) *leaf += with_newline(certificate);
+  // The issuer follows the leaf directly (RFC 5246, section 7.4.2).
+  if (!order.intermediate.empty()) *leaf += with_newline(order.intermediate);
+  for (const std::string& certificate : order.root.intermediate_certs) {
+    if (certificate != order.intermediate) *leaf += with_newline(certificate);
+  }
   return leaf;
+}
+
+Result<std::string> sign_intermediate(const LeafOrder& order) {
+  const auto from = std::chrono::floor<std::chrono::seconds>(order.now - kClockDrift);
+  return tls::sign_intermediate(
+      order.request, "spiffe://" + order.trust_domain, {order.root.root_cert, order.signing_key},
+      {order.serial_number, from, from + std::chrono::floor<std::chrono::seconds>(order.lifetime)});
 }
 
 }  // namespace discovery::mesh

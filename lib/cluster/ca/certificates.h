@@ -53,11 +53,16 @@ struct LeafOrder {
   Moment now{};
   acl::IdentityPtr caller{};  ///< who must have the right to speak for whom the request names; null: anybody
   tls::LoadedIssuerPtr issuer{};  ///< the root with its key, if it was read before; else it is then
+  std::string intermediate{};     ///< the certificate of `signing_key`; empty: the root's
 };
 
 /// Checks whom a request names, and signs. The certificate, and those between it and the roots that are known
 /// already. kInvalidArgument with Consul's text.
 Result<std::string> sign_leaf(LeafOrder& order);
+
+/// Signs the request of a secondary datacenter's CA. kInvalidArgument: it is malformed, or for another trust
+/// domain.
+Result<std::string> sign_intermediate(const LeafOrder& order);
 
 /// RFC 3339, in UTC.
 std::string format_time(std::chrono::sys_seconds time);

@@ -307,7 +307,10 @@ void Leaves::on_answer(const model::Answer& answer) {
     if (entry->parked.empty() || !entry->leaf || is_signed_by(*entry->leaf, *authority->active_root()))
       continue;
     if (std::exchange(entry->root_moved, true)) continue;
-    entry->renew_at = std::min(entry->renew_at, now + env_.random().below(kSpread));
+    // Proxies reject a leaf of a former trust domain, so its replacement cannot wait.
+    const bool usable = entry->leaf->uri.starts_with("spiffe://" + authority->trust_domain() + "/");
+    entry->renew_at =
+        std::min(entry->renew_at, now + env_.random().below(usable ? Duration(kSpread) : kPause));
     arm(*entry);
   }
 }

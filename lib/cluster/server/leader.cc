@@ -4,7 +4,9 @@
 #include <string>
 #include <utility>
 
+#include "lib/cluster/server/replicas.h"
 #include "lib/cluster/state/sessions.h"
+#include "lib/foundation/base/go_time.h"
 #include "lib/model/config/config_entry.h"
 
 namespace discovery::server {
@@ -24,20 +26,55 @@ Leader::Leader(env::Env& env, const state::Store& state, Options options, Propos
                   .cluster_id = options_.ca_cluster_id,
                   .config = options_.ca_config,
                   // Consul's servers, which may be among the others, know no such thing.
-                  .as_of = options_.cluster ? 0 : std::max<Index>(options_.began_after, 1)},
+                  .as_of = options_.cluster ? 0 : std::max<Index>(options_.began_after, 1),
+                  .primary = options_.primary ? options_.primary->primary : ""},
                  [this](model::AuthorityChange change) {
                    return this->propose(model::AuthorityCommand{
                        std::make_shared<const model::AuthorityChange>(std::move(change))});
                  }),
       upkeep_(env, state, options_.self.datacenter, options_.acl, options_.autopilot,
               [this](model::Command command) { return this->propose(std::move(command)); }) {
-  if (options_.primary)
-    replication_.emplace(env_, state_, *options_.primary, std::bind_front(&Leader::propose, this));
+  if (options_.primary) start_replication();
   if (options_.cluster) {
     coordinates_.emplace(env_, options_.cluster->log);
     membership_.emplace(env_, state_, *options_.cluster, options_.self.datacenter, options_.self.node,
                         [this](model::Command command) { return this->propose(std::move(command)); });
   }
+}
+
+void Leader::start_replication() {
+  const auto start = [this](std::unique_ptr<Replica> replica, std::vector<Replication::Table> tables) {
+    return &replications_.emplace_back(env_, state_, *options_.primary,
+                                       std::bind_front(&Leader::propose, this), std::move(replica),
+                                       std::move(tables));
+  };
+  if (options_.acl.enabled) {
+    std::vector<Replication::Table> tables{{"acl-tokens"}, {"acl-roles"}, {"acl-policies"}};
+    if (!options_.acl.token_replication) tables.erase(tables.begin());
+    acl_replication_ = start(make_acl_replica(options_.acl.token_replication), std::move(tables));
+  }
+  start(make_config_replica(options_.data_dir), {{.name = "config-entries"}});
+  federation_replication_ =
+      start(make_federation_replica(options_.self.datacenter), {{.name = "federation-state"}});
+  if (options_.connect_enabled)
+    ca_replication_ = start(make_ca_replica(options_.ca_config), {{.name = "ca-roots"}});
+}
+
+model::ReplicationStatus Leader::replication() const {
+  if (acl_replication_ == nullptr) return {};
+  const Replication::Progress& progress = acl_replication_->progress();
+  model::ReplicationStatus status{true, true, options_.primary->primary,
+                                  options_.acl.token_replication ? "tokens" : "policies"};
+  auto table = progress.tables.begin();
+  if (options_.acl.token_replication) status.token_index = (table++)->replicated;
+  status.role_index = (table++)->replicated;
+  status.policy_index = table->replicated;
+  if (progress.last_success != Duration::zero())
+    status.last_success = base::format_timestamp(progress.last_success);
+  if (progress.last_error != Duration::zero())
+    status.last_error = base::format_timestamp(progress.last_error);
+  status.last_error_message = progress.last_error_message;
+  return status;
 }
 
 void Leader::begin() {
@@ -57,6 +94,12 @@ void Leader::begin() {
 
 void Leader::on_commit(Index index, const state::Touched& touched, const state::Aftermath& aftermath) {
   upkeep_.on_commit(touched);
+  if (options_.primary) {
+    for (const state::Subject& subject : touched) {
+      if (subject.topic == state::Topic::kFederation) federation_replication_->wake();
+      if (subject.topic == state::Topic::kAuthority && ca_replication_ != nullptr) ca_replication_->wake();
+    }
+  }
   for (const model::SessionPtr& session : aftermath.made) timers_.add(*session);
   for (const model::SessionPtr& session : aftermath.ended) timers_.remove(*session);
   for (const state::Aftermath::LockDelay& lost : aftermath.delays) delays_.set(lost.key, lost.delay);
@@ -88,6 +131,10 @@ void Leader::register_self() {
 
 /// Those that there are already stay as they are.
 void Leader::write_first_entries() {
+  if (options_.primary && !options_.config_entries.empty())
+    return env_.log().write(
+        Level::kWarn, "leader",
+        "config_entries.bootstrap is not applied: entries are replicated from " + options_.primary->primary);
   const state::Snapshot snapshot = state_.snapshot();
   for (const model::ConfigEntryPtr& entry : options_.config_entries) {
     if (state::find_config_entry(snapshot, entry->kind->name, entry->name)) continue;

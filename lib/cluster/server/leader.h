@@ -5,6 +5,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <list>
 #include <memory>
 #include <optional>
 #include <string>
@@ -25,6 +26,7 @@
 #include "lib/cluster/state/store.h"
 #include "lib/foundation/base/lifetime.h"
 #include "lib/foundation/env/env.h"
+#include "lib/model/cluster/cluster.h"
 #include "lib/model/command.h"
 #include "lib/model/kv/session.h"
 
@@ -43,7 +45,9 @@ class Leader {
     Index began_after = 0;                         ///< the last index before this server took part
     std::optional<Membership::Parts> cluster{};    ///< nothing: it is alone
     model::AutopilotConfigPtr autopilot{};         ///< see ServerOptions
-    std::optional<Replication::Source> primary{};  ///< nothing: ACLs come from nowhere else
+    std::optional<Replication::Source> primary{};  ///< nothing: this is the primary datacenter
+    bool connect_enabled = true;                   ///< see ServerOptions
+    std::string data_dir{};                        ///< likewise
   };
   /// Puts a command into the log. What must happen is proposed again if it fails.
   using Propose = std::function<Async<model::Outcome>(model::Command)>;
@@ -74,9 +78,10 @@ class Leader {
   bool renew(const model::SessionKey& session) { return timers_.renew(session); }
   std::size_t sessions_with_ttl() const noexcept { return timers_.size(); }
   mesh::CertificateAuthority& authority() noexcept { return authority_; }
-  model::ReplicationStatus replication() const {
-    return replication_ ? replication_->status() : model::ReplicationStatus();
-  }
+  /// The status of ACL replication.
+  model::ReplicationStatus replication() const;
+  /// Empty in the primary datacenter.
+  const std::list<Replication>& replications() const noexcept { return replications_; }
 
   /// \name Lock-delays
   /// Which keys may not be locked is known once every command that may end a session has been applied:
@@ -93,6 +98,7 @@ class Leader {
 
  private:
   Async<model::Outcome> propose(model::Command command);
+  void start_replication();
   void register_self();
   void write_first_entries();
   void reap_later(Index index);
@@ -115,7 +121,9 @@ class Leader {
   Upkeep upkeep_;
   std::optional<Membership> membership_;
   std::optional<CoordinateBatch> coordinates_;
-  std::optional<Replication> replication_;
+  std::list<Replication> replications_;
+  /// Elements of that list, or null.
+  Replication *acl_replication_ = nullptr, *federation_replication_ = nullptr, *ca_replication_ = nullptr;
 };
 
 }  // namespace discovery::server

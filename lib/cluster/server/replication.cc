@@ -1,170 +1,163 @@
 #include "lib/cluster/server/replication.h"
 
 #include <algorithm>
-#include <map>
 #include <utility>
-
-#include "lib/cluster/state/acl.h"
-#include "lib/foundation/base/strings.h"
 
 namespace discovery::server {
 namespace {
 
-/// What a list tells of a record.
-struct Stamp {
-  std::string key;  ///< which no two have: a name, or a secret
-  std::string content;
-};
-
-Stamp stamp_of(const model::AclRecord& record) {
-  if (const auto* token = std::get_if<model::AclTokenPtr>(&record))
-    return {(*token)->secret, (*token)->hash + (*token)->expires_at};
-  if (const auto* role = std::get_if<model::AclRolePtr>(&record))
-    return {base::to_lower((*role)->name), (*role)->hash};
-  const model::AclPolicy& policy = *std::get<model::AclPolicyPtr>(record);
-  return {base::to_lower(policy.name), policy.hash};
-}
-
-std::vector<std::string> take_batch(std::vector<std::string>& ids) {
-  const auto first = ids.end() - static_cast<std::ptrdiff_t>(std::min(ids.size(), Replication::kBatch));
-  std::vector<std::string> batch(first, ids.end());
-  ids.erase(first, ids.end());
-  return batch;
-}
+constexpr Duration kRoundPace = std::chrono::milliseconds(200);
+constexpr Duration kRoundRetry = std::chrono::seconds(2);
+/// The longest wait for a change, after a complete round and after an incomplete one.
+constexpr Duration kRoundWait = std::chrono::minutes(1);
+constexpr Duration kIncompleteWait = std::chrono::seconds(10);
 
 }  // namespace
 
-AclDifference difference(const model::AclRecords& ours, const model::AclRecords& theirs) {
-  std::map<std::string, Stamp> wanted;
-  std::map<std::string, std::string> owners;
-  for (const model::AclRecord& record : theirs) {
-    const std::string& id = model::id_of(record);
-    owners[(wanted[id] = stamp_of(record)).key] = id;
-  }
-  AclDifference found;
-  for (const model::AclRecord& record : ours) {
-    const std::string& id = model::id_of(record);
-    const Stamp here = stamp_of(record);
-    const auto there = wanted.find(id);
-    if (there != wanted.end() && there->second.key == here.key) {
-      if (there->second.content == here.content) wanted.erase(there);
-      continue;
-    }
-    const bool renamed = there != wanted.end() && model::kind_of(record) != model::AclKind::kToken &&
-                         !owners.contains(here.key);
-    const bool built_in = id == model::kGlobalManagement ||
-                          id == model::kGlobalReadOnly;  // the latter is the anonymous token's too
-    if (!renamed && !built_in) found.doomed.push_back(id);
-  }
-  for (const auto& [id, stamp] : wanted) found.wanted.push_back(id);
-  return found;
-}
-
-Replication::Replication(env::Env& env, const state::Store& state, Source source, Propose propose)
+Replication::Replication(env::Env& env, const state::Store& state, Source source, Propose propose,
+                         std::unique_ptr<Replica> replica, std::vector<Table> tables)
     : env_(env),
       state_(state),
-      source_(source),
+      source_(std::move(source)),
       propose_(std::move(propose)),
-      status_{true, true, source.options.primary, source.options.token_replication ? "tokens" : "policies"},
+      replica_(std::move(replica)),
+      progress_{std::move(tables)},
+      behind_since_(env.clock().monotonic()),
       timer_(env.make_timer()) {
-  if (source.options.token_replication)
-    tables_.push_back({model::AclKind::kToken, &model::ReplicationStatus::token_index});
-  tables_.push_back({model::AclKind::kRole, &model::ReplicationStatus::role_index});
-  tables_.push_back({model::AclKind::kPolicy, &model::ReplicationStatus::policy_index});
   begin_in({});
 }
 
+Duration Replication::lag() const {
+  return idle_ && !progress_.failing ? Duration::zero() : env_.clock().monotonic() - behind_since_;
+}
+
+void Replication::wake() {
+  woken_ = true;
+  if (idle_) begin_in(kRoundPace);
+}
+
 void Replication::begin_in(Duration pause) {
+  if (std::exchange(idle_, false) && !progress_.failing) behind_since_ = env_.clock().monotonic();
   std::exchange(round_, {}).request_stop();
-  deletions_.clear();
-  copies_.clear();
   timer_->start(pause, [this] {
-    source_.options.replication_token.empty() ? fail("there is no token for it: set acl.tokens.replication")
-                                              : list(0);
+    woken_ = false;
+    followed_.clear();
+    replica_->compare(*this);
   });
 }
 
-/// Asks the leader there: a follower that lags would bring back a token that was deleted.
-void Replication::ask(model::ListAclRecords query, Index beyond,
-                      UniqueFunction<void(const model::Answer&)> next) {
-  query.global_only = true;
-  model::Read read;
-  read.min_index = beyond;
-  read.wait = std::chrono::minutes(1);
-  read.call.token = source_.options.replication_token;
-  read.call.datacenter = source_.options.primary;
-  read.call.stop = round_.get_token();
+Call Replication::call() const {
+  return {
+      .token = source_.options.replication_token, .datacenter = source_.primary, .stop = round_.get_token()};
+}
+
+void Replication::probe(model::Query query, UniqueFunction<void(const Result<model::Answer>&)> next,
+                        model::Read read) {
+  read.call = call();
   source_.everywhere.query(std::move(query), std::move(read))
+      .then(
+          [round = round_.get_token(), next = std::move(next)](const Result<model::Answer>& answer) mutable {
+            if (!round.stop_requested()) next(answer);
+          });
+}
+
+void Replication::ask(model::Query query, OnAnswer next) {
+  probe(std::move(query), [this, next = std::move(next)](const Result<model::Answer>& answer) mutable {
+    answer.ok() ? next(*answer) : fail(answer.status().message());
+  });
+}
+
+void Replication::follow(const model::Query& query, OnAnswer next) {
+  followed_.push_back({query});
+  ask(query, [this, next = std::move(next)](const model::Answer& answer) mutable {
+    followed_.back().index = answer.meta.index;
+    next(answer);
+  });
+}
+
+void Replication::send(model::Command command, UniqueFunction<void(const model::Outcome&)> next) {
+  source_.everywhere.apply(std::move(command), call())
       .then([this, round = round_.get_token(),
-             next = std::move(next)](const Result<model::Answer>& answer) mutable {
+             next = std::move(next)](const Result<model::Outcome>& outcome) mutable {
         if (round.stop_requested()) return;
-        if (!answer.ok()) return fail(answer.status().message());
-        for (const model::AclRecord& record : std::get<model::AclRecords>(answer->value())) {
-          if (stamp_of(record).key == model::kHiddenSecret)
-            return fail("secrets are hidden from acl.tokens.replication: it needs acl = \"write\"");
-        }
-        next(*answer);
+        outcome.ok() ? next(*outcome) : fail(outcome.status().message());
       });
 }
 
-void Replication::list(std::size_t table) {
-  if (table == tables_.size()) return write();
-  const model::AclKind kind = tables_[table].kind;
-  ask({.kind = kind}, 0, [this, table, kind](const model::Answer& answer) {
-    tables_[table].seen = answer.meta.index;
-    AclDifference due =
-        difference(state::list_acl_records(state_.snapshot(), {.kind = kind, .global_only = true}),
-                   std::get<model::AclRecords>(answer.value()));
-    while (!due.doomed.empty())
-      deletions_.push_back({.verb = model::AclVerb::kDelete, .kind = kind, .ids = take_batch(due.doomed)});
-    std::reverse(due.wanted.begin(),
-                 due.wanted.end());  // the anonymous token is written last: see has_tokens()
-    fetch(table, std::move(due.wanted));
-  });
+void Replication::run(UniqueFunction<Status()> work, UniqueFunction<void()> next) {
+  if (!workers_) workers_ = env_.make_waiting_workers(1);
+  auto status = std::make_shared<Status>();
+  const Status begun = workers_->run(
+      [status, work = std::move(work)]() mutable { *status = work(); },
+      [this, status, next = std::move(next)]() mutable { status->ok() ? next() : fail(status->message()); });
+  if (!begun.ok()) fail(begun.message());
 }
 
-void Replication::fetch(std::size_t table, std::vector<std::string> ids) {
-  if (ids.empty()) return list(table + 1);
-  model::ListAclRecords batch{.kind = tables_[table].kind, .ids = take_batch(ids)};
-  ask(std::move(batch), 0, [this, table, ids = std::move(ids)](const model::Answer& answer) mutable {
-    const auto& records = std::get<model::AclRecords>(answer.value());
-    if (!records.empty())
-      copies_.push_front({.kind = tables_[table].kind,
-                          .records = records,
-                          .allow_missing_links = true,
-                          .from_replication = true});
-    fetch(table, std::move(ids));
-  });
+void Replication::apply(Plan plan) {
+  plan_ = std::move(plan);
+  refusals_ = 0;
+  write();
 }
 
 void Replication::write() {
-  std::list<model::AclChange>& due = deletions_.empty() ? copies_ : deletions_;
-  if (due.empty()) return await_change();
-  auto change = std::make_shared<model::AclChange>(std::move(due.front()));
-  due.pop_front();
-  change->settled = true;
-  propose_(model::AclCommand{std::move(change)}).then([this](const Result<model::Outcome>& outcome) {
-    outcome.ok() ? write() : fail(outcome.status().message());
+  if (plan_.commands.empty()) return finish();
+  propose_(plan_.commands.front()).then([this](const Result<model::Outcome>& outcome) {
+    if (outcome.ok() && outcome->result) {
+      refusals_ = 0;
+    } else if (outcome.ok()) {
+      return begin_in(kRoundPace);  // lost a check-and-set against a local write
+    } else if (plan_.name_refused == nullptr) {
+      return fail(outcome.status().message());
+    } else if (++refusals_ == plan_.commands.size()) {
+      plan_.incomplete += (plan_.incomplete.empty() ? "" : "; ") +
+                          plan_.name_refused(plan_.commands.front()) + ": " + outcome.status().message();
+      return finish();
+    } else {
+      plan_.commands.push_back(plan_.commands.front());
+    }
+    plan_.commands.pop_front();
+    timer_->start({}, [this] { write(); });
   });
 }
 
-void Replication::await_change() {
-  failing_ = false;
-  status_.last_success = base::format_timestamp(env_.clock().wall().time_since_epoch());
-  for (const Table& table : tables_) {
-    status_.*table.replicated = table.seen;
-    if (!failing_)
-      ask({.kind = table.kind}, std::max<Index>(table.seen, 1),
-          [this](const model::Answer&) { begin_in(kPace); });
+void Replication::finish() {
+  if (plan_.incomplete.empty()) {
+    progress_.failing = false;
+    progress_.last_success = env_.clock().wall().time_since_epoch();
+    behind_since_ = env_.clock().monotonic();
+    for (std::size_t at = 0; at < followed_.size(); ++at)
+      progress_.tables[at].replicated = followed_[at].index;
+  } else {
+    note_error(plan_.incomplete);
+  }
+  idle_ = true;
+  if (woken_) return begin_in(kRoundPace);
+  for (const Followed& table : followed_) {
+    if (!idle_) break;  // a query has failed at once
+    model::Read read;
+    read.min_index = std::max<Index>(table.index, 1);
+    read.wait = progress_.failing ? kIncompleteWait : kRoundWait;
+    const auto changed = [this](const Result<model::Answer>& answer) {
+      answer.ok() ? begin_in(kRoundPace) : fail(answer.status().message());
+    };
+    probe(table.query, changed, std::move(read));
   }
 }
 
+void Replication::note_error(const std::string& why) {
+  if (!std::exchange(progress_.failing, true) || why != progress_.last_error_message) {
+    std::string names;
+    for (const Table& table : progress_.tables) names.append(names.empty() ? "" : ", ").append(table.name);
+    env_.log().write(Level::kWarn, "leader",
+                     "replication of " + names + " from " + source_.primary + " failed: " + why);
+  }
+  progress_.last_error = env_.clock().wall().time_since_epoch();
+  progress_.last_error_message = why;
+}
+
 void Replication::fail(const std::string& why) {
-  if (!std::exchange(failing_, true) || why != status_.last_error_message)
-    env_.log().write(Level::kWarn, "leader", "ACLs are not replicated from " + status_.source + ": " + why);
-  status_.last_error = base::format_timestamp(env_.clock().wall().time_since_epoch());
-  status_.last_error_message = why;
-  begin_in(kRetry);
+  note_error(why);
+  begin_in(kRoundRetry);
 }
 
 }  // namespace discovery::server

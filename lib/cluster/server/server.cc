@@ -195,6 +195,10 @@ Status Server::start() {
   if (!options_.acl.primary.empty() && !options_.wan)
     return invalid_argument("primary_datacenter: a server in memory is alone, and gets no ACLs from " +
                             options_.acl.primary + "; give it a data_dir");
+  if (!options_.primary.empty() && !options_.wan)
+    env_.log().write(
+        Level::kWarn, "server",
+        "primary_datacenter: a server without a data_dir replicates nothing from " + options_.primary);
   if (options_.raft_log != nullptr && options_.neighbours != nullptr) {
     autopilot_ = std::make_unique<Autopilot>(env_, machine_.store(), *options_.raft_log, *options_.neighbours,
                                              options_.datacenter);
@@ -225,13 +229,14 @@ void Server::lead(bool leads) {
   std::optional<Membership::Parts> cluster;
   if (autopilot_) cluster.emplace(Membership::Parts{*options_.raft_log, *options_.neighbours, *autopilot_});
   std::optional<Replication::Source> primary;
-  if (!options_.acl.primary.empty()) primary.emplace(Replication::Source{options_.wan(), access_.options()});
-  leader_ =
-      std::make_unique<Leader>(env_, machine_.store(),
-                               Leader::Options{options_.config_entries, own_entry(options_),
-                                               options_.ca_cluster_id, options_.ca_config, options_.acl,
-                                               log_->last_index(), cluster, options_.autopilot, primary},
-                               [this](model::Command command) { return apply_here(std::move(command), {}); });
+  if (is_secondary())
+    primary.emplace(Replication::Source{options_.wan(), options_.primary, access_.options()});
+  leader_ = std::make_unique<Leader>(
+      env_, machine_.store(),
+      Leader::Options{options_.config_entries, own_entry(options_), options_.ca_cluster_id,
+                      options_.ca_config, options_.acl, log_->last_index(), cluster, options_.autopilot,
+                      primary, options_.connect_enabled, options_.data_dir},
+      [this](model::Command command) { return apply_here(std::move(command), {}); });
   leader_->begin();
   note_own_health(options_, *chronicle_, env_.clock().wall());
   changed();

@@ -50,6 +50,8 @@ struct ServerOptions {
 
   metrics::Registry* metrics = nullptr;  ///< outlives the server; null: nothing is measured
   http1::ProxySettings proxies{};        ///< for requests to identity providers
+  std::string primary{};                 ///< the datacenter to replicate from; empty: this is the primary
+  std::string data_dir{};                ///< where entries are saved before replication replaces them
 };
 
 /// The Backend that holds the state itself: commands go through its log into its state machine, queries are
@@ -145,6 +147,7 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
   static Status no_mesh() {
     return {Code::kInternal, "Connect must be enabled in order to use this endpoint"};
   }
+  bool is_secondary() const { return !options_.primary.empty() && options_.wan; }
   bool hands_over() const;
   bool lacks_lease() const;
   bool is_local(const std::string& datacenter) const;

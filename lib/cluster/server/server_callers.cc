@@ -18,6 +18,7 @@
 #include "lib/foundation/base/uuid.h"
 #include "lib/model/acl/acl.h"
 #include "lib/model/catalog/prepared_query.h"
+#include "lib/model/config/config_entry.h"
 
 namespace discovery::server {
 namespace {
@@ -84,10 +85,32 @@ Async<acl::IdentityPtr> or_else(Async<acl::IdentityPtr> identified, acl::Identit
       });
 }
 
+/// Whether a secondary forwards a command to the primary. AccessControl decides that for ACLs.
+Result<bool> is_replicated(const model::Command& command) {
+  const auto* config = std::get_if<model::ConfigEntryCommand>(&command);
+  if (config == nullptr)
+    return std::holds_alternative<model::IntentionCommand>(command) ||
+           std::holds_alternative<model::FederationStateCommand>(command);
+  if (config->entry->kind->name != model::kExportedServices) return true;
+  // One that was written before this datacenter began to replicate can still be deleted.
+  if (config->verb == model::ConfigVerb::kDelete || config->verb == model::ConfigVerb::kDeleteIfIndex)
+    return false;
+  return invalid_argument("exported-services writes must not target secondary datacenters.");
+}
+
 }  // namespace
 
 /// Asks first whether the caller may.
 Async<model::Outcome> Server::apply_for_caller(model::Command&& command, const Call& call) {
+  if (is_secondary() && is_local(call.datacenter)) {
+    const Result<bool> forwarded = is_replicated(command);
+    if (!forwarded.ok()) return forwarded.status();
+    if (*forwarded) {
+      Call there = call;
+      there.datacenter = options_.primary;
+      return options_.wan().apply(std::move(command), std::move(there));
+    }
+  }
   if (hands_over()) {
     return route_.ask<model::Outcome>([this, command = std::move(command), call](model::Backend& leader) {
       return hands_over() ? Status(Code::kNotLeader, model::no_leader().message())

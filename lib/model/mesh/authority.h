@@ -102,6 +102,7 @@ enum class AuthorityVerb : std::uint8_t {
   kConfigure,  ///< take over `config`, with a new root if it asks for one
   kSign,       ///< sign `request`; the outcome's details are Names with the certificate, PEM, and what it
                ///< takes to be trusted
+  kSignIntermediate,  ///< likewise, for the CA of a secondary datacenter
   /// @}
 };
 

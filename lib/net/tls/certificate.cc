@@ -273,6 +273,21 @@ Result<RequestedNames> names_of(const OpenSsl& api, X509_REQ* request) {
   return result;
 }
 
+/// Adds the names to a request that has its public key, and signs it. Returns PEM; empty on failure.
+std::string finish_request(const OpenSsl& api, X509_REQ* request, const RequestedNames& names,
+                           EVP_PKEY* key) {
+  const Extension extension = alternative_names(api, names, /*critical=*/true);
+  OPENSSL_STACK* const list = api.OPENSSL_sk_new_null();
+  const bool named =
+      extension != nullptr && list != nullptr && api.OPENSSL_sk_push(list, extension.get()) > 0 &&
+      api.X509_REQ_add_extensions(request, reinterpret_cast<STACK_OF(X509_EXTENSION)*>(list)) == 1;
+  api.OPENSSL_sk_free(list);
+  if (!named || api.X509_REQ_set_version(request, 0) != 1 ||
+      api.X509_REQ_sign(request, key, api.EVP_sha256()) <= 0)
+    return {};
+  return to_pem(api, [&](BIO* out) { return api.PEM_write_bio_X509_REQ(out, request); });
+}
+
 }  // namespace
 
 struct LoadedIssuer {
@@ -428,20 +443,9 @@ Result<SigningRequest> make_signing_request(const std::string& uri, const std::v
     const bool is_address = ::inet_pton(long_form ? AF_INET6 : AF_INET, host.c_str(), address.data()) == 1;
     is_address ? names.addresses.push_back(address) : names.dns.push_back(host);
   }
-  const Extension extension = alternative_names(api, names, /*critical=*/true);
-  OPENSSL_STACK* const list = api.OPENSSL_sk_new_null();
-  bool made =
-      extension != nullptr && list != nullptr && api.OPENSSL_sk_push(list, extension.get()) > 0 &&
-      api.X509_REQ_add_extensions(request.get(), reinterpret_cast<STACK_OF(X509_EXTENSION)*>(list)) == 1;
-  api.OPENSSL_sk_free(list);
-  made = made && api.X509_REQ_set_version(request.get(), 0) == 1 &&
-         set_public_key(api, api.X509_REQ_get_X509_PUBKEY(request.get()), key.get()) &&
-         api.X509_REQ_sign(request.get(), key.get(), api.EVP_sha256()) > 0;
   SigningRequest result;
-  if (made) {
-    result.request = to_pem(api, [&](BIO* out) { return api.PEM_write_bio_X509_REQ(out, request.get()); });
-    result.private_key = key_to_pem(api, key.get());
-  }
+  if (set_public_key(api, api.X509_REQ_get_X509_PUBKEY(request.get()), key.get()))
+    result = {finish_request(api, request.get(), names, key.get()), key_to_pem(api, key.get())};
   if (result.request.empty() || result.private_key.empty())
     return failure(api, "a request for a certificate");
   return result;
@@ -489,6 +493,63 @@ Result<std::string> cross_sign(const std::string& root, const Issuer& issuer, co
   maker.drop(NID_authority_key_identifier);
   maker.name_issuer((*signer)->key_id);
   return maker.sign((*signer)->key.get());
+}
+
+Result<std::string> make_intermediate_request(const std::string& uri, const std::string& private_key) {
+  const auto loaded = load_openssl();
+  if (!loaded.ok()) return loaded.status();
+  const OpenSsl& api = **loaded;
+  const KeyHandle key = read_key(api, private_key);
+  if (!key) return invalid_argument("the private key cannot be parsed");
+  const Request request(api.X509_REQ_new(), api.X509_REQ_free);
+  const CertificateHandle encoded(api.X509_new(), api.X509_free);  // encodes a public key of any type
+  RequestedNames names;
+  names.uris.push_back(uri);
+  std::string pem;
+  if (request && encoded && api.X509_set_pubkey(encoded.get(), key.get()) == 1 &&
+      copy_public_key(api, api.X509_REQ_get_X509_PUBKEY(request.get()),
+                      api.X509_get_X509_PUBKEY(encoded.get())))
+    pem = finish_request(api, request.get(), names, key.get());
+  if (pem.empty()) return failure(api, "a request for a certificate");
+  return pem;
+}
+
+Result<std::string> sign_intermediate(const std::string& request, const std::string& uri,
+                                      const Issuer& issuer, const Terms& terms) {
+  const Result<LoadedIssuerPtr> signer = load_issuer(issuer);
+  if (!signer.ok()) return signer.status();
+  const OpenSsl& api = *(*signer)->api;
+  const Request read = read_request(api, request);
+  const Result<RequestedNames> requested = names_of(api, read.get());
+  if (!requested.ok()) return requested.status();
+  for (const std::string& other : requested->uris) {
+    if (!base::equal_ignoring_case(other, uri))
+      return invalid_argument("the CSR names " + base::go_quote(other) + " instead of the trust domain " +
+                              uri);
+  }
+  Maker maker(api, {api.X509_new(), api.X509_free});
+  if (maker.get() == nullptr) return failure(api, "a certificate");
+  maker.set(terms);
+  const std::string common_name = "sec-" + std::to_string(terms.serial_number) + ".consul.ca";
+  const auto* const text = reinterpret_cast<const unsigned char*>(common_name.c_str());
+  X509_NAME* const subject = api.X509_get_subject_name(maker.get());
+  maker.require(
+      api.X509_NAME_add_entry_by_txt(subject, "CN", MBSTRING_UTF8, text, -1, -1, 0) == 1 &&
+      api.X509_set_issuer_name(maker.get(), api.X509_get_subject_name((*signer)->certificate.get())) == 1 &&
+      api.X509_set_pubkey(maker.get(), api.X509_REQ_get0_pubkey(read.get())) == 1);
+  maker.extend(NID_key_usage, "critical,digitalSignature,keyCertSign,cRLSign");
+  maker.extend(NID_basic_constraints, "critical,CA:TRUE,pathlen:0");
+  maker.identify(key_id_of(api, read.get()), (*signer)->key_id);
+  RequestedNames names;
+  names.uris.push_back(uri);
+  maker.extend(alternative_names(api, names, /*critical=*/false));
+  return maker.sign((*signer)->key.get());
+}
+
+bool has_matching_key(const LoadedIssuer& issuer) {
+  const bool matches = issuer.api->X509_check_private_key(issuer.certificate.get(), issuer.key.get()) == 1;
+  issuer.api->ERR_clear_error();
+  return matches;
 }
 
 }  // namespace discovery::tls

@@ -93,6 +93,15 @@ Result<std::string> sign_leaf(const std::string& request, const LoadedIssuer& is
 /// Signs another root, so that those trust it who know only the issuer. Likewise.
 Result<std::string> cross_sign(const std::string& root, const Issuer& issuer, const Terms& terms);
 
+/// Requests an intermediate CA certificate for a key. kInvalidArgument: the key cannot be parsed.
+Result<std::string> make_intermediate_request(const std::string& uri, const std::string& private_key);
+/// Signs a CA certificate that can sign only leaves. Takes nothing but the key from the request.
+/// kInvalidArgument: the request is malformed, or names a URI other than `uri`.
+Result<std::string> sign_intermediate(const std::string& request, const std::string& uri,
+                                      const Issuer& issuer, const Terms& terms);
+/// Whether the issuer's private key belongs to its certificate.
+bool has_matching_key(const LoadedIssuer& issuer);
+
 /// Whether a certificate and a private key belong together, and can be used by a gateway. kInvalidArgument
 /// with Consul's text.
 Status check_key_pair(const std::string& certificate, const std::string& private_key);

@@ -9,6 +9,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <type_traits>
 #include <utility>
 #include <variant>
 #include <vector>
@@ -34,6 +35,13 @@ struct QueryFields<model::ListConfigEntries> {
   template <class Archive, class R>
   static void describe(Archive& archive, R& query) {
     archive.field("Kind", query.kind, {.omit_empty = true});
+    if constexpr (std::is_const_v<R>) {
+      if (!query.kind.empty()) return;
+      // Without this list Consul returns only the kinds of its version 1.8, which exclude intentions.
+      std::vector<std::string> kinds;
+      for (const model::ConfigKind& kind : model::config_kinds()) kinds.emplace_back(kind.name);
+      archive.field("Kinds", std::as_const(kinds));
+    }
   }
 };
 

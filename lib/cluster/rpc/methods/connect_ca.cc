@@ -89,6 +89,9 @@ struct AuthorityConfig {
 bool signs(const model::Command& command) {
   return std::get<model::AuthorityCommand>(command).change->verb == model::AuthorityVerb::kSign;
 }
+bool signs_intermediate(const model::Command& command) {
+  return std::get<model::AuthorityCommand>(command).change->verb == model::AuthorityVerb::kSignIntermediate;
+}
 bool configures(const model::Command& command) {
   return std::get<model::AuthorityCommand>(command).change->verb == model::AuthorityVerb::kConfigure;
 }
@@ -125,9 +128,10 @@ Result<Change> read_authority_change(std::string_view bytes, Fill fill) {
   fill(*change, arguments);
   return Change{model::AuthorityCommand{std::move(change)}, std::move(arguments.call)};
 }
+template <model::AuthorityVerb kVerb>
 Result<Change> read_signing(std::string_view bytes) {
   return read_authority_change<SigningArguments>(bytes, [](model::AuthorityChange& change, auto& arguments) {
-    change.verb = model::AuthorityVerb::kSign;
+    change.verb = kVerb;
     change.request = std::move(arguments.request);
   });
 }
@@ -173,6 +177,21 @@ struct Signed {
   }
 };
 
+/// A PEM string.
+struct BareCertificate {
+  static void write(std::string& out, const model::Outcome& outcome, Losing) {
+    const auto* names = outcome.details ? std::get_if<model::Names>(&outcome.details->value()) : nullptr;
+    writer_of(out).raw(names == nullptr || names->empty() ? std::string_view() : names->front());
+  }
+  static Result<model::Outcome> read(std::string_view bytes, Losing) {
+    std::string pem;
+    if (Status status = codec::from_msgpack(bytes, pem); !status.ok())
+      return makes_no_sense(status.message());
+    return model::Outcome{.details =
+                              std::make_shared<const model::SharedAnswer>(model::Names{std::move(pem)})};
+  }
+};
+
 struct Nothing {
   static void write(std::string& out, const model::Outcome&, Losing) { writer_of(out).null(); }
   static Result<model::Outcome> read(std::string_view, Losing) { return model::Outcome(); }
@@ -200,10 +219,18 @@ constexpr ChangeMethod kConnectCaCommands[] = {
      kAuthorityChange,
      {},
      signs,
-     read_signing,
+     read_signing<model::AuthorityVerb::kSign>,
      write_signing,
      &Signed::write,
      &Signed::read},
+    {"ConnectCA.SignIntermediate",
+     kAuthorityChange,
+     {},
+     signs_intermediate,
+     read_signing<model::AuthorityVerb::kSignIntermediate>,
+     write_signing,
+     &BareCertificate::write,
+     &BareCertificate::read},
 };
 
 }  // namespace

@@ -239,6 +239,18 @@ Result<Change> read_intention_change(std::string_view bytes) {
                 std::move(request.call)};
 }
 
+/// A Consul secondary uses replicated intentions only once the primary reports none in the `Legacy` table of
+/// versions before 1.9. That table is always empty here.
+Result<Question> read_intention_list(std::string_view bytes) {
+  Result<Question> asked = read_question<model::ListIntentions>(bytes);
+  bool legacy = false;
+  MsgpackReader reader(bytes, kMostElements);
+  reader.each_member(
+      [&](std::string_view name) { return name == "Legacy" ? reader.read(legacy) : reader.skip(); });
+  if (asked.ok() && legacy) asked->read.filter = R"(DestinationName == "")";  // matches no intention
+  return asked;
+}
+
 bool names_intention(const model::Query& query) {
   const auto& asked = std::get<model::ListIntentions>(query);
   return !asked.id.empty() || !asked.destination.empty();
@@ -254,7 +266,8 @@ constexpr QueryMethod kIntentionQueries[] = {
     // Listed here because it must precede the other methods for ListIntentions.
     question<model::ListIntentions, IntentionRows>("Internal.GatewayIntentions", names_gateway),
     question<model::ListIntentions, IntentionRows>("Intention.Get", names_intention, "Intention not found"),
-    question<model::ListIntentions, IntentionRows>("Intention.List"),
+    {"Intention.List", kIndexOf<model::ListIntentions, model::Query>, nullptr, read_intention_list,
+     write_question<model::ListIntentions>, &IntentionRows::write, &IntentionRows::read},
     question<model::MatchIntentions, IntentionMatches>("Intention.Match"),
 };
 
