@@ -24,10 +24,9 @@ void look_at_agent(const rapidjson::Value& self, Obstacles& found) {
   if (json_at(self, "/DebugConfig").empty()) found.emplace_back("it is not shown to this token");
   if (json_at(self, "/DebugConfig/ConnectMeshGatewayWANFederationEnabled") == "true")
     found.emplace_back("datacenters speak through mesh gateways, and would lose each other");
-  if (json_at(self, "/Config/PrimaryDatacenter") != json_at(self, "/Config/Datacenter"))
+  if (!json_at(self, "/DebugConfig/PrimaryGateways/0").empty())
     found.emplace_back(
-        "this is a secondary datacenter: configuration entries and certificates would not come from "
-        "the primary any more");
+        "primary_gateways is not supported: servers must reach the primary datacenter directly");
 }
 
 void look_at_server(const rapidjson::Value& member, Obstacles& found) {
@@ -113,25 +112,6 @@ Obstacles obstacles(ApiClient& client, const Concern& concern) {
   return found;
 }
 
-/// Secondaries get their intermediate certificates from the primary, which our servers cannot sign.
-Obstacles secondary_datacenters(ApiClient& client) {
-  const Result<rapidjson::Document> self = fetch_document(client, "/v1/agent/self");
-  if (!self.ok()) return {"not known: " + self.status().message()};
-  const std::string own = json_at(*self, "/Config/Datacenter");
-  if (own != json_at(*self, "/Config/PrimaryDatacenter")) return {};  // look_at_agent() reports it
-  const Result<rapidjson::Document> all = fetch_document(client, "/v1/catalog/datacenters");
-  if (!all.ok()) return {"not known: " + all.status().message()};
-  std::string others;
-  for (const std::string& name : texts_in(*all)) {
-    if ('"' + name + '"' != own) others += (others.empty() ? "" : ", ") + name;
-  }
-  if (others.empty()) return {};
-  return {
-      "secondaries that run Consul could not get or renew their intermediate certificates here "
-      "(ConnectCA.SignIntermediate): " +
-      others};
-}
-
 /// Prints the verdict; true if nothing was found.
 bool report_concern(Context& context, const char* title, const Obstacles& found) {
   if (found.empty()) context.out << "ok    " << title << '\n';
@@ -159,7 +139,6 @@ class MigrateCheck final : public Command {
     bool clear = true;
     for (const Concern& concern : kConcerns)
       clear = report_concern(context, concern.title, obstacles(*client, concern)) && clear;
-    clear = report_concern(context, "other datacenters", secondary_datacenters(*client)) && clear;
     if (clear) context.out << "\nNothing stands in the way. Save a snapshot, then add the first server.\n";
     return clear ? kExitSuccess : kExitFailure;
   }

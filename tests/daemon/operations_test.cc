@@ -81,20 +81,20 @@ TEST_CASE("the metrics dump has a line for each series", "[operations]") {
       "[T][G] 'a.x_y': 2.000\n[T][C] 'b': Count: 3 Sum: 4.500\n");
 }
 
-TEST_CASE("migrate check stops at a primary with other datacenters", "[operations]") {
+TEST_CASE("migrate check accepts a secondary unless it federates through gateways", "[operations]") {
   FakeAgent agent;
-  agent.on("GET /v1/agent/self",
-           R"({"Config": {"Server": true, "Datacenter": "a", "PrimaryDatacenter": "a"}, "DebugConfig": {}})");
+  const std::string self =
+      R"({"Config": {"Server": true, "Datacenter": "b", "PrimaryDatacenter": "a"}, "DebugConfig": )";
+  agent.on_each("GET /v1/agent/self", {{.body = self + R"({"PrimaryGateways": []}})"},
+                                       {.body = self + R"({"PrimaryGateways": ["gateway:443"]}})"}});
   for (const std::string path :
        {"agent/members", "operator/autopilot/state", "peerings", "connect/ca/configuration",
         "internal/ui/nodes", "config/proxy-defaults", "config/service-defaults", "acl/auth-methods"})
     agent.on("GET /v1/" + path, "[]");
-  agent.on_each("GET /v1/catalog/datacenters", {{.body = R"(["a"])"}, {.body = R"(["a", "b", "c"])"}});
   CHECK(run_cli(agent, {"operator", "migrate", "check"}).code == 0);
   const Outcome run = run_cli(agent, {"operator", "migrate", "check"});
   CHECK(run.code == 1);
-  CHECK(run.out.find("STOP  other datacenters: ") != std::string::npos);
-  CHECK(run.out.ends_with(": b, c\n"));
+  CHECK(run.out.find("STOP  configuration: primary_gateways") != std::string::npos);
 }
 
 TEST_CASE("migrate check stops at proxies without an agent and at Envoy extensions", "[operations]") {

@@ -189,8 +189,8 @@ def check_client(client, far, lead):
     eventually("a query fails over", lambda: dig(client, "db.query.consul") == "192.0.2.9")
 
     verdict = command(lead, "operator migrate check")
-    expect(f"a federated primary is told to stop: {verdict.stdout}",
-           verdict.returncode != 0 and "(ConnectCA.SignIntermediate): dc2" in verdict.stdout)
+    expect(f"federation is no obstacle to migration: {verdict.stdout}",
+           "ok    configuration" in verdict.stdout and "datacenter" not in verdict.stdout)
     for entry in ({"Kind": "proxy-defaults", "Name": "global", "Config": {"protocol": "http"}},
                   {"Kind": "service-resolver", "Name": "web", "Subsets": {"new": {"OnlyPassing": True}}, "RequestTimeout": "3s",
                    "Failover": {"*": {"Datacenters": ["dc2"]}}, "LoadBalancer": {"Policy": "maglev"}},
