@@ -9,6 +9,7 @@ import sys
 import tempfile
 import time
 
+import datacenters
 import features
 import gateways
 import sidecars
@@ -40,6 +41,7 @@ SCENARIOS = {
     "api-gateway": gateways.api_gateway,
     "gateway-tls": gateways.gateway_tls,
     "mesh-gateway": gateways.mesh_gateway,
+    "federation": datacenters.federation,
     "traffic-policies": features.traffic_policies,
     "upstream-kinds": features.upstream_kinds,
     "jwt": features.jwt,

@@ -40,7 +40,10 @@ constexpr Missing kMissing[] = {
               config.ca_provider != "consul";
      }},
     {"connect.enable_mesh_gateway_wan_federation",
-     "mesh gateways are not supported: servers would contact other datacenters directly",
+     "mesh gateways do not carry server traffic: servers would contact other datacenters directly",
+     "leave it out and use retry_join_wan"},
+    {"primary_gateways",
+     "mesh gateways do not carry server traffic: the primary datacenter would not be joined",
      "leave it out and use retry_join_wan"},
 };
 
