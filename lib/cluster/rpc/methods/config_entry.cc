@@ -192,6 +192,9 @@ Result<Change> read_entry_change(std::string_view bytes) {
       std::string(1, static_cast<char>(kConfigEntry)) + std::string(bytes), nullptr, kMostElements);
   if (!command.ok()) return invalid_argument(command.status().message());
   change.command = *std::move(command);
+  // Only the leader itself may write an entry without validation.
+  auto& entry = std::get<model::ConfigEntryCommand>(change.command);
+  if (entry.verb == model::ConfigVerb::kSetStatus) entry.verb = model::ConfigVerb::kSetIfIndex;
   return change;
 }
 /// Agents do not say that they want it deleted: the method does.
