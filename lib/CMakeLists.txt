@@ -40,9 +40,9 @@ discovery_module(frontend/dns BACKEND DEPENDS base env metrics model)
 if(DISCOVERY_BUILD_DAEMON)
   discovery_module(frontend/envoy BACKEND DEPENDS base codec dns hcl model proxycfg)
   discovery_module(frontend/xds BACKEND DEPENDS base codec env envoy grpc metrics model proxycfg)
-  discovery_module(frontend/proxy BACKEND DEPENDS balance base codec dial env hcl model proxycfg remote tls)
   include(DiscoveryXds)
 endif()
+discovery_module(frontend/proxy BACKEND DEPENDS balance base codec dial env hcl model proxycfg remote tls)
 
 discovery_module(node BACKEND DEPENDS auth base ca client codec dial dns env gossip hcl health http http1 local metrics
                  model proxycfg raft rpc server tls grpc http2)

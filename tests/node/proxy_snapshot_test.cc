@@ -30,8 +30,8 @@ struct MeshFleet : Fleet {
   model::LocalAgent& local() { return *agent(client).parts().local; }
   proxycfg::Manager& manager() { return *agent(client).parts().mesh; }
 
-  void register_json(std::string_view json, std::vector<model::CheckSpec> checks = {}) {
-    REQUIRE(wait_for(local().register_service({instance_from(json), std::move(checks), {}}, {})).ok());
+  void register_json(std::string_view json, const std::vector<model::CheckSpec>& checks = {}) {
+    REQUIRE(wait_for(local().register_service({instance_from(json), checks, {}}, {})).ok());
   }
   void write_entry(std::string_view json, model::ConfigVerb verb = model::ConfigVerb::kSet) {
     REQUIRE(wait_for(backend(0).apply(model::ConfigEntryCommand{verb, test::config_entry(json)}, {})).ok());

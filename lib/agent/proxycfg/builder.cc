@@ -161,10 +161,10 @@ class Builder {
   }
 
   InstanceKey add_instances(InstanceKey key) {
-    static const InstancesPtr kNone = std::make_shared<const model::CheckServiceNodes>();
+    static const InstancesPtr none = std::make_shared<const model::CheckServiceNodes>();
     if (InstancesPtr& list = instances_[key]; !list) {
       list = read_instances(key);
-      if (!list) list = kNone;
+      if (!list) list = none;
     }
     return key;
   }

@@ -40,7 +40,7 @@ struct InstanceKey {
   std::string datacenter{};  ///< never empty, except for a peer
   std::string filter{};      ///< of a subset; already applied to the list
   std::string peer{};
-  auto operator<=>(const InstanceKey&) const = default;
+  auto operator<=>(const InstanceKey&) const = default;  // NOLINT(modernize-use-nullptr): a false finding
 };
 /// Instances of any health. Proxies with the same token share one list, so the pointer can be a cache key.
 using InstancesPtr = std::shared_ptr<const model::CheckServiceNodes>;

@@ -13,6 +13,8 @@ constexpr const char* kSotwMethod =
 }  // namespace
 
 Service::Service(const Parts& parts) : parts_(parts) {
+  parts_.metrics.declare(metrics::Kind::kSample, "xds.server.streamStart");
+  parts_.metrics.on_collect(lifetime_.guard([this] { collect_metrics(); }));
   parts_.server.add_method(kDeltaMethod,
                            [this](grpc::ServerCall& call) { return serve_proxy(context(), call); });
   parts_.server.add_method(kSotwMethod,
@@ -25,18 +27,16 @@ Service::~Service() {
 }
 
 StreamContext& Service::context() {
-  if (context_) return *context_;
-  context_ = std::make_shared<StreamContext>(parts_);
-  parts_.metrics.on_collect([weak = std::weak_ptr(context_)] {
-    const std::shared_ptr<StreamContext> shared = weak.lock();
-    if (!shared) return;
-    metrics::Registry& registry = shared->metrics;
-    registry.set(registry.series(metrics::Kind::kGauge, "xds.server.streams", {{"version", "v3"}}),
-                 shared->streams);
-    registry.set(registry.series(metrics::Kind::kGauge, "xds.server.streamsUnauthenticated"),
-                 shared->streams - shared->streams_with_token);
-  });
+  if (!context_) context_ = std::make_unique<StreamContext>(parts_);
   return *context_;
+}
+
+void Service::collect_metrics() const {
+  metrics::Registry& registry = parts_.metrics;
+  registry.set(registry.series(metrics::Kind::kGauge, "xds.server.streams", {{"version", "v3"}}),
+               context_ ? context_->streams : 0);
+  registry.set(registry.series(metrics::Kind::kGauge, "xds.server.streamsUnauthenticated"),
+               context_ ? context_->streams - context_->streams_with_token : 0);
 }
 
 }  // namespace discovery::xds

@@ -4,6 +4,7 @@
 
 #include "lib/agent/proxycfg/directory.h"
 #include "lib/agent/proxycfg/manager.h"
+#include "lib/foundation/base/lifetime.h"
 #include "lib/foundation/metrics/registry.h"
 #include "lib/net/grpc/server.h"
 
@@ -33,9 +34,11 @@ class Service {
 
  private:
   StreamContext& context();
+  void collect_metrics() const;
 
   const Parts parts_;
-  std::shared_ptr<StreamContext> context_;  ///< null before the first stream
+  std::unique_ptr<StreamContext> context_;  ///< null before the first stream
+  base::Lifetime lifetime_;
 };
 
 }  // namespace discovery::xds
