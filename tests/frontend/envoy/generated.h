@@ -85,7 +85,7 @@ class Generated : public envoy::Resources {
 inline void check_refused(const SnapshotBuilder& builder, const std::string& reason) {
   const Status status = envoy::generate(builder.build()).status();
   CHECK(status.code() == Code::kInvalidArgument);
-  CHECK_THAT(status.message(), Catch::Matchers::Contains(reason));
+  CHECK_THAT(status.message(), Catch::Contains(reason));
 }
 
 }  // namespace discovery::test
