@@ -73,7 +73,7 @@ net::awaitable<bool> read_key(discovery::KVStore kv) {
 void cancel_operation([[maybe_unused]] net::io_context& io) {
 #if !defined(HOST_USES_BOOST) || BOOST_ASIO_VERSION >= 101900
   using Operation = discovery::Async<int>;
-  std::stop_source stop;
+  static std::stop_source stop;  // a local one gives a false warning in libstdc++ 12
   Operation::Callback complete;
   net::cancellation_signal signal;
   adapter::start(Operation::stoppable([&](Operation::Callback done) { complete = std::move(done); }, stop),
