@@ -37,7 +37,7 @@ struct RegisterCommand {
   Labels tagged_addresses;
   Labels node_meta;
   LocalityPtr locality;
-  std::string peer;  ///< whose cluster it is imported from; must be empty until there is peering
+  std::string peer;  ///< the cluster that it is imported from; only the leader may set it
   std::optional<ServiceInstance> service;
   std::optional<HealthCheck> check;
   std::vector<HealthCheck> checks;
@@ -51,7 +51,7 @@ struct DeregisterCommand {
   std::string service_id;
   std::string check_id;
   std::string address;  ///< accepted and ignored, as Consul does
-  std::string peer{};   ///< whose cluster it was imported from; such records are not kept here
+  std::string peer{};   ///< the cluster that it was imported from
 };
 
 enum class SessionVerb : std::uint8_t { kCreate, kDestroy };
@@ -130,6 +130,7 @@ struct SystemMetadataCommand {
 struct VirtualAddressCommand {
   std::string service;
   std::vector<std::string> addresses;
+  std::string peer{};  ///< the cluster that the service is imported from
 };
 
 /// Changes what is known of another cluster.

@@ -28,6 +28,7 @@ struct Peering;          ///< lib/model/mesh/peering.h
 struct PeeringChange;    ///< likewise
 struct PreparedQuery;    ///< lib/model/catalog/prepared_query.h
 struct QueryExecution;   ///< likewise
+struct TrustBundle;      ///< lib/model/mesh/peering.h
 struct Topology;         ///< lib/model/mesh/topology.h
 
 using AclPolicyPtr = std::shared_ptr<const AclPolicy>;
@@ -50,5 +51,6 @@ using PeeringPtr = std::shared_ptr<const Peering>;
 using PreparedQueryPtr = std::shared_ptr<const PreparedQuery>;
 using QueryExecutionPtr = std::shared_ptr<const QueryExecution>;
 using TopologyPtr = std::shared_ptr<const Topology>;
+using TrustBundlePtr = std::shared_ptr<const TrustBundle>;
 
 }  // namespace discovery::model

@@ -40,13 +40,19 @@ struct ListKeys {
   std::string separator;  ///< empty: not cut
 };
 
+/// As the peer of ListNodeDetails, or of ListServiceHealth with ServiceRole::kAny: this cluster, then all
+/// peers.
+inline constexpr std::string_view kAllClusters = "*";
+
 /// All nodes that carry the metadata. Answer: Nodes.
 struct ListNodes {
   Labels node_meta;
+  std::string peer{};  ///< the cluster that they are imported from; empty: this one
 };
 /// All service names with the union of their tags. Answer: ServiceTags.
 struct ListServices {
   Labels node_meta;
+  std::string peer{};  ///< the cluster that they are imported from; empty: this one
 };
 
 /// Which instances count as a service's.
@@ -81,10 +87,12 @@ struct ListServiceHealth {
 struct GetNodeServices {
   std::string node;
   bool merged = false;  ///< with what configuration entries say of each
+  std::string peer{};   ///< the cluster that it is imported from; empty: this one
 };
 /// All nodes, or the one of that name, each with all that is on it. Answer: NodeDetails.
 struct ListNodeDetails {
   std::string node{};  ///< empty: all
+  std::string peer{};  ///< the cluster that they are imported from; empty: this one
 };
 /// A node found by its address, for reverse lookups. Answer: Nodes with at most one.
 struct FindNodeByAddress {
@@ -99,16 +107,19 @@ struct FindServiceByAddress {
 /// The checks of a node. Answer: Checks.
 struct ListNodeChecks {
   std::string node;
+  std::string peer{};  ///< the cluster that they are imported from; empty: this one
 };
 /// The checks of all instances of a service. Answer: Checks.
 struct ListServiceChecks {
   std::string service;
   Labels node_meta;
+  std::string peer{};  ///< the cluster that they are imported from; empty: this one
 };
 /// All checks in a state; "any" is all of them. Answer: Checks.
 struct ListChecksInState {
   std::string state;
   Labels node_meta;
+  std::string peer{};  ///< the cluster that they are imported from; empty: this one
 };
 
 /// The known datacenters, this one first. Answer: Names.
@@ -211,7 +222,6 @@ struct ListUpstreams {
   enum class Among : std::uint8_t {
     kServices,
     kDestinations,  ///< outside of the mesh, behind terminating gateways
-    kImported,      ///< all that peers show, whichever service is named; nothing is imported yet
   };
   std::string service{};
   Among among = Among::kServices;
@@ -220,10 +230,23 @@ struct ListUpstreams {
 /// The address that stands for a service in the mesh. Answer: Names with at most one.
 struct GetVirtualAddress {
   std::string service;
+  std::string peer{};  ///< the cluster that it is imported from; empty: this one
 };
 /// The services that another cluster is shown. Answer: Names.
 struct ListExportedServices {
   std::string peer;
+};
+
+/// The mesh services that cross cluster boundaries. Answer: PeeredServices, by peer and service.
+struct ListPeeredServices {
+  bool exported = false;  ///< those exported to each peer; else the imported ones that have a virtual address
+};
+/// The trust bundle of one peer, of the peers that a service is exported to, or for a mesh gateway of all
+/// peers. Answer: TrustBundles, by peer.
+struct ListTrustBundles {
+  std::string peer{};
+  std::string service{};     ///< instead of `peer`
+  bool for_gateway = false;  ///< `service` is a mesh gateway
 };
 
 /// One prepared query, by its ID. Answer: PreparedQueries with at most one. kInvalidArgument if it is none.
@@ -291,7 +314,8 @@ using QueryVariant =
                  CompileChain, ListIntentions, MatchIntentions, ListGatewayServices, ListGatewayInstances,
                  GetTopology, GetVirtualAddress, ListExportedServices, GetPreparedQuery, ListPreparedQueries,
                  ExecutePreparedQuery, ExplainPreparedQuery, GetAutopilotConfig, ListFederationStates,
-                 ListPeerings, GetAclRecord, ListAclRecords, GetIdentity, ListUpstreams>;
+                 ListPeerings, GetAclRecord, ListAclRecords, GetIdentity, ListUpstreams, ListPeeredServices,
+                 ListTrustBundles>;
 struct Query : base::LargeVariant<QueryVariant> {
   using LargeVariant::LargeVariant;
 };
@@ -334,6 +358,13 @@ using QueryExecutions = std::vector<QueryExecutionPtr>;
 using AutopilotConfigs = std::vector<AutopilotConfigPtr>;
 using FederationStates = std::vector<FederationStatePtr>;
 using Peerings = std::vector<PeeringPtr>;
+using TrustBundles = std::vector<TrustBundlePtr>;
+struct PeeredService {
+  std::string peer;
+  std::string service;
+  auto operator<=>(const PeeredService&) const = default;
+};
+using PeeredServices = std::vector<PeeredService>;
 using AclRecords = std::vector<AclRecord>;
 using Identities = std::vector<acl::IdentityPtr>;
 /// Service names in order, each with its distinct tags in order.
@@ -350,7 +381,7 @@ using ValueVariant =
                  Coordinates, TxnResults, Sessions, Authorities, NodeDetails, Counts, ConfigEntries,
                  DiscoveryChains, Intentions, IntentionLists, GatewayServices, GatewayInstances, Topologies,
                  PreparedQueries, QueryExecutions, AutopilotConfigs, FederationStates, Peerings, AclRecords,
-                 Identities>;
+                 Identities, PeeredServices, TrustBundles>;
 struct Value : base::LargeVariant<ValueVariant> {
   using LargeVariant::LargeVariant;
 };

@@ -37,6 +37,7 @@ enum class Topic : std::uint8_t {
   kAutopilot,       ///< how the servers are looked after
   kFederation,      ///< what datacenters say of their gateways
   kPeerings,        ///< what is known of other clusters
+  kImported,        ///< the imported catalog, by peer and subject
   kAcl,             ///< anything of who may do what
   kKey,             ///< one key of the KV store
   kKeyPrefix,       ///< all keys that start with a prefix; in a commit: all such keys were deleted

@@ -170,7 +170,6 @@ Evaluation read(const model::MatchIntentions& query, const Snapshot& snapshot) {
 Evaluation read(const model::ListUpstreams& query, const Snapshot& snapshot) {
   using Among = model::ListUpstreams::Among;
   Evaluation result{model::Names{}, {}, {}};
-  if (query.among == Among::kImported) return result;
   result.index.rows = IndexRule::kServices | IndexRule::kConfig;
   result.touched.add(Topic::kServices);
   result.touched.add(Topic::kConfig);

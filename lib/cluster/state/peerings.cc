@@ -208,6 +208,10 @@ Status change_peering(Transaction& tx, const model::PeeringChange& change) {
         put_back(tx, std::move(next));  // it is a record of its own: the peering is as it was
       }
       return {};
+    case PeeringVerb::kGenerateToken:
+    case PeeringVerb::kEstablish:
+    case PeeringVerb::kMarkDeleted:
+      return refused("a peering request is not a log entry");
     case PeeringVerb::kWriteSecret:
       break;
   }

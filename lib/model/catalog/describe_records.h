@@ -31,15 +31,13 @@ void describe(Archive& archive, R& locality) {
   archive.field("Zone", locality.zone, {.omit_empty = true});
 }
 
-/// The peer that a record was imported from: always none, since there is no peering yet.
-extern const std::string kNoPeer;
-
 template <class Archive, codec::Described<Node> R>
 void describe(Archive& archive, R& node) {
   archive.field("ID", node.id);
   archive.field("Node", node.name);
   archive.field("Address", node.address);
   archive.field("Datacenter", node.datacenter);
+  archive.field("PeerName", node.peer, {.omit_empty = true});
   archive.field("TaggedAddresses", node.tagged_addresses, {.null_if_empty = true});
   archive.field("Meta", node.meta, {.null_if_empty = true});
   archive.field("Locality", node.locality, {.omit_empty = true, .hidden_from_filter = true});
@@ -155,9 +153,17 @@ void describe(Archive& archive, R& proxy) {
   archive.field("EnvoyExtensions", proxy.envoy_extensions, {.omit_empty = true, .alias = "envoy_extensions"});
 }
 
+template <class Archive, codec::Described<PeerMeta> R>
+void describe(Archive& archive, R& meta) {
+  archive.field("SNI", meta.sni, {.omit_empty = true});
+  archive.field("SpiffeID", meta.spiffe_ids, {.omit_empty = true});
+  archive.field("Protocol", meta.protocol, {.omit_empty = true});
+}
+
 template <class Archive, codec::Described<ServiceConnect> R>
 void describe(Archive& archive, R& connect) {
   archive.field("Native", connect.native, {.omit_empty = true});
+  archive.field("PeerMeta", connect.peer_meta, {.omit_empty = true, .hidden_from_filter = true});
   codec::pass_over_rest(archive);
 }
 
@@ -198,12 +204,7 @@ void describe_service(Archive& archive, R& service, bool null_lists) {
   archive.field("Locality", service.locality, {.omit_empty = true, .hidden_from_filter = true});
   archive.field("Proxy", service.proxy, {.default_if_null = true});
   archive.field("Connect", service.connect);
-  if constexpr (std::is_const_v<R>) {
-    archive.field("PeerName", kNoPeer);
-  } else {
-    std::string peer;
-    archive.field("PeerName", peer);
-  }
+  archive.field("PeerName", service.peer);
   describe_indexes(archive, service.index);
 }
 
@@ -261,9 +262,9 @@ void describe_health_check(Archive& archive, R& check, bool null_lists) {
   archive.field("Interval", check.interval);
   archive.field("Timeout", check.timeout);
   archive.field("ExposedPort", check.exposed_port);
+  archive.field("PeerName", check.peer, {.omit_empty = true});
   archive.field("Definition", check.definition, {.hidden_from_filter = true, .default_if_null = true});
   describe_indexes(archive, check.index);
-  codec::pass_over(archive, {"PeerName"});
 }
 
 template <class Archive, codec::Described<HealthCheck> R>
@@ -295,6 +296,7 @@ void describe_service_node(Archive& archive, auto& node, auto& service) {
   archive.field("ServiceProxy", service.proxy, {.default_if_null = true});
   archive.field("ServiceConnect", service.connect);
   archive.field("ServiceLocality", service.locality, {.hidden_from_filter = true});
+  archive.field("PeerName", service.peer, {.omit_empty = true});
   describe_indexes(archive, service.index);
 }
 
@@ -317,6 +319,7 @@ template <class Archive>
 void describe(Archive& archive, const NodeDetail& row) {
   archive.field("ID", row.node->id);
   archive.field("Node", row.node->name);
+  archive.field("PeerName", row.node->peer);
   archive.field("Address", row.node->address);
   archive.field("TaggedAddresses", row.node->tagged_addresses);
   archive.field("Meta", row.node->meta);

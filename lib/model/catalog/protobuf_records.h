@@ -32,6 +32,7 @@ inline void describe_wire(codec::ProtobufWriter& writer, const Node& node) {
   writer.field(5, node.tagged_addresses);
   writer.field(6, node.meta);
   writer.bytes(7, codec::to_protobuf(node.index));
+  writer.field(9, node.peer);
   if (node.locality) writer.field(10, *node.locality);
 }
 
@@ -117,8 +118,15 @@ inline void describe_wire(codec::ProtobufWriter& writer, const ConnectProxy& pro
   writer.bytes(13, codec::to_protobuf(proxy.access_logs));
 }
 
+inline void describe_wire(codec::ProtobufWriter& writer, const PeerMeta& meta) {
+  writer.field(1, meta.sni);
+  writer.field(2, meta.spiffe_ids);
+  writer.field(3, meta.protocol);
+}
+
 inline void describe_wire(codec::ProtobufWriter& writer, const ServiceConnect& connect) {
   writer.field(1, connect.native);
+  if (connect.peer_meta) writer.field(4, *connect.peer_meta);
 }
 
 inline void describe_wire(codec::ProtobufWriter& writer, const ServicePort& port) {
@@ -148,6 +156,7 @@ inline void describe_wire(codec::ProtobufWriter& writer, const ServiceInstance& 
     writer.bytes(15, pair);
   }
   writer.field(17, service.socket_path);
+  writer.field(18, service.peer);
   if (service.locality) writer.field(19, *service.locality);
   for (const ServicePort& port : service.ports) writer.bytes(20, codec::to_protobuf(port));
 }
@@ -214,6 +223,7 @@ inline void describe_wire(codec::ProtobufWriter& writer, const HealthCheck& chec
   writer.field(14, wire_number(check.exposed_port));
   writer.field(15, check.interval);
   writer.field(16, check.timeout);
+  writer.field(17, check.peer);
 }
 
 inline void describe_wire(codec::ProtobufWriter& writer, const CheckServiceNode& row) {

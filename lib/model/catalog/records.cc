@@ -16,8 +16,6 @@ constexpr double kLongest = 4.6e18;
 
 }  // namespace
 
-const std::string kNoPeer;
-
 Duration estimate_rtt(const Coordinate& a, const Coordinate& b) {
   if (a.vec.size() != b.vec.size()) return Duration::max();
   double squares = 0;

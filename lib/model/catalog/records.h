@@ -63,12 +63,13 @@ struct Node {
   Labels meta;
   LocalityPtr locality;  ///< null: not known
   RaftIndexes index;
+  Text peer{};  ///< the cluster that it is imported from; empty: this one
 
   /// Equal in everything but the indexes.
   bool same_content(const Node& other) const {
     return id == other.id && name == other.name && address == other.address &&
            datacenter == other.datacenter && tagged_addresses == other.tagged_addresses &&
-           meta == other.meta && same_locality(locality, other.locality);
+           meta == other.meta && same_locality(locality, other.locality) && peer == other.peer;
   }
 };
 using NodePtr = std::shared_ptr<const Node>;
@@ -171,10 +172,22 @@ struct ConnectProxy {
   bool operator==(const ConnectProxy&) const = default;
 };
 
+/// How proxies reach a service that is imported from a peer.
+struct PeerMeta {
+  std::vector<std::string> sni;
+  std::vector<std::string> spiffe_ids;  ///< the identities that may answer
+  std::string protocol;
+  bool operator==(const PeerMeta&) const = default;
+};
+
 /// Whether a service speaks the mesh's protocol itself.
 struct ServiceConnect {
   bool native = false;
-  bool operator==(const ServiceConnect&) const = default;
+  std::shared_ptr<const PeerMeta> peer_meta{};  ///< only of imported proxies
+  bool operator==(const ServiceConnect& other) const {
+    return native == other.native &&
+           (peer_meta == other.peer_meta || (peer_meta && other.peer_meta && *peer_meta == *other.peer_meta));
+  }
 };
 
 /// The kind of a proxy that speaks for a service in the mesh.
@@ -209,13 +222,14 @@ struct ServiceInstance {
   ServiceConnect connect;
   RaftIndexes index;
   std::vector<ServicePort> ports{};  ///< if there are any, `port` is the default one
+  Text peer{};                       ///< as Node::peer
 
   bool same_content(const ServiceInstance& other) const {
     return kind == other.kind && id == other.id && name == other.name && tags == other.tags &&
            address == other.address && tagged_addresses == other.tagged_addresses && meta == other.meta &&
            port == other.port && ports == other.ports && socket_path == other.socket_path &&
            weights == other.weights && enable_tag_override == other.enable_tag_override &&
-           connect == other.connect && same_locality(locality, other.locality) &&
+           connect == other.connect && peer == other.peer && same_locality(locality, other.locality) &&
            (proxy == other.proxy || (proxy && other.proxy && *proxy == *other.proxy));
   }
 };
@@ -269,6 +283,7 @@ struct HealthCheck {
   std::int64_t exposed_port = 0;
   std::shared_ptr<const CheckDefinition> definition;  ///< null: empty
   RaftIndexes index;
+  Text peer{};  ///< as Node::peer
 
   /// Whether it passes when a session of a certain name is created on its node, and fails when that ends.
   bool follows_session() const {
@@ -280,6 +295,7 @@ struct HealthCheck {
            notes == other.notes && output == other.output && service_id == other.service_id &&
            service_name == other.service_name && service_tags == other.service_tags && type == other.type &&
            interval == other.interval && timeout == other.timeout && exposed_port == other.exposed_port &&
+           peer == other.peer &&
            (definition == other.definition ||
             (definition && other.definition && *definition == *other.definition));
   }

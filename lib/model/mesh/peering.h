@@ -57,6 +57,13 @@ struct PeerPlace {
   bool empty() const noexcept { return partition.empty() && datacenter.empty() && !locality; }
 };
 
+/// What the leader knows of a peering's stream. It is not stored.
+struct StreamStatus {
+  std::vector<std::string> imported_services;
+  std::vector<std::string> exported_services;
+  std::string last_heartbeat, last_receive, last_send;  ///< RFC 3339; empty: never
+};
+
 /// Another cluster, by the name that it has here.
 struct Peering {
   std::string id;
@@ -73,6 +80,7 @@ struct Peering {
   RaftIndexes index;
   PeeringSecrets secrets;
   std::optional<TrustBundle> bundle;
+  StreamStatus stream{};
 
   /// Whether this cluster calls the other one; else it waits to be called.
   bool dials() const noexcept { return !peer_server_addresses.empty() || !manual_server_addresses.empty(); }
@@ -100,12 +108,21 @@ enum class PeeringVerb : std::uint8_t {
   kWriteBundle,  ///< the trust bundle, by its peer
   kDeleteBundle,
   kWriteSecret,
+  /// \name Requests, which the leader turns into the changes above. They never enter the log.
+  /// @{
+  kGenerateToken,  ///< takes name, meta and manual_server_addresses; the token is Outcome::id
+  kEstablish,      ///< takes name, meta and PeeringChange::token
+  kMarkDeleted,    ///< takes the name
+  /// @}
 };
 /// One change of what is known of another cluster.
 struct PeeringChange {
   PeeringVerb verb = PeeringVerb::kWrite;
   Peering peering;  ///< of which a name or an ID may be all
   std::optional<SecretStep> secret;
+  std::string token{};
+
+  bool is_request() const noexcept { return verb >= PeeringVerb::kGenerateToken; }
 };
 
 /// Whether another cluster may have this name here. kInvalidArgument with Consul's text.

@@ -93,18 +93,12 @@ struct Traits<GetTopology> : FilterRows<Topologies>, NoConcealedName {
   }
 };
 
-/// Imported services are listed for any caller that could run a proxy.
 template <>
-struct Traits<ListUpstreams> : NoConcealedName {
+struct Traits<ListUpstreams> : AnyCaller, NoConcealedName {
   static void cache_key(const ListUpstreams& query, CacheKey& key) {
     key.text(query.service);
     key.number(static_cast<std::uint64_t>(query.among));
     key.flag(query.default_allow);
-  }
-  static Status permit(const ListUpstreams& query, const AclCheck& check) {
-    const bool may = query.among != ListUpstreams::Among::kImported ||
-                     check.caller.rights->allows_any(Resource::kService, Access::kWrite);
-    return may ? Status() : check.caller.denied(Resource::kService, Access::kWrite, "any service");
   }
   static bool filter(const ListUpstreams&, Value& result, const Reader& reader) {
     return keep_services(std::get<Names>(result), reader);
@@ -129,6 +123,38 @@ struct Traits<ListExportedServices> : AnyCaller, NoConcealedName, Cheap {
   static void cache_key(const ListExportedServices& query, CacheKey& key) { key.text(query.peer); }
   static bool filter(const ListExportedServices&, Value& result, const Reader& reader) {
     return keep_services(std::get<Names>(result), reader);
+  }
+};
+
+/// What peers provide is shown to any caller that could run a proxy.
+inline Status permit_any_proxy(const AclCheck& check) {
+  if (check.caller.rights->allows_any(Resource::kService, Access::kWrite)) return {};
+  return check.caller.denied(Resource::kService, Access::kWrite, "any service");
+}
+
+template <>
+struct Traits<ListPeeredServices> : NoConcealedName, Cheap {
+  static void cache_key(const ListPeeredServices& query, CacheKey& key) { key.flag(query.exported); }
+  static Status permit(const ListPeeredServices& query, const AclCheck& check) {
+    return query.exported ? Status() : permit_any_proxy(check);
+  }
+  static bool filter(const ListPeeredServices& query, Value& result, const Reader& reader) {
+    return query.exported && std::erase_if(std::get<PeeredServices>(result), [&](const PeeredService& row) {
+                               return !reader.service(row.service);
+                             }) > 0;
+  }
+};
+
+template <>
+struct Traits<ListTrustBundles> : Unfiltered, NoConcealedName, Cheap {
+  static void cache_key(const ListTrustBundles& query, CacheKey& key) {
+    key.text(query.peer);
+    key.text(query.service);
+    key.flag(query.for_gateway);
+  }
+  static Status permit(const ListTrustBundles& query, const AclCheck& check) {
+    if (!query.peer.empty()) return permit_any_proxy(check);
+    return check.caller.require(Resource::kService, Access::kWrite, query.service);
   }
 };
 

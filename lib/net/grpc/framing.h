@@ -20,8 +20,11 @@ inline constexpr std::string_view kContentType = "application/grpc";
 /// https://grpc.io/docs/guides/status-codes/
 enum class StatusCode : std::uint8_t {
   kOk = 0,
+  kCancelled = 1,
   kUnknown = 2,
   kInvalidArgument = 3,
+  kDeadlineExceeded = 4,
+  kNotFound = 5,
   kPermissionDenied = 7,
   kResourceExhausted = 8,
   kFailedPrecondition = 9,

@@ -335,7 +335,7 @@ Result<Question> read_upstreams(std::string_view bytes, Among among) {
   Result<Question> question = read_question<model::ListUpstreams>(bytes);
   if (!question.ok()) return question;
   auto& query = std::get<model::ListUpstreams>(question->query);
-  if (among != Among::kImported && query.service.empty()) return invalid_argument(std::string(kNoService));
+  if (query.service.empty()) return invalid_argument(std::string(kNoService));
   query.among = among;
   return question;
 }
@@ -363,7 +363,6 @@ constexpr QueryMethod kInternalQueries[] = {
     question<model::ListExportedServices, ShownOnly<NoExports>>("Internal.ExportedPeeredServices", never),
     upstreams<Among::kServices>("Internal.IntentionUpstreams"),
     upstreams<Among::kDestinations>("Internal.IntentionUpstreamsDestination"),
-    upstreams<Among::kImported>("Internal.PeeredUpstreams"),
 };
 
 constexpr ChangeMethod kInternalCommands[] = {
