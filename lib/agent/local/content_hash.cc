@@ -132,8 +132,12 @@ class RecordHash {
       if (record == T{}) return kNothing;
     }
     RecordHash fields(go_name(record));
-    describe(fields, record);
-    if constexpr (std::same_as<T, model::ServiceConnect>) fields.field("SidecarService", 0);
+    if constexpr (std::same_as<T, model::ServiceConnect>) {
+      fields.field("Native", record.native);
+      fields.field("SidecarService", 0);
+    } else {
+      describe(fields, record);
+    }
     return fields.value();
   }
 

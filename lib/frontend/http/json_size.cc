@@ -97,6 +97,7 @@ class Counter {
     add(row.services);
     add(row.checks);
   }
+  void add(const model::PeeredService&) { size_ += kSmallRecord; }
   void add(const model::Count&) { size_ += kText; }
   void add(const model::AgentService& own) { add(own.service); }
   void add(const model::ServiceAddress& address) { add(address.address); }

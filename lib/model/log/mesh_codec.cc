@@ -84,17 +84,17 @@ void describe(Archive& archive, const LoggedIntention& logged) {
 }
 
 /// {Service: {ServiceName: {Name}, Peer}, ManualIPs}
-struct PeeredService {
+struct LoggedPeeredName {
   ServiceName service;
   std::string peer;
 };
-template <class Archive, codec::Described<PeeredService> R>
+template <class Archive, codec::Described<LoggedPeeredName> R>
 void describe(Archive& archive, R& service) {
   archive.field("ServiceName", service.service);
   archive.field("Peer", service.peer);
 }
 struct LoggedAddresses {
-  PeeredService service;
+  LoggedPeeredName service;
   std::vector<std::string> addresses;
 };
 template <class Archive, codec::Described<LoggedAddresses> R>

@@ -46,6 +46,7 @@ struct Teller {
   std::string operator()(const model::Sessions& sessions) const { return std::to_string(sessions.size()); }
   /// No remote agent is asked for these.
   std::string operator()(const model::Counts&) const { return {}; }
+  std::string operator()(const model::PeeredServices&) const { return {}; }
   std::string operator()(const model::IntentionLists&) const { return {}; }
   std::string operator()(const model::GatewayInstances&) const { return {}; }
   template <class Record>
