@@ -25,7 +25,8 @@ discovery_module(cluster/rpc BACKEND DEPENDS base codec env http2 model raft tls
 discovery_module(cluster/auth BACKEND DEPENDS base codec dial env filter hcl model tls)
 discovery_module(cluster/ca BACKEND DEPENDS base env hcl model state tls)
 discovery_module(cluster/query BACKEND DEPENDS base codec env filter model state)
-discovery_module(cluster/server BACKEND DEPENDS auth base ca codec env gossip http1 metrics model query raft state tls)
+discovery_module(cluster/peering BACKEND DEPENDS base codec dial env grpc model state tls)
+discovery_module(cluster/server BACKEND DEPENDS auth base ca codec env gossip http1 metrics model peering query raft state tls)
 discovery_module(cluster/client BACKEND DEPENDS auth base env gossip metrics model rpc)
 
 discovery_module(agent/health DEPENDS base codec dial env http1 http2 model tls grpc)
@@ -45,7 +46,7 @@ endif()
 discovery_module(frontend/proxy BACKEND DEPENDS balance base codec dial env hcl model proxycfg remote tls)
 
 discovery_module(node BACKEND DEPENDS auth base ca client codec dial dns env gossip hcl health http http1 local metrics
-                 model proxycfg raft rpc server tls grpc http2)
+                 model peering proxycfg raft rpc server tls grpc http2)
 
 # A separate object, so that only hosts that use the simulator link it.
 set_source_files_properties(api/simulation.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)

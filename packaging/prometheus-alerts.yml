@@ -69,6 +69,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "A CA certificate of the mesh expires within 30 days."
+      - alert: DiscoverydPeeringUnhealthy
+        expr: consul_peering_healthy == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Services are not being exchanged with the peer {{ $labels.peer_name }}."
       - alert: DiscoverydFileDescriptorsLow
         expr: consul_runtime_open_files / consul_runtime_max_files > 0.9
         for: 5m

@@ -23,7 +23,7 @@ import tempfile
 LAYERS = {"foundation": "base balance env sim codec metrics hcl filter".split(),
           "net": "tls http1 http2 grpc dial".split(),
           "model": ["model"],
-          "cluster": "raft gossip state rpc auth ca query server client".split(),
+          "cluster": "raft gossip state rpc auth ca query peering server client".split(),
           "agent": "health remote proxycfg local config".split(),
           "frontend": "http dns envoy xds proxy".split(),
           "node": ["node"],

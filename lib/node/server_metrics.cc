@@ -19,6 +19,25 @@ void ServerMetrics::collect() {
   if (const auto* const log = dynamic_cast<const server::RaftLog*>(&server_.log())) collect_raft(log->node());
   collect_ca();
   collect_replication();
+  collect_peerings();
+}
+
+void ServerMetrics::collect_peerings() {
+  std::vector<metrics::Series*> ended = std::exchange(peering_health_, {});
+  if (server_.leader() != nullptr && server_.leader()->peerings() != nullptr) {
+    for (const peering::Manager::Summary& peer : server_.leader()->peerings()->summaries()) {
+      const auto series = [&](const char* name) {
+        return registry_.series(metrics::Kind::kGauge, name,
+                                {{"peer_name", peer.name}, {"peer_id", peer.id}});
+      };
+      registry_.set(series("peering.exported_services"), static_cast<double>(peer.exported_services));
+      registry_.set(series("peering.imported_services"), static_cast<double>(peer.imported_services));
+      registry_.set(peering_health_.emplace_back(series("peering.healthy")), peer.healthy ? 1 : 0);
+      std::erase(ended, peering_health_.back());
+    }
+  }
+  // Ends alerts about a deleted peering or a former leader.
+  for (metrics::Series* health : ended) registry_.unset(health);
 }
 
 void ServerMetrics::collect_replication() {

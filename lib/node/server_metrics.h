@@ -23,6 +23,7 @@ class ServerMetrics {
   void collect_raft(const raft::Node& node);
   void collect_ca();
   void collect_replication();
+  void collect_peerings();
   Duration oldest_log_age(const raft::Core& core);
   metrics::Series* gauge(const char* name) { return registry_.declare(metrics::Kind::kGauge, name); }
   metrics::Series* counter(const char* name) { return registry_.declare(metrics::Kind::kCounter, name); }
@@ -35,7 +36,8 @@ class ServerMetrics {
   Duration reported_at_ = clock_.monotonic();
   /// When each snapshot index was first seen. Entries carry no timestamps, and the log is cut at snapshots.
   std::deque<std::pair<Index, Duration>> snapshots_;
-  std::vector<metrics::Series*> lags_;  ///< the replication lags that were last reported
+  std::vector<metrics::Series*> lags_;            ///< the replication lags that were last reported
+  std::vector<metrics::Series*> peering_health_;  ///< likewise
 
   metrics::Series* const is_leader_ = gauge("server.isLeader");
   metrics::Series* const leaderships_ = counter("raft.state.leader");

@@ -35,6 +35,9 @@ Leader::Leader(env::Env& env, const state::Store& state, Options options, Propos
       upkeep_(env, state, options_.self.datacenter, options_.acl, options_.autopilot,
               [this](model::Command command) { return this->propose(std::move(command)); }) {
   if (options_.primary) start_replication();
+  if (!options_.primary && options_.wan)
+    pruner_.emplace(env_, state_, options_.wan, std::bind_front(&Leader::propose, this));
+  if (options_.peering) peerings_ = std::make_unique<peering::Manager>(*options_.peering);
   if (options_.cluster) {
     coordinates_.emplace(env_, options_.cluster->log);
     membership_.emplace(env_, state_, *options_.cluster, options_.self.datacenter, options_.self.node,
@@ -94,6 +97,7 @@ void Leader::begin() {
 
 void Leader::on_commit(Index index, const state::Touched& touched, const state::Aftermath& aftermath) {
   upkeep_.on_commit(touched);
+  if (peerings_) peerings_->on_commit(touched);
   if (options_.primary) {
     for (const state::Subject& subject : touched) {
       if (subject.topic == state::Topic::kFederation) federation_replication_->wake();

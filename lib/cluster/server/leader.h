@@ -15,8 +15,10 @@
 #include <discovery/types.h>
 
 #include "lib/cluster/ca/authority.h"
+#include "lib/cluster/peering/manager.h"
 #include "lib/cluster/server/access_control.h"
 #include "lib/cluster/server/coordinate_batch.h"
+#include "lib/cluster/server/federation_pruner.h"
 #include "lib/cluster/server/lock_delays.h"
 #include "lib/cluster/server/membership.h"
 #include "lib/cluster/server/replication.h"
@@ -48,6 +50,8 @@ class Leader {
     std::optional<Replication::Source> primary{};  ///< nothing: this is the primary datacenter
     bool connect_enabled = true;                   ///< see ServerOptions
     std::string data_dir{};                        ///< likewise
+    std::optional<peering::Context> peering{};     ///< nothing: peering is disabled
+    std::function<model::Backend&()> wan{};        ///< see ServerOptions
   };
   /// Puts a command into the log. What must happen is proposed again if it fails.
   using Propose = std::function<Async<model::Outcome>(model::Command)>;
@@ -78,6 +82,8 @@ class Leader {
   bool renew(const model::SessionKey& session) { return timers_.renew(session); }
   std::size_t sessions_with_ttl() const noexcept { return timers_.size(); }
   mesh::CertificateAuthority& authority() noexcept { return authority_; }
+  /// Null: peering is disabled.
+  peering::Manager* peerings() const noexcept { return peerings_.get(); }
   /// The status of ACL replication.
   model::ReplicationStatus replication() const;
   /// Empty in the primary datacenter.
@@ -121,9 +127,11 @@ class Leader {
   Upkeep upkeep_;
   std::optional<Membership> membership_;
   std::optional<CoordinateBatch> coordinates_;
+  std::optional<FederationPruner> pruner_;
   std::list<Replication> replications_;
   /// Elements of that list, or null.
   Replication *acl_replication_ = nullptr, *federation_replication_ = nullptr, *ca_replication_ = nullptr;
+  std::unique_ptr<peering::Manager> peerings_;
 };
 
 }  // namespace discovery::server

@@ -235,7 +235,7 @@ void Server::lead(bool leads) {
       env_, machine_.store(),
       Leader::Options{options_.config_entries, own_entry(options_), options_.ca_cluster_id,
                       options_.ca_config, options_.acl, log_->last_index(), cluster, options_.autopilot,
-                      primary, options_.connect_enabled, options_.data_dir},
+                      primary, options_.connect_enabled, options_.data_dir, peering_context(), options_.wan},
       [this](model::Command command) { return apply_here(std::move(command), {}); });
   leader_->begin();
   note_own_health(options_, *chronicle_, env_.clock().wall());
@@ -309,11 +309,20 @@ Async<model::Outcome> Server::apply_here(model::Command&& command, const Call& c
     if (!options_.connect_enabled) return no_mesh();
     return leader_->authority().carry_out(*authority->change);
   }
+  if (const auto* peering = std::get_if<model::PeeringCommand>(&command)) {
+    if (!options_.peering_enabled) return no_peering();
+    if (peering->change->is_request()) return leader_->peerings()->carry_out(*peering->change);
+  }
   if (!leader_->settled() && wants_lock(command)) return apply_behind_barrier(std::move(command), call);
   if (Status status = prepare(command); !status.ok()) return status;
   Decision early = decide(command);
   if (!early.ok()) return early.status();
   if (*early) return **std::move(early);
+  return append(command, call);
+}
+
+/// REQUIRES: this server leads.
+Async<model::Outcome> Server::append(const model::Command& command, const Call& call) {
   if (Status status = check_feature_level(command); !status.ok()) return status;
   std::string entry = model::encode(command);
   // No server could read it, and each would stop there.

@@ -52,6 +52,7 @@ struct ServerOptions {
   http1::ProxySettings proxies{};        ///< for requests to identity providers
   std::string primary{};                 ///< the datacenter to replicate from; empty: this is the primary
   std::string data_dir{};                ///< where entries are saved before replication replaces them
+  bool peering_enabled = true;
 };
 
 /// The Backend that holds the state itself: commands go through its log into its state machine, queries are
@@ -122,6 +123,11 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
   Async<model::Answer> read_txn_as(acl::IdentityPtr who, model::ReadTxn txn, model::Read read);
   Async<model::Answer> query_as(acl::IdentityPtr who, model::Query&& query, model::Read&& read);
   Async<model::Outcome> apply_here(model::Command&& command, const Call& call);
+  Async<model::Outcome> append(const model::Command& command, const Call& call);
+  std::optional<peering::Context> peering_context();
+  Async<model::Outcome> append_for_peering(const model::Command& command);
+  Async<model::Answer> query_peerings(model::Query&& query, model::Read&& read);
+  Async<model::Answer> query_state(model::Query&& query, model::Read&& read, const Meta& meta);
   Async<model::Outcome> apply_behind_barrier(model::Command command, const Call& call);
   Status prepare(model::Command& command);
   Result<std::optional<model::Outcome>> decide(model::Command& command);
@@ -147,6 +153,7 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
   static Status no_mesh() {
     return {Code::kInternal, "Connect must be enabled in order to use this endpoint"};
   }
+  static Status no_peering() { return {Code::kInternal, "peering must be enabled to use this endpoint"}; }
   bool is_secondary() const { return !options_.primary.empty() && options_.wan; }
   bool hands_over() const;
   bool lacks_lease() const;

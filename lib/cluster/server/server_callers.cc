@@ -122,6 +122,9 @@ Async<model::Outcome> Server::apply_for_caller(model::Command&& command, const C
     return apply_here(std::move(command), call);
   }
   if (!leader_) return apply_here(std::move(command), call);  // who leads asks who may
+  if (const auto* peering = std::get_if<model::PeeringCommand>(&command);
+      peering != nullptr && peering->change->verb == model::PeeringVerb::kExchangeSecret)
+    return apply_here(std::move(command), call);  // a dialer has a secret instead of a token
   if (auto* acls = std::get_if<model::AclCommand>(&command)) return change_acls(std::move(*acls), call);
   return base::and_then_at_once<model::Outcome>(
       identify(call.token), [this, command = std::move(command), call](const acl::IdentityPtr& who) mutable {

@@ -86,6 +86,14 @@ Async<model::Answer> Server::query_here(model::Query&& query, model::Read&& read
     chain->datacenter = options_.datacenter;
   if (lacks_ca()) return query_with_authority(std::move(query), std::move(read));
   if (Status wrong = state::check_question(query, machine_.store()); !wrong.ok()) return wrong;
+  if (std::holds_alternative<model::ListPeerings>(query) ||
+      std::holds_alternative<model::ListTrustBundles>(query))
+    return query_peerings(std::move(query), std::move(read));
+  return query_state(std::move(query), std::move(read), meta);
+}
+
+/// Evaluates a query here, as fresh as its consistency mode requires.
+Async<model::Answer> Server::query_state(model::Query&& query, model::Read&& read, const Meta& meta) {
   if (read.consistency == Consistency::kStale ||
       (read.consistency == Consistency::kDefault && !lacks_lease()))
     return engine_.query(std::move(query), std::move(read), meta);

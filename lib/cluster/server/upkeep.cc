@@ -10,14 +10,12 @@
 #include "lib/cluster/server/acl_maintenance.h"
 #include "lib/cluster/state/acl.h"
 #include "lib/cluster/state/cluster.h"
-#include "lib/cluster/state/peerings.h"
 #include "lib/cluster/state/reads.h"
 #include "lib/cluster/state/usage.h"
 #include "lib/cluster/state/virtual_ips.h"
 #include "lib/model/cluster/autopilot.h"
 #include "lib/model/cluster/federation.h"
 #include "lib/model/config/api_gateway.h"
-#include "lib/model/mesh/peering.h"
 
 namespace discovery::server {
 namespace {
@@ -52,17 +50,6 @@ bool same_gateway(const model::CheckServiceNode& a, const model::CheckServiceNod
                     same<model::HealthCheck>);
 }
 
-/// A peering goes after what belongs to it.
-void end_peering(const model::Peering& peering, std::vector<model::Command>& out) {
-  model::PeeringChange change;
-  change.peering.name = peering.name;
-  for (const auto verb : {model::PeeringVerb::kDeleteBundle, model::PeeringVerb::kDelete}) {
-    if (verb == model::PeeringVerb::kDeleteBundle && !peering.bundle) continue;
-    change.verb = verb;
-    out.emplace_back(model::PeeringCommand{std::make_shared<const model::PeeringChange>(change)});
-  }
-}
-
 }  // namespace
 
 Upkeep::Upkeep(env::Env& env, const state::Store& state, std::string datacenter, AclOptions acl,
@@ -84,7 +71,6 @@ void Upkeep::begin() {
 void Upkeep::on_commit(const state::Touched& touched) {
   bool concerned = false;
   for (const state::Subject& subject : touched) {
-    if (subject.topic == state::Topic::kPeerings) concerned = true;
     if (subject.topic == state::Topic::kAcl) await_expiration(state_.snapshot());
     if (subject.topic == state::Topic::kConfig)
       concerned |=
@@ -135,10 +121,6 @@ std::vector<model::Command> Upkeep::due(const state::Snapshot& snapshot) const {
                                   here->mesh_gateways.begin(), here->mesh_gateways.end(), same_gateway)) {
     here->updated_at = now;
     commands.emplace_back(model::FederationStateCommand{false, std::move(here)});
-  }
-  for (const model::PeeringPtr& peering : state::list_peerings(snapshot)) {
-    if (peering->state == model::PeeringState::kDeleting && !peering->active())
-      end_peering(*peering, commands);
   }
   const auto list = [&](std::string_view kind) { return state::config_entries_of(snapshot, kind); };
   const auto find = [&](std::string_view kind, std::string_view name) {

@@ -21,8 +21,8 @@
 namespace discovery::server {
 
 /// A leader's duties about what the log says of the cluster itself: it begins with what Consul's servers look
-/// for there, other datacenters hear of the mesh gateways here, API gateways get their routes, and peerings
-/// that are marked for deletion go. Writes only what is not written yet. Threads: the loop's.
+/// for there, other datacenters hear of the mesh gateways here, and API gateways get their routes.
+/// Writes only what is not written yet. Threads: the loop's.
 class Upkeep {
  public:
   /// Puts a command into the log.

@@ -102,8 +102,8 @@ void ProtobufWriter::real(unsigned number, double value) {
   for (int shift = 0; shift < 64; shift += 8) out_ += static_cast<char>(bits >> shift & 0xFFU);
 }
 
-ProtobufReader::ProtobufReader(std::string_view message) {
-  while (ok_ && !message.empty()) ok_ = take_field(message);
+ProtobufReader::ProtobufReader(std::string_view message, std::size_t max_fields) {
+  while (ok_ && !message.empty()) ok_ = fields_.size() < max_fields && take_field(message);
 }
 
 bool ProtobufReader::take_field(std::string_view& rest) {

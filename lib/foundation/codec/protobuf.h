@@ -50,8 +50,9 @@ class ProtobufWriter {
 /// Fills records. What is missing stays as it is. Threads: not shared.
 class ProtobufReader {
  public:
-  /// `message` outlives the reader.
-  explicit ProtobufReader(std::string_view message);
+  /// `message` outlives the reader, and the views that are read from it. One with more than `max_fields` is
+  /// not ok().
+  explicit ProtobufReader(std::string_view message, std::size_t max_fields = SIZE_MAX);
 
   template <class T>
   void field(unsigned number, T& out);
@@ -140,7 +141,7 @@ void ProtobufReader::take(const Field& field, T& out) {
     ok_ = false;
   } else if constexpr (kNumber) {
     out = static_cast<T>(field.value);
-  } else if constexpr (detail::kIsText<T>) {
+  } else if constexpr (detail::kIsText<T> || std::is_same_v<T, std::string_view>) {
     out = field.text;
   } else if constexpr (detail::kIsVector<T>) {
     out.emplace_back(field.text);

@@ -57,6 +57,11 @@ void Registry::set(Series* gauge, double level) {
   keep(*gauge, level);
 }
 
+void Registry::unset(Series* gauge) {
+  const std::lock_guard lock(mutex_);
+  if (gauge != nullptr) gauge->ever_set = false;
+}
+
 void Registry::add(Series* series, double value, std::uint32_t times) {
   if (series == nullptr) return;
   const std::lock_guard lock(mutex_);

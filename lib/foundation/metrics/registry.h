@@ -99,6 +99,8 @@ class Registry {
   Series* declare(Kind kind, std::string_view name);
   /// Sets a gauge.
   void set(Series* gauge, double level);
+  /// Stops showing a gauge until it is set again.
+  void unset(Series* gauge);
   /// Counts `value` events, or adds a measurement that stands for `times` of them.
   void add(Series* series, double value = 1, std::uint32_t times = 1);
   /// Milliseconds since `start` of the clock's monotonic time.
