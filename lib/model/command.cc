@@ -23,6 +23,13 @@ Status validate_node(const RegisterCommand& command) {
   return {};
 }
 
+bool names_peer(const RegisterCommand& command) {
+  const auto imported = [](const auto& part) { return !part.peer.empty(); };
+  return imported(command) || (command.service && imported(*command.service)) ||
+         (command.check && imported(*command.check)) ||
+         std::any_of(command.checks.begin(), command.checks.end(), imported);
+}
+
 Status check_names(const RegisterCommand& command) {
   Status status = refuse_zero_bytes({command.node});
   if (status.ok() && command.service)
@@ -73,7 +80,7 @@ Status complete_check_of(HealthCheck& check, const std::string& node) {
 }  // namespace
 
 Status validate(RegisterCommand& command) {
-  if (!command.peer.empty()) return invalid_argument("cannot register requests with PeerName in them");
+  if (names_peer(command)) return invalid_argument("cannot register requests with PeerName in them");
   if (Status status = validate_node(command); !status.ok()) return status;
   if (command.service) {
     ServiceInstance& service = *command.service;
@@ -94,6 +101,7 @@ Status validate(RegisterCommand& command) {
 }
 
 Status validate(const DeregisterCommand& command) {
+  if (!command.peer.empty()) return invalid_argument("cannot deregister records with a PeerName");
   return command.node.empty() ? invalid_argument("Must provide node") : Status();
 }
 

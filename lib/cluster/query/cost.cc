@@ -1,11 +1,13 @@
 // Applies the cost estimates that queries declare in lib/model/queries to a snapshot.
 
+#include <algorithm>
 #include <cstddef>
 #include <string>
 #include <string_view>
 #include <variant>
 
 #include "lib/cluster/query/evaluation.h"
+#include "lib/cluster/state/import_reads.h"
 #include "lib/cluster/state/prepared_queries.h"
 #include "lib/cluster/state/store.h"
 #include "lib/model/queries/all.h"
@@ -70,6 +72,7 @@ class SnapshotSizes final : public model::queries::TableSizes {
   }
   std::size_t candidates(const model::ExecutePreparedQuery& query) const override {
     const auto health = state::instances_of(query, snapshot_);
+    if (health && !health->peer.empty()) return imported(*health);
     return health ? instances(health->service, health->role) : 0;
   }
   std::size_t key_bytes(std::string_view prefix, std::size_t limit) const override {
@@ -79,6 +82,10 @@ class SnapshotSizes final : public model::queries::TableSizes {
       return bytes < limit;
     });
     return bytes;
+  }
+
+  std::size_t imported(const model::Query& query) const {
+    return state::count_imported(query, snapshot_, Cost::kBudget / Cost::kHealth + 1);
   }
 
  private:
@@ -91,8 +98,11 @@ class SnapshotSizes final : public model::queries::TableSizes {
 };
 
 Cost cost_of(const model::Query& query, const SnapshotSizes& sizes) {
-  return model::queries::with_traits(query,
-                                     [&](auto traits, const auto& one) { return traits.cost(one, sizes); });
+  const Cost local = model::queries::with_traits(
+      query, [&](auto traits, const auto& one) { return traits.cost(one, sizes); });
+  // Local records of the same names count too: an upper bound for one peer, and exact for all clusters.
+  const std::size_t imported = sizes.imported(query);
+  return imported == 0 ? local : Cost{local.rows + imported, std::max(local.each, Cost::kHealth)};
 }
 
 }  // namespace

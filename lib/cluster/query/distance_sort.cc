@@ -13,11 +13,14 @@
 namespace discovery::query {
 namespace {
 
-std::string_view node_name(const model::NodePtr& node) { return node->name; }
-std::string_view node_name(const model::ServiceNode& row) { return row.node->name; }
-std::string_view node_name(const model::CheckServiceNode& row) { return row.node->name; }
-std::string_view node_name(const model::CheckPtr& check) { return check->node; }
-std::string_view node_name(const model::NodeDetail& row) { return row.node->name; }
+/// Empty for an imported node, which must not get the coordinate of a local one.
+std::string_view node_name(const model::NodePtr& node) { return node->peer.empty() ? node->name.view() : ""; }
+std::string_view node_name(const model::ServiceNode& row) { return node_name(row.node); }
+std::string_view node_name(const model::CheckServiceNode& row) { return node_name(row.node); }
+std::string_view node_name(const model::CheckPtr& check) {
+  return check->peer.empty() ? check->node.view() : "";
+}
+std::string_view node_name(const model::NodeDetail& row) { return node_name(row.node); }
 
 template <class Row>
 void sort_list(std::vector<Row>& rows, const model::Coordinate& from, const state::Snapshot& snapshot) {

@@ -82,7 +82,8 @@ state::Touched interests(const Question& question) {
   const bool depends_on_found = std::visit(
       [](const auto& query) {
         if constexpr (requires { query.role; }) {
-          return query.role == model::ServiceRole::kConnect || query.role == model::ServiceRole::kIngress;
+          return query.peer.empty() &&
+                 (query.role == model::ServiceRole::kConnect || query.role == model::ServiceRole::kIngress);
         } else {
           using Query = std::remove_cvref_t<decltype(query)>;
           return std::is_same_v<Query, model::GetNodeServices> ||
@@ -96,6 +97,8 @@ state::Touched interests(const Question& question) {
     touched.add(state::Topic::kChecks);
     touched.add(state::Topic::kGateway);
   }
+  if (std::holds_alternative<model::ExecutePreparedQuery>(question.query))
+    touched.add(state::Topic::kImported);
   // Entries lead to others, and say something of instances.
   const bool is_merged = std::visit(
       [](const auto& query) {

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "lib/cluster/state/gateways.h"
+#include "lib/cluster/state/imports.h"
 #include "lib/cluster/state/sessions.h"
 #include "lib/cluster/state/usage.h"
 #include "lib/cluster/state/virtual_ips.h"
@@ -79,19 +80,6 @@ void insert_check(Transaction& tx, std::string_view key, const CheckPtr& check, 
   }
 }
 
-/// Consul's servers do not look at how a check is run: that is stored only with another change. Where they
-/// keep an index and we do not, a comparison with it wins on one side only.
-bool is_change(const HealthCheck& before, const HealthCheck& check) {
-  if (before.status != check.status || before.output != check.output) return true;
-  if (before.same_content(check)) return false;
-  HealthCheck alike = check;
-  alike.type = before.type;
-  alike.interval = before.interval;
-  alike.timeout = before.timeout;
-  alike.exposed_port = before.exposed_port;
-  return !before.same_content(alike);
-}
-
 void touch_check(Transaction& tx, const HealthCheck& check) {
   tx.bump(kChecksRow);
   Touched& touched = tx.touched();
@@ -112,11 +100,25 @@ void touch_services_behind(Transaction& tx, const HealthCheck& check) {
 
 }  // namespace
 
+/// Consul's servers do not look at how a check is run: that is stored only with another change. Where they
+/// keep an index and we do not, a comparison with it wins on one side only.
+bool is_change(const HealthCheck& before, const HealthCheck& check) {
+  if (before.status != check.status || before.output != check.output) return true;
+  if (before.same_content(check)) return false;
+  HealthCheck alike = check;
+  alike.type = before.type;
+  alike.interval = before.interval;
+  alike.timeout = before.timeout;
+  alike.exposed_port = before.exposed_port;
+  return !before.same_content(alike);
+}
+
 Status ensure_check(Transaction& tx, const Node& node, HealthCheck check) {
   if (check.check_id.empty())
     return refused("failed health check lookup: index error: object is missing a value for this index");
   check.node = node.name;
   if (check.status.empty()) check.status = model::kCritical;
+  if (!node.peer.empty()) return imports::ensure_check(tx, node, std::move(check));
   const ServiceInstance* service = nullptr;
   if (!check.service_id.empty()) {
     const auto* leaf = tx.table<ServiceTable>().find(table_key({check.node, check.service_id}));
@@ -166,7 +168,8 @@ void erase_check(Transaction& tx, const CheckPtr& erased) {
 
 }  // namespace
 
-void delete_check(Transaction& tx, std::string_view node, std::string_view check_id) {
+void delete_check(Transaction& tx, std::string_view node, std::string_view check_id, std::string_view peer) {
+  if (!peer.empty()) return imports::delete_check(tx, peer, node, check_id);
   const CheckPtr check = check_under(tx, table_key({node, check_id}));
   if (!check) return;
   touch_services_behind(tx, *check);
@@ -259,6 +262,8 @@ void touch_services_table(Transaction& tx, std::string_view node) {
 }  // namespace
 
 Status admit_service(std::string_view node, const ServiceInstance& service) {
+  if (!service.peer.empty() && (service.id.empty() || service.name.empty()))
+    return refused("an imported service needs an ID and a name");
   Status status = model::validate_meta(service.meta, service.kind);
   if (status.ok()) return status;
   return refused("Invalid Service Meta for node " + std::string(node) + " and serviceID " + service.id +
@@ -266,6 +271,7 @@ Status admit_service(std::string_view node, const ServiceInstance& service) {
 }
 
 void ensure_service(Transaction& tx, const Node& node, ServiceInstance service) {
+  if (!node.peer.empty()) return imports::ensure_service(tx, node, std::move(service));
   // Consul's leaders log weights as they were asked for.
   if (!model::validate_weights(service.weights).ok()) service.weights = {};
   if (const std::string_view destination = mesh_destination(service); !destination.empty()) {
@@ -306,6 +312,7 @@ void ensure_service(Transaction& tx, const Node& node, ServiceInstance service) 
 }
 
 void delete_service(Transaction& tx, std::string_view node, const ServiceInstance& service) {
+  if (!service.peer.empty()) return imports::delete_service(tx, node, service);
   std::vector<CheckPtr> checks;
   tx.table<ServiceCheckTable>().scan(
       table_key({node, service.id, ""}),
@@ -338,6 +345,7 @@ void touch_node(Transaction& tx, const Node& node) {
 }  // namespace
 
 void delete_node(Transaction& tx, const Node& node) {
+  if (!node.peer.empty()) return imports::delete_node(tx, node);
   end_sessions_on_node(tx, node.name);
   for (const ServicePtr& service : services_of(tx, node.name)) delete_service(tx, node.name, *service);
   std::vector<CheckPtr> checks;
@@ -358,34 +366,32 @@ void delete_node(Transaction& tx, const Node& node) {
   tx.drop(node_row(node.name));
 }
 
-namespace {
-
 /// Whether a live member of the gossip pool holds the node's name under another ID. One without an ID gives
 /// way to a new node, but not to one that is renamed.
-Status refuse_taken_name(const Transaction& tx, const Node& node, bool renamed) {
-  const NodePtr holder = find_node(tx, node.name);
+Status check_name_holder(const Node& node, bool renamed, const NodePtr& holder, const CheckPtr& serf) {
   if (!holder || (holder->id.empty() && !renamed) || holder->id == node.id) return {};
-  const auto* alive = tx.table<CheckTable>().find(table_key({holder->name, model::kSerfHealth}));
-  if (alive == nullptr || alive->value()->status == model::kCritical) return {};
+  if (!serf || serf->status == model::kCritical) return {};
   return refused("Error while renaming Node ID: \"" + node.id + "\": Node name " + node.name +
                  " is reserved by node " + holder->id + " with name " + holder->name + " (" +
                  holder->address + ")");
 }
 
-}  // namespace
-
-NodePtr find_node(const Transaction& tx, std::string_view name) {
+NodePtr find_node(const Transaction& tx, std::string_view name, std::string_view peer) {
+  if (!peer.empty()) return imports::find<ImportedNodeTable>(tx, imports::By::kNode, {peer, name});
   const auto* leaf = tx.table<NodeTable>().find(lower(name));
   return leaf == nullptr ? nullptr : leaf->value();
 }
 
 Status ensure_node(Transaction& tx, Node node) {
+  if (!node.peer.empty()) return imports::ensure_node(tx, std::move(node));
   NodePtr before;
   if (!node.id.empty()) {
     const auto* by_id = tx.table<NodeIdTable>().find(lower(node.id));
     if (by_id != nullptr) before = by_id->value();
     if (!before || lower(before->name) != lower(node.name)) {
-      if (Status taken = refuse_taken_name(tx, node, before != nullptr); !taken.ok()) return taken;
+      Status taken = check_name_holder(node, before != nullptr, find_node(tx, node.name),
+                                       check_under(tx, table_key({node.name, model::kSerfHealth})));
+      if (!taken.ok()) return taken;
       if (before) delete_node(tx, *before);
     }
   }
@@ -414,9 +420,16 @@ std::string_view mesh_destination(const ServiceInstance& service) {
 
 namespace {
 
+ServicePtr find_instance(const Transaction& tx, const Node& node, std::string_view id) {
+  if (!node.peer.empty())
+    return imports::find<ImportedServiceTable>(tx, imports::By::kNode, {node.peer, node.name, id});
+  const auto* leaf = tx.table<ServiceTable>().find(table_key({node.name, id}));
+  return leaf == nullptr ? nullptr : leaf->value();
+}
+
 bool is_known(const Transaction& tx, const Node& node, const ServiceInstance& service) {
-  const auto* leaf = tx.table<ServiceTable>().find(table_key({node.name, service.id}));
-  return leaf != nullptr && leaf->value()->same_content(service);
+  const ServicePtr known = find_instance(tx, node, service.id);
+  return known && known->same_content(service);
 }
 
 /// Agents repeat an instance, with the address that it was given, whenever one of its checks changes. That
@@ -430,6 +443,7 @@ Status register_check(Transaction& tx, const Node& node, HealthCheck&& check) {
   if (!base::equal_ignoring_case(check.node, node.name)) {
     return refused("check node \"" + check.node + "\" does not match node \"" + node.name + "\"");
   }
+  check.peer = node.peer;
   Status status = ensure_check(tx, node, std::move(check));
   if (status.ok()) return status;
   return refused("failed inserting check on node \"" + node.name + "\": " + std::string(status.message()));
@@ -456,9 +470,8 @@ Status register_check(Transaction& tx, const Node& node, HealthCheck&& check) {
 }  // namespace
 
 Status register_entity(Transaction& tx, model::RegisterCommand command) {
-  prefetch_rows(tx, command);
-  if (!command.peer.empty()) return {};  // a leader of Consul's imports it; it is not our node of that name
-  NodePtr node = find_node(tx, command.node);
+  if (command.peer.empty()) prefetch_rows(tx, command);
+  NodePtr node = find_node(tx, command.node, command.peer);
   if (!node || !command.skip_node_update) {
     Node wanted{command.id,
                 command.node,
@@ -467,17 +480,20 @@ Status register_entity(Transaction& tx, model::RegisterCommand command) {
                 std::move(command.tagged_addresses),
                 std::move(command.node_meta),
                 std::move(command.locality),
-                {}};
+                {},
+                command.peer};
     if (!node || !node->same_content(wanted)) {
       if (const Status status = ensure_node(tx, std::move(wanted)); !status.ok())
         return refused("failed inserting node: " + std::string(status.message()));
-      node = find_node(tx, command.node);
+      node = find_node(tx, command.node, command.peer);
     }
   }
+  if (command.service) command.service->peer = node->peer;
   if (command.service && !is_known_proxy(tx, *node, *command.service)) {
     if (const Status status = admit_service(command.node, *command.service); !status.ok())
       return refused("failed inserting service: " + std::string(status.message()));
-    if (has_gateway_rows(tx) && !is_known(tx, *node, *command.service)) link_instance(tx, *command.service);
+    if (command.peer.empty() && has_gateway_rows(tx) && !is_known(tx, *node, *command.service))
+      link_instance(tx, *command.service);
     ensure_service(tx, *node, *std::move(command.service));
   }
   if (command.check) {
@@ -490,15 +506,13 @@ Status register_entity(Transaction& tx, model::RegisterCommand command) {
 }
 
 void deregister_entity(Transaction& tx, const model::DeregisterCommand& command) {
-  const NodePtr node = find_node(tx, command.node);
-  if (!node || !command.peer.empty()) return;
+  const NodePtr node = find_node(tx, command.node, command.peer);
+  if (!node) return;
   if (!command.service_id.empty()) {
-    const auto* leaf = tx.table<ServiceTable>().find(table_key({node->name, command.service_id}));
-    if (leaf == nullptr) return;
-    const ServicePtr service = leaf->value();
-    delete_service(tx, node->name, *service);
+    if (const ServicePtr service = find_instance(tx, *node, command.service_id))
+      delete_service(tx, node->name, *service);
   } else if (!command.check_id.empty()) {
-    delete_check(tx, node->name, command.check_id);
+    delete_check(tx, node->name, command.check_id, node->peer);
   } else {
     delete_node(tx, *node);
   }
@@ -515,6 +529,7 @@ void update_coordinates(Transaction& tx, const model::UpdateCoordinatesCommand& 
 }
 
 void put_back(Transaction& tx, Node node) {
+  if (!node.peer.empty()) return imports::put_back(tx, std::move(node));
   tx.share_texts(node);
   const auto stored = std::make_shared<const Node>(std::move(node));
   if (!stored->id.empty()) tx.put<NodeIdTable>(lower(stored->id), stored);

@@ -4,7 +4,8 @@
 /// How commands change the catalog, with Consul's rules for indexes: which rows move is what makes
 /// X-Consul-Index the same (https://developer.hashicorp.com/consul/api-docs/features/blocking). The single
 /// changes that commands are made of each make or remove one record, move the rows of the index table and
-/// note what they touched. All of it is deterministic. Threads: the writer's.
+/// note what they touched. Records with a peer go to imports.h. All of it is deterministic.
+/// Threads: the writer's.
 
 #include <memory>
 #include <string_view>
@@ -35,7 +36,14 @@ void update_coordinates(Transaction& transaction, const model::UpdateCoordinates
 std::string_view mesh_destination(const model::ServiceInstance& service);
 
 /// The node of this name, or null.
-model::NodePtr find_node(const Transaction& transaction, std::string_view name);
+model::NodePtr find_node(const Transaction& transaction, std::string_view name, std::string_view peer = {});
+
+/// Whether writing `check` over `before` changes the catalog.
+bool is_change(const model::HealthCheck& before, const model::HealthCheck& check);
+/// kFailedPrecondition if `holder`, whose gossip check is `serf`, keeps its name from `node`. Both may be
+/// null.
+Status check_name_holder(const model::Node& node, bool renamed, const model::NodePtr& holder,
+                         const model::CheckPtr& serf);
 
 /// Makes or changes a node; one of a known ID is renamed. kFailedPrecondition: a live node with another ID
 /// holds the name.
@@ -54,7 +62,8 @@ void delete_node(Transaction& transaction, const model::Node& node);
 /// Removes an instance that is there, with its checks.
 void delete_service(Transaction& transaction, std::string_view node, const model::ServiceInstance& service);
 /// Removes a check; fine if there is none.
-void delete_check(Transaction& transaction, std::string_view node, std::string_view check_id);
+void delete_check(Transaction& transaction, std::string_view node, std::string_view check_id,
+                  std::string_view peer = {});
 
 /// \name Records of an image
 /// As they were, with their indexes. A node comes before its services, and these before its checks.

@@ -79,6 +79,7 @@ struct SavedPart {
 template <class Record>
 void describe(codec::MsgpackWriter& archive, const SavedPart<Record>& row) {
   archive.field("Node", row.node);
+  archive.field("PeerName", row.record.peer, {.omit_empty = true});
   archive.field(row.kind, row.record);
   archive.field("SkipNodeUpdate", true);
 }

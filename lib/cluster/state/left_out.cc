@@ -27,9 +27,7 @@ std::string name_of_records(std::uint8_t type) {
 
 }  // namespace
 
-void count_record(LeftOut& report, std::uint8_t type) {
-  ++report[type == 0 ? "records imported from peers" : name_of_records(type)];
-}
+void count_record(LeftOut& report, std::uint8_t type) { ++report[name_of_records(type)]; }
 
 void count_field(LeftOut& report, std::uint8_t type, std::string_view field) {
   count_named(report, "values in " + name_of_records(type) + " of the field ", field);

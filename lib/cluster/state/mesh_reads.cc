@@ -13,6 +13,7 @@
 #include "lib/cluster/state/ca.h"
 #include "lib/cluster/state/config_entries.h"
 #include "lib/cluster/state/gateways.h"
+#include "lib/cluster/state/import_reads.h"
 #include "lib/cluster/state/peerings.h"
 #include "lib/cluster/state/reads.h"
 #include "lib/cluster/state/virtual_ips.h"
@@ -211,6 +212,11 @@ Evaluation read(const model::ListGatewayInstances& query, const Snapshot& snapsh
   return result;
 }
 
+std::optional<Evaluation> read(const model::ListPeeredServices& query, const Snapshot& snapshot) {
+  if (query.exported) return std::nullopt;
+  return read_imported_upstreams(snapshot);
+}
+
 Evaluation read(const model::GetVirtualAddress& query, const Snapshot& snapshot) {
   Evaluation result{model::Names{}, {0, IndexRule::kVirtualAddresses}, {}};
   if (const VirtualAddress* const own = find_virtual_address(snapshot, query.service))
@@ -293,6 +299,7 @@ void merge_central_config(Evaluation& evaluation, const Snapshot& snapshot) {
       if (!merge(row.service)) continue;
       auto node = std::make_shared<model::Node>();  // Consul's own shows no more of it here
       node->name = row.node->name;
+      node->peer = row.node->peer;
       row.node = std::move(node);
     }
   } else if (auto* healthy = std::get_if<model::CheckServiceNodes>(&evaluation.value)) {

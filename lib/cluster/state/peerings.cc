@@ -206,6 +206,8 @@ Status change_peering(Transaction& tx, const model::PeeringChange& change) {
         Peering next = *before;
         next.bundle.reset();
         put_back(tx, std::move(next));  // it is a record of its own: the peering is as it was
+        tx.bump(kPeeringRow);
+        tx.touched().add(Topic::kPeerings);
       }
       return {};
     case PeeringVerb::kGenerateToken:

@@ -81,6 +81,7 @@ PreparedQueryPtr resolve_or_null(const Snapshot& snapshot, std::string_view id_o
 model::ListServiceHealth instances_of(const model::ServiceQuery& wanted, bool connect) {
   model::ListServiceHealth instances;
   instances.service = wanted.service;
+  instances.peer = wanted.peer;
   if (wanted.node_meta) instances.node_meta = *wanted.node_meta;
   if (connect || wanted.connect) instances.role = model::ServiceRole::kConnect;
   return instances;
@@ -103,7 +104,8 @@ std::string near_node(std::string_view near, const model::ExecutePreparedQuery& 
 
 /// Sorts the nodes by their distance from the near one, and notes which are equally far.
 void sort_by_distance(model::QueryExecution& found, const Snapshot& snapshot) {
-  const model::CoordinatePtr from = found.near.empty() ? nullptr : find_coordinate(snapshot, found.near);
+  const model::CoordinatePtr from =
+      found.near.empty() || !found.peer.empty() ? nullptr : find_coordinate(snapshot, found.near);
   found.ties.assign(1, found.nodes.size());
   if (!from) return;
   std::vector<std::pair<Duration, std::size_t>> order;
@@ -125,14 +127,32 @@ void sort_by_distance(model::QueryExecution& found, const Snapshot& snapshot) {
   found.nodes = std::move(sorted);
 }
 
-/// Looks where else the query says. Other datacenters are not known, and so skipped; what other clusters have
-/// is never here.
-void fail_over(const model::QueryFailoverOptions& failover, model::QueryExecution& found) {
+/// The instances in one cluster that a query accepts. Adds what they depend on to `result`.
+model::CheckServiceNodes accepted_instances(const model::ServiceQuery& wanted,
+                                            const model::ListServiceHealth& candidates,
+                                            const Snapshot& snapshot, Evaluation& result) {
+  Evaluation health = *evaluate(candidates, snapshot);
+  for (const Subject& subject : health.touched) result.touched.add(subject.topic, subject.name);
+  if (!candidates.peer.empty()) result.index.fixed = std::max(result.index.fixed, health.index.fixed);
+  auto nodes = std::get<model::CheckServiceNodes>(std::move(health.value));
+  std::erase_if(nodes, [&wanted](const model::CheckServiceNode& node) {
+    return !model::is_healthy(wanted, node.checks) || !model::matches_tags(wanted, *node.service) ||
+           (wanted.service_meta && !node.service->meta.contains_all(*wanted.service_meta));
+  });
+  return nodes;
+}
+
+/// Tries the peers among the failover targets. Other datacenters are not known here, and so skipped.
+void fail_over(const model::ServiceQuery& wanted, model::ListServiceHealth candidates,
+               const Snapshot& snapshot, model::QueryExecution& found, Evaluation& result) {
+  const model::QueryFailoverOptions& failover = wanted.failover;
   if (!failover.targets || (failover.datacenters && !failover.datacenters->empty())) return;
   for (const model::QueryFailoverTarget& target : *failover.targets) {
     if (!target.datacenter.empty() || target.peer.empty()) continue;
     ++found.failovers;
-    found.peer = target.peer;
+    found.peer = candidates.peer = target.peer;
+    found.nodes = accepted_instances(wanted, candidates, snapshot, result);
+    if (!found.nodes.empty()) return;
   }
 }
 
@@ -249,20 +269,13 @@ Evaluation execute_prepared_query(const model::ExecutePreparedQuery& query, std:
   found->service = wanted.service;
   found->dns = prepared->dns;
   found->peer = wanted.peer;
-  if (wanted.peer.empty()) {
-    Evaluation health = *evaluate(instances_of(wanted, query.connect), snapshot);
-    result.touched = std::move(health.touched);
-    found->nodes = std::get<model::CheckServiceNodes>(std::move(health.value));
-    std::erase_if(found->nodes, [&wanted](const model::CheckServiceNode& node) {
-      return !model::is_healthy(wanted, node.checks) || !model::matches_tags(wanted, *node.service) ||
-             (wanted.service_meta && !node.service->meta.contains_all(*wanted.service_meta));
-    });
-  }
+  const model::ListServiceHealth candidates = instances_of(wanted, query.connect);
+  found->nodes = accepted_instances(wanted, candidates, snapshot, result);
+  if (found->nodes.empty() && !query.given) fail_over(wanted, candidates, snapshot, *found, result);
   found->by_client = (near.empty() ? wanted.near : near) == "_ip";
   found->near = near_node(near.empty() ? wanted.near : near, query, snapshot, result.touched);
   sort_by_distance(*found, snapshot);
   if (query.limit != 0 && found->nodes.size() > query.limit) found->nodes.resize(query.limit);
-  if (found->nodes.empty() && !query.given) fail_over(wanted.failover, *found);
   if (!query.given) found->executed = prepared;
   if (!found->near.empty()) {
     result.index.rows |= IndexRule::kCoordinates;

@@ -10,6 +10,7 @@
 #include "lib/cluster/state/catalog.h"
 #include "lib/cluster/state/cluster.h"
 #include "lib/cluster/state/gateways.h"
+#include "lib/cluster/state/import_reads.h"
 #include "lib/cluster/state/kv.h"
 #include "lib/cluster/state/mesh_reads.h"
 #include "lib/cluster/state/peerings.h"
@@ -35,11 +36,6 @@ NodePtr find_node(const Snapshot& snapshot, std::string_view name) {
   return leaf == nullptr ? nullptr : leaf->value();
 }
 
-/// Whether a name may be the beginning of a node's ID.
-bool may_be_id(std::string_view name) {
-  return name.size() > 1 && name.find_first_not_of("0123456789abcdefABCDEF-") == std::string_view::npos;
-}
-
 /// The node part of a table key, "node\0...": keys carry it in lower case already.
 std::string_view node_part(std::string_view key) { return key.substr(0, key.find('\0')); }
 
@@ -60,7 +56,6 @@ struct Selection {
 template <class Query>
 Selection select_instances(const Query& query, const Snapshot& snapshot, std::uint16_t rows_if_unknown) {
   Selection selection;
-  if (!query.peer.empty()) return selection;  // nothing is imported from peers
   const std::string service = lower(query.service);
   std::vector<std::string> tags;
   for (const std::string& tag : query.tags) tags.push_back(lower(tag));
@@ -186,6 +181,7 @@ Evaluation read(const model::ListServices& query, const Snapshot& snapshot) {
 }  // namespace
 
 Evaluation read_all_instances(const model::ListServices& query, const Snapshot& snapshot) {
+  if (!query.peer.empty()) return read_imported_instances(query, snapshot);
   Evaluation result{model::ServiceNodes{}, {0, IndexRule::kServices | IndexRule::kNodes}, {}};
   auto& rows = std::get<model::ServiceNodes>(result.value);
   snapshot.table<NodeTable>().scan("", [&](const NodeTable::Leaf& node) {
@@ -535,6 +531,9 @@ Index IndexRule::resolve(const Snapshot& snapshot) const {
 std::optional<Evaluation> evaluate(const model::Query& query, const Snapshot& snapshot) {
   return std::visit(
       [&](const auto& asked) -> std::optional<Evaluation> {
+        if constexpr (requires { read_imported(asked, snapshot); }) {
+          if (!asked.peer.empty()) return read_imported(asked, snapshot);
+        }
         if constexpr (requires { read(asked, snapshot); }) {
           return read(asked, snapshot);
         } else {
@@ -542,6 +541,10 @@ std::optional<Evaluation> evaluate(const model::Query& query, const Snapshot& sn
         }
       },
       query);
+}
+
+bool may_be_id(std::string_view name) {
+  return name.size() > 1 && name.find_first_not_of("0123456789abcdefABCDEF-") == std::string_view::npos;
 }
 
 NodePtr find_node_by_id(const Snapshot& snapshot, std::string_view beginning) {

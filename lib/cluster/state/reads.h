@@ -77,6 +77,8 @@ std::optional<Evaluation> evaluate(const model::Query& query, const Snapshot& sn
 Evaluation read_all_instances(const model::ListServices& query, const Snapshot& snapshot);
 model::ServiceTags tags_by_service(const model::ServiceNodes& instances);
 
+/// Whether a name may be the beginning of a node's ID.
+bool may_be_id(std::string_view name);
 /// The only node whose ID begins like this; null if there is none, or another one.
 model::NodePtr find_node_by_id(const Snapshot& snapshot, std::string_view beginning);
 

@@ -15,6 +15,7 @@
 #include "lib/cluster/state/gateways.h"
 #include "lib/cluster/state/image.h"
 #include "lib/cluster/state/image_records.h"
+#include "lib/cluster/state/imports.h"
 #include "lib/cluster/state/kv.h"
 #include "lib/cluster/state/left_out.h"
 #include "lib/cluster/state/peerings.h"
@@ -49,6 +50,7 @@ std::uint32_t from_bytes(std::string_view bytes) {
 /// A service or a check, and whose it is.
 struct NodePart {
   std::string node;
+  model::Text peer;
   std::shared_ptr<model::ServiceInstance> service;
   std::shared_ptr<model::HealthCheck> check;
 };
@@ -129,7 +131,7 @@ class ImageReader {
     add_rare(rows, model::AclRecord(std::make_shared<const Record>(std::move(record))));
   }
 
-  /// Consul writes these as protocol buffers, this program as maps.
+  /// These are protocol buffers; version 0.1.0 wrote maps.
   template <class Record>
   void read_peering(std::uint8_t type, Rows& rows) {
     std::string_view message;
@@ -236,9 +238,8 @@ class ImageReader {
     if (type != kChunksRecord) count_record(left_out_, type);
   }
 
-  /// Reads a service or a check without the node that may stand in it. False: it is a node, a
-  /// peer's, or damaged.
-  bool read_part(NodePart& part, std::string& peer) {
+  /// Reads a service or a check without the node that may stand in it. False: it is a node, or damaged.
+  bool read_part(NodePart& part) {
     codec::MsgpackReader reader(rest_);
     reader.note_skipped(skipped_);
     const auto read_new = [&reader]<class Record>(std::shared_ptr<Record>& record) {
@@ -246,31 +247,30 @@ class ImageReader {
     };
     const bool read = reader.each_member([&](std::string_view name) {
       if (name == "Node") return reader.read(part.node);
-      if (name == "PeerName") return reader.read(peer);
+      if (name == "PeerName") return reader.read(part.peer);
       if (name == "Service") return read_new(part.service);
       if (name == "Check") return read_new(part.check);
       return is_node_field(name) ? reader.skip() : reader.skip_unknown(name);
     });
-    if (!read || !peer.empty() || (!part.service && !part.check)) return false;
+    if (!read || (!part.service && !part.check)) return false;
     rest_ = reader.rest();
     return true;
   }
 
   void read_registration(Rows& rows) {
-    std::string peer;
-    if (NodePart part; read_part(part, peer)) {
+    if (NodePart part; read_part(part)) {
       if (part.service) texts_.share(*part.service);
       if (part.check) texts_.share(*part.check);
       rows.emplace_back(std::move(part));
       return;
     }
     skipped_.clear();
-    if (!peer.empty()) return leave_out(kEntityRecord);
     SavedEntity row;
     if (!take(row)) return;
     const model::RegisterCommand& entity = row.entity;
-    add_rare(rows, model::Node{entity.id, entity.node, entity.address, entity.datacenter,
-                               entity.tagged_addresses, entity.node_meta, entity.locality, row.index});
+    add_rare(rows,
+             model::Node{entity.id, entity.node, entity.address, entity.datacenter, entity.tagged_addresses,
+                         entity.node_meta, entity.locality, row.index, entity.peer});
   }
 
   std::string_view rest_;
@@ -288,9 +288,20 @@ class Restorer {
   explicit Restorer(Transaction& tx) : tx_(tx) {}
 
   void operator()(NodePart& part) {
-    if (!node_ || node_->name != part.node) node_ = find_node(tx_, part.node);
+    if (!node_ || node_->name != part.node || node_->peer != part.peer)
+      node_ = find_node(tx_, part.node, part.peer);
     if (!node_) {
       status_ = {Code::kDataLoss, "damaged snapshot: the node " + part.node + " comes behind what it has"};
+      return;
+    }
+    if (!part.peer.empty()) {
+      if (part.service) imports::put_back(tx_, *node_, std::move(part.service));
+      if (part.check) imports::put_back(tx_, *node_, std::move(part.check));
+      return;
+    }
+    if ((part.service && !part.service->peer.empty()) || (part.check && !part.check->peer.empty())) {
+      status_ = {Code::kDataLoss,
+                 "damaged snapshot: the local node " + part.node + " has an imported record"};
       return;
     }
     if (part.service) put_back(tx_, *node_, std::move(part.service), summaries_);
@@ -315,11 +326,8 @@ class Restorer {
     if (const auto* config = std::get_if<model::ConfigEntryCommand>(&command)) put_back(tx_, config->entry);
   }
   void operator()(SavedAddress& row) {
-    if (!row.service.peer.empty()) return;
-    VirtualAddress address{std::move(row.service.service.name), from_bytes(row.number), std::move(row.manual),
-                           row.index};
-    const std::string key = lower(address.service);
-    tx_.put<VirtualAddressTable>(key, std::move(address));
+    put_address(tx_, {std::move(row.service.service.name), from_bytes(row.number), std::move(row.manual),
+                      row.index, std::move(row.service.peer)});
   }
   void operator()(const SavedFreeAddress& row) {
     put_back_free_address(tx_, from_bytes(row.number), row.is_last);
@@ -340,7 +348,9 @@ class Restorer {
     if (row.key == kGatewayRow) gateways_ = std::move(row.gateways);
     if (row.key.starts_with(kOwnRows)) {
       indexes_[row.key.substr(kOwnRows.size())] = row.value;
-    } else if (!row.key.starts_with("peer.")) {
+    } else if (row.key.starts_with(kPeerRows)) {
+      indexes_[lower(row.key)] = row.value;
+    } else {
       indexes_.emplace(row.key, row.value);
     }
   }

@@ -13,6 +13,7 @@
 #include "lib/cluster/state/gateways.h"
 #include "lib/cluster/state/image.h"
 #include "lib/cluster/state/image_records.h"
+#include "lib/cluster/state/imports.h"
 #include "lib/cluster/state/kv.h"
 #include "lib/cluster/state/peerings.h"
 #include "lib/cluster/state/prepared_queries.h"
@@ -25,6 +26,7 @@
 #include "lib/model/command.h"
 #include "lib/model/mesh/authority.h"
 #include "lib/model/mesh/peering.h"
+#include "lib/model/mesh/peering_snapshot.h"
 #include "lib/model/mesh/topology.h"
 
 namespace discovery::state {
@@ -33,6 +35,7 @@ namespace {
 using model::KvEntry;
 
 bool is_of_catalog(std::string_view row) {
+  if (row == kImportedAddressRow) return false;
   return row == kChecksRow || row.starts_with("node") || row.starts_with("service");
 }
 
@@ -101,7 +104,9 @@ template <class Table>
 void write_parts(const Snapshot& snapshot, const model::Node& node, std::string_view kind, ImageWriter& out) {
   constexpr std::size_t kCacheLine = 64;
   std::vector<const typename Table::Leaf*> leaves;
-  snapshot.table<Table>().scan(table_key({node.name, ""}), [&](const typename Table::Leaf& leaf) {
+  const std::string prefix = node.peer.empty() ? table_key({node.name, ""})
+                                               : imports::key(imports::By::kNode, {node.peer, node.name});
+  snapshot.table<Table>().scan(prefix, [&](const typename Table::Leaf& leaf) {
     __builtin_prefetch(&leaf);
     leaves.push_back(&leaf);
   });
@@ -126,7 +131,13 @@ void write_node(const Snapshot& snapshot, const model::Node& node, ImageWriter& 
   row.entity.tagged_addresses = node.tagged_addresses;
   row.entity.node_meta = node.meta;
   row.entity.locality = node.locality;
+  row.entity.peer = node.peer.str();
   out.entity(row);
+  if (!node.peer.empty()) {
+    write_parts<ImportedServiceTable>(snapshot, node, "Service", out);
+    write_parts<ImportedCheckTable>(snapshot, node, "Check", out);
+    return;
+  }
   write_parts<ServiceTable>(snapshot, node, "Service", out);
   write_parts<CheckTable>(snapshot, node, "Check", out);
 }
@@ -156,14 +167,10 @@ void write_acls(const Snapshot& snapshot, ImageWriter& out) {
 /// Each with what belongs to it behind it.
 void write_peerings(const Snapshot& snapshot, ImageWriter& out) {
   for (const model::PeeringPtr& peering : list_peerings(snapshot)) {
-    out.record(kPeeringRecord, *peering);
-    if (peering->bundle) out.record(kTrustBundleRecord, *peering->bundle);
-    const model::PeeringSecrets& secrets = peering->secrets;
-    if (secrets == model::PeeringSecrets()) continue;
-    model::StoredSecrets row{peering->id, std::nullopt, std::nullopt};
-    if (!secrets.establishment.empty()) row.establishment = {secrets.establishment};
-    if (!secrets.active.empty() || !secrets.pending.empty()) row.stream = {secrets.active, secrets.pending};
-    out.record(kSecretsRecord, row);
+    out.record(kPeeringRecord, model::encode_saved(*peering));
+    if (peering->bundle) out.record(kTrustBundleRecord, model::encode_saved(*peering->bundle));
+    if (peering->secrets != model::PeeringSecrets())
+      out.record(kSecretsRecord, model::encode_saved_secrets(*peering));
   }
 }
 
@@ -178,10 +185,12 @@ void write_authority(const Snapshot& snapshot, ImageWriter& out) {
 
 void write_before_keys(const Snapshot& snapshot, ImageWriter& out) {
   out.value(ImageHeader{snapshot.last_index()});
-  snapshot.table<NodeTable>().scan("", [&](const NodeTable::Leaf& leaf) {
+  const auto write_whole = [&](const NodeTable::Leaf& leaf) {
     write_node(snapshot, *leaf.value(), out);
     return out.wanted();
-  });
+  };
+  snapshot.table<NodeTable>().scan("", write_whole);
+  snapshot.table<ImportedNodeTable>().scan(imports::key(imports::By::kNode, {}), write_whole);
   snapshot.table<CoordinateTable>().scan("", [&](const CoordinateTable::Leaf& leaf) {
     return out.record(kCoordinatesRecord, std::vector<model::NodeCoordinate>{*leaf.value()});
   });
@@ -212,11 +221,13 @@ void write_behind_keys(const Snapshot& snapshot, ImageWriter& out) {
   snapshot.table<ConfigEntryTable>().scan("", [&](const ConfigEntryTable::Leaf& leaf) {
     return out.command(model::ConfigEntryCommand{model::ConfigVerb::kSet, leaf.value()});
   });
-  snapshot.table<VirtualAddressTable>().scan("", [&](const VirtualAddressTable::Leaf& leaf) {
+  const auto write_address = [&](const VirtualAddressTable::Leaf& leaf) {
     const VirtualAddress& own = leaf.value();
     return out.record(kVirtualAddressRecord,
-                      SavedAddress{{{own.service}}, to_bytes(own.number), own.manual, own.index});
-  });
+                      SavedAddress{{{own.service}, own.peer}, to_bytes(own.number), own.manual, own.index});
+  };
+  snapshot.table<VirtualAddressTable>().scan("", write_address);
+  snapshot.table<ImportedAddressTable>().scan("", write_address);
   for_each_free_address(snapshot, [&](std::uint32_t number, bool is_last) {
     out.record(kFreeAddressRecord, SavedFreeAddress{to_bytes(number), is_last});
   });

@@ -38,6 +38,7 @@ void TextPool::share(model::Node& node) {
   share(node.datacenter);
   share(node.tagged_addresses);
   share(node.meta);
+  share(node.peer);
 }
 
 void TextPool::share(model::ServiceInstance& service) {

@@ -91,6 +91,7 @@ struct VirtualAddress {
   std::uint32_t number = 0;  ///< counted from the first address
   std::vector<std::string> manual;
   model::RaftIndexes index;
+  std::string peer{};  ///< the cluster that the service is imported from
 };
 
 template <std::size_t Number, class LeafType>
@@ -168,7 +169,15 @@ struct GatewayTable : Table<29, Box<model::GatewayServicePtr>> {};
 /// node, session name, check id: the checks that follow sessions
 struct FollowingCheckTable : Table<30, Box<model::CheckPtr>> {};
 
-inline constexpr std::size_t kTableCount = 31;
+/// \name What is imported from peers; imports.h has the keys
+/// @{
+struct ImportedNodeTable : Table<31, Box<model::NodePtr>> {};
+struct ImportedServiceTable : Table<32, Box<model::ServicePtr>> {};
+struct ImportedCheckTable : Table<33, Box<model::CheckPtr>> {};
+struct ImportedAddressTable : Table<34, Box<VirtualAddress>> {};
+/// @}
+
+inline constexpr std::size_t kTableCount = 35;
 
 /// An editor for each table, in the order of their numbers.
 using Editors = std::tuple<
@@ -183,7 +192,9 @@ using Editors = std::tuple<
     TreeEditor<VirtualAddressTable::Leaf>, TreeEditor<FreeAddressTable::Leaf>,
     TreeEditor<AutopilotTable::Leaf>, TreeEditor<FederationTable::Leaf>, TreeEditor<PeeringTable::Leaf>,
     TreeEditor<AclTable::Leaf>, TreeEditor<AclNameTable::Leaf>, TreeEditor<GatewayTable::Leaf>,
-    TreeEditor<FollowingCheckTable::Leaf>>;
+    TreeEditor<FollowingCheckTable::Leaf>, TreeEditor<ImportedNodeTable::Leaf>,
+    TreeEditor<ImportedServiceTable::Leaf>, TreeEditor<ImportedCheckTable::Leaf>,
+    TreeEditor<ImportedAddressTable::Leaf>>;
 static_assert(std::tuple_size_v<Editors> == kTableCount);
 
 /// ASCII letters in lower case.
@@ -215,8 +226,11 @@ inline constexpr std::string_view kGatewayRow = "gateway-services";
 /// When a gateway last ceased to lead to a service (ours).
 inline constexpr std::string_view kGatewayExtinctionRow = "gateway_last_extinction";
 inline constexpr std::string_view kVirtualAddressRow = "service-virtual-ips";
+inline constexpr std::string_view kImportedAddressRow = "service-virtual-ips.imported";
 inline constexpr std::string_view kExtinctionRow = "service_last_extinction";
 inline constexpr std::string_view kNodeExtinctionRow = "node_last_extinction";
+/// The prefix of the rows of imported records.
+inline constexpr std::string_view kPeerRows = "peer.";
 /// The row of one service, and of one node with its services.
 std::string service_row(std::string_view service);
 std::string node_row(std::string_view node);

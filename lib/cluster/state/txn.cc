@@ -93,7 +93,7 @@ TxnFailure Writer::write(const model::KvOperation& operation) {
 
 TxnFailure Writer::set(const model::Node& node) {
   if (const Status status = ensure_node(tx_, node); !status.ok()) return failure_of(status);
-  return reader_.show(reader_.node(node.name));
+  return reader_.show(reader_.node(node.name, node.peer));
 }
 
 TxnFailure Writer::operator()(const model::NodeOperation& operation) {
@@ -105,14 +105,15 @@ TxnFailure Writer::operator()(const model::NodeOperation& operation) {
     case Verb::kSet:
       return set(node);
     case Verb::kCas:
-      if (!index_fits(reader_.node(node.name), node.index.modify)) return stale("set", quoted());
+      if (!index_fits(reader_.node(node.name, node.peer), node.index.modify)) return stale("set", quoted());
       (void)ensure_node(tx_, node);
-      return show_if_there(node.id.empty() ? reader_.node(node.name) : reader_.node_by_id(node.id));
+      return show_if_there(node.id.empty() ? reader_.node(node.name, node.peer)
+                                           : reader_.node_by_id(node.id, node.peer));
     case Verb::kDelete:
-      if (const auto before = reader_.node(node.name)) delete_node(tx_, *before);
+      if (const auto before = reader_.node(node.name, node.peer)) delete_node(tx_, *before);
       return {};
     case Verb::kDeleteCas: {
-      const auto before = reader_.node(node.name);
+      const auto before = reader_.node(node.name, node.peer);
       if (!before || before->index.modify != node.index.modify) return stale("delete", quoted());
       delete_node(tx_, *before);
       return {};
@@ -123,17 +124,17 @@ TxnFailure Writer::operator()(const model::NodeOperation& operation) {
 }
 
 TxnFailure Writer::set(const std::string& node, const model::ServiceInstance& service) {
-  const auto on = reader_.node(node);
+  const auto on = reader_.node(node, service.peer);
   if (!on) return kNoNode;
   if (const Status status = admit_service(node, service); !status.ok()) return failure_of(status);
-  if (has_gateway_rows(tx_)) link_instance(tx_, service);
+  if (service.peer.empty() && has_gateway_rows(tx_)) link_instance(tx_, service);
   ensure_service(tx_, *on, service);
-  return reader_.show(reader_.service(node, service.id));
+  return reader_.show(reader_.service(node, service.id, service.peer));
 }
 
 TxnFailure Writer::operator()(const model::ServiceOperation& operation) {
   const model::ServiceInstance& service = operation.service;
-  const auto before = [&] { return reader_.service(operation.node, service.id); };
+  const auto before = [&] { return reader_.service(operation.node, service.id, service.peer); };
   const auto quoted = [&] {
     return "service " + base::go_quote(service.id) + " on node " + base::go_quote(operation.node);
   };
@@ -160,15 +161,15 @@ TxnFailure Writer::operator()(const model::ServiceOperation& operation) {
 }
 
 TxnFailure Writer::set(const model::HealthCheck& check) {
-  const auto on = reader_.node(check.node);
+  const auto on = reader_.node(check.node, check.peer);
   if (!on) return kNoNode;
   if (const Status status = ensure_check(tx_, *on, check); !status.ok()) return failure_of(status);
-  return reader_.show(reader_.check(check.node, check.check_id));
+  return reader_.show(reader_.check(check.node, check.check_id, check.peer));
 }
 
 TxnFailure Writer::operator()(const model::CheckOperation& operation) {
   const model::HealthCheck& check = operation.check;
-  const auto before = [&] { return reader_.check(check.node, check.check_id); };
+  const auto before = [&] { return reader_.check(check.node, check.check_id, check.peer); };
   const auto quoted = [&] {
     return "check " + base::go_quote(check.check_id) + " on node " + base::go_quote(check.node);
   };
@@ -179,15 +180,15 @@ TxnFailure Writer::operator()(const model::CheckOperation& operation) {
       return set(check);
     case Verb::kCas:
       if (!index_fits(before(), check.index.modify)) return stale("set", quoted());
-      if (const auto on = reader_.node(check.node)) (void)ensure_check(tx_, *on, check);
+      if (const auto on = reader_.node(check.node, check.peer)) (void)ensure_check(tx_, *on, check);
       return show_if_there(before());
     case Verb::kDelete:
-      delete_check(tx_, check.node, check.check_id);
+      delete_check(tx_, check.node, check.check_id, check.peer);
       return {};
     case Verb::kDeleteCas: {
       const auto found = before();
       if (!found || found->index.modify != check.index.modify) return stale("delete", quoted());
-      delete_check(tx_, check.node, check.check_id);
+      delete_check(tx_, check.node, check.check_id, check.peer);
       return {};
     }
     default:

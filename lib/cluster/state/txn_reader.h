@@ -7,6 +7,7 @@
 #include <string>
 #include <utility>
 
+#include "lib/cluster/state/imports.h"
 #include "lib/cluster/state/tables.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/model/kv/txn.h"
@@ -37,13 +38,21 @@ class TxnReader {
   const model::KvEntry* key(std::string_view key) const {
     return tables_.template table<KvTable>().find(key);
   }
-  model::NodePtr node(std::string_view name) const { return find<NodeTable>(lower(name)); }
-  model::NodePtr node_by_id(std::string_view id) const { return find<NodeIdTable>(lower(id)); }
-  model::ServicePtr service(std::string_view node, std::string_view id) const {
-    return find<ServiceTable>(table_key({node, id}));
+  model::NodePtr node(std::string_view name, std::string_view peer = {}) const {
+    if (peer.empty()) return find<NodeTable>(lower(name));
+    return imports::find<ImportedNodeTable>(tables_, imports::By::kNode, {peer, name});
   }
-  model::CheckPtr check(std::string_view node, std::string_view id) const {
-    return find<CheckTable>(table_key({node, id}));
+  model::NodePtr node_by_id(std::string_view id, std::string_view peer = {}) const {
+    if (peer.empty()) return find<NodeIdTable>(lower(id));
+    return imports::find<ImportedNodeTable>(tables_, imports::By::kId, {peer, id});
+  }
+  model::ServicePtr service(std::string_view node, std::string_view id, std::string_view peer = {}) const {
+    if (peer.empty()) return find<ServiceTable>(table_key({node, id}));
+    return imports::find<ImportedServiceTable>(tables_, imports::By::kNode, {peer, node, id});
+  }
+  model::CheckPtr check(std::string_view node, std::string_view id, std::string_view peer = {}) const {
+    if (peer.empty()) return find<CheckTable>(table_key({node, id}));
+    return imports::find<ImportedCheckTable>(tables_, imports::By::kNode, {peer, node, id});
   }
   /// @}
 
@@ -139,19 +148,20 @@ TxnFailure TxnReader<Tables>::show_tree(std::string_view prefix) {
 template <class Tables>
 TxnFailure TxnReader<Tables>::operator()(const model::NodeOperation& operation) {
   const model::Node& wanted = operation.node;
-  model::NodePtr found = wanted.id.empty() ? node(wanted.name) : node_by_id(wanted.id);
+  model::NodePtr found =
+      wanted.id.empty() ? node(wanted.name, wanted.peer) : node_by_id(wanted.id, wanted.peer);
   return found ? show(std::move(found)) : absence(operation);
 }
 
 template <class Tables>
 TxnFailure TxnReader<Tables>::operator()(const model::ServiceOperation& operation) {
-  model::ServicePtr found = service(operation.node, operation.service.id);
+  model::ServicePtr found = service(operation.node, operation.service.id, operation.service.peer);
   return found ? show(std::move(found)) : absence(operation);
 }
 
 template <class Tables>
 TxnFailure TxnReader<Tables>::operator()(const model::CheckOperation& operation) {
-  model::CheckPtr found = check(operation.check.node, operation.check.check_id);
+  model::CheckPtr found = check(operation.check.node, operation.check.check_id, operation.check.peer);
   return found ? show(std::move(found)) : absence(operation);
 }
 

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "lib/cluster/state/gateways.h"
+#include "lib/cluster/state/imports.h"
 #include "lib/model/config/config_entry.h"
 
 namespace discovery::state {
@@ -34,9 +35,22 @@ std::uint32_t number_of(std::string_view key) {
   return number;
 }
 
-void touch(Transaction& tx, std::string_view service) {
+std::string address_key(std::string_view service, std::string_view peer) {
+  return peer.empty() ? lower(service) : imports::key(imports::By::kService, {peer, service});
+}
+
+const VirtualAddress* stored_address(const Transaction& tx, std::string_view service, std::string_view peer) {
+  if (peer.empty()) return find_virtual_address(tx, service);
+  const auto* leaf = tx.table<ImportedAddressTable>().find(address_key(service, peer));
+  return leaf == nullptr ? nullptr : &leaf->value();
+}
+
+void touch(Transaction& tx, std::string_view service, std::string_view peer = {}) {
   tx.bump(kVirtualAddressRow);
-  tx.touched().add(Topic::kVirtualAddress, lower(service));
+  tx.touched().add(Topic::kVirtualAddress, address_key(service, peer));
+  if (peer.empty()) return;
+  tx.bump(kImportedAddressRow);
+  tx.touched().add(Topic::kImported, kImportedAddressRow);
 }
 
 /// One that was given back, else the next one; 0 when there is none left.
@@ -79,14 +93,19 @@ std::string to_address(std::uint32_t number) {
   return text.data();
 }
 
-std::optional<std::string> assign_address(Transaction& tx, std::string_view service) {
+void put_address(Transaction& tx, VirtualAddress address) {
+  const std::string key = address_key(address.service, address.peer);
+  if (address.peer.empty()) return tx.put<VirtualAddressTable>(key, std::move(address));
+  tx.put<ImportedAddressTable>(key, std::move(address));
+}
+
+std::optional<std::string> assign_address(Transaction& tx, std::string_view service, std::string_view peer) {
   if (tx.table<SystemMetadataTable>().find(kVirtualAddressesKey) == nullptr) return std::nullopt;
-  if (const VirtualAddress* own = find_virtual_address(tx, service)) return to_address(own->number);
+  if (const VirtualAddress* own = stored_address(tx, service, peer)) return to_address(own->number);
   const std::uint32_t number = take_number(tx);
   if (number == 0) return std::nullopt;
-  tx.put<VirtualAddressTable>(lower(service),
-                              VirtualAddress{std::string(service), number, {}, {tx.index(), tx.index()}});
-  touch(tx, service);
+  put_address(tx, {std::string(service), number, {}, {tx.index(), tx.index()}, std::string(peer)});
+  touch(tx, service, peer);
   return to_address(number);
 }
 
@@ -116,18 +135,32 @@ void release_address(Transaction& tx, std::string_view service, std::string_view
   touch(tx, service);
 }
 
+void release_imported_address(Transaction& tx, std::string_view service, std::string_view peer) {
+  const VirtualAddress* const own = stored_address(tx, service, peer);
+  if (own == nullptr ||
+      tx.table<ImportedServiceTable>().any(imports::key(imports::By::kService, {peer, service})) ||
+      is_configured(tx, service) || is_behind_gateway(tx, service, {}))
+    return;
+  give_back(tx, own->number);
+  tx.erase<ImportedAddressTable>(address_key(service, peer));
+  touch(tx, service, peer);
+}
+
 std::optional<std::vector<std::string>> set_manual_addresses(Transaction& tx, const std::string& service,
-                                                             const std::vector<std::string>& addresses) {
+                                                             const std::vector<std::string>& addresses,
+                                                             std::string_view peer) {
   const auto is_taken = [&](const std::string& address) {
     return std::find(addresses.begin(), addresses.end(), address) != addresses.end();
   };
   std::vector<VirtualAddress> losers;
-  tx.table<VirtualAddressTable>().scan("", [&](const VirtualAddressTable::Leaf& leaf) {
+  const auto collect = [&](const VirtualAddressTable::Leaf& leaf) {
     const VirtualAddress& other = leaf.value();
     if (lower(other.service) == lower(service)) return;
     if (std::any_of(other.manual.begin(), other.manual.end(), is_taken)) losers.push_back(other);
-  });
-  const VirtualAddress* const found = find_virtual_address(tx, service);
+  };
+  tx.table<VirtualAddressTable>().scan("", collect);
+  tx.table<ImportedAddressTable>().scan("", collect);
+  const VirtualAddress* const found = stored_address(tx, service, peer);
   if (found == nullptr) return std::nullopt;
   VirtualAddress own = *found;
   own.manual = addresses;
@@ -137,11 +170,11 @@ std::optional<std::vector<std::string>> set_manual_addresses(Transaction& tx, co
     std::erase_if(loser.manual, is_taken);
     loser.index.modify = tx.index();
     names.push_back(loser.service);
-    touch(tx, loser.service);
-    tx.put<VirtualAddressTable>(lower(names.back()), std::move(loser));
+    touch(tx, loser.service, loser.peer);
+    put_address(tx, std::move(loser));
   }
-  tx.put<VirtualAddressTable>(lower(service), std::move(own));
-  touch(tx, service);
+  put_address(tx, std::move(own));
+  touch(tx, service, peer);
   return names;
 }
 

@@ -26,9 +26,12 @@ inline constexpr std::string_view kGatewayAddressesKey = "virtual-ips-term-gatew
 std::string to_address(std::uint32_t number);
 
 /// Gives a service an address unless it has one; nothing if the cluster has none.
-std::optional<std::string> assign_address(Transaction& transaction, std::string_view service);
+std::optional<std::string> assign_address(Transaction& transaction, std::string_view service,
+                                          std::string_view peer = {});
 /// Takes a service's address back if nothing needs it any more. `gateway`: one that no longer leads to it.
 void release_address(Transaction& transaction, std::string_view service, std::string_view gateway = {});
+/// The same for an imported service. As in Consul, local configuration of that name also keeps the address.
+void release_imported_address(Transaction& transaction, std::string_view service, std::string_view peer);
 /// Gives an instance of a terminating gateway the addresses of the services behind it.
 void add_gateway_addresses(Transaction& transaction, model::ServiceInstance& gateway);
 /// Takes them away, so that others can be given.
@@ -38,7 +41,8 @@ void drop_gateway_addresses(model::ServiceInstance& gateway);
 /// service has no address of its own.
 std::optional<std::vector<std::string>> set_manual_addresses(Transaction& transaction,
                                                              const std::string& service,
-                                                             const std::vector<std::string>& addresses);
+                                                             const std::vector<std::string>& addresses,
+                                                             std::string_view peer = {});
 
 /// What a service has, or null. `state` is a Snapshot or a Transaction.
 template <class State>
@@ -46,6 +50,9 @@ const VirtualAddress* find_virtual_address(const State& state, std::string_view 
   const auto* leaf = state.template table<VirtualAddressTable>().find(lower(service));
   return leaf == nullptr ? nullptr : &leaf->value();
 }
+
+/// Stores the address of a local or imported service as it is.
+void put_address(Transaction& transaction, VirtualAddress address);
 
 /// \name Records of an image
 /// Addresses that were given back, and the last one that was given out.

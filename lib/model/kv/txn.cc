@@ -48,6 +48,15 @@ Status complete(CheckOperation& operation) {
 Status complete(KvOperation& operation) { return validate(operation); }
 Status complete(SessionOperation&) { return {}; }
 
+/// Only the leader's own transactions may name imported records.
+Status refuse_peer(const TxnOperation& operation) {
+  std::string_view peer;
+  if (const auto* node = std::get_if<NodeOperation>(&operation)) peer = node->node.peer;
+  if (const auto* service = std::get_if<ServiceOperation>(&operation)) peer = service->service.peer;
+  if (const auto* check = std::get_if<CheckOperation>(&operation)) peer = check->check.peer;
+  return peer.empty() ? Status() : invalid_argument("transaction operations cannot have a PeerName");
+}
+
 void note(std::vector<TxnError>& errors, std::size_t at, const Status& status) {
   if (!status.ok()) errors.push_back({at, std::string(status.message())});
 }
@@ -87,6 +96,7 @@ bool reads_tree(const TxnOperation& operation) noexcept {
 std::vector<TxnError> find_missing_keys(const TxnOperations& operations) {
   std::vector<TxnError> errors;
   for (std::size_t at = 0; at < operations.size(); ++at) {
+    note(errors, at, refuse_peer(operations[at]));
     if (const auto* kv = std::get_if<KvOperation>(&operations[at])) note(errors, at, validate(*kv));
   }
   return errors;
@@ -95,6 +105,7 @@ std::vector<TxnError> find_missing_keys(const TxnOperations& operations) {
 std::vector<TxnError> complete(TxnOperations& operations) {
   std::vector<TxnError> errors;
   for (std::size_t at = 0; at < operations.size(); ++at) {
+    note(errors, at, refuse_peer(operations[at]));
     note(errors, at, std::visit([](auto& kind) { return complete(kind); }, operations[at]));
   }
   return errors;

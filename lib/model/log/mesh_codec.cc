@@ -127,7 +127,7 @@ void append_command(std::string& out, const PeeringCommand& command) {
 }
 
 void append_command(std::string& out, const VirtualAddressCommand& command) {
-  append_entry(out, kVirtualAddress, LoggedAddresses{{{command.service}, ""}, command.addresses});
+  append_entry(out, kVirtualAddress, LoggedAddresses{{{command.service}, command.peer}, command.addresses});
 }
 
 Result<Command> decode_authority(const LogEntry& entry) {
@@ -204,7 +204,8 @@ Result<Command> decode_peering(std::uint8_t type, const LogEntry& entry) {
 Result<Command> decode_addresses(const LogEntry& entry) {
   LoggedAddresses logged;
   if (Status status = entry.read(logged); !status.ok()) return status;
-  return Command(VirtualAddressCommand{std::move(logged.service.service.name), std::move(logged.addresses)});
+  return Command(VirtualAddressCommand{std::move(logged.service.service.name), std::move(logged.addresses),
+                                       std::move(logged.service.peer)});
 }
 
 }  // namespace discovery::model

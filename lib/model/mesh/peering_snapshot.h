@@ -1,8 +1,8 @@
 #pragma once
 
 /// \file
-/// Reads the peering records of Consul's snapshots, which are protocol buffers. `unknown` gets the fields
-/// that are dropped. Errors: kDataLoss. Pure.
+/// Reads and writes the peering records of Consul's snapshots, which are protocol buffers. `unknown` gets the
+/// fields that are dropped. Errors: kDataLoss. Pure.
 
 #include <string>
 #include <string_view>
@@ -15,5 +15,9 @@ namespace discovery::model {
 Status decode_saved(std::string_view message, Peering& out, std::vector<std::string>& unknown);
 Status decode_saved(std::string_view message, TrustBundle& out, std::vector<std::string>& unknown);
 Status decode_saved(std::string_view message, StoredSecrets& out, std::vector<std::string>& unknown);
+
+std::string encode_saved(const Peering& peering);
+std::string encode_saved(const TrustBundle& bundle);
+std::string encode_saved_secrets(const Peering& peering);
 
 }  // namespace discovery::model

@@ -37,12 +37,20 @@ struct AclCheck {
   Status read(acl::Resource resource, std::string_view name = {}) const {
     return caller.require(resource, acl::Access::kRead, name);
   }
+  /// Requires read permission on a local or imported service.
+  Status read_service(std::string_view name, std::string_view peer) const {
+    if (peer.empty()) return read(acl::Resource::kService, name);
+    if (caller.rights->sees_imported(acl::Resource::kService)) return {};
+    return caller.denied(acl::Resource::kService, acl::Access::kRead, name);
+  }
   /// Denies the lookup of a record that exists and that the caller may not read.
   Status unless_hidden(const Query& query) const {
     return state.finds_only_hidden(query, caller) ? acl::permission_denied() : Status();
   }
   /// Returns `&name` if the caller cannot read that name in any letter case, else null.
-  std::string* if_unreadable(acl::Resource resource, std::string& name) const {
+  std::string* if_unreadable(acl::Resource resource, std::string& name, std::string_view peer = {}) const {
+    if (!peer.empty() && peer != kAllClusters)
+      return name.empty() || caller.rights->sees_imported(resource) ? nullptr : &name;
     return name.empty() || caller.rights->reads_some_spelling(resource, name) ? nullptr : &name;
   }
 };

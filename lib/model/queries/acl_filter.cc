@@ -22,17 +22,18 @@ bool keep_visible(NodeServices& value, const Reader& reader) {
     value = {};
     return true;
   }
-  return std::erase_if(value.services, [&](const auto& service) { return !reader.service(service->name); }) !=
-         0;
+  return std::erase_if(value.services, [&](const auto& service) {
+           return !reader.service(service->name, service->peer);
+         }) != 0;
 }
 
 bool keep_visible(NodeDetails& rows, const Reader& reader) {
   bool left_out = std::erase_if(rows, [&](const auto& row) { return !reader.sees(row); }) != 0;
   for (NodeDetail& row : rows) {
-    const auto services =
-        std::erase_if(row.services, [&](const auto& service) { return !reader.service(service->name); });
-    const auto checks =
-        std::erase_if(row.checks, [&](const auto& check) { return !reader.service(check->service_name); });
+    const auto services = std::erase_if(
+        row.services, [&](const auto& service) { return !reader.service(service->name, service->peer); });
+    const auto checks = std::erase_if(
+        row.checks, [&](const auto& check) { return !reader.service(check->service_name, check->peer); });
     left_out |= services + checks != 0;
   }
   return left_out;

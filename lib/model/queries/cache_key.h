@@ -26,6 +26,12 @@ class CacheKey {
     out_ += ':';
   }
   void flag(bool value) { number(value ? 1 : 0); }
+  /// Adds nothing for the local cluster.
+  void peer(std::string_view name) {
+    if (name.empty()) return;
+    out_ += '@';
+    text(name);
+  }
   void labels(const Labels& labels) {
     number(labels.size());
     for (const auto& [key, value] : labels) {

@@ -14,13 +14,19 @@ namespace discovery::model::queries {
 
 template <>
 struct Traits<ListNodes> : AnyCaller, FilterRows<Nodes>, NoConcealedName {
-  static void cache_key(const ListNodes& query, CacheKey& key) { key.labels(query.node_meta); }
+  static void cache_key(const ListNodes& query, CacheKey& key) {
+    key.peer(query.peer);
+    key.labels(query.node_meta);
+  }
   static Cost cost(const ListNodes&, const TableSizes& sizes) { return {sizes.rows(Table::kNodes)}; }
 };
 
 template <>
 struct Traits<ListServices> : AnyCaller, NoConcealedName {
-  static void cache_key(const ListServices& query, CacheKey& key) { key.labels(query.node_meta); }
+  static void cache_key(const ListServices& query, CacheKey& key) {
+    key.peer(query.peer);
+    key.labels(query.node_meta);
+  }
   static bool filter(const ListServices&, Value& result, const Reader& reader) {
     // With a filter expression the result still holds instances.
     if (auto* instances = std::get_if<ServiceNodes>(&result)) return keep_visible(*instances, reader);
@@ -43,8 +49,9 @@ struct Traits<ListServiceInstances> : AnyCaller, FilterRows<ServiceNodes> {
     key.flag(query.merged);
   }
   static std::string* concealed_name(ListServiceInstances& query, const AclCheck& check) {
-    return query.role == ServiceRole::kPlain ? check.if_unreadable(Resource::kService, query.service)
-                                             : nullptr;
+    return query.role == ServiceRole::kPlain
+               ? check.if_unreadable(Resource::kService, query.service, query.peer)
+               : nullptr;
   }
   static Cost cost(const ListServiceInstances& query, const TableSizes& sizes) {
     return {sizes.instances(query.service, query.role), Cost::kInstance};
@@ -54,13 +61,14 @@ struct Traits<ListServiceInstances> : AnyCaller, FilterRows<ServiceNodes> {
 template <>
 struct Traits<GetNodeServices> : AnyCaller, FilterRows<NodeServices> {
   static void cache_key(const GetNodeServices& query, CacheKey& key) {
+    key.peer(query.peer);
     key.text(query.node);
     key.flag(query.merged);
   }
   static std::string* concealed_name(GetNodeServices& query, const AclCheck& check) {
-    const NodePtr by_id = check.state.node_by_id(query.node);
+    const NodePtr by_id = query.peer.empty() ? check.state.node_by_id(query.node) : nullptr;
     if (by_id && check.caller.rights->allows(Resource::kNode, Access::kRead, by_id->name)) return nullptr;
-    return check.if_unreadable(Resource::kNode, query.node);
+    return check.if_unreadable(Resource::kNode, query.node, query.peer);
   }
   static Cost cost(const GetNodeServices& query, const TableSizes& sizes) {
     return {sizes.rows_of(Table::kInstances, query.node)};
@@ -69,9 +77,12 @@ struct Traits<GetNodeServices> : AnyCaller, FilterRows<NodeServices> {
 
 template <>
 struct Traits<ListNodeDetails> : AnyCaller, FilterRows<NodeDetails> {
-  static void cache_key(const ListNodeDetails& query, CacheKey& key) { key.text(base::to_lower(query.node)); }
+  static void cache_key(const ListNodeDetails& query, CacheKey& key) {
+    key.peer(query.peer);
+    key.text(base::to_lower(query.node));
+  }
   static std::string* concealed_name(ListNodeDetails& query, const AclCheck& check) {
-    return check.if_unreadable(Resource::kNode, query.node);
+    return check.if_unreadable(Resource::kNode, query.node, query.peer);
   }
   static Cost cost(const ListNodeDetails& query, const TableSizes& sizes) {
     if (query.node.empty())

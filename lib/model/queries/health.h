@@ -26,12 +26,13 @@ struct Traits<ListServiceHealth> : FilterRows<CheckServiceNodes> {
   }
   static Status permit(const ListServiceHealth& query, const AclCheck& check) {
     const bool of_others = query.role == ServiceRole::kConnect || query.role == ServiceRole::kIngress;
-    const bool shown = !of_others || check.caller.allows(Resource::kService, Access::kRead, query.service);
+    const bool shown = !of_others || check.read_service(query.service, query.peer).ok();
     return shown ? Status() : acl::permission_denied();
   }
   static std::string* concealed_name(ListServiceHealth& query, const AclCheck& check) {
-    return query.role == ServiceRole::kPlain ? check.if_unreadable(Resource::kService, query.service)
-                                             : nullptr;
+    return query.role == ServiceRole::kPlain
+               ? check.if_unreadable(Resource::kService, query.service, query.peer)
+               : nullptr;
   }
   static Cost cost(const ListServiceHealth& query, const TableSizes& sizes) {
     return {sizes.instances(query.service, query.role), Cost::kHealth};
@@ -40,9 +41,12 @@ struct Traits<ListServiceHealth> : FilterRows<CheckServiceNodes> {
 
 template <>
 struct Traits<ListNodeChecks> : AnyCaller, FilterRows<Checks> {
-  static void cache_key(const ListNodeChecks& query, CacheKey& key) { key.text(query.node); }
+  static void cache_key(const ListNodeChecks& query, CacheKey& key) {
+    key.peer(query.peer);
+    key.text(query.node);
+  }
   static std::string* concealed_name(ListNodeChecks& query, const AclCheck& check) {
-    return check.if_unreadable(Resource::kNode, query.node);
+    return check.if_unreadable(Resource::kNode, query.node, query.peer);
   }
   static Cost cost(const ListNodeChecks& query, const TableSizes& sizes) {
     return {sizes.rows_of(Table::kChecks, query.node)};
@@ -52,11 +56,12 @@ struct Traits<ListNodeChecks> : AnyCaller, FilterRows<Checks> {
 template <>
 struct Traits<ListServiceChecks> : AnyCaller, FilterRows<Checks> {
   static void cache_key(const ListServiceChecks& query, CacheKey& key) {
+    key.peer(query.peer);
     key.text(base::to_lower(query.service));
     key.labels(query.node_meta);
   }
   static std::string* concealed_name(ListServiceChecks& query, const AclCheck& check) {
-    return check.if_unreadable(Resource::kService, query.service);
+    return check.if_unreadable(Resource::kService, query.service, query.peer);
   }
   static Cost cost(const ListServiceChecks& query, const TableSizes& sizes) {
     return {sizes.instances(query.service, ServiceRole::kPlain), Cost::kHealth};
@@ -66,6 +71,7 @@ struct Traits<ListServiceChecks> : AnyCaller, FilterRows<Checks> {
 template <>
 struct Traits<ListChecksInState> : AnyCaller, FilterRows<Checks>, NoConcealedName {
   static void cache_key(const ListChecksInState& query, CacheKey& key) {
+    key.peer(query.peer);
     key.text(query.state);
     key.labels(query.node_meta);
   }

@@ -111,10 +111,11 @@ struct Traits<ListUpstreams> : AnyCaller, NoConcealedName {
 template <>
 struct Traits<GetVirtualAddress> : Unfiltered, NoConcealedName, Cheap {
   static void cache_key(const GetVirtualAddress& query, CacheKey& key) {
+    key.peer(query.peer);
     key.text(base::to_lower(query.service));
   }
   static Status permit(const GetVirtualAddress& query, const AclCheck& check) {
-    return check.read(Resource::kService, query.service);
+    return check.read_service(query.service, query.peer);
   }
 };
 
@@ -122,7 +123,7 @@ template <>
 struct Traits<ListExportedServices> : AnyCaller, NoConcealedName, Cheap {
   static void cache_key(const ListExportedServices& query, CacheKey& key) { key.text(query.peer); }
   static bool filter(const ListExportedServices&, Value& result, const Reader& reader) {
-    return keep_services(std::get<Names>(result), reader);
+    return !reader.changes_mesh() && keep_services(std::get<Names>(result), reader);
   }
 };
 

@@ -1,0 +1,37 @@
+#pragma once
+
+/// \file
+/// Reads of the imported catalog. Thread-safe.
+
+#include <cstddef>
+
+#include "lib/cluster/state/reads.h"
+#include "lib/cluster/state/store.h"
+#include "lib/model/query.h"
+
+namespace discovery::state {
+
+/// \name evaluate() for queries that name a peer
+/// @{
+Evaluation read_imported(const model::ListNodes& query, const Snapshot& snapshot);
+Evaluation read_imported(const model::ListServices& query, const Snapshot& snapshot);
+Evaluation read_imported(const model::ListServiceInstances& query, const Snapshot& snapshot);
+Evaluation read_imported(const model::ListServiceHealth& query, const Snapshot& snapshot);
+Evaluation read_imported(const model::GetNodeServices& query, const Snapshot& snapshot);
+Evaluation read_imported(const model::ListNodeDetails& query, const Snapshot& snapshot);
+Evaluation read_imported(const model::ListNodeChecks& query, const Snapshot& snapshot);
+Evaluation read_imported(const model::ListServiceChecks& query, const Snapshot& snapshot);
+Evaluation read_imported(const model::ListChecksInState& query, const Snapshot& snapshot);
+Evaluation read_imported(const model::GetVirtualAddress& query, const Snapshot& snapshot);
+/// @}
+
+/// read_all_instances() for a peer.
+Evaluation read_imported_instances(const model::ListServices& query, const Snapshot& snapshot);
+
+/// The imported services that have a virtual IP, as PeeredServices.
+Evaluation read_imported_upstreams(const Snapshot& snapshot);
+
+/// How many imported records a query visits. Counting may stop at `limit`.
+std::size_t count_imported(const model::Query& query, const Snapshot& snapshot, std::size_t limit);
+
+}  // namespace discovery::state
