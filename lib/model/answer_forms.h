@@ -170,6 +170,7 @@ inline KvEntryRef to_row(const KeyForm& form) {
   return KvEntry::make(form.key, form.value, attributes);
 }
 inline ServiceNode to_row(ServiceNodeForm&& form) {
+  form.node.peer = form.service.peer;
   return {std::make_shared<const Node>(std::move(form.node)),
           std::make_shared<const ServiceInstance>(std::move(form.service))};
 }

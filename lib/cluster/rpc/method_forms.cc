@@ -47,28 +47,12 @@ ReadOptions to_options(const model::Read& read) {
           .source = {read.near, {}, read.near.empty() ? std::string() : read.call.datacenter}};
 }
 
-namespace {
-
-/// Passes a service or a check over, but for the peer that it names: their records have no place for one.
-bool find_peer(MsgpackReader& reader, std::string& peer) {
-  return reader.skip_nil() || reader.each_member([&](std::string_view name) {
-    return name == "PeerName" && peer.empty() ? reader.read(peer) : reader.skip();
-  });
-}
-
-}  // namespace
-
 Result<Change> read_entry_as(EntryType type, std::string_view bytes) {
   Change change;
-  std::string peer;
   MsgpackReader reader(bytes);
   const bool good = reader.each_member([&](std::string_view name) {
     if (name == "Token") return reader.read(change.call.token);
     if (name == "Datacenter") return reader.read(change.call.datacenter);
-    if (type != kRegister) return reader.skip();
-    if (name == "Service" || name == "Check") return find_peer(reader, peer);
-    if (name == "Checks")
-      return reader.skip_nil() || reader.each_element([&] { return find_peer(reader, peer); });
     return reader.skip();
   });
   if (!good) return reader.status();
@@ -77,7 +61,6 @@ Result<Change> read_entry_as(EntryType type, std::string_view bytes) {
   Result<model::Command> command = model::decode_command(entry, nullptr, kMostElements);
   if (!command.ok()) return invalid_argument(std::string(command.status().message()));
   change.command = *std::move(command);
-  if (!peer.empty()) std::get<model::RegisterCommand>(change.command).peer = std::move(peer);
   own_values(change.command);
   return change;
 }

@@ -20,6 +20,7 @@ struct QueryFields<model::ListNodes> {
   template <class Archive, class R>
   static void describe(Archive& archive, R& query) {
     archive.field("NodeMetaFilters", query.node_meta, {.omit_empty = true});
+    archive.field("PeerName", query.peer, {.omit_empty = true});
   }
 };
 
@@ -28,6 +29,7 @@ struct QueryFields<model::ListServices> {
   template <class Archive, class R>
   static void describe(Archive& archive, R& query) {
     archive.field("NodeMetaFilters", query.node_meta, {.omit_empty = true});
+    archive.field("PeerName", query.peer, {.omit_empty = true});
   }
 };
 
@@ -45,6 +47,7 @@ struct QueryFields<model::GetNodeServices> {
   static void describe(Archive& archive, R& query) {
     archive.field("Node", query.node);
     archive.field("MergeCentralConfig", query.merged, {.omit_empty = true});
+    archive.field("PeerName", query.peer, {.omit_empty = true});
   }
 };
 
@@ -61,6 +64,7 @@ struct QueryFields<model::GetVirtualAddress> {
   template <class Archive, class R>
   static void describe(Archive& archive, R& query) {
     archive.field("ServiceName", query.service);
+    archive.field("PeerName", query.peer, {.omit_empty = true});
   }
 };
 

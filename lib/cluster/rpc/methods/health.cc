@@ -11,6 +11,7 @@ struct QueryFields<model::ListNodeChecks> {
   template <class Archive, class R>
   static void describe(Archive& archive, R& query) {
     archive.field("Node", query.node, {.omit_empty = true});
+    archive.field("PeerName", query.peer, {.omit_empty = true});
   }
 };
 
@@ -20,6 +21,7 @@ struct QueryFields<model::ListServiceChecks> {
   static void describe(Archive& archive, R& query) {
     archive.field("ServiceName", query.service);
     archive.field("NodeMetaFilters", query.node_meta, {.omit_empty = true});
+    archive.field("PeerName", query.peer, {.omit_empty = true});
   }
 };
 
@@ -29,6 +31,7 @@ struct QueryFields<model::ListChecksInState> {
   static void describe(Archive& archive, R& query) {
     archive.field("State", query.state);
     archive.field("NodeMetaFilters", query.node_meta, {.omit_empty = true});
+    archive.field("PeerName", query.peer, {.omit_empty = true});
   }
 };
 

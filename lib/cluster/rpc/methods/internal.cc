@@ -26,6 +26,7 @@ struct QueryFields<model::ListNodeDetails> {
   template <class Archive, class R>
   static void describe(Archive& archive, R& query) {
     archive.field("Node", query.node, {.omit_empty = true});
+    archive.field("PeerName", query.peer, {.omit_empty = true});
   }
 };
 
@@ -62,7 +63,101 @@ struct QueryFields<model::ListExportedServices> {
   }
 };
 
+/// The method says which services are meant.
+template <>
+struct QueryFields<model::ListPeeredServices> {
+  template <class Archive, class R>
+  static void describe(Archive& /*archive*/, R& /*query*/) {}
+};
+
 namespace {
+
+/// The clusters that a dump covers: one peer, or else all. Consul ignores LocalOnly, which spares our own
+/// callers the imported rows and their changes.
+struct DumpScope {
+  ReadOptions options{};
+  std::string peer{};
+  bool local_only = false;
+};
+template <class Archive, codec::Described<DumpScope> R>
+void describe(Archive& archive, R& scope) {
+  describe(archive, scope.options);
+  archive.field("LocalOnly", scope.local_only, {.omit_empty = true});
+  archive.field("PeerName", scope.peer, {.omit_empty = true});
+}
+
+/// The `peer` of the query that a dump request stands for.
+Result<std::string> read_dump_scope(std::string_view bytes) {
+  DumpScope scope;
+  if (MsgpackReader reader(bytes, kMostElements); !reader.read(scope)) return reader.status();
+  return scope.peer.empty() && !scope.local_only ? std::string(model::kAllClusters) : scope.peer;
+}
+
+void write_service_dump(std::string& out, const model::Query& query, const model::Read& read) {
+  const std::string& peer = std::get<model::ListServiceHealth>(query).peer;
+  codec::append_msgpack(out,
+                        DumpScope{to_options(read), peer == model::kAllClusters ? "" : peer, peer.empty()});
+}
+
+/// The method takes no peer, so one peer's nodes are selected from the reply.
+void write_node_dump(std::string& out, const model::Query& query, const model::Read& read) {
+  codec::append_msgpack(
+      out, DumpScope{to_options(read), {}, std::get<model::ListNodeDetails>(query).peer.empty()});
+}
+
+Result<Question> read_node_dump(std::string_view bytes) {
+  Result<Question> question = read_question<model::ListNodeDetails>(bytes);
+  if (!question.ok()) return question;
+  auto& query = std::get<model::ListNodeDetails>(question->query);
+  if (!query.peer.empty())
+    return invalid_argument("this endpoint does not support specifying a peer: " +
+                            base::go_quote(query.peer));
+  Result<std::string> scope = read_dump_scope(bytes);
+  if (!scope.ok()) return scope.status();
+  query.peer = *std::move(scope);
+  return question;
+}
+
+/// A reply with separate lists of local and imported rows.
+template <Name kLocal, Name kImported, class Query, class List, class Form>
+struct SplitRows {
+  static void write(std::string& out, const model::Answer& answer, const Showing& showing) {
+    const auto& rows = std::get<List>(answer.value());
+    const auto imported = std::partition_point(rows.begin(), rows.end(),
+                                               [](const auto& row) { return row.node->peer.empty(); });
+    if (imported == rows.end()) return Rows<kLocal, List, Form>::write(out, answer, showing);
+    MsgpackWriter writer = writer_of(out);
+    writer.map(2 + kMetaMembers);
+    writer.raw(kLocal.view());
+    write_rows(writer, List(rows.begin(), imported));
+    writer.raw(kImported.view());
+    write_rows(writer, List(imported, rows.end()));
+    write_meta(writer, answer.meta, answer.shared->filtered());
+  }
+  static Result<model::Answer> read(std::string_view bytes, const model::Query& query) {
+    const std::string& peer = std::get<Query>(query).peer;
+    const bool all = peer == model::kAllClusters;
+    ReplyMeta meta;
+    List rows;
+    List imported;
+    MsgpackReader reader(bytes);
+    const bool good = reader.each_member([&](std::string_view name) {
+      if (name == kLocal.view() && (all || peer.empty())) return read_rows<Form>(reader, rows);
+      if (name == kImported.view() && !peer.empty()) return read_rows<Form>(reader, imported);
+      return take_meta(reader, name, meta);
+    });
+    if (!good) return makes_no_sense(reader.status().message());
+    for (auto& row : imported) {
+      if (all || base::equal_ignoring_case(row.node->peer, peer)) rows.push_back(std::move(row));
+    }
+    narrow(query, rows);
+    return make_answer(meta, std::move(rows));
+  }
+};
+using NodeDumpRows =
+    SplitRows<"Dump", "ImportedDump", model::ListNodeDetails, model::NodeDetails, NodeDetailForm>;
+using ServiceDumpRows =
+    SplitRows<"Nodes", "ImportedNodes", model::ListServiceHealth, model::CheckServiceNodes, HealthForm>;
 
 /// All instances of all services, or of a kind.
 struct KindFilter {
@@ -80,7 +175,10 @@ Result<Question> read_dump(std::string_view bytes) {
   MsgpackReader reader(bytes, kMostElements);
   if (!question.ok() || !reader.read(filter)) return question.ok() ? reader.status() : question;
   auto& query = std::get<model::ListServiceHealth>(question->query);
+  Result<std::string> scope = read_dump_scope(bytes);
+  if (!scope.ok()) return scope.status();
   query = {};
+  query.peer = *std::move(scope);
   query.role = model::ServiceRole::kAny;
   if (!filter.by_kind) return question;
   std::string& said = question->read.filter;
@@ -318,16 +416,67 @@ struct NamedServices {
   }
 };
 
-/// {Services: names by peer}, which mesh gateways open ways for: none, since no peer ever connects.
-struct NoExports {
-  static void write(std::string& out, const model::Answer& answer, const Showing&) {
+using ServicesByPeer = std::map<std::string, std::vector<model::ServiceKey>>;
+
+/// {Services: names by peer}
+struct ExportedNames {
+  static constexpr bool kExported = true;
+  static void write(std::string& out, const model::Answer& answer, const Showing& /*showing*/) {
+    ServicesByPeer services;
+    for (const model::PeeredService& row : std::get<model::PeeredServices>(answer.value()))
+      services[row.peer].push_back({row.service});
     MsgpackWriter writer = writer_of(out);
     writer.map(1 + kMetaMembers);
-    writer.raw("Services");
-    writer.map(0);
-    write_meta(writer, answer.meta);
+    writer.field("Services", services);
+    write_meta(writer, answer.meta, answer.shared->filtered());
+  }
+  static Result<model::Answer> read(std::string_view bytes, const model::Query& /*query*/) {
+    ReplyMeta meta;
+    ServicesByPeer services;
+    if (Status status = read_reply(bytes, "Services", services, meta); !status.ok()) return status;
+    model::PeeredServices rows;
+    for (auto& [peer, names] : services) {
+      for (model::ServiceKey& service : names) rows.push_back({peer, std::move(service.name)});
+    }
+    std::sort(rows.begin(), rows.end());
+    return make_answer(meta, std::move(rows));
   }
 };
+
+/// {Services: names, each with its peer}
+struct ImportedNames {
+  static constexpr bool kExported = false;
+  static void write(std::string& out, const model::Answer& answer, const Showing& /*showing*/) {
+    std::vector<PeeredName> services;
+    for (const model::PeeredService& row : std::get<model::PeeredServices>(answer.value()))
+      services.push_back({{row.service}, row.peer});
+    MsgpackWriter writer = writer_of(out);
+    writer.map(1 + kMetaMembers);
+    writer.field("Services", services);
+    write_meta(writer, answer.meta, answer.shared->filtered());
+  }
+  static Result<model::Answer> read(std::string_view bytes, const model::Query& /*query*/) {
+    ReplyMeta meta;
+    std::vector<PeeredName> services;
+    if (Status status = read_reply(bytes, "Services", services, meta); !status.ok()) return status;
+    model::PeeredServices rows;
+    for (PeeredName& name : services) rows.push_back({std::move(name.peer), std::move(name.service.name)});
+    return make_answer(meta, std::move(rows));
+  }
+};
+
+template <class Reply>
+constexpr QueryMethod peered_services(std::string_view name) {
+  QueryMethod method = question<model::ListPeeredServices, Reply>(name, [](const model::Query& query) {
+    return std::get<model::ListPeeredServices>(query).exported == Reply::kExported;
+  });
+  method.read_arguments = [](std::string_view bytes) {
+    Result<Question> asked = read_question<model::ListPeeredServices>(bytes);
+    if (asked.ok()) std::get<model::ListPeeredServices>(asked->query).exported = Reply::kExported;
+    return asked;
+  };
+  return method;
+}
 
 using Among = model::ListUpstreams::Among;
 
@@ -349,10 +498,11 @@ constexpr QueryMethod upstreams(std::string_view name) {
 }
 
 constexpr QueryMethod kInternalQueries[] = {
-    question<model::ListNodeDetails, DumpRows>("Internal.NodeDump", names_no_node),
+    {"Internal.NodeDump", kIndexOf<model::ListNodeDetails, model::Query>, names_no_node, read_node_dump,
+     write_node_dump, &NodeDumpRows::write, &NodeDumpRows::read},
     question<model::ListNodeDetails, DumpRows>("Internal.NodeInfo"),
     {"Internal.ServiceDump", kIndexOf<model::ListServiceHealth, model::Query>, asks_for_all, read_dump,
-     write_question<model::ListServiceHealth>, &HealthRows::write, &HealthRows::read},
+     write_service_dump, &ServiceDumpRows::write, &ServiceDumpRows::read},
     {"Internal.ServiceGateways", kIndexOf<model::ListServiceHealth, model::Query>, never, read_gateway_search,
      write_question<model::ListServiceHealth>, &HealthRows::write, &HealthRows::read},
     question<model::ListNodeDetails, ShownOnly<CatalogOverview>>("Internal.CatalogOverview", never),
@@ -360,7 +510,8 @@ constexpr QueryMethod kInternalQueries[] = {
     {"Internal.ServiceTopology", kIndexOf<model::GetTopology, model::Query>, nullptr, read_topology,
      write_question<model::GetTopology>, &ServiceTopology::write, &ServiceTopology::read},
     question<model::ListExportedServices, NamedServices>("Internal.ExportedServicesForPeer"),
-    question<model::ListExportedServices, ShownOnly<NoExports>>("Internal.ExportedPeeredServices", never),
+    peered_services<ExportedNames>("Internal.ExportedPeeredServices"),
+    peered_services<ImportedNames>("Internal.PeeredUpstreams"),
     upstreams<Among::kServices>("Internal.IntentionUpstreams"),
     upstreams<Among::kDestinations>("Internal.IntentionUpstreamsDestination"),
 };
