@@ -403,7 +403,16 @@ Target& Target::add_if(std::string_view name, std::string_view value) {
 
 Result<http1::ClientRequest> spell(const model::Query& query, const model::Read& read,
                                    std::string_view datacenter) {
-  return std::visit(QuestionSpeller(read, datacenter), query);
+  // The other endpoints ignore the parameter and would answer with local records.
+  const auto needs_peer = []<class Query>(const Query& asked) {
+    if constexpr (requires { asked.peer; } && !std::is_same_v<Query, model::ListServiceHealth>)
+      return !asked.peer.empty();
+    return false;
+  };
+  Result<http1::ClientRequest> request = std::visit(QuestionSpeller(read, datacenter), query);
+  if (request.ok() && std::visit(needs_peer, query))
+    return invalid_argument("over HTTP, only the health of a service can be read from a peer");
+  return request;
 }
 
 bool can_wait(const model::Query& query) noexcept {

@@ -39,7 +39,7 @@ struct Step {
 /// Instances that an answer is made from.
 struct Found {
   HealthyInstances instances;
-  std::string datacenter;
+  std::string datacenter;  ///< empty for a peer, so that its addresses are translated
   std::uint32_t ttl = 0;
   std::string_view port_name{};  ///< empty: the default port
 };
@@ -196,8 +196,9 @@ Reply Builder::dispatch(const Step& step) {
 Reply Builder::service_reply(const Step& step, const ServiceLookup& lookup) {
   const auto instances = healthy_instances(lookup);
   if (const auto* absent = std::get_if<Absent>(&instances)) return failure(*absent);
-  Reply reply = instances_reply(step, {*std::get_if<HealthyInstances>(&instances), lookup.datacenter,
-                                       zone_.service_ttl(lookup.service), lookup.port_name});
+  Reply reply = instances_reply(
+      step, {*std::get_if<HealthyInstances>(&instances), lookup.peer.empty() ? lookup.datacenter : "",
+             zone_.service_ttl(lookup.service), lookup.port_name});
   reply.ordered = !options_.near.empty();
   return reply;
 }
@@ -273,13 +274,15 @@ Reply Builder::service_locations(const Step& step, const Found& found) {
     if (!seen.insert(instance->node->name + ":" + address + ":" + std::to_string(port)).second) continue;
     const InstanceAddress at = instance_address(*instance, step.type, step.name, datacenter, options_);
     if (at.kind == InstanceAddress::Kind::kNone) continue;
-    const auto node_name = zone_name(instance->node->name + ".node." + datacenter);
+    const model::Text& peer = instance->node->peer;
+    const auto node_name =
+        zone_name(instance->node->name + ".node." + (peer.empty() ? datacenter : peer + ".peer"));
     const auto* ip = std::get_if<IpAddress>(&at.address);
     std::optional<DomainName> target = node_name;
     if (ip == nullptr) {
       target = *std::get_if<DomainName>(&at.address);
     } else if (at.kind == InstanceAddress::Kind::kOther) {
-      target = zone_name(ip->to_hex() + ".addr." + datacenter);
+      target = zone_name(ip->to_hex() + (peer.empty() ? ".addr." + datacenter : ".addr"));
     }
     if (!target) continue;
     Choice choice;
@@ -304,8 +307,9 @@ Reply Builder::node_reply(const Step& step, const NodeLookup& lookup) {
   const bool texts_answer = step.type == Type::kTxt || step.type == Type::kAny;
   // Other types have no records, and whether there is such a node is not even looked up.
   if (!texts_answer && step.type != Type::kA && step.type != Type::kAaaa) return {};
-  const auto found = fact<model::NodeServices>("node", model::GetNodeServices{lookup.node}, lookup.node, {},
-                                               lookup.datacenter);
+  const auto found =
+      fact<model::NodeServices>("node", model::GetNodeServices{lookup.node, false, lookup.peer}, lookup.node,
+                                lookup.peer, lookup.datacenter);
   if (const auto* absent = std::get_if<Absent>(&found)) return failure(*absent);
   const auto& node = (*std::get_if<const model::NodeServices*>(&found))->node;
   if (node == nullptr) return no_such_name();
@@ -342,9 +346,8 @@ Reply Builder::node_address_reply(const Step& step, const model::Node& node) {
 
 /// The type that was asked for does not count, nor whether there is such a service.
 Reply Builder::virtual_reply(const Step& step, const VirtualLookup& lookup) {
-  if (!lookup.is_here) return {};
-  const auto found = fact<model::Names>("virtual", model::GetVirtualAddress{lookup.service}, lookup.service,
-                                        {}, options_.datacenter);
+  const auto found = fact<model::Names>("virtual", model::GetVirtualAddress{lookup.service, lookup.peer},
+                                        lookup.service, lookup.peer, options_.datacenter);
   if (const auto* absent = std::get_if<Absent>(&found)) return failure(*absent);
   const model::Names& addresses = **std::get_if<const model::Names*>(&found);
   const auto ip = addresses.empty() ? std::nullopt : IpAddress::parse(addresses.front());
@@ -539,11 +542,12 @@ std::variant<HealthyInstances, Absent> Builder::healthy_instances(const ServiceL
   query.service = lookup.service;
   query.tags = lookup.tags;
   query.role = lookup.role;
+  query.peer = lookup.peer;
   std::string tags;
   for (const std::string& tag : lookup.tags) tags += tag + '.';
   const auto found =
       fact<model::CheckServiceNodes>(kKinds[static_cast<std::size_t>(lookup.role)], std::move(query),
-                                     lookup.service, tags, lookup.datacenter, options_.near);
+                                     lookup.service, tags + lookup.peer, lookup.datacenter, options_.near);
   if (const auto* absent = std::get_if<Absent>(&found)) return *absent;
   HealthyInstances healthy;
   for (const model::CheckServiceNode& instance : **std::get_if<const model::CheckServiceNodes*>(&found)) {

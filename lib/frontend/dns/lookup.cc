@@ -84,8 +84,8 @@ Lookup virtual_lookup(const Split& name) {
       suffix.size() <= 1 || (suffix.size() == 2 && (suffix[1] == "dc" || suffix[1] == "peer"));
   if (!is_place) return NoSuchName{};
   // A single label names a peer here, and a datacenter is not looked at.
-  return VirtualLookup{std::string(name.parts.back()),
-                       suffix.empty() || (suffix.size() == 2 && suffix[1] == "dc")};
+  const bool is_local = suffix.empty() || (suffix.size() == 2 && suffix[1] == "dc");
+  return VirtualLookup{std::string(name.parts.back()), std::string(is_local ? "" : suffix[0])};
 }
 
 Lookup address_lookup(Labels parts) {
@@ -120,8 +120,7 @@ std::optional<IpAddress> reversed_address(Labels labels) {
   return std::nullopt;
 }
 
-/// Which datacenter `[.DC]` or `[.DC.dc]` names. Nothing for what names none, and for `.PEER.peer`: there are
-/// no peers yet.
+/// Which datacenter `[.DC]` or `[.DC.dc]` names. Nothing for what names none.
 std::optional<std::string> datacenter_of(Labels suffix, const Zone& zone) {
   if (suffix.empty()) return zone.options().datacenter;
   if (suffix.size() == 1 || (suffix.size() == 2 && suffix[1] == "dc")) return std::string(suffix[0]);
@@ -142,6 +141,10 @@ Lookup zone_lookup(Labels labels, Type type, const Zone& zone) {
   if (name.kind == Kind::kAddress) return address_lookup(name.parts);
   if (name.kind == Kind::kVirtual) return virtual_lookup(name);
   const std::string_view port_name = name.kind == Kind::kService ? take_port_name(name.suffix) : "";
+  std::string peer;
+  if ((name.kind == Kind::kService || name.kind == Kind::kNode) && name.suffix.size() == 2 &&
+      name.suffix[1] == "peer")
+    peer = std::exchange(name.suffix, {})[0];
   std::optional<std::string> found = datacenter_of(name.suffix, zone);
   if (!found) return NoSuchName{};
   std::string datacenter = *std::move(found);
@@ -149,6 +152,7 @@ Lookup zone_lookup(Labels labels, Type type, const Zone& zone) {
     case Kind::kService: {
       ServiceLookup lookup = service_lookup(name.parts, std::move(datacenter), zone.options().multiple_tags);
       lookup.port_name = port_name;
+      lookup.peer = std::move(peer);
       return lookup;
     }
     case Kind::kConnect:
@@ -158,7 +162,7 @@ Lookup zone_lookup(Labels labels, Type type, const Zone& zone) {
       return ServiceLookup{
           std::string(name.parts.back()), {}, model::ServiceRole::kIngress, std::move(datacenter)};
     case Kind::kNode:
-      return NodeLookup{join(name.parts), std::move(datacenter)};
+      return NodeLookup{join(name.parts), std::move(datacenter), std::move(peer)};
     case Kind::kQuery:
       if (name.suffix.size() > 1) break;
       return prepared_lookup(name.parts, std::move(datacenter));

@@ -20,12 +20,14 @@ struct ServiceLookup {
   model::ServiceRole role = model::ServiceRole::kPlain;
   std::string datacenter;
   std::string port_name{};  ///< of `.service.NAME.port`: the port that SRV records give; empty: the default
+  std::string peer{};       ///< of `.PEER.peer`, which takes the place of the datacenter
 };
 
 /// `NODE.node[.DC]`.
 struct NodeLookup {
   std::string node;
   std::string datacenter;
+  std::string peer{};  ///< of `.PEER.peer`, which takes the place of the datacenter
 };
 
 /// `NAME.query[.DC]`, `_NAME._tcp.query[.DC]`: a prepared query, whose name may have dots.
@@ -37,7 +39,7 @@ struct PreparedLookup {
 /// `SVC.virtual`: the address that stands for a service in the mesh.
 struct VirtualLookup {
   std::string service;
-  bool is_here = true;  ///< false with `.PEER` or `.PEER.peer`: others' addresses are not known here
+  std::string peer{};  ///< of `.PEER` or `.PEER.peer`
 };
 
 /// `HEX.addr[.DC]`: the address is in the name itself. None: not of an address's length, which is no error.

@@ -24,19 +24,21 @@ std::string role_text(model::ServiceRole role) {
 
 /// A lookup on one line.
 struct Describe {
+  static std::string of(const std::string& peer) { return peer.empty() ? "" : " peer=" + peer; }
   std::string operator()(const ServiceLookup& lookup) const {
     std::string tags;
     for (const std::string& tag : lookup.tags) tags += (tags.empty() ? "" : "+") + tag;
-    return role_text(lookup.role) + " " + lookup.service + " tag=" + tags + " dc=" + lookup.datacenter;
+    return role_text(lookup.role) + " " + lookup.service + " tag=" + tags + " dc=" + lookup.datacenter +
+           of(lookup.peer);
   }
   std::string operator()(const NodeLookup& lookup) const {
-    return "node " + lookup.node + " dc=" + lookup.datacenter;
+    return "node " + lookup.node + " dc=" + lookup.datacenter + of(lookup.peer);
   }
   std::string operator()(const PreparedLookup& lookup) const {
     return "query " + lookup.query + " dc=" + lookup.datacenter;
   }
   std::string operator()(const VirtualLookup& lookup) const {
-    return "virtual " + lookup.service + (lookup.is_here ? "" : " elsewhere");
+    return "virtual " + lookup.service + of(lookup.peer);
   }
   std::string operator()(const AddressLookup& lookup) const {
     return "addr " + (lookup.address ? lookup.address->to_text() : "-");
@@ -110,9 +112,16 @@ TEST_CASE("names of virtual addresses", "[dns][lookup]") {
   CHECK(meaning("WEB.virtual.consul") == "virtual web");
   CHECK(meaning("web.virtual.dc1.dc.consul") == "virtual web");
   CHECK(meaning("a.web.virtual.consul") == "virtual web");
-  CHECK(meaning("web.virtual.dc2.consul") == "virtual web elsewhere");
-  CHECK(meaning("web.virtual.east.peer.consul") == "virtual web elsewhere");
+  CHECK(meaning("web.virtual.dc2.consul") == "virtual web peer=dc2");
+  CHECK(meaning("web.virtual.east.peer.consul") == "virtual web peer=east");
   CHECK(meaning("web.virtual.a.b.consul") == "none");
+}
+
+TEST_CASE("names of imported services and nodes", "[dns][lookup]") {
+  CHECK(meaning("v1.web.service.EAST.peer.consul") == meaning("v1.web.service.consul") + " peer=east");
+  CHECK(meaning("a.b.node.east.peer.consul") == "node a.b dc=dc1 peer=east");
+  CHECK(meaning("web.service.east.peer.dc1.dc.consul") == "none");
+  CHECK(meaning("web.connect.east.peer.consul") == "none");
 }
 
 TEST_CASE("names without a meaning", "[dns][lookup]") {

@@ -72,7 +72,13 @@ TEST_CASE("services are summed up, with what their proxies say") {
           R"("InstanceCount":2,"ChecksPassing":1,"ChecksWarning":1,"ChecksCritical":1,"GatewayConfig":{},)"
           R"("TransparentProxy":false,"ConnectNative":false,"ConnectedWithProxy":true,"ConnectedWithGateway":false})") !=
       std::string::npos);
-  CHECK(world.ask("/v1/internal/ui/services?peer=east")->body() == "[]");
+  CHECK(world.backend.last_query<model::ListServiceHealth>().peer == model::kAllClusters);
+  auto imported = std::make_shared<model::ServiceInstance>(*service("web", "web1"));
+  imported->peer = "east";
+  world.backend.next = testing::answer(model::CheckServiceNodes{{ui_node("n1"), imported, {}}}, 23);
+  CHECK(world.ask("/v1/internal/ui/services?peer=east")->body().find(R"("PeerName":"east")") !=
+        std::string::npos);
+  CHECK(world.backend.last_query<model::ListServiceHealth>().peer == "east");
 }
 
 TEST_CASE("whom a service speaks to is shown with what intentions say") {

@@ -84,26 +84,6 @@ void show_instances(Request& request, Reply reply, model::ServiceRole role) {
   show(request, std::move(reply), std::move(query), std::move(params), kServiceNodes);
 }
 
-/// Notes the peer that a registration names in its service or its checks, whose records have no place for
-/// one.
-void find_peer(codec::Value part, std::string& peer) {
-  const bool is_list = part.kind() == codec::Kind::kArray;
-  if (!is_list && part.kind() != codec::Kind::kObject) return;
-  codec::Value at = part.first();
-  for (std::size_t left = part.size(); left > 0 && peer.empty(); --left, at = at.next()) {
-    if (is_list) {
-      find_peer(at, peer);
-      continue;
-    }
-    const auto is = [name = at.text()](std::string_view known) {
-      return name.size() == known.size() && base::equal_ignoring_case(name, known);
-    };
-    at = at.next();
-    if (is("Service") || is("Check") || is("Checks")) find_peer(at, peer);
-    if (is("PeerName") && at.kind() == codec::Kind::kString) peer = at.text();
-  }
-}
-
 /// Decodes a registration or its undoing and has it applied in the datacenter that it names.
 template <class Command>
 void apply_body(Request& request, Reply reply) {
@@ -113,7 +93,6 @@ void apply_body(Request& request, Reply reply) {
   Result<codec::Tree> body = codec::parse_json(request.message.body);
   if (Status status = body.ok() ? codec::read_json(body->root(), command) : body.status(); !status.ok())
     return std::move(reply).refuse(decode_failure(status));
-  if constexpr (std::is_same_v<Command, model::RegisterCommand>) find_peer(body->root(), command.peer);
   if (command.datacenter.empty()) command.datacenter = request.context.options.datacenter;
   Call call{.token = request.token(), .datacenter = command.datacenter};
   apply(request, std::move(reply), std::move(command), std::move(call));

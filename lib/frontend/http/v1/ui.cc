@@ -31,6 +31,7 @@ void write_node(codec::JsonWriter& writer, const model::NodeDetail& row) {
   writer.begin_object();
   writer.field("ID", row.node->id);
   writer.field("Node", row.node->name);
+  writer.field("PeerName", row.node->peer, {.omit_empty = true});
   writer.field("Address", row.node->address);
   writer.field("TaggedAddresses", row.node->tagged_addresses, {.null_if_empty = true});
   writer.field("Meta", row.node->meta, {.null_if_empty = true});
@@ -73,7 +74,7 @@ void render_ui_node(std::string& out, const model::Value& value, codec::JsonStyl
   write_node(writer, std::get<model::NodeDetails>(value).front());
 }
 
-void write_listed(codec::JsonWriter& writer, const std::string& name, const ServiceSummary& summary) {
+void write_listed(codec::JsonWriter& writer, const SummaryKey& name, const ServiceSummary& summary) {
   writer.begin_object();
   write_summary(writer, name, summary);
   writer.field("ConnectedWithProxy", summary.proxies > 0);
@@ -86,8 +87,8 @@ void write_services(codec::JsonWriter& writer, const model::Value& value,
   const auto* instances = std::get_if<model::CheckServiceNodes>(&value);
   ServiceSummaries summaries = instances == nullptr ? ServiceSummaries() : summarize(*instances);
   for (const model::GatewayServicePtr& link : links) {
-    ++summaries[link->gateway].services_behind;
-    if (const auto found = summaries.find(link->service); found != summaries.end())
+    ++summaries[{link->gateway}].services_behind;
+    if (const auto found = summaries.find({link->service}); found != summaries.end())
       found->second.behind_gateway = found->second.instances > 0;
   }
   writer.begin_array();
@@ -157,6 +158,7 @@ void add_gateways(Context& context, const model::Read& read, Format format, mode
   if (instances == nullptr || answer.shared->find(form)) return done(std::move(answer));
   std::map<std::string, Result<model::Answer>> gateways;
   for (const model::CheckServiceNode& row : *instances) {
+    if (!row.service->peer.empty()) continue;
     if (row.service->kind == model::kIngressGateway || row.service->kind == model::kTerminatingGateway)
       gateways.try_emplace(row.service->name.str(), model::Answer());
   }
@@ -173,8 +175,6 @@ void add_gateways(Context& context, const model::Read& read, Format format, mode
   }
 }
 
-void render_none(std::string& out, const model::Value&, codec::JsonStyle) { out += "[]"; }
-
 constexpr View kNodeDetails{.render = render_nodes, .shows_consistency = false};
 constexpr View kOneNodeDetails{.render = render_ui_node,
                                .is_missing = has_no_node,
@@ -182,15 +182,15 @@ constexpr View kOneNodeDetails{.render = render_ui_node,
                                .shows_consistency = false};
 constexpr SupplementedView kServiceSummaries{{.render = render_ui_services, .shows_consistency = false},
                                              add_gateways};
-constexpr View kNothing{.render = render_none, .shows_consistency = false, .shares_bytes = false};
 constexpr View kOverview{.render = render_overview,
                          .shows_meta = false,
                          .shows_consistency = false,
                          .meta_with_errors = false,
                          .shares_bytes = false};
 
-model::ListServiceHealth all_instances() {
+model::ListServiceHealth all_instances(std::string_view peer) {
   model::ListServiceHealth query;
+  query.peer = peer.empty() ? model::kAllClusters : peer;
   query.role = model::ServiceRole::kAny;
   return query;
 }
@@ -227,28 +227,26 @@ void show_with(Request& request, Reply reply, model::Query query, ReadParams par
 void ui_nodes(Request& request, Reply reply) {
   ReadParams params;
   if (!parse_common_read(request, reply, params)) return;
-  show(request, std::move(reply), model::ListNodeDetails{}, std::move(params), kNodeDetails);
+  show(request, std::move(reply), model::ListNodeDetails{.peer = std::string(model::kAllClusters)},
+       std::move(params), kNodeDetails);
 }
 
 /// GET /v1/internal/ui/node/:node: one of them.
 void ui_node(Request& request, Reply reply) {
   ReadParams params;
   if (!parse_named_read(request, reply, params, "Missing node name")) return;
-  params.read.filter.clear();               // not known here
-  if (!request.params.get("peer").empty())  // nothing is imported from peers
-    params.rewrite = [](model::Value& value) { value = model::NodeDetails(); };
-  show(request, std::move(reply), model::ListNodeDetails{std::string(request.tail)}, std::move(params),
-       kOneNodeDetails);
+  params.read.filter.clear();  // not known here
+  show(request, std::move(reply),
+       model::ListNodeDetails{std::string(request.tail), std::string(request.params.get("peer"))},
+       std::move(params), kOneNodeDetails);
 }
 
 /// GET /v1/internal/ui/services: all services, summed up over their instances.
 void ui_services(Request& request, Reply reply) {
   ReadParams params;
   if (!parse_common_read(request, reply, params)) return;
-  // Nothing is imported from peers yet.
-  if (!request.params.get("peer").empty())
-    return show(request, std::move(reply), all_instances(), std::move(params), kNothing);
-  show(request, std::move(reply), all_instances(), std::move(params), kServiceSummaries);
+  show(request, std::move(reply), all_instances(request.params.get("peer")), std::move(params),
+       kServiceSummaries);
 }
 
 /// GET /v1/internal/ui/catalog-overview: how many nodes, instances and checks are in which state.
@@ -308,7 +306,7 @@ void ui_exported_services(Request& request, Reply reply) {
               writer.begin_array();
               for (const std::string& name : std::get<model::Names>(value)) {
                 writer.element();
-                write_listed(writer, name, {.datacenter = options.datacenter});
+                write_listed(writer, {name}, {.datacenter = options.datacenter});
               }
               writer.end_array();
             });

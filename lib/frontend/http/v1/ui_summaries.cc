@@ -36,7 +36,7 @@ bool is_proxy(const model::ServiceInstance& service) {
   return service.kind == model::kConnectProxy && service.proxy;
 }
 
-void write_neighbour(codec::JsonWriter& writer, const std::string& name, const ServiceSummary& summary,
+void write_neighbour(codec::JsonWriter& writer, const SummaryKey& name, const ServiceSummary& summary,
                      const model::Neighbour& neighbour) {
   writer.element();
   writer.begin_object();
@@ -53,13 +53,13 @@ void write_neighbours(codec::JsonWriter& writer, std::string_view name, const mo
   for (const auto& [service, summary] : summarize(neighbours.instances)) {
     if (!summary.kind.empty() && summary.kind != model::kIngressGateway && summary.kind != model::kApiGateway)
       continue;
-    const auto found = neighbours.by_name.find(service);
+    const auto found = neighbours.by_name.find(service.service);
     write_neighbour(writer, service, summary,
                     found == neighbours.by_name.end() ? model::Neighbour() : found->second);
   }
   for (const auto& [service, neighbour] : neighbours.by_name) {
     if (neighbour.source == model::kRoutingSource)
-      write_neighbour(writer, service, {.datacenter = datacenter}, neighbour);
+      write_neighbour(writer, {service}, {.datacenter = datacenter}, neighbour);
   }
   writer.end_array();
 }
@@ -95,7 +95,7 @@ ServiceSummaries summarize(const model::CheckServiceNodes& instances) {
   ServiceSummaries summaries;
   for (const model::CheckServiceNode& row : instances) {
     const model::ServiceInstance& service = *row.service;
-    ServiceSummary& summary = summaries[std::string(service.name)];
+    ServiceSummary& summary = summaries[{service.name.str(), service.peer.str()}];
     summary.kind = service.kind;
     summary.datacenter = row.node->datacenter;
     summary.nodes.insert(std::string(row.node->name));
@@ -107,7 +107,7 @@ ServiceSummaries summarize(const model::CheckServiceNodes& instances) {
       summary.external_sources.insert(std::string(*source));
     ServiceSummary* destination = nullptr;
     if (is_proxy(service)) {
-      destination = &summaries[service.proxy->destination_service_name];
+      destination = &summaries[{service.proxy->destination_service_name, service.peer.str()}];
       ++destination->proxies;
       if (service.proxy->mode == kTransparent) ++destination->transparent_proxies;
     }
@@ -120,10 +120,10 @@ ServiceSummaries summarize(const model::CheckServiceNodes& instances) {
   return summaries;
 }
 
-void write_summary(codec::JsonWriter& writer, const std::string& name, const ServiceSummary& summary) {
+void write_summary(codec::JsonWriter& writer, const SummaryKey& name, const ServiceSummary& summary) {
   const model::HealthCounts checks = summary.count_checks();
   writer.field("Kind", summary.kind, {.omit_empty = true});
-  writer.field("Name", name);
+  writer.field("Name", name.service);
   writer.field("Datacenter", summary.datacenter);
   write_list(writer, "Tags", summary.tags);
   write_list(writer, "Nodes", summary.nodes);
@@ -139,6 +139,7 @@ void write_summary(codec::JsonWriter& writer, const std::string& name, const Ser
   writer.end_object();
   writer.field("TransparentProxy", summary.proxies > 0 && summary.proxies == summary.transparent_proxies);
   writer.field("ConnectNative", summary.connect_native);
+  writer.field("PeerName", name.peer, {.omit_empty = true});
 }
 
 void write_topology(codec::JsonWriter& writer, const model::Topology& topology,
@@ -160,7 +161,7 @@ void write_gateway(codec::JsonWriter& writer, const model::GatewayInstances& ser
   ServiceSummaries summaries = summarize(instances);
   for (const model::ServedService& service : services) {
     const model::GatewayService& row = *service.row;
-    ServiceSummary& summary = summaries[row.service];
+    ServiceSummary& summary = summaries[{row.service}];
     if (row.port == 0) continue;
     std::vector<std::string> hosts = row.hosts;
     if (hosts.empty()) {

@@ -36,12 +36,18 @@ struct ServiceSummary {
   model::HealthCounts count_checks() const;
 };
 
-/// By name. A service that only proxies speak for is there as well.
-using ServiceSummaries = std::map<std::string, ServiceSummary>;
+/// Identifies a local or imported service.
+struct SummaryKey {
+  std::string service;
+  std::string peer{};
+  auto operator<=>(const SummaryKey&) const = default;
+};
+/// By name, then peer. A service that only proxies speak for is there as well.
+using ServiceSummaries = std::map<SummaryKey, ServiceSummary>;
 ServiceSummaries summarize(const model::CheckServiceNodes& instances);
 
 /// Writes the members that all lists of services have; the object is begun and ended by the caller.
-void write_summary(codec::JsonWriter& writer, const std::string& name, const ServiceSummary& summary);
+void write_summary(codec::JsonWriter& writer, const SummaryKey& name, const ServiceSummary& summary);
 
 /// Writes whom a service speaks to, and who speaks to it.
 void write_topology(codec::JsonWriter& writer, const model::Topology& topology,
