@@ -172,6 +172,7 @@ model::PreparedQueryCommand RandomCommand::prepared_query() {
   if (chance(20)) query->service.node_meta = meta();
   if (chance(30)) query->service.ignore_check_ids = {any(kChecks)};
   if (chance(30)) query->service.failover.targets = {{"east", ""}, {"", "dc2"}};
+  if (chance(20)) query->service.peer = any(kPeers);
   query->service.only_passing = chance(50);
   query->service.connect = chance(30);
   query->service.near = any(kNear);
@@ -302,9 +303,37 @@ model::AuthorityCommand RandomCommand::authority() {
   return {std::move(change)};
 }
 
+/// What a leader writes for a peer, with the same names as local records.
+model::Command RandomCommand::about_imports() {
+  const std::string peer = any(kPeers);
+  if (chance(65)) {
+    model::RegisterCommand command = entity();
+    command.peer = peer;
+    return command;
+  }
+  if (chance(50)) {
+    model::DeregisterCommand command = removal();
+    command.peer = peer;
+    return command;
+  }
+  model::TxnOperation one = operation();
+  if (auto* on_node = std::get_if<model::NodeOperation>(&one)) on_node->node.peer = peer;
+  if (auto* on_service = std::get_if<model::ServiceOperation>(&one)) on_service->service.peer = peer;
+  if (auto* on_check = std::get_if<model::CheckOperation>(&one)) on_check->check.peer = peer;
+  model::TxnCommand command;
+  command.operations.push_back(std::move(one));
+  return command;
+}
+
 model::Command RandomCommand::make() {
   while (true) {
-    switch (below(22)) {
+    switch (below(27)) {
+      case 22:
+      case 23:
+      case 24:
+      case 25:
+      case 26:
+        return about_imports();
       case 19:
       case 20:
       case 21:
@@ -472,6 +501,7 @@ struct ShowRow {
   std::string operator()(const model::AclRecord& record) const {
     return std::visit([](const auto& one) { return codec::to_json(*one); }, record);
   }
+  std::string operator()(const model::PeeredService& row) const { return row.peer + ' ' + row.service; }
   std::string operator()(const acl::IdentityPtr& who) const { return who->accessor; }
   template <class Row>
   std::string operator()(const Row& row) const {
@@ -553,6 +583,30 @@ void ask_about_catalog(std::vector<query::Question>& out, const model::Labels& m
   }
 }
 
+void ask_about_imports(std::vector<query::Question>& out) {
+  using model::ServiceRole;
+  const std::string peer = "East";
+  for (const model::Labels& meta : {model::Labels(), model::Labels{{"rack", "1"}}}) {
+    out.push_back({model::ListNodes{meta, peer}});
+    out.push_back({model::ListServices{meta, peer}});
+    out.push_back({model::ListServiceChecks{"web", meta, peer}});
+    out.push_back({model::ListChecksInState{"warning", meta, peer}});
+    for (const ServiceRole role : {ServiceRole::kPlain, ServiceRole::kConnect, ServiceRole::kAny}) {
+      out.push_back({model::ListServiceInstances{"web", {"T1"}, meta, role, false, peer}});
+      out.push_back({model::ListServiceHealth{"web", {}, meta, false, role, false, peer}});
+    }
+  }
+  out.push_back({model::ListServices{{}, peer}, "", "ServicePort == 1"});
+  out.push_back({model::GetNodeServices{"n1", false, peer}});
+  out.push_back({model::GetNodeServices{"1111", false, peer}});
+  out.push_back({model::ListNodeChecks{"n1", peer}});
+  out.push_back({model::ListNodeDetails{"n1", peer}});
+  out.push_back({model::ListNodeDetails{"", "*"}});
+  out.push_back({model::ListServiceHealth{"", {}, {}, false, ServiceRole::kAny, false, "*"}});
+  out.push_back({model::GetVirtualAddress{"web", peer}});
+  out.push_back({model::ListPeeredServices{}});
+}
+
 void ask_about_prepared_queries(std::vector<query::Question>& out) {
   out.push_back({model::ListPreparedQueries{}});
   out.push_back({model::GetPreparedQuery{std::string(kQueries[0])}});
@@ -586,6 +640,7 @@ std::vector<query::Question> all_questions() {
   }
   ask_about_prepared_queries(out);
   ask_about_mesh(out);
+  ask_about_imports(out);
   out.push_back({model::ListCoordinates{}});
   out.push_back({model::ListCoordinates{"", "s"}});
   out.push_back({model::FindNodeByAddress{"10.0.0.1"}});

@@ -51,6 +51,7 @@ class RandomCommand {
   model::PeeringChange peering_change();
   model::AuthorityCommand authority();
   model::Command about_mesh();
+  model::Command about_imports();
 
   std::mt19937_64 random_;
   const state::Snapshot& state_;
