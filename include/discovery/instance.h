@@ -64,6 +64,7 @@ struct Instance {
   Labels meta{};
   Duration rtt{};  ///< the estimated round trip from here; 0: not known
   std::map<std::string, TaggedAddress> tagged_addresses{};  ///< the service's, e.g. "lan", "wan"
+  std::string peer{};  ///< the cluster peer that it is imported from; empty: this cluster
 
   friend bool operator==(const Instance&, const Instance&) = default;
 };

@@ -60,6 +60,7 @@ struct Lookup {
   Read read{};
   /// Finds where the service accepts mesh connections: native instances, sidecars and terminating gateways.
   bool connect{};
+  std::string peer{};  ///< the cluster peer that exports the service; empty: this cluster
 };
 
 /// A registered service: it is deregistered when this goes, unless it was released, or its id was registered
@@ -190,8 +191,8 @@ class DISCOVERY_EXPORT Registry {
   std::shared_ptr<api::AgentCore> core_;
 };
 
-/// How `after` differs from `before`: instances are told apart by datacenter, node and id, and updated if
-/// anything of them is another. Pure. Costs O(n) for lists in the same order, else O(n log n).
+/// How `after` differs from `before`: instances are told apart by peer, datacenter, node and id, and updated
+/// if anything of them is another. Pure. Costs O(n) for lists in the same order, else O(n log n).
 DISCOVERY_EXPORT Changes<std::shared_ptr<const Instance>> diff(const Instances& before,
                                                                const Instances& after);
 

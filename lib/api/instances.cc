@@ -82,6 +82,7 @@ Instance to_instance(const model::CheckServiceNode& row) {
   instance.id = row.service->id.str();
   instance.name = row.service->name.str();
   instance.datacenter = row.node->datacenter.str();
+  instance.peer = row.service->peer.str();
   instance.address = row.service->address.empty() ? row.node->address.str() : row.service->address.str();
   instance.port = to_port(row.service->port);
   instance.health = worst_health(row);
@@ -136,7 +137,9 @@ std::shared_ptr<const Instances> InstanceViews::next(const model::CheckServiceNo
 namespace discovery::inline v0 {
 namespace {
 
-auto identity(const Instance& instance) { return std::tie(instance.datacenter, instance.node, instance.id); }
+auto identity(const Instance& instance) {
+  return std::tie(instance.peer, instance.datacenter, instance.node, instance.id);
+}
 
 /// `after` against a list in another order.
 void diff_by_key(const Instances& before, const Instances& after,

@@ -53,6 +53,7 @@ model::ListServiceHealth to_query(std::string service, const Lookup& lookup) {
   model::ListServiceHealth query;
   query.service = std::move(service);
   query.tags = lookup.tags;
+  query.peer = lookup.peer;
   query.passing_only = lookup.passing_only;
   if (lookup.connect) query.role = model::ServiceRole::kConnect;
   return query;
