@@ -29,11 +29,9 @@ class PeerReader {
  public:
   PeerReader(const Snapshot& snapshot, std::string_view peer) : snapshot_(snapshot), peer_(peer) {}
 
-  /// Raises the index to that of a row; false if there is no such row.
-  bool count(std::string_view local_row) {
-    const Index index = snapshot_.index(imports::row(peer_, local_row));
-    index_ = std::max(index_, index);
-    return index != 0;
+  /// Raises the index to that of a row.
+  void count(std::string_view local_row) {
+    index_ = std::max(index_, snapshot_.index(imports::row(peer_, local_row)));
   }
   void depend_on(std::initializer_list<std::string_view> local_rows) {
     for (const std::string_view local_row : local_rows) {
@@ -43,6 +41,7 @@ class PeerReader {
   }
   Evaluation finish(model::Value value, bool merged = false) {
     Evaluation result{std::move(value), {index_}, std::move(touched_)};
+    if (absent_) result.index = {index_, IndexRule::kNone, base::Text(peer_), IndexRule::Own::kPeer};
     if (merged) merge_central_config(result, snapshot_);
     return result;
   }
@@ -92,9 +91,7 @@ class PeerReader {
       return rows;
     }
     depend_on({role == ServiceRole::kConnect ? mesh_row(service) : service_row(service)});
-    if (!exists && !count(kExtinctionRow)) {
-      for (const std::string_view table : {kNodesRow, kServicesRow, kChecksRow}) count(table);
-    }
+    absent_ = !exists;
     return rows;
   }
 
@@ -113,6 +110,7 @@ class PeerReader {
   const Snapshot& snapshot_;
   std::string_view peer_;
   Index index_ = 0;
+  bool absent_ = false;
   Touched touched_;
 };
 
@@ -127,7 +125,6 @@ Evaluation read_all_clusters(Query query, const Snapshot& snapshot) {
     Evaluation part = read_imported(query, snapshot);
     for (auto& found : std::get<List>(part.value)) std::get<List>(result.value).push_back(std::move(found));
     result.index.fixed = std::max(result.index.fixed, part.index.fixed);
-    for (const Subject& subject : part.touched) result.touched.add(subject.topic, subject.name);
   }
   result.index.rows |= IndexRule::kPeerings;
   result.touched.add(Topic::kPeerings);
@@ -242,7 +239,7 @@ Evaluation read_imported(const model::ListNodeChecks& query, const Snapshot& sna
 
 Evaluation read_imported(const model::ListServiceChecks& query, const Snapshot& snapshot) {
   PeerReader reader(snapshot, query.peer);
-  reader.count(kChecksRow);
+  reader.depend_on({kChecksRow});
   model::Checks checks;
   for (const model::ServiceNode& found :
        reader.instances(query.service, ServiceRole::kPlain, query.node_meta))
@@ -282,6 +279,12 @@ Evaluation read_imported_upstreams(const Snapshot& snapshot) {
   });
   result.touched.add(Topic::kImported, kImportedAddressRow);
   return result;
+}
+
+Index absent_import_index(const Snapshot& snapshot, std::string_view peer) {
+  const auto index = [&](std::string_view row) { return snapshot.index(imports::row(peer, row)); };
+  const Index extinction = index(kExtinctionRow);
+  return extinction != 0 ? extinction : std::max({index(kNodesRow), index(kServicesRow), index(kChecksRow)});
 }
 
 std::size_t count_imported(const model::Query& query, const Snapshot& snapshot, std::size_t limit) {

@@ -4,6 +4,7 @@
 /// Reads of the imported catalog. Thread-safe.
 
 #include <cstddef>
+#include <string_view>
 
 #include "lib/cluster/state/reads.h"
 #include "lib/cluster/state/store.h"
@@ -30,6 +31,9 @@ Evaluation read_imported_instances(const model::ListServices& query, const Snaps
 
 /// The imported services that have a virtual IP, as PeeredServices.
 Evaluation read_imported_upstreams(const Snapshot& snapshot);
+
+/// The index of any service that has no instance imported from a peer.
+Index absent_import_index(const Snapshot& snapshot, std::string_view peer);
 
 /// How many imported records a query visits. Counting may stop at `limit`.
 std::size_t count_imported(const model::Query& query, const Snapshot& snapshot, std::size_t limit);

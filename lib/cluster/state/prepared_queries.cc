@@ -133,7 +133,8 @@ model::CheckServiceNodes accepted_instances(const model::ServiceQuery& wanted,
                                             const Snapshot& snapshot, Evaluation& result) {
   Evaluation health = *evaluate(candidates, snapshot);
   for (const Subject& subject : health.touched) result.touched.add(subject.topic, subject.name);
-  if (!candidates.peer.empty()) result.index.fixed = std::max(result.index.fixed, health.index.fixed);
+  if (!candidates.peer.empty())
+    result.index.fixed = std::max(result.index.fixed, health.index.resolve(snapshot));
   auto nodes = std::get<model::CheckServiceNodes>(std::move(health.value));
   std::erase_if(nodes, [&wanted](const model::CheckServiceNode& node) {
     return !model::is_healthy(wanted, node.checks) || !model::matches_tags(wanted, *node.service) ||

@@ -497,6 +497,7 @@ Evaluation read(const model::GetAuthority&, const Snapshot& snapshot) {
 }  // namespace
 
 Index IndexRule::resolve(const Snapshot& snapshot) const {
+  if (own == Own::kPeer) return std::max(fixed, absent_import_index(snapshot, name));
   if (!name.empty()) {
     Index index = snapshot.index(own == Own::kNode   ? node_row(name)
                                  : own == Own::kMesh ? mesh_row(name)

@@ -47,6 +47,7 @@ struct IndexRule {
     kService,  ///< the service's; else that of the last extinction of a service
     kMesh,     ///< that of those who speak for the service in the mesh; else as above, the other way round
     kNode,     ///< the node's
+    kPeer,     ///< that of a service which the named peer does not export
   };
 
   Index fixed = 0;             ///< at least this
