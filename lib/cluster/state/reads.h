@@ -47,6 +47,7 @@ struct IndexRule {
     kService,  ///< the service's; else that of the last extinction of a service
     kMesh,     ///< that of those who speak for the service in the mesh; else as above, the other way round
     kNode,     ///< the node's
+    kPeer,     ///< that of a service which the named peer does not export
   };
 
   Index fixed = 0;             ///< at least this
@@ -77,6 +78,8 @@ std::optional<Evaluation> evaluate(const model::Query& query, const Snapshot& sn
 Evaluation read_all_instances(const model::ListServices& query, const Snapshot& snapshot);
 model::ServiceTags tags_by_service(const model::ServiceNodes& instances);
 
+/// Whether a name may be the beginning of a node's ID.
+bool may_be_id(std::string_view name);
 /// The only node whose ID begins like this; null if there is none, or another one.
 model::NodePtr find_node_by_id(const Snapshot& snapshot, std::string_view beginning);
 
