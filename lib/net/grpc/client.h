@@ -30,7 +30,7 @@ class ClientHandler {
 class ClientCall {
  public:
   virtual ~ClientCall() = default;
-  /// Queues a message.
+  /// Queues a message. More than 64 MiB of unsent messages end the call with kResourceExhausted.
   virtual void send(std::string_view message) = 0;
   /// Whether the server keeps up. If not, ClientHandler::on_writable() follows when it has.
   virtual bool writable() const = 0;

@@ -17,6 +17,11 @@ namespace discovery::grpc {
 
 inline constexpr std::string_view kContentType = "application/grpc";
 
+/// A flow-control window for connections with a long round trip.
+inline constexpr std::int32_t kWanWindowBytes = 4 << 20;
+/// A call is not writable once it has queued this much.
+inline constexpr std::size_t kWritableBelowBytes = std::size_t{64} << 10;
+
 /// https://grpc.io/docs/guides/status-codes/
 enum class StatusCode : std::uint8_t {
   kOk = 0,

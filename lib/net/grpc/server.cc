@@ -9,8 +9,6 @@
 namespace discovery::grpc {
 namespace {
 
-constexpr std::size_t kWritableBelowBytes = std::size_t{64} << 10;
-
 std::string_view find_field(const http2::RequestHead& head, std::string_view name) {
   for (const http2::Field& field : head.fields) {
     if (field.name == name) return field.value;
@@ -22,7 +20,8 @@ std::string_view find_field(const http2::RequestHead& head, std::string_view nam
 
 class Server::Connection final : private http2::ServerSession::Owner {
  public:
-  Connection(Server& server, std::uint64_t number, std::unique_ptr<env::Stream> stream);
+  Connection(Server& server, std::uint64_t number, std::unique_ptr<env::Stream> stream,
+             const ConnectionPolicy& policy);
   ~Connection() override;
 
  private:
@@ -44,6 +43,7 @@ class Server::Connection final : private http2::ServerSession::Owner {
 
   Server& server_;
   const std::uint64_t number_;
+  const ConnectionPolicy policy_;
   base::ListLink<Connection> idle_link_{this};
   std::size_t bytes_ = 0;
   http2::ServerSession session_;
@@ -100,6 +100,7 @@ class Server::ActiveCall final : public ServerCall {
 
   void on_data(std::string_view data) {
     if (ended_) return;
+    reserve_input(input_.size() + data.size());
     input_ += data;
     unconsumed_ += data.size();
     deliver();
@@ -138,14 +139,26 @@ class Server::ActiveCall final : public ServerCall {
  private:
   http2::ServerSession& session() { return connection_.session_; }
 
+  /// Doubling the buffer could take a permitted message beyond the call's memory limit.
+  void reserve_input(std::size_t bytes) {
+    const std::size_t most =
+        Prefix::kBytes + connection_.policy_.max_message_bytes + connection_.policy_.stream_window_bytes;
+    if (bytes <= input_.capacity() || 2 * input_.capacity() <= most) return;
+    std::string larger;
+    larger.reserve(most);
+    larger.append(input_, std::exchange(delivered_, 0)).swap(input_);
+  }
+
   void deliver() {
-    std::string_view rest = input_;
+    std::string_view rest = std::string_view(input_).substr(delivered_);
     while (!ended_ && !paused_) {
       const std::optional<std::string_view> message = take_message(rest);
       if (!message) break;
       handler_->on_message(*message);
     }
-    if (rest.size() != input_.size()) std::string(rest).swap(input_);
+    // A handler that pauses after each message must not cost a copy of the whole window each time.
+    delivered_ = input_.size() - rest.size();
+    if (delivered_ > (paused_ ? rest.size() : 0)) input_.substr(std::exchange(delivered_, 0)).swap(input_);
     account();
     if (ended_ || paused_) return;
     session().consume(id_, std::exchange(unconsumed_, 0));
@@ -158,7 +171,7 @@ class Server::ActiveCall final : public ServerCall {
   std::optional<std::string_view> take_message(std::string_view& rest) {
     const std::optional<Prefix> prefix = read_prefix(rest);
     if (!prefix) return std::nullopt;
-    const std::size_t size = prefix->message_bytes, limit = server_.options_.max_message_bytes;
+    const std::size_t size = prefix->message_bytes, limit = connection_.policy_.max_message_bytes;
     if (prefix->compressed) {
       finish(StatusCode::kUnimplemented, "compressed messages are not supported");
     } else if (size > limit) {
@@ -191,6 +204,7 @@ class Server::ActiveCall final : public ServerCall {
   const http2::StreamId id_;
   const http2::RequestHead head_;
   std::string input_;
+  std::size_t delivered_ = 0;   // bytes at the start of input_
   std::size_t unconsumed_ = 0;  // received, and not yet returned to the client's window
   std::size_t retained_ = 0;
   std::size_t bytes_ = 0;  // its share of the connection's and the server's memory
@@ -203,12 +217,15 @@ class Server::ActiveCall final : public ServerCall {
   base::Lifetime lifetime_;
 };
 
-Server::Connection::Connection(Server& server, std::uint64_t number, std::unique_ptr<env::Stream> stream)
+Server::Connection::Connection(Server& server, std::uint64_t number, std::unique_ptr<env::Stream> stream,
+                               const ConnectionPolicy& policy)
     : server_(server),
       number_(number),
+      policy_(policy),
       session_(server.env_, std::move(stream),
                {.max_streams = server.options_.max_calls_per_connection,
                 .max_head_bytes = server.options_.max_metadata_bytes,
+                .stream_window_bytes = policy.stream_window_bytes,
                 .head_timeout = server.options_.handshake_timeout,
                 .write_timeout = server.options_.write_timeout,
                 .keepalive_interval = server.options_.keepalive_interval,
@@ -232,6 +249,9 @@ void Server::Connection::on_request(http2::StreamId id, http2::RequestHead head)
   if (head.method != "POST") return refuse(StatusCode::kInternal, "gRPC requires POST", "405");
   if (!find_field(head, "content-type").starts_with(kContentType))
     return refuse(StatusCode::kInvalidArgument, "the content type is not application/grpc", "415");
+  if (!head.path.starts_with(policy_.path_prefix))
+    return refuse(StatusCode::kPermissionDenied,
+                  "this connection may only call " + std::string(policy_.path_prefix));
   const auto method = server_.methods_.find(head.path);
   if (method == server_.methods_.end())
     return refuse(StatusCode::kUnimplemented, "unknown method " + head.path);
@@ -290,7 +310,9 @@ void Server::remove_method(std::string_view path) {
 
 void Server::serve(std::unique_ptr<env::Listener> listener) {
   listeners_.push_back(std::move(listener));
-  listeners_.back()->start([this](std::unique_ptr<env::Stream> stream) { accept(std::move(stream)); });
+  listeners_.back()->start([this](std::unique_ptr<env::Stream> stream) {
+    accept(std::move(stream), {.max_message_bytes = options_.max_message_bytes});
+  });
 }
 
 void Server::shutdown() {
@@ -299,14 +321,14 @@ void Server::shutdown() {
   for (const auto& [number, connection] : connections_) connection->session_.drain();
 }
 
-void Server::accept(std::unique_ptr<env::Stream> stream) {
+void Server::accept(std::unique_ptr<env::Stream> stream, const ConnectionPolicy& policy) {
   if (connections_.size() >= options_.max_connections) {
     if (idle_.empty()) return;
     idle_.front()->close();
   }
   ++last_connection_;
   connections_.emplace(last_connection_,
-                       std::make_unique<Connection>(*this, last_connection_, std::move(stream)));
+                       std::make_unique<Connection>(*this, last_connection_, std::move(stream), policy));
 }
 
 void Server::enforce_memory_limit() {

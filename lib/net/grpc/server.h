@@ -35,6 +35,13 @@ struct ServerOptions {
   Duration keepalive_timeout = std::chrono::seconds(20);
 };
 
+/// What the client of one connection may do.
+struct ConnectionPolicy {
+  std::string_view path_prefix{};  ///< static text; other methods get PERMISSION_DENIED
+  std::size_t max_message_bytes = 0;
+  std::uint32_t stream_window_bytes = NGHTTP2_INITIAL_WINDOW_SIZE;
+};
+
 /// A gRPC server. Every method is a bidirectional stream; a unary one answers its only message and finishes.
 /// Destroying it closes all connections. Threads: the loop's, but not inside a handler. Blocks: never.
 class Server {
@@ -56,6 +63,8 @@ class Server {
   void remove_method(std::string_view path);
   /// Serves the connections of a listener as well.
   void serve(std::unique_ptr<env::Listener> listener);
+  /// Serves one connection under its own policy.
+  void accept(std::unique_ptr<env::Stream> stream, const ConnectionPolicy& policy);
   /// Stops listening, removes all methods, and closes each connection once its output is sent.
   void shutdown();
 
@@ -65,7 +74,6 @@ class Server {
   class Connection;
   class ActiveCall;
 
-  void accept(std::unique_ptr<env::Stream> stream);
   void enforce_memory_limit();
 
   env::Env& env_;

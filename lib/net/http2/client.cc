@@ -25,12 +25,22 @@ struct ClientConnection::Callbacks {
     return found == exchanges.end() ? nullptr : &found->second;
   }
 
-  static ssize_t read_body(nghttp2_session*, std::int32_t, std::uint8_t* out, std::size_t size,
-                           std::uint32_t* flags, nghttp2_data_source* source, void*) {
-    auto& exchange = *static_cast<Exchange*>(source->ptr);
-    const std::size_t count = exchange.body.copy(reinterpret_cast<char*>(out), size, exchange.sent);
-    exchange.sent += count;
-    if (exchange.sent == exchange.body.size()) *flags |= NGHTTP2_DATA_FLAG_EOF;
+  static ssize_t read_body(nghttp2_session*, std::int32_t stream, std::uint8_t* out, std::size_t size,
+                           std::uint32_t* flags, nghttp2_data_source*, void* user) {
+    Exchange* const exchange = find(user, stream);
+    if (exchange == nullptr) return NGHTTP2_ERR_DEFERRED;  // its reset is queued
+    std::string& body = exchange->body;
+    const std::size_t count = body.copy(reinterpret_cast<char*>(out), size, exchange->sent);
+    exchange->sent += count;
+    if (exchange->sent > body.size() / 2) body.substr(std::exchange(exchange->sent, 0)).swap(body);
+    if (!body.empty()) return static_cast<ssize_t>(count);
+    if (exchange->body_complete) {
+      *flags |= NGHTTP2_DATA_FLAG_EOF;
+    } else if (count == 0) {
+      return NGHTTP2_ERR_DEFERRED;
+    } else {
+      connection(user).decided_.emplace_back([observer = exchange->observer] { observer->on_drained(); });
+    }
     return static_cast<ssize_t>(count);
   }
 
@@ -58,7 +68,16 @@ struct ClientConnection::Callbacks {
   static int on_data(nghttp2_session* session, std::uint8_t, std::int32_t stream, const std::uint8_t* data,
                      std::size_t size, void* user) {
     Exchange* const exchange = find(user, stream);
+    nghttp2_session_consume_connection(session, size);
     if (exchange == nullptr || !exchange->failure.ok()) return 0;
+    if (exchange->observer != nullptr && exchange->response.status == 200) {
+      connection(user).decided_.emplace_back(
+          [observer = exchange->observer, part = std::string(text_of(data, size))] {
+            observer->on_data(part);
+          });
+      return 0;
+    }
+    nghttp2_session_consume_stream(session, stream, size);
     const Limits& limits = connection(user).limits_;
     std::string& body = exchange->response.body;
     if (body.size() + size > limits.max_body_bytes && !limits.best_effort_body) {
@@ -85,8 +104,16 @@ struct ClientConnection::Callbacks {
     return 0;
   }
 
-  static int on_frame(nghttp2_session*, const nghttp2_frame* frame, void* user) {
+  static int on_frame(nghttp2_session* session, const nghttp2_frame* frame, void* user) {
     ClientConnection& self = connection(user);
+    if ((frame->hd.type == NGHTTP2_HEADERS || frame->hd.type == NGHTTP2_DATA) &&
+        (frame->hd.flags & NGHTTP2_FLAG_END_STREAM) != 0) {
+      // A complete response also ends a streamed request that is still open.
+      const Exchange* const exchange = find(user, frame->hd.stream_id);
+      if (exchange == nullptr || exchange->observer == nullptr) return 0;
+      nghttp2_submit_rst_stream(session, NGHTTP2_FLAG_NONE, frame->hd.stream_id, NGHTTP2_NO_ERROR);
+      return on_stream_close(session, frame->hd.stream_id, NGHTTP2_NO_ERROR, user);
+    }
     if (frame->hd.type != NGHTTP2_PING || (frame->hd.flags & NGHTTP2_FLAG_ACK) == 0) return 0;
     std::uint64_t number = 0;
     std::memcpy(&number, frame->ping.opaque_data, sizeof(number));
@@ -115,7 +142,8 @@ ClientConnection::ClientConnection(env::Env& env, std::unique_ptr<env::Stream> s
       limits_(limits),
       stream_(std::move(stream)),
       session_(nullptr, nghttp2_session_del),
-      in_(new char[kReadBytes]) {}
+      in_(new char[kReadBytes]),
+      keepalive_(limits.keepalive_interval > Duration::zero() ? env.make_timer() : nullptr) {}
 
 ClientConnection::~ClientConnection() = default;
 
@@ -137,44 +165,98 @@ Status ClientConnection::begin() {
   nghttp2_session_callbacks_set_on_frame_recv_callback(callbacks, Callbacks::on_frame);
   nghttp2_session_callbacks_set_error_callback2(callbacks, Callbacks::on_error);
   nghttp2_session* session = nullptr;
-  const int made = nghttp2_session_client_new(&session, callbacks, this);
+  nghttp2_option* option = nullptr;
+  int made = nghttp2_option_new(&option);
+  if (made == 0) {
+    nghttp2_option_set_no_auto_window_update(option, 1);
+    made = nghttp2_session_client_new2(&session, callbacks, this, option);
+    nghttp2_option_del(option);
+  }
   nghttp2_session_callbacks_del(callbacks);
   if (made != 0) return no_memory;
   session_.reset(session);
-  const std::array<nghttp2_settings_entry, 1> settings = {{{NGHTTP2_SETTINGS_ENABLE_PUSH, 0}}};
-  if (nghttp2_submit_settings(session, NGHTTP2_FLAG_NONE, settings.data(), settings.size()) != 0)
+  const std::array<nghttp2_settings_entry, 2> settings = {
+      {{NGHTTP2_SETTINGS_ENABLE_PUSH, 0},
+       {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, static_cast<std::uint32_t>(limits_.window_bytes)}}};
+  if (nghttp2_submit_settings(session, NGHTTP2_FLAG_NONE, settings.data(), settings.size()) != 0 ||
+      nghttp2_session_set_local_window_size(session, NGHTTP2_FLAG_NONE, 0, limits_.window_bytes) != 0)
     return no_memory;
   send();
   read();
   return {};
 }
 
-void ClientConnection::ask(Request request, Answered done) {
+std::int32_t ClientConnection::ask(Request request, Answered done, StreamObserver* observer) {
   if (!failure_.ok()) {
     decided_.emplace_back([done = std::move(done), why = failure_]() mutable { done(why); });
-    return tell_soon();
+    tell_soon();
+    return 0;
   }
   std::vector<nghttp2_nv> fields = {
       name_value(":method", request.method), name_value(":scheme", request.scheme),
       name_value(":authority", request.authority), name_value(":path", request.path)};
   for (const Field& field : request.fields) fields.push_back(name_value(field.name, field.value));
-  // The exchange needs its place before its stream has a number: nghttp2 keeps a pointer to it.
-  std::map<std::int32_t, Exchange> one;
-  Exchange& exchange = one[0];
-  exchange.body = std::move(request.body);
-  exchange.done = std::move(done);
-  nghttp2_data_provider body{{.ptr = &exchange}, Callbacks::read_body};
+  const nghttp2_data_provider body{{}, Callbacks::read_body};
+  const bool has_body = observer != nullptr || !request.body.empty();
   const std::int32_t stream = nghttp2_submit_request(session_.get(), nullptr, fields.data(), fields.size(),
-                                                     exchange.body.empty() ? nullptr : &body, nullptr);
+                                                     has_body ? &body : nullptr, nullptr);
   if (stream < 0) {
-    decided_.emplace_back([done = std::move(exchange.done), why = nghttp2_strerror(stream)]() mutable {
+    decided_.emplace_back([done = std::move(done), why = nghttp2_strerror(stream)]() mutable {
       done(Status(Code::kUnavailable, why));
     });
-    return tell_soon();
+    tell_soon();
+    return 0;
   }
-  auto node = one.extract(0);
-  node.key() = stream;
-  exchanges_.insert(std::move(node));
+  exchanges_.emplace(stream, Exchange{.body = std::move(request.body),
+                                      .done = std::move(done),
+                                      .observer = observer,
+                                      .body_complete = observer == nullptr});
+  if (keepalive_ && exchanges_.size() == 1 && !probing_) {
+    silent_since_ = env_.clock().monotonic();
+    check_liveness();
+  }
+  send();
+  return stream;
+}
+
+void ClientConnection::cancel(std::int32_t stream) {
+  if (exchanges_.erase(stream) == 0) return;
+  nghttp2_submit_rst_stream(session_.get(), NGHTTP2_FLAG_NONE, stream, NGHTTP2_CANCEL);
+  send();
+}
+
+void ClientConnection::write(std::int32_t stream, std::string_view data, bool last) {
+  Exchange* const exchange = Callbacks::find(this, stream);
+  if (exchange == nullptr || exchange->body_complete) return;
+  exchange->body += data;
+  exchange->body_complete = last;
+  nghttp2_session_resume_data(session_.get(), stream);
+  send();
+}
+
+std::size_t ClientConnection::unsent(std::int32_t stream) const {
+  const auto found = exchanges_.find(stream);
+  return found == exchanges_.end() ? 0 : found->second.body.size() - found->second.sent;
+}
+
+void ClientConnection::consume(std::int32_t stream, std::size_t bytes) {
+  if (!exchanges_.contains(stream)) return;
+  nghttp2_session_consume_stream(session_.get(), stream, bytes);
+  send();
+}
+
+bool ClientConnection::accepts_requests() const {
+  return failure_.ok() && nghttp2_session_check_request_allowed(session_.get()) != 0;
+}
+
+void ClientConnection::check_liveness() {
+  if (probing_) return fail({Code::kUnavailable, "the server did not answer a keepalive ping"});
+  if (exchanges_.empty()) return;  // gRPC servers disconnect clients that ping without a call
+  const Duration left = silent_since_ + limits_.keepalive_interval - env_.clock().monotonic();
+  probing_ = left <= Duration::zero();
+  keepalive_->start(probing_ ? limits_.keepalive_timeout : left, [this] { check_liveness(); });
+  if (!probing_) return;
+  nghttp2_submit_ping(session_.get(), NGHTTP2_FLAG_NONE, nullptr);
   send();
 }
 
@@ -204,6 +286,8 @@ void ClientConnection::on_read(const Result<std::size_t>& size) {
   } else if (*size == 0) {
     fail({Code::kUnavailable, "EOF"});
   } else {
+    silent_since_ = env_.clock().monotonic();
+    probing_ = false;
     const ssize_t taken =
         nghttp2_session_mem_recv(session_.get(), reinterpret_cast<const std::uint8_t*>(in_.get()), *size);
     if (is_foreign_) {

@@ -47,6 +47,19 @@ struct Limits {
   std::size_t max_body_bytes = 4U << 20;
   /// Once there is a final status the request succeeds, with the last `max_body_bytes` that have arrived.
   bool best_effort_body = false;
+  std::int32_t window_bytes = NGHTTP2_INITIAL_WINDOW_SIZE;  ///< of each stream, and of the connection
+  Duration keepalive_interval{};  ///< silence during a request after which the server is pinged; 0: never
+  Duration keepalive_timeout{};   ///< further silence after which the connection fails
+};
+
+/// Receives the events of a request whose bodies are streamed.
+class StreamObserver {
+ public:
+  virtual ~StreamObserver() = default;
+  /// Part of the body of a response with status 200. It occupies the window until it is consumed.
+  virtual void on_data(std::string_view data) = 0;
+  /// The queue of the request's body has been empty.
+  virtual void on_drained() = 0;
 };
 
 /// The client's end of one connection, which may carry many requests at a time. Callers bound the time.
@@ -68,7 +81,19 @@ class ClientConnection {
 
   /// Sends a request. Errors: kUnavailable (the connection broke, or the server gave the request up),
   /// kResourceExhausted (the answer is beyond the limits), kFailedPrecondition (this is no HTTP/2).
-  void ask(Request request, Answered done);
+  /// Returns the stream's ID. With an `observer`, which outlives the connection, both bodies are streamed.
+  std::int32_t ask(Request request, Answered done, StreamObserver* observer = nullptr);
+  /// Resets a stream. Its `done` is called only if the stream had already ended.
+  void cancel(std::int32_t stream);
+  /// \name Streamed requests. These do nothing after the stream's end.
+  /// @{
+  void write(std::int32_t stream, std::string_view data, bool last);
+  std::size_t unsent(std::int32_t stream) const;
+  /// Lets the server send that much more.
+  void consume(std::int32_t stream, std::size_t bytes);
+  /// @}
+  /// False once the connection has failed or the server has announced its end.
+  bool accepts_requests() const;
   /// Asks for a sign of life (RFC 9113, section 6.7). Errors: kUnavailable, kFailedPrecondition.
   void ping(Ponged done);
   /// Ends all requests and pings as if the connection had broken for this reason.
@@ -83,6 +108,8 @@ class ClientConnection {
     std::size_t field_bytes = 0;
     Status failure{};
     Answered done{};
+    StreamObserver* observer = nullptr;
+    bool body_complete = true;
   };
   struct Callbacks;  // what nghttp2 calls
   using Session = std::unique_ptr<nghttp2_session, decltype(&::nghttp2_session_del)>;
@@ -92,6 +119,7 @@ class ClientConnection {
   void read();
   void on_read(const Result<std::size_t>& size);
   void send();
+  void check_liveness();
   /// Queues the callback of an exchange that has ended.
   void conclude(Exchange& exchange);
   /// Has what is decided told from the loop.
@@ -111,6 +139,9 @@ class ClientConnection {
   bool writing_ = false;
   std::string out_;  // on its way
   std::unique_ptr<char[]> in_;
+  std::unique_ptr<env::Timer> keepalive_;  // null: no keepalive
+  Duration silent_since_{};
+  bool probing_ = false;
   base::Lifetime lifetime_;
 };
 
