@@ -34,6 +34,7 @@
 #include "lib/node/listeners.h"
 #include "lib/node/node_id.h"
 #include "lib/node/own_backend.h"
+#include "lib/node/peering_certificate.h"
 #include "lib/node/pools.h"
 #include "lib/node/program_backend.h"
 #include "lib/node/registrar.h"
@@ -191,8 +192,8 @@ class WholeAgent final : public AgentStack {
         backups_(env, control_, config_.snapshot_dir, config_.datacenter),
         watches_(env, api_, *events_, agent_options_.checker.tls, agent_options_.checker.tls_unverified,
                  config_.proxies),
-        listeners_({env, config_, tls_, metrics_, backend(), http_, host_.dns_over_udp,
-                    host_.add_grpc_services ? &grpc_ : nullptr}) {
+        listeners_({env, config_, tls_, metrics_, backend(), http_, host_.dns_over_udp, grpc_,
+                    host_.add_grpc_services != nullptr}) {
     if (host_.add_grpc_services)
       grpc_services_ =
           host_.add_grpc_services({env, grpc_, state_, mesh_->proxies(), mesh_->manager(), metrics_});
@@ -224,6 +225,7 @@ class WholeAgent final : public AgentStack {
     api_.end_feeds();
     watches_.replace({});
     certificate_.reset();
+    peering_certificate_.reset();
     if (cluster_) cluster_->end();
     pools_.reset();
     events_.reset();
@@ -262,11 +264,15 @@ class WholeAgent final : public AgentStack {
     if (Status status = listeners_.start(); !status.ok()) return status;
     facts_.http = listeners_.http_endpoints();
     facts_.grpc_port = config_.ports.grpc;
-    if (tls_.serves_grpc()) facts_.grpc_tls_port = config_.ports.grpc_tls;
+    if (tls_.serves_grpc() || accepts_peers(config_)) facts_.grpc_tls_port = config_.ports.grpc_tls;
     facts_.dns = listeners_.dns_endpoints();
     if (Status status = cluster_ ? cluster_->listen() : Status(); !status.ok()) return status;
     if (Status status = pools_ ? pools_->start() : Status(); !status.ok()) return status;
     if (cluster_) cluster_->set_pools(pools_.get());
+    if (accepts_peers(config_)) {
+      peering_certificate_.emplace(PeeringCertificate::Parts{
+          env_, config_, tls_, state_, [this] { return server_->access().server_token(); }});
+    }
     facts_.encrypted = pools_ && pools_->encrypted();
     if (server_ && server_->leader() != nullptr) events_->announce_leader();
     return {};
@@ -485,6 +491,7 @@ class WholeAgent final : public AgentStack {
   std::unique_ptr<mesh::Leaves> leaves_;
   std::unique_ptr<AgentMesh> mesh_;
   std::optional<IssuedCertificate> certificate_;
+  std::optional<PeeringCertificate> peering_certificate_;
   Registrar registrar_;
   Control control_;
   http::Api api_;

@@ -5,6 +5,7 @@
 
 #include "lib/foundation/base/strings.h"
 #include "lib/model/mesh/spiffe.h"
+#include "lib/net/tls/server_name.h"
 #include "lib/node/settings.h"
 
 namespace discovery::node {
@@ -43,28 +44,45 @@ Status load_context(const agent::TlsStanza& stanza, TlsRole role, const AgentTls
   return {};
 }
 
+Status load_peering_context(const agent::Config& config, const std::string& identity,
+                            std::shared_ptr<const tls::Context>& context) {
+  const agent::TlsStanza for_grpc = config.tls.complete(config.tls.grpc);
+  agent::TlsStanza stanza;
+  stanza.verify_incoming = false;
+  stanza.tls_min_version = for_grpc.tls_min_version;
+  stanza.tls_cipher_suites = for_grpc.tls_cipher_suites;
+  return load_context(stanza, TlsRole::kGrpcServer, {.identity = identity}, context);
+}
+
 }  // namespace
+
+bool accepts_peers(const agent::Config& config) {
+  return config.server && config.connect_enabled && config.peering_enabled &&
+         config.ports.grpc_tls != agent::kPortOff;
+}
 
 class AgentTls::SecuredListener final : public env::Listener {
  public:
-  SecuredListener(AgentTls& owner, std::unique_ptr<env::Listener> plain, bool for_grpc)
-      : owner_(owner), for_grpc_(for_grpc), plain_(std::move(plain)) {}
+  /// `on_peer` is null for HTTPS.
+  SecuredListener(AgentTls& owner, std::unique_ptr<env::Listener> plain, rpc::Port::Take on_peer)
+      : owner_(owner), on_peer_(std::move(on_peer)), plain_(std::move(plain)) {}
 
   void start(Accepted accepted) override {
     accepted_ = std::move(accepted);
     plain_->start([this](std::unique_ptr<env::Stream> stream) {
       const Setup& setup = owner_.setup_;
-      owner_.accept(
-          std::move(stream), for_grpc_ ? setup.grpc : setup.https,
-          for_grpc_ ? kHandshakeTimeout : timeout_or_none(setup.https_handshake_timeout),
-          lifetime_.guard([this](std::unique_ptr<env::Stream> secured) { accepted_(std::move(secured)); }));
+      const rpc::Port::Take on_client =
+          lifetime_.guard([this](std::unique_ptr<env::Stream> secured) { accepted_(std::move(secured)); });
+      if (on_peer_) return owner_.accept_grpc(std::move(stream), on_client, lifetime_.guard(on_peer_));
+      owner_.accept(std::move(stream), setup.https, timeout_or_none(setup.https_handshake_timeout),
+                    on_client);
     });
   }
   const env::Endpoint& local() const override { return plain_->local(); }
 
  private:
   AgentTls& owner_;
-  const bool for_grpc_;
+  const rpc::Port::Take on_peer_;
   Accepted accepted_;
   const std::unique_ptr<env::Listener> plain_;
   base::Lifetime lifetime_;
@@ -96,6 +114,8 @@ Result<AgentTls::Setup> AgentTls::load(const agent::Config& config) const {
   if (status.ok() && config.ports.grpc_tls != agent::kPortOff &&
       (grpc_auto ? !own.identity.empty() : has_certificate(for_grpc)))
     status = load_context(for_grpc, TlsRole::kGrpcServer, grpc_auto ? own : Issued(), setup.grpc);
+  if (status.ok() && !peering_identity_.empty())
+    status = load_peering_context(config, peering_identity_, setup.peering);
   if (status.ok() && config.server && has_certificate(rpc))
     status = load_context(rpc, TlsRole::kRpcServer, issued_, setup.incoming);
   if (status.ok() && (config.auto_encrypt.allow_tls || config.auto_config.authorizes)) {
@@ -140,12 +160,19 @@ Status AgentTls::take(const agent::Config& config, Issued issued) {
   return setup.status();
 }
 
-std::unique_ptr<env::Listener> AgentTls::https(std::unique_ptr<env::Listener> plain) {
-  return std::make_unique<SecuredListener>(*this, std::move(plain), false);
+Status AgentTls::set_peering_identity(const agent::Config& config, std::string name, std::string identity) {
+  if (Status status = load_peering_context(config, identity, setup_.peering); !status.ok()) return status;
+  peering_name_ = std::move(name);
+  peering_identity_ = std::move(identity);
+  return {};
 }
 
-std::unique_ptr<env::Listener> AgentTls::grpc(std::unique_ptr<env::Listener> plain) {
-  return std::make_unique<SecuredListener>(*this, std::move(plain), true);
+std::unique_ptr<env::Listener> AgentTls::https(std::unique_ptr<env::Listener> plain) {
+  return std::make_unique<SecuredListener>(*this, std::move(plain), nullptr);
+}
+
+std::unique_ptr<env::Listener> AgentTls::grpc(std::unique_ptr<env::Listener> plain, rpc::Port::Take on_peer) {
+  return std::make_unique<SecuredListener>(*this, std::move(plain), std::move(on_peer));
 }
 
 void AgentTls::secure(std::unique_ptr<env::Stream> stream, rpc::Protocol protocol, rpc::Port::Take secured) {
@@ -162,14 +189,38 @@ void AgentTls::accept(std::unique_ptr<env::Stream> stream, const std::shared_ptr
                       Duration timeout, rpc::Port::Take secured) {
   const env::Endpoint peer = stream->remote();
   if (!context) return complain(peer, "it speaks TLS, and this agent has no cert_file");
-  if (accepting_.size() >= kMostHandshakes) accepting_.erase(accepting_.begin());
-  const std::uint64_t number = ++last_number_;
+  const std::uint64_t number = next_handshake();
   accepting_[number] = tls::accept(
       env_, std::move(stream), context, timeout,
       [this, number, peer, secured = std::move(secured)](Result<std::unique_ptr<env::Stream>> result) {
         accepting_.erase(number);
         result.ok() ? secured(*std::move(result)) : complain(peer, result.status().message());
       });
+}
+
+void AgentTls::accept_grpc(std::unique_ptr<env::Stream> stream, rpc::Port::Take on_client,
+                           rpc::Port::Take on_peer) {
+  const env::Endpoint remote = stream->remote();
+  if (!setup_.grpc && !setup_.peering)
+    return complain(remote, "the certificate for gRPC has not been issued yet");
+  if (!setup_.peering) return accept(std::move(stream), setup_.grpc, kHandshakeTimeout, std::move(on_client));
+  if (!setup_.grpc) return accept(std::move(stream), setup_.peering, kHandshakeTimeout, std::move(on_peer));
+  const std::uint64_t number = next_handshake();
+  accepting_[number] = tls::peek_server_name(
+      env_, std::move(stream), kHandshakeTimeout,
+      [this, number, remote, on_client = std::move(on_client), on_peer = std::move(on_peer)](
+          Result<std::unique_ptr<env::Stream>> rewound, std::string_view name) {
+        accepting_.erase(number);
+        if (!rewound.ok()) return complain(remote, rewound.status().message());
+        const bool is_peer = base::equal_ignoring_case(name, peering_name_);
+        accept(*std::move(rewound), is_peer ? setup_.peering : setup_.grpc, kHandshakeTimeout,
+               is_peer ? on_peer : on_client);
+      });
+}
+
+std::uint64_t AgentTls::next_handshake() {
+  if (accepting_.size() >= kMostHandshakes) accepting_.erase(accepting_.begin());
+  return ++last_number_;
 }
 
 bool AgentTls::admits(const env::Stream& stream, rpc::Protocol protocol, bool secured) {

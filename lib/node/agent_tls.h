@@ -18,6 +18,9 @@
 
 namespace discovery::node {
 
+/// Whether the agent is a server that cluster peers can dial.
+bool accepts_peers(const agent::Config& config);
+
 /// An agent's TLS: for HTTPS and gRPC, and at both ends of the servers' port
 /// (https://developer.hashicorp.com/consul/docs/agent/config/config-files#tls). Who is refused is logged.
 ///
@@ -35,6 +38,7 @@ class AgentTls final : public rpc::Port::Guard {
   struct Setup {
     std::shared_ptr<const tls::Context> https, grpc, incoming, outgoing;
     std::shared_ptr<const tls::Context> enrolling;  ///< asks for no certificate
+    std::shared_ptr<const tls::Context> peering;    ///< likewise
     bool verify_incoming = false, verify_server_hostname = false;
     bool awaits_certificate = false, grpc_awaits_certificate = false;
     std::string datacenter, domain;
@@ -54,6 +58,8 @@ class AgentTls final : public rpc::Port::Guard {
   Result<Setup> load(const agent::Config& config) const;
   /// The same, and use(), with what has been issued; after a failure all is as it was.
   Status take(const agent::Config& config, Issued issued);
+  /// Presents `identity` (PEM: chain and key) to gRPC clients that ask for `name`. Fails as load().
+  Status set_peering_identity(const agent::Config& config, std::string name, std::string identity);
   /// Reads the authorities and the certificate of internal RPC for health checks. An empty `server_name`
   /// stands for the node's name. Blocks, and fails, as load().
   Status load_for_checks(const agent::Config& config, const std::string& server_name,
@@ -75,7 +81,8 @@ class AgentTls final : public rpc::Port::Guard {
   std::unique_ptr<env::Listener> https(std::unique_ptr<env::Listener> plain);
   /// The same for gRPC.
   bool serves_grpc() const noexcept { return setup_.grpc != nullptr || setup_.grpc_awaits_certificate; }
-  std::unique_ptr<env::Listener> grpc(std::unique_ptr<env::Listener> plain);
+  /// Clients that were presented the peering certificate are not authenticated, and go to `on_peer` instead.
+  std::unique_ptr<env::Listener> grpc(std::unique_ptr<env::Listener> plain, rpc::Port::Take on_peer);
   /// How servers of a datacenter are reached.
   rpc::ServerConnection::Dial dial(std::string datacenter, Duration timeout = std::chrono::seconds(3),
                                    rpc::Protocol greeting = rpc::Protocol::kTls);
@@ -94,6 +101,9 @@ class AgentTls final : public rpc::Port::Guard {
 
   void accept(std::unique_ptr<env::Stream> stream, const std::shared_ptr<const tls::Context>& context,
               Duration timeout, rpc::Port::Take secured);
+  void accept_grpc(std::unique_ptr<env::Stream> stream, rpc::Port::Take on_client, rpc::Port::Take on_peer);
+  /// The key of a new entry in accepting_, for which it makes room.
+  std::uint64_t next_handshake();
   void greet(Dialling dialling, const std::string& datacenter);
   std::string server_name(const std::string& datacenter) const {
     return "server." + datacenter + "." + setup_.domain;
@@ -103,6 +113,7 @@ class AgentTls final : public rpc::Port::Guard {
   env::Env& env_;
   Setup setup_;
   Issued issued_;
+  std::string peering_name_, peering_identity_;
   std::function<void(const ForChecks&)> checks_listener_;
   std::uint64_t last_number_ = 0;
   std::map<std::uint64_t, std::unique_ptr<tls::Handshake>> accepting_;

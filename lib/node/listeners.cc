@@ -20,6 +20,12 @@ using env::Endpoint;
 /// keeps answers of its own.
 constexpr unsigned kMaxDnsThreads = 4;
 
+/// Peers present no certificate, so they reach only the service that authenticates them by a secret.
+constexpr grpc::ConnectionPolicy kPeerPolicy{
+    .path_prefix = "/hashicorp.consul.internal.peerstream.PeerStreamService/",
+    .max_message_bytes = std::size_t{50} << 20,
+    .stream_window_bytes = grpc::kWanWindowBytes};
+
 /// Where a service listens: at its own addresses, or the client addresses; nowhere if its port is off.
 std::vector<Endpoint> endpoints(const std::vector<std::string>& own, const std::vector<std::string>& client,
                                 int port) {
@@ -170,8 +176,9 @@ Status Listeners::listen_http() {
 }
 
 Status Listeners::listen_grpc(bool secured) {
-  if (parts_.grpc == nullptr) return {};
-  if (secured && !parts_.tls.serves_grpc()) {
+  const bool for_peers = secured && accepts_peers(parts_.config);
+  if (!parts_.has_grpc_services && !for_peers) return {};
+  if (secured && !for_peers && !parts_.tls.serves_grpc()) {
     if (parts_.config.ports.grpc_tls != agent::kPortOff)
       parts_.env.log().write(Level::kWarn, "agent",
                              "ports.grpc_tls is not served: tls.grpc.cert_file is not set");
@@ -179,8 +186,11 @@ Status Listeners::listen_grpc(bool secured) {
   }
   auto listeners = open_grpc_port(parts_.env, parts_.config, secured);
   if (!listeners.ok()) return listeners.status();
+  const auto on_peer = [&server = parts_.grpc](std::unique_ptr<env::Stream> stream) {
+    server.accept(std::move(stream), kPeerPolicy);
+  };
   for (std::unique_ptr<env::Listener>& listener : *listeners)
-    parts_.grpc->serve(secured ? parts_.tls.grpc(std::move(listener)) : std::move(listener));
+    parts_.grpc.serve(secured ? parts_.tls.grpc(std::move(listener), on_peer) : std::move(listener));
   return {};
 }
 

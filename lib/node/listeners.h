@@ -30,7 +30,8 @@ class Listeners {
     model::Backend& backend;
     http1::Server& http;
     bool dns_over_udp;
-    grpc::Server* grpc = nullptr;  ///< null: no gRPC port is opened
+    grpc::Server& grpc;
+    bool has_grpc_services;  ///< other than peering
   };
   explicit Listeners(const Parts& parts) : parts_(parts), forwarder_(parts.env) {}
 

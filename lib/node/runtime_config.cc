@@ -361,6 +361,7 @@ void set_node(Members& out, const agent::Config& config, const agent::AgentIdent
   out.set("Bootstrap", config.bootstrap);
   out.set("BootstrapExpect", config.bootstrap_expect);
   out.set("ConnectEnabled", config.connect_enabled);
+  out.set("PeeringEnabled", config.peering_enabled);
   out.set("DataDir", config.data_dir);
   out.set("Datacenter", config.datacenter);
   out.set("DevMode", config.dev_mode);

@@ -340,7 +340,7 @@ constexpr AgentKey kKeys[] = {
      [](Draft& to, const Draft& from) { to.config_entries = from.config_entries; },
      [](const Draft& a, const Draft& b) { return a.config_entries == b.config_entries; }},
     at<&C::enable_central_service_config>("enable_central_service_config"),
-    later("peering.enabled", Type::kBool),
+    at<&C::peering_enabled>("peering.enabled"),
     at<&D::primary_gateways>("primary_gateways", kLater),
     later("primary_gateways_interval", Type::kDuration),
     later("xds.update_max_per_second", Type::kFloat),

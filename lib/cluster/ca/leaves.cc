@@ -83,8 +83,8 @@ struct Leaves::Fetch {
   Status status{};
 };
 
-Leaves::Leaves(env::Env& env, model::Backend& backend, std::string datacenter)
-    : env_(env), backend_(backend), datacenter_(std::move(datacenter)) {}
+Leaves::Leaves(env::Env& env, model::Backend& backend, std::string datacenter, Subject subject)
+    : env_(env), backend_(backend), datacenter_(std::move(datacenter)), subject_(subject) {}
 
 Leaves::~Leaves() {
   roots_.reset();
@@ -197,6 +197,10 @@ void Leaves::fetch(Entry& entry, std::string datacenter, const std::string& trus
   fetch->leaf.service = entry.service;
   fetch->leaf.uri =
       model::service_uri(trust_domain, datacenter.empty() ? datacenter_ : datacenter, entry.service);
+  if (subject_ == Subject::kServer) {
+    fetch->leaf.uri = model::server_uri(trust_domain, datacenter_);
+    fetch->dns_names.push_back(model::peering_server_name(trust_domain, datacenter_));
+  }
   fetch->datacenter = std::move(datacenter);
   const std::vector<Waiter>& waiters = entry.askers.empty() ? entry.parked : entry.askers;
   if (!waiters.empty()) fetch->call.token = waiters.back().call.token;

@@ -28,8 +28,11 @@ namespace discovery::mesh {
 /// Threads: the loop's. Cryptography runs off it.
 class Leaves final : public model::LeafSource, private model::Sink {
  public:
+  /// Whom the certificates identify. For a server, LeafQuery::service only names the cache entry.
+  enum class Subject : std::uint8_t { kService, kServer };
+
   /// `backend` outlives it. `datacenter` is this agent's.
-  Leaves(env::Env& env, model::Backend& backend, std::string datacenter);
+  Leaves(env::Env& env, model::Backend& backend, std::string datacenter, Subject subject = Subject::kService);
   /// Whoever waits gets kCancelled.
   ~Leaves() override;
   Leaves(const Leaves&) = delete;
@@ -79,6 +82,7 @@ class Leaves final : public model::LeafSource, private model::Sink {
   env::Env& env_;
   model::Backend& backend_;
   const std::string datacenter_;
+  const Subject subject_;
   base::Lifetime lifetime_;
   std::map<std::string, std::unique_ptr<Entry>, std::less<>> entries_;
   std::size_t waiting_ = 0;

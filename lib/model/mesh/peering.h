@@ -110,9 +110,10 @@ enum class PeeringVerb : std::uint8_t {
   kWriteSecret,
   /// \name Requests, which the leader turns into the changes above. They never enter the log.
   /// @{
-  kGenerateToken,  ///< takes name, meta and manual_server_addresses; the token is Outcome::id
-  kEstablish,      ///< takes name, meta and PeeringChange::token
-  kMarkDeleted,    ///< takes the name
+  kGenerateToken,   ///< takes name, meta and manual_server_addresses; the token is Outcome::id
+  kEstablish,       ///< takes name, meta and PeeringChange::token
+  kMarkDeleted,     ///< takes the name
+  kExchangeSecret,  ///< takes the secret's peering_id and establishment; the stream secret is Outcome::id
   /// @}
 };
 /// One change of what is known of another cluster.

@@ -92,4 +92,12 @@ std::string service_uri(std::string_view trust_domain, std::string_view datacent
          base::percent_encode(datacenter, kPlain) + "/svc/" + base::percent_encode(service, kPlain);
 }
 
+std::string server_uri(std::string_view trust_domain, std::string_view datacenter) {
+  return "spiffe://" + std::string(trust_domain) + "/agent/server/dc/" + std::string(datacenter);
+}
+
+std::string peering_server_name(std::string_view trust_domain, std::string_view datacenter) {
+  return "server." + std::string(datacenter) + ".peering." + std::string(trust_domain);
+}
+
 }  // namespace discovery::model

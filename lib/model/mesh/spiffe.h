@@ -33,4 +33,10 @@ std::optional<SpiffeId> parse_spiffe_id(std::string_view uri);
 /// The URI of a service.
 std::string service_uri(std::string_view trust_domain, std::string_view datacenter, std::string_view service);
 
+/// The URI of a datacenter's servers.
+std::string server_uri(std::string_view trust_domain, std::string_view datacenter);
+
+/// The TLS server name by which peers dial them.
+std::string peering_server_name(std::string_view trust_domain, std::string_view datacenter);
+
 }  // namespace discovery::model
