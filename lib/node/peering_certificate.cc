@@ -10,8 +10,6 @@ namespace {
 
 constexpr Duration kSigningRetryStep = std::chrono::milliseconds(100);
 constexpr Duration kMaxSigningRetry = std::chrono::seconds(5);
-/// Each new Consul leader replaces the server management token.
-constexpr Duration kServerTokenRefresh = std::chrono::seconds(20);
 /// A few failures are normal while a cluster forms.
 constexpr int kSigningFailuresPerWarning = 10;
 
@@ -32,7 +30,6 @@ void PeeringCertificate::request() {
   model::LeafQuery query{.service = "server"};
   if (installed_) query.min_index = std::max<Index>(installed_->index.modify, 1);
   if (parts_.config.acl.enabled) {
-    query.wait = kServerTokenRefresh;
     query.call.token = parts_.server_token();
     if (query.call.token.empty()) return request_in(kSigningRetryStep);
   }

@@ -117,6 +117,37 @@ class Http2(unittest.TestCase):
         self.assertRaises(subprocess.CalledProcessError, self.call, ADS)
         self.assertIn("grpc-status: 3", self.call(ADS, "--cert", self.cert, "--key", self.key))
 
+    def call_as_peer(self, path):
+        """The headers of a gRPC call by the peering server name that trusts only the active root; empty if TLS fails."""
+        roots = json.loads(self.agent.request("GET", "/v1/connect/ca/roots")[1])
+        trusted = pathlib.Path(self.folder, "root.pem")
+        trusted.write_text("".join(root["RootCert"] for root in roots["Roots"] if root["Active"]))
+        host = f"server.dc1.peering.{roots['TrustDomain']}:{self.grpc_tls}"
+        try:
+            return self.curl("-i", "-H", "content-type: application/grpc", "--cacert", trusted,
+                             "--resolve", f"{host}:127.0.0.1", f"https://{host}{path}", body=bytes(5)).decode()
+        except subprocess.CalledProcessError as failure:
+            return failure.stdout.decode()
+
+    def test_peers_need_no_certificate_and_reach_no_other_service(self):
+        self.config["tls"]["grpc"] = {"verify_incoming": True}
+        self.start()
+        eventually("a certificate", lambda: "grpc-status: 7" in self.call_as_peer(ADS))
+        self.assertEqual(self.agent.request("PUT", "/v1/agent/reload")[0], 200)
+        self.assertIn("grpc-status: 12", self.call_as_peer("/hashicorp.consul.internal.peerstream.PeerStreamService/None"))
+        self.assertRaises(subprocess.CalledProcessError, self.call, ADS)
+        self.assertIn("grpc-status: 3", self.call(ADS, "--cert", self.cert, "--key", self.key))
+
+    def test_peering_certificate_follows_the_root_under_acls(self):
+        self.agent = Agent(self.folder, {
+            "ports": {"grpc_tls": self.grpc_tls},
+            "acl": {"enabled": True, "default_policy": "deny", "tokens": {"initial_management": "root"}}})
+        self.addCleanup(self.agent.kill)
+        eventually("a certificate", lambda: "grpc-status: 7" in self.call_as_peer(ADS))
+        rotation = {"Provider": "consul", "Config": {"PrivateKeyType": "ec", "PrivateKeyBits": 384}}
+        self.assertEqual(self.agent.request("PUT", "/v1/connect/ca/configuration?token=root", rotation)[0], 200)
+        eventually("a certificate of the new root", lambda: "grpc-status: 7" in self.call_as_peer(ADS))
+
     def test_grpc_on_a_unix_socket(self):
         path = pathlib.Path(self.folder, "grpc.sock")
         self.config |= {"addresses": {"grpc_tls": f"unix://{path}"}, "unix_sockets": {"mode": "0600"}}

@@ -266,6 +266,11 @@ void Leaves::take(Fetch& fetch) {
 void Leaves::fail(Entry& entry, const Status& status) {
   const Duration now = env_.clock().monotonic();
   entry.fetching = false;
+  if (subject_ == Subject::kServer) {
+    // The caller retries with the current server token, which a restore or a new Consul leader replaces.
+    end(std::exchange(entry.parked, {}), status);
+    return end(std::exchange(entry.askers, {}), status);
+  }
   entry.renew_at = std::max(entry.renew_at, now + env_.random().below(kSpread) + kPause);
   arm(entry);
   const bool valid = entry.leaf && now < entry.ends_at;
@@ -313,8 +318,9 @@ void Leaves::on_answer(const model::Answer& answer) {
     if (std::exchange(entry->root_moved, true)) continue;
     // Proxies reject a leaf of a former trust domain, so its replacement cannot wait.
     const bool usable = entry->leaf->uri.starts_with("spiffe://" + authority->trust_domain() + "/");
+    const bool spread = usable && subject_ == Subject::kService;  // servers are few
     entry->renew_at =
-        std::min(entry->renew_at, now + env_.random().below(usable ? Duration(kSpread) : kPause));
+        std::min(entry->renew_at, now + env_.random().below(spread ? Duration(kSpread) : kPause));
     arm(*entry);
   }
 }

@@ -28,7 +28,8 @@ namespace discovery::mesh {
 /// Threads: the loop's. Cryptography runs off it.
 class Leaves final : public model::LeafSource, private model::Sink {
  public:
-  /// Whom the certificates identify. For a server, LeafQuery::service only names the cache entry.
+  /// Whom the certificates identify. For a server, LeafQuery::service only names the cache entry, and
+  /// a failed renewal is reported to the caller.
   enum class Subject : std::uint8_t { kService, kServer };
 
   /// `backend` outlives it. `datacenter` is this agent's.
