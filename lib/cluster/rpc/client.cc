@@ -8,7 +8,10 @@
 #include <string_view>
 #include <utility>
 
+#include "lib/cluster/rpc/grpc_connection.h"
+#include "lib/cluster/rpc/grpc_metadata.h"
 #include "lib/cluster/rpc/methods.h"
+#include "lib/cluster/rpc/peering_calls.h"
 #include "lib/cluster/rpc/sharing.h"
 #include "lib/foundation/codec/msgpack.h"
 #include "lib/foundation/env/env.h"
@@ -82,6 +85,8 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
     std::function<std::string(Duration passed, Index again)> shorten{};
     bool repeats = false;     ///< see RequestHead
     bool for_leader = false;  ///< see Options::asks_leader
+    /// The options of a gRPC call, whose `method` is a path; null for other calls.
+    std::unique_ptr<model::Read> grpc{};
   };
 
   Impl(env::Env& env, Options options) : env_(env), options_(std::move(options)) {
@@ -103,6 +108,7 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
       finish(number, calling.request.writes && calling.ticket ? unanswered() : Ending{gone()});
     }
     connections_.clear();
+    grpc_connections_.clear();
   }
 
   env::Env& env() const noexcept { return env_; }
@@ -125,8 +131,11 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
         begin(number);
       }
     }
-    std::erase_if(connections_,
-                  [&](const auto& known) { return !is_server(known.first) && known.second->calls() == 0; });
+    const auto is_obsolete = [&](const auto& known) {
+      return !is_server(known.first) && known.second->calls() == 0;
+    };
+    std::erase_if(connections_, is_obsolete);
+    std::erase_if(grpc_connections_, is_obsolete);
   }
 
   void call(Request request, const Call& how, Done done) {
@@ -157,6 +166,8 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
 
   /// An older server would drop unknown fields of a command silently, so it is asked for its level first.
   void apply(const model::Command& command, Call call_as, Async<model::Outcome>::Callback done) {
+    if (std::optional<PeeringCall> peering = peering_call(command))
+      return apply_by_grpc(*std::move(peering), call_as, std::move(done));
     const unsigned needed = model::feature_level_of(command);
     if (needed == 0) return send_command(command, std::move(call_as), std::move(done));
     constexpr const char* kEmptyMap = "\x80";
@@ -188,7 +199,54 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
          });
   }
 
+  void apply_by_grpc(PeeringCall peering, const Call& call_as, Async<model::Outcome>::Callback done) {
+    Request request{.method = std::move(peering.path),
+                    .arguments = std::move(peering.message),
+                    .writes = true,
+                    .grpc = std::make_unique<model::Read>()};
+    request.grpc->call.token = call_as.token;
+    call(std::move(request), call_as, [done = std::move(done)](const Ending& ending) mutable {
+      if (!ending.reply.ok()) return done(failure_of(ending, true, {}));
+      done(parse_peering_outcome(*ending.reply));
+    });
+  }
+
+  void query_by_grpc(PeeringCall peering, model::Query query, const model::Read& read,
+                     SharedWaits::Answered done) {
+    Request request{.method = std::move(peering.path),
+                    .arguments = std::move(peering.message),
+                    .grpc = std::make_unique<model::Read>(read)};
+    if (read.min_index > 0) request.waits = read.wait > Duration::zero() ? read.wait : kDefaultWait;
+    call(std::move(request), read.call,
+         [this, query = std::move(query), read, done = std::move(done)](const Ending& ending) mutable {
+           if (ending.reply.status().code() == Code::kFailedPrecondition && method_of(query) != nullptr) {
+             // Servers of release 0.1.0 refuse the gRPC service like this, but have Peering.List.
+             return query_by_method(
+                 false, std::move(query), model::Read(read),
+                 [refusal = ending.reply.status(), done = std::move(done)](
+                     const Result<model::Answer>& answer, bool) mutable {
+                   done(answer.ok() || answer.status().code() == Code::kPermissionDenied ? answer : refusal,
+                        false);
+                 });
+           }
+           if (!ending.reply.ok()) return done(failure_of(ending, false, {}), false);
+           Result<model::Value> value = parse_peering_answer(query, *ending.reply);
+           if (!value.ok()) return done(value.status(), false);
+           model::Answer answer{ending.meta, std::make_shared<const model::SharedAnswer>(*std::move(value))};
+           answer.meta.epoch = 1;
+           answer.reply_bytes = ending.reply->size();
+           answer.shared->supersede();
+           done(std::move(answer), false);
+         });
+  }
+
   void query(bool repeats, model::Query&& query, model::Read&& read, SharedWaits::Answered done) {
+    if (std::optional<PeeringCall> peering = peering_call(query))
+      return query_by_grpc(*std::move(peering), std::move(query), read, std::move(done));
+    query_by_method(repeats, std::move(query), std::move(read), std::move(done));
+  }
+
+  void query_by_method(bool repeats, model::Query&& query, model::Read&& read, SharedWaits::Answered done) {
     const QueryMethod* method = method_of(query);
     if (method == nullptr) return done(invalid_argument("there is no RPC method for this question"), false);
     const auto* authority = std::get_if<model::GetAuthority>(&query);
@@ -280,11 +338,12 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
     return answer;
   }
 
-  static Status failure_of(const Ending& ending, bool writes) {
+  static Status failure_of(const Ending& ending, bool writes,
+                           std::string_view prefix = model::kRelayedFailure) {
     const Status& failure = ending.reply.status();
     if (ending.answered) {
       const Code code = ending.has_code ? failure.code() : model::code_of_failure(failure.message(), writes);
-      return {code, std::string(model::kRelayedFailure) + failure.message()};
+      return {code, std::string(prefix) + failure.message()};
     }
     if (writes && ending.sent && failure.code() != Code::kCancelled)
       return {Code::kUnknownOutcome, std::string(model::kRelayedFailure) + failure.message()};
@@ -338,6 +397,7 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
                        calling.until - now > 2 * kLeaderPatience;
     const std::string& server = calling.server = calling.shortcut ? leader_ : servers_.front();
     calling.asked = now;
+    if (calling.request.grpc) return begin_grpc(number, calling);
     auto& connection = connections_[server];
     if (!connection) {
       connection = std::make_unique<ServerConnection>(env_, options_.dial, server, options_.connection);
@@ -346,6 +406,18 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
         calling.shortcut ? kLeaderPatience : std::max(calling.until - now, Duration::zero());
     calling.ticket =
         connection->call(head, calling.request.arguments, timeout,
+                         [this, number](Ending ending) { on_ending(number, std::move(ending)); });
+  }
+
+  void begin_grpc(std::uint64_t number, Calling& calling) {
+    auto& connection = grpc_connections_[calling.server];
+    if (!connection)
+      connection = std::make_unique<GrpcConnection>(env_, options_.dial, calling.server, options_.connection);
+    Request& request = calling.request;
+    const Duration left = std::max(calling.until - calling.asked, Duration::zero());
+    request.grpc->wait = std::max(request.waits - (calling.timeout - left), Duration(1));
+    calling.ticket =
+        connection->call(request.method, request_metadata(*request.grpc), request.arguments, left,
                          [this, number](Ending ending) { on_ending(number, std::move(ending)); });
   }
 
@@ -373,7 +445,8 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
       std::rotate(servers_.begin(), servers_.begin() + 1, servers_.end());
     const Duration now = env_.clock().monotonic();
     // The time for which a blocking query was with a server is no time without one.
-    if (calling.request.shorten && !ending.answered && ending.sent && now - calling.asked > kLongestPause) {
+    if (calling.request.waits > Duration::zero() && !ending.answered && ending.sent &&
+        now - calling.asked > kLongestPause) {
       calling.hold_until = now + options_.hold;
       calling.pause = kFirstPause;
     }
@@ -409,6 +482,7 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
   std::string leader_;                ///< one of them, or empty
   Duration leader_until_{};
   std::map<std::string, std::unique_ptr<ServerConnection>> connections_;
+  std::map<std::string, std::unique_ptr<GrpcConnection>> grpc_connections_;
   std::uint64_t last_number_ = 0;
   std::map<std::uint64_t, Calling> calls_;
   SharedWaits waits_{env_, std::bind_front(&Impl::query, this, true)};

@@ -1,11 +1,14 @@
 #include "lib/cluster/rpc/grpc.h"
 
 #include <optional>
+#include <stop_token>
 #include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
 
+#include "lib/cluster/rpc/grpc_metadata.h"
+#include "lib/cluster/rpc/peering_calls.h"
 #include "lib/cluster/rpc/port.h"
 #include "lib/foundation/base/encoding.h"
 #include "lib/foundation/base/lifetime.h"
@@ -89,6 +92,42 @@ std::string batch(Index index, const std::vector<std::string>& events) {
 
 void refuse(Reply reply, grpc::StatusCode code, std::string_view message) {
   reply.refuse(grpc::trailers_only(code, message));
+}
+
+void respond_once(Reply reply, const std::vector<http2::Field>& head, std::string_view message) {
+  reply.begin(head);
+  reply.send(grpc::frame(message));
+  reply.end(grpc::trailers(grpc::StatusCode::kOk));
+}
+
+void serve_peering(model::Backend& backend, const http2::Incoming& incoming, Reply reply) {
+  const std::optional<std::string_view> message = grpc::only_message(incoming.body);
+  const Result<PeeringRequest> request = parse_peering_call(incoming.path, message.value_or(""));
+  if (request.status().code() == Code::kNotFound)
+    return refuse(std::move(reply), grpc::StatusCode::kUnimplemented, "unknown method " + incoming.path);
+  if (!message)
+    return refuse(std::move(reply), grpc::StatusCode::kInvalidArgument, "the request cannot be read");
+  if (!request.ok()) return reply.refuse(failure_metadata(request.status()));
+  Result<model::Read> read = parse_request_metadata(incoming.fields);
+  if (!read.ok()) return reply.refuse(failure_metadata(read.status()));
+  if (const auto* command = std::get_if<model::Command>(&*request)) {
+    backend.apply(*command, read->call)
+        .then([reply = std::move(reply)](const Result<model::Outcome>& outcome) mutable {
+          if (!outcome.ok()) return reply.refuse(failure_metadata(outcome.status()));
+          respond_once(std::move(reply), grpc::response_head(), encode_peering_outcome(*outcome));
+        });
+    return;
+  }
+  const auto& query = std::get<model::Query>(*request);
+  const std::stop_source stop;
+  read->call.stop = stop.get_token();
+  reply.watch([] {}, [stop] { std::stop_source(stop).request_stop(); });
+  backend.query(query, *std::move(read))
+      .then([query, reply = std::move(reply)](const Result<model::Answer>& answer) mutable {
+        if (!answer.ok()) return reply.refuse(failure_metadata(answer.status()));
+        respond_once(std::move(reply), response_metadata(answer->meta),
+                     encode_peering_answer(query, *answer));
+      });
 }
 
 constexpr std::string_view kTransferPath =
@@ -242,10 +281,9 @@ void GrpcService::accept(std::unique_ptr<env::Stream> stream) {
 
 void GrpcService::serve(const http2::Incoming& request, Reply reply) {
   if (request.path == kTransferPath) return transfer(request, std::move(reply));
-  // By this code Consul's agents know that their proxies need not wait for peers.
-  if (request.path.starts_with("/hashicorp.consul.internal.peering.PeeringService/"))
-    return refuse(std::move(reply), grpc::StatusCode::kFailedPrecondition,
-                  "peering must be enabled to use this endpoint");
+  if (request.path.starts_with("/hashicorp.consul.internal.peering.") ||
+      request.path.starts_with("/hashicorp.consul.internal.peerstream."))
+    return serve_peering(backend_, request, std::move(reply));
   if (request.path != "/subscribe.StateChangeSubscription/Subscribe") {
     const std::string_view path = request.path;
     const std::size_t slash = std::min(path.rfind('/'), path.size());
@@ -283,9 +321,7 @@ void GrpcService::transfer(const http2::Incoming& request, Reply reply) {
         if (!done.ok()) return refuse(std::move(reply), grpc::StatusCode::kUnknown, done.status().message());
         std::string success;
         codec::ProtobufWriter(success).field(1, true);
-        reply.begin(grpc::response_head());
-        reply.send(grpc::frame(success));
-        reply.end(grpc::trailers(grpc::StatusCode::kOk));
+        respond_once(std::move(reply), grpc::response_head(), success);
       });
 }
 

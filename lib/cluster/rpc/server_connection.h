@@ -29,6 +29,7 @@ struct Ending {
   bool has_code = false;      ///< the failure's code is the server's; else it has sent but a text
   Index again = 0;            ///< ResponseHead::again: the call goes on, and will end once more
   std::string leader{};       ///< ResponseHead::leader
+  Meta meta{};                ///< of a gRPC response
 };
 
 /// Calls to one server, each on a stream that it has to itself meanwhile, of one connection, which is opened

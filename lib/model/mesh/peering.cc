@@ -5,6 +5,7 @@
 #include <chrono>
 #include <utility>
 
+#include "lib/foundation/base/invariant.h"
 #include "lib/foundation/codec/protobuf.h"
 #include "lib/model/log/message_type.h"
 #include "lib/model/mesh/peering_snapshot.h"
@@ -218,6 +219,22 @@ Status decode_saved(std::string_view message, StoredSecrets& out, std::vector<st
   return read(message, out, unknown);
 }
 
+std::string encode_saved(const Peering& peering) {
+  std::string message = codec::to_protobuf(peering);
+  codec::ProtobufWriter indexes(message);
+  indexes.field(11, peering.index.create);
+  indexes.field(12, peering.index.modify);
+  return message;
+}
+
+std::string encode_saved(const TrustBundle& bundle) {
+  std::string message = codec::to_protobuf(bundle);
+  codec::ProtobufWriter indexes(message);
+  indexes.field(6, bundle.index.create);
+  indexes.field(7, bundle.index.modify);
+  return message;
+}
+
 std::string_view to_string(PeeringState state) {
   const auto at = static_cast<std::size_t>(state);
   return kStateNames[at < kStateNames.size() ? at : 0];
@@ -249,6 +266,7 @@ std::string from_wire_time(const WireTime& time) {
 }
 
 std::string encode_peering_change(const PeeringChange& change) {
+  base::check_invariant(!change.is_request(), "a peering request is not a log entry");
   std::string entry(1, static_cast<char>(kTypes[static_cast<std::size_t>(change.verb)]));
   switch (change.verb) {
     case PeeringVerb::kWrite:

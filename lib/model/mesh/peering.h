@@ -131,6 +131,7 @@ Status check_peer_name(std::string_view name);
 
 /// \name The log's form: a message type, and what follows it as protocol buffer
 /// @{
+/// REQUIRES: the change is not a request.
 std::string encode_peering_change(const PeeringChange& change);
 /// Whether entries of this type are changes of peerings.
 bool is_peering_change(std::uint8_t type);

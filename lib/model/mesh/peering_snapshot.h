@@ -16,4 +16,8 @@ Status decode_saved(std::string_view message, Peering& out, std::vector<std::str
 Status decode_saved(std::string_view message, TrustBundle& out, std::vector<std::string>& unknown);
 Status decode_saved(std::string_view message, StoredSecrets& out, std::vector<std::string>& unknown);
 
+/// The inverse of decode_saved(). A peering's secrets, bundle and stream status are left out.
+std::string encode_saved(const Peering& peering);
+std::string encode_saved(const TrustBundle& bundle);
+
 }  // namespace discovery::model

@@ -51,7 +51,7 @@ void describe_wire(Archive& archive, R& event) {
   archive.field(10, event.health);
 }
 
-/// The data of all DATA frames, and the types of the others, in what a server of HTTP/2 has sent.
+/// The data that a server has sent on stream 1, the subscription. The capture also holds a second call.
 std::string data_of(std::string_view bytes) {
   std::string data;
   while (bytes.size() >= 9) {
@@ -59,7 +59,7 @@ std::string data_of(std::string_view bytes) {
       return static_cast<std::size_t>(static_cast<unsigned char>(bytes[at]));
     };
     const std::size_t size = number(0) << 16U | number(1) << 8U | number(2);
-    if (bytes[3] == 0) data += bytes.substr(9, size);
+    if (bytes[3] == 0 && number(8) == 1) data += bytes.substr(9, size);
     bytes.remove_prefix(std::min(bytes.size(), 9 + size));
   }
   return data;

@@ -1,4 +1,4 @@
-// The Peering RPC service. These methods are extensions; Consul's agents use gRPC for peerings.
+// The Peering RPC service. Agents of release 0.1.0 use these extensions instead of gRPC (peering_calls.h).
 
 #include "lib/model/mesh/peering.h"
 
@@ -39,6 +39,10 @@ struct PeeringRows {
   }
 };
 
+bool is_peering_log_entry(const model::Command& command) {
+  return !std::get<model::PeeringCommand>(command).change->is_request();
+}
+
 Result<Change> read_peering_change(std::string_view bytes) {
   std::map<std::string, std::string> arguments;
   if (Status status = codec::from_msgpack(bytes, arguments); !status.ok()) return status;
@@ -57,8 +61,8 @@ constexpr QueryMethod kPeeringQueries[] = {
 };
 
 constexpr ChangeMethod kPeeringCommands[] = {
-    {"Peering.Apply", kIndexOf<model::PeeringCommand, model::Command>, "", nullptr, read_peering_change,
-     write_peering_change, &Done::write, &Done::read},
+    {"Peering.Apply", kIndexOf<model::PeeringCommand, model::Command>, "", is_peering_log_entry,
+     read_peering_change, write_peering_change, &Done::write, &Done::read},
 };
 
 }  // namespace
