@@ -119,6 +119,9 @@ std::unique_ptr<Command> make_rtt();
 std::unique_ptr<Command> make_services_deregister();
 std::unique_ptr<Command> make_services_register();
 
+// services_export.cc
+std::unique_ptr<Command> make_services_export();
+
 // session.cc
 std::unique_ptr<Command> make_session_create();
 std::unique_ptr<Command> make_session_destroy();

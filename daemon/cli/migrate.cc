@@ -4,6 +4,7 @@
 #include <rapidjson/pointer.h>
 
 #include "daemon/cli/commands.h"
+#include "daemon/cli/format.h"
 #include "daemon/cli/http_options.h"
 #include "daemon/cli/reply.h"
 
@@ -44,8 +45,20 @@ void look_at_health(const rapidjson::Value& state, Obstacles& found) {
     found.emplace_back("not all are well: see `operator autopilot state`, and mend that first");
 }
 
-void look_at_peering(const rapidjson::Value& peering, Obstacles& found) {
-  found.push_back("no services would be exchanged with " + text_of(peering, "Name"));
+void advise_on_peering(Context& context, const rapidjson::Value& peering) {
+  const std::string name = text_of(peering, "Name"), state = text_of(peering, "State");
+  if (state != "ACTIVE") {
+    context.out << "WARN  peerings: " << name << " is " << state
+                << ", not ACTIVE: it will not learn of the new servers until it connects\n";
+  }
+  const rapidjson::Value* const addresses = find_member(peering, "PeerServerAddresses");
+  if (addresses != nullptr && !texts_in(*addresses).empty()) {
+    context.out << "note  peerings: the new servers must reach " << name << " at "
+                << join(texts_in(*addresses), ", ") << ", or at the external addresses in its token\n";
+  } else {
+    context.out << "note  peerings: set ports.grpc_tls on the new servers and let " << name
+                << " reach it; external addresses in its token must lead to them\n";
+  }
 }
 
 void look_at_authority(const rapidjson::Value& config, Obstacles& found) {
@@ -82,12 +95,14 @@ struct Concern {
   const char* path;
   void (*look)(const rapidjson::Value& answer, Obstacles& found);  ///< of a list: at each row
   const char* unused = nullptr;  ///< what a refusal says where the feature is off
+  /// Instead of `look`: prints what a row of a list requires, without stopping the migration.
+  void (*advise)(Context& context, const rapidjson::Value& row) = nullptr;
 };
 constexpr Concern kConcerns[] = {
     {"configuration", "/v1/agent/self", look_at_agent},
     {"versions", "/v1/agent/members", look_at_server},
     {"servers", "/v1/operator/autopilot/state", look_at_health},
-    {"peerings", "/v1/peerings", look_at_peering, "must be enabled"},
+    {"peerings", "/v1/peerings", nullptr, "must be enabled", advise_on_peering},
     {"certificate authority", "/v1/connect/ca/configuration", look_at_authority, "must be enabled"},
     {"proxies", "/v1/internal/ui/nodes", look_at_proxies},
     {"proxy-defaults", "/v1/config/proxy-defaults", look_at_extensions},
@@ -100,11 +115,11 @@ Result<rapidjson::Document> fetch_document(ApiClient& client, const char* path) 
   return body.ok() ? parse_reply(*body) : body.status();
 }
 
-Obstacles obstacles(ApiClient& client, const Concern& concern) {
-  const Result<rapidjson::Document> answer = fetch_document(client, concern.path);
+Obstacles obstacles(const Result<rapidjson::Document>& answer, const Concern& concern) {
   if (concern.unused != nullptr && answer.status().message().find(concern.unused) != std::string::npos)
     return {};
   if (!answer.ok()) return {"not known: " + answer.status().message()};
+  if (concern.look == nullptr) return {};
   Obstacles found;
   if (answer->IsObject()) concern.look(*answer, found);
   if (answer->IsArray())
@@ -137,8 +152,12 @@ class MigrateCheck final : public Command {
     if (const auto there = client->send({.path = "/v1/status/leader"}); !there.ok())
       return fail(context, there.status().message());
     bool clear = true;
-    for (const Concern& concern : kConcerns)
-      clear = report_concern(context, concern.title, obstacles(*client, concern)) && clear;
+    for (const Concern& concern : kConcerns) {
+      const Result<rapidjson::Document> answer = fetch_document(*client, concern.path);
+      clear = report_concern(context, concern.title, obstacles(answer, concern)) && clear;
+      if (concern.advise == nullptr || !answer.ok() || !answer->IsArray()) continue;
+      for (const rapidjson::Value& row : answer->GetArray()) concern.advise(context, row);
+    }
     if (clear) context.out << "\nNothing stands in the way. Save a snapshot, then add the first server.\n";
     return clear ? kExitSuccess : kExitFailure;
   }

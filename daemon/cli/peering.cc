@@ -1,3 +1,4 @@
+#include <algorithm>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -56,6 +57,16 @@ std::size_t count_of(const rapidjson::Value& peering, const char* services) {
   const rapidjson::Value* const stream = find_member(peering, "StreamStatus");
   const rapidjson::Value* const list = stream == nullptr ? nullptr : find_member(*stream, services);
   return list == nullptr ? 0 : texts_in(*list).size();
+}
+
+/// A time of the stream status, as Go prints one.
+std::string stream_time(const rapidjson::Value& peering, const char* member) {
+  const rapidjson::Value* const stream = find_member(peering, "StreamStatus");
+  std::string time = stream == nullptr ? std::string() : text_of(*stream, member);
+  if (time.empty()) return "<nil>";
+  std::replace(time.begin(), time.end(), 'T', ' ');
+  if (time.ends_with('Z')) time.replace(time.size() - 1, 1, " +0000 UTC");
+  return time;
 }
 
 std::vector<std::string> meta_of(const rapidjson::Value& peering) {
@@ -195,11 +206,13 @@ class PeeringRead final : public PeeringCommand {
                 << "\nPeer CA Pems:          "
                 << (certificates == nullptr ? 0 : texts_in(*certificates).size()) << '\n';
     if (const rapidjson::Value* addresses = find_member(peering, "PeerServerAddresses")) {
-      context.out << "Peer Server Addresses:\n";
-      for (const std::string& address : texts_in(*addresses)) context.out << "    " << address << '\n';
+      context.out << "Peer Server Addresses:\n    " << join(texts_in(*addresses), "    ");
     }
     context.out << "\nImported Services: " << count_of(peering, "ImportedServices")
                 << "\nExported Services: " << count_of(peering, "ExportedServices")
+                << "\n\nLast Heartbeat:    " << stream_time(peering, "LastHeartbeat")
+                << "\nLast Send:         " << stream_time(peering, "LastSend")
+                << "\nLast Receive:      " << stream_time(peering, "LastReceive")
                 << "\n\nCreate Index: " << number_of(peering, "CreateIndex")
                 << "\nModify Index: " << number_of(peering, "ModifyIndex") << "\n\n";
   }

@@ -48,9 +48,9 @@ TEST_CASE("cli: commands of Consul's that are not there yet", "[cli]") {
       CHECK(run.err.starts_with("discoveryd: the command \"" + name + "\" is not supported: agents "));
     }
   }
-  CHECK(run_cli({"services", "export"}).err ==
-        "discoveryd: the command \"services export\" is not supported: services are not exchanged with "
-        "peers\n");
+  CHECK(run_cli({"services", "exported-services"}).err ==
+        "discoveryd: the command \"services exported-services\" is not supported: use `peering read "
+        "-format=json`\n");
   CHECK(run_cli({"login", "-aws-region=x"}).err.starts_with("flag -aws-region is not supported: "));
 }
 
