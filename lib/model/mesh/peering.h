@@ -110,9 +110,10 @@ enum class PeeringVerb : std::uint8_t {
   kWriteSecret,
   /// \name Requests, which the leader turns into the changes above. They never enter the log.
   /// @{
-  kGenerateToken,  ///< takes name, meta and manual_server_addresses; the token is Outcome::id
-  kEstablish,      ///< takes name, meta and PeeringChange::token
-  kMarkDeleted,    ///< takes the name
+  kGenerateToken,   ///< takes name, meta and manual_server_addresses; the token is Outcome::id
+  kEstablish,       ///< takes name, meta and PeeringChange::token
+  kMarkDeleted,     ///< takes the name
+  kExchangeSecret,  ///< takes the secret's peering_id and establishment; the stream secret is Outcome::id
   /// @}
 };
 /// One change of what is known of another cluster.
@@ -130,6 +131,7 @@ Status check_peer_name(std::string_view name);
 
 /// \name The log's form: a message type, and what follows it as protocol buffer
 /// @{
+/// REQUIRES: the change is not a request.
 std::string encode_peering_change(const PeeringChange& change);
 /// Whether entries of this type are changes of peerings.
 bool is_peering_change(std::uint8_t type);

@@ -16,8 +16,9 @@ Status decode_saved(std::string_view message, Peering& out, std::vector<std::str
 Status decode_saved(std::string_view message, TrustBundle& out, std::vector<std::string>& unknown);
 Status decode_saved(std::string_view message, StoredSecrets& out, std::vector<std::string>& unknown);
 
+std::string encode_saved_secrets(const Peering& peering);
+/// The inverse of decode_saved(). A peering's secrets, bundle and stream status are left out.
 std::string encode_saved(const Peering& peering);
 std::string encode_saved(const TrustBundle& bundle);
-std::string encode_saved_secrets(const Peering& peering);
 
 }  // namespace discovery::model
