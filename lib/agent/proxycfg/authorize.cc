@@ -28,6 +28,9 @@ bool requires_jwt(const model::Intention& intention) {
 
 Decision authorize(const ProxyConfig& config, std::string_view peer_uri) {
   const std::optional<model::SpiffeId> peer = parse_service_id(peer_uri);
+  if (const auto other = peer ? std::nullopt : model::parse_spiffe_id(peer_uri);
+      other && other->kind == model::SpiffeId::Kind::kMeshGateway)
+    return {false, "a mesh gateway forwards HTTP requests of cluster peers, which need Envoy"};
   if (!peer) return {false, base::go_quote(peer_uri) + " is not the SPIFFE ID of a service"};
   if (!base::equal_ignoring_case(peer->trust_domain, config.authority->trust_domain()))
     return {false, "the trust domain " + base::go_quote(peer->trust_domain) + " is not this mesh's"};

@@ -5,6 +5,7 @@
 #include <chrono>
 #include <set>
 
+#include "lib/agent/proxycfg/peer_builder.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/foundation/hcl/hcl.h"
 #include "lib/model/catalog/prepared_query.h"
@@ -127,9 +128,11 @@ class Builder {
     model::LeafPtr leaf = reader_.leaf(service, {}, need);
     const auto matches = reader_.rows<model::IntentionLists>(model::MatchIntentions{false, {service}}, need,
                                                              {"intentions of", service});
+    std::vector<PeerTrust> consumers = for_envoy() ? peers_.consumers_of(service) : std::vector<PeerTrust>();
     if (!leaf || !matches) return false;
     Identity& identity = config_.identities[service];
     identity.leaf = std::move(leaf);
+    identity.peers = std::move(consumers);
     if (!matches->empty()) identity.intentions = matches->front().second;
     if (!for_envoy()) return true;
     for (const std::string& provider : jwt_providers(identity.intentions))
@@ -138,6 +141,8 @@ class Builder {
   }
 
   InstancesPtr read_instances(const InstanceKey& key) {
+    if (key.source == KeySource::kNone) return nullptr;
+    if (!key.peer.empty()) return for_envoy() ? peers_.add_import(key) : nullptr;
     const std::string datacenter = key.datacenter == settings_.datacenter ? std::string() : key.datacenter;
     if (key.source == KeySource::kPreparedQuery) {
       const auto results = reader_.rows<model::QueryExecutions>(
@@ -154,7 +159,6 @@ class Builder {
                                                     R"(Service.Kind == "mesh-gateway")");
     }
     query.service = key.service;
-    query.peer = key.peer;
     if (key.source == KeySource::kMesh) query.role = model::ServiceRole::kConnect;
     return reader_.rows<model::CheckServiceNodes>(std::move(query), Need::kOptional,
                                                   {"instances of", key.service}, datacenter, key.filter);
@@ -169,12 +173,23 @@ class Builder {
     return key;
   }
 
+  /// A peer's instances are its mesh gateways, so every mode but "local" means "remote".
+  void add_peer_target(Upstream& upstream, const std::string& id, InstanceKey key, std::string_view mode) {
+    upstream.targets[id] = add_instances(std::move(key));
+    if (for_envoy() && mode == "local")
+      upstream.gateways[id] = add_instances({KeySource::kMeshGateways, {}, settings_.datacenter});
+  }
+
   void add_targets(Upstream& upstream) {
     const bool direct = config_.consumer == Consumer::kGrpcClient;
     for (const auto& [id, target] : upstream.chain->targets) {
-      upstream.targets[id] = add_instances({direct ? KeySource::kPlain : KeySource::kMesh, target.service,
-                                            target.datacenter, target.filter, target.peer});
-      if (direct || !target.peer.empty() || target.datacenter == settings_.datacenter) continue;
+      if (!target.peer.empty()) {
+        add_peer_target(upstream, id, {.service = target.service, .peer = target.peer}, target.mesh_gateway);
+        continue;
+      }
+      upstream.targets[id] = add_instances(
+          {direct ? KeySource::kPlain : KeySource::kMesh, target.service, target.datacenter, target.filter});
+      if (direct || target.datacenter == settings_.datacenter) continue;
       if (target.mesh_gateway != "local" && target.mesh_gateway != "remote") continue;
       upstream.gateways[id] =
           add_instances({KeySource::kMeshGateways,
@@ -192,7 +207,11 @@ class Builder {
                          definition.datacenter.empty() ? settings_.datacenter : definition.datacenter});
       return;
     }
-    if (!definition.destination_peer.empty()) return;
+    if (!definition.destination_peer.empty()) {
+      const std::string& mode = definition.mesh_gateway.mode;
+      return add_peer_target(upstream, "", {.service = name, .peer = definition.destination_peer},
+                             mode.empty() ? config_.service->proxy->mesh_gateway.mode : mode);
+    }
     upstream.chain = reader_.first<model::DiscoveryChains>(chain_query(definition), Need::kOptional,
                                                            {"discovery chain of", name});
     if (upstream.chain) add_targets(upstream);
@@ -227,22 +246,25 @@ class Builder {
   }
 
   void add_transparent_upstreams(const model::ConnectProxy& proxy) {
-    std::map<std::string_view, const model::Upstream*> configured;
+    std::map<model::PeeredService, const model::Upstream*> configured;
     for (const model::Upstream& upstream : proxy.upstreams) {
-      if (upstream.destination_type != "prepared_query" && upstream.destination_peer.empty() &&
-          upstream.datacenter.empty())
-        configured.emplace(upstream.destination_name, &upstream);
+      if (upstream.destination_type != "prepared_query" && upstream.datacenter.empty())
+        configured.try_emplace({upstream.destination_peer, upstream.destination_name}, &upstream);
     }
-    for (const std::string& service : allowed_upstreams(model::ListUpstreams::Among::kServices)) {
-      auto found = configured.find(service);
-      if (found != configured.end() && !found->second->centrally_configured) continue;
-      if (found == configured.end()) found = configured.find("*");
+    const auto add_implicit = [&](const std::string& peer, const std::string& service) {
+      auto found = configured.find({peer, service});
+      if (found != configured.end() && !found->second->centrally_configured) return;
+      if (found == configured.end()) found = configured.find({"", "*"});
       model::Upstream definition;
       definition.mesh_gateway = proxy.mesh_gateway;
       if (found != configured.end()) definition = *found->second;
       definition.destination_name = service;
+      definition.destination_peer = peer;
       add_upstream(definition);
-    }
+    };
+    for (const std::string& service : allowed_upstreams(model::ListUpstreams::Among::kServices))
+      add_implicit("", service);
+    for (const InstanceKey& key : peers_.list_imports()) add_implicit(key.peer, key.service);
     for (const std::string& service : allowed_upstreams(model::ListUpstreams::Among::kDestinations)) {
       const model::ConfigEntryPtr defaults = add_entry(model::kServiceDefaults, service, Need::kOptional);
       if (defaults && defaults->root().has("Destination"))
@@ -345,7 +367,27 @@ class Builder {
     }
   }
 
+  /// Peers reach only the targets in this datacenter.
+  void add_export(const std::string& service) {
+    Upstream& upstream = config_.upstreams.emplace_back();
+    upstream.definition.destination_name = service;
+    upstream.chain = reader_.first<model::DiscoveryChains>(chain_query(upstream.definition), Need::kOptional,
+                                                           {"discovery chain of", service});
+    if (!upstream.chain) return;
+    for (const auto& [id, target] : upstream.chain->targets) {
+      const bool local = target.datacenter == settings_.datacenter;
+      upstream.targets[id] = add_instances(
+          local ? InstanceKey{KeySource::kMesh, target.service, target.datacenter, target.filter}
+                : InstanceKey{KeySource::kNone});
+    }
+    if (!model::is_http_like(upstream.chain->protocol)) return;
+    if (model::LeafPtr leaf = reader_.mesh_gateway_leaf(name_))
+      config_.identities[name_].leaf = std::move(leaf);
+  }
+
   void add_mesh_gateway() {
+    peers_.add_gateway();
+    for (const auto& [service, consumers] : config_.exports) add_export(service);
     const auto services =
         reader_.rows<model::ServiceTags>(model::ListServices{}, Need::kRequired, {"services"});
     const auto datacenters =
@@ -366,6 +408,7 @@ class Builder {
   ProxyConfig config_;
   const std::string name_;
   std::map<InstanceKey, InstancesPtr> instances_;
+  PeerBuilder peers_{reader_, config_, instances_};
 };
 
 }  // namespace

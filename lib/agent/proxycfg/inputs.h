@@ -4,6 +4,7 @@
 #include <string>
 #include <vector>
 
+#include "lib/agent/proxycfg/snapshot.h"
 #include "lib/model/answer.h"
 #include "lib/model/mesh/leaf.h"
 
@@ -14,6 +15,7 @@ struct Input {
   std::shared_ptr<const model::SharedAnswer> answer{};
   model::LeafPtr leaf{};
   Status error{};
+  std::vector<Result<PeerTrust>> peers{};  ///< the trust bundles in `answer`, validated once for all readers
 };
 
 /// What a computation reads. Asking for an input is what subscribes to it.
@@ -22,7 +24,7 @@ class Inputs {
   virtual ~Inputs() = default;
   /// An empty `datacenter` is the agent's own.
   virtual const Input& read(model::Query query, const std::string& datacenter, const std::string& filter) = 0;
-  virtual const Input& leaf(const std::string& service, const std::vector<std::string>& dns_names) = 0;
+  virtual const Input& leaf(model::LeafQuery query) = 0;
 };
 
 }  // namespace discovery::proxycfg

@@ -17,8 +17,9 @@ class Reader {
  public:
   /// What a failure means for an input that has never had a value.
   enum class Need : std::uint8_t {
-    kRequired,  ///< the result is incomplete
-    kOptional,  ///< the input counts as empty, unless the local servers are merely unreachable
+    kRequired,    ///< the result is incomplete
+    kOptional,    ///< the input counts as empty, unless the local servers are merely unreachable
+    kBestEffort,  ///< the input counts as empty; servers without peering are not even an error
   };
   /// Names an input in error messages.
   struct Subject {
@@ -45,6 +46,11 @@ class Reader {
   }
   model::ConfigEntryPtr entry(std::string_view kind, std::string_view name, Need need);
   model::LeafPtr leaf(const std::string& service, const std::vector<std::string>& dns_names, Need need);
+  /// \name With Need::kBestEffort
+  /// @{
+  model::LeafPtr mesh_gateway_leaf(const std::string& gateway);
+  const std::vector<Result<PeerTrust>>& peers(const model::ListTrustBundles& query);
+  /// @}
 
   bool complete() const { return complete_; }
   /// The failure that keeps the result incomplete, or else any other.

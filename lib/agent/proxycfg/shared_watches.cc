@@ -3,6 +3,8 @@
 #include <stop_token>
 #include <variant>
 
+#include "lib/agent/proxycfg/peer_checks.h"
+
 namespace discovery::proxycfg {
 
 /// One watch, poll or leaf certificate.
@@ -38,7 +40,9 @@ class SharedWatches::Source final : private model::Sink {
           if (!answer.ok()) return retry_leaf(query, answer.status());
           for (const acl::IdentityPtr& caller : std::get<model::Identities>(answer->value())) {
             const Status allowed =
-                caller->require(acl::Resource::kService, acl::Access::kWrite, query.service);
+                query.mesh_gateway
+                    ? caller->require(acl::Resource::kMesh, acl::Access::kWrite)
+                    : caller->require(acl::Resource::kService, acl::Access::kWrite, query.service);
             if (!allowed.ok()) return retry_leaf(query, allowed);
           }
           request_leaf(query);
@@ -83,6 +87,8 @@ class SharedWatches::Source final : private model::Sink {
     timer_->cancel();
     if (input.answer != answer.shared || !input.error.ok()) notify();
     input = {.answer = answer.shared};
+    if (const auto* bundles = std::get_if<model::TrustBundles>(&answer.value()))
+      input.peers = check_bundles(*bundles);
   }
 
   void on_error(const Status& status) override {
@@ -149,11 +155,12 @@ const Input& Computation::read(model::Query query, const std::string& datacenter
   return source->input;
 }
 
-const Input& Computation::leaf(const std::string& service, const std::vector<std::string>& dns_names) {
-  std::string name = "l" + service;
-  for (const std::string& dns_name : dns_names) name += '\0' + dns_name;
+const Input& Computation::leaf(model::LeafQuery query) {
+  std::string name = (query.mesh_gateway ? "g" : "l") + query.service;
+  for (const std::string& dns_name : query.dns_names) name += '\0' + dns_name;
   const auto [source, added] = use(name);
-  if (added) source->watch_leaf({.service = service, .call = {.token = token_}, .dns_names = dns_names});
+  query.call.token = token_;
+  if (added) source->watch_leaf(query);
   return source->input;
 }
 

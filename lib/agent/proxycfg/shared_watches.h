@@ -64,7 +64,7 @@ class Computation final : private Inputs {
   using Source = SharedWatches::Source;
 
   const Input& read(model::Query query, const std::string& datacenter, const std::string& filter) override;
-  const Input& leaf(const std::string& service, const std::vector<std::string>& dns_names) override;
+  const Input& leaf(model::LeafQuery query) override;
   /// The source, and whether it is new.
   std::pair<Source*, bool> use(const std::string& name);
   void release(Source& source);

@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -34,6 +35,7 @@ struct InstanceKey {
     kPlain,          ///< the instances of `service` itself
     kPreparedQuery,  ///< the mesh results of the query named `service`
     kMeshGateways,   ///< the mesh gateways of `datacenter`
+    kNone,           ///< an empty list
   };
   Source source = Source::kMesh;
   std::string service{};
@@ -51,17 +53,44 @@ struct Upstream {
   model::Upstream definition{};
   /// Null for a prepared query or a peer's service, and if the token may not read the service.
   model::DiscoveryChainPtr chain{};
-  /// By target ID, the instances of each target of the chain. A prepared query has one entry, with ID "".
+  /// By target ID, the instances of each target of the chain. A prepared query or a peer's service has one
+  /// entry, with ID "".
   std::map<std::string, InstanceKey> targets{};
   /// By target ID, the mesh gateways to dial instead of the instances, if any.
   std::map<std::string, InstanceKey> gateways{};
   bool operator==(const Upstream&) const = default;
 };
 
+/// The validated trust bundle of a cluster peer.
+struct PeerTrust {
+  std::string name{};
+  std::string trust_domain{};
+  std::string partition{};           ///< in its SPIFFE IDs; empty: the default one
+  std::vector<std::string> roots{};  ///< PEM; not empty
+  bool operator==(const PeerTrust&) const = default;
+};
+
+/// How to call a peer's service. The names are validated and lie in the peer's trust domain.
+struct ImportedService {
+  std::string sni{};
+  std::set<std::string> uris{};  ///< the identities that may answer; not empty
+  std::string protocol{};
+  std::string virtual_address{};
+  bool operator==(const ImportedService&) const = default;
+};
+
+/// Where a mesh gateway forwards the peering streams for one cluster.
+struct PeeringServers {
+  bool is_local = false;
+  std::vector<model::ServiceAddress> addresses{};  ///< the hosts are not validated
+  bool operator==(const PeeringServers&) const = default;
+};
+
 /// A service whose certificate the proxy presents.
 struct Identity {
   model::LeafPtr leaf{};
   model::Intentions intentions{};  ///< with it as the destination, by precedence
+  std::vector<PeerTrust> peers{};  ///< that it is exported to; only for Envoy
   bool operator==(const Identity&) const = default;
 };
 
@@ -85,10 +114,11 @@ struct ProxyConfig {
   bool permissive_mtls = false;
   model::AuthorityPtr authority{};  ///< never null
   /// By service name: the sidecar's destination, an ingress or API gateway itself, or each service behind a
-  /// terminating gateway. With TLS, an ingress gateway's leaf also has its DNS names.
+  /// terminating gateway. With TLS, an ingress gateway's leaf also has its DNS names. A mesh gateway has one
+  /// while it exports an HTTP service.
   std::map<std::string, Identity> identities{};
   /// A sidecar's explicit upstreams, then those that intentions allow a transparent proxy. For an ingress or
-  /// API gateway, one per service that it routes to.
+  /// API gateway, one per service that it routes to. For a mesh gateway, one per exported service.
   std::vector<Upstream> upstreams{};
   model::GatewayServices ingress_services{};  ///< per listener and service, wildcards expanded
   std::map<std::string, LinkedService> linked_services{};
@@ -102,6 +132,14 @@ struct ProxyConfig {
   std::map<std::pair<std::string, std::string>, model::ConfigEntryPtr> entries{};
   /// By name, the host names of each inline certificate in `entries`.
   std::map<std::string, std::vector<std::string>> certificate_hosts{};
+  /// By name, the trusted peers that upstreams lead to; at a mesh gateway, all.
+  std::map<std::string, PeerTrust> peers{};
+  std::map<InstanceKey, ImportedService> imports{};  ///< the services of `peers` that can be called
+  /// At a mesh gateway: by service, those of `peers` that it is exported to.
+  std::map<std::string, std::set<std::string>> exports{};
+  /// At a mesh gateway with PeerThroughMeshGateways: by TLS server name.
+  std::map<std::string, PeeringServers> peering_servers{};
+  std::set<std::string> warnings{};  ///< what was left out of the above, and why
 
   /// The service that the proxy stands for; a gateway's own name.
   std::string_view name() const;

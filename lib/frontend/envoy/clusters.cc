@@ -22,8 +22,10 @@ Json gateway_endpoints(const Context& context) {
   return {{"type", "EDS"}, {"eds_cluster_config", {{"eds_config", context.ads()}}}};
 }
 
+Json no_panic_mode() { return {{"common_lb_config", {{"healthy_panic_threshold", Json::object()}}}}; }
+
 Json discovered_endpoints(const Context& context) {
-  return gateway_endpoints(context).set("common_lb_config", {{"healthy_panic_threshold", Json::object()}});
+  return gateway_endpoints(context).extend(no_panic_mode());
 }
 
 Json fixed_endpoint(Context& context, std::string_view cluster, std::string_view host, std::int64_t port,

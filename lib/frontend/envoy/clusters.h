@@ -18,6 +18,8 @@ bool is_hash_based(const Part& load_balancer);
 /// The milliseconds in `key` if they are positive, or else the default.
 Duration connect_timeout(const Settings& settings, std::string_view key);
 
+/// Unhealthy endpoints are never used.
+Json no_panic_mode();
 /// Endpoints come over the stream, and unhealthy ones are never used.
 Json discovered_endpoints(const Context& context);
 /// The same with Envoy's panic mode: if fewer than half are healthy, all are used.

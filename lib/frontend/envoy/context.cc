@@ -12,7 +12,9 @@ Context::Context(const proxycfg::Snapshot& snapshot)
       trust_domain(config.authority->trust_domain()),
       settings(*this, "the proxy's config", proxy.config.json),
       mesh(entry(model::kMesh, "mesh")),
-      snapshot_(snapshot) {}
+      snapshot_(snapshot) {
+  warnings.insert(config.warnings.begin(), config.warnings.end());
+}
 
 Part Context::entry(std::string_view kind, std::string_view name) const {
   const model::ConfigEntryPtr found = config.entry(kind, name);

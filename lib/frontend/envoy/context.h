@@ -30,6 +30,7 @@ class Context : public Diagnostics {
   const Part mesh;
 
   bool for_grpc() const { return config.consumer == proxycfg::Consumer::kGrpcClient; }
+  bool for_mesh_gateway() const { return config.service->kind == proxycfg::kMeshGateway; }
   /// An empty part if there is no such entry.
   Part entry(std::string_view kind, std::string_view name) const;
   /// Fails, and gives one without a leaf, if there is none.

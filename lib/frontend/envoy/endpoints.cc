@@ -6,6 +6,7 @@
 #include <set>
 #include <vector>
 
+#include "lib/agent/proxycfg/peer_checks.h"
 #include "lib/frontend/dns/ip_address.h"
 
 namespace discovery::envoy {
@@ -92,7 +93,7 @@ InstanceEndpoint endpoint_of(const model::CheckServiceNode& instance, std::strin
   const model::ServiceInstance& service = *instance.service;
   const model::Node& node = *instance.node;
   InstanceEndpoint endpoint{service.address.view(), service.port, service.weights.passing};
-  if (!node.datacenter.empty() && node.datacenter != datacenter) {
+  if (!service.peer.empty() || (!node.datacenter.empty() && node.datacenter != datacenter)) {
     if (const auto wan = service.tagged_addresses.find("wan"); wan != service.tagged_addresses.end()) {
       endpoint.address = wan->second.address;
       if (wan->second.port != 0) endpoint.port = wan->second.port;
@@ -119,6 +120,11 @@ const model::CheckServiceNodes& instances_of(const proxycfg::Snapshot& snapshot,
 }
 
 bool is_ip(std::string_view address) { return dns::IpAddress::parse(address).has_value(); }
+
+bool is_host_name(std::string_view address) {
+  if (address.ends_with('.')) address.remove_suffix(1);
+  return proxycfg::is_plain_name(address) && !is_ip(address);
+}
 
 std::string canonical_ip(std::string_view address) {
   const auto ip = dns::IpAddress::parse(address);

@@ -20,7 +20,7 @@ struct InstanceEndpoint {
   bool healthy = true;
 };
 
-/// Instances outside `datacenter` have their WAN address.
+/// Instances outside `datacenter`, and those of peers, have their WAN address.
 InstanceEndpoint endpoint_of(const model::CheckServiceNode& instance, std::string_view datacenter,
                              bool only_passing);
 /// Empty if the snapshot has no such list.
@@ -28,6 +28,8 @@ const model::CheckServiceNodes& instances_of(const proxycfg::Snapshot& snapshot,
                                              const proxycfg::InstanceKey& key);
 
 bool is_ip(std::string_view address);
+/// Whether it is a well-formed name, and not an IP address.
+bool is_host_name(std::string_view address);
 /// An IP address in its shortest form; empty for anything else.
 std::string canonical_ip(std::string_view address);
 /// The CidrRange of one IP address.

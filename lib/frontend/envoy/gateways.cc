@@ -76,25 +76,30 @@ Assignment subset_assignment(const Context& context, const std::string& service,
   return assignment;
 }
 
-void add_external_cluster(Context& context, const Assignment& instances, Json options) {
+Json named_endpoint(Context& context, const Assignment& instances) {
   const bool only_passing = !instances.only_passing.empty() && instances.only_passing.front();
   std::optional<InstanceEndpoint> named;
   std::size_t count = 0;
   for (const proxycfg::InstanceKey& key : instances.lists) {
     for (const model::CheckServiceNode& instance : context.instances(key)) {
       const InstanceEndpoint endpoint = endpoint_of(instance, instances.datacenter, only_passing);
-      if (!endpoint.address.empty() && !is_ip(endpoint.address) && !(named && named->healthy))
+      if (is_host_name(endpoint.address) && endpoint.port >= 0 && endpoint.port <= Settings::kMaxPort &&
+          !(named && named->healthy))
         named = endpoint;
       ++count;
     }
   }
-  if (!named)
-    return context.add_cluster(instances.name, options.extend(gateway_endpoints(context)), instances);
+  if (!named) return {};
   if (count > 1)
     context.warn(
         concat({"cluster ", instances.name, " uses only the instance with the host name ", named->address}));
-  context.add_cluster(instances.name, options.extend(fixed_endpoint(context, instances.name, named->address,
-                                                                    named->port, named->healthy)));
+  return fixed_endpoint(context, instances.name, named->address, named->port, named->healthy);
+}
+
+void add_external_cluster(Context& context, const Assignment& instances, Json options) {
+  if (const Json named = named_endpoint(context, instances); !named.absent())
+    return context.add_cluster(instances.name, options.extend(named));
+  context.add_cluster(instances.name, options.extend(gateway_endpoints(context)), instances);
 }
 
 }  // namespace discovery::envoy

@@ -22,6 +22,8 @@ std::map<std::string_view, const proxycfg::Upstream*> upstreams_by_service(const
 Json gateway_cluster_options(const Context& context, const Part& resolver, bool remote);
 /// The instances of a subset. No subset means the resolver's default one.
 Assignment subset_assignment(const Context& context, const std::string& service, const std::string& subset);
+/// Members of a cluster for the first healthy instance with a host name. Absent if none has a name.
+Json named_endpoint(Context& context, const Assignment& instances);
 /// Adds a cluster for instances that may have host names. If any has, Envoy resolves the first healthy one.
 void add_external_cluster(Context& context, const Assignment& instances, Json options);
 

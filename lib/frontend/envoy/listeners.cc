@@ -58,6 +58,10 @@ Json original_destination() {
   return extension("envoy.filters.listener.original_dst", "filters.listener.original_dst.v3.OriginalDst");
 }
 
+Json sni_cluster() {
+  return extension("envoy.filters.network.sni_cluster", "filters.network.sni_cluster.v3.SniCluster");
+}
+
 Json filter_chain(const Json& filters, const Json& match, const Json& transport_socket) {
   return {{"filter_chain_match", match}, {"filters", filters}, {"transport_socket", transport_socket}};
 }
@@ -93,13 +97,16 @@ Json http_proxy(Context& context, const HttpProxy& options) {
                 if_set(context.settings.number("max_request_headers_kb", kMaxHeadersKb).value_or(0))}};
   manager.extend(options.routes);
   if (options.from_mesh) manager.extend(request_normalization(context));
-  // As in Consul, a gRPC service gets the header only from a terminating gateway.
-  const bool grpc_sidecar =
-      options.protocol == "grpc" && context.config.service->kind == model::kConnectProxy;
-  if (options.from_mesh && !grpc_sidecar && forwards_client_certificate(context)) {
+  if (options.from_mesh && forwards_client_certificate(context, options.protocol)) {
     manager.set("forward_client_cert_details", "APPEND_FORWARD");
     manager.set("set_current_client_cert_details",
                 {{"subject", true}, {"cert", true}, {"chain", true}, {"dns", true}, {"uri", true}});
+  } else if (options.from_mesh && options.from_peers) {
+    manager.set("forward_client_cert_details", "FORWARD_ONLY");
+  } else if (options.from_peers) {
+    // Without the subject and the DNS names, which are free text of the peer's.
+    manager.set("forward_client_cert_details", "SANITIZE_SET");
+    manager.set("set_current_client_cert_details", {{"cert", true}, {"chain", true}, {"uri", true}});
   }
   return extension("envoy.filters.network.http_connection_manager", kConnectionManager, manager);
 }
@@ -127,8 +134,15 @@ Json request_normalization(Context& context) {
           {"common_http_protocol_options", Json().set("headers_with_underscores_action", underscores)}};
 }
 
-bool forwards_client_certificate(const Context& context) {
+bool forwards_client_certificate(const Context& context, std::string_view protocol) {
+  // As in Consul, a gRPC service gets the header only from a terminating gateway.
+  if (protocol == "grpc" && context.config.service->kind == model::kConnectProxy) return false;
   return !context.mesh.record("HTTP").flag("SanitizeXForwardedClientCert");
+}
+
+Json hide_client_certificate(Context& context, std::string_view service, std::string_view protocol) {
+  if (context.identity(service).peers.empty() || forwards_client_certificate(context, protocol)) return {};
+  return {{"request_headers_to_remove", Json::list({"x-forwarded-client-cert"})}};
 }
 
 }  // namespace discovery::envoy

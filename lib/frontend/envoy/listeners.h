@@ -21,6 +21,8 @@ Json connection_balance(Context& context, const Settings& settings, std::string_
 
 Json tls_inspector();
 Json original_destination();
+/// The network filter that selects the cluster with the connection's server name.
+Json sni_cluster();
 /// `filters` is a list.
 Json filter_chain(const Json& filters, const Json& match = {}, const Json& transport_socket = {});
 Json tcp_proxy(Context& context, std::string_view stat_prefix, std::string_view cluster);
@@ -36,6 +38,9 @@ struct HttpProxy {
   Json filters{};          ///< a list, which comes before the router
   bool from_mesh = false;  ///< whether callers have certificates, and intentions apply
   bool traced = true;
+  /// Whether peers call. With `from_mesh`, the intentions get the caller's name from a mesh gateway; without
+  /// it, this is the gateway that names the caller.
+  bool from_peers = false;
 };
 /// An HTTP connection manager.
 Json http_proxy(Context& context, const HttpProxy& options);
@@ -44,6 +49,9 @@ Json discovered_routes(Context& context, const std::string& name);
 
 /// Members of a connection manager that make intentions and the service see the same request.
 Json request_normalization(Context& context);
-bool forwards_client_certificate(const Context& context);
+/// Whether a service gets the header x-forwarded-client-cert.
+bool forwards_client_certificate(const Context& context, std::string_view protocol);
+/// Members of a virtual host that remove this header if only the intentions of `service` need it.
+Json hide_client_certificate(Context& context, std::string_view service, std::string_view protocol);
 
 }  // namespace discovery::envoy

@@ -1,4 +1,5 @@
-// A mesh gateway forwards TLS connections by their server name, without decrypting them.
+// A mesh gateway forwards TLS connections by their server name, without decrypting them. Only the HTTP
+// services that it exports to peers are an exception; see peer_gateway.h.
 
 #include <string_view>
 
@@ -7,6 +8,7 @@
 #include "lib/frontend/envoy/gateways.h"
 #include "lib/frontend/envoy/kinds.h"
 #include "lib/frontend/envoy/listeners.h"
+#include "lib/frontend/envoy/peer_gateway.h"
 
 namespace discovery::envoy {
 namespace {
@@ -43,22 +45,18 @@ void add_mesh_gateway(Context& context) {
   if (const base::Text* federation = context.config.service->meta.find("consul-wan-federation");
       federation != nullptr && *federation == "1")
     context.warn("consul-wan-federation is not applied: the gateway carries no traffic between servers");
-  if (context.mesh.record("Peering").flag("PeerThroughMeshGateways"))
-    context.warn("PeerThroughMeshGateways is not applied: the gateway carries no traffic between peers");
   add_mesh_gateway_clusters(context);
   for (const auto& [name, bind] : gateway_addresses(context)) {
-    Json chains;
+    Json chains = add_peer_routes(context, name);
     for (const auto& [datacenter, gateways] : context.config.remote_gateways) {
       const Json proxy = tcp_proxy(context, concat({"mesh_gateway_remote.", name, ".", datacenter}),
                                    context.datacenter_sni(datacenter));
       chains.push(filter_chain(Json::list({proxy}), datacenter_match(context, datacenter)));
     }
     // The server name selects any cluster, so it is limited to services: the bootstrap has one for the agent.
-    const Json by_name =
-        extension("envoy.filters.network.sni_cluster", "filters.network.sni_cluster.v3.SniCluster");
     const Json local = tcp_proxy(context, "mesh_gateway_local." + name, "");
-    chains.push(
-        filter_chain(Json::list({by_name, local}), datacenter_match(context, context.config.datacenter)));
+    chains.push(filter_chain(Json::list({sni_cluster(), local}),
+                             datacenter_match(context, context.config.datacenter)));
     chains.push(filter_chain(Json::list({local})));
     add_tcp_listener(context, name, bind.address, bind.port, "",
                      {{"listener_filters", Json::list({tls_inspector()})}, {"filter_chains", chains}});

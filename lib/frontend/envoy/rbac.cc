@@ -1,6 +1,7 @@
 #include "lib/frontend/envoy/rbac.h"
 
 #include <cstddef>
+#include <map>
 #include <set>
 #include <string>
 #include <utility>
@@ -11,8 +12,8 @@
 #include "lib/frontend/envoy/jwt.h"
 #include "lib/frontend/envoy/matchers.h"
 #include "lib/frontend/envoy/permissions.h"
+#include "lib/frontend/envoy/principals.h"
 #include "lib/model/mesh/intention.h"
-#include "lib/model/mesh/spiffe.h"
 
 namespace discovery::envoy {
 namespace {
@@ -72,39 +73,35 @@ class RuleBuilder {
       : context_(context), jwt_(jwt), default_allow_(context.config.default_allow) {}
 
   Json build(std::string_view service) {
-    std::set<std::string_view> seen;
-    Json named;
-    for (const model::IntentionPtr& intention : context_.identity(service).intentions) {
-      // No peer's certificate is trusted, and its intentions say nothing about a local service of that name.
-      if (!intention->source_peer.empty() || !seen.insert(intention->source).second) continue;
-      if (intention->source == "*") {
-        add(*intention, everyone_but(named));
-        break;  // it hides all intentions of lower precedence
-      }
-      const std::string uri = model::service_uri("", "", intention->source);
-      const Json source = principal(escape_regex(std::string_view(uri).substr(uri.find("/svc/"))));
-      add(*intention, source);
-      named.push(source);
+    const proxycfg::Identity& identity = context_.identity(service);
+    const Principals principals(context_, identity.peers, jwt_ != nullptr);
+    (default_allow_ ? layer4_ : excluded_) = principals.ambiguous();
+    std::map<std::string_view, Sources> by_peer;
+    for (const model::IntentionPtr& intention : identity.intentions) {
+      Sources& earlier = by_peer[intention->source_peer];
+      // A wildcard hides all intentions of lower precedence with the same peer.
+      if (earlier.names.contains("*") || !earlier.names.insert(intention->source).second) continue;
+      const Json source = principals.source(intention->source_peer, intention->source);
+      if (source.absent()) continue;
+      add(*intention, intention->source == "*" ? principal_except(source, earlier.principals) : source);
+      earlier.principals.push(source);
     }
-    if (!layer4_.absent())
-      policies_.set("consul-intentions-layer4",
-                    {{"permissions", Json::list({always()})}, {"principals", layer4_}});
+    // A peer must not escape its intentions because its trust bundle or the gateway's header is missing.
+    if (default_allow_ && by_peer.size() > by_peer.count("")) layer4_.push(principals.unattributed());
+    if (!layer4_.absent()) add_policy("consul-intentions-layer4", Json::list({always()}), layer4_);
     return {{"action", default_allow_ ? "DENY" : "ALLOW"}, {"policies", policies_}};
   }
 
  private:
-  Json principal(std::string_view tail) const {
-    const std::string pattern =
-        concat({"^spiffe://", escape_regex(context_.trust_domain), "/ns/default/dc/[^/]+", tail, "$"});
-    return {{"authenticated", {{"principal_name", string_matcher("regex", pattern)}}}};
-  }
+  struct Sources {
+    std::set<std::string_view> names;
+    Json principals;
+  };
 
-  /// A wildcard admits only services, but shuts out every certificate, such as an agent's.
-  Json everyone_but(const Json& named) const {
-    Json everyone = default_allow_ ? always() : principal("/svc/[^/]+");
-    if (named.absent()) return everyone;
-    const Json others{{"not_id", {{"or_ids", {{"ids", named}}}}}};
-    return {{"and_ids", {{"ids", Json::list({everyone, others})}}}};
+  void add_policy(const std::string& name, const Json& permissions, Json principals) {
+    if (!excluded_.absent())
+      principals = Json::list({principal_except(any_principal(principals), excluded_)});
+    policies_.set(name, {{"permissions", permissions}, {"principals", principals}});
   }
 
   void add(const model::Intention& intention, const Json& source) {
@@ -131,8 +128,7 @@ class RuleBuilder {
       }
     }
     if (rules.absent() || !fits(rules)) return;
-    policies_.set("consul-intentions-layer7-" + std::to_string(layer7_count_++),
-                  {{"permissions", rules}, {"principals", Json::list({source})}});
+    add_policy("consul-intentions-layer7-" + std::to_string(layer7_count_++), rules, Json::list({source}));
   }
 
   /// The first permission whose HTTP conditions match decides. If its JWT requirement is not met, an allow
@@ -164,6 +160,7 @@ class RuleBuilder {
   JwtVerifier* const jwt_;
   const bool default_allow_;
   Json policies_, layer4_;
+  Json excluded_;  ///< principals that no policy may match
   int layer7_count_ = 0;
 };
 

@@ -26,7 +26,7 @@ void report_extensions(Context& context) {
       report_extension(context, remote.text("Name"), remote.flag("Required"), service);
   };
   for (const proxycfg::Upstream& upstream : context.config.upstreams) {
-    if (!upstream.chain) continue;
+    if (!upstream.chain || context.for_mesh_gateway()) continue;
     for (const model::EntryPart& remote : upstream.chain->extensions)
       report_remote(remote.part, upstream.chain->service);
   }

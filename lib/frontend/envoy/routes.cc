@@ -104,13 +104,18 @@ Json HeaderChanges::fields() const {
   return header_fields("request", request).extend(header_fields("response", response));
 }
 
+std::string peer_cluster(const Context& context, std::string_view service, const std::string& peer) {
+  const auto known = context.config.peers.find(peer);
+  return concat({service, ".default.", peer, ".external.",
+                 known != context.config.peers.end() ? known->second.trust_domain : context.trust_domain});
+}
+
 std::string target_cluster(const Context& context, const model::DiscoveryChain& chain,
                            const std::string& target_id) {
   const model::ChainTarget& target = chain.targets.at(target_id);
   const std::string name =
-      target.peer.empty()
-          ? target.name
-          : concat({target.service, ".default.", target.peer, ".external.", context.trust_domain});
+      target.peer.empty() ? target.name : peer_cluster(context, target.service, target.peer);
+  if (context.for_mesh_gateway()) return "exported~" + base::to_lower(name);
   return concat({chain.customization, chain.customization.empty() ? "" : "~", name});
 }
 

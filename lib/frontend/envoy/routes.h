@@ -33,6 +33,8 @@ struct RouteShare {
   HeaderChanges headers{};
 };
 
+/// Has the local name of the peer in it, so that no peer can name another cluster.
+std::string peer_cluster(const Context& context, std::string_view service, const std::string& peer);
 std::string target_cluster(const Context& context, const model::DiscoveryChain& chain,
                            const std::string& target_id);
 /// The splitter or resolver for requests that match no route.

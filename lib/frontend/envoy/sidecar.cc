@@ -105,14 +105,17 @@ class InboundResources {
     const Json action{{"cluster", cluster_},
                       {"timeout", settings_.milliseconds("local_request_timeout_ms")},
                       {"idle_timeout", settings_.milliseconds("local_idle_timeout_ms")}};
-    Json filters = request_authorization(context_, context_.config.name());
-    if (protocol_ != "grpc" && forwards_client_certificate(context_)) filters.push(caller_metadata_filter());
+    const std::string_view service = context_.config.name();
+    Json filters = request_authorization(context_, service);
+    if (forwards_client_certificate(context_, protocol_)) filters.push(caller_metadata_filter());
+    Json host = virtual_host(kPublicListener, single_route(action));
+    host.extend(hide_client_certificate(context_, service, protocol_));
     return http_proxy(context_, {.stat_prefix = std::string(kPublicListener),
                                  .protocol = protocol_,
-                                 .routes = inline_routes(kPublicListener,
-                                                         virtual_host(kPublicListener, single_route(action))),
+                                 .routes = inline_routes(kPublicListener, host),
                                  .filters = filters,
-                                 .from_mesh = true});
+                                 .from_mesh = true,
+                                 .from_peers = !context_.identity(service).peers.empty()});
   }
 
   void add_public_listener(bool permissive) {

@@ -64,7 +64,9 @@ std::map<std::string, TerminatedCluster> add_terminated_clusters(Context& contex
       Json action = route_action({RouteShare{name}}, resolver.record("LoadBalancer"));
       action.set("auto_host_rewrite", when(!destination && !link.flag("DisableAutoHostRewrite"), true));
       action.set("timeout", if_set(resolver.duration("RequestTimeout")));
-      context.add_routes(name, Json::list({virtual_host(name, single_route(action))}));
+      Json host = virtual_host(name, single_route(action));
+      context.add_routes(name,
+                         Json::list({host.extend(hide_client_certificate(context, service, protocol))}));
     }
   }
   return clusters;
@@ -73,6 +75,10 @@ std::map<std::string, TerminatedCluster> add_terminated_clusters(Context& contex
 Json terminating_filters(Context& context, const TerminatedCluster& cluster) {
   const std::string stat_prefix =
       concat({"upstream.", cluster.service, ".default.default.", context.config.datacenter});
+  const bool exported = !context.identity(cluster.service).peers.empty();
+  if (exported && !model::is_http_like(cluster.protocol))
+    context.warn(concat({"peers cannot reach ", base::go_quote(cluster.service),
+                         ": behind a terminating gateway, it needs an HTTP protocol"}));
   if (!model::is_http_like(cluster.protocol))
     return Json::list(
         {connection_authorization(context, cluster.service), tcp_proxy(context, stat_prefix, cluster.name)});
@@ -80,7 +86,8 @@ Json terminating_filters(Context& context, const TerminatedCluster& cluster) {
                                           .protocol = cluster.protocol,
                                           .routes = discovered_routes(context, cluster.name),
                                           .filters = request_authorization(context, cluster.service),
-                                          .from_mesh = true})});
+                                          .from_mesh = true,
+                                          .from_peers = exported})});
 }
 
 }  // namespace

@@ -46,6 +46,7 @@ class OutboundListener {
       UpstreamResources resources(context_, *upstreams[i]);
       resources.add_clusters();
       if (upstreams[i]->chain) ranges[i].extend(tagged_ranges(*upstreams[i]));
+      if (const auto* imported = resources.imported()) ranges[i].push(claim(imported->virtual_address));
       if (!ranges[i].absent()) by_address_.emplace_back(ranges[i], resources.filter());
     }
   }

@@ -40,11 +40,35 @@ Json tls_params(Context& context, const TlsParameters& parameters) {
           {"cipher_suites", suites}};
 }
 
-Json mesh_validation(const Context& context, const Json& names) {
+Json mesh_roots(const Context& context) {
   std::string roots;
   for (const model::CaRoot& root : context.config.authority->roots)
     roots.append(root.root_cert).append(root.root_cert.ends_with('\n') ? "" : "\n");
-  return {{"trusted_ca", inline_lines(roots)}, {"match_typed_subject_alt_names", names}};
+  return inline_lines(roots);
+}
+
+Json peer_roots(const proxycfg::PeerTrust& peer) {
+  return inline_lines(join({peer.roots.begin(), peer.roots.end()}, ""));
+}
+
+/// Trusts each set of roots only for its own trust domain. `domains` is a list of further ones.
+Json validation_by_domain(const std::vector<proxycfg::PeerTrust>& peers, Json domains = {}) {
+  std::set<std::string_view> seen;
+  for (const proxycfg::PeerTrust& peer : peers) {
+    if (seen.insert(peer.trust_domain).second)
+      domains.push({{"name", peer.trust_domain}, {"trust_bundle", peer_roots(peer)}});
+  }
+  return {{"custom_validator_config",
+           extension("envoy.tls.cert_validator.spiffe", "transport_sockets.tls.v3.SPIFFECertValidatorConfig",
+                     {{"trust_domains", domains}})}};
+}
+
+Json caller_validation(Context& context, std::string_view service) {
+  const std::vector<proxycfg::PeerTrust>& peers = context.identity(service).peers;
+  if (peers.empty() || context.config.service->kind != model::kConnectProxy)
+    return {{"trusted_ca", mesh_roots(context)}};
+  const Json own{{"name", context.trust_domain}, {"trust_bundle", mesh_roots(context)}};
+  return validation_by_domain(peers, Json::list({own}));
 }
 
 Json subject_name(std::string_view type, std::string_view name) {
@@ -52,13 +76,13 @@ Json subject_name(std::string_view type, std::string_view name) {
 }
 
 Json server_tls(Context& context, Json common, const TlsParameters& parameters, std::string_view protocol,
-                bool mutual) {
+                const Json& validation) {
   common.set("tls_params", tls_params(context, parameters));
   if (model::is_http_like(protocol))
     common.set("alpn_protocols", Json::list({when(protocol != "http", "h2"), "http/1.1"}));
-  if (mutual) common.set("validation_context", mesh_validation(context, {}));
+  common.set("validation_context", validation);
   return extension("tls", "transport_sockets.tls.v3.DownstreamTlsContext",
-                   {{"common_tls_context", common}, {"require_client_certificate", mutual}});
+                   {{"common_tls_context", common}, {"require_client_certificate", !validation.absent()}});
 }
 
 Json key_pair(const Json& certificate, const Json& private_key) {
@@ -105,12 +129,18 @@ Json sds_certificate(std::string_view cluster, std::string_view resource) {
 
 Json mesh_server_tls(Context& context, std::string_view service, std::string_view protocol) {
   return server_tls(context, leaf_certificate(context, service), mesh_parameters(context, "Incoming"),
-                    protocol, true);
+                    protocol, caller_validation(context, service));
+}
+
+Json peer_server_tls(Context& context, const std::vector<proxycfg::PeerTrust>& peers,
+                     std::string_view protocol) {
+  return server_tls(context, leaf_certificate(context, context.config.name()),
+                    mesh_parameters(context, "Incoming"), protocol, validation_by_domain(peers));
 }
 
 Json public_server_tls(Context& context, const Json& certificate, const TlsParameters& parameters,
                        std::string_view protocol) {
-  return server_tls(context, certificate, parameters, protocol, false);
+  return server_tls(context, certificate, parameters, protocol, {});
 }
 
 Json client_tls(const Json& common_context, std::string_view sni) {
@@ -118,7 +148,8 @@ Json client_tls(const Json& common_context, std::string_view sni) {
                    {{"common_tls_context", common_context}, {"sni", if_set(sni)}});
 }
 
-Json mesh_client_tls(Context& context, std::string_view sni, const std::set<std::string>& uris) {
+Json mesh_client_tls(Context& context, std::string_view sni, const std::set<std::string>& uris,
+                     const proxycfg::PeerTrust* peer) {
   TlsParameters parameters = mesh_parameters(context, "Outgoing");
   // As a client, Envoy offers at most TLS 1.2 by default.
   const bool needs_tls13 =
@@ -129,7 +160,8 @@ Json mesh_client_tls(Context& context, std::string_view sni, const std::set<std:
   for (const std::string& uri : uris) names.push(subject_name("URI", uri));
   Json common = leaf_certificate(context, context.config.name());
   common.set("tls_params", tls_params(context, parameters));
-  common.set("validation_context", mesh_validation(context, names));
+  common.set("validation_context", {{"trusted_ca", peer != nullptr ? peer_roots(*peer) : mesh_roots(context)},
+                                    {"match_typed_subject_alt_names", names}});
   return client_tls(common, sni);
 }
 

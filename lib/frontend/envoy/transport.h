@@ -29,10 +29,16 @@ Json leaf_certificate(Context& context, std::string_view service);
 Json sds_certificate(std::string_view cluster, std::string_view resource);
 /// @}
 
-/// Presents the certificate of `service`, and requires one of the mesh.
+/// Presents the certificate of `service`, and requires one of the mesh. A sidecar also accepts those of the
+/// peers that the service is exported to.
 Json mesh_server_tls(Context& context, std::string_view service, std::string_view protocol);
 /// Presents the proxy's certificate, and accepts only the SPIFFE IDs in `uris`, which must not be empty.
-Json mesh_client_tls(Context& context, std::string_view sni, const std::set<std::string>& uris);
+/// With a `peer`, its roots are trusted instead of the mesh's.
+Json mesh_client_tls(Context& context, std::string_view sni, const std::set<std::string>& uris,
+                     const proxycfg::PeerTrust* peer = nullptr);
+/// Presents a mesh gateway's certificate, and requires one of `peers`, which must not be empty.
+Json peer_server_tls(Context& context, const std::vector<proxycfg::PeerTrust>& peers,
+                     std::string_view protocol);
 /// For clients outside the mesh, which need no certificate.
 Json public_server_tls(Context& context, const Json& certificate, const TlsParameters& parameters,
                        std::string_view protocol);

@@ -5,6 +5,7 @@
 
 #include "lib/foundation/base/strings.h"
 #include "lib/frontend/envoy/clusters.h"
+#include "lib/frontend/envoy/gateways.h"
 #include "lib/frontend/envoy/listeners.h"
 #include "lib/frontend/envoy/overrides.h"
 #include "lib/frontend/envoy/routes.h"
@@ -25,9 +26,12 @@ std::string upstream_id(const model::Upstream& upstream) {
   return concat({name, upstream.datacenter.empty() ? "" : "?dc=", upstream.datacenter});
 }
 
-void warn_of_peer(Context& context, std::string_view service, std::string_view peer) {
-  context.warn(concat({"service ", base::go_quote(service), " of peer ", base::go_quote(peer),
-                       " has no endpoints: traffic to peers is not supported"}));
+const proxycfg::ImportedService* find_import(const Context& context, const proxycfg::Upstream& upstream,
+                                             const std::string& target_id) {
+  const auto key = upstream.targets.find(target_id);
+  if (key == upstream.targets.end()) return nullptr;
+  const auto found = context.config.imports.find(key->second);
+  return found == context.config.imports.end() ? nullptr : &found->second;
 }
 
 }  // namespace
@@ -35,7 +39,10 @@ void warn_of_peer(Context& context, std::string_view service, std::string_view p
 void append_target(Context& context, const proxycfg::Upstream& upstream, const std::string& target_id,
                    Assignment& assignment) {
   const model::ChainTarget& target = upstream.chain->targets.at(target_id);
-  if (!target.peer.empty()) return warn_of_peer(context, target.service, target.peer);
+  if (!target.peer.empty() && context.for_grpc())
+    return context.warn(
+        concat({"service ", base::go_quote(target.service), " of peer ", base::go_quote(target.peer),
+                " has no endpoints: gRPC clients cannot call peers"}));
   assignment.datacenter = context.config.datacenter;
   assignment.lists.push_back(upstream.targets.at(target_id));
   assignment.only_passing.push_back(target.only_passing);
@@ -50,12 +57,10 @@ std::vector<std::string> targets_in_order(Context& context, const model::ChainNo
 }
 
 std::string add_unavailable_cluster(Context& context, const model::Upstream& upstream) {
-  if (upstream.destination_peer.empty()) {
-    context.warn(concat({"upstream ", base::go_quote(upstream_id(upstream)),
-                         " has no endpoints: its discovery chain is not available"}));
-  } else {
-    warn_of_peer(context, upstream.destination_name, upstream.destination_peer);
-  }
+  const std::string& peer = upstream.destination_peer;
+  context.warn(concat({"upstream ", base::go_quote(upstream_id(upstream)), " has no endpoints: ",
+                       peer.empty() ? "its discovery chain is not available"
+                                    : "it is not imported from peer " + base::go_quote(peer)}));
   std::string name = "unavailable~" + upstream.destination_name;
   const auto layout =
       context.for_grpc() ? Assignment::Layout::kGrpcRoundRobin : Assignment::Layout::kInstances;
@@ -67,13 +72,15 @@ UpstreamResources::UpstreamResources(Context& context, const proxycfg::Upstream&
     : context_(context),
       upstream_(upstream),
       chain_(upstream.chain.get()),
+      imported_(find_import(context, upstream, "")),
       id_(upstream_id(upstream.definition)),
       settings_(context, "the config of upstream " + base::go_quote(id_), upstream.definition.config.json),
-      protocol_(settings_.protocol(chain_ != nullptr ? chain_->protocol : "")) {}
+      protocol_(imported_ != nullptr ? imported_->protocol
+                                     : settings_.protocol(chain_ != nullptr ? chain_->protocol : "")) {}
 
 bool UpstreamResources::has_override(std::string_view key) const {
   if (settings_.text(key).empty()) return false;
-  if (chain_ != nullptr ? chain_->is_default : is_prepared_query(upstream_.definition)) return true;
+  if (chain_ != nullptr ? chain_->is_default : !upstream_.targets.empty()) return true;
   context_.warn(settings_.describe(key) + " is not applied: it needs the default discovery chain");
   return false;
 }
@@ -83,14 +90,23 @@ void UpstreamResources::add_clusters() {
 }
 
 void UpstreamResources::add_clusters(const Settings& limits, const Settings& passive_health_check) {
-  Json options = discovered_endpoints(context_);
-  options.extend(circuit_breakers(limits))
-      .extend(outlier_detection(passive_health_check))
-      .extend(protocol_options(protocol_));
+  Settings health = passive_health_check;
+  if (imported_ != nullptr && !health.has("max_ejection_percent")) {
+    // As in Consul: only failed requests tell that the service behind a peer's gateways is down.
+    const Result<hcl::Value> all = hcl::parse_json(R"({"max_ejection_percent":100})");
+    health.overlay(&*all);
+  }
+  Json options =
+      circuit_breakers(limits).extend(outlier_detection(health)).extend(protocol_options(protocol_));
   // A chain has this timeout compiled in, but a malformed value must still be reported.
   const Duration timeout = connect_timeout(settings_, "connect_timeout_ms");
   if (is_prepared_query(upstream_.definition))
     return add_prepared_query(options.set("connect_timeout", timeout));
+  if (imported_ != nullptr) {
+    cluster_ =
+        peer_cluster(context_, upstream_.definition.destination_name, upstream_.definition.destination_peer);
+    return add_peer_target(cluster_, "", options.set("connect_timeout", timeout));
+  }
   if (chain_ == nullptr) {
     cluster_ = add_unavailable_cluster(context_, upstream_.definition);
     return;
@@ -105,8 +121,37 @@ void UpstreamResources::add_cluster(const Assignment& endpoints, const Json& tls
   if (has_override("envoy_cluster_json")) {
     cluster_ = add_custom_cluster(context_, settings_, "envoy_cluster_json", endpoints.name, tls, endpoints);
   } else {
-    context_.add_cluster(endpoints.name, Json(options).set("transport_socket", tls), endpoints);
+    context_.add_cluster(endpoints.name,
+                         discovered_endpoints(context_).extend(options).set("transport_socket", tls),
+                         endpoints);
   }
+}
+
+Assignment UpstreamResources::endpoints_of(const std::string& cluster, const std::string& target_id) const {
+  Assignment endpoints{.name = cluster, .datacenter = context_.config.datacenter};
+  if (chain_ != nullptr) {
+    append_target(context_, upstream_, target_id, endpoints);
+  } else {
+    endpoints.lists.push_back(upstream_.targets.at(target_id));
+  }
+  if (const auto gateways = upstream_.gateways.find(target_id); gateways != upstream_.gateways.end()) {
+    endpoints.lists.push_back(gateways->second);
+    endpoints.layout = Assignment::Layout::kGateways;
+  }
+  return endpoints;
+}
+
+void UpstreamResources::add_peer_target(const std::string& cluster, const std::string& target_id,
+                                        Json options) {
+  const proxycfg::ImportedService* const service = find_import(context_, upstream_, target_id);
+  // Static, because without TLS it must never get the endpoints that are sent for its successor.
+  if (service == nullptr) return context_.add_cluster(cluster, options.set("type", "STATIC"));
+  const proxycfg::PeerTrust& peer = context_.config.peers.at(upstream_.targets.at(target_id).peer);
+  const Json tls = mesh_client_tls(context_, service->sni, service->uris, &peer);
+  const Assignment endpoints = endpoints_of(cluster, target_id);
+  const Json named = upstream_.gateways.contains(target_id) ? Json() : named_endpoint(context_, endpoints);
+  if (named.absent() || has_override("envoy_cluster_json")) return add_cluster(endpoints, tls, options);
+  context_.add_cluster(cluster, options.extend(named).extend(no_panic_mode()).set("transport_socket", tls));
 }
 
 void UpstreamResources::add_resolver(const model::ChainNode& node, const Json& options) {
@@ -117,19 +162,18 @@ void UpstreamResources::add_resolver(const model::ChainNode& node, const Json& o
   const Json timeout = if_set(node.connect_timeout);
   Json members;
   for (std::size_t i = 0; i < targets.size(); ++i) {
-    Assignment endpoints{.name = name};
-    if (targets.size() > 1) endpoints.name = concat({"failover-target~", std::to_string(i), "~", name});
-    append_target(context_, upstream_, targets[i], endpoints);
-    if (const auto gateways = upstream_.gateways.find(targets[i]); gateways != upstream_.gateways.end()) {
-      endpoints.lists.push_back(gateways->second);
-      endpoints.layout = Assignment::Layout::kGateways;
-    }
-    const model::ChainTarget& target = chain_->targets.at(targets[i]);
-    const std::string uri = model::service_uri(context_.trust_domain, target.datacenter, target.service);
-    Json fields{{"alt_stat_name", endpoints.name}, {"connect_timeout", timeout}};
+    const std::string member =
+        targets.size() > 1 ? concat({"failover-target~", std::to_string(i), "~", name}) : name;
+    members.push(member);
+    Json fields{{"alt_stat_name", member}, {"connect_timeout", timeout}};
     fields.extend(options).extend(balancing(context_, node.load_balancer.part));
-    add_cluster(endpoints, mesh_client_tls(context_, target.sni, {uri}), fields);
-    members.push(endpoints.name);
+    const model::ChainTarget& target = chain_->targets.at(targets[i]);
+    if (target.peer.empty()) {
+      const std::string uri = model::service_uri(context_.trust_domain, target.datacenter, target.service);
+      add_cluster(endpoints_of(member, targets[i]), mesh_client_tls(context_, target.sni, {uri}), fields);
+    } else {
+      add_peer_target(member, targets[i], fields);
+    }
   }
   if (targets.size() == 1) return;
   const Json aggregate =

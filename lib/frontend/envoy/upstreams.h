@@ -29,9 +29,13 @@ class UpstreamResources {
   Json tcp_filter() const;
   const std::string& cluster() const { return cluster_; }
   Json routes() const;
+  /// Null unless the upstream names a peer's service that can be called.
+  const proxycfg::ImportedService* imported() const { return imported_; }
 
  private:
   void add_resolver(const model::ChainNode& node, const Json& options);
+  Assignment endpoints_of(const std::string& cluster, const std::string& target_id) const;
+  void add_peer_target(const std::string& cluster, const std::string& target_id, Json options);
   void add_prepared_query(const Json& options);
   void add_cluster(const Assignment& endpoints, const Json& tls, const Json& options);
   std::string stat_prefix() const;
@@ -39,13 +43,14 @@ class UpstreamResources {
   Context& context_;
   const proxycfg::Upstream& upstream_;
   const model::DiscoveryChain* const chain_;
+  const proxycfg::ImportedService* const imported_;
   const std::string id_;
   const Settings settings_;
   const std::string protocol_;
   std::string cluster_;  ///< for traffic that is neither routed nor split
 };
 
-/// Appends the instances of a chain's target to an assignment. A peer's service has none.
+/// Appends the instances of a chain's target to an assignment. For a gRPC client, a peer's service has none.
 void append_target(Context& context, const proxycfg::Upstream& upstream, const std::string& target_id,
                    Assignment& assignment);
 /// A resolver's target, then its failover targets.

@@ -105,6 +105,9 @@ void report_envoy_features(Plan& plan, const proxycfg::ProxyConfig& config) {
   }
   for (const auto& [service, identity] : config.identities) {
     for (const model::IntentionPtr& intention : identity.intentions) {
+      if (!intention->source_peer.empty())
+        plan.warnings.insert("intentions: callers from peer " + base::go_quote(intention->source_peer) +
+                             " need Envoy and are refused");
       if (!intention->permissions.empty() || !intention->jwt.empty())
         plan.warnings.insert("intention " + intention->source + " => " + intention->destination +
                              ": HTTP permissions and JWT requirements need Envoy; they deny the connection");

@@ -80,7 +80,7 @@ struct RouteResolver {
   Instances endpoints_of(const std::string& id, const model::ChainTarget& target) const {
     Instances endpoints;
     if (!target.peer.empty()) {
-      warn("the target " + id + " is in a peer cluster, which is not supported");
+      warn("the target " + id + " is in a peer cluster, which needs Envoy");
       return endpoints;
     }
     for (const model::CheckServiceNode& row : *snapshot.instances.at(upstream.targets.at(id)))
@@ -140,7 +140,7 @@ Result<std::vector<Route>> resolve_routes(const proxycfg::Snapshot& snapshot,
                                           const std::string& owner, Warnings& warnings) {
   const RouteResolver resolver{snapshot, upstream, owner, warnings};
   if (!upstream.definition.destination_peer.empty())
-    return Status(Code::kFailedPrecondition, "peer clusters are not supported");
+    return Status(Code::kFailedPrecondition, "peer clusters need Envoy: the HTTP API has no trust bundles");
   if (upstream.definition.destination_type == "prepared_query")
     return std::vector{Route{.targets = {resolver.of_query(query_timeout)}}};
   if (!upstream.chain) return Status(Code::kFailedPrecondition, "its discovery chain cannot be read");

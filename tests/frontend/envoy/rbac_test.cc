@@ -13,6 +13,19 @@ using envoy::Json;
 struct MeshRequest {
   std::string source, path, method;
   std::string role;  ///< the claim in a verified token; empty: there is no token
+  std::string peer{};
+  bool through_gateway = false;
+  std::string forged{};  ///< a further name in the caller's certificate
+
+  std::string uri() const {
+    return "spiffe://" + (peer.empty() ? "td" : peer) + ".consul/ns/default/dc/dc2/svc/" + source;
+  }
+  std::string forwarded() const {
+    if (!through_gateway)
+      return "By=x;URI=spiffe://other.consul/ns/default/dc/dc2/svc/a";  // the caller's claim
+    return R"(By=x;Hash=1;Subject="CN=\";URI=)" + forged + R"(,O=x";URI=)" + uri() + ";URI=" + forged +
+           ",By=y;URI=" + forged;
+  }
 };
 
 // --- RBAC as Envoy evaluates it
@@ -39,10 +52,14 @@ bool rule_holds(const hcl::Value& rule, const MeshRequest& request) {
   const hcl::Value& last = body.as_object()->back().value;
   if (kind.starts_with("or_")) return holds(last);
   if (kind.starts_with("and_")) return std::all_of(last.as_list()->begin(), last.as_list()->end(), holds);
-  if (kind == "authenticated")
-    return text_matches(last, "spiffe://td.consul/ns/default/dc/dc2/svc/" + request.source);
+  if (kind == "authenticated") {
+    return request.through_gateway ? text_matches(last, "spiffe://td.consul/gateway/mesh/dc/dc1")
+                                   : text_matches(last, request.uri()) || text_matches(last, request.forged);
+  }
   if (kind == "url_path") return text_matches(last, request.path);
-  if (kind == "header") return text_matches(last, request.method);
+  if (kind == "header")
+    return text_matches(last,
+                        *body.find("name")->as_string() == ":method" ? request.method : request.forwarded());
   const bool issuer = *body.find("path")->as_list()->back().find("key")->as_string() == "iss";
   return !request.role.empty() && text_matches(*last.find("string_match"), issuer ? "local" : request.role);
 }
@@ -86,7 +103,7 @@ bool intentions_allow(const proxycfg::ProxyConfig& config, const MeshRequest& re
     if (!entry) continue;
     for (const std::string& name : {request.source, std::string("*")}) {
       for (const model::Part& source : entry->root().records("Sources")) {
-        if (source.has("Peer") || source.text("Name") != name) continue;
+        if (source.text("Peer") != request.peer || source.text("Name") != name) continue;
         if (!http) return source.text("Action") == "allow" && !entry->root().has("JWT");
         return has_token(entry->root(), request) && source_allows(source, request, config.default_allow);
       }
@@ -138,15 +155,20 @@ TEST_CASE("RBAC rules decide as the intentions do") {
     SnapshotBuilder b;
     b.protocol(http ? "http" : "tcp");
     b.config.default_allow = seed % 2 == 0;
+    const bool exported = seed % 5 < 3;
+    if (exported) b.config.identities["web"].peers = {{"other", "other.consul"}, {"third", "third.consul"}};
     add_jwt_providers(b);
     add_random_intentions(b, random, "web");
     add_random_intentions(b, random, "*");
     const hcl::Value rules = rbac_of(b);
     for (int i = 0; i < 40; ++i) {
-      const MeshRequest request{pick(random, {"a.b", "axb", "a+", "aa", "a"}),
-                                pick(random, {"/", "/a", "/a/b", "/c"}), pick(random, {"GET", "PUT"}),
-                                pick(random, {"", "admin", "user"})};
-      CAPTURE(seed, request.source, request.path, request.method, request.role);
+      MeshRequest request{pick(random, {"a.b", "axb", "a+", "aa", "a"}),
+                          pick(random, {"/", "/a", "/a/b", "/c"}), pick(random, {"GET", "PUT"}),
+                          pick(random, {"", "admin", "user"})};
+      if (exported) request.peer = pick(random, {"", "other", "other", "third"});
+      request.through_gateway = http && !request.peer.empty() && (i % 2 == 0 || !b.config.default_allow);
+      if (request.through_gateway) request.forged = "spiffe://other.consul/ns/default/dc/dc2/svc/a";
+      CAPTURE(seed, request.uri(), request.through_gateway, request.path, request.method, request.role);
       REQUIRE(rbac_allows(rules, request) == intentions_allow(b.config, request, http));
     }
   }
@@ -185,6 +207,25 @@ TEST_CASE("permissions that cannot be enforced are refused") {
         {{"Action", i % 2 == 0 ? "allow" : "deny"}, {"HTTP", {{"PathExact", "/" + std::to_string(i)}}}});
   intention->permissions.json = alternating.text();
   check_refused(b, "4 MiB");
+}
+
+TEST_CASE("a certificate with names of two clusters, or a caller from an unknown peer, is denied") {
+  SnapshotBuilder b;
+  b.config.default_allow = GENERATE(true, false);
+  b.config.identities["web"].peers = {{"p", "p.consul"}, {"q", "q.consul"}};
+  b.entries({R"({"Kind":"service-intentions","Name":"web","Sources":[{"Name":"*","Action":"allow"},
+      {"Name":"*","Peer":"p","Action":"allow"},{"Name":"*","Peer":"q","Action":"allow"}]})"});
+  for (const std::string peer : {"p", "q"}) {
+    for (const std::string other : {"", "p", "q"}) {
+      const MeshRequest victim{"b", "/", "GET", "", other};
+      CHECK(rbac_allows(rbac_of(b), {"a", "/", "GET", "", peer, false, victim.uri()}) == (peer == other));
+    }
+  }
+  b.protocol("http");
+  CHECK(rbac_allows(rbac_of(b), {"a", "/", "GET", "", "p"}) == b.config.default_allow);
+  CHECK_FALSE(
+      rbac_allows(rbac_of(b), {"a", "/", "GET", "", "p", false, "spiffe://td.consul/gateway/mesh/dc/dc1"}));
+  CHECK_FALSE(rbac_allows(rbac_of(b), {"a", "/", "GET", "", "unknown", true}));
 }
 
 }  // namespace
