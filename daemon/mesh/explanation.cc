@@ -89,6 +89,7 @@ class Explainer {
           child(upstream, "CentrallyConfigured").IsTrue())
         continue;
       datacenter_ = text_of(upstream, "Datacenter");
+      peer_ = text_of(upstream, "DestinationPeer");
       const std::string path = text_of(upstream, "LocalBindSocketPath");
       return "has the upstream on " +
              (path.empty() ? "port " + std::to_string(number_of(upstream, "LocalBindPort")) : path);
@@ -138,6 +139,7 @@ class Explainer {
   }
 
   void check_routes() {
+    if (!peer_.empty()) return void(check_peer(destination_, peer_));
     const auto answer = read("route", "/v1/discovery-chain/" + destination_, {{"compile-dc", datacenter_}});
     if (!answer) return;
     const JsonValue& chain = child(*answer, "Chain");
@@ -174,7 +176,8 @@ class Explainer {
       add(Grade::kOk, "route",
           text_of(chain, "Protocol") + (id == ids.front() ? " to " : " fails over to ") + id);
       const JsonValue& target = child(child(chain, "Targets"), id);
-      if (!check_health(target)) continue;
+      const std::string peer = text_of(target, "Peer");
+      if (!(peer.empty() ? check_health(target) : check_peer(text_of(target, "Service"), peer))) continue;
       limit_grades(first, Grade::kNote);
       return check_intention(target);
     }
@@ -186,9 +189,8 @@ class Explainer {
     constexpr std::size_t kMaxShown = 5;
     const std::string service = text_of(target, "Service"),
                       filter = text_of(child(target, "Subset"), "Filter");
-    const auto instances =
-        read("health", "/v1/health/connect/" + service,
-             {{"dc", text_of(target, "Datacenter")}, {"peer", text_of(target, "Peer")}, {"filter", filter}});
+    const auto instances = read("health", "/v1/health/connect/" + service,
+                                {{"dc", text_of(target, "Datacenter")}, {"filter", filter}});
     if (!instances) return false;
     const std::size_t total = elements(*instances).size();
     if (total == 0) {
@@ -210,7 +212,23 @@ class Explainer {
     return failing < total;
   }
 
+  bool check_peer(const std::string& service, const std::string& peer) {
+    const auto gateways = read("health", "/v1/health/connect/" + service, {{"peer", peer}});
+    if (!gateways) return false;
+    for (const JsonValue& gateway : elements(*gateways)) {
+      if (!failing_check(gateway, false).empty()) continue;
+      add(Grade::kOk, "health", "peer " + peer + " exports " + service + " through a healthy mesh gateway");
+      add(Grade::kPartial, "intention",
+          "peer " + peer + " decides by its own intentions; the source needs Envoy");
+      return true;
+    }
+    add(Grade::kFail, "health",
+        "peer " + peer + " does not export " + service + " through a healthy mesh gateway");
+    return false;
+  }
+
   bool check_intention(const JsonValue& target) {
+    if (!text_of(target, "Peer").empty()) return true;
     const std::string service = text_of(target, "Service"), datacenter = text_of(target, "Datacenter");
     const auto matches = read("intention", "/v1/connect/intentions/match",
                               {{"by", "destination"}, {"name", service}, {"dc", datacenter}});
@@ -275,7 +293,8 @@ class Explainer {
 
   const GetJson& get_;
   const std::string source_, destination_, now_;
-  std::string datacenter_;           ///< that the source's upstream names
+  std::string datacenter_;  ///< that the source's upstream names
+  std::string peer_;
   std::set<std::string> visited_;    ///< nodes of the chain
   std::set<std::string> receivers_;  ///< service names of the destination's proxies
   std::vector<Finding> findings_;
