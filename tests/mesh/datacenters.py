@@ -62,3 +62,11 @@ def federation():
             for status, instance in ("fail", far), ("pass", near):
                 near.turn(status)
                 leads(db.to["cache"], instance.id, within=START)
+    west.configure("service-defaults", "db", Protocol="http")
+    for mode in "remote", "local":
+        with step(f"mode {mode}: HTTP permissions hold for a caller from the other datacenter"):
+            route_by(mode)
+            east.configure("service-intentions", "db", Sources=[{"Name": "web", "Permissions": [
+                {"Action": "deny", "HTTP": {"PathExact": f"/{mode}"}}]}])
+            leads(web.to["db"], 403, path=f"/{mode}", within=START)
+            leads(web.to["db"], "db-1")

@@ -66,8 +66,8 @@ def step(name, needed=False):
         print(f"ok {Run.scenario}: {name}", *(f"({note})" for note in notes), flush=True)
 
 
-def is_consul():
-    return run(Run.agent, "version").startswith("Consul v1.16.")
+def is_consul(program=None):
+    return run(program or Run.agent, "version").startswith("Consul v1.16.")
 
 
 def beyond_consul(reason):
@@ -225,7 +225,8 @@ class Agent(Process):
 
     MASTER = "00000000-0000-4000-8000-000000000001"
 
-    def __init__(self, server=None, acl=False, program=None, **overrides):
+    def __init__(self, server=None, acl=False, program=None, peering=False, **overrides):
+        self.peering = peering
         self.address, self.token = new_address(), self.MASTER if acl else ""
         self.api = "127.0.0." + self.address.rpartition(".")[2]
         name = ("client-" if server else "server-") + self.address.rpartition(".")[2]
@@ -238,6 +239,8 @@ class Agent(Process):
             settings.update(retry_join=[server.address], retry_interval="1s")
         else:
             settings.update(server=True, bootstrap=True, performance={"raft_multiplier": 1})
+        if peering:
+            settings.update(ports={"grpc": 8502, "grpc_tls": 8503}, addresses={"grpc_tls": self.address})
         settings.update(overrides)
         super().__init__(name, [program or Run.agent, "agent", "-config-file", write(f"{name}.json", json.dumps(settings))])
         self.wait()
@@ -302,7 +305,7 @@ class Agent(Process):
     def variables_for(self, token=""):
         """What its commands need in their environment: nothing, where the defaults are right."""
         found = {"CONSUL_HTTP_TOKEN": token} if token else {}
-        if self.api != LOCAL:
+        if self.api != LOCAL or self.peering:
             found.update(CONSUL_HTTP_ADDR=f"{self.api}:8500", CONSUL_GRPC_ADDR=f"{self.api}:8502")
         return found
 

@@ -12,6 +12,7 @@ import time
 import datacenters
 import features
 import gateways
+import peers
 import sidecars
 import users
 from harness import (
@@ -42,6 +43,7 @@ SCENARIOS = {
     "gateway-tls": gateways.gateway_tls,
     "mesh-gateway": gateways.mesh_gateway,
     "federation": datacenters.federation,
+    **peers.SCENARIOS,
     "traffic-policies": features.traffic_policies,
     "upstream-kinds": features.upstream_kinds,
     "jwt": features.jwt,
@@ -81,7 +83,7 @@ def main(scenarios):
     parser.add_argument("--envoy", default=os.environ.get("ENVOY", "envoy"), metavar="PATH", help="a real Envoy")
     parser.add_argument("--only", action="append", choices=list(scenarios), help="run this scenario (may be repeated)")
     parser.add_argument("--keep", action="store_true", help="keep logs, data and Envoy's configurations, and say where")
-    parser.add_argument("--other", metavar="PROGRAM", help="the second agent of mixed-cluster, such as Consul")
+    parser.add_argument("--other", metavar="PROGRAM", help="the second agent of scenarios that have two, such as Consul")
     options = parser.parse_args()
     Run.other = os.path.abspath(options.other or options.agent)
     Run.agent, Run.envoy = os.path.abspath(options.agent), os.path.abspath(options.envoy)
