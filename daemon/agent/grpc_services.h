@@ -1,0 +1,12 @@
+#pragma once
+
+#include <memory>
+
+#include "lib/node/agent_host.h"
+
+namespace discovery {
+
+/// xDS and Consul's public gRPC services, for node::AgentHost::add_grpc_services.
+std::shared_ptr<void> add_grpc_services(const node::GrpcParts& parts);
+
+}  // namespace discovery
