@@ -12,7 +12,7 @@ discovery_product_code(discovery_daemon)
 discovery_use_pch(discovery_daemon library)
 
 # Modules that are not part of the library. Tests get them through discovery_daemon.
-set(daemon_modules proxy xds)
+set(daemon_modules dataplane proxy xds)
 discovery_module_objects(daemon_objects ${daemon_modules})
 list(REMOVE_ITEM daemon_objects ${library_objects})
 add_library(discovery_daemon_modules STATIC EXCLUDE_FROM_ALL ${daemon_objects})

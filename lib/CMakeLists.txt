@@ -42,6 +42,7 @@ if(DISCOVERY_BUILD_DAEMON)
   discovery_module(frontend/envoy BACKEND DEPENDS base codec dns hcl model proxycfg)
   discovery_module(frontend/xds BACKEND DEPENDS base codec env envoy grpc metrics model proxycfg)
   include(DiscoveryXds)
+  discovery_module(frontend/dataplane BACKEND DEPENDS base codec dns env envoy grpc model)
 endif()
 discovery_module(frontend/proxy BACKEND DEPENDS balance base codec dial env hcl model proxycfg remote tls)
 

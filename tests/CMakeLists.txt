@@ -51,7 +51,7 @@ discovery_add_pch(backend_tests discovery_test_code library backend tests)
 
 file(GLOB fuzz_sources CONFIGURE_DEPENDS "${CMAKE_CURRENT_SOURCE_DIR}/fuzz/*_fuzz.cc")
 if(NOT TARGET discovery_daemon)
-  list(FILTER fuzz_sources EXCLUDE REGEX "/(config|envoy|proxy|xds)[a-z_]*_fuzz.cc$")
+  list(FILTER fuzz_sources EXCLUDE REGEX "/(config|dataplane|envoy|proxy|xds)[a-z_]*_fuzz.cc$")
 endif()
 add_library(replay_main OBJECT "${support_dir}/fuzz_replay_main.cc")
 discovery_product_code(replay_main)

@@ -25,7 +25,7 @@ LAYERS = {"foundation": "base balance env sim codec metrics hcl filter".split(),
           "model": ["model"],
           "cluster": "raft gossip state rpc auth ca query peering server client".split(),
           "agent": "health remote proxycfg local config".split(),
-          "frontend": "http dns envoy xds proxy".split(),
+          "frontend": "http dns envoy xds dataplane proxy".split(),
           "node": ["node"],
           "api": ["api"]}
 # "public" is include/discovery.

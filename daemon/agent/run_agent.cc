@@ -15,6 +15,7 @@
 #include "daemon/agent/config_watch.h"
 #include "daemon/agent/console_log.h"
 #include "daemon/agent/flags.h"
+#include "daemon/agent/grpc_services.h"
 #include "daemon/agent/main_loop.h"
 #include "daemon/agent/metrics_dump.h"
 #include "daemon/agent/pid_file.h"
@@ -24,11 +25,9 @@
 #include "lib/agent/config/files.h"
 #include "lib/agent/config/load.h"
 #include "lib/foundation/env/log_tap.h"
-#include "lib/frontend/xds/service.h"
 #include "lib/node/agent_stack.h"
 #include "lib/node/embedded_agent.h"
 #include "lib/node/enrolment.h"
-#include "lib/node/grpc_parts.h"
 
 namespace discovery {
 namespace {
@@ -74,11 +73,6 @@ std::string banner(const agent::Config& config, const node::AgentFacts& facts) {
       << ", Auto-Encrypt-TLS: " << yes_no(config.auto_encrypt.tls || config.auto_encrypt.allow_tls) << "\n"
       << "\n==> Log data will now stream in as it occurs:\n\n";
   return std::move(out).str();
-}
-
-std::shared_ptr<void> add_xds(const node::GrpcParts& parts) {
-  return std::make_shared<xds::Service>(xds::Service::Parts{parts.env, parts.server, parts.backend,
-                                                            parts.directory, parts.manager, parts.metrics});
 }
 
 int fail(const Status& status) {
@@ -194,7 +188,7 @@ class AgentProcess {
             .join_failed = [this](const Status&) { loop_->stop(kFailure); },
             .broken = [this](const Status&) { loop_->stop(kFailure); },
             .site = ui::bundle(),
-            .add_grpc_services = add_xds};
+            .add_grpc_services = add_grpc_services};
   }
 
   /// What the configuration is now: the running one with all that a reload may change.

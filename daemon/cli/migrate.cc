@@ -67,17 +67,6 @@ void look_at_authority(const rapidjson::Value& config, Obstacles& found) {
     found.push_back("its provider is " + provider + ": no certificates would be signed");
 }
 
-void look_at_proxies(const rapidjson::Value& node, Obstacles& found) {
-  const rapidjson::Value* const services = find_member(node, "Services");
-  const bool has_agent = json_at(node, "/Checks").find(R"("CheckID":"serfHealth")") != std::string::npos;
-  if (has_agent || services == nullptr || !services->IsArray()) return;
-  for (const rapidjson::Value& service : services->GetArray()) {
-    if (!text_of(service, "Kind").empty())
-      found.push_back(text_of(service, "ID") +
-                      " is on a node without an agent: its Envoy would get no configuration");
-  }
-}
-
 void look_at_extensions(const rapidjson::Value& entry, Obstacles& found) {
   if (const std::string name = json_at(entry, "/EnvoyExtensions/0/Name"); !name.empty())
     found.push_back(text_of(entry, "Name") + " uses the Envoy extension " + name +
@@ -104,7 +93,6 @@ constexpr Concern kConcerns[] = {
     {"servers", "/v1/operator/autopilot/state", look_at_health},
     {"peerings", "/v1/peerings", nullptr, "must be enabled", advise_on_peering},
     {"certificate authority", "/v1/connect/ca/configuration", look_at_authority, "must be enabled"},
-    {"proxies", "/v1/internal/ui/nodes", look_at_proxies},
     {"proxy-defaults", "/v1/config/proxy-defaults", look_at_extensions},
     {"service-defaults", "/v1/config/service-defaults", look_at_extensions},
     {"logins", "/v1/acl/auth-methods", look_at_login, "ACL support disabled"},

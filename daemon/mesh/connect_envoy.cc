@@ -146,7 +146,8 @@ class ConnectEnvoy final : public Command {
     flags.add({"proxy-id", "id", "Service ID of the proxy. Default: CONNECT_PROXY_ID."}, proxy_id_);
     flags.add({"sidecar-for", "id", "ID of the service whose sidecar to run. Default: CONNECT_SIDECAR_FOR."},
               sidecar_for_);
-    flags.refuse("node-name", "a proxy must be registered with an agent");
+    flags.add({"node-name", "name", "With -proxy-id: the node of a proxy that is only in the catalog."},
+              options_.node_name);
     gateway_.declare(flags);
     grpc_.declare(flags);
     http_.declare(flags);
@@ -171,6 +172,8 @@ class ConnectEnvoy final : public Command {
       proxy_id_ = context.env("CONNECT_PROXY_ID").value_or("");
       sidecar_for_ = context.env("CONNECT_SIDECAR_FOR").value_or("");
     }
+    if (proxy_id_.empty() && !options_.node_name.empty())
+      return invalid_argument("-node-name needs -proxy-id");
     if (proxy_id_.empty() && sidecar_for_.empty() && !gateway_.wanted())
       return invalid_argument("One of -sidecar-for, -proxy-id and -gateway is required");
     if (ready_address_.empty() != (ready_port_ == 0))
@@ -209,9 +212,10 @@ class ConnectEnvoy final : public Command {
           !status.ok())
         return status;
     }
-    const Result<LocalProxy> proxy = gateway_.wanted()   ? gateway_.find(*client, proxy_id_)
-                                     : proxy_id_.empty() ? sidecar_for(*client, sidecar_for_)
-                                                         : proxy_by_id(*client, proxy_id_);
+    const Result<LocalProxy> proxy =
+        gateway_.wanted() && options_.node_name.empty() ? gateway_.find(*client, proxy_id_)
+        : proxy_id_.empty()                             ? sidecar_for(*client, sidecar_for_)
+                                                        : proxy_by_id(*client, proxy_id_, options_.node_name);
     if (!proxy.ok()) return proxy.status();
     options_.service = proxy->service;
     options_.datacenter = proxy->datacenter;

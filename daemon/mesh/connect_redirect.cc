@@ -40,13 +40,15 @@ class ConnectRedirect final : public Command {
     flags.add({"proxy-outbound-port", "port", "The proxy's outbound listener. Default: 15001."},
               rules_.outbound_port);
     flags.add({"proxy-uid", "user", "The user that the proxy runs as. Required."}, rules_.proxy_uid);
-    flags.refuse("node-name", "a proxy must be registered with an agent");
+    flags.add({"node-name", "name", "With -proxy-id: the node of a proxy that is only in the catalog."},
+              node_name_);
     http_.declare(flags);
   }
 
   int run(Context& context, const std::vector<std::string>& args) override {
     if (!args.empty()) return fail_too_many(context, "0", args.size());
     if (rules_.proxy_uid.empty()) return fail(context, "-proxy-uid is required");
+    if (proxy_id_.empty() && !node_name_.empty()) return fail(context, "-node-name needs -proxy-id");
     if (proxy_id_.empty() == (rules_.inbound_port == 0))
       return fail(context, "Give either -proxy-id or -proxy-inbound-port");
     if (!proxy_id_.empty() && rules_.outbound_port != Redirection::kDefaultOutboundPort)
@@ -64,7 +66,7 @@ class ConnectRedirect final : public Command {
   Status read_registration(const Context& context) {
     Result<ApiClient> client = http_.connect(context.env);
     if (!client.ok()) return client.status();
-    const Result<LocalProxy> found = proxy_by_id(*client, proxy_id_);
+    const Result<LocalProxy> found = proxy_by_id(*client, proxy_id_, node_name_);
     if (!found.ok()) return found.status();
     const model::ConnectProxy& proxy = *found->service.proxy;
     const Result<rapidjson::Document> config =
@@ -118,7 +120,7 @@ class ConnectRedirect final : public Command {
 
   HttpOptions http_;
   Redirection rules_;
-  std::string proxy_id_, namespace_;
+  std::string proxy_id_, node_name_, namespace_;
 };
 
 }  // namespace

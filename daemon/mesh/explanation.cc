@@ -64,7 +64,7 @@ class Explainer {
 
   void check_expiry(const std::string& what, const std::string& expiry) {
     const bool expired = expiry < now_;
-    add(expired ? Grade::kFail : Grade::kOk, "certificate",
+    add(expired ? Grade::kFail : Grade::kGood, "certificate",
         what + (expired ? " expired at " : " is valid until ") + expiry);
   }
 
@@ -107,7 +107,7 @@ class Explainer {
       const JsonValue& service = child(instance, "Service");
       const std::string way = way_out(service), failure = failing_check(instance, false);
       any_works = any_works || !way.empty();
-      add(way.empty() ? Grade::kFail : Grade::kOk, "upstream",
+      add(way.empty() ? Grade::kFail : Grade::kGood, "upstream",
           text_of(service, "ID") + " on " + text_of(child(instance, "Node"), "Node") + " " +
               (way.empty() ? "has no upstream " + destination_ : way));
       if (!failure.empty()) add(Grade::kPartial, "source", failure);
@@ -121,12 +121,12 @@ class Explainer {
     for (const JsonValue& row : elements(*routed)) {
       if (text_of(child(row, "Service"), "Name") == destination_ &&
           text_of(row, "GatewayKind") == "ingress-gateway")
-        return add(Grade::kOk, "upstream",
+        return add(Grade::kGood, "upstream",
                    "the gateway routes to it on port " + std::to_string(number_of(row, "Port")));
     }
     const auto bound = get_({.path = "/v1/config/bound-api-gateway/" + escape_path(source_)});
     if (bound.ok() && !child(child(*bound, "Services"), destination_).IsNull())
-      return add(Grade::kOk, "upstream", "a route of the gateway leads to it");
+      return add(Grade::kGood, "upstream", "a route of the gateway leads to it");
     add(Grade::kFail, "upstream",
         source_ + " has no sidecar, native instance or gateway route to " + destination_ +
             " that this token may read");
@@ -155,13 +155,13 @@ class Explainer {
       return follow_resolver(chain, resolver);
     bool works = false;
     for (const JsonValue& route : elements(child(node, "Routes"))) {
-      add(Grade::kOk, "route",
+      add(Grade::kGood, "route",
           to_text(child(child(route, "Definition"), "Match")) + " goes to " + text_of(route, "NextNode"));
       works = follow(chain, text_of(route, "NextNode")) || works;
     }
     for (const JsonValue& split : elements(child(node, "Splits"))) {
       if (!child(split, "Weight").IsNumber()) continue;
-      add(Grade::kOk, "route", to_text(child(split, "Weight")) + "% go to " + text_of(split, "NextNode"));
+      add(Grade::kGood, "route", to_text(child(split, "Weight")) + "% go to " + text_of(split, "NextNode"));
       works = follow(chain, text_of(split, "NextNode")) || works;
     }
     return works;
@@ -173,7 +173,7 @@ class Explainer {
     ids.insert(ids.begin(), text_of(resolver, "Target"));
     const std::size_t first = findings_.size();
     for (const std::string& id : ids) {
-      add(Grade::kOk, "route",
+      add(Grade::kGood, "route",
           text_of(chain, "Protocol") + (id == ids.front() ? " to " : " fails over to ") + id);
       const JsonValue& target = child(child(chain, "Targets"), id);
       const std::string peer = text_of(target, "Peer");
@@ -206,7 +206,7 @@ class Explainer {
           failing_check(instance, child(child(target, "Subset"), "OnlyPassing").IsTrue());
       if (!failure.empty() && ++failing <= kMaxShown) add(Grade::kNote, "health", failure);
     }
-    add(failing < total ? Grade::kOk : Grade::kFail, "health",
+    add(failing < total ? Grade::kGood : Grade::kFail, "health",
         std::to_string(total - failing) + " of " + std::to_string(total) + " instances of " + service +
             " are healthy");
     return failing < total;
@@ -217,7 +217,7 @@ class Explainer {
     if (!gateways) return false;
     for (const JsonValue& gateway : elements(*gateways)) {
       if (!failing_check(gateway, false).empty()) continue;
-      add(Grade::kOk, "health", "peer " + peer + " exports " + service + " through a healthy mesh gateway");
+      add(Grade::kGood, "health", "peer " + peer + " exports " + service + " through a healthy mesh gateway");
       add(Grade::kPartial, "intention",
           "peer " + peer + " decides by its own intentions; the source needs Envoy");
       return true;
@@ -242,7 +242,7 @@ class Explainer {
         add(Grade::kFail, "intention", (name + " denies").append(fix));
         return false;
       }
-      if (action == "allow") add(Grade::kOk, "intention", name + " allows");
+      if (action == "allow") add(Grade::kGood, "intention", name + " allows");
       for (const char* condition : {"Permissions", "JWT"}) {
         if (const JsonValue& rules = child(intention, condition); !rules.IsNull())
           add(Grade::kPartial, "intention", name + " needs Envoy and decides per request: " + to_text(rules));
@@ -253,7 +253,7 @@ class Explainer {
                                {{"source", source_}, {"destination", service}, {"dc", datacenter}});
     if (!fallback) return false;
     const bool allowed = child(*fallback, "Allowed").IsTrue();
-    add(allowed ? Grade::kOk : Grade::kFail, "intention",
+    add(allowed ? Grade::kGood : Grade::kFail, "intention",
         "none matches, and the default " + (allowed ? "allows" : "denies" + fix));
     return allowed;
   }
@@ -286,7 +286,7 @@ class Explainer {
       add(Grade::kPartial, "proxy", id + " does not have the latest configuration: " + rejection);
     if (!error.empty()) add(Grade::kPartial, "proxy", id + " has stale or missing data: " + error);
     if (rejection.empty() && error.empty())
-      add(Grade::kOk, "proxy", id + " is connected and has rejected nothing");
+      add(Grade::kGood, "proxy", id + " is connected and has rejected nothing");
     if (const std::string expiry = text_of(*status, "CertificateExpiry"); !expiry.empty())
       check_expiry("the leaf of " + id, expiry);
   }

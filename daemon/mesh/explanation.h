@@ -12,8 +12,8 @@ namespace discovery::cli {
 
 struct Finding {
   /// From best to worst.
-  enum class Grade : std::uint8_t { kOk, kNote, kPartial, kUnknown, kFail };
-  Grade grade = Grade::kOk;
+  enum class Grade : std::uint8_t { kGood, kNote, kPartial, kUnknown, kFail };
+  Grade grade = Grade::kGood;
   std::string topic{};
   std::string text{};
 };

@@ -50,6 +50,25 @@ Result<LocalProxy> only_proxy(ApiClient& client, const std::string& description,
   return invalid_argument(message);
 }
 
+Result<LocalProxy> catalog_proxy(ApiClient& client, const std::string& id, const std::string& node) {
+  const Result<rapidjson::Document> json = get_json(
+      client,
+      {.path = "/v1/catalog/node-services/" + escape_path(node), .query = {{"merge-central-config", ""}}});
+  if (!json.ok()) return json.status();
+  const rapidjson::Value *const services = find_member(*json, "Services"), *const host =
+                                                                               find_member(*json, "Node");
+  if (services != nullptr && services->IsArray() && host != nullptr) {
+    for (const rapidjson::Value& service : services->GetArray()) {
+      if (text_of(service, "ID") != id) continue;
+      Result<LocalProxy> proxy = read_proxy(service);
+      if (proxy.ok()) proxy->datacenter = text_of(*host, "Datacenter");
+      return proxy;
+    }
+  }
+  return Status(Code::kNotFound, "Node " + base::go_quote(node) + " has no proxy " + base::go_quote(id) +
+                                     ", or the token may not read it");
+}
+
 }  // namespace
 
 Result<rapidjson::Document> get_json(ApiClient& client, const ApiRequest& request) {
@@ -58,7 +77,8 @@ Result<rapidjson::Document> get_json(ApiClient& client, const ApiRequest& reques
   return parse_reply(*body);
 }
 
-Result<LocalProxy> proxy_by_id(ApiClient& client, const std::string& id) {
+Result<LocalProxy> proxy_by_id(ApiClient& client, const std::string& id, const std::string& node) {
+  if (!node.empty()) return catalog_proxy(client, id, node);
   const Result<rapidjson::Document> json = get_json(client, {.path = "/v1/agent/service/" + escape_path(id)});
   if (json.ok()) return read_proxy(*json);
   return Status(json.status().code(),

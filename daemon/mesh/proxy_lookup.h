@@ -1,7 +1,7 @@
 #pragma once
 
 /// \file
-/// Finds proxies that are registered with the local agent. Blocks: on the agent's HTTP API.
+/// Finds proxies that are registered with the local agent or in the catalog. Blocks: on the agent's HTTP API.
 
 #include <string>
 #include <string_view>
@@ -24,7 +24,8 @@ Result<rapidjson::Document> get_json(ApiClient& client, const ApiRequest& reques
 /// \name The only match
 /// kNotFound or kInvalidArgument, with a message for the user.
 /// @{
-Result<LocalProxy> proxy_by_id(ApiClient& client, const std::string& id);
+/// With a `node`, in the catalog.
+Result<LocalProxy> proxy_by_id(ApiClient& client, const std::string& id, const std::string& node = {});
 Result<LocalProxy> sidecar_for(ApiClient& client, const std::string& service_id);
 /// With an empty `name`, any gateway of the kind.
 Result<LocalProxy> gateway_of_kind(ApiClient& client, std::string_view kind, std::string_view name);

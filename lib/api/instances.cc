@@ -72,6 +72,7 @@ Labels to_labels(const model::Labels& labels) {
 Health health_of_check(const model::HealthCheck& check) {
   const std::string_view id = check.check_id;
   if (id == kNodeMaintenance || id.starts_with(kServiceMaintenance)) return Health::kMaintenance;
+  if (check.status == model::kImportedMaintenance) return Health::kMaintenance;
   if (check.status == model::kCritical) return Health::kCritical;
   return check.status == model::kWarning ? Health::kWarning : Health::kPassing;
 }

@@ -15,6 +15,7 @@
 #include "lib/cluster/ca/leaves.h"
 #include "lib/cluster/client/client_backend.h"
 #include "lib/cluster/client/rpc_accounting.h"
+#include "lib/cluster/peering/service.h"
 #include "lib/cluster/server/memory_log.h"
 #include "lib/cluster/server/replicated_log.h"
 #include "lib/cluster/server/request_limits.h"
@@ -195,8 +196,9 @@ class WholeAgent final : public AgentStack {
         listeners_({env, config_, tls_, metrics_, backend(), http_, host_.dns_over_udp, grpc_,
                     host_.add_grpc_services != nullptr}) {
     if (host_.add_grpc_services)
-      grpc_services_ =
-          host_.add_grpc_services({env, grpc_, state_, mesh_->proxies(), mesh_->manager(), metrics_});
+      grpc_services_ = host_.add_grpc_services(
+          {env, grpc_, state_, mesh_->proxies(), mesh_->manager(), metrics_, backend(),
+           server_ ? server_->view() : model::ServerView(), [this] { return listeners_.dns_setup(); }});
     rpc_accounting_.set_limit(config_.limits.rpc_rate, config_.limits.rpc_max_burst);
     tls_.on_checks_changed([this](const AgentTls::ForChecks& own) {
       const health::Checker::Options& usual = agent_options_.checker;
@@ -226,6 +228,7 @@ class WholeAgent final : public AgentStack {
     watches_.replace({});
     certificate_.reset();
     peering_certificate_.reset();
+    peering_service_.reset();
     if (cluster_) cluster_->end();
     pools_.reset();
     events_.reset();
@@ -270,6 +273,9 @@ class WholeAgent final : public AgentStack {
     if (Status status = pools_ ? pools_->start() : Status(); !status.ok()) return status;
     if (cluster_) cluster_->set_pools(pools_.get());
     if (accepts_peers(config_)) {
+      peering_service_.emplace(env_, grpc_, state_, [this] {
+        return server_->leader() != nullptr ? server_->leader()->peerings() : nullptr;
+      });
       peering_certificate_.emplace(PeeringCertificate::Parts{
           env_, config_, tls_, state_, [this] { return server_->access().server_token(); }});
     }
@@ -502,6 +508,7 @@ class WholeAgent final : public AgentStack {
   Watches watches_;
   grpc::Server grpc_{env_, grpc_options(config_)};
   std::shared_ptr<void> grpc_services_;
+  std::optional<peering::Service> peering_service_;
   Listeners listeners_;
   AgentFacts facts_;
 };

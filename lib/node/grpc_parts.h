@@ -3,6 +3,8 @@
 #include "lib/agent/proxycfg/directory.h"
 #include "lib/agent/proxycfg/manager.h"
 #include "lib/foundation/metrics/registry.h"
+#include "lib/frontend/dns/responder.h"
+#include "lib/model/agent/server_view.h"
 #include "lib/net/grpc/server.h"
 
 namespace discovery::node {
@@ -15,6 +17,9 @@ struct GrpcParts {
   proxycfg::Directory& directory;
   proxycfg::Manager& manager;
   metrics::Registry& metrics;
+  model::Backend& limited_backend;  ///< `backend` behind the rate limits
+  model::ServerView view;
+  std::function<dns::ResponderSetup()> dns;
 };
 
 }  // namespace discovery::node

@@ -194,6 +194,11 @@ Status Listeners::listen_grpc(bool secured) {
   return {};
 }
 
+dns::ResponderSetup Listeners::dns_setup() {
+  return {zone_,          &parts_.backend, &parts_.env.clock(), &forwarder_, parts_.env.random().next(),
+          &parts_.metrics};
+}
+
 Status Listeners::listen_dns() {
   for (const Endpoint& at :
        endpoints(parts_.config.addresses.dns, parts_.config.client_addr, parts_.config.ports.dns)) {
@@ -201,15 +206,7 @@ Status Listeners::listen_dns() {
         at, {.dual_stack = is_dual_stack(parts_.config.addresses.dns, parts_.config.client_addr)});
     if (!listener.ok()) return {listener.status().code(), "DNS: " + std::string(listener.status().message())};
     dns_endpoints_.push_back((*listener)->local());
-    dns::ResponderSetup setup;
-    setup.metrics = &parts_.metrics;
-    setup.zone = zone_;
-    setup.backend = &parts_.backend;
-    setup.clock = &parts_.env.clock();
-    setup.recursor = &forwarder_;
-    setup.seed = parts_.env.random().next();
-    dns_tcp_.push_back(
-        std::make_unique<dns::TcpServer>(parts_.env, dns::TcpServer::Limits(), std::move(setup)));
+    dns_tcp_.push_back(std::make_unique<dns::TcpServer>(parts_.env, dns::TcpServer::Limits(), dns_setup()));
     dns_tcp_.back()->serve(*std::move(listener));
   }
   return parts_.dns_over_udp ? listen_udp() : Status();

@@ -39,6 +39,7 @@ class Listeners {
   Result<std::shared_ptr<const dns::Zone>> make_zone(const agent::Config& config) const;
   void set_zone(std::shared_ptr<const dns::Zone> zone);
   const dns::Zone& zone() const { return *zone_; }
+  dns::ResponderSetup dns_setup();
 
   /// kUnavailable if an address is in use; kPermissionDenied. REQUIRES: a zone is set.
   Status start();

@@ -200,6 +200,7 @@ server::ServerOptions server_options(const Config& config, const agent::AgentIde
   options.query_limits.default_wait = config.default_query_time;
   options.query_limits.max_wait = config.max_query_time;
   options.connect_enabled = config.connect_enabled;
+  options.peering_enabled = config.peering_enabled;
   options.ca_cluster_id = config.ca_cluster_id;
   options.ca_config = model::first_ca_config(config.ca_config);
   for (const std::string& json : config.config_entries) {

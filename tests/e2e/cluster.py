@@ -209,7 +209,7 @@ def check_client(client, far, lead):
         expect(f"{path} is {ours} at a client agent, and {theirs} at the leader", ours and ours == theirs)
     expect("a certificate", client.read("/v1/agent/connect/ca/leaf/web"))
     checked = command(lead, "operator migrate check")
-    expect(f"a peering would be lost: {checked}", checked.returncode == 1 and "exchanged with other" in checked.stdout)
+    expect(f"a pending peering is a warning: {checked}", "WARN  peerings: other is PENDING" in checked.stdout)
 
 
 def check_coordinates(client):

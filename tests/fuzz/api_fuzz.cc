@@ -438,6 +438,7 @@ bool Player::is_known_error(const Answered& answer) {
       "check node ",
       "Node '",
       "cannot register requests with PeerName",
+      "cannot deregister records with a PeerName",
       "Service tagged address ",
       "CheckID ",
       "Check '",

@@ -32,6 +32,7 @@ class LocalProxies final : public proxycfg::Directory {
   LocalProxies(const LocalProxies&) = delete;
   LocalProxies& operator=(const LocalProxies&) = delete;
 
+  bool contains(const std::string& proxy_id) const override { return find(proxy_id) != nullptr; }
   std::unique_ptr<Subscription> subscribe(std::string proxy_id, Subscriber& subscriber) override;
   model::ProxyStatus status(const std::string& proxy_id) const;
   /// The agent's tokens, which registrations without their own use, have changed.

@@ -27,6 +27,7 @@ class Directory {
   };
 
   virtual ~Directory() = default;
+  virtual bool contains(const std::string& proxy_id) const = 0;
   /// While the ID is not registered, the subscriber hears nothing.
   virtual std::unique_ptr<Subscription> subscribe(std::string proxy_id, Subscriber& subscriber) = 0;
 };

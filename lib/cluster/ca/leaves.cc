@@ -58,6 +58,7 @@ struct Leaves::Entry {
   std::string key;
   std::string service;
   std::vector<std::string> dns_names;
+  bool mesh_gateway = false;
   model::LeafPtr leaf{};
   Duration signed_at{};
   Duration renew_at{};
@@ -123,7 +124,7 @@ Async<model::LeafAnswer> Leaves::leaf(model::LeafQuery query) {
 }
 
 Leaves::Entry& Leaves::entry_of(const model::LeafQuery& query) {
-  std::string key = std::to_string(query.service.size()) + ':' + query.service;
+  std::string key = std::to_string(query.service.size()) + (query.mesh_gateway ? '/' : ':') + query.service;
   for (const std::string& name : query.dns_names) key += ',' + name;
   const Duration now = env_.clock().monotonic();
   auto found = entries_.find(key);
@@ -146,6 +147,7 @@ Leaves::Entry& Leaves::entry_of(const model::LeafQuery& query) {
     found->second->key = key;
     found->second->service = query.service;
     found->second->dns_names = query.dns_names;
+    found->second->mesh_gateway = query.mesh_gateway;
   }
   found->second->used_at = now;
   return *found->second;
@@ -201,6 +203,7 @@ void Leaves::fetch(Entry& entry, std::string datacenter, const std::string& trus
     fetch->leaf.uri = model::server_uri(trust_domain, datacenter_);
     fetch->dns_names.push_back(model::peering_server_name(trust_domain, datacenter_));
   }
+  if (entry.mesh_gateway) fetch->leaf.uri = "spiffe://" + trust_domain + "/gateway/mesh/dc/" + datacenter_;
   fetch->datacenter = std::move(datacenter);
   const std::vector<Waiter>& waiters = entry.askers.empty() ? entry.parked : entry.askers;
   if (!waiters.empty()) fetch->call.token = waiters.back().call.token;

@@ -24,18 +24,23 @@ model::Answer fleeting(const Meta& meta, model::Value value) {
   return answer;
 }
 
-/// Where to look, of the other datacenters that are known: the nearest, then those that are named.
-std::vector<std::string> failover_order(const model::QueryFailoverOptions& wanted,
-                                        const std::vector<std::string>& others) {
-  std::vector<std::string> order(
+using FailoverTargets = std::vector<model::QueryFailoverTarget>;
+
+/// Where to look: the nearest datacenters, then the named peers and known datacenters.
+FailoverTargets failover_order(const model::QueryFailoverOptions& wanted, std::vector<std::string> others) {
+  const std::vector<std::string> nearest(
       others.begin(), others.begin() + std::clamp<std::int64_t>(wanted.nearest_n, 0, std::ssize(others)));
+  FailoverTargets order;
   const auto add = [&](const std::string& name) {
-    if (std::count(others.begin(), others.end(), name) > std::count(order.begin(), order.end(), name))
-      order.push_back(name);
+    if (std::erase(others, name) > 0) order.push_back({.datacenter = name});
   };
+  std::for_each(nearest.begin(), nearest.end(), add);
   if (wanted.datacenters) std::for_each(wanted.datacenters->begin(), wanted.datacenters->end(), add);
-  if (wanted.targets)
-    for (const model::QueryFailoverTarget& target : *wanted.targets) add(target.datacenter);
+  if (!wanted.targets) return order;
+  for (const model::QueryFailoverTarget& target : *wanted.targets) {
+    add(target.datacenter);
+    if (target.datacenter.empty() && !target.peer.empty()) order.push_back(target);
+  }
   return order;
 }
 
@@ -44,7 +49,7 @@ std::vector<std::string> failover_order(const model::QueryFailoverOptions& wante
 struct Datacenters::Failover {
   model::ExecutePreparedQuery query;
   model::Read read;
-  std::vector<std::string> order;
+  FailoverTargets order;
   Meta meta;
   model::QueryExecution found;
   std::size_t asked = 0;
@@ -134,12 +139,13 @@ Async<model::Answer> Datacenters::query(model::Query query, model::Read read) {
 Async<model::Answer> Datacenters::fail_over(model::ExecutePreparedQuery query, model::Read read,
                                             model::Answer answer) {
   const auto& executions = std::get<model::QueryExecutions>(answer.value());
-  if (executions.empty() || !executions.front()->nodes.empty() || !executions.front()->executed)
-    return answer;
+  if (executions.empty() || !executions.front()->executed) return answer;
   const model::QueryExecution& found = *executions.front();
+  // The state has tried the peers, but a datacenter may come before them.
+  if (!found.nodes.empty() && found.failovers == 0) return answer;
   std::vector<std::string> others = options_.nearest();
   std::erase(others, options_.own);
-  std::vector<std::string> order = failover_order(found.executed->service.failover, others);
+  FailoverTargets order = failover_order(found.executed->service.failover, others);
   // Also where there is nobody to ask it is not for keeping: there may be soon.
   if (order.empty() && answer.shared->filtered()) return answer;
   query.given = found.executed;
@@ -147,6 +153,8 @@ Async<model::Answer> Datacenters::fail_over(model::ExecutePreparedQuery query, m
   read.call.timeout = kFailoverPatience;
   auto failover = std::make_shared<Failover>(
       Failover{std::move(query), std::move(read), std::move(order), answer.meta, found});
+  failover->found.nodes.clear();
+  failover->found.ties.clear();
   return Async<model::Answer>::pending([this, failover](Async<model::Answer>::Callback done) {
     failover->done = std::move(done);
     ask_next(failover);
@@ -156,13 +164,17 @@ Async<model::Answer> Datacenters::fail_over(model::ExecutePreparedQuery query, m
 void Datacenters::ask_next(const std::shared_ptr<Failover>& failover) {
   model::QueryExecution& found = failover->found;
   if (!found.nodes.empty() || failover->asked == failover->order.size()) {
-    found.failovers += static_cast<std::int64_t>(failover->asked);
+    found.failovers = static_cast<std::int64_t>(failover->asked);
     found.by_client = false;
     return failover->done(
         fleeting(failover->meta,
                  model::QueryExecutions{std::make_shared<const model::QueryExecution>(std::move(found))}));
   }
-  failover->read.call.datacenter = failover->order[failover->asked++];
+  const model::QueryFailoverTarget& target = failover->order[failover->asked++];
+  auto given = std::make_shared<model::PreparedQuery>(*failover->query.given);
+  given->service.peer = target.peer;
+  failover->query.given = std::move(given);
+  failover->read.call.datacenter = target.peer.empty() ? target.datacenter : options_.own;
   query(failover->query, failover->read).then([this, failover](const Result<model::Answer>& answer) {
     if (answer.status().code() == Code::kCancelled) return failover->done(answer);
     if (answer.ok()) failover->found = *std::get<model::QueryExecutions>(answer->value()).front();

@@ -17,7 +17,7 @@ std::string_view overall_status(const model::Checks& checks) {
   std::string_view worst = model::kPassing;
   for (const model::CheckPtr& check : checks) {
     if (check->check_id == "_node_maintenance" || check->check_id.view().starts_with("_service_maintenance:"))
-      return "maintenance";
+      return model::kImportedMaintenance;
     if (check->status != model::kPassing &&
         (worst == model::kPassing || worst == model::kWarning || check->status == model::kCritical))
       worst = check->status.view();

@@ -12,6 +12,7 @@
 #include "lib/foundation/base/strings.h"
 #include "lib/foundation/env/random.h"
 #include "lib/model/catalog/validation.h"
+#include "lib/model/mesh/spiffe.h"
 
 namespace discovery::peering {
 namespace {
@@ -22,7 +23,7 @@ using model::SecretStep;
 constexpr std::size_t kMaxExchanges = 64;
 
 std::string server_name(const Context& context, const model::TrustBundle& own) {
-  return "server." + context.place.datacenter + ".peering." + own.trust_domain;
+  return model::peering_server_name(own.trust_domain, context.place.datacenter);
 }
 
 Status name_taken(const std::string& name, const std::string& why) {

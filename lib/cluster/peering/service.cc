@@ -7,6 +7,7 @@
 #include "lib/cluster/peering/importer.h"
 #include "lib/cluster/peering/manager.h"
 #include "lib/foundation/base/lifetime.h"
+#include "lib/net/grpc/request_handler.h"
 
 namespace discovery::peering {
 namespace {
@@ -82,34 +83,28 @@ class StreamHandler final : public grpc::CallHandler {
   const std::unique_ptr<env::Timer> waiting_;
 };
 
-class ExchangeHandler final : public grpc::CallHandler {
+class ExchangeHandler final : public grpc::RequestHandler {
  public:
-  ExchangeHandler(env::Env& env, grpc::ServerCall& call, model::Backend& backend)
-      : call_(call), backend_(backend), waiting_(limit_wait(env, call)) {}
+  ExchangeHandler(env::Env& env, grpc::ServerCall& served, model::Backend& backend)
+      : RequestHandler(env, served), backend_(backend) {}
 
-  void on_message(std::string_view bytes) override {
-    waiting_->cancel();
-    call_.set_paused(true);
+ private:
+  void on_request(std::string_view bytes) override {
     const Result<model::SecretStep> step = decode_exchange(bytes);
-    if (!step.ok() || bytes.size() > kMaxFirstMessageBytes)
-      return call_.finish(StatusCode::kInvalidArgument, "malformed request");
+    if (!step.ok()) return call().finish(StatusCode::kInvalidArgument, step.status().message());
     backend_.apply(peering_command(model::PeeringVerb::kExchangeSecret, {}, *step), {})
         .then(lifetime_.guard([this](const Result<model::Outcome>& outcome) {
           if (!outcome.ok()) {
             const bool denied = outcome.status().code() == Code::kPermissionDenied;
-            return call_.finish(denied ? StatusCode::kPermissionDenied : StatusCode::kUnavailable,
-                                outcome.status().message());
+            return call().finish(denied ? StatusCode::kPermissionDenied : StatusCode::kUnavailable,
+                                 outcome.status().message());
           }
-          call_.send(encode_names({outcome->id.str()}));
-          call_.finish(StatusCode::kOk, {});
+          call().send(encode_names({outcome->id.str()}));
+          call().finish(StatusCode::kOk, {});
         }));
   }
-  void on_half_close() override { call_.finish(StatusCode::kInvalidArgument, "the request is missing"); }
 
- private:
-  grpc::ServerCall& call_;
   model::Backend& backend_;
-  const std::unique_ptr<env::Timer> waiting_;
   base::Lifetime lifetime_;
 };
 

@@ -17,6 +17,7 @@
 #include "lib/foundation/base/lifetime.h"
 #include "lib/foundation/env/env.h"
 #include "lib/model/agent/agent_control.h"
+#include "lib/model/agent/server_view.h"
 #include "lib/model/answer.h"
 #include "lib/model/backend.h"
 
@@ -87,7 +88,9 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
 
   /// Asks this server's own state for the agent's own figures: nobody's rights are looked at, and no other
   /// server is asked. Threads: the loop's.
-  Async<model::Answer> ask_itself(model::Query query);
+  Async<model::Answer> ask_itself(model::Query query, model::Read read = {});
+  /// Valid as long as the server.
+  model::ServerView view();
 
   /// How the log stands. Threads: the loop's.
   const ReplicatedLog& log() const noexcept { return *log_; }
@@ -153,7 +156,9 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
   static Status no_mesh() {
     return {Code::kInternal, "Connect must be enabled in order to use this endpoint"};
   }
-  static Status no_peering() { return {Code::kInternal, "peering must be enabled to use this endpoint"}; }
+  static Status no_peering() {
+    return {Code::kFailedPrecondition, "peering must be enabled to use this endpoint"};
+  }
   bool is_secondary() const { return !options_.primary.empty() && options_.wan; }
   bool hands_over() const;
   bool lacks_lease() const;

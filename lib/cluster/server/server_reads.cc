@@ -37,10 +37,13 @@ Async<model::Answer> Server::query(model::Query query, model::Read read) {
       });
 }
 
-Async<model::Answer> Server::ask_itself(model::Query query) {
-  model::Read read;
+Async<model::Answer> Server::ask_itself(model::Query query, model::Read read) {
   read.consistency = Consistency::kStale;
   return query_here(std::move(query), std::move(read));
+}
+
+model::ServerView Server::view() {
+  return {std::bind_front(&Server::ask_itself, this), [this] { return cluster(); }};
 }
 
 model::AuthorityPtr Server::authority() const { return state::find_authority(machine_.store().snapshot()); }

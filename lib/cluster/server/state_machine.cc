@@ -79,7 +79,7 @@ Applied change(state::Transaction& tx, const model::IntentionCommand& command) {
   return model::CommandResult{.id = source.text("LegacyID")};
 }
 Applied change(state::Transaction& tx, const model::VirtualAddressCommand& command) {
-  auto losers = state::set_manual_addresses(tx, command.service, command.addresses);
+  auto losers = state::set_manual_addresses(tx, command.service, command.addresses, command.peer);
   if (!losers) return model::CommandResult{.won = false};
   return model::CommandResult{.details = std::make_shared<const model::SharedAnswer>(*std::move(losers))};
 }

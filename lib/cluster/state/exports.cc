@@ -5,6 +5,7 @@
 #include <memory>
 #include <set>
 #include <utility>
+#include <vector>
 
 #include "lib/cluster/state/config_entries.h"
 #include "lib/cluster/state/gateways.h"
@@ -40,21 +41,37 @@ ServiceNames read_exports(const Snapshot& snapshot, std::string_view peer, Evalu
   return exported_names(snapshot, rules);
 }
 
+/// The services whose entries refer to `service`, directly or through others.
+std::set<std::string> referring_services(const Snapshot& snapshot, const std::string& service) {
+  std::map<std::string, std::vector<std::string>> referrers;
+  for (const std::string_view kind : kRoutingKinds) {
+    for (const model::ConfigEntryPtr& entry : config_entries_of(snapshot, kind)) {
+      for (const std::string& linked : model::linked_services(*entry))
+        referrers[lower(linked)].push_back(entry->name);
+    }
+  }
+  std::set<std::string> found;
+  for (std::vector<std::string> open{service}; !open.empty();) {
+    const std::vector<std::string>& names = referrers[lower(open.back())];
+    open.pop_back();
+    for (const std::string& name : names) {
+      if (found.insert(name).second) open.push_back(name);
+    }
+  }
+  return found;
+}
+
 /// The service itself and all whose discovery chains lead to it, in lower case.
 std::set<std::string> chain_sources(const Snapshot& snapshot, const std::string& service) {
   std::set<std::string> sources{lower(service)};
   const auto find = [&](std::string_view kind, std::string_view name) {
     return find_config_entry(snapshot, kind, name);
   };
-  for (const std::string_view kind : kRoutingKinds) {
-    for (const model::ConfigEntryPtr& entry : config_entries_of(snapshot, kind)) {
-      if (model::linked_services(*entry).empty()) continue;
-      const auto chain =
-          model::compile_chain({.service = entry->name, .datacenter = "dc1", .trust_domain = ""}, find);
-      if (!chain.ok()) continue;
-      for (const auto& [id, target] : chain->targets) {
-        if (target.service == service && target.peer.empty()) sources.insert(lower(entry->name));
-      }
+  for (const std::string& name : referring_services(snapshot, service)) {
+    const auto chain = model::compile_chain({.service = name, .datacenter = "dc1", .trust_domain = ""}, find);
+    if (!chain.ok()) continue;
+    for (const auto& [id, target] : chain->targets) {
+      if (target.service == service && target.peer.empty()) sources.insert(lower(name));
     }
   }
   return sources;

@@ -12,6 +12,7 @@
 
 #include "lib/cluster/state/ca.h"
 #include "lib/cluster/state/config_entries.h"
+#include "lib/cluster/state/exports.h"
 #include "lib/cluster/state/gateways.h"
 #include "lib/cluster/state/import_reads.h"
 #include "lib/cluster/state/peerings.h"
@@ -212,9 +213,8 @@ Evaluation read(const model::ListGatewayInstances& query, const Snapshot& snapsh
   return result;
 }
 
-std::optional<Evaluation> read(const model::ListPeeredServices& query, const Snapshot& snapshot) {
-  if (query.exported) return std::nullopt;
-  return read_imported_upstreams(snapshot);
+Evaluation read(const model::ListPeeredServices& query, const Snapshot& snapshot) {
+  return query.exported ? read_all_exports(snapshot) : read_imported_upstreams(snapshot);
 }
 
 Evaluation read(const model::GetVirtualAddress& query, const Snapshot& snapshot) {
@@ -222,36 +222,6 @@ Evaluation read(const model::GetVirtualAddress& query, const Snapshot& snapshot)
   if (const VirtualAddress* const own = find_virtual_address(snapshot, query.service))
     std::get<model::Names>(result.value).push_back(to_address(own->number));
   result.touched.add(Topic::kVirtualAddress, lower(query.service));
-  return result;
-}
-
-Evaluation read(const model::ListExportedServices& query, const Snapshot& snapshot) {
-  Evaluation result{model::Names{}, {0, IndexRule::kPeerings}, {}};
-  result.touched.add(Topic::kPeerings);
-  result.touched.add(Topic::kServices);
-  result.touched.add(Topic::kConfig, config_subject(model::kExportedServices));
-  const model::PeeringPtr peering = find_peering(snapshot, query.peer);
-  if (!peering) return result;
-  result.index = {peering->index.modify, IndexRule::kConfig};
-  const ConfigEntryPtr entry = find_config_entry(snapshot, model::kExportedServices, "default");
-  if (!entry) return result;
-  std::set<std::string> names;
-  for (const Part& service : entry->root().records("Services")) {
-    const std::vector<Part> consumers = service.records("Consumers");
-    if (std::none_of(consumers.begin(), consumers.end(),
-                     [&](const Part& consumer) { return consumer.text("Peer") == peering->name; }))
-      continue;
-    if (service.text("Name") != kAnyName) {
-      names.emplace(service.text("Name"));
-      continue;
-    }
-    result.index.rows |= IndexRule::kServices;
-    snapshot.table<ServiceTable>().scan("", [&](const ServiceTable::Leaf& leaf) {
-      if (leaf.value()->kind.empty()) names.insert(leaf.value()->name.str());
-    });
-  }
-  names.erase(std::string(model::kConsulService));
-  result.value = model::Names(names.begin(), names.end());
   return result;
 }
 

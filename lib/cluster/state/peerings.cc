@@ -177,7 +177,9 @@ Status write_bundle(Transaction& tx, model::TrustBundle bundle) {
   for (std::string& pem : next.peer_ca_pems) {
     if (!pem.ends_with('\n')) pem += '\n';
   }
-  bundle.index = {before->bundle ? before->bundle->index.create : tx.index(), tx.index()};
+  // Proxies give a contested trust domain to the oldest bundle, so a bundle that changes it counts as new.
+  const bool same_domain = before->bundle && before->bundle->trust_domain == bundle.trust_domain;
+  bundle.index = {same_domain ? before->bundle->index.create : tx.index(), tx.index()};
   next.bundle = std::move(bundle);
   store(tx, std::move(next));
   return {};

@@ -156,7 +156,7 @@ std::uint16_t named_port(const model::ServiceInstance& service, std::string_view
 bool is_usable(const model::CheckServiceNode& instance, bool only_passing) {
   return std::none_of(
       instance.checks.begin(), instance.checks.end(), [only_passing](const model::CheckPtr& check) {
-        return check->status == model::kCritical || (only_passing && check->status != model::kPassing);
+        return model::is_failing(check->status) || (only_passing && check->status != model::kPassing);
       });
 }
 
@@ -170,7 +170,7 @@ std::uint16_t srv_weight(const model::CheckServiceNode& instance) {
       maintenance = true;
     } else if (check->status == model::kWarning) {
       warning = true;
-    } else if (check->status == model::kCritical) {
+    } else if (model::is_failing(check->status)) {
       critical = true;
     } else if (check->status != model::kPassing) {
       return 1;  // a word that the catalog took, but that means nothing

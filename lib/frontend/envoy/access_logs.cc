@@ -53,8 +53,8 @@ Json traffic_logs(Context& context) {
   return Json::list({access_logger(context.proxy.access_logs, context, "Consul Listener Filter Log")});
 }
 
-Json admin_logs(const model::AccessLogs& logs, Diagnostics& diagnostics) {
-  return logs.enabled ? Json::list({access_logger(logs, diagnostics, "Consul Admin Log")}) : Json();
+Json admin_logger(const model::AccessLogs& logs, Diagnostics& diagnostics) {
+  return logs.enabled ? access_logger(logs, diagnostics, "Consul Admin Log") : Json();
 }
 
 Json listener_logs(Context& context) {

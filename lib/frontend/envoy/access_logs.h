@@ -8,6 +8,7 @@ namespace discovery::envoy {
 Json traffic_logs(Context& context);
 /// The same for a listener, which logs only the connections that match no filter chain.
 Json listener_logs(Context& context);
-Json admin_logs(const model::AccessLogs& logs, Diagnostics& diagnostics);
+/// One element of the admin interface's list.
+Json admin_logger(const model::AccessLogs& logs, Diagnostics& diagnostics);
 
 }  // namespace discovery::envoy

@@ -204,7 +204,8 @@ class BootstrapBuilder {
       logs.type = "file";
       logs.path = options_.admin_log_path;
     }
-    return {{"address", bootstrap_address(options_.admin)}, {"access_log", admin_logs(logs, diagnostics_)}};
+    return {{"address", bootstrap_address(options_.admin)},
+            {"access_log", Json::list({admin_logger(logs, diagnostics_)})}};
   }
 
   Json assemble() {
@@ -220,26 +221,28 @@ class BootstrapBuilder {
                        {"envoy_grpc", {{"cluster_name", kAgentCluster}}}};
     // The patterns of SPIFFE IDs exceed Envoy's default limit.
     const Json runtime{{"name", "base"}, {"static_layer", {{"re2.max_program_size.error_level", 1 << 20}}}};
-    return {{"admin", admin()},
-            {"node",
-             {{"cluster", name_},
-              {"id", options_.service.id.view()},
-              {"metadata", {{"namespace", "default"}, {"partition", "default"}}}}},
-            {"layered_runtime", {{"layers", Json::list({runtime})}}},
-            {"static_resources",
-             {{"clusters", Json::list({agent}).extend(clusters_)}, {"listeners", listeners_}}},
-            {"stats_sinks", sinks_},
-            {"stats_config", stats_},
-            {"stats_flush_interval", flush_interval_},
-            {"tracing", tracing_},
-            {"dynamic_resources",
-             {{"lds_config", source},
-              {"cds_config", source},
-              {"ads_config",
-               {{"api_type", "DELTA_GRPC"},
-                {"transport_api_version", "V3"},
-                {"set_node_on_first_message_only", true},
-                {"grpc_services", Json::list({service})}}}}}};
+    return {
+        {"admin", admin()},
+        {"node",
+         {{"cluster", name_},
+          {"id", options_.service.id.view()},
+          {"metadata",
+           {{"namespace", "default"}, {"partition", "default"}, {"node_name", if_set(options_.node_name)}}}}},
+        {"layered_runtime", {{"layers", Json::list({runtime})}}},
+        {"static_resources",
+         {{"clusters", Json::list({agent}).extend(clusters_)}, {"listeners", listeners_}}},
+        {"stats_sinks", sinks_},
+        {"stats_config", stats_},
+        {"stats_flush_interval", flush_interval_},
+        {"tracing", tracing_},
+        {"dynamic_resources",
+         {{"lds_config", source},
+          {"cds_config", source},
+          {"ads_config",
+           {{"api_type", "DELTA_GRPC"},
+            {"transport_api_version", "V3"},
+            {"set_node_on_first_message_only", true},
+            {"grpc_services", Json::list({service})}}}}}};
   }
 
   /// Strings are escaped for use between quotes.
@@ -251,7 +254,7 @@ class BootstrapBuilder {
              {"ProxyCluster", name_},
              {"ProxySourceService", name_},
              {"ProxyID", options_.service.id.view()},
-             {"NodeName", ""},
+             {"NodeName", options_.node_name},
              {"Namespace", ""},
              {"Partition", ""},
              {"Datacenter", options_.datacenter},

@@ -39,6 +39,7 @@ struct BootstrapOptions {
   bool use_proxy_config = true;
   bool omit_deprecated_tags = false;
   std::function<std::optional<std::string>(const std::string& name)> environment{};
+  std::string node_name{};  ///< of a proxy that is only in the catalog
 };
 
 struct Bootstrap {

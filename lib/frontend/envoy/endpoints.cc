@@ -8,6 +8,7 @@
 
 #include "lib/agent/proxycfg/peer_checks.h"
 #include "lib/frontend/dns/ip_address.h"
+#include "lib/model/catalog/best_address.h"
 
 namespace discovery::envoy {
 namespace {
@@ -92,19 +93,12 @@ InstanceEndpoint endpoint_of(const model::CheckServiceNode& instance, std::strin
                              bool only_passing) {
   const model::ServiceInstance& service = *instance.service;
   const model::Node& node = *instance.node;
-  InstanceEndpoint endpoint{service.address.view(), service.port, service.weights.passing};
-  if (!service.peer.empty() || (!node.datacenter.empty() && node.datacenter != datacenter)) {
-    if (const auto wan = service.tagged_addresses.find("wan"); wan != service.tagged_addresses.end()) {
-      endpoint.address = wan->second.address;
-      if (wan->second.port != 0) endpoint.port = wan->second.port;
-    }
-    if (const base::Text* wan = node.tagged_addresses.find("wan"); wan != nullptr && endpoint.address.empty())
-      endpoint.address = wan->view();
-  }
-  if (endpoint.address.empty()) endpoint.address = node.address.view();
+  const bool remote = !service.peer.empty() || (!node.datacenter.empty() && node.datacenter != datacenter);
+  const model::BestAddress address = model::best_address(instance, remote);
+  InstanceEndpoint endpoint{address.host, address.port, service.weights.passing};
   for (const model::CheckPtr& check : instance.checks) {
     if (check->status == model::kPassing) continue;
-    if (only_passing || check->status == model::kCritical) endpoint.healthy = false;
+    if (only_passing || model::is_failing(check->status)) endpoint.healthy = false;
     if (check->status == model::kWarning) endpoint.weight = service.weights.warning;
   }
   if (endpoint.weight < 1) endpoint.healthy = false;

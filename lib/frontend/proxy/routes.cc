@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "lib/foundation/base/strings.h"
+#include "lib/model/catalog/best_address.h"
 #include "lib/model/mesh/authority.h"
 #include "lib/model/mesh/discovery_chain.h"
 
@@ -14,24 +15,15 @@ namespace {
 std::uint32_t usable_weight(const model::CheckServiceNode& row, bool only_passing) {
   std::int64_t weight = std::max<std::int64_t>(row.service->weights.passing, 1);
   for (const model::CheckPtr& check : row.checks) {
-    if (check->status == model::kCritical || (only_passing && check->status != model::kPassing)) return 0;
+    if (model::is_failing(check->status) || (only_passing && check->status != model::kPassing)) return 0;
     if (check->status == model::kWarning) weight = row.service->weights.warning;
   }
   return static_cast<std::uint32_t>(std::clamp<std::int64_t>(weight, 0, UINT16_MAX));
 }
 
 model::ServiceAddress dialed_address(const model::CheckServiceNode& row, bool wan) {
-  model::ServiceAddress result{row.service->address.str(), row.service->port};
-  if (const auto tagged = row.service->tagged_addresses.find("wan");
-      wan && tagged != row.service->tagged_addresses.end()) {
-    result.address = tagged->second.address;
-    if (tagged->second.port != 0) result.port = tagged->second.port;
-  }
-  for (const auto& [tag, address] : row.node->tagged_addresses) {
-    if (wan && tag == "wan" && result.address.empty()) result.address = address;
-  }
-  if (result.address.empty()) result.address = row.node->address.str();
-  return result;
+  const model::BestAddress best = model::best_address(row, wan);
+  return {std::string(best.host), best.port};
 }
 
 struct RouteResolver {

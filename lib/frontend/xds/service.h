@@ -6,6 +6,7 @@
 #include "lib/agent/proxycfg/manager.h"
 #include "lib/foundation/base/lifetime.h"
 #include "lib/foundation/metrics/registry.h"
+#include "lib/model/agent/server_view.h"
 #include "lib/net/grpc/server.h"
 
 namespace discovery::xds {
@@ -24,6 +25,7 @@ class Service {
     proxycfg::Directory& directory;
     proxycfg::Manager& manager;
     metrics::Registry& metrics;
+    model::ServerView view{};  ///< for proxies that are only in the catalog
   };
 
   explicit Service(const Parts& parts);

@@ -64,8 +64,8 @@ void Stream::on_half_close() { close(grpc::StatusCode::kOk, {}); }
 void Stream::read_node(std::string_view message) {
   const Result<Node> node = decode_node(message);
   if (!node.ok()) return fail(node.status());
-  if (std::max(node->id.size(), node->token.size()) > kMaxNodeFieldBytes)
-    return fail(invalid_argument("the node's ID or token is too long"));
+  if (std::max({node->id.size(), node->token.size(), node->node_name.size()}) > kMaxNodeFieldBytes)
+    return fail(invalid_argument("the node's ID, name or token is too long"));
   node_id_ = node->id;
   on_node(*node);
 }

@@ -192,8 +192,7 @@ bool matches_tags(const ServiceQuery& query, const ServiceInstance& instance) {
 
 bool is_healthy(const ServiceQuery& query, const std::vector<CheckPtr>& checks) {
   return std::all_of(checks.begin(), checks.end(), [&query](const CheckPtr& check) {
-    const bool passes =
-        query.only_passing ? check->status == kPassing : !(check->status == std::string_view(kCritical));
+    const bool passes = query.only_passing ? check->status == kPassing : !is_failing(check->status);
     if (passes || !query.ignore_check_ids) return passes;
     const std::vector<std::string>& ignored = *query.ignore_check_ids;
     return std::find(ignored.begin(), ignored.end(), check->check_id.str()) != ignored.end();

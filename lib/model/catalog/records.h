@@ -27,6 +27,13 @@ using Tags = std::vector<Text>;
 inline constexpr std::string_view kPassing = "passing";
 inline constexpr std::string_view kWarning = "warning";
 inline constexpr std::string_view kCritical = "critical";
+/// Only the summary check of an instance that was imported from a peer has this status.
+inline constexpr std::string_view kImportedMaintenance = "maintenance";
+
+/// Whether a check with this status takes its instance out of service.
+constexpr bool is_failing(std::string_view status) {
+  return status == kCritical || status == kImportedMaintenance;
+}
 
 /// The check that says whether a member of the gossip pool is alive.
 inline constexpr std::string_view kSerfHealth = "serfHealth";

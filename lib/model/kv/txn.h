@@ -174,7 +174,7 @@ bool reads_tree(const TxnOperation& operation) noexcept;
 /// kInvalidArgument with Consul's text if it names no key and must.
 Status validate(const KvOperation& operation);
 
-/// Which operations ask for a key without naming one.
+/// Which operations ask for a key without naming one, or name a peer.
 std::vector<TxnError> find_missing_keys(const TxnOperations& operations);
 
 /// Checks what Consul's servers check before a transaction goes to the log, fills in defaults (service ID,

@@ -37,6 +37,7 @@ struct LeafQuery {
   Duration wait{};           ///< at most so long; 0: five minutes
   Call call{};
   std::vector<std::string> dns_names{};  ///< additional subject alternative names
+  bool mesh_gateway = false;             ///< for the datacenter's mesh gateways; needs mesh:write
 };
 struct LeafAnswer {
   LeafPtr leaf;

@@ -605,6 +605,9 @@ void ask_about_imports(std::vector<query::Question>& out) {
   out.push_back({model::ListServiceHealth{"", {}, {}, false, ServiceRole::kAny, false, "*"}});
   out.push_back({model::GetVirtualAddress{"web", peer}});
   out.push_back({model::ListPeeredServices{}});
+  out.push_back({model::ListPeeredServices{true}});
+  out.push_back({model::ListTrustBundles{.peer = "east"}});
+  out.push_back({model::ListTrustBundles{.service = "web"}});
 }
 
 void ask_about_prepared_queries(std::vector<query::Question>& out) {

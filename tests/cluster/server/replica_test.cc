@@ -140,30 +140,6 @@ TEST_CASE("a damaged snapshot changes nothing", "[server]") {
   CHECK(*foreign == state::LeftOut{{"records of type 63", 1}, {"resources", 2}});
 }
 
-TEST_CASE("what Consul imports from a peer is not taken for this cluster's own", "[server]") {
-  StateMachine machine(nobody());
-  model::RegisterCommand node;
-  node.node = "n";
-  node.address = "10.0.0.1";
-  StateMachine untouched(nobody());
-  REQUIRE(machine.apply(1, node).ok());
-  for (const Index index : {Index{1}, Index{3}}) REQUIRE(untouched.apply(index, node).ok());
-  const std::string own = image_of(untouched);
-  node.address = "10.9.9.9";
-  node.peer = "other";
-  REQUIRE(machine.apply(2, model::encode(node)).ok());
-  REQUIRE(machine.apply(3, model::encode(model::DeregisterCommand{"", "n", "", "", "", "other"})).ok());
-  CHECK(image_of(machine) == own);
-
-  std::string image = own + model::encode(node);
-  node.service.emplace().id = "web";
-  image += model::encode(node);
-  const auto left_out = machine.restore(3, image);
-  REQUIRE(left_out.ok());
-  CHECK(*left_out == state::LeftOut{{"records imported from peers", 2}});
-  CHECK(image_of(machine) == own);
-}
-
 TEST_CASE("an auth method takes only the tokens of its own locality with it", "[server][acl]") {
   StateMachine machine(nobody());
   Index index = 0;

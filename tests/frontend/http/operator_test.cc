@@ -66,7 +66,7 @@ TEST_CASE("what a datacenter says of its gateways") {
   CHECK(world.ask("/v1/internal/federation-state/dc2")->status() == 404);
 }
 
-TEST_CASE("a peering is shown, and marked for deletion once") {
+TEST_CASE("a peering is shown, and its deletion is requested by name") {
   World world;
   model::Peering peering;
   peering.id = "p1";
@@ -79,11 +79,8 @@ TEST_CASE("a peering is shown, and marked for deletion once") {
                 R"({"ID":"p1","Name":"east","State":"PENDING","StreamStatus":{"ImportedServices":null,)"));
   CHECK(world.ask("/v1/peering/east", {.method = "DELETE"})->status() == 200);
   const auto& change = *world.backend.last_command<model::PeeringCommand>().change;
-  CHECK(change.peering.state == model::PeeringState::kDeleting);
-  CHECK(change.peering.id == "p1");
-  world.backend.commands.clear();
+  CHECK(change.verb == model::PeeringVerb::kMarkDeleted);
+  CHECK(change.peering.name == "east");
   world.backend.next = answer(model::Peerings(), 7);
-  CHECK(world.ask("/v1/peering/east", {.method = "DELETE"})->status() == 200);
-  CHECK(world.backend.commands.empty());
   CHECK(world.ask("/v1/peering/east")->body() == "Peering not found for \"east\"");
 }

@@ -50,6 +50,7 @@ TEST_CASE("proxies share encoded resources, and keep the last good ones", "[xds]
 
 /// Resolves every token to `caller`, and has one proxy.
 struct FakeAgent final : model::Backend, model::LeafSource, proxycfg::Directory {
+  bool contains(const std::string& /*proxy_id*/) const override { return true; }
   struct Reporter final : Subscription {
     explicit Reporter(FakeAgent& owner) : agent(owner) {}
     ~Reporter() override { agent.subscriber = nullptr; }
