@@ -6,7 +6,7 @@ import re
 import subprocess
 
 from agent import DAEMON, ROOT
-from sandbox import DEFAULT_DENY, call, healthy_leader, run, start_server
+from sandbox import DEFAULT_DENY, ROOT_TOKEN, call, healthy_leader, run, start_server
 
 ADDRESS = "127.0.0.1"
 CONFIG = """-hcl=
@@ -26,6 +26,7 @@ def scenario():
     healthy_leader([ADDRESS])
     assert call(ADDRESS, "connect/ca/roots")
     assert call(ADDRESS, "kv/a", 1)
+    subprocess.check_output([DAEMON, "peering", "generate-token", "-name=other", f"-token={ROOT_TOKEN}"])
     for question in (["consul.service.consul"], ["+tcp", "consul.service.consul"], ["-x", ADDRESS]):
         subprocess.check_output(["dig", f"@{ADDRESS}", "-p8600", "+tries=1", "+time=20", *question])
 

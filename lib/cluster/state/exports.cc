@@ -17,8 +17,6 @@
 namespace discovery::state {
 namespace {
 
-constexpr std::array kRoutingKinds{model::kServiceRouter, model::kServiceSplitter, model::kServiceResolver};
-
 model::ConfigEntryPtr find_routing_entry(const Snapshot& snapshot, std::string_view service) {
   for (const std::string_view kind : kRoutingKinds) {
     if (model::ConfigEntryPtr entry = find_config_entry(snapshot, kind, service)) return entry;

@@ -215,6 +215,7 @@ Status change_peering(Transaction& tx, const model::PeeringChange& change) {
     case PeeringVerb::kGenerateToken:
     case PeeringVerb::kEstablish:
     case PeeringVerb::kMarkDeleted:
+    case PeeringVerb::kExchangeSecret:
       return refused("a peering request is not a log entry");
     case PeeringVerb::kWriteSecret:
       break;

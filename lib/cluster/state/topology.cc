@@ -29,7 +29,6 @@ using model::IntentionDecision;
 using model::Neighbours;
 
 constexpr std::string_view kRegistration = "proxy-registration";
-constexpr std::array kRoutingKinds{model::kServiceRouter, model::kServiceSplitter, model::kServiceResolver};
 
 class TopologyReader {
  public:
