@@ -62,7 +62,10 @@ def federation():
             for status, instance in ("fail", far), ("pass", near):
                 near.turn(status)
                 leads(db.to["cache"], instance.id, within=START)
-    west.configure("service-defaults", "db", Protocol="http")
+    with step("the callee switches to HTTP", needed=True):
+        west.configure("service-defaults", "db", Protocol="http")
+        # A connection that the caller pools before the switch would stay a TCP connection, without HTTP permissions.
+        until("an HTTP listener", lambda: db.sidecar.count(r"^http\.public_listener\.downstream_cx_total$") > 0, within=START)
     for mode in "remote", "local":
         with step(f"mode {mode}: HTTP permissions hold for a caller from the other datacenter"):
             route_by(mode)

@@ -14,6 +14,7 @@ from harness import (
     ask,
     contains,
     expect,
+    failure_of,
     gateway,
     grpc_backend,
     grpc_calls,
@@ -225,7 +226,7 @@ def sidecars(exporter, importer):
         until("the path", lambda: ask(mesh.web.to["api"], "/old/x").seen["path"], "/new/x")
     if ours(west, "Consul has no connect explain"):
         with step("connect explain names the peer, and the built-in proxy says that it cannot call one"):
-            contains(west.cli("connect", "explain", "web", "db"), "peer east exports db")
+            contains(failure_of(west, "connect", "explain", "web", "db"), "peer east exports db", "by its own intentions")
             mesh.near.register([imported("db")])
             until("the warning", lambda: "peer clusters need Envoy" in mesh.near.sidecar.log.read_text())
             leads(mesh.near.to["db"], CUT)

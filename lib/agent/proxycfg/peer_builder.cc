@@ -8,6 +8,7 @@
 #include "lib/foundation/base/strings.h"
 #include "lib/model/mesh/authority.h"
 #include "lib/model/mesh/peering.h"
+#include "lib/model/mesh/spiffe.h"
 
 namespace discovery::proxycfg {
 namespace {
@@ -116,7 +117,7 @@ void PeerBuilder::add_gateway_imports(const std::vector<PeerTrust>& peers) {
 
 void PeerBuilder::add_local_servers() {
   PeeringServers& local = config_.peering_servers[base::to_lower(
-      "server." + config_.datacenter + ".peering." + config_.authority->trust_domain())];
+      model::peering_server_name(config_.authority->trust_domain(), config_.datacenter))];
   local.is_local = true;
   model::ListServiceHealth query;
   query.service = "consul";

@@ -71,10 +71,13 @@ Result<model::Names> own_addresses(const state::Snapshot& snapshot, const std::s
                                  : "no server in the catalog has a gRPC TLS port: set ports.grpc_tls");
 }
 
+model::Names exit_addresses(const state::Snapshot& snapshot, const std::string& datacenter) {
+  return peers_through_gateways(snapshot) ? gateway_addresses(snapshot, datacenter, false) : model::Names();
+}
+
 model::Names dial_addresses(const state::Snapshot& snapshot, const std::string& datacenter,
                             const model::Peering& peering) {
-  model::Names addresses;
-  if (peers_through_gateways(snapshot)) addresses = gateway_addresses(snapshot, datacenter, false);
+  model::Names addresses = exit_addresses(snapshot, datacenter);
   const model::Names& direct = peering.manual_server_addresses.empty() ? peering.peer_server_addresses
                                                                        : peering.manual_server_addresses;
   addresses.insert(addresses.end(), direct.begin(), direct.end());

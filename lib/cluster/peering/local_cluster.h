@@ -21,6 +21,8 @@ bool peers_through_gateways(const state::Snapshot& snapshot);
 
 /// Where peers dial this cluster. kFailedPrecondition if there is no such address.
 Result<model::Names> own_addresses(const state::Snapshot& snapshot, const std::string& datacenter);
+/// The local mesh gateways through which peers are dialed, if any.
+model::Names exit_addresses(const state::Snapshot& snapshot, const std::string& datacenter);
 /// Where this cluster dials a peer, in order of preference.
 model::Names dial_addresses(const state::Snapshot& snapshot, const std::string& datacenter,
                             const model::Peering& peering);

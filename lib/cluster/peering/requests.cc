@@ -126,9 +126,10 @@ Async<model::Outcome> Requests::obtain_stream_secret(const model::Peering& peeri
     return Status(Code::kResourceExhausted, "too many peerings are being established");
   // after() starts it at once, and an exchange succeeds only while this exists.
   auto exchange = Async<std::string>::pending([this, peering, secret](auto done) {
-    exchanges_.emplace_back(context_.env, peering,
-                            dial_addresses(context_.store.snapshot(), context_.place.datacenter, peering),
-                            secret, std::move(done));
+    const state::Snapshot snapshot = context_.store.snapshot();
+    const std::string& datacenter = context_.place.datacenter;
+    exchanges_.emplace_back(context_.env, peering, exit_addresses(snapshot, datacenter),
+                            dial_addresses(snapshot, datacenter, peering), secret, std::move(done));
   });
   return base::and_then<model::Outcome>(std::move(exchange), [this, peering](const std::string& granted) {
     return write(peering_command(PeeringVerb::kWrite, peering,

@@ -6,10 +6,11 @@
 
 namespace discovery::peering {
 
-SecretExchange::SecretExchange(env::Env& env, model::Peering peering, model::Names addresses,
-                               std::string secret, Done done)
+SecretExchange::SecretExchange(env::Env& env, model::Peering peering, model::Names gateways,
+                               model::Names addresses, std::string secret, Done done)
     : env_(env),
       peering_(std::move(peering)),
+      gateways_(std::move(gateways)),
       addresses_(std::move(addresses)),
       secret_(std::move(secret)),
       done_(std::move(done)) {
@@ -21,7 +22,8 @@ SecretExchange::~SecretExchange() {
 }
 
 void SecretExchange::attempt() {
-  call_ = std::make_unique<OutgoingCall>(env_, peering_, addresses_[attempts_++ % addresses_.size()],
+  const model::Names& addresses = gateways_.empty() ? addresses_ : gateways_;
+  call_ = std::make_unique<OutgoingCall>(env_, peering_, addresses[attempts_++ % addresses.size()],
                                          kExchangeMethod);
   call_->set_handler(this);
   call_->send(encode_exchange(peering_.peer_id, secret_));
@@ -38,9 +40,16 @@ void SecretExchange::on_end(grpc::StatusCode code, std::string_view message) {
   if (code == grpc::StatusCode::kPermissionDenied)
     return finish(Status(Code::kPermissionDenied,
                          "a new peering token must be generated: invalid peering establishment secret"));
-  if (attempts_ <= addresses_.size()) errors_.append(errors_.empty() ? "" : "; ").append(message);
-  if (env_.clock().monotonic() - began_ >= (attempts_ < addresses_.size() ? kTimeout : kRetryFor))
-    return finish(Status(Code::kInternal, "failed to exchange peering secret: " + errors_));
+  const Duration now = env_.clock().monotonic();
+  if (gateways_.empty()) {
+    if (attempts_ <= addresses_.size()) errors_.append(errors_.empty() ? "" : "; ").append(message);
+    if (now - began_ >= (attempts_ < addresses_.size() ? kTimeout : kRetryFor))
+      return finish(Status(Code::kInternal, "failed to exchange peering secret: " + errors_));
+  } else if (now - began_ >= kRetryFor) {
+    gateways_.clear();
+    attempts_ = 0;
+    began_ = now;
+  }
   retry_->start(kRetryFor / 20, [this] { attempt(); });
 }
 

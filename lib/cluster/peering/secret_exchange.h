@@ -21,9 +21,10 @@ class SecretExchange final : private grpc::ClientHandler {
   /// was destroyed.
   using Done = UniqueFunction<void(Result<std::string>)>;
 
+  /// Only `gateways` are tried for the first kRetryFor, while they learn the route to the peer.
   /// `done` is called exactly once, and must not destroy this. REQUIRES: there is an address.
-  SecretExchange(env::Env& env, model::Peering peering, model::Names addresses, std::string secret,
-                 Done done);
+  SecretExchange(env::Env& env, model::Peering peering, model::Names gateways, model::Names addresses,
+                 std::string secret, Done done);
   ~SecretExchange() override;
   SecretExchange(const SecretExchange&) = delete;
   SecretExchange& operator=(const SecretExchange&) = delete;
@@ -38,10 +39,11 @@ class SecretExchange final : private grpc::ClientHandler {
 
   env::Env& env_;
   const model::Peering peering_;
+  model::Names gateways_;
   const model::Names addresses_;
   const std::string secret_;
   Done done_;
-  const Duration began_ = env_.clock().monotonic();
+  Duration began_ = env_.clock().monotonic();
   const std::unique_ptr<env::Timer> retry_ = env_.make_timer();
   std::size_t attempts_ = 0;
   std::string errors_;
