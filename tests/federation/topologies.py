@@ -68,10 +68,13 @@ def several_peers(role, other_role):
         agree(servers, "imports", lambda server: [server.call("GET", f"/v1/health/service/{name}?stale&peer={peer}")
                                                   for name in ("shop", "mail") for peer in ("north", "south")])
     with step("deleting one peering leaves the other, and local nodes of the same names"):
-        active(first, north, AGAIN)
+        # A Consul acceptor reports FAILING once the paused leader's stream closes, although its successor's works.
+        changes_flow(first, 5)
+        if Agent.programs[other_role] == Agent.programs["other"]:
+            active(first, north, AGAIN)
         clients[1].delete("/v1/peering/north")
         until("states", lambda: sites.states(first), {"south": "ACTIVE"}, SOON)
-        for peer, service, wanted in ("north", "mail", []), ("south", "mail", ["mail-4"]), ("", "shop", ["shop-4"]):
+        for peer, service, wanted in ("north", "mail", []), ("south", "mail", ["mail-5"]), ("", "shop", ["shop-5"]):
             path = f"/v1/health/service/{service}?stale&peer={peer}"
             everywhere(servers, path, lambda server, path=path: instances(server.get(path)), wanted)
 

@@ -17,7 +17,7 @@ OutgoingCall::OutgoingCall(env::Env& env, const model::Peering& peering, std::st
 Status OutgoingCall::connect(const model::Peering& peering, std::string_view method) {
   const auto target = health::split_host_port(address_);
   if (!target.ok()) return target.status();
-  tls::Context::Options trust;
+  tls::Context::Options trust{.valid_at = env_.clock().wall()};
   for (const std::string& pem : peering.peer_ca_pems) trust.ca_text += pem + "\n";
   const bool secure = !trust.ca_text.empty();
   const auto context = secure ? tls::Context::create(trust) : std::shared_ptr<const tls::Context>();

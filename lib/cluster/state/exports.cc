@@ -31,11 +31,7 @@ void depend_on_export_entries(Evaluation& result) {
 
 ServiceNames read_exports(const Snapshot& snapshot, std::string_view peer, Evaluation& result) {
   const ExportRules rules = export_rules(snapshot, peer);
-  depend_on_export_entries(result);
-  if (rules.wildcard) {
-    result.index.rows |= IndexRule::kServices;
-    result.touched.add(Topic::kServices);
-  }
+  if (rules.wildcard) result.index.rows |= IndexRule::kServices;
   return exported_names(snapshot, rules);
 }
 
@@ -135,6 +131,8 @@ bool is_in_mesh(const Snapshot& snapshot, std::string_view service) {
 Evaluation read(const model::ListExportedServices& query, const Snapshot& snapshot) {
   Evaluation result{model::Names{}, {0, IndexRule::kPeerings}, {}};
   result.touched.add(Topic::kPeerings);
+  result.touched.add(Topic::kServices);
+  depend_on_export_entries(result);
   const model::PeeringPtr peering = find_peering(snapshot, query.peer);
   if (!peering) return result;
   result.index = {peering->index.modify, IndexRule::kConfig};
@@ -147,6 +145,8 @@ Evaluation read(const model::ListExportedServices& query, const Snapshot& snapsh
 Evaluation read_all_exports(const Snapshot& snapshot) {
   Evaluation result{model::PeeredServices{}, {0, IndexRule::kPeerings | IndexRule::kConfig}, {}};
   result.touched.add(Topic::kPeerings);
+  result.touched.add(Topic::kServices);
+  depend_on_export_entries(result);
   auto& rows = std::get<model::PeeredServices>(result.value);
   for (const model::PeeringPtr& peering : list_peerings(snapshot)) {
     if (!peering->active()) continue;
@@ -161,13 +161,13 @@ Evaluation read(const model::ListTrustBundles& query, const Snapshot& snapshot) 
   const bool by_service = query.peer.empty() && !query.for_gateway;
   Evaluation result{model::TrustBundles{}, {0, IndexRule::kPeerings}, {}};
   result.touched.add(Topic::kPeerings);
+  if (by_service) depend_on_export_entries(result);
   std::set<std::string> sources;
   for (const model::PeeringPtr& peering : list_peerings(snapshot)) {
     if (!peering->bundle || !peering->active()) continue;
     if (!query.peer.empty() && lower(query.peer) != lower(peering->name)) continue;
     if (by_service) {
       result.index.rows |= IndexRule::kConfig;
-      depend_on_export_entries(result);
       if (sources.empty()) sources = chain_sources(snapshot, query.service);
       const ExportRules rules = export_rules(snapshot, peering->name);
       const auto is_named = [&](const std::string& source) { return rules.names.contains(source); };

@@ -69,6 +69,10 @@ Result<SslContext> load(const OpenSsl& api, const Context::Options& options) {
   // renegotiate.
   api.SSL_CTX_set_security_level(context.get(), 1);
   api.SSL_CTX_set_options(context.get(), SSL_OP_NO_RENEGOTIATION | SSL_OP_LEGACY_SERVER_CONNECT);
+  if (options.valid_at) {
+    api.X509_VERIFY_PARAM_set_time(api.SSL_CTX_get0_param(context.get()),
+                                   std::chrono::system_clock::to_time_t(*options.valid_at));
+  }
   if (Status status = choose_ciphers(api, *context, options); !status.ok()) return status;
   if (!options.protocols.empty())
     api.SSL_CTX_set_alpn_select_cb(context.get(), choose_protocol, const_cast<Context::Options*>(&options));

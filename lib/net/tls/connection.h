@@ -38,6 +38,8 @@ class Context {
     bool serves = false;                 ///< it is for accept(), whose choice is forward secrecy with AEAD
     std::string_view plaintext_reply{};  ///< static text that accept() sends to a client of plain HTTP
     std::string protocols{};             ///< what accept() chooses from by ALPN, best first: "h2,http/1.1"
+    /// The time at which certificates must be valid; by default the system's, at each handshake.
+    std::optional<std::chrono::system_clock::time_point> valid_at{};
   };
   virtual ~Context() = default;
   /// kInvalidArgument if the certificates that are named cannot be read, or the key does not belong to the
