@@ -7,16 +7,36 @@
 #include <algorithm>
 #include <fstream>
 #include <memory>
+#include <optional>
+#include <sstream>
 #include <thread>
 
-namespace discovery::base {
+#include "lib/foundation/base/cgroup.h"
 
-unsigned usable_processors() {
+namespace discovery::base {
+namespace {
+
+std::string read_kernel_file(const std::string& path) {
+  std::ostringstream text;
+  text << std::ifstream(path).rdbuf();
+  return text.str();
+}
+
+unsigned processors_by_affinity() {
   cpu_set_t set;
   CPU_ZERO(&set);
   // Fails on machines with more processors than a set has room for; those are not scarce then.
   const int count = ::sched_getaffinity(0, sizeof set, &set) == 0 ? CPU_COUNT(&set) : 0;
   return count > 0 ? static_cast<unsigned>(count) : std::max(std::thread::hardware_concurrency(), 1U);
+}
+
+}  // namespace
+
+unsigned usable_processors() {
+  // Read once: thread pools keep their size, and a host's mount table can have thousands of lines.
+  static const std::optional<unsigned> limit = cgroup_cpu_limit(read_kernel_file);
+  const unsigned processors = processors_by_affinity();
+  return std::min(processors, limit.value_or(processors));
 }
 
 std::map<std::string, std::chrono::nanoseconds> thread_times() {
