@@ -26,7 +26,8 @@ Result<Token> decode_token(std::string_view text) {
   if (!json.ok()) return invalid_argument("failed to decode token: " + json.status().message());
   Token token;
   const codec::JsonReadOptions lenient{.ignore_unknown_fields = true, .allow_trailing_data = false};
-  if (Status status = codec::from_json(*json, token, lenient); !status.ok()) return status;
+  if (Status status = codec::from_json(*json, token, lenient); !status.ok())
+    return status.message() == "unexpected EOF" ? invalid_argument("the peering token is truncated") : status;
   for (const std::string& certificate : token.ca) {
     if (certificate.find("-----BEGIN ") == std::string::npos)
       return invalid_argument("peering token invalid CA: no PEM-encoded data found");

@@ -7,9 +7,9 @@
 
 namespace discovery::base {
 
-/// How many processors the calling thread may run on, at least 1: its affinity counts, as set by taskset, a
-/// container or systemd, not what the machine has. Threads that share one processor wait for each other, for
-/// up to a tick of the kernel's clock. Threads: any. Blocks: never.
+/// How many processors the calling thread can use, at least 1: the lower of its affinity and the cgroup's CPU
+/// quota. Threads that share one processor wait for each other, for up to a tick of the kernel's clock.
+/// Threads: any. Blocks: the first call reads /proc and /sys.
 unsigned usable_processors();
 
 /// The processor time of each of this process's threads, by its name and ID. Blocks: reads /proc.
