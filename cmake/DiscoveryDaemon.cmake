@@ -29,7 +29,7 @@ target_link_options(discoveryd PRIVATE $<$<CONFIG:Release>:LINKER:--gc-sections,
 # load it. Their archives come first on the linker's command line, so --as-needed drops the shared ones.
 if(DISCOVERY_STATIC_RUNTIME AND CMAKE_BUILD_TYPE STREQUAL "Release" AND NOT DISCOVERY_SANITIZE AND NOT DISCOVERY_COVERAGE)
   set(archives "")
-  foreach(library deflate leveldb snappy re2 protobuf absl_base)
+  foreach(library deflate expat yaml leveldb snappy re2 protobuf absl_base)
     find_library(DISCOVERY_STATIC_${library} "lib${library}.a")
     mark_as_advanced(DISCOVERY_STATIC_${library})
     list(APPEND archives "${DISCOVERY_STATIC_${library}}")

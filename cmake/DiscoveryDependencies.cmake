@@ -7,8 +7,10 @@ find_package(ZLIB REQUIRED)
 if(NOT TARGET absl::strings) # a host that builds this project may bring its own
   find_package(absl REQUIRED)
 endif()
+find_package(EXPAT REQUIRED)
 find_package(LevelDB REQUIRED)
 find_package(Libdeflate REQUIRED)
+find_package(LibYAML REQUIRED)
 find_package(Nettle REQUIRED)
 find_package(Nghttp2 REQUIRED)
 if(TARGET re2::re2 AND NOT TARGET RE2::RE2) # likewise; a process can hold only one version of RE2
@@ -45,8 +47,10 @@ set(DISCOVERY_DEPENDENCIES
     absl::strings
     absl::synchronization
     absl::time
+    EXPAT::EXPAT
     LevelDB::LevelDB
     Libdeflate::Libdeflate
+    LibYAML::LibYAML
     Nettle::Nettle
     Nghttp2::Nghttp2
     RE2::RE2

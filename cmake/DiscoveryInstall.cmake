@@ -69,6 +69,7 @@ if(NOT DISCOVERY_SHARED)
   install(
     FILES "${PROJECT_SOURCE_DIR}/cmake/FindLevelDB.cmake" "${PROJECT_SOURCE_DIR}/cmake/FindLibdeflate.cmake"
           "${PROJECT_SOURCE_DIR}/cmake/FindNettle.cmake" "${PROJECT_SOURCE_DIR}/cmake/FindNghttp2.cmake"
+          "${PROJECT_SOURCE_DIR}/cmake/FindLibYAML.cmake"
     DESTINATION "${package_dir}"
     COMPONENT dev)
 endif()
@@ -79,7 +80,7 @@ if(DISCOVERY_SHARED)
   set(pc_libs "")
   set(pc_cflags "")
 else()
-  set(pc_requires "libdeflate libnghttp2 nettle zlib")
+  set(pc_requires "expat libdeflate libnghttp2 nettle yaml-0.1 zlib")
   list(JOIN DISCOVERY_PINNED_FILES " " pc_libs)
   string(APPEND pc_libs " -lleveldb -ldl -pthread")
   set(pc_cflags "-DDISCOVERY_STATIC")

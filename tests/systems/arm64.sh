@@ -9,7 +9,7 @@ sysroot=${XDG_CACHE_HOME:-$HOME/.cache}/libdiscovery/sysroot-arm64
 packages=(
   libc6-dev libstdc++6 libasio-dev libabsl-dev rapidjson-dev libleveldb-dev libsnappy-dev libmsgpack-cxx-dev libboost-dev
   libre2-dev libssl-dev libnghttp2-dev nettle-dev zlib1g-dev libdeflate-dev libcpp-httplib-dev libbrotli-dev catch2
-  libprotobuf-dev
+  libprotobuf-dev libexpat1-dev libyaml-dev
 )
 
 if [ "$(cat "$sysroot/packages" 2>/dev/null)" != "${packages[*]}" ]; then
