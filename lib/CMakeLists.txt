@@ -33,7 +33,8 @@ discovery_module(agent/health DEPENDS base codec dial env http1 http2 model tls 
 discovery_module(agent/remote BACKEND DEPENDS base codec dial env http1 model tls)
 discovery_module(agent/proxycfg BACKEND DEPENDS base codec env hcl model tls)
 discovery_module(agent/local BACKEND DEPENDS base codec dial env filter gossip hcl health http1 model proxycfg)
-discovery_module(agent/config DEPENDS base filter hcl local model)
+discovery_module(agent/cloud DEPENDS base codec dial env http1 tls)
+discovery_module(agent/config DEPENDS base cloud filter hcl local model)
 
 discovery_module(frontend/http BACKEND BATCH_PER_FOLDER DEPENDS base codec env http1 metrics model)
 discovery_module(frontend/dns BACKEND DEPENDS base env metrics model)
@@ -46,12 +47,12 @@ if(DISCOVERY_BUILD_DAEMON)
 endif()
 discovery_module(frontend/proxy BACKEND DEPENDS balance base codec dial env hcl model proxycfg remote tls)
 
-discovery_module(node BACKEND DEPENDS auth base ca client codec dial dns env gossip hcl health http http1 local metrics
+discovery_module(node BACKEND DEPENDS auth base ca client cloud codec dial dns env gossip hcl health http http1 local metrics
                  model peering proxycfg raft rpc server tls grpc http2)
 
 # A separate object, so that only hosts that use the simulator link it.
 set_source_files_properties(api/simulation.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
-discovery_module(api BACKEND DEPENDS balance base config dial env health http http1 local metrics model node proxy
+discovery_module(api BACKEND DEPENDS balance base cloud config dial env health http http1 local metrics model node proxy
                  proxycfg raft remote rpc sim tls)
 
 target_compile_definitions(discovery_base PRIVATE DISCOVERY_VERSION="${PROJECT_VERSION}")

@@ -24,7 +24,7 @@ LAYERS = {"foundation": "base balance env sim codec metrics hcl filter".split(),
           "net": "tls http1 http2 grpc dial".split(),
           "model": ["model"],
           "cluster": "raft gossip state rpc auth ca query peering server client".split(),
-          "agent": "health remote proxycfg local config".split(),
+          "agent": "health remote proxycfg local cloud config".split(),
           "frontend": "http dns envoy xds dataplane proxy".split(),
           "node": ["node"],
           "api": ["api"]}
@@ -53,7 +53,8 @@ IMPURE_CALLS = re.compile(r"\b(?:steady|system|high_resolution)_clock::now|\bthi
 # The store has one writer and readers on any thread; Beast's parser takes its input as Asio's buffers, which are plain views.
 IMPURE_ALLOWED = {"state": {"mutex", "shared_mutex"}, "http1": {"boost/asio/buffer.hpp"}}
 THIRD_PARTY = {"asio": {"env", "api", "daemon"}, "httplib.h": set(), "leveldb": {"raft", "local"},
-               "boost": {"http1"}, "nghttp2": {"http2"}, "google": {"xds"}, "openssl": {"tls"}, "nettle": {"base", "tls"}}
+               "boost": {"http1"}, "nghttp2": {"http2"}, "google": {"xds"}, "openssl": {"tls"}, "nettle": {"base", "tls", "cloud"},
+               "expat.h": {"cloud"}, "yaml.h": {"cloud"}}
 
 INCLUDE = re.compile(r'^\s*#\s*include\s*(?:<([^>]+)>|"([^"]+)")')
 COMMENT_OR_STRING = re.compile(r'//[^\n]*|/\*.*?\*/|"(?:\\.|[^"\\\n])*"', re.S)

@@ -28,7 +28,8 @@ PATTERNS = [
     (("tests/",), re.compile(r"\[!(?:mayfail|shouldfail|hide)\]|\"\[\.\w*\]"), "a test outside the run is dead"),
 ]
 # What the patterns would find, and may be there: who uses the value of a failed Result has no way to go on.
-ALLOWED = {("lib/foundation/base/status.cc", "std::abort(")}
+# Cloud auto-join gets its endpoints and credentials from the platform's variables (docs/cloud-join.md).
+ALLOWED = {("lib/foundation/base/status.cc", "std::abort("), ("lib/agent/cloud/variables.cc", "std::getenv(")}
 COMMENT = re.compile(r"^\s*(?://|\*|/\*)")
 EXEMPT = ("tools/check_repo.py", "bench/side_by_side/", "tests/conformance/")
 TEXT = (".h", ".cc", ".py", ".sh", ".cmake", ".txt", "run", "setup", "test", "lint", "build", "format")

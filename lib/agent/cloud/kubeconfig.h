@@ -1,0 +1,28 @@
+#pragma once
+
+/// \file
+/// Finds the Kubernetes API server and the credentials for it.
+
+#include <string>
+
+#include <discovery/status.h>
+
+#include "lib/agent/cloud/lookup.h"
+
+namespace discovery::cloud {
+
+/// How to call an API server.
+struct ClusterAccess {
+  health::Url server{};
+  tls::Context::Options tls{};  ///< with PEM texts instead of file names
+  std::string proxy_url{};
+  std::string token_file{};  ///< if set, it replaces `token`
+  std::string token{};       ///< a bearer token; empty: none
+};
+
+/// Reads the current context of the entry's `kubeconfig`, of the files in KUBECONFIG or of ~/.kube/config.
+/// Without one, it uses the pod's service account. kInvalidArgument for malformed files and unsupported
+/// settings, kFailedPrecondition if there is no source, and the errors of Files::read(). Blocks: reads files.
+Result<ClusterAccess> load_cluster_access(Lookup& lookup);
+
+}  // namespace discovery::cloud
