@@ -123,7 +123,7 @@ def render(descriptions: str) -> str:
     keys, members = read_keys(), read_members()
     flag_rows = re.findall(r'\{"([\w-]+)",\s+"[^"]*",\s+"([\w.]+)",\s+Topic', read("daemon/agent/flags.cc"))
     flags = {key: f"`-{flag}`" for flag, key in reversed(flag_rows)}
-    unsupported = re.findall(r'^    \{"([\w.]+)",', read("lib/agent/config/missing.cc"), re.M)
+    unsupported = re.findall(r'^ +(?:\{|check_join\()"([\w.]+)",', read("lib/agent/config/missing.cc"), re.M)
 
     def of_kind(*kinds: str) -> list[Key]:
         return [key for key in keys if key.kind in kinds]

@@ -8,6 +8,7 @@
 
 #include "daemon/cli/flags.h"
 #include "daemon/cli/format.h"
+#include "lib/agent/cloud/entry.h"
 #include "lib/agent/config/explain.h"
 #include "lib/agent/config/keys.h"
 #include "lib/foundation/base/go_number.h"
@@ -267,9 +268,11 @@ Result<AgentFlags> parse_agent_flags(std::span<const std::string> args) {
   for (const KeyFlag& flag : kKeyFlags) declare(set, flag, flags);
 
   const Result<std::vector<std::string>> rest = set.parse(args);
-  if (!rest.ok()) return rest.status();
+  // The shell splits an unquoted provider entry into several arguments.
+  if (!rest.ok()) return Status(rest.status().code(), cloud::hide_credentials(rest.status().message()));
   if (!rest->empty() && !flags.help) {
-    return invalid_argument("Unexpected extra arguments: [" + cli::join(*rest, " ") + "]");
+    return invalid_argument("Unexpected extra arguments: [" + cloud::hide_credentials(cli::join(*rest, " ")) +
+                            "]");
   }
   if (!flags.config_format.empty() && flags.config_format != "hcl" && flags.config_format != "json") {
     return invalid_argument("config: -config-format must be either 'hcl' or 'json'");

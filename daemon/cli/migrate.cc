@@ -7,6 +7,7 @@
 #include "daemon/cli/format.h"
 #include "daemon/cli/http_options.h"
 #include "daemon/cli/reply.h"
+#include "lib/agent/cloud/entry.h"
 
 namespace discovery::cli {
 namespace {
@@ -19,6 +20,22 @@ std::string json_at(const rapidjson::Value& root, const char* pointer) {
   return value == nullptr ? std::string() : to_text(*value);
 }
 
+/// Consul's redaction can break the syntax of an entry, so only the provider is checked.
+void look_at_providers(const rapidjson::Value& self, const char* pointer, const std::string& key,
+                       Obstacles& found) {
+  constexpr std::string_view kPrefix = "provider=";
+  const rapidjson::Value* const entries = rapidjson::Pointer(pointer).Get(self);
+  if (entries == nullptr) return;
+  for (const std::string& entry : texts_in(*entries)) {
+    const std::size_t at = entry.find(kPrefix);
+    if (at == std::string::npos) continue;
+    std::string name = entry.substr(at + kPrefix.size());
+    name.erase(0, name.find_first_not_of(" \""));
+    const Status status = cloud::check_provider(name.substr(0, name.find_first_of(" \"")));
+    if (!status.ok()) found.push_back(key + ": " + status.message());
+  }
+}
+
 void look_at_agent(const rapidjson::Value& self, Obstacles& found) {
   if (json_at(self, "/Config/Server") != "true")
     found.emplace_back("this is a client agent, which does not know it: ask a server (-http-addr)");
@@ -28,6 +45,8 @@ void look_at_agent(const rapidjson::Value& self, Obstacles& found) {
   if (!json_at(self, "/DebugConfig/PrimaryGateways/0").empty())
     found.emplace_back(
         "primary_gateways is not supported: servers must reach the primary datacenter directly");
+  look_at_providers(self, "/DebugConfig/RetryJoinLAN", "retry_join", found);
+  look_at_providers(self, "/DebugConfig/RetryJoinWAN", "retry_join_wan", found);
 }
 
 void look_at_server(const rapidjson::Value& member, Obstacles& found) {

@@ -48,8 +48,8 @@ struct ApiResponse {
 };
 
 /// A running agent. Several live side by side in one process and share nothing. It sets no signal handlers,
-/// reads no process environment, changes no global, writes nowhere but to its data directory, and never ends
-/// the process.
+/// changes no global, writes nowhere but to its data directory, and never ends the process. It reads the
+/// process environment only for a provider entry (AgentOptions::join).
 ///
 /// Threads: start it and destroy it where you like; the handles are safe from any thread, and callbacks come
 /// on Environment::executor or, without one, on the agent's own thread, where they must not block. An agent

@@ -60,6 +60,8 @@ struct AgentOptions {
   /// \name Client and server
   /// @{
   /// Members as "host" or "host:port", tried until one answers. The port defaults to `gossip_port`.
+  /// "provider=k8s ..." and "provider=aws ..." look members up (docs/cloud-join.md); with such an entry, the
+  /// agent reads the platform's environment variables when it starts.
   std::vector<std::string> join{};
   std::uint16_t gossip_port = 8301;  ///< UDP and TCP, opened at `advertise`; on a client 0 picks a free one
   std::string gossip_key{};          ///< the cluster's `encrypt` key, in base64

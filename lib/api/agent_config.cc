@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "lib/agent/cloud/entry.h"
 #include "lib/agent/config/load.h"
 #include "lib/api/option_checks.h"
 #include "lib/foundation/env/env.h"
@@ -50,6 +51,8 @@ Status apply_acl(const AclOptions& acl, agent::AclConfig& config) {
 
 Status apply_membership(const AgentOptions& options, agent::Config& config) {
   const AgentOptions defaults;
+  if (const Status status = cloud::check_entries(options.join); !status.ok())
+    return bad_option("join", status.message());
   config.gossip = true;
   config.lan.retry_join.insert(config.lan.retry_join.end(), options.join.begin(), options.join.end());
   if (options.gossip_port != defaults.gossip_port && options.gossip_port != 0)
@@ -153,7 +156,9 @@ Status apply_listener(const char* option, const std::string& text, int& port,
 void use_free_gossip_port(agent::Config& config) {
   const auto usual = static_cast<std::uint16_t>(std::exchange(config.ports.serf_lan, 0));
   for (std::string& address : config.lan.retry_join) {
-    if (const auto endpoint = env::Endpoint::parse(address, usual)) {
+    if (const Result<cloud::Entry> entry = cloud::parse_entry(address); entry.ok()) {
+      if ((*entry)["port"].empty()) address += " port=" + std::to_string(usual);
+    } else if (const auto endpoint = env::Endpoint::parse(address, usual)) {
       address = endpoint->to_string();
     } else if (address.find(':') == std::string::npos) {
       address += ":" + std::to_string(usual);

@@ -161,15 +161,19 @@ void Pools::join_at_start(Part& part) {
   gossip::RetryJoinOptions options{.addresses = from.retry_join, .interval = from.retry_interval};
   options.max_attempts = static_cast<std::size_t>(from.retry_max);
   options.pool = title(part.kind);
+  part.joiner = std::make_unique<cloud::Joiner>(parts_.env, options.pool);
+  for (const std::string& entry : from.retry_join) {
+    if (const Status added = part.joiner->add(entry); !added.ok()) return give_up(added);
+  }
+  const auto join_pool = [this, &part](const std::vector<std::string>& addresses, cloud::Joiner::Done done) {
+    part.pool->join(addresses, true, [this, done = std::move(done)](Result<std::size_t> joined) mutable {
+      const bool is_final = !joined.ok() && joined.status().message().find(kOneServer) != std::string::npos;
+      is_final ? give_up(joined.status()) : done(std::move(joined));
+    });
+  };
   part.joining = std::make_unique<gossip::RetryJoin>(
       parts_.env, std::move(options),
-      [this, &part](const std::vector<std::string>& addresses, auto done) {
-        part.pool->join(addresses, true, [this, done = std::move(done)](Result<std::size_t> joined) mutable {
-          const bool is_final =
-              !joined.ok() && joined.status().message().find(kOneServer) != std::string::npos;
-          is_final ? give_up(joined.status()) : done(std::move(joined));
-        });
-      },
+      [&part, join_pool](const auto&, auto done) { part.joiner->attempt(join_pool, std::move(done)); },
       [this, wan, &part](const Result<std::size_t>& joined) {
         if (joined.ok()) return schedule_rejoin(part);
         give_up({joined.status().code(),
@@ -183,13 +187,16 @@ void Pools::schedule_rejoin(Part& part) {
   const agent::PoolConfig& config = wan ? parts_.config.wan : parts_.config.lan;
   if (!part.rejoining) part.rejoining = parts_.env.make_timer();
   const Duration interval = std::max<Duration>(config.retry_interval, std::chrono::seconds(1));
-  part.rejoining->start(interval, [this, wan, &part, &config] {
+  part.rejoining->start(interval, [this, wan, &part] {
     if (!part.joining) return;  // the agent is leaving
     const bool lost = wan ? !knows_other_datacenter() : parts_.lacks_servers && parts_.lacks_servers();
     if (!lost) return schedule_rejoin(part);
     parts_.env.log().write(Level::kInfo, "agent",
                            std::string("Looking for servers with retry_join cluster=") + title(part.kind));
-    part.pool->join(config.retry_join, true, [this, &part](const Result<std::size_t>& joined) {
+    const auto join_pool = [&part](const std::vector<std::string>& addresses, cloud::Joiner::Done done) {
+      part.pool->join(addresses, true, std::move(done));
+    };
+    part.joiner->attempt(join_pool, [this, &part](const Result<std::size_t>& joined) {
       if (!joined.ok())
         parts_.env.log().write(
             Level::kWarn, "agent",
@@ -197,6 +204,12 @@ void Pools::schedule_rejoin(Part& part) {
       schedule_rejoin(part);
     });
   });
+}
+
+Status Pools::join_failure() const {
+  const Status lookup = lan_.joiner ? lan_.joiner->lookup_failure() : Status();
+  if (lookup.ok() || members_alive() > 1) return lan_.pool->join_failure();
+  return {Code::kUnavailable, lookup.message()};
 }
 
 bool Pools::knows_other_datacenter() const {
@@ -381,6 +394,7 @@ void Pools::leave(UniqueFunction<void()> done) {
   leaving_.push_back(std::move(done));
   for (Part* part : {&lan_, &wan_}) {
     part->joining.reset();
+    part->joiner.reset();
     if (part->pool == nullptr) {
       part->left = true;
     } else {

@@ -13,6 +13,7 @@
 #include <discovery/async.h>
 #include <discovery/status.h>
 
+#include "lib/agent/cloud/joiner.h"
 #include "lib/agent/local/config.h"
 #include "lib/cluster/gossip/consul_pool.h"
 #include "lib/cluster/gossip/pool.h"
@@ -85,6 +86,8 @@ class Pools {
   Status fire(std::string name, std::string payload);
   /// The datacenter's pool; null before start().
   const gossip::Pool* lan_pool() const noexcept { return lan_.pool.get(); }
+  /// Why the LAN pool is not joined: a failed provider lookup, or Pool::join_failure(). REQUIRES: start().
+  Status join_failure() const;
   bool encrypted() const { return !lan_.pool->keyring().empty(); }
   /// The key that it speaks with there. REQUIRES: encrypted().
   const std::string& primary_key() const { return lan_.pool->keyring().keys().front(); }
@@ -100,6 +103,7 @@ class Pools {
   struct Part {
     PoolKind kind;
     std::unique_ptr<gossip::Pool> pool{};  ///< null: it is not in it
+    std::unique_ptr<cloud::Joiner> joiner{};
     std::unique_ptr<gossip::RetryJoin> joining{};
     std::unique_ptr<env::Timer> rejoining{};
     bool left = false;

@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "lib/agent/cloud/entry.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/foundation/codec/json_writer.h"
 #include "lib/foundation/env/env.h"
@@ -259,6 +260,8 @@ void set_addresses(Members& out, const agent::Config& config, const agent::Agent
   out.set("HTTPSPort", ports.https);
   out.set("RPCAdvertiseAddr", tcp(identity.address, ports.server));
   out.set("RPCBindAddr", tcp(config.bind_addr, ports.server));
+  out.set("RetryJoinLAN", cloud::redact_entries(config.lan.retry_join));
+  out.set("RetryJoinWAN", cloud::redact_entries(config.wan.retry_join));
   out.set("SerfAdvertiseAddrLAN", tcp(identity.address, ports.serf_lan));
   out.set("SerfAdvertiseAddrWAN", ports.serf_wan == agent::kPortOff ? "" : tcp(wan, ports.serf_wan));
   out.set("SerfPortLAN", ports.serf_lan);

@@ -55,7 +55,7 @@ TEST_CASE("missing: what would only look safe is refused by its key", "[config]"
     CHECK(text.find("where: flags-0.hcl:1") != std::string::npos);
     CHECK(text.find("to do: ") != std::string::npos);
   }
-  CHECK(refusal_of({"-dev", "-retry-join=provider=k8s"}).find("where: flag -retry-join") !=
+  CHECK(refusal_of({"-dev", "-retry-join=provider=gce"}).find("where: flag -retry-join") !=
         std::string::npos);
 }
 

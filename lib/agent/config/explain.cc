@@ -5,6 +5,7 @@
 #include <unordered_set>
 #include <utility>
 
+#include "lib/agent/cloud/entry.h"
 #include "lib/foundation/base/strings.h"
 
 namespace discovery::config {
@@ -144,6 +145,7 @@ std::string_view cure_of(std::string_view message) {
 }  // namespace
 
 std::string explained(std::string message, const std::vector<std::string>& places, std::string_view cure) {
+  message = cloud::hide_credentials(message);  // syntax errors quote their input
   const bool has_cure = message.find(kToDo) != std::string::npos;
   if (cure.empty() && !has_cure) cure = cure_of(message);
   if (places.empty() && cure.empty()) return message;

@@ -5,6 +5,7 @@
 #include <string_view>
 #include <vector>
 
+#include "lib/agent/cloud/entry.h"
 #include "lib/agent/config/explain.h"
 
 namespace discovery::config {
@@ -18,21 +19,15 @@ struct Missing {
   bool (*asked)(const agent::Config&, const Merge&) = nullptr;
 };
 
-constexpr std::string_view kNoProviders =
-    "clouds are not asked for their machines yet: nobody would be found, and nobody joined";
-constexpr std::string_view kNameThem = "name the members' addresses, or a DNS name that stands for them";
-
-bool asks_a_provider(const agent::PoolConfig& pool) {
-  return std::any_of(pool.retry_join.begin(), pool.retry_join.end(),
-                     [](const std::string& member) { return member.find("provider=") != std::string::npos; });
-}
-
 /// An entry goes when the feature comes.
 constexpr Missing kMissing[] = {
-    {"retry_join", kNoProviders, kNameThem,
-     [](const agent::Config& config, const Merge&) { return asks_a_provider(config.lan); }},
-    {"retry_join_wan", kNoProviders, kNameThem,
-     [](const agent::Config& config, const Merge&) { return asks_a_provider(config.wan); }},
+    {"auto_config.server_addresses", "provider entries are supported only in retry_join and retry_join_wan",
+     "use addresses, or a DNS name that resolves to the servers",
+     [](const agent::Config& config, const Merge&) {
+       const std::vector<std::string>& servers = config.auto_config.server_addresses;
+       return config.auto_config.enabled &&
+              std::any_of(servers.begin(), servers.end(), cloud::is_provider_entry);
+     }},
     {"connect.ca_provider", "only the built-in CA is supported: the root key would be kept in the Raft log",
      "set it to \"consul\" if that is acceptable",
      [](const agent::Config& config, const Merge&) {
@@ -51,13 +46,21 @@ constexpr Missing kMissing[] = {
 
 Status refuse_what_is_missing(const agent::Config& config, const Merge& merge) {
   std::string text;
+  const auto refuse = [&](std::string_view key, std::string_view reason, std::string_view cure) {
+    const std::string* const place = merge.place_of(key);
+    text += (text.empty() ? "" : "\n") +
+            explained(std::string(key) + ": " + std::string(reason),
+                      place == nullptr ? std::vector<std::string>{} : std::vector{*place}, cure);
+  };
+  const auto check_join = [&](std::string_view key, const agent::PoolConfig& pool) {
+    if (const Status status = cloud::check_entries(pool.retry_join); !status.ok())
+      refuse(key, status.message(), "correct the entry, or replace it with addresses or a DNS name");
+  };
+  check_join("retry_join", config.lan);
+  check_join("retry_join_wan", config.wan);
   for (const Missing& row : kMissing) {
     const bool asked = row.asked != nullptr ? row.asked(config, merge) : merge.asks_in_vain(row.key);
-    if (!asked) continue;
-    const std::string* const place = merge.place_of(row.key);
-    text += (text.empty() ? "" : "\n") +
-            explained(std::string(row.key) + ": " + std::string(row.otherwise),
-                      place == nullptr ? std::vector<std::string>{} : std::vector{*place}, row.cure);
+    if (asked) refuse(row.key, row.otherwise, row.cure);
   }
   return text.empty() ? Status() : Status(Code::kFailedPrecondition, std::move(text));
 }

@@ -210,7 +210,8 @@ void resolve_pools(Draft& draft, Addresses& addresses) {
     pool.bind_addr = addresses.one_ip(bind_key, pool.bind_addr);
     std::vector<std::string> members;
     for (const std::string& text : pool.retry_join) {
-      const std::string expanded = addresses.expanded(join_key, text).value_or("");
+      const bool is_provider = text.find("provider=") != std::string::npos;  // its values are not templates
+      const std::string expanded = is_provider ? text : addresses.expanded(join_key, text).value_or("");
       const auto found = expanded == text ? std::vector{text} : fields(expanded);
       members.insert(members.end(), found.begin(), found.end());
     }

@@ -333,6 +333,7 @@ std::string Schema::did_you_mean(const std::string& section, std::string_view ke
 bool is_secret(std::string_view path) {
   if (path.starts_with("acl.tokens.") || path == "encrypt" || path.starts_with("connect.ca_config"))
     return true;
+  if (path.starts_with("retry_join") || path.starts_with("start_join")) return true;  // provider entries
   const std::size_t dot = path.rfind('.');
   const std::string_view name = dot == std::string_view::npos ? path : path.substr(dot + 1);
   return name.ends_with("token") || name.starts_with("circonus_api");
