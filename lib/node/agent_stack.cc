@@ -213,7 +213,7 @@ class WholeAgent final : public AgentStack {
     }
     agent_->set_membership([this] {
       const gossip::Pool* const lan = pools_ ? pools_->lan_pool() : nullptr;
-      return lan ? agent::Membership{lan->join_failure(), lan->name_conflict()} : agent::Membership();
+      return lan ? agent::Membership{pools_->join_failure(), lan->name_conflict()} : agent::Membership();
     });
     if (pools_) agent_->set_pools([this](bool wan) { return pools_->members(wan); });
     if (const auto push = push_options(config_); push.wanted()) pusher_.emplace(env, metrics_, push);
@@ -327,7 +327,7 @@ class WholeAgent final : public AgentStack {
     if (const Status issued = certificate_ ? certificate_->failure() : Status(); !issued.ok())
       return {issued.code(), "auto_encrypt: " + issued.message()};
     if (!lacks_servers()) return agent_->sync_status();
-    if (Status joined = pools_->lan_pool()->join_failure(); !joined.ok()) return joined;
+    if (Status joined = pools_->join_failure(); !joined.ok()) return joined;
     std::string cause = client_ ? "No known Consul servers" : "No cluster leader";
     if (server_) cause += "; servers alive: " + std::to_string(pools_->members_alive("consul"));
     if (config_.bootstrap_expect > 0)
