@@ -13,11 +13,13 @@
 #include "lib/foundation/base/encoding.h"
 #include "lib/foundation/base/lifetime.h"
 #include "lib/foundation/codec/protobuf.h"
+#include "lib/model/agent/public_grpc.h"
 #include "lib/model/backend.h"
 #include "lib/model/catalog/describe_records.h"
 #include "lib/model/catalog/protobuf_records.h"
 #include "lib/model/errors.h"
 #include "lib/net/grpc/framing.h"
+#include "lib/net/grpc/status.h"
 #include "lib/net/http2/client.h"
 
 namespace discovery::rpc {
@@ -133,6 +135,24 @@ void serve_peering(model::Backend& backend, const http2::Incoming& incoming, Rep
 constexpr std::string_view kTransferPath =
     "/hashicorp.consul.internal.operator.OperatorService/TransferLeader";
 constexpr std::string_view kTokenField = "x-consul-token";
+
+std::string caller_token(const http2::Incoming& request) {
+  for (const http2::Field& field : request.fields)
+    if (field.name == kTokenField) return field.value;
+  return {};
+}
+
+void serve_public_write(model::Backend& backend, const http2::Incoming& request, Reply reply) {
+  const std::optional<std::string_view> message = grpc::only_message(request.body);
+  if (!message)
+    return refuse(std::move(reply), grpc::StatusCode::kInvalidArgument, "the request cannot be read");
+  model::public_grpc::apply_write(backend, request.path, *message, caller_token(request))
+      .then([reply = std::move(reply)](const Result<std::string>& response) mutable {
+        if (response.ok()) return respond_once(std::move(reply), grpc::response_head(), *response);
+        refuse(std::move(reply), grpc::failure_status(model::public_grpc::failure_code(response.status())),
+               response.status().message());
+      });
+}
 
 /// One call on a connection of its own. Its timer holds it until it is done.
 struct GrpcCall : std::enable_shared_from_this<GrpcCall> {
@@ -281,6 +301,8 @@ void GrpcService::accept(std::unique_ptr<env::Stream> stream) {
 
 void GrpcService::serve(const http2::Incoming& request, Reply reply) {
   if (request.path == kTransferPath) return transfer(request, std::move(reply));
+  if (model::public_grpc::is_write(request.path))
+    return serve_public_write(backend_, request, std::move(reply));
   if (request.path.starts_with("/hashicorp.consul.internal.peering.") ||
       request.path.starts_with("/hashicorp.consul.internal.peerstream."))
     return serve_peering(backend_, request, std::move(reply));
@@ -313,10 +335,7 @@ void GrpcService::transfer(const http2::Incoming& request, Reply reply) {
   reader.field(1, id);
   if (!message || !reader.ok())
     return refuse(std::move(reply), grpc::StatusCode::kInvalidArgument, "the request cannot be read");
-  Call call;
-  for (const http2::Field& field : request.fields)
-    if (field.name == kTokenField) call.token = field.value;
-  cluster_.transfer_leadership(std::move(id), std::move(call))
+  cluster_.transfer_leadership(std::move(id), {.token = caller_token(request)})
       .then([reply = std::move(reply)](const Result<Unit>& done) mutable {
         if (!done.ok()) return refuse(std::move(reply), grpc::StatusCode::kUnknown, done.status().message());
         std::string success;

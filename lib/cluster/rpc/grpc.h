@@ -15,7 +15,7 @@ namespace discovery::rpc {
 /// What Consul's agents ask over gRPC on the servers' port: subscriptions to the health of services, from
 /// which they answer their own blocking queries (subscribe.StateChangeSubscription/Subscribe). A subscriber
 /// gets all instances, and then each one that changes, whole. Also leadership transfers, and the
-/// methods of peering_calls.h.
+/// methods of peering_calls.h and public_grpc.h.
 ///
 /// Threads: the loop's. Blocks: never, but for loading nghttp2, once in a process.
 class GrpcService {

@@ -2,14 +2,15 @@
 
 #include <algorithm>
 #include <array>
-#include <memory>
 #include <utility>
+#include <vector>
 
 #include "lib/foundation/base/and_then.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/foundation/codec/protobuf.h"
 #include "lib/frontend/envoy/access_logs.h"
 #include "lib/model/acl/acl.h"
+#include "lib/model/agent/public_grpc.h"
 #include "lib/model/mesh/authority.h"
 #include "lib/model/mesh/peering.h"
 
@@ -18,37 +19,7 @@ namespace {
 
 using codec::ProtobufReader;
 using codec::ProtobufWriter;
-
-constexpr std::size_t kMaxFields = 256;
-
-Status malformed() { return invalid_argument("the request is malformed"); }
-
-/// Call it after all other fields were read. Namespace and partition are fields 4 and 5, in either order.
-Status check_tenancy(ProtobufReader& reader) {
-  for (const unsigned number : {4U, 5U}) {
-    std::string name;
-    reader.field(number, name);
-    if (!name.empty() && !base::equal_ignoring_case(name, "default"))
-      return invalid_argument("namespaces and partitions are Consul Enterprise features");
-  }
-  return reader.ok() ? Status() : malformed();
-}
-
-bool mentions(const Status& status, std::string_view text) {
-  return status.message().find(text) != std::string::npos;
-}
-
-using Respond = Result<std::string> (*)(const Result<model::Outcome>& outcome);
-
-Async<std::string> apply(const Context& context, model::Command command, Call call, Respond respond) {
-  auto applied =
-      std::make_unique<Async<model::Outcome>>(context.backend.apply(std::move(command), std::move(call)));
-  return Async<std::string>::pending([applied = std::move(applied), respond](auto done) {
-    applied->then([respond, done = std::move(done)](const Result<model::Outcome>& outcome) mutable {
-      done(respond(outcome));
-    });
-  });
-}
+namespace public_grpc = model::public_grpc;
 
 Async<std::string> supported_features(const Context& /*context*/, const Request& /*request*/) {
   enum Feature : std::uint8_t { kWatchServers = 1, kEdgeCertificates, kEnvoyBootstrap, kFips };
@@ -87,12 +58,12 @@ Result<std::string> encode_bootstrap(const model::Node& node, const model::Servi
 }
 
 Async<std::string> bootstrap_parameters(const Context& context, const Request& request) {
-  ProtobufReader reader(request.message, kMaxFields);
+  ProtobufReader reader(request.message, public_grpc::kMaxFields);
   std::string node, id;
   reader.field(1, node);  // its ID
   reader.field(2, node);  // or its name
   reader.field(3, id);
-  if (Status status = check_tenancy(reader); !status.ok()) return status;
+  if (Status status = public_grpc::check_tenancy(reader); !status.ok()) return status;
   if (node.empty()) return invalid_argument("a node ID or name is required");
   return base::and_then<std::string>(
       context.server.read(model::GetNodeServices{node, true}, {}),
@@ -125,84 +96,52 @@ std::string_view host_of(std::string_view address) {
   return address.starts_with('[') ? address.substr(1, address.size() - 2) : address;
 }
 
-/// The healthy servers, and the voters that are alive.
-Async<std::string> ready_servers(const Context& context, const Request& request) {
-  ProtobufReader reader(request.message, kMaxFields);
-  bool wan = false;
-  reader.field(1, wan);
-  if (!reader.ok()) return malformed();
-  const model::ClusterState* const cluster = context.server.cluster();
-  model::ListServiceInstances registered;
-  registered.service = model::kConsulService;
-  return base::and_then<std::string>(
-      context.server.read(registered, {}),
-      [wan, alone = cluster == nullptr,
-       servers = cluster == nullptr ? std::vector<model::ClusterServer>()
-                                    : cluster->servers](const model::Answer& answer) mutable {
-        constexpr int kAlive = 1;
-        const auto& rows = std::get<model::ServiceNodes>(answer.value());
-        for (const model::ServiceNode& row : alone ? rows : model::ServiceNodes()) {
-          if (const model::Text* version = row.service->meta.find("version"))
-            servers.push_back({.id = row.node->id.str(),
-                               .address = row.node->address + ":0",
-                               .version = version->str(),
-                               .healthy = true});
-        }
-        std::string out;
-        for (const model::ClusterServer& server : servers) {
-          if (!server.healthy && !(server.votes && server.status == kAlive)) continue;
-          std::string_view address = host_of(server.address);
-          for (const model::ServiceNode& row : rows) {
-            const model::Text* const tagged = row.node->tagged_addresses.find("wan");
-            if (wan && tagged != nullptr && row.node->id == server.id) address = tagged->view();
-          }
-          ProtobufWriter(out).bytes(1, encode_server(server.id, address, server.version));
-        }
-        return out;
-      });
+/// A server without Raft peers has no autopilot state, but is in the catalog.
+std::vector<model::ClusterServer> registered_servers(const model::ServiceNodes& rows) {
+  std::vector<model::ClusterServer> servers;
+  for (const model::ServiceNode& row : rows) {
+    if (const model::Text* version = row.service->meta.find("version"))
+      servers.push_back({.id = row.node->id.str(),
+                         .address = row.node->address + ":0",
+                         .version = version->str(),
+                         .healthy = true});
+  }
+  return servers;
 }
 
-Result<std::string> login_response(const Result<model::Outcome>& outcome) {
-  const Status& status = outcome.status();
-  if (mentions(status, "ACL not found: auth method")) return invalid_argument(status.message());
-  if (status.code() == Code::kInternal || status.code() == Code::kInvalidArgument)
-    return Status(Code::kUnauthenticated, status.message());
-  if (!status.ok()) return status;
-  const auto& token =
-      std::get<model::AclTokenPtr>(std::get<model::AclRecords>(outcome->details->value()).at(0));
-  std::string out, record;
-  ProtobufWriter(record).field(1, token->accessor);
-  ProtobufWriter(record).field(2, token->secret);
-  ProtobufWriter(out).bytes(1, record);
+/// The healthy servers and the voters that are alive, ordered by ID.
+std::string encode_servers(std::vector<model::ClusterServer> servers, const model::ServiceNodes& rows,
+                           bool wan) {
+  constexpr int kAlive = 1;
+  std::sort(servers.begin(), servers.end(), [](const auto& a, const auto& b) { return a.id < b.id; });
+  std::string out;
+  for (const model::ClusterServer& server : servers) {
+    if (!server.healthy && !(server.votes && server.status == kAlive)) continue;
+    std::string_view address = host_of(server.address);
+    for (const model::ServiceNode& row : rows) {
+      const model::Text* const tagged = row.node->tagged_addresses.find("wan");
+      if (wan && tagged != nullptr && row.node->id == server.id) address = tagged->view();
+    }
+    ProtobufWriter(out).bytes(1, encode_server(server.id, address, server.version));
+  }
   return out;
 }
 
-Async<std::string> login(const Context& context, const Request& request) {
-  auto change = std::make_shared<model::AclChange>(model::LoginRequest().change);
-  Call call;
-  ProtobufReader reader(request.message, kMaxFields);
-  reader.field(1, change->ids.front());
-  reader.field(2, change->bearer);
-  reader.field(3, change->meta);
-  reader.field(6, call.datacenter);
-  if (Status status = check_tenancy(reader); !status.ok()) return status;
-  return apply(context, model::AclCommand{std::move(change)}, std::move(call), login_response);
-}
-
-Async<std::string> logout(const Context& context, const Request& request) {
-  Call call;
-  ProtobufReader reader(request.message, kMaxFields);
-  reader.field(1, call.token);
-  reader.field(2, call.datacenter);
-  if (!reader.ok()) return malformed();
-  if (call.token.empty()) return invalid_argument("a token is required");
-  auto change = std::make_shared<model::AclChange>();
-  change->verb = model::AclVerb::kLogout;
-  return apply(context, model::AclCommand{std::move(change)}, std::move(call),
-               [](const Result<model::Outcome>& outcome) -> Result<std::string> {
-                 if (outcome.ok() || mentions(outcome.status(), "ACL not found")) return std::string();
-                 return outcome.status();
-               });
+Async<std::string> ready_servers(const Context& context, const Request& request) {
+  ProtobufReader reader(request.message, public_grpc::kMaxFields);
+  bool wan = false;
+  reader.field(1, wan);
+  if (!reader.ok()) return public_grpc::malformed();
+  std::vector<model::ClusterServer> servers;
+  if (const model::ClusterState* const cluster = context.server.cluster()) servers = cluster->servers;
+  model::ListServiceInstances query;
+  query.service = model::kConsulService;
+  return base::and_then<std::string>(
+      context.server.read(query, {}),
+      [wan, servers = std::move(servers)](const model::Answer& answer) mutable {
+        const auto& rows = std::get<model::ServiceNodes>(answer.value());
+        return encode_servers(servers.empty() ? registered_servers(rows) : std::move(servers), rows, wan);
+      });
 }
 
 std::string encode_root(const model::CaRoot& root) {
@@ -223,49 +162,31 @@ std::string encode_root(const model::CaRoot& root) {
   return out;
 }
 
-Async<std::string> roots(const Context& context, const Request& /*request*/) {
-  return base::and_then<std::string>(context.server.read(model::GetAuthority{}, {}),
-                                     [](const model::Answer& answer) -> Result<std::string> {
-                                       const auto& found = std::get<model::Authorities>(answer.value());
-                                       if (found.empty() || found.front()->active_root() == nullptr)
-                                         return Status(Code::kFailedPrecondition, "the CA has no root yet");
-                                       std::string out;
-                                       ProtobufWriter writer(out);
-                                       writer.field(1, found.front()->active_root()->id);
-                                       writer.field(2, found.front()->trust_domain());
-                                       for (const model::CaRoot& root : found.front()->roots)
-                                         writer.bytes(3, encode_root(root));
-                                       return out;
-                                     });
-}
-
-Result<std::string> sign_response(const Result<model::Outcome>& outcome) {
-  const Status& status = outcome.status();
-  if (mentions(status, "Rate limit reached")) return Status(Code::kResourceExhausted, status.message());
-  // The CA reports a bad request as Consul's RPC does, without a code of its own.
-  if (status.code() == Code::kInternal && !mentions(status, "CA is uninitialized"))
-    return invalid_argument(status.message());
-  if (!status.ok()) return status;
+Result<std::string> encode_roots(const model::Answer& answer) {
+  const auto& found = std::get<model::Authorities>(answer.value());
+  if (found.empty() || found.front()->active_root() == nullptr)
+    return Status(Code::kFailedPrecondition, "the CA has no root yet");
   std::string out;
-  ProtobufWriter(out).field(2, std::get<model::Names>(outcome->details->value()).at(0));
+  ProtobufWriter writer(out);
+  writer.field(1, found.front()->active_root()->id);
+  writer.field(2, found.front()->trust_domain());
+  for (const model::CaRoot& root : found.front()->roots) writer.bytes(3, encode_root(root));
   return out;
 }
 
-Async<std::string> sign(const Context& context, const Request& request) {
-  auto change = std::make_shared<model::AuthorityChange>();
-  change->verb = model::AuthorityVerb::kSign;
-  ProtobufReader reader(request.message, kMaxFields);
-  reader.field(1, change->request);
-  if (!reader.ok()) return malformed();
-  if (change->request.empty()) return invalid_argument("a CSR is required");
-  return apply(context, model::AuthorityCommand{std::move(change)}, {.token = request.token}, sign_response);
+Async<std::string> roots(const Context& context, const Request& /*request*/) {
+  return base::and_then<std::string>(context.server.read(model::GetAuthority{}, {}), encode_roots);
+}
+
+Async<std::string> apply_write(const Context& context, const Request& request) {
+  return public_grpc::apply_write(context.backend, request.path, request.message, request.token);
 }
 
 using Token = Method::Token;
 constexpr std::array<Method, 7> kMethods{{
-    {"/hashicorp.consul.acl.ACLService/Login", Token::kIgnored, false, login},
-    {"/hashicorp.consul.acl.ACLService/Logout", Token::kIgnored, false, logout},
-    {"/hashicorp.consul.connectca.ConnectCAService/Sign", Token::kValid, false, sign},
+    {public_grpc::kLogin, Token::kUnchecked, false, apply_write},
+    {public_grpc::kLogout, Token::kUnchecked, false, apply_write},
+    {public_grpc::kSign, Token::kUnchecked, false, apply_write},
     {"/hashicorp.consul.connectca.ConnectCAService/WatchRoots", Token::kNotAnonymous, true, roots},
     {"/hashicorp.consul.dataplane.DataplaneService/GetEnvoyBootstrapParams", Token::kValid, false,
      bootstrap_parameters},

@@ -5,37 +5,11 @@
 #include <utility>
 
 #include "lib/foundation/base/lifetime.h"
+#include "lib/model/agent/public_grpc.h"
 #include "lib/net/grpc/request_handler.h"
+#include "lib/net/grpc/status.h"
 
 namespace discovery::dataplane {
-namespace {
-
-grpc::StatusCode status_code(const Status& status) {
-  using grpc::StatusCode;
-  if (status.message().ends_with("ACL support disabled") ||
-      status.message().ends_with("must be enabled in order to use this endpoint"))
-    return StatusCode::kFailedPrecondition;
-  switch (status.code()) {
-    case Code::kInvalidArgument:
-      return StatusCode::kInvalidArgument;
-    case Code::kNotFound:
-      return StatusCode::kNotFound;
-    case Code::kPermissionDenied:
-      return StatusCode::kPermissionDenied;
-    case Code::kUnauthenticated:
-      return StatusCode::kUnauthenticated;
-    case Code::kResourceExhausted:
-      return StatusCode::kResourceExhausted;
-    case Code::kFailedPrecondition:
-      return StatusCode::kFailedPrecondition;
-    case Code::kInternal:
-      return StatusCode::kInternal;
-    default:
-      return StatusCode::kUnavailable;
-  }
-}
-
-}  // namespace
 
 class Service::Handler final : public grpc::RequestHandler {
  public:
@@ -44,14 +18,15 @@ class Service::Handler final : public grpc::RequestHandler {
 
  private:
   void on_request(std::string_view message) override {
-    request_ = {std::string(message), std::string(call().metadata("x-consul-token"))};
-    method_.token == Method::Token::kIgnored ? evaluate() : authenticate();
+    request_ = {method_.path, std::string(message), std::string(call().metadata("x-consul-token"))};
+    method_.token == Method::Token::kUnchecked ? evaluate() : authenticate(service_.context_.backend);
   }
 
-  void authenticate() {
+  /// Only a call's first check counts toward the read rate limit.
+  void authenticate(model::Backend& backend) {
     model::Read read;
     read.call.token = request_.token;
-    service_.tokens_.query(model::GetIdentity{}, std::move(read))
+    backend.query(model::GetIdentity{}, std::move(read))
         .then(lifetime_.guard([this](const Result<model::Answer>& answer) {
           if (!answer.ok()) return respond(answer.status());
           for (const acl::IdentityPtr& caller : std::get<model::Identities>(answer->value()))
@@ -70,10 +45,12 @@ class Service::Handler final : public grpc::RequestHandler {
   }
 
   void respond(const Result<std::string>& response) {
-    if (!response.ok()) return call().finish(status_code(response.status()), response.status().message());
+    if (!response.ok())
+      return call().finish(grpc::failure_status(model::public_grpc::failure_code(response.status())),
+                           response.status().message());
     if (sent_ != *response && call().writable()) call().send(sent_.emplace(*response));
     if (!method_.streams) return call().finish(grpc::StatusCode::kOk, {});
-    timer_->start(kStreamInterval, [this] { authenticate(); });
+    timer_->start(kStreamInterval, [this] { authenticate(service_.tokens_); });
   }
 
   const Service& service_;
