@@ -5,8 +5,10 @@
 #include <utility>
 
 #include "lib/foundation/codec/protobuf.h"
+#include "lib/frontend/dns/ip_address.h"
 #include "lib/frontend/dns/message.h"
 #include "lib/frontend/dns/tcp_server.h"
+#include "lib/model/agent/public_grpc.h"
 #include "lib/net/grpc/request_handler.h"
 
 namespace discovery::dataplane {
@@ -38,16 +40,18 @@ class DnsService::Handler final : public grpc::RequestHandler {
     constexpr std::uint64_t kTcp = 1, kUdp = 2;
     std::string_view query;
     std::uint64_t protocol = 0;
-    codec::ProtobufReader reader(message);
+    codec::ProtobufReader reader(message, model::public_grpc::kMaxFields);
     reader.field(1, query);
     reader.field(2, protocol);
     if (!reader.ok() || query.size() > dns::TcpServer::kMaxQueryBytes) return respond({});
     if (protocol != kTcp && protocol != kUdp)
       return call().finish(grpc::StatusCode::kInvalidArgument, "the protocol must be TCP or UDP");
+    const auto client = dns::IpAddress::parse(call().remote_address());
     dns::Responder& responder = service_.responder();
     const dns::Responder::Outcome outcome =
         responder.respond(std::vector<std::uint8_t>(query.begin(), query.end()),
-                          protocol == kTcp ? dns::Transport::kTcp : dns::Transport::kUdp, service_.buffer_);
+                          protocol == kTcp ? dns::Transport::kTcp : dns::Transport::kUdp, service_.buffer_,
+                          client ? client->bytes() : std::span<const std::uint8_t>());
     if (outcome.ticket == 0) return respond(std::span(service_.buffer_).first(outcome.size));
     ticket_ = outcome.ticket;
     service_.waiting_[ticket_] = this;

@@ -44,6 +44,7 @@ class Server::Connection final : private http2::ServerSession::Owner {
   Server& server_;
   const std::uint64_t number_;
   const ConnectionPolicy policy_;
+  const std::string remote_address_;
   base::ListLink<Connection> idle_link_{this};
   std::size_t bytes_ = 0;
   http2::ServerSession session_;
@@ -63,6 +64,7 @@ class Server::ActiveCall final : public ServerCall {
   }
 
   std::string_view metadata(std::string_view key) const override { return find_field(head_, key); }
+  std::string_view remote_address() const override { return connection_.remote_address_; }
 
   void send(std::string_view message) override {
     if (ended_) return;
@@ -222,6 +224,7 @@ Server::Connection::Connection(Server& server, std::uint64_t number, std::unique
     : server_(server),
       number_(number),
       policy_(policy),
+      remote_address_(stream->remote().address),
       session_(server.env_, std::move(stream),
                {.max_streams = server.options_.max_calls_per_connection,
                 .max_head_bytes = server.options_.max_metadata_bytes,
