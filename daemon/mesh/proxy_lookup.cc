@@ -55,8 +55,8 @@ Result<LocalProxy> catalog_proxy(ApiClient& client, const std::string& id, const
       client,
       {.path = "/v1/catalog/node-services/" + escape_path(node), .query = {{"merge-central-config", ""}}});
   if (!json.ok()) return json.status();
-  const rapidjson::Value *const services = find_member(*json, "Services"), *const host =
-                                                                               find_member(*json, "Node");
+  const rapidjson::Value* const services = find_member(*json, "Services");
+  const rapidjson::Value* const host = find_member(*json, "Node");
   if (services != nullptr && services->IsArray() && host != nullptr) {
     for (const rapidjson::Value& service : services->GetArray()) {
       if (text_of(service, "ID") != id) continue;

@@ -14,6 +14,8 @@ Outcome run_bootstrap(const std::string& config, std::vector<std::string> flags 
   agent.on("GET /v1/agent/service/p", R"({"Kind": "connect-proxy", "ID": "p", "Datacenter": "dc1",
       "Proxy": {"DestinationServiceName": "w\"eb", "Config": )" +
                                           config + "}}");
+  agent.on("GET /v1/catalog/node-services/pods", R"({"Node": {"Datacenter": "dc1"}, "Services": [
+      {"Kind": "connect-proxy", "ID": "p", "Proxy": {"DestinationServiceName": "db"}}]})");
   flags.insert(flags.begin(), {"connect", "envoy", "-bootstrap", "-proxy-id=p"});
   return run_cli(agent, flags);
 }
@@ -36,6 +38,16 @@ TEST_CASE("connect envoy finds the gRPC port, and quotes names", "[envoy]") {
         R"("/run/x")");
 }
 
+TEST_CASE("connect envoy -node-name reads the proxy from the catalog", "[envoy]") {
+  const Outcome run = run_bootstrap("{}", {"-node-name=pods"});
+  CHECK(printed_at(run, "/node/cluster") == R"("db")");
+  CHECK(printed_at(run, "/node/metadata/node_name") == R"("pods")");
+  CHECK(run_bootstrap("{}", {"-node-name=pods", "-proxy-id=q"}).err.find(R"(no proxy "q")") !=
+        std::string::npos);
+  CHECK(run_bootstrap("{}", {"-node-name=pods", "-proxy-id="}).err.find("needs -proxy-id") !=
+        std::string::npos);
+}
+
 TEST_CASE("a template replaces the bootstrap", "[envoy]") {
   const std::string config =
       R"({"envoy_bootstrap_json_tpl": "[\"{{ .ProxyCluster }}\", {{if .AgentTLS}}0{{else}}{{.AgentPort}}{{end}}]"})";
@@ -52,8 +64,8 @@ TEST_CASE("connect envoy names a bad setting or flag", "[envoy]") {
                                 "envoy_stats_flush_interval", "envoy_extra_static_clusters_json",
                                 "envoy_bootstrap_json_tpl", "envoy_telemetry_collector_bind_socket_dir"})
     refused(run_bootstrap("{\"" + key + R"(": "{{ .Nope }}"})"), key);
-  for (const std::string flag : {"-admin-bind", "-grpc-addr", "-gateway", "-address", "-bind-address",
-                                 "-node-name", "-prometheus-key-file"})
+  for (const std::string flag :
+       {"-admin-bind", "-grpc-addr", "-gateway", "-address", "-bind-address", "-prometheus-key-file"})
     refused(run_bootstrap("{}", {flag, "nope"}), flag);
   refused(run_bootstrap("{}", {"-grpc-ca-file=/dev/null"}), "no PEM certificate");
 }
