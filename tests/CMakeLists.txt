@@ -116,7 +116,7 @@ foreach(folder ${folders})
     continue()
   endif()
   get_filename_component(name "${folder}" NAME)
-  if(name MATCHES "^(envoy|proxy|xds)$" AND NOT TARGET discovery_daemon)
+  if(name MATCHES "^(dataplane|envoy|proxy|xds)$" AND NOT TARGET discovery_daemon)
     continue() # only the daemon has these modules
   endif()
   if(name STREQUAL "raft_planted" AND DISCOVERY_SANITIZE)

@@ -97,13 +97,13 @@ TEST_CASE("migrate check accepts a secondary unless it federates through gateway
   CHECK(run.out.find("STOP  configuration: primary_gateways") != std::string::npos);
 }
 
-TEST_CASE("migrate check stops at proxies without an agent and at Envoy extensions", "[operations]") {
+TEST_CASE("migrate check stops at Envoy extensions, but not at proxies without an agent", "[operations]") {
   FakeAgent agent;
   agent.on("GET /v1/internal/ui/nodes", R"([{"Services": [{"ID": "in-pod", "Kind": "connect-proxy"}]},
       {"Checks": [{"CheckID": "serfHealth"}], "Services": [{"ID": "on-host", "Kind": "connect-proxy"}]}])");
   agent.on("GET /v1/config/service-defaults", R"([{"Name": "web", "EnvoyExtensions": [{"Name": "lua"}]}])");
   const Outcome run = run_cli(agent, {"operator", "migrate", "check"});
-  CHECK(run.out.find("STOP  proxies: in-pod ") != std::string::npos);
+  CHECK(run.out.find("in-pod") == std::string::npos);
   CHECK(run.out.find("on-host") == std::string::npos);
   CHECK(run.out.find(R"(web uses the Envoy extension "lua")") != std::string::npos);
 }

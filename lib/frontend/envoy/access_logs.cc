@@ -54,7 +54,7 @@ Json traffic_logs(Context& context) {
 }
 
 Json admin_logger(const model::AccessLogs& logs, Diagnostics& diagnostics) {
-  return logs.enabled ? access_logger(logs, diagnostics, "Consul Admin Log") : Json();
+  return logs.enabled ? access_logger(logs, diagnostics, "Consul Listener Filter Log") : Json();
 }
 
 Json listener_logs(Context& context) {

@@ -1,5 +1,6 @@
 #include "lib/net/grpc/server.h"
 
+#include <algorithm>
 #include <optional>
 #include <utility>
 
@@ -14,6 +15,12 @@ std::string_view find_field(const http2::RequestHead& head, std::string_view nam
     if (field.name == name) return field.value;
   }
   return {};
+}
+
+bool is_valid_field(const http2::Field& field) {
+  const nghttp2_nv bytes = http2::name_value(field.name, field.value);
+  return nghttp2_check_header_name(bytes.name, bytes.namelen) != 0 &&
+         nghttp2_check_header_value(bytes.value, bytes.valuelen) != 0;
 }
 
 }  // namespace
@@ -229,6 +236,8 @@ Server::Connection::Connection(Server& server, std::uint64_t number, std::unique
                {.max_streams = server.options_.max_calls_per_connection,
                 .max_head_bytes = server.options_.max_metadata_bytes,
                 .stream_window_bytes = policy.stream_window_bytes,
+                // Consul's connection manager sends an empty :authority, which nghttp2 would reject.
+                .validate_http = false,
                 .head_timeout = server.options_.handshake_timeout,
                 .write_timeout = server.options_.write_timeout,
                 .keepalive_interval = server.options_.keepalive_interval,
@@ -249,6 +258,8 @@ void Server::Connection::on_request(http2::StreamId id, http2::RequestHead head)
     session_.respond(id, http2::name_values(fields), false);
   };
   if (head.too_large) return refuse(StatusCode::kResourceExhausted, "the metadata are too large");
+  if (!std::all_of(head.fields.begin(), head.fields.end(), is_valid_field))
+    return refuse(StatusCode::kInternal, "the metadata contain an invalid character", "400");
   if (head.method != "POST") return refuse(StatusCode::kInternal, "gRPC requires POST", "405");
   if (!find_field(head, "content-type").starts_with(kContentType))
     return refuse(StatusCode::kInvalidArgument, "the content type is not application/grpc", "415");

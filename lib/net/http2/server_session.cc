@@ -199,6 +199,7 @@ bool ServerSession::start() {
     nghttp2_session_callbacks_set_on_stream_close_callback(callbacks, Callbacks::on_stream_close);
     nghttp2_option_set_no_auto_window_update(option, 1);
     nghttp2_option_set_no_closed_streams(option, 1);
+    nghttp2_option_set_no_http_messaging(option, options_.validate_http ? 0 : 1);
     // Otherwise a token with a trailing space would be dropped, and the request run without it.
     nghttp2_option_set_no_rfc9113_leading_and_trailing_ws_validation(option, 1);
     nghttp2_session* session = nullptr;

@@ -66,6 +66,7 @@ class ServerSession {
     std::size_t max_head_bytes = std::size_t{64} << 10;
     std::uint32_t stream_window_bytes = 65535;
     bool reset_after_response = true;  ///< whether that stops a client that is still sending
+    bool validate_http = true;         ///< RFC 9113, section 8; if false, the owner checks the fields
     Duration head_timeout{};           ///< for the client's preface, and for each header section
     Duration write_timeout{};          ///< for a stream or the connection to make progress
     Duration keepalive_interval{};     ///< silence after which the client is pinged

@@ -65,6 +65,13 @@ TEST_CASE_METHOD(EchoServer, "a status follows the queued messages, with its tex
   CHECK(stream.closed == 0U);
 }
 
+TEST_CASE_METHOD(EchoServer, "an empty authority is accepted, but malformed metadata are not", "[grpc]") {
+  client.authority = "";
+  CHECK(echoes(open()));
+  CHECK(open("/test/Echo", "a\r\nb").fields["grpc-status"] == "13");
+  CHECK(open("").fields["grpc-status"] == "12");
+}
+
 TEST_CASE("a bad call gets its status and harms no other", "[grpc]") {
   EchoServer it({.max_calls = 2, .max_metadata_bytes = 1000, .max_message_bytes = 10});
   auto& good = it.open();

@@ -51,7 +51,7 @@ class DuplexClient {
   /// Only POST has a body.
   Stream& open(const std::string& method, const std::string& path, std::vector<Field> fields = {}) {
     fields.insert(fields.begin(),
-                  {{":method", method}, {":scheme", "http"}, {":authority", "h"}, {":path", path}});
+                  {{":method", method}, {":scheme", "http"}, {":authority", authority}, {":path", path}});
     const nghttp2_data_provider body{{.ptr = nullptr}, read_body};
     const std::int32_t id =
         nghttp2_submit_request(session_, nullptr, name_values(fields).data(), fields.size(),
@@ -72,6 +72,7 @@ class DuplexClient {
   }
   void disconnect() { socket_.reset(); }
 
+  std::string authority = "h";
   bool ended = false;   ///< the server has closed the connection
   bool silent = false;  ///< sends nothing, not even the answer to a ping
 
