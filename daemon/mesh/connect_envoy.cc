@@ -84,13 +84,17 @@ Status exec_envoy(const std::string& binary, const std::string& bootstrap,
   const auto add_unless = [&](const char* option, std::initializer_list<std::string_view> conflicts) {
     for (const std::string& argument : arguments) {
       const std::string name = argument.substr(0, argument.find_first_of("= "));
-      if (name == option || std::find(conflicts.begin(), conflicts.end(), name) != conflicts.end()) return;
+      if (name == option || std::find(conflicts.begin(), conflicts.end(), name) != conflicts.end())
+        return false;
     }
     arguments.emplace_back(option);
+    return true;
   };
   add_unless("--disable-hot-restart",
              {"--restart-epoch", "--hot-restart-version", "--parent-shutdown-time-s"});
   add_unless("--reject-unknown-dynamic-fields", {"--ignore-unknown-dynamic-fields"});
+  // Pooled connections keep their intentions until they are drained, which by default takes up to 10 minutes.
+  if (add_unless("--drain-strategy", {"--restart-epoch"})) arguments.emplace_back("immediate");
   arguments.insert(arguments.begin(), {binary, "--config-path", "/dev/fd/" + std::to_string(file.get())});
   std::vector<char*> pointers(arguments.size() + 1);
   std::transform(arguments.begin(), arguments.end(), pointers.begin(),
