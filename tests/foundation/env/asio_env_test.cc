@@ -193,8 +193,10 @@ TEST_CASE("Unix sockets: mode, stale files, live owners, no leftovers") {
 
 TEST_CASE("IPv6 and IPv4 wildcards share a port without dual_stack") {
   RealWorld world;
-  const auto v6 = world.server().listen({"::", 0}, {.dual_stack = false});
-  if (!v6) return;  // a machine without IPv6
+  if (!world.server().listen({"::", 0}, {.dual_stack = false})) return;  // a machine without IPv6
+  const auto v6 =
+      world.server().listen({"::", port_free_in_both_families(world.server())}, {.dual_stack = false});
+  REQUIRE(v6.ok());
   CHECK((*v6)->local().address == "::");
   CHECK(world.server().listen({"0.0.0.0", (*v6)->local().port}, {.dual_stack = false}).ok());
 }

@@ -127,7 +127,8 @@ TEST_CASE("Either wildcard serves both IP families", "[sockets]") {
   REQUIRE(world.run_until([&] { return !reply.empty(); }));
   CHECK(reply == client);
 
-  const auto single = *world.server().listen({"0.0.0.0", 0}, {.dual_stack = false});
+  const auto single =
+      *world.server().listen({"0.0.0.0", port_free_in_both_families(world.server())}, {.dual_stack = false});
   CHECK(world.server().listen({"::1", single->local().port}, {}).ok() == has_ipv6);
 }
 

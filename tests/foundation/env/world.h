@@ -98,6 +98,11 @@ struct Connected {
   Stream& server() { return *acceptance.streams.front(); }
 };
 
+/// The port that the kernel picks for a single-family socket may be in use in the other family.
+inline std::uint16_t port_free_in_both_families(Env& env) {
+  return (*env.listen({"0.0.0.0", 0}, {.dual_stack = true}))->local().port;
+}
+
 /// Reads a stream to its end, or to its error.
 struct Reader {
   std::string text;
