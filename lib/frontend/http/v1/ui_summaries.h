@@ -40,7 +40,7 @@ struct ServiceSummary {
 struct SummaryKey {
   std::string service;
   std::string peer{};
-  auto operator<=>(const SummaryKey&) const = default;
+  auto operator<=>(const SummaryKey&) const = default;  // NOLINT(modernize-use-nullptr): a false finding
 };
 /// By name, then peer. A service that only proxies speak for is there as well.
 using ServiceSummaries = std::map<SummaryKey, ServiceSummary>;
