@@ -3,7 +3,7 @@
 include(DiscoveryUi)
 
 file(GLOB_RECURSE daemon_sources CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/daemon/*.cc")
-set(program_sources "${PROJECT_SOURCE_DIR}/daemon/main.cc" "${PROJECT_SOURCE_DIR}/daemon/heap.cc")
+set(program_sources "${PROJECT_SOURCE_DIR}/daemon/main.cc")
 list(REMOVE_ITEM daemon_sources ${program_sources})
 
 discovery_batches(daemon_sources discovery_daemon PER_FOLDER TRUE SOURCES ${daemon_sources})

@@ -9,9 +9,9 @@
 #include <string>
 #include <vector>
 
+#include "daemon/agent/heap.h"
 #include "daemon/agent/run_agent.h"
 #include "daemon/cli/cli.h"
-#include "daemon/heap.h"
 
 int main(int argc, char** argv) {
   discovery::tune_heap();

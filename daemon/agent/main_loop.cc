@@ -71,21 +71,23 @@ void MainLoop::run_tasks() {
 }
 
 void MainLoop::every(Duration interval, std::function<void()> task) {
-  interval_ = interval;
-  repeated_ = std::move(task);
-  due_ = std::chrono::steady_clock::now() + interval;
+  repeated_.push_back({interval, std::move(task), std::chrono::steady_clock::now() + interval});
 }
 
 int MainLoop::until_due() const {
-  if (!repeated_) return -1;
-  const auto left = std::chrono::ceil<std::chrono::milliseconds>(due_ - std::chrono::steady_clock::now());
+  if (repeated_.empty()) return -1;
+  auto due = repeated_.front().due;
+  for (const Repeated& each : repeated_) due = std::min(due, each.due);
+  const auto left = std::chrono::ceil<std::chrono::milliseconds>(due - std::chrono::steady_clock::now());
   return static_cast<int>(std::clamp<std::int64_t>(left.count(), 0, 1 << 20));
 }
 
 void MainLoop::run_if_due() {
-  if (!repeated_ || std::chrono::steady_clock::now() < due_) return;
-  repeated_();
-  due_ = std::chrono::steady_clock::now() + interval_;
+  for (Repeated& each : repeated_) {
+    if (std::chrono::steady_clock::now() < each.due) continue;
+    each.task();
+    each.due = std::chrono::steady_clock::now() + each.interval;
+  }
 }
 
 int MainLoop::run(const std::function<void(int signal)>& on_signal) {

@@ -27,7 +27,7 @@ class MainLoop {
   void post(std::function<void()> task);
   /// Makes run() return `code`; the first call counts.
   void stop(int code);
-  /// Runs `task` on the loop again and again, about so long after its last run; replaces an earlier one.
+  /// Runs `task` on the loop again and again, about so long after its last run. Before run().
   void every(Duration interval, std::function<void()> task);
   /// Runs tasks, and `on_signal` with each signal, until stop(). Blocks: yes.
   int run(const std::function<void(int signal)>& on_signal);
@@ -38,17 +38,21 @@ class MainLoop {
   static void end_at_next_signal();
 
  private:
+  struct Repeated {
+    Duration interval;
+    std::function<void()> task;
+    std::chrono::steady_clock::time_point due;
+  };
+
   MainLoop(int signals, int wakeups) : signals_(signals), wakeups_(wakeups) {}
   void run_tasks();
-  /// Milliseconds until the task of every() is due, as poll() takes them.
+  /// Milliseconds until a task of every() is due, as poll() takes them.
   int until_due() const;
   void run_if_due();
 
   const int signals_;  // a signalfd
   const int wakeups_;  // an eventfd
-  Duration interval_{};
-  std::function<void()> repeated_;  // null: there is none
-  std::chrono::steady_clock::time_point due_{};
+  std::vector<Repeated> repeated_;
   std::mutex mutex_;  // guards what follows
   std::vector<std::function<void()>> tasks_;
   std::optional<int> code_;

@@ -16,6 +16,7 @@
 #include "daemon/agent/console_log.h"
 #include "daemon/agent/flags.h"
 #include "daemon/agent/grpc_services.h"
+#include "daemon/agent/heap.h"
 #include "daemon/agent/main_loop.h"
 #include "daemon/agent/metrics_dump.h"
 #include "daemon/agent/pid_file.h"
@@ -142,6 +143,7 @@ class AgentProcess {
     if (running_.auto_reload_config) {
       loop_->every(kLookAtFiles, [this, &agent] { reload_if_changed(**agent); });
     }
+    loop_->every(HeapTrimmer::kInterval, [heap = HeapTrimmer()]() mutable { heap.trim_if_due(); });
     const int code = loop_->run([this, &agent](int signal) { on_signal(**agent, signal); });
     MainLoop::end_at_next_signal();  // who asks twice does not want to wait for what is being answered
     agent->reset();
