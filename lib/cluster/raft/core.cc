@@ -44,7 +44,10 @@ Core::Core(CoreOptions options, HardState hard, SnapshotMark snapshot, Log log, 
 Output Core::take() {
   if (role_ == Role::kLeader) {
     serve_reads();
-    for (Progress& each : followers_) replicate(each);
+    for (Progress& each : followers_) {
+      replicate(each);
+      if (each.commit < each.read_index) tell_commit(each);
+    }
   } else {
     ask_leader();
   }

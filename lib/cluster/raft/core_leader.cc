@@ -319,6 +319,12 @@ void Core::read(Time now, std::uint64_t id) {
 void Core::handle(Message& message, ReadRequest& request) {
   const Read read{request.id, round_ + 1, std::max(commit_, term_start_), message.from, message.ticket};
   if (role_ != Role::kLeader || reads_.size() >= kMaxReads) return answer_read(read, 0);
+  // The sender was in this term after its reads began, and this server still is. If the two are a quorum, no
+  // later leader had been elected by then.
+  const bool confirmed = message.term == hard_.term && configuration().quorum([&](const Server& server) {
+    return server.id == options_.id || server.id == message.from;
+  });
+  if (confirmed) return answer_read(read, read.index);
   reads_.push_back(read);
 }
 
@@ -344,7 +350,8 @@ void Core::answer_read(const Read& read, Index index) {
   } else {
     post({options_.id, read.from, hard_.term, read.ticket, ReadReply{read.id, index}}, 0);
     // He waits for the entry; that it is committed he may not know yet.
-    if (Progress* reader = follower(read.from); reader != nullptr && index > 0) tell_commit(*reader);
+    if (Progress* reader = follower(read.from); reader != nullptr)
+      reader->read_index = std::max(reader->read_index, index);
   }
 }
 
