@@ -327,8 +327,12 @@ raft::WriteState RaftStack::snapshot() {
   };
 }
 
-Status RaftStack::restore(Index /*last*/, std::string_view state) {
-  return guarded("the state machine's restore()", [&] { return machine_->restore(state); });
+Status RaftStack::restore(Index /*last*/, const base::Blob& state) {
+  return guarded("the state machine's restore()", [&] {
+    base::ByteWindow whole = state.open();
+    if (Status status = whole.fill(state.size()); !status.ok()) return status;
+    return machine_->restore(whole.bytes());
+  });
 }
 
 // --- what is seen ---------------------------------------------------------------------------------------

@@ -65,7 +65,7 @@ class RaftStack final : public node::Stack, private raft::Consumer {
 
   Status apply(std::span<const raft::Accepted>& commands) override;
   raft::WriteState snapshot() override;
-  Status restore(Index last, std::string_view state) override;
+  Status restore(Index last, const base::Blob& state) override;
   void lead(bool leads) override;
   void changed() override;
   void receive(raft::Message&& message) override;

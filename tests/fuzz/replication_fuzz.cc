@@ -11,6 +11,7 @@
 #include "lib/cluster/server/state_machine.h"
 #include "lib/cluster/state/image.h"
 #include "lib/model/command.h"
+#include "tests/support/chunked_blob.h"
 
 namespace discovery {
 namespace {
@@ -56,7 +57,10 @@ void apply_log(std::string_view log) {
 
 void restore(std::string_view image) {
   server::StateMachine machine(nobody());
-  if (machine.restore(1, image).ok()) require_same_after_snapshot(machine);
+  const auto whole = machine.restore(1, image);
+  const auto chunked = machine.restore(1, base::chunked_blob(image, 1 + image.size() % 61));
+  if (whole.ok() != chunked.ok() || (whole.ok() && *whole != *chunked)) std::abort();
+  if (whole.ok()) require_same_after_snapshot(machine);
 }
 
 }  // namespace

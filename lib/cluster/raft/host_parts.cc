@@ -88,18 +88,21 @@ class HostSnapshots final : public SnapshotStore {
   explicit HostSnapshots(std::shared_ptr<discovery::SnapshotStore> store) : store_(std::move(store)) {}
 
   Status open() override { return {}; }
-  Result<std::optional<Snapshot>> load(std::vector<std::string>& damaged) override {
+  Result<std::optional<StoredSnapshot>> load(std::vector<std::string>& damaged) override {
     const auto indexes = latest_first();
     if (!indexes.ok()) return indexes.status();
     for (const Index index : *indexes) {
       const Result<std::string> archive = call_host(kName, [&] { return store_->load(index); });
       if (!archive.ok()) return archive.status();
       Result<Snapshot> snapshot = read_archive(*archive, /*check_sums=*/false);
-      if (snapshot.ok()) return std::optional(*std::move(snapshot));
+      if (snapshot.ok()) {
+        auto state = std::make_shared<const std::string>(std::move(snapshot->state));
+        return std::optional(StoredSnapshot{std::move(snapshot->meta), base::Blob::owning(std::move(state))});
+      }
       damaged.push_back("snapshot " + std::to_string(index) + " of " + kName +
                         " is damaged: " + snapshot.status().message());
     }
-    return std::optional<Snapshot>();
+    return std::optional<StoredSnapshot>();
   }
   Result<Index> save(SnapshotMeta meta, std::chrono::system_clock::time_point now,
                      const WriteState& write_state, std::size_t kept) override {

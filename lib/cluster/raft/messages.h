@@ -18,6 +18,7 @@
 
 #include "lib/cluster/raft/log.h"
 #include "lib/cluster/raft/log_store.h"
+#include "lib/foundation/base/blob.h"
 #include "lib/foundation/base/text.h"
 
 namespace discovery::raft {
@@ -72,6 +73,10 @@ struct SnapshotRequest {
   SnapshotMark mark{};
   std::shared_ptr<const std::string> state{};
   std::optional<Piece> piece{};  ///< `state` is only that; the core sees none, see snapshot_transfer.h
+  std::shared_ptr<const base::Blob> stored{};  ///< replaces `state` within a server; no Transport sees one
+
+  /// Valid as long as the request.
+  base::Blob content() const { return stored ? *stored : base::Blob(*state); }
 };
 struct SnapshotReply {
   AppendReply::Outcome outcome = AppendReply::Outcome::kAccepted;

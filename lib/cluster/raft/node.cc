@@ -44,7 +44,11 @@ Node::Node(env::Env& env, NodeOptions options, Consumer& consumer, Transport* tr
       snapshots_(options_.snapshots ? options_.snapshots
                                     : std::make_shared<SnapshotFiles>(env.files(), path(kSnapshots))),
       transfer_(transport != nullptr
-                    ? std::make_unique<SnapshotTransfer>(env, *transport, options_.snapshot_rate)
+                    ? std::make_unique<SnapshotTransfer>(
+                          env, *transport,
+                          SnapshotTransfer::Options{options_.snapshot_rate, options_.directory,
+                                                    std::bind_front(&Node::deliver, this),
+                                                    std::bind_front(&Node::report_failure, this)})
                     : nullptr),
       timer_(env.make_timer()),
       late_(env.make_timer()),
@@ -132,10 +136,12 @@ void Node::receive(Message message) {
   if (std::holds_alternative<CommandRequest>(message.body) ||
       std::holds_alternative<CommandReply>(message.body))
     return consumer_.receive(std::move(message));
+  if (broken_.ok()) transfer_->receive(std::move(message), core_->term());
+}
+
+void Node::deliver(Message message) {
   if (!broken_.ok()) return;
-  std::optional<Message> whole = transfer_->receive(std::move(message), core_->term());
-  if (!whole) return;
-  core_->receive(now(), *std::move(whole));
+  core_->receive(now(), std::move(message));
   settle_soon();
 }
 
@@ -159,13 +165,10 @@ bool Node::answers(std::string_view id) const {
 /// fail cannot starve the others. If there is no snapshot, or the worker is busy, the core asks again.
 void Node::send_snapshot(Message message) {
   struct Loaded {
-    Result<std::optional<Snapshot>> snapshot = std::optional<Snapshot>();
+    Result<std::optional<StoredSnapshot>> snapshot = std::optional<StoredSnapshot>();
     std::vector<std::string> damaged{};
   };
-  const auto lose = [this](const Message& request) {
-    core_->receive(now(), *lost_answer(request));
-    settle_soon();
-  };
+  const auto lose = [this](const Message& request) { deliver(*lost_answer(request)); };
   const bool loading = !snapshot_requests_.empty();
   if ((snapshotting_ && !loading) || installing_ || transport_ == nullptr || !answers(message.to))
     return lose(message);
@@ -178,12 +181,13 @@ void Node::send_snapshot(Message message) {
     if (loaded->snapshot.ok() && !*loaded->snapshot) take_snapshot();
     SnapshotRequest body;
     if (loaded->snapshot.ok() && *loaded->snapshot) {
-      Snapshot& snapshot = **loaded->snapshot;
-      body = {mark_of(snapshot.meta), std::make_shared<const std::string>(std::move(snapshot.state))};
+      StoredSnapshot& snapshot = **loaded->snapshot;
+      body.mark = mark_of(snapshot.meta);
+      body.stored = std::make_shared<const base::Blob>(std::move(snapshot.state));
     }
     for (Message& request : std::exchange(snapshot_requests_, {})) {
       const Server* to = core_->configuration().find(request.to);
-      if (!body.state || to == nullptr) {
+      if (!body.stored || to == nullptr) {
         lose(request);
         continue;
       }

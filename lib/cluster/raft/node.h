@@ -74,11 +74,11 @@ class Consumer {
   /// memory, and what is left comes again; anything else, as kDataLoss: this server cannot read a command,
   /// and must go no further.
   virtual Status apply(std::span<const Accepted>& commands) = 0;
-  /// What writes the state with all that was applied so far. It is called on another thread, while others go
-  /// on to change the state, and destroyed there. Null: not now.
+  /// What writes the state with all that was applied so far. It is called once, on another thread, while
+  /// others go on to change the state, and destroyed there. Null: not now.
   virtual WriteState snapshot() = 0;
   /// Replaces the state. `last` is the last entry that is in it. kDataLoss.
-  virtual Status restore(Index last, std::string_view state) = 0;
+  virtual Status restore(Index last, const base::Blob& state) = 0;
   /// This server leads, and all that was accepted before was applied here; or it leads no more.
   virtual void lead(bool leads) = 0;
   /// The term, the leader or the members are others than before.
@@ -175,6 +175,8 @@ class Node {
   Index applied() const noexcept { return applied_; }
   /// Whether nobody waits for a command or a change of members.
   bool idle() const noexcept { return waiting_.empty() && !replacement_; }
+  /// Whether committed entries were left for a later turn, so that a follower may have applied more.
+  bool has_backlog() const noexcept { return has_backlog_; }
   /// Why it takes no part any more; ok if it does.
   const Status& broken() const noexcept { return broken_; }
   /// The leader as the configuration has it; null if none is known.
@@ -243,6 +245,7 @@ class Node {
   void settle();
   void arm();
   void receive(Message message);
+  void deliver(Message message);
   void send(Message message);
   void send_snapshot(Message message);
   bool answers(std::string_view id) const;
@@ -305,6 +308,7 @@ class Node {
   Index drop_until_ = 0;
 
   std::deque<Step> steps_;
+  bool has_backlog_ = false;
   Index applied_ = 0;
   std::deque<Waiting> waiting_;  ///< by their indexes
   std::vector<Reader> readers_;  ///< by their ids

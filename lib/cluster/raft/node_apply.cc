@@ -23,6 +23,7 @@ void Node::apply() {
   }
   const bool full = status.code() == Code::kResourceExhausted;
   if (!status.ok() && !full) return break_down(status);
+  has_backlog_ = !steps_.empty();
   core_->applied(applied_);
   answer_readers();
   snapshot_if_due();
@@ -41,11 +42,11 @@ Status Node::restore_next() {
   fail_waiting([&](const Waiting& each) { return each.index <= last; },
                {Code::kUnknownOutcome, "another server leads now; the change may have been made"});
   const Time began = now();
-  if (Status status = consumer_.restore(last, *snapshot.state); !status.ok())
+  if (Status status = consumer_.restore(last, snapshot.content()); !status.ok())
     return {Code::kDataLoss, status.message()};
   stats_.last_restore = now() - began;
   ++stats_.restores;
-  state_bytes_ = snapshot.state->size();
+  state_bytes_ = snapshot.content().size();
   bytes_since_snapshot_ = bytes_between_snapshots_ = 0;
   applied_ = last;
   return {};

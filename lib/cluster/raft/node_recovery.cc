@@ -47,7 +47,7 @@ Status Node::start() {
 Result<SnapshotMark> Node::recover_state() {
   if (Status status = snapshots_->open(); !status.ok()) return status;
   std::vector<std::string> damaged;
-  Result<std::optional<Snapshot>> snapshot = snapshots_->load(damaged);
+  Result<std::optional<StoredSnapshot>> snapshot = snapshots_->load(damaged);
   if (!snapshot.ok()) return snapshot.status();
   for (const std::string& what : damaged) note(Level::kError, what);
   if (!*snapshot && damaged.empty()) return SnapshotMark();

@@ -62,8 +62,14 @@ Status Node::write(const Write& write) {
       return status;
   }
   if (write.snapshot) {
-    const auto state = [&](const StateSink& sink) { return sink(*write.snapshot->state); };
+    const base::Blob content = write.snapshot->content();
+    Status read;
+    const auto state = [&](const StateSink& sink) {
+      read = content.open().forward(content.size(), sink);
+      return read.ok();
+    };
     const auto saved = snapshots_->save(meta_of(write.snapshot->mark), env_.clock().wall(), state, 1);
+    if (!read.ok() && read.code() != Code::kCancelled) return read;
     if (!saved.ok()) return saved.status();
     if (Status status = store_->drop_until(store_->last_index()); !status.ok()) return status;
   }

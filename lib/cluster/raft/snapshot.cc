@@ -5,12 +5,12 @@
 #include <charconv>
 #include <chrono>
 #include <cstdio>
-#include <limits>
 #include <map>
 #include <memory>
 #include <new>
 #include <utility>
 
+#include "lib/cluster/raft/spool.h"
 #include "lib/foundation/base/digest.h"
 #include "lib/foundation/base/gzip.h"
 #include "lib/foundation/base/slab.h"
@@ -168,6 +168,13 @@ class TarReader {
     return {};
   }
 
+  /// Moves the part of the state that was added so far into `chunk`. finish() then cannot check its digest.
+  void drain_state(std::string& chunk) {
+    chunk.clear();
+    chunk.swap(files_[std::string(kStateName)]);
+    drained_ += chunk.size();
+  }
+
   Result<Snapshot> finish(bool check) {
     if (left_ > 0 || !header_.empty()) return unreadable("failed reading snapshot: unexpected EOF");
     if (Status status = check ? check_sums() : Status(); !status.ok()) return status;
@@ -179,8 +186,9 @@ class TarReader {
     std::string& state = files_[std::string(kStateName)];
     if (about.meta.version < 0 || about.meta.version > 1)
       return invalid_argument("unsupported snapshot version " + std::to_string(about.meta.version));
-    if (static_cast<std::uint64_t>(about.meta.size) != state.size()) {
-      return invalid_argument("failed to write snapshot, size didn't match (" + std::to_string(state.size()) +
+    if (static_cast<std::uint64_t>(about.meta.size) != drained_ + state.size()) {
+      return invalid_argument("failed to write snapshot, size didn't match (" +
+                              std::to_string(drained_ + state.size()) +
                               " != " + std::to_string(about.meta.size) + ")");
     }
     about.meta.servers = std::move(about.configuration.servers);
@@ -249,6 +257,7 @@ class TarReader {
   std::uint64_t padding_ = 0;
   int zero_blocks_ = 0;
   std::uint64_t unread_ = 0;
+  std::uint64_t drained_ = 0;
 };
 
 /// What Go's gzip says of something that does not begin as it must.
@@ -260,6 +269,61 @@ Status check_magic(std::string_view archive) {
                                                            : nullptr;
   return why == nullptr ? Status() : invalid_argument(std::string("failed to decompress snapshot: ") + why);
 }
+
+/// Reads the state from an archive file, which outlives it, in constant memory.
+class ArchiveReader {
+ public:
+  explicit ArchiveReader(const env::File& file) : file_(read_chunks(file, file.size())) {}
+  ArchiveReader(const ArchiveReader&) = delete;
+  ArchiveReader& operator=(const ArchiveReader&) = delete;
+
+  /// As base::ChunkSource; only an intact archive reaches the end. Errors: as read_archive(), and the file's.
+  Result<std::string_view> next() {
+    do {
+      const Result<std::string_view> bytes = unpacked_();
+      if (bytes.status().code() == Code::kDataLoss) return unreadable(bytes.status().message());
+      if (!bytes.ok()) return bytes.status();
+      if (bytes->empty()) return finish();
+      if (Status status = tar_.add(*bytes); !status.ok()) return status;
+      tar_.drain_state(chunk_);
+    } while (chunk_.empty());
+    return std::string_view(chunk_);
+  }
+
+  /// Reads to the end.
+  Result<SnapshotMeta> verify() {
+    while (true) {
+      const Result<std::string_view> chunk = next();
+      if (!chunk.ok()) return chunk.status();
+      if (chunk->empty()) return meta_;
+    }
+  }
+  /// Tells a failed read from a damaged archive.
+  const Status& file_status() const noexcept { return file_status_; }
+
+ private:
+  Result<std::string_view> read_file() {
+    Result<std::string_view> bytes = file_();
+    file_status_ = bytes.status();
+    if (!bytes.ok() || std::exchange(begun_, true)) return bytes;
+    if (Status status = check_magic(*bytes); !status.ok()) return status;
+    return bytes;
+  }
+  Result<std::string_view> finish() {
+    Result<Snapshot> rest = tar_.finish(/*check=*/false);
+    if (!rest.ok()) return rest.status();
+    meta_ = std::move(rest->meta);
+    return std::string_view();
+  }
+
+  const base::ChunkSource file_;
+  const base::ChunkSource unpacked_ = base::gunzip(base::ByteWindow([this] { return read_file(); }));
+  Status file_status_;
+  bool begun_ = false;
+  TarReader tar_{0};
+  std::string chunk_;
+  SnapshotMeta meta_;
+};
 
 Status incomplete() { return {Code::kCancelled, "the state was not written to its end"}; }
 
@@ -355,22 +419,30 @@ Status SnapshotFiles::open() {
   return files_.remove_leftovers(directory_);
 }
 
-Result<std::optional<Snapshot>> SnapshotFiles::load(std::vector<std::string>& damaged) {
+Result<std::optional<StoredSnapshot>> SnapshotFiles::load(std::vector<std::string>& damaged) {
   const auto names = files_.list(directory_);
   if (!names.ok()) return names.status();
   for (auto name = names->rbegin(); name != names->rend(); ++name) {
     if (!index_of(*name)) continue;
     const std::string path = directory_ + "/" + *name;
-    const Result<std::string> archive = files_.read(path, std::numeric_limits<std::size_t>::max());
-    if (!archive.ok()) return archive.status();
-    Result<Snapshot> snapshot = read_archive(*archive, /*check_sums=*/false);
-    if (snapshot.ok()) {
-      pace_.last_size = snapshot->state.size();
-      return std::optional(*std::move(snapshot));
+    auto opened = files_.open(path, env::Files::Access::kRead);
+    if (!opened.ok()) return opened.status();
+    const std::shared_ptr<const env::File> file = *std::move(opened);
+    // A pass of its own: the metadata comes last, and a damaged state must not be applied or sent.
+    ArchiveReader first_pass(*file);
+    Result<SnapshotMeta> meta = first_pass.verify();
+    if (!first_pass.file_status().ok()) return first_pass.file_status();
+    if (meta.ok()) {
+      const auto size = static_cast<std::uint64_t>(meta->size);
+      pace_.last_size = size;
+      const auto open_state = [file] {
+        return base::ByteWindow([reader = std::make_shared<ArchiveReader>(*file)] { return reader->next(); });
+      };
+      return std::optional(StoredSnapshot{*std::move(meta), {size, open_state}});
     }
-    damaged.push_back("the snapshot " + path + " is damaged: " + std::string(snapshot.status().message()));
+    damaged.push_back("the snapshot " + path + " is damaged: " + meta.status().message());
   }
-  return std::optional<Snapshot>();
+  return std::optional<StoredSnapshot>();
 }
 
 Result<Index> SnapshotFiles::save(SnapshotMeta meta, std::chrono::system_clock::time_point now,

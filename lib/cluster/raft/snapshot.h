@@ -17,6 +17,7 @@
 #include <discovery/types.h>
 
 #include "lib/cluster/raft/configuration.h"
+#include "lib/foundation/base/blob.h"
 #include "lib/foundation/env/env.h"
 
 namespace discovery::raft {
@@ -40,6 +41,12 @@ using WriteState = std::function<bool(const StateSink&)>;
 struct Snapshot {
   SnapshotMeta meta;
   std::string state;
+};
+
+/// A snapshot whose archive was found intact. Its state stays readable after the store has removed it.
+struct StoredSnapshot {
+  SnapshotMeta meta;
+  base::Blob state;
 };
 
 /// The archive of a state; what `meta` says of id and size is filled in. `now` is its time. Blocking: for
@@ -72,7 +79,7 @@ class SnapshotStore {
   /// Makes the place for them, and removes what a crash has left.
   virtual Status open() = 0;
   /// The latest one that is whole; nothing if there is none. `damaged` gets what is wrong with later ones.
-  virtual Result<std::optional<Snapshot>> load(std::vector<std::string>& damaged) = 0;
+  virtual Result<std::optional<StoredSnapshot>> load(std::vector<std::string>& damaged) = 0;
   /// Adds one. It counts from the moment when it is whole and safe on the disk; then all but `kept` go.
   /// Returns the index of the oldest that stays. kCancelled: the state was not given whole.
   virtual Result<Index> save(SnapshotMeta meta, std::chrono::system_clock::time_point now,
@@ -88,7 +95,7 @@ class SnapshotFiles final : public SnapshotStore {
   SnapshotFiles(env::Files& files, std::string directory) : files_(files), directory_(std::move(directory)) {}
 
   Status open() override;
-  Result<std::optional<Snapshot>> load(std::vector<std::string>& damaged) override;
+  Result<std::optional<StoredSnapshot>> load(std::vector<std::string>& damaged) override;
   Result<Index> save(SnapshotMeta meta, std::chrono::system_clock::time_point now,
                      const WriteState& write_state, std::size_t kept) override;
   void hurry(bool wanted) noexcept override { pace_.haste.store(wanted, std::memory_order_relaxed); }

@@ -2,12 +2,16 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
+#include <vector>
 
 #include "lib/cluster/raft/node.h"
+#include "lib/cluster/raft/spool.h"
 #include "lib/foundation/env/env.h"
 
 namespace discovery::raft {
@@ -17,7 +21,7 @@ namespace discovery::raft {
 ///
 /// A transfer begins with an empty piece, whose answer says how much is there already: one that broke off
 /// goes on where it was. Who does not answer that is taken for a server of hashicorp/raft's, and gets the
-/// state whole.
+/// state whole. Otherwise only one piece is in memory: workers read and write the rest.
 ///
 /// Threads: the loop's. Blocks: never.
 class SnapshotTransfer {
@@ -26,40 +30,62 @@ class SnapshotTransfer {
   /// The largest state that is taken. There is one at a time.
   static constexpr std::uint64_t kMostStateBytes = std::uint64_t{8} << 30;
 
-  /// `env` and `transport` outlive it. `rate` is in bytes a second for each receiver; 0: any.
-  SnapshotTransfer(env::Env& env, Transport& transport, std::uint64_t rate);
+  struct Options {
+    std::uint64_t rate = 0;                  ///< bytes per second for each receiver; 0: unlimited
+    std::string directory{};                 ///< for the spool
+    std::function<void(Message)> deliver{};  ///< gets the messages for the core
+    std::function<void(std::string_view action, const Status&)> report_failure{};
+  };
 
-  /// Sends a SnapshotRequest that has its whole state.
+  /// `env` and `transport` outlive it.
+  SnapshotTransfer(env::Env& env, Transport& transport, Options options);
+
+  /// Sends a SnapshotRequest whose state is `stored`.
   void send(const Server& to, Message request);
   /// Sends nothing more: this server does not lead.
   void stop() { outgoing_.clear(); }
-  /// Takes any message that has come, and returns what the core is to see of it. `term` is this server's.
-  std::optional<Message> receive(Message message, std::uint64_t term);
+  /// Takes any message that has come, and delivers what the core is to see of it. `term` is this server's.
+  void receive(Message message, std::uint64_t term);
 
  private:
+  class Cursor;
   struct Outgoing {
     Server to{};
     Message whole{};
     bool understood = false;  ///< a piece was answered
     Time next{};              ///< no piece goes before
     std::unique_ptr<env::Timer> timer{};
+    std::shared_ptr<Cursor> cursor{};
+    bool reading = false;  ///< a worker has the cursor
   };
   struct Incoming {
     std::uint64_t term = 0;  ///< of who sends it: he has one snapshot for an index
     Index index = 0;
-    std::string state{};
+    std::shared_ptr<Spool> spool{};
+    std::uint64_t size = 0;
+    bool writing = false;  ///< a worker has the spool
   };
 
-  void send_piece(Outgoing& transfer, std::uint64_t offset, std::size_t size);
-  std::optional<Message> take_piece(Message message, std::uint64_t term);
-  std::optional<Message> take_answer(Message message);
+  void send_whole(const Server& to, Message request);
+  void read_piece(Outgoing& transfer, std::uint64_t offset);
+  void send_piece(const Outgoing& transfer, std::uint64_t offset, std::string bytes);
+  void give_up(const Message& request, const Status& why) const;
+  void take_piece(Message message, std::uint64_t term);
+  void take_answer(Message message);
+  void store_piece(Message message, std::uint64_t term);
+  void acknowledge(const Message& request, std::uint64_t term, std::optional<std::uint64_t> received);
+  void close_when_unused(std::shared_ptr<const void> file);
+  void close_unused();
 
   env::Env& env_;
   Transport& transport_;
-  const std::uint64_t rate_;
+  const Options options_;
   std::map<std::string, Outgoing> outgoing_;  ///< by who gets it
   std::optional<Incoming> incoming_;
-  const std::unique_ptr<env::Timer> forgetting_;
+  std::uint64_t spools_ = 0;
+  std::vector<std::shared_ptr<const void>> open_files_;
+  const std::unique_ptr<env::Timer> forgetting_, closing_;
+  const std::unique_ptr<env::Workers> disk_, closers_;
 };
 
 }  // namespace discovery::raft

@@ -46,6 +46,11 @@ class Autopilot {
   }
   /// For how long a server has been healthy without a break; nothing if it is not.
   std::optional<Duration> stable_for(const std::string& id) const;
+  /// As of the last poll that the server answered; 0 if there was none.
+  unsigned feature_level_of(const std::string& id) const {
+    const auto seen = seen_.find(id);
+    return seen == seen_.end() ? 0 : seen->second.log.feature_level;
+  }
   /// Since when there is somebody to tell how servers are.
   Duration running_for() const { return env_.clock().monotonic() - began_; }
   /// Is called after each look.

@@ -11,10 +11,6 @@ namespace discovery::server {
 
 // --- raft log ----------------------------------------------------------------------------------------------
 
-raft::WriteState writer_of(state::Snapshot snapshot) {
-  return std::bind_front(&state::Image::write, std::make_shared<state::Image>(std::move(snapshot)));
-}
-
 /// Somebody who waits for a command.
 class RaftLog::Pending final : public raft::Proposal {
  public:
@@ -137,10 +133,12 @@ Status RaftLog::apply(std::span<const raft::Accepted>& commands) {
 /// Pieces of a command are not in the state: there is no snapshot as long as some wait for others.
 raft::WriteState RaftLog::snapshot() {
   if (chunks_.pending()) return nullptr;
-  return writer_of(consumer_->snapshot());
+  return [image = std::make_shared<state::Image>(consumer_->snapshot())](const raft::StateSink& sink) {
+    return std::move(*image).write_once(sink);
+  };
 }
 
-Status RaftLog::restore(Index last, std::string_view state) {
+Status RaftLog::restore(Index last, const base::Blob& state) {
   chunks_.clear();
   Result<state::LeftOut> left_out = consumer_->restore(last, state);
   if (!left_out.ok()) return left_out.status();

@@ -53,7 +53,7 @@ class RaftLog final : public ReplicatedLog, private raft::Consumer {
 
   Status apply(std::span<const raft::Accepted>& commands) override;
   raft::WriteState snapshot() override;
-  Status restore(Index last, std::string_view state) override;
+  Status restore(Index last, const base::Blob& state) override;
   void lead(bool leads) override;
   void changed() override;
 
@@ -66,8 +66,5 @@ class RaftLog final : public ReplicatedLog, private raft::Consumer {
   state::LeftOut left_out_;  ///< of the latest state that took the place of another
   std::unique_ptr<raft::Node> node_;
 };
-
-/// What writes the image of a state, as often as it is called.
-raft::WriteState writer_of(state::Snapshot snapshot);
 
 }  // namespace discovery::server

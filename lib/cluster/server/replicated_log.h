@@ -31,7 +31,7 @@ class ReplicatedLog {
     virtual state::Snapshot snapshot() const = 0;
     /// Replaces the state by that of an image (lib/cluster/state/image.h), at the index of the last entry in
     /// it, and says what was left out. kDataLoss.
-    virtual Result<state::LeftOut> restore(Index last_index, std::string_view image) = 0;
+    virtual Result<state::LeftOut> restore(Index last_index, const base::Blob& image) = 0;
     /// This server leads from now on, and all that was accepted before has been applied here; or it leads no
     /// more.
     virtual void lead(bool leads) = 0;

@@ -8,6 +8,7 @@
 #include <variant>
 
 #include "lib/cluster/server/decisions.h"
+#include "lib/cluster/server/follower_reads.h"
 #include "lib/cluster/state/acl.h"
 #include "lib/cluster/state/prepared_queries.h"
 #include "lib/cluster/state/sessions.h"
@@ -189,7 +190,7 @@ Server::Server(env::Env& env, ServerOptions options, std::unique_ptr<ReplicatedL
   });
 }
 
-Server::~Server() = default;
+Server::~Server() { follower_reads_.reset(); }
 
 Status Server::start() {
   if (!options_.acl.primary.empty() && !options_.wan)
@@ -205,7 +206,10 @@ Status Server::start() {
   }
   Status status = log_->start(*this);
   live_ = true;
-  if (status.ok() && autopilot_) autopilot_->start();
+  if (status.ok() && autopilot_) {
+    autopilot_->start();
+    follower_reads_ = std::make_unique<FollowerReads>(env_, *options_.raft_log, *autopilot_);
+  }
   return status;
 }
 
@@ -278,11 +282,12 @@ bool Server::hands_over() const {
   return options_.raft_log != nullptr && options_.raft_log->node().core().transferring();
 }
 
-/// Whether another server may lead by now: this one has stood still, or is cut off.
+/// Whether another server may show a later state: this one was paused, is cut off, or is slow to apply
+/// entries.
 bool Server::lacks_lease() const {
   if (options_.raft_log == nullptr) return false;
   const raft::Node& node = options_.raft_log->node();
-  return !node.core().followers().empty() && !node.reads_at_once();
+  return !node.core().followers().empty() && (!node.reads_at_once() || node.has_backlog());
 }
 
 bool Server::is_local(const std::string& datacenter) const {
@@ -417,7 +422,7 @@ model::Text Server::new_session_id() {
   }
 }
 
-Result<state::LeftOut> Server::restore(Index last_index, std::string_view image) {
+Result<state::LeftOut> Server::restore(Index last_index, const base::Blob& image) {
   Result<state::LeftOut> left_out = machine_.restore(last_index, image);
   if (!left_out.ok()) return left_out;
   unreadable_ = {};

@@ -23,6 +23,8 @@
 
 namespace discovery::server {
 
+class FollowerReads;
+
 /// What a server is told about itself.
 struct ServerOptions {
   std::string datacenter = "dc1";
@@ -120,6 +122,8 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
   Async<model::Outcome> apply_as(const acl::IdentityPtr& who, model::Command command, const Call& call);
   Result<std::optional<model::Outcome>> refuse_operations(const acl::Identity& who, model::TxnCommand& txn);
   Status take_up(model::AclCommand& command, const Call& call);
+  Async<model::Answer> query_on_loop(model::Query&& query, model::Read&& read);
+  Async<model::Answer> query_as_follower(model::Query&& query, model::Read&& read);
   Async<model::Answer> query_for_caller(model::Query&& query, model::Read&& read);
   Async<model::Answer> ask_primary(model::Query query, model::Read read);
   Async<model::Answer> query_if_permitted(acl::IdentityPtr who, model::Query&& query, model::Read&& read);
@@ -139,7 +143,7 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
   Async<model::SessionPtr> renew_here(const std::string& id, const Call& call);
   Result<model::CommandResult> apply_entry(Index index, std::string_view entry) override;
   state::Snapshot snapshot() const override { return machine_.store().snapshot(); }
-  Result<state::LeftOut> restore(Index last_index, std::string_view image) override;
+  Result<state::LeftOut> restore(Index last_index, const base::Blob& image) override;
   void lead(bool leads) override;
   void changed() override;
   std::string leader_address() const;
@@ -183,8 +187,9 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
   std::uint64_t refused_for_memory_ = 0;
   Status unreadable_;  ///< why nothing more of the log is applied here
   const std::unique_ptr<env::Timer> stepping_down_;
-  std::unique_ptr<Autopilot> autopilot_;  ///< null: it is alone
-  std::unique_ptr<Leader> leader_;        ///< null: it does not lead
+  std::unique_ptr<Autopilot> autopilot_;           ///< null: it is alone
+  std::unique_ptr<Leader> leader_;                 ///< null: it does not lead
+  std::unique_ptr<FollowerReads> follower_reads_;  ///< null: it is alone
   LeaderRoute route_;
   const std::unique_ptr<ReplicatedLog>
       log_;  ///< it answers those who wait for it when it goes, which is first

@@ -7,6 +7,7 @@
 #include <utility>
 #include <variant>
 
+#include "lib/cluster/server/follower_reads.h"
 #include "lib/cluster/server/server.h"
 #include "lib/cluster/state/ca.h"
 #include "lib/cluster/state/prepared_queries.h"
@@ -26,14 +27,59 @@ bool is_about_mesh(const model::Query& query) {
          std::holds_alternative<model::MatchIntentions>(query);
 }
 
+/// Whether a follower may answer after a read-index round. Blocking queries stay with the leader, which
+/// learns of a commit first. Only the leader knows the state of peering streams, and ACL reads may go on to
+/// the primary datacenter in their own consistency mode.
+bool suits_read_index(const model::Query& query, const model::Read& read) {
+  return read.consistency != Consistency::kStale && read.min_index == 0 && !is_public(query) &&
+         !shows_authority(query) && !std::holds_alternative<model::ListPeerings>(query) &&
+         !std::holds_alternative<model::GetIdentity>(query) &&
+         !std::holds_alternative<model::GetAclRecord>(query) &&
+         !std::holds_alternative<model::ListAclRecords>(query);
+}
+
 }  // namespace
 
 Async<model::Answer> Server::query(model::Query query, model::Read read) {
-  if (env_.on_loop()) return query_for_caller(std::move(query), std::move(read));
+  if (env_.on_loop()) return query_on_loop(std::move(query), std::move(read));
   return env::on_loop<model::Answer>(
       env_, lifetime_.token(), stopped(),
       [this, query = std::move(query), read = std::move(read)](auto done) mutable {
-        query_for_caller(std::move(query), std::move(read)).then(std::move(done));
+        query_on_loop(std::move(query), std::move(read)).then(std::move(done));
+      });
+}
+
+Async<model::Answer> Server::query_on_loop(model::Query&& query, model::Read&& read) {
+  if (!leader_ && follower_reads_ && suits_read_index(query, read) && follower_reads_->available())
+    return query_as_follower(std::move(query), std::move(read));
+  return query_for_caller(std::move(query), std::move(read));
+}
+
+/// The token is resolved after the round, so that a revocation applies as early as at the leader.
+Async<model::Answer> Server::query_as_follower(model::Query&& query, model::Read&& read) {
+  struct Held {
+    model::Query query;
+    model::Read read;
+    Async<model::Answer>::Callback done{};
+  };
+  auto held = std::make_unique<Held>(Held{std::move(query), std::move(read)});
+  return Async<model::Answer>::pending(
+      [this, held = std::move(held)](Async<model::Answer>::Callback done) mutable {
+        held->done = std::move(done);
+        follower_reads_->await([this, held = std::move(held)](FollowerReads::Outcome outcome) mutable {
+          if (outcome == FollowerReads::Outcome::kStopped) return held->done(stopped());
+          const bool current = outcome == FollowerReads::Outcome::kCurrent;
+          if (current) held->read.consistency = Consistency::kStale;
+          Async<model::Answer> answered = query_for_caller(std::move(held->query), std::move(held->read));
+          answered.then([current, held = std::move(held)](Result<model::Answer> answer) {
+            if (current && answer.ok()) {  // the metadata of a forwarded read
+              answer->meta.known_leader = true;
+              answer->meta.last_contact = {};
+              answer->meta.epoch = 1;
+            }
+            held->done(std::move(answer));
+          });
+        });
       });
 }
 

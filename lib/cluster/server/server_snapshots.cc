@@ -102,7 +102,8 @@ Async<model::SavedState> Server::save_state(const Call& call) {
   std::string path;
   if (options_.raft_log != nullptr)
     path = options_.raft_log->node().directory() + "/" + env::random_uuid(env_.random()) + ".tmp";
-  const raft::WriteState write = writer_of(machine_.store().snapshot());
+  const raft::WriteState write = [image = std::make_shared<state::Image>(machine_.store().snapshot())](
+                                     const raft::StateSink& sink) { return image->write(sink); };
   struct Made {
     std::string first;
     std::shared_ptr<Spool> rest;  ///< null: there is no more

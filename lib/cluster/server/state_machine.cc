@@ -142,9 +142,12 @@ Applied StateMachine::apply(Index index, model::Command&& command) {
   return result;
 }
 
-Result<state::LeftOut> StateMachine::restore(Index last_index, std::string_view image) {
+Result<state::LeftOut> StateMachine::restore(Index last_index, const base::Blob& image) {
+  constexpr std::size_t kHeaderBytes = 4096;
+  base::ByteWindow header = image.open();
+  if (Status status = header.fill(kHeaderBytes); !status.ok()) return status;
   // States are equal whether the entries behind their last change were applied here or not.
-  const Index changed = state::last_change(image);
+  const Index changed = state::last_change(header.bytes());
   state::Transaction tx = store_.begin(changed == 0 ? last_index : std::min(changed, last_index));
   Result<state::LeftOut> left_out = state::read_image(tx, image);
   if (left_out.ok()) tx.commit();

@@ -35,7 +35,7 @@ class StateMachine {
 
   /// Puts the state of an image in the place of this one, in one step for all who read. After a failure all
   /// is as it was; see state::read_image(). The observer is not told.
-  Result<state::LeftOut> restore(Index last_index, std::string_view image);
+  Result<state::LeftOut> restore(Index last_index, const base::Blob& image);
 
   /// The names of fields that entries had and this version does not know: the state lacks what they say.
   const std::set<std::string>& unknown_fields() const noexcept { return unknown_fields_; }

@@ -18,6 +18,7 @@
 #include <discovery/types.h>
 
 #include "lib/cluster/state/store.h"
+#include "lib/foundation/base/blob.h"
 
 namespace discovery::state {
 
@@ -31,9 +32,12 @@ class Image {
  public:
   explicit Image(Snapshot snapshot) : snapshot_(std::move(snapshot)) {}
   /// The same bytes each time. False: not all were wanted.
-  bool write(const ImageSink& sink);
+  bool write(const ImageSink& sink) { return write(sink, /*release=*/false); }
+  /// As write(), but releases each key once it is written, so that overwritten values are freed early.
+  bool write_once(const ImageSink& sink) && { return write(sink, /*release=*/true); }
 
  private:
+  bool write(const ImageSink& sink, bool release);
   void detach();
 
   std::optional<Snapshot> snapshot_;  ///< or else what follows
@@ -50,7 +54,8 @@ Index last_change(std::string_view image);
 using LeftOut = std::map<std::string, std::size_t>;
 
 /// Puts the state of an image in the place of the transaction's, and says what was left out. kDataLoss: it is
-/// none; then the transaction must not be committed. Threads: the writer's.
-Result<LeftOut> read_image(Transaction& transaction, std::string_view image);
+/// none; also the errors of reading it. After an error the transaction must not be committed. Threads: the
+/// writer's.
+Result<LeftOut> read_image(Transaction& transaction, const base::Blob& image);
 
 }  // namespace discovery::state

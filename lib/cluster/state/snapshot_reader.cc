@@ -75,7 +75,9 @@ void add_rare(Rows& rows, RareRow&& row) { rows.emplace_back(std::make_unique<Ra
 /// Reads the records one after the other.
 class ImageReader {
  public:
-  explicit ImageReader(std::string_view image) : rest_(image) { take(header_); }
+  explicit ImageReader(const base::Blob& image) : window_(image.open()) {
+    parse([this] { take(header_); });
+  }
 
   const Status& status() const noexcept { return status_; }
   LeftOut& left_out() noexcept { return left_out_; }
@@ -86,12 +88,13 @@ class ImageReader {
   bool next(Rows& rows) {
     constexpr std::size_t kMany = 128;
     rows.clear();
-    rows.reserve(std::min(kMany, rest_.size() / kLeastRecord));
-    while (status_.ok() && !rest_.empty() && rows.size() < kMany) {
-      const auto type = static_cast<std::uint8_t>(rest_[0]);
-      rest_.remove_prefix(1);
-      skipped_.clear();
-      read_record(type, rows);
+    rows.reserve(std::min(kMany, window_.bytes().size() / kLeastRecord));
+    while (status_.ok() && rows.size() < kMany) {
+      if (window_.bytes().empty()) status_ = window_.fill(1);
+      if (window_.bytes().empty()) break;
+      const auto type = static_cast<std::uint8_t>(window_.bytes().front());
+      window_.consume(1);
+      parse([&] { read_record(type, rows); });
       for (const std::string_view field : skipped_) count_field(left_out_, type, field);
     }
     return status_.ok() && !rows.empty();
@@ -100,6 +103,26 @@ class ImageReader {
  private:
   /// A record has its type, a map, and in that at least a name.
   static constexpr std::size_t kLeastRecord = 4;
+
+  /// Has `read` take one value from `rest_`. Values have no length prefix, so a failure may only mean that
+  /// the window ends too early: `read` is then repeated on a larger one.
+  template <class Read>
+  void parse(const Read& read) {
+    while (true) {
+      rest_ = window_.bytes();
+      const std::size_t offered = rest_.size();
+      skipped_.clear();
+      read();
+      if (status_.ok()) return window_.consume(offered - rest_.size());
+      skipped_.clear();
+      if (Status filled = window_.fill(2 * offered + 1); !filled.ok()) {
+        status_ = std::move(filled);
+        return;
+      }
+      if (window_.bytes().size() == offered) return;
+      status_ = {};
+    }
+  }
 
   template <class Value>
   bool take(Value& value) {
@@ -273,7 +296,8 @@ class ImageReader {
                          entity.node_meta, entity.locality, row.index, entity.peer});
   }
 
-  std::string_view rest_;
+  base::ByteWindow window_;
+  std::string_view rest_;  ///< of the window, within parse()
   ImageHeader header_;
   Status status_;
   LeftOut left_out_;
@@ -378,7 +402,7 @@ class Restorer {
 
 }  // namespace
 
-Result<LeftOut> read_image(Transaction& transaction, std::string_view image) {
+Result<LeftOut> read_image(Transaction& transaction, const base::Blob& image) {
   ImageReader reader(image);
   if (!reader.status().ok()) return reader.status();
   transaction.clear();

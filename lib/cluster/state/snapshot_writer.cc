@@ -266,17 +266,19 @@ std::optional<std::vector<std::string>> in_memory(const Snapshot& snapshot,
 
 }  // namespace
 
-bool Image::write(const ImageSink& sink) {
+bool Image::write(const ImageSink& sink, bool release) {
   if (snapshot_) detach();
   ImageWriter out(sink);
   if (snapshot_) {
     write_before_keys(*snapshot_, out);
     snapshot_->table<KvTable>().scan("", [&](const KvEntry& entry) { return write_key(entry, out); });
     write_behind_keys(*snapshot_, out);
-  } else if (!std::all_of(before_.begin(), before_.end(), std::cref(sink)) ||
-             !std::all_of(keys_.begin(), keys_.end(),
-                          [&](const auto& entry) { return write_key(*entry, out); })) {
-    return false;
+  } else {
+    if (!std::all_of(before_.begin(), before_.end(), std::cref(sink))) return false;
+    for (model::KvEntryRef& entry : keys_) {
+      if (!write_key(*entry, out)) return false;
+      if (release) entry = {};
+    }
   }
   out.flush();
   return out.wanted() && std::all_of(behind_.begin(), behind_.end(), std::cref(sink));

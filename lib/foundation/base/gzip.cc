@@ -7,7 +7,7 @@
 #include <cstddef>
 #include <limits>
 #include <memory>
-#include <span>
+#include <utility>
 
 namespace discovery::base {
 
@@ -23,53 +23,80 @@ std::string gzip(std::string_view bytes, Packing packing) {
 
 namespace {
 
-using TakePiece = std::function<Status(std::string_view)>;
-
 Status no_memory_to_unpack() { return {Code::kResourceExhausted, "there is no memory for unpacking"}; }
 
-/// Takes the first member from `packed`, whatever it holds, and says what is wrong with it.
-Status unpack_in_pieces(std::string_view& packed, std::span<char> room, const TakePiece& take) {
-  constexpr int kGzipFormat = 16 + MAX_WBITS;
-  z_stream stream{};
-  if (::inflateInit2(&stream, kGzipFormat) != Z_OK) return no_memory_to_unpack();
-  const std::unique_ptr<z_stream, int (*)(z_stream*)> ended_at_last(&stream, ::inflateEnd);
-  for (int result = Z_OK; result != Z_STREAM_END;) {
-    const auto offered =
-        static_cast<uInt>(std::min<std::size_t>(packed.size(), std::numeric_limits<uInt>::max()));
-    stream.next_in = reinterpret_cast<Bytef*>(const_cast<char*>(packed.data()));  // zlib only reads it
-    stream.avail_in = offered;
-    stream.next_out = reinterpret_cast<Bytef*>(room.data());
-    stream.avail_out = static_cast<uInt>(room.size());
-    result = ::inflate(&stream, Z_NO_FLUSH);
-    if (result != Z_OK && result != Z_STREAM_END)
-      return {Code::kDataLoss, result == Z_BUF_ERROR ? "unexpected EOF" : "gzip: invalid checksum"};
-    packed.remove_prefix(offered - stream.avail_in);
-    if (Status status = take({room.data(), room.size() - stream.avail_out}); !status.ok()) return status;
+/// libdeflate is several times as fast as zlib, but needs room for a whole member. Ours are small enough;
+/// zlib takes the others, and names what is wrong with a damaged one.
+class Decompressor {
+ public:
+  explicit Decompressor(ByteWindow packed) : packed_(std::move(packed)) {}
+
+  Result<std::string_view> next() {
+    if (!libdeflate_) return no_memory_to_unpack();
+    while (true) {
+      if (Status status = packed_.fill(zlib_ ? 1 : kRoom); !status.ok()) return status;
+      if (std::exchange(begun_, true) && !zlib_ && packed_.bytes().empty()) return std::string_view();
+      const Result<std::size_t> size = zlib_ ? continue_member() : begin_member();
+      if (!size.ok()) return size.status();
+      if (*size > 0) return std::string_view(room_.get(), *size);
+    }
   }
-  return {};
-}
+
+ private:
+  static constexpr std::size_t kRoom = std::size_t{512} << 10;
+
+  Result<std::size_t> begin_member() {
+    const std::string_view input = packed_.bytes();
+    std::size_t taken = 0, size = 0;
+    if (::libdeflate_gzip_decompress_ex(libdeflate_.get(), input.data(), input.size(), room_.get(), kRoom,
+                                        &taken, &size) == LIBDEFLATE_SUCCESS) {
+      packed_.consume(taken);
+      return size;
+    }
+    constexpr int kGzipFormat = 16 + MAX_WBITS;
+    stream_ = {};
+    if (::inflateInit2(&stream_, kGzipFormat) != Z_OK) return no_memory_to_unpack();
+    zlib_.reset(&stream_);
+    return continue_member();
+  }
+
+  Result<std::size_t> continue_member() {
+    const std::string_view input = packed_.bytes().substr(0, std::numeric_limits<uInt>::max());
+    stream_.next_in = reinterpret_cast<Bytef*>(const_cast<char*>(input.data()));  // zlib only reads it
+    stream_.avail_in = static_cast<uInt>(input.size());
+    stream_.next_out = reinterpret_cast<Bytef*>(room_.get());
+    stream_.avail_out = kRoom;
+    const int result = ::inflate(&stream_, Z_NO_FLUSH);
+    if (result != Z_OK && result != Z_STREAM_END)
+      return Status(Code::kDataLoss, result == Z_BUF_ERROR ? "unexpected EOF" : "gzip: invalid checksum");
+    packed_.consume(input.size() - stream_.avail_in);
+    const std::size_t size = kRoom - stream_.avail_out;
+    if (result == Z_STREAM_END) zlib_.reset();
+    return size;
+  }
+
+  ByteWindow packed_;
+  bool begun_ = false;
+  const std::unique_ptr<char[]> room_ = std::make_unique_for_overwrite<char[]>(kRoom);
+  const std::unique_ptr<libdeflate_decompressor, void (*)(libdeflate_decompressor*)> libdeflate_{
+      ::libdeflate_alloc_decompressor(), ::libdeflate_free_decompressor};
+  z_stream stream_{};
+  std::unique_ptr<z_stream, int (*)(z_stream*)> zlib_{nullptr, ::inflateEnd};  ///< set within a member
+};
 
 }  // namespace
 
-/// libdeflate is several times as fast as zlib, but needs room for a whole member. Ours are small enough.
-Status gunzip(std::string_view packed, const TakePiece& take) {
-  constexpr std::size_t kRoom = std::size_t{512} << 10;
-  const std::unique_ptr<libdeflate_decompressor, void (*)(libdeflate_decompressor*)> decompressor(
-      ::libdeflate_alloc_decompressor(), ::libdeflate_free_decompressor);
-  if (!decompressor) return no_memory_to_unpack();
-  const auto room = std::make_unique_for_overwrite<char[]>(kRoom);
-  Status status;
-  do {
-    std::size_t taken = 0, size = 0;
-    if (::libdeflate_gzip_decompress_ex(decompressor.get(), packed.data(), packed.size(), room.get(), kRoom,
-                                        &taken, &size) == LIBDEFLATE_SUCCESS) {
-      packed.remove_prefix(taken);
-      status = take({room.get(), size});
-    } else {
-      status = unpack_in_pieces(packed, {room.get(), kRoom}, take);
-    }
-  } while (status.ok() && !packed.empty());
-  return status;
+ChunkSource gunzip(ByteWindow packed) {
+  return [decompressor = std::make_shared<Decompressor>(std::move(packed))] { return decompressor->next(); };
+}
+
+Status gunzip(std::string_view packed, const std::function<Status(std::string_view)>& take) {
+  Decompressor decompressor{ByteWindow(packed)};
+  while (true) {
+    const Result<std::string_view> chunk = decompressor.next();
+    if (!chunk.ok() || chunk->empty()) return chunk.status();
+    if (Status status = take(*chunk); !status.ok()) return status;
+  }
 }
 
 }  // namespace discovery::base

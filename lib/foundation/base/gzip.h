@@ -6,6 +6,8 @@
 
 #include <discovery/status.h>
 
+#include "lib/foundation/base/blob.h"
+
 namespace discovery::base {
 
 enum class Packing : bool { kStored, kCompressed };
@@ -17,5 +19,7 @@ std::string gzip(std::string_view bytes, Packing packing = Packing::kCompressed)
 /// Gives what all members of `packed` hold to `take`, piece by piece, and before their sums are known to be
 /// right. Errors: those of `take`; kDataLoss with Go's text; kResourceExhausted. Pure and thread-safe.
 Status gunzip(std::string_view packed, const std::function<Status(std::string_view)>& take);
+/// The same as a source, which reads `packed` on demand.
+ChunkSource gunzip(ByteWindow packed);
 
 }  // namespace discovery::base

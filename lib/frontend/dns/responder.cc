@@ -543,8 +543,10 @@ void Responder::Impl::resume(std::unique_ptr<Lookup> lookup, FactResult said, st
 /// Answers those whom the answer serves. False: others are left, for whom the lookup begins again.
 bool Responder::Impl::answer_waiters(Lookup& lookup, std::unique_ptr<Entry> entry,
                                      std::span<std::uint8_t> out, const Deliver& deliver) {
-  // Whoever began to wait after a change could be seen must see it.
-  const bool outdated = entry->is_superseded() && lookup.waiters.size() > lookup.early_waiters;
+  // Whoever began to wait after a change could be seen must see it. A follower supersedes answers too late
+  // for that where stale ones are not allowed.
+  const bool outdated = (entry->is_superseded() || !lookup.zone->options().allow_stale) &&
+                        lookup.waiters.size() > lookup.early_waiters;
   const std::size_t answered = outdated ? lookup.early_waiters : lookup.waiters.size();
   for (std::size_t i = 0; i < answered; ++i) {
     const Waiter& waiter = lookup.waiters[i];

@@ -52,8 +52,8 @@ class Words final : public Consumer {
   WriteState snapshot() override {
     return [copy = text](const StateSink& sink) { return sink(copy); };
   }
-  Status restore(Index /*last*/, std::string_view state) override {
-    text = state;
+  Status restore(Index /*last*/, const base::Blob& state) override {
+    text = *state.read_all();
     ++restored;
     return {};
   }
@@ -177,8 +177,8 @@ TEST_CASE("A server that is alone leads at once, and keeps what it has confirmed
 TEST_CASE("Snapshots hurry after a burst of writes, but not long after", "[raft][node]") {
   struct Noting final : SnapshotStore {
     Status open() override { return {}; }
-    Result<std::optional<Snapshot>> load(std::vector<std::string>&) override {
-      return std::optional<Snapshot>();
+    Result<std::optional<StoredSnapshot>> load(std::vector<std::string>&) override {
+      return std::optional<StoredSnapshot>();
     }
     Result<Index> save(SnapshotMeta, std::chrono::system_clock::time_point, const WriteState&,
                        std::size_t) override {

@@ -155,7 +155,7 @@ TEST_CASE("two snapshots stay, and an unfinished one never counts", "[raft][snap
     REQUIRE(damaged.empty());
     const Index found = latest->has_value() ? (*latest)->meta.index : 0;
     REQUIRE((found == saved || found == saved + 10));
-    if (found > 0) REQUIRE((*latest)->state == "state " + std::to_string(found));
+    if (found > 0) REQUIRE(*(*latest)->state.read_all() == "state " + std::to_string(found));
     CHECK(*store.save(at(500), kNow, text("x"), SnapshotStore::kKept) == (found > 0 ? found : 500));
   }
 }
@@ -172,6 +172,23 @@ TEST_CASE("a state that is not given whole is no snapshot", "[raft][snapshot]") 
   CHECK(store.save(at(10), kNow, half, SnapshotStore::kKept).status().code() == Code::kCancelled);
   CHECK(make_archive(at(10), kNow, half).status().code() == Code::kCancelled);
   CHECK(machine.files().list("/data/snapshots")->empty());
+}
+
+TEST_CASE("a loaded snapshot is read from its file, also after a later one replaced it", "[raft][snapshot]") {
+  env::Simulation world(1);
+  env::SimFiles& disk = world.add_env("a").sim_files();
+  SnapshotFiles store(disk, "/data/snapshots");
+  REQUIRE(store.open().ok());
+  const std::string state = noise(1'500'000);
+  REQUIRE(store.save(at(10), kNow, text(state), 1).ok());
+  std::vector<std::string> damaged;
+  const base::Blob loaded = store.load(damaged)->value().state;
+  REQUIRE(store.save(at(20), kNow, text("later"), 1).ok());
+  CHECK(bool(*loaded.read_all() == state));
+  disk.set_faults({.fail_read = 1});
+  CHECK(loaded.read_all().status().code() == Code::kUnavailable);
+  CHECK(store.load(damaged).status().code() == Code::kUnavailable);
+  CHECK(damaged.empty());
 }
 
 }  // namespace

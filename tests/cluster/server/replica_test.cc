@@ -16,6 +16,7 @@
 #include "lib/cluster/state/image.h"
 #include "lib/model/mesh/authority.h"
 #include "tests/cluster/server/random_commands.h"
+#include "tests/support/chunked_blob.h"
 
 namespace discovery::server {
 namespace {
@@ -81,6 +82,9 @@ TEST_CASE("applying a command, its entry, and a snapshot with the rest of the lo
     INFO("history " << history << ", restored at " << restored_at << ":\n" << story);
     const std::string image = image_of(direct);
     REQUIRE(image_of(decoded) == image);
+    StateMachine streamed(nobody());
+    REQUIRE(streamed.restore(kSteps, base::chunked_blob(image, static_cast<std::size_t>(1 + history))).ok());
+    REQUIRE(image_of(streamed) == image);
     REQUIRE(answers_of(decoded) == answers_of(direct));
     if (restored_at == 0) continue;
     REQUIRE(image_of(restored) == image);
@@ -134,6 +138,9 @@ TEST_CASE("a damaged snapshot changes nothing", "[server]") {
     ++refused;
   }
   CHECK(refused > image.size() / 2);
+  REQUIRE(machine.apply(100, model::KvOperation{.key = "k", .value = std::string(10'000, 'x')}).ok());
+  CHECK(other.restore(9, base::chunked_blob(image_of(machine), 100, /*fails=*/true)).status().code() ==
+        Code::kUnavailable);
   CHECK(image_of(other) == before);
   const auto foreign = other.restore(9, image.substr(0, 12) + "\x2a\x80\x3f\x80\x2a\x80");
   REQUIRE(foreign.ok());

@@ -9,6 +9,7 @@
 #include <catch2/catch.hpp>
 
 #include "lib/foundation/base/digest.h"
+#include "tests/support/chunked_blob.h"
 
 namespace discovery::base {
 namespace {
@@ -85,6 +86,16 @@ TEST_CASE("gunzip ends where nothing more is wanted") {
   CHECK(gunzip(gzip(std::string(1'000'000, 'x')), [&](std::string_view) { return ++pieces, enough; }) ==
         enough);
   CHECK(pieces == 1);
+}
+
+TEST_CASE("gunzip reads a source in chunks, and passes its errors on") {
+  const std::string small = lines(1000), large = lines(100'000);
+  const std::string packed = gzip(small) + gzip("") + gzip(large, Packing::kStored) + gzip(small);
+  const bool fails = GENERATE(false, true);
+  const Blob source = chunked_blob(packed, GENERATE(777U, 600'000U), fails);
+  ByteWindow text(gunzip(source.open()));
+  CHECK(text.fill(2 * large.size()).code() == (fails ? Code::kUnavailable : Code::kOk));
+  if (!fails) CHECK(bool(text.bytes() == small + large + small));
 }
 
 }  // namespace

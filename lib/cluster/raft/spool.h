@@ -1,0 +1,37 @@
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "lib/foundation/base/blob.h"
+#include "lib/foundation/env/env.h"
+
+namespace discovery::raft {
+
+/// Reads the first `size` bytes of `file`, which must outlive the source. kUnavailable if it has fewer.
+base::ChunkSource read_chunks(const env::File& file, std::uint64_t size);
+
+/// Collects an incoming snapshot in an unlinked file, or in memory if the disk does not take it.
+/// Threads: one at a time. Blocks: append() and the destructor.
+class Spool {
+ public:
+  /// `path` exists only for a moment. `files` outlives the calls of append().
+  Spool(env::Files& files, std::string path) : files_(files), path_(std::move(path)) {}
+
+  /// After an error the spool is unusable.
+  Status append(std::string_view bytes);
+  /// Valid until the next append().
+  const base::Blob& content() const noexcept { return content_; }
+
+ private:
+  env::Files& files_;
+  const std::string path_;
+  std::unique_ptr<env::File> file_;
+  std::string memory_;
+  base::Blob content_{std::string_view()};
+};
+
+}  // namespace discovery::raft
