@@ -65,7 +65,7 @@ def difference(wanted, came, path=""):
     pairs = []
     if len(whole) > 300 and isinstance(wanted, dict) and isinstance(came, dict):
         pairs = [(f".{key}", wanted.get(key), came.get(key)) for key in sorted(wanted.keys() | came.keys())]
-    elif len(whole) > 300 and isinstance(wanted, list) and isinstance(came, list):
+    elif len(whole) > 300 and isinstance(wanted, list | tuple) and isinstance(came, list | tuple):
         pairs = [(f"[{at}]", *pair) for at, pair in enumerate(itertools.zip_longest(wanted, came))]
     for place, left, right in pairs:
         if left != right:

@@ -145,7 +145,10 @@ inline void describe_wire(codec::ProtobufWriter& writer, const ServiceInstance& 
   writer.field(7, wire_number(service.port));
   writer.bytes(8, codec::to_protobuf(service.weights));
   writer.field(9, service.enable_tag_override);
-  writer.bytes(11, codec::to_protobuf(service.proxy ? *service.proxy : ConnectProxy()));
+  // Consul omits an empty proxy from exported instances, which have no index. An importing Consul server
+  // would take one for a change.
+  if (service.proxy || service.index.modify != 0)
+    writer.bytes(11, codec::to_protobuf(service.proxy ? *service.proxy : ConnectProxy()));
   writer.bytes(12, codec::to_protobuf(service.connect));
   writer.bytes(14, codec::to_protobuf(service.index));
   for (const auto& [tag, address] : service.tagged_addresses) {
