@@ -63,6 +63,12 @@ class ArchiveWriter {
 
   /// False after a failure.
   bool add_state(std::string_view piece, bool haste = false) {
+    // It could not be read back, and the log would be compacted on the strength of it.
+    if (size_ + piece.size() >= kMaxState) {
+      status_ = Status(Code::kResourceExhausted,
+                       "the state exceeds the 8 GiB that a snapshot can hold; delete data");
+      return false;
+    }
     digest_.add(piece);
     size_ += piece.size();
     while (status_.ok() && gathered_.size() + piece.size() >= kMember) {

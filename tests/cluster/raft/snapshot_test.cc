@@ -1,5 +1,7 @@
 #include "lib/cluster/raft/snapshot.h"
 
+#include <sys/mman.h>
+
 #include <chrono>
 #include <random>
 #include <string>
@@ -172,6 +174,17 @@ TEST_CASE("a state that is not given whole is no snapshot", "[raft][snapshot]") 
   CHECK(store.save(at(10), kNow, half, SnapshotStore::kKept).status().code() == Code::kCancelled);
   CHECK(make_archive(at(10), kNow, half).status().code() == Code::kCancelled);
   CHECK(machine.files().list("/data/snapshots")->empty());
+}
+
+TEST_CASE("a state too large to load is not saved", "[raft][snapshot]") {
+  constexpr std::size_t kSize = std::size_t{8} << 30;
+  void* const zeros = ::mmap(nullptr, kSize, PROT_READ, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
+  REQUIRE(zeros != MAP_FAILED);
+  const WriteState huge = [zeros](const StateSink& sink) {
+    return sink({static_cast<const char*>(zeros), kSize});
+  };
+  CHECK_THAT(make_archive(at(10), kNow, huge).status().message(), Catch::Contains("8 GiB"));
+  ::munmap(zeros, kSize);
 }
 
 TEST_CASE("a loaded snapshot is read from its file, also after a later one replaced it", "[raft][snapshot]") {
