@@ -9,6 +9,7 @@ The values are incompressible. Each row gives the peak during a step, and the re
 import argparse
 import concurrent.futures
 import contextlib
+import importlib
 import os
 import pathlib
 import re
@@ -17,10 +18,12 @@ import sys
 import tempfile
 import time
 from collections.abc import Iterator
+from typing import Any
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "tests/e2e"))
 os.environ.setdefault("DISCOVERY_PRESET", "release")
-from agent import DAEMON, Agent, eventually, free_ports  # noqa: E402
+agent = importlib.import_module("agent")
+Agent = Any  # agent.Agent has no annotations
 
 WRITERS = 8
 SETTLE_SECONDS = 12
@@ -54,7 +57,7 @@ def await_keys(server: Agent, keys: int) -> None:
         time.sleep(0.5)
         return body.count(b"large/") == keys
 
-    eventually("the server has all keys", has_all, limit=600)
+    agent.eventually("the server has all keys", has_all, limit=600)
 
 
 def report(step: str, server: Agent) -> None:
@@ -67,7 +70,7 @@ def report(step: str, server: Agent) -> None:
 @contextlib.contextmanager
 def running(program: str, data: pathlib.Path, flag: str, **ports: int) -> Iterator[Agent]:
     with data.with_suffix(".log").open("ab") as log:
-        server = Agent(["-server", f"-node={data.name}", f"-data-dir={data}", flag], log, program, **ports)
+        server = agent.Agent(["-server", f"-node={data.name}", f"-data-dir={data}", flag], log, program, **ports)
         try:
             yield server
         finally:
@@ -75,7 +78,7 @@ def running(program: str, data: pathlib.Path, flag: str, **ports: int) -> Iterat
 
 
 def measure(program: str, folder: pathlib.Path, keys: int, size: int) -> None:
-    rpc, serf = free_ports(2)
+    rpc, serf = agent.free_ports(2)
     with running(program, folder / "first", "-bootstrap", server=rpc, serf_lan=serf) as first:
         for step in ("write", "overwrite"):
             fill(first, keys, size)
@@ -100,7 +103,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--mb", type=int, default=1000)
     parser.add_argument("--value-bytes", type=int, default=65536)
-    parser.add_argument("programs", nargs="*", default=[DAEMON])
+    parser.add_argument("programs", nargs="*", default=[agent.DAEMON])
     options = parser.parse_args()
     for program in options.programs:
         print(program, flush=True)
