@@ -123,9 +123,10 @@ class Http2(unittest.TestCase):
         trusted = pathlib.Path(self.folder, "root.pem")
         trusted.write_text("".join(root["RootCert"] for root in roots["Roots"] if root["Active"]))
         host = f"server.dc1.peering.{roots['TrustDomain']}:{self.grpc_tls}"
+        # No body: a refusal resets an unfinished upload (RFC 9113, section 8.1), and curl 7 then drops the response.
         try:
             return self.curl("-i", "-H", "content-type: application/grpc", "--cacert", trusted,
-                             "--resolve", f"{host}:127.0.0.1", f"https://{host}{path}", body=bytes(5)).decode()
+                             "--resolve", f"{host}:127.0.0.1", "-XPOST", f"https://{host}{path}").decode()
         except subprocess.CalledProcessError as failure:
             return failure.stdout.decode()
 
