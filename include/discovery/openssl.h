@@ -28,6 +28,7 @@ namespace discovery::inline v0::openssl {
 /// Is told why a peer's certificate was refused, on the thread of the handshake. It must not throw.
 using OnRefused = std::function<void(std::string_view peer_uri, std::string_view reason)>;
 
+/// \cond
 namespace detail {
 
 struct Free {
@@ -202,6 +203,7 @@ class Binding {
 };
 
 }  // namespace detail
+/// \endcond
 
 /// Makes `context` present the service's certificate and accept only mesh clients that intentions allow, also
 /// when they resume a session. kInvalidArgument: it is null. kFailedPrecondition: it was configured before.
