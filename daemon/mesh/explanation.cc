@@ -4,6 +4,7 @@
 #include <optional>
 #include <set>
 #include <span>
+#include <string_view>
 #include <utility>
 
 #include "lib/foundation/base/strings.h"
@@ -15,9 +16,9 @@ using Grade = Finding::Grade;
 using JsonValue = rapidjson::Value;
 
 /// A member, or null.
-const JsonValue& child(const JsonValue& object, const std::string& name) {
+const JsonValue& child(const JsonValue& object, std::string_view name) {
   static const JsonValue absent;
-  const JsonValue* const found = find_member(object, name.c_str());
+  const JsonValue* const found = find_member(object, std::string(name).c_str());
   return found != nullptr ? *found : absent;
 }
 
