@@ -101,7 +101,7 @@ class Http2(unittest.TestCase):
 
     def test_shutdown_with_an_open_stream(self):
         self.start()
-        monitor = self.background("-i", self.url + "/v1/agent/monitor")
+        monitor = self.background("-D", "-", self.url + "/v1/agent/monitor")  # -i buffers headers until a log line follows
         self.assertIn(b"HTTP/2 200", monitor.stdout.readline())
         self.agent.process.terminate()
         self.assertEqual(self.agent.end(), 1)
