@@ -205,7 +205,9 @@ Status Server::start() {
                                              options_.datacenter);
   }
   Status status = log_->start(*this);
-  live_ = true;
+  if (status.ok())
+    replayed_until_ =
+        options_.raft_log != nullptr ? options_.raft_log->node().core().last().index : log_->last_index();
   if (status.ok() && autopilot_) {
     autopilot_->start();
     follower_reads_ = std::make_unique<FollowerReads>(env_, *options_.raft_log, *autopilot_);
@@ -439,7 +441,7 @@ void Server::on_commit(Index index, const state::Touched& touched, const state::
   }
   if (leader_) leader_->on_commit(index, touched, aftermath);
   // First: who is woken may want to know since when.
-  if (live_) chronicle_->note(aftermath, env_.clock().wall());
+  if (index > replayed_until_) chronicle_->note(aftermath, env_.clock().wall());
   engine_.on_commit(touched);
   if (machine_.store().pending_garbage() > 0) tidy_in(Duration::zero());
 }

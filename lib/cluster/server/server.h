@@ -182,8 +182,8 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
   const std::unique_ptr<env::Workers> archivist_;
   const std::unique_ptr<env::Workers> archive_readers_;
   const std::shared_ptr<env::Workers> archive_enders_;  ///< shared: a download may outlive this
-  bool live_ = false;        ///< what is applied happens now, and is not read back from the log
-  std::uint64_t epoch_ = 1;  ///< changes when the state is replaced
+  Index replayed_until_ = ~Index{0};  ///< entries up to here were in the log before this start
+  std::uint64_t epoch_ = 1;           ///< changes when the state is replaced
   std::uint64_t refused_for_memory_ = 0;
   Status unreadable_;  ///< why nothing more of the log is applied here
   const std::unique_ptr<env::Timer> stepping_down_;
