@@ -14,7 +14,7 @@ class GrpcServices {
  public:
   explicit GrpcServices(const node::GrpcParts& parts)
       : xds_({parts.env, parts.server, parts.backend, parts.directory, parts.manager, parts.metrics,
-              parts.view}),
+              parts.view, &parts.loops}),
         dns_(parts.env, parts.server, parts.dns) {
     if (parts.view.read)
       dataplane_.emplace(

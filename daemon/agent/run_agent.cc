@@ -26,6 +26,7 @@
 #include "lib/agent/config/files.h"
 #include "lib/agent/config/load.h"
 #include "lib/foundation/env/log_tap.h"
+#include "lib/foundation/env/loops.h"
 #include "lib/node/agent_stack.h"
 #include "lib/node/embedded_agent.h"
 #include "lib/node/enrolment.h"
@@ -190,7 +191,8 @@ class AgentProcess {
             .join_failed = [this](const Status&) { loop_->stop(kFailure); },
             .broken = [this](const Status&) { loop_->stop(kFailure); },
             .site = ui::bundle(),
-            .add_grpc_services = add_grpc_services};
+            .add_grpc_services = add_grpc_services,
+            .default_loops = env::default_loop_count()};
   }
 
   /// What the configuration is now: the running one with all that a reload may change.

@@ -79,6 +79,9 @@ class ConnectProxyCommand final : public Command {
               manual_.service_addr);
     flags.add({"register", "", "Register the proxy while it runs. Needs -listen."}, manual_.registers);
     flags.add({"register-id", "suffix", "Appended to the registered ID, NAME-proxy."}, manual_.register_id);
+    flags.add(
+        {"event-loops", "number", "Event loops that carry connections. Default: one per core, up to 32."},
+        loops_);
     flags.add({"log-level", "level", "trace, debug, info, warn or err. Default: info."}, level_);
     flags.add({"log-json", "", "Log lines of JSON. Default: false."}, json_);
     flags.refuse("pprof-addr", "this is not a Go program; use perf");
@@ -87,6 +90,8 @@ class ConnectProxyCommand final : public Command {
 
   int run(Context& context, const std::vector<std::string>& args) override {
     if (!args.empty()) return fail_too_many(context, "0", args.size());
+    if (loops_ < 0 || loops_ > env::kMaxLoops)
+      return fail(context, "-event-loops must be between 0 and " + std::to_string(env::kMaxLoops));
     const Result<Level> level = env::parse_level(level_);
     if (!level.ok()) return fail(context, "-log-level: ", level.status());
     const Result<ApiClientConfig> http = http_.resolve(context.env);
@@ -138,10 +143,13 @@ class ConnectProxyCommand final : public Command {
     if (!backend.ok()) return backend.status();
 
     Status outcome;
-    proxy::Sidecar sidecar(**backend, [&](const Status& failure) {
-      outcome = failure;
-      (*signals)->stop(kExitFailure);
-    });
+    proxy::Sidecar sidecar(
+        **backend,
+        [&](const Status& failure) {
+          outcome = failure;
+          (*signals)->stop(kExitFailure);
+        },
+        loops_ > 0 ? static_cast<std::size_t>(loops_) : env::default_loop_count());
     std::optional<proxy::SelfRegistration> registration;
     loop.post([&] {
       loop.log().write(Level::kInfo, "proxy", "starting as " + (service_ ? service_->id.str() : proxy_id_));
@@ -162,6 +170,7 @@ class ConnectProxyCommand final : public Command {
   proxy::ServiceFlags manual_;
   model::ServicePtr service_;
   std::string sidecar_for_, proxy_id_, level_ = "INFO";
+  int loops_ = 0;
   bool json_ = false;
 };
 

@@ -48,6 +48,8 @@ struct AgentHost {
   bool keeps_registrations = false;
   /// Adds services to the gRPC server, and returns their owner. Left out: no gRPC port is opened.
   std::function<std::shared_ptr<void>(const GrpcParts& parts)> add_grpc_services{};
+  /// The number of event loops, unless the configuration sets it.
+  std::size_t default_loops = 1;
 };
 
 }  // namespace discovery::node

@@ -23,13 +23,13 @@
 #include "lib/foundation/env/log_tap.h"
 #include "lib/foundation/metrics/pusher.h"
 #include "lib/frontend/http/api.h"
-#include "lib/net/http1/server.h"
 #include "lib/node/agent_mesh.h"
 #include "lib/node/agent_tokens.h"
 #include "lib/node/backups.h"
 #include "lib/node/cluster_member.h"
 #include "lib/node/control.h"
 #include "lib/node/definitions.h"
+#include "lib/node/front_ends.h"
 #include "lib/node/gauges.h"
 #include "lib/node/grpc_parts.h"
 #include "lib/node/listeners.h"
@@ -143,6 +143,8 @@ class WholeAgent final : public AgentStack {
         initial_(std::move(inputs)),
         identity_(make_identity(config_, node_id)),
         metrics_(env.clock(), metrics_options(config_)),
+        loops_(env,
+               config_.event_loops > 0 ? static_cast<std::size_t>(config_.event_loops) : host_.default_loops),
         tls_(env),
         cluster_(
             ClusterMember::wanted(config_) && !host_.make_log
@@ -183,22 +185,32 @@ class WholeAgent final : public AgentStack {
                   [this] { return stats(); }, server_.get(), servers(), pools_.get(), cluster_.get(),
                   server_ ? server_->access().identities() : client_->backend.identities()}),
         api_(
-            backend(), config_.acl.enabled ? static_cast<model::LocalAgent&>(guarded_) : *agent_, env,
+            server_ ? shedding_ : backend(),
+            config_.acl.enabled ? static_cast<model::LocalAgent&>(guarded_) : *agent_, env,
             http_options(config_),
             {&control_, config_.acl.enabled ? static_cast<model::EventBus*>(&guarded_events_) : events_.get(),
              &metrics_, host_.log, server_ ? server_->chronicle() : nullptr, host_.site, leaves_.get(),
-             [this](const std::string& id) { return mesh_->proxies().status(id); }}),
-        http_(env, connection_options(config_), api_),
-        gauges_(env, metrics_, server_.get(), http_.counters()),
+             [this](const std::string& id) { return mesh_->proxies().status(id); },
+             std::make_shared<http::SharedContext>(), &timings_, nullptr,
+             [this] { return admission_.writes().admit(); }}),
+        front_ends_({env,
+                     loops_,
+                     config_,
+                     tls_,
+                     grpc_,
+                     {api_, state_, server_.get(), server_ ? &admission_ : nullptr,
+                      limits_ ? &limits_->limiter : nullptr}}),
+        gauges_(env, metrics_, server_.get(), [this] { return front_ends_.http_counters(); }),
         backups_(env, control_, config_.snapshot_dir, config_.datacenter),
         watches_(env, api_, *events_, agent_options_.checker.tls, agent_options_.checker.tls_unverified,
                  config_.proxies),
-        listeners_({env, config_, tls_, metrics_, backend(), http_, host_.dns_over_udp, grpc_,
+        listeners_({env, config_, tls_, metrics_, backend(), front_ends_, host_.dns_over_udp,
                     host_.add_grpc_services != nullptr}) {
     if (host_.add_grpc_services)
-      grpc_services_ = host_.add_grpc_services(
-          {env, grpc_, state_, mesh_->proxies(), mesh_->manager(), metrics_, backend(),
-           server_ ? server_->view() : model::ServerView(), [this] { return listeners_.dns_setup(); }});
+      grpc_services_ =
+          host_.add_grpc_services({env, grpc_, state_, mesh_->proxies(), mesh_->manager(), metrics_,
+                                   backend(), server_ ? server_->view() : model::ServerView(),
+                                   [this] { return listeners_.dns_setup(); }, loops_});
     rpc_accounting_.set_limit(config_.limits.rpc_rate, config_.limits.rpc_max_burst);
     tls_.on_checks_changed([this](const AgentTls::ForChecks& own) {
       const health::Checker::Options& usual = agent_options_.checker;
@@ -222,8 +234,9 @@ class WholeAgent final : public AgentStack {
   /// The agent and the server answer those who still wait when they go, and these answers go out through the
   /// API.
   ~WholeAgent() override {
+    loops_.stop();
     grpc_services_.reset();
-    listeners_.stop_dns();
+    listeners_.stop();
     api_.end_feeds();
     watches_.replace({});
     certificate_.reset();
@@ -269,7 +282,7 @@ class WholeAgent final : public AgentStack {
     facts_.grpc_port = config_.ports.grpc;
     if (tls_.serves_grpc() || accepts_peers(config_)) facts_.grpc_tls_port = config_.ports.grpc_tls;
     facts_.dns = listeners_.dns_endpoints();
-    if (Status status = cluster_ ? cluster_->listen() : Status(); !status.ok()) return status;
+    if (Status status = cluster_ ? cluster_->listen(admission_) : Status(); !status.ok()) return status;
     if (Status status = pools_ ? pools_->start() : Status(); !status.ok()) return status;
     if (cluster_) cluster_->set_pools(pools_.get());
     if (accepts_peers(config_)) {
@@ -286,7 +299,7 @@ class WholeAgent final : public AgentStack {
 
   void shutdown(Duration grace, UniqueFunction<void()> done) override {
     grpc_.shutdown();
-    listeners_.stop_dns();
+    listeners_.stop();
     api_.end_feeds();
     watches_.replace({});
     // Callers and the cluster have the same time, side by side.
@@ -294,7 +307,7 @@ class WholeAgent final : public AgentStack {
     const auto one_done = [both] {
       if (--both->first == 0) both->second();
     };
-    http_.shutdown(grace, one_done);
+    front_ends_.shutdown(grace, one_done);
     if (cluster_) return cluster_->drain(grace, one_done);
     if (!host_.leaves_when_stopped || pools_->members_alive() < 2) return one_done();
     pools_->leave([] {});
@@ -419,7 +432,6 @@ class WholeAgent final : public AgentStack {
     config_ = std::move(fresh);
     tls_.use(std::move(inputs->tls));
     use_tokens(*std::move(zone));
-    http_.set_options(connection_options(config_));
     agent_->reconfigure(reloadable_agent_options(config_));
     rpc_accounting_.set_limit(config_.limits.rpc_rate, config_.limits.rpc_max_burst);
     metrics_.set_filter(config_.telemetry.prefix_filter, config_.telemetry.filter_default);
@@ -442,6 +454,7 @@ class WholeAgent final : public AgentStack {
   /// What was refused before may be allowed now.
   void use_tokens(std::shared_ptr<const dns::Zone> zone) {
     listeners_.set_zone(std::move(zone));
+    front_ends_.reconfigure();
     const bool token_changed = program_.set_token(program_token(config_.acl.tokens));
     const std::string& recovery = config_.acl.tokens.agent_recovery;
     server_ ? server_->access().set_tokens(recovery, config_.acl.tokens.replication)
@@ -462,6 +475,8 @@ class WholeAgent final : public AgentStack {
     metrics::Series* const expiry = metrics_.declare(metrics::Kind::kGauge, "agent.tls.cert.expiry");
     if (const auto end = tls_.certificate_expiry())
       metrics_.set(expiry, std::chrono::duration<double>(*end - env_.clock().wall()).count());
+    timings_.flush();
+    front_ends_.flush_metrics();
     listeners_.collect_metrics();
     metrics_.set(metrics_.series(metrics::Kind::kGauge, "serf.member.alive"),
                  pools_ ? static_cast<double>(pools_->members_alive()) : 1);
@@ -479,12 +494,16 @@ class WholeAgent final : public AgentStack {
   std::optional<metrics::Pusher> pusher_;
   client::RpcAccounting rpc_accounting_{metrics_};
   RejoinGuard rejoin_guard_{env_};
+  metrics::Buffer timings_{env_, metrics_};
+  server::Admission admission_{metrics_, config_.datacenter};
+  env::Loops loops_;
   AgentTls tls_;
   std::unique_ptr<ClusterMember> cluster_;  // null: the server is alone, or there is none
   std::unique_ptr<server::Server> server_;  // either this
   std::unique_ptr<ClientParts> client_;     // or that
   model::Backend& state_;
-  std::unique_ptr<Limits> limits_;  // null: callers are not limited
+  std::unique_ptr<Limits> limits_;                           // null: callers are not limited
+  server::SheddingBackend shedding_{backend(), admission_};  // for a server's HTTP callers
   const agent::NodeAgent::Options agent_options_;
   OwnBackend own_;
   ProgramBackend program_;
@@ -501,12 +520,12 @@ class WholeAgent final : public AgentStack {
   Registrar registrar_;
   Control control_;
   http::Api api_;
-  http1::Server http_;
+  grpc::Server grpc_{env_, grpc_options(config_)};
+  FrontEnds front_ends_;
   Gauges gauges_;
   std::optional<ServerMetrics> server_metrics_;
   Backups backups_;
   Watches watches_;
-  grpc::Server grpc_{env_, grpc_options(config_)};
   std::shared_ptr<void> grpc_services_;
   std::optional<peering::Service> peering_service_;
   Listeners listeners_;

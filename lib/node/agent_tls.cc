@@ -5,7 +5,6 @@
 
 #include "lib/foundation/base/strings.h"
 #include "lib/model/mesh/spiffe.h"
-#include "lib/net/tls/server_name.h"
 #include "lib/node/settings.h"
 
 namespace discovery::node {
@@ -60,33 +59,6 @@ bool accepts_peers(const agent::Config& config) {
   return config.server && config.connect_enabled && config.peering_enabled &&
          config.ports.grpc_tls != agent::kPortOff;
 }
-
-class AgentTls::SecuredListener final : public env::Listener {
- public:
-  /// `on_peer` is null for HTTPS.
-  SecuredListener(AgentTls& owner, std::unique_ptr<env::Listener> plain, rpc::Port::Take on_peer)
-      : owner_(owner), on_peer_(std::move(on_peer)), plain_(std::move(plain)) {}
-
-  void start(Accepted accepted) override {
-    accepted_ = std::move(accepted);
-    plain_->start([this](std::unique_ptr<env::Stream> stream) {
-      const Setup& setup = owner_.setup_;
-      const rpc::Port::Take on_client =
-          lifetime_.guard([this](std::unique_ptr<env::Stream> secured) { accepted_(std::move(secured)); });
-      if (on_peer_) return owner_.accept_grpc(std::move(stream), on_client, lifetime_.guard(on_peer_));
-      owner_.accept(std::move(stream), setup.https, timeout_or_none(setup.https_handshake_timeout),
-                    on_client);
-    });
-  }
-  const env::Endpoint& local() const override { return plain_->local(); }
-
- private:
-  AgentTls& owner_;
-  const rpc::Port::Take on_peer_;
-  Accepted accepted_;
-  const std::unique_ptr<env::Listener> plain_;
-  base::Lifetime lifetime_;
-};
 
 Result<AgentTls::Setup> AgentTls::load(const agent::Config& config) const {
   const agent::TlsStanza https = config.tls.complete(config.tls.https);
@@ -167,13 +139,7 @@ Status AgentTls::set_peering_identity(const agent::Config& config, std::string n
   return {};
 }
 
-std::unique_ptr<env::Listener> AgentTls::https(std::unique_ptr<env::Listener> plain) {
-  return std::make_unique<SecuredListener>(*this, std::move(plain), nullptr);
-}
-
-std::unique_ptr<env::Listener> AgentTls::grpc(std::unique_ptr<env::Listener> plain, rpc::Port::Take on_peer) {
-  return std::make_unique<SecuredListener>(*this, std::move(plain), std::move(on_peer));
-}
+PortTls AgentTls::https() const { return {setup_.https, timeout_or_none(setup_.https_handshake_timeout)}; }
 
 void AgentTls::secure(std::unique_ptr<env::Stream> stream, rpc::Protocol protocol, rpc::Port::Take secured) {
   const bool enrols = protocol == rpc::Protocol::kEnrolment;
@@ -181,46 +147,10 @@ void AgentTls::secure(std::unique_ptr<env::Stream> stream, rpc::Protocol protoco
     return complain(
         stream->remote(),
         "it asks for a certificate, and neither auto_encrypt.allow_tls nor auto_config.authorization is set");
-  accept(std::move(stream), enrols ? setup_.enrolling : setup_.incoming, kHandshakeTimeout,
-         std::move(secured));
-}
-
-void AgentTls::accept(std::unique_ptr<env::Stream> stream, const std::shared_ptr<const tls::Context>& context,
-                      Duration timeout, rpc::Port::Take secured) {
-  const env::Endpoint peer = stream->remote();
-  if (!context) return complain(peer, "it speaks TLS, and this agent has no cert_file");
-  const std::uint64_t number = next_handshake();
-  accepting_[number] = tls::accept(
-      env_, std::move(stream), context, timeout,
-      [this, number, peer, secured = std::move(secured)](Result<std::unique_ptr<env::Stream>> result) {
-        accepting_.erase(number);
-        result.ok() ? secured(*std::move(result)) : complain(peer, result.status().message());
-      });
-}
-
-void AgentTls::accept_grpc(std::unique_ptr<env::Stream> stream, rpc::Port::Take on_client,
-                           rpc::Port::Take on_peer) {
-  const env::Endpoint remote = stream->remote();
-  if (!setup_.grpc && !setup_.peering)
-    return complain(remote, "the certificate for gRPC has not been issued yet");
-  if (!setup_.peering) return accept(std::move(stream), setup_.grpc, kHandshakeTimeout, std::move(on_client));
-  if (!setup_.grpc) return accept(std::move(stream), setup_.peering, kHandshakeTimeout, std::move(on_peer));
-  const std::uint64_t number = next_handshake();
-  accepting_[number] = tls::peek_server_name(
-      env_, std::move(stream), kHandshakeTimeout,
-      [this, number, remote, on_client = std::move(on_client), on_peer = std::move(on_peer)](
-          Result<std::unique_ptr<env::Stream>> rewound, std::string_view name) {
-        accepting_.erase(number);
-        if (!rewound.ok()) return complain(remote, rewound.status().message());
-        const bool is_peer = base::equal_ignoring_case(name, peering_name_);
-        accept(*std::move(rewound), is_peer ? setup_.peering : setup_.grpc, kHandshakeTimeout,
-               is_peer ? on_peer : on_client);
-      });
-}
-
-std::uint64_t AgentTls::next_handshake() {
-  if (accepting_.size() >= kMostHandshakes) accepting_.erase(accepting_.begin());
-  return ++last_number_;
+  acceptor_.accept(std::move(stream), {enrols ? setup_.enrolling : setup_.incoming, kHandshakeTimeout},
+                   [secured = std::move(secured)](std::unique_ptr<env::Stream> ready, bool) {
+                     secured(std::move(ready));
+                   });
 }
 
 bool AgentTls::admits(const env::Stream& stream, rpc::Protocol protocol, bool secured) {
@@ -273,15 +203,6 @@ void AgentTls::greet(Dialling dialling, const std::string& datacenter) {
         if (!written.ok()) return end(written);
         own.handshake = tls::connect(env_, std::move(own.stream), context, {name}, kHandshakeTimeout, end);
       });
-}
-
-/// A flood of strangers is no flood of the log.
-void AgentTls::complain(const env::Endpoint& peer, const std::string& why) {
-  constexpr Duration kBurst = std::chrono::seconds(30);
-  const Duration now = env_.clock().monotonic();
-  if (complained_until_ > now + kBurst) return;
-  complained_until_ = std::max(complained_until_, now) + std::chrono::seconds(1);
-  env_.log().write(Level::kWarn, "agent.tls", "no connection with " + peer.to_string() + ": " + why);
 }
 
 }  // namespace discovery::node

@@ -15,6 +15,7 @@
 #include "lib/foundation/base/lifetime.h"
 #include "lib/foundation/env/env.h"
 #include "lib/net/tls/connection.h"
+#include "lib/node/tls_acceptor.h"
 
 namespace discovery::node {
 
@@ -77,12 +78,11 @@ class AgentTls final : public rpc::Port::Guard {
   std::optional<std::chrono::system_clock::time_point> certificate_expiry() const;
 
   bool serves_https() const noexcept { return setup_.https != nullptr || setup_.awaits_certificate; }
-  /// A listener whose connections come once their handshake is over.
-  std::unique_ptr<env::Listener> https(std::unique_ptr<env::Listener> plain);
-  /// The same for gRPC.
+  PortTls https() const;
   bool serves_grpc() const noexcept { return setup_.grpc != nullptr || setup_.grpc_awaits_certificate; }
-  /// Clients that were presented the peering certificate are not authenticated, and go to `on_peer` instead.
-  std::unique_ptr<env::Listener> grpc(std::unique_ptr<env::Listener> plain, rpc::Port::Take on_peer);
+  PortTls grpc() const { return {setup_.grpc, kHandshakeTimeout, setup_.peering, peering_name_}; }
+  /// Limits the log lines about failed handshakes. Threads: any.
+  base::Throttle& warnings() { return warnings_; }
   /// How servers of a datacenter are reached.
   rpc::ServerConnection::Dial dial(std::string datacenter, Duration timeout = std::chrono::seconds(3),
                                    rpc::Protocol greeting = rpc::Protocol::kTls);
@@ -91,7 +91,6 @@ class AgentTls final : public rpc::Port::Guard {
   bool admits(const env::Stream& stream, rpc::Protocol protocol, bool secured) override;
 
  private:
-  class SecuredListener;
   struct Dialling {
     std::unique_ptr<env::Stream> stream{};  ///< until the handshake has it
     rpc::ServerConnection::Opened done{};
@@ -99,16 +98,11 @@ class AgentTls final : public rpc::Port::Guard {
     std::unique_ptr<tls::Handshake> handshake{};
   };
 
-  void accept(std::unique_ptr<env::Stream> stream, const std::shared_ptr<const tls::Context>& context,
-              Duration timeout, rpc::Port::Take secured);
-  void accept_grpc(std::unique_ptr<env::Stream> stream, rpc::Port::Take on_client, rpc::Port::Take on_peer);
-  /// The key of a new entry in accepting_, for which it makes room.
-  std::uint64_t next_handshake();
   void greet(Dialling dialling, const std::string& datacenter);
   std::string server_name(const std::string& datacenter) const {
     return "server." + datacenter + "." + setup_.domain;
   }
-  void complain(const env::Endpoint& peer, const std::string& why);
+  void complain(const env::Endpoint& peer, const std::string& why) { acceptor_.warn(peer, why); }
 
   env::Env& env_;
   Setup setup_;
@@ -116,9 +110,9 @@ class AgentTls final : public rpc::Port::Guard {
   std::string peering_name_, peering_identity_;
   std::function<void(const ForChecks&)> checks_listener_;
   std::uint64_t last_number_ = 0;
-  std::map<std::uint64_t, std::unique_ptr<tls::Handshake>> accepting_;
+  base::Throttle warnings_{std::chrono::seconds(1), std::chrono::seconds(30)};
+  TlsAcceptor acceptor_{env_, kMostHandshakes, warnings_};
   std::map<std::uint64_t, Dialling> dialling_;
-  Duration complained_until_{};
   base::Lifetime lifetime_;
 };
 

@@ -149,9 +149,11 @@ void ClusterMember::introduce(server::ServerOptions& options) {
   options.wan = [this]() -> model::Backend& { return *datacenters_; };
 }
 
-ClusterMember::Answering::Answering(env::Env& env, server::Server& server, ClusterMember& member)
+ClusterMember::Answering::Answering(env::Env& env, server::Server& server, ClusterMember& member,
+                                    server::Admission& admission)
     : guarded(member, server),
-      calls(env, *member.datacenters_, guarded,
+      shedding(*member.datacenters_, admission),
+      calls(env, shedding, guarded,
             {.datacenter = member.parts_.config.datacenter,
              .default_allow = member.parts_.config.default_intention_policy.empty()
                                   ? member.parts_.config.acl.default_policy != "deny"
@@ -180,9 +182,9 @@ Status ClusterMember::start() {
   return parts_.env.files().remove(peers_file(parts_.config));
 }
 
-Status ClusterMember::listen() {
+Status ClusterMember::listen(server::Admission& admission) {
   using rpc::Protocol;
-  answering_ = std::make_unique<Answering>(parts_.env, *server_, *this);
+  answering_ = std::make_unique<Answering>(parts_.env, *server_, *this, admission);
   port_.set_guard(parts_.tls);
   port_.serve(Protocol::kRaft, [this](auto stream) { transport_.accept(std::move(stream)); });
   port_.serve(Protocol::kEnrolment, [this](auto stream) {

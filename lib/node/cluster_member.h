@@ -19,6 +19,7 @@
 #include "lib/cluster/rpc/server_methods.h"
 #include "lib/cluster/rpc/service.h"
 #include "lib/cluster/rpc/snapshots.h"
+#include "lib/cluster/server/admission.h"
 #include "lib/cluster/server/cluster_view.h"
 #include "lib/cluster/server/raft_log.h"
 #include "lib/cluster/server/server.h"
@@ -82,7 +83,7 @@ class ClusterMember final : public server::Neighbours, public rpc::ServerCalls {
   /// raft::Node::start(), and kInvalidArgument.
   Status start();
   /// Answers others from now on. Errors: as env::Env::listen().
-  Status listen();
+  Status listen(server::Admission& admission);
   /// Knows the others from now on. `pools` is null before it goes.
   void set_pools(Pools* pools);
   /// Something has happened to a member of a pool.
@@ -123,8 +124,9 @@ class ClusterMember final : public server::Neighbours, public rpc::ServerCalls {
  private:
   /// What answers others, while there is a server.
   struct Answering {
-    Answering(env::Env& env, server::Server& server, ClusterMember& member);
+    Answering(env::Env& env, server::Server& server, ClusterMember& member, server::Admission& admission);
     GuardedCalls guarded;  // nobody outside reaches the member but through it
+    server::SheddingBackend shedding;
     rpc::Service calls;
     rpc::Snapshots snapshots;
     rpc::GrpcService subscriptions;

@@ -60,8 +60,8 @@ void count(metrics::Registry& registry, server::Server& server, const char* name
 }  // namespace
 
 Gauges::Gauges(env::Env& env, metrics::Registry& registry, server::Server* server,
-               const http1::ServerCounters& connections)
-    : registry_(registry), server_(server), connections_(connections), timer_(env.make_timer()) {
+               std::function<http1::ServerCounters()> connections)
+    : registry_(registry), server_(server), connections_(std::move(connections)), timer_(env.make_timer()) {
   registry_.on_collect([this] { collect(); });
 }
 
@@ -86,22 +86,22 @@ void Gauges::collect() {
   set("runtime.open_files", static_cast<double>(process.open_files));
   set("runtime.max_files", static_cast<double>(process.max_files));
   if (server_ != nullptr) collect_server();
-  set("rpc.queries_blocking", static_cast<double>(connections_.waiting));
-  set("api.http.connections", static_cast<double>(connections_.open));
-  set("api.http.incoming_bytes", static_cast<double>(connections_.incoming_bytes));
-  set("api.http.outgoing_bytes", static_cast<double>(connections_.outgoing_bytes));
+  const http1::ServerCounters http = connections_();
+  set("rpc.queries_blocking", static_cast<double>(http.waiting));
+  set("api.http.connections", static_cast<double>(http.open));
+  set("api.http.incoming_bytes", static_cast<double>(http.incoming_bytes));
+  set("api.http.outgoing_bytes", static_cast<double>(http.outgoing_bytes));
   // What was done to clients because of a limit, since the start.
-  set("api.http.refused", static_cast<double>(connections_.refused_total + connections_.refused_per_address));
-  set("api.http.pushed_out", static_cast<double>(connections_.pushed_out));
-  set("api.http.timed_out", static_cast<double>(connections_.timed_out));
-  set("api.http.bad_requests", static_cast<double>(connections_.bad_requests));
-  set("api.http.bodies_too_large", static_cast<double>(connections_.bodies_too_large));
-  set("api.http.cut_incoming", static_cast<double>(connections_.cut_incoming));
-  set("api.http.cut_outgoing", static_cast<double>(connections_.cut_outgoing));
-  set("api.http.refused_answers", static_cast<double>(connections_.refused_answers));
+  set("api.http.refused", static_cast<double>(http.refused_total + http.refused_per_address));
+  set("api.http.pushed_out", static_cast<double>(http.pushed_out));
+  set("api.http.timed_out", static_cast<double>(http.timed_out));
+  set("api.http.bad_requests", static_cast<double>(http.bad_requests));
+  set("api.http.bodies_too_large", static_cast<double>(http.bodies_too_large));
+  set("api.http.cut_incoming", static_cast<double>(http.cut_incoming));
+  set("api.http.cut_outgoing", static_cast<double>(http.cut_outgoing));
+  set("api.http.refused_answers", static_cast<double>(http.refused_answers));
   set("api.http.out_of_memory",
-      static_cast<double>(connections_.out_of_memory +
-                          (server_ != nullptr ? server_->refused_for_memory() : 0)));
+      static_cast<double>(http.out_of_memory + (server_ != nullptr ? server_->refused_for_memory() : 0)));
   set("version", 1);
 }
 

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <functional>
 #include <memory>
 
 #include "lib/cluster/server/server.h"
@@ -27,7 +28,7 @@ class Gauges {
  public:
   /// `server` is null for a client agent.
   Gauges(env::Env& env, metrics::Registry& registry, server::Server* server,
-         const http1::ServerCounters& connections);
+         std::function<http1::ServerCounters()> connections);
 
   /// Begins; sets them every ten seconds, and whenever values are shown.
   void start();
@@ -40,7 +41,7 @@ class Gauges {
 
   metrics::Registry& registry_;
   server::Server* server_;
-  const http1::ServerCounters& connections_;
+  const std::function<http1::ServerCounters()> connections_;
   std::unique_ptr<env::Timer> timer_;
 };
 

@@ -2,6 +2,7 @@
 
 #include "lib/agent/proxycfg/directory.h"
 #include "lib/agent/proxycfg/manager.h"
+#include "lib/foundation/env/loops.h"
 #include "lib/foundation/metrics/registry.h"
 #include "lib/frontend/dns/responder.h"
 #include "lib/model/agent/server_view.h"
@@ -20,6 +21,7 @@ struct GrpcParts {
   model::Backend& limited_backend;  ///< `backend` behind the rate limits
   model::ServerView view;
   std::function<dns::ResponderSetup()> dns;
+  env::Loops& loops;
 };
 
 }  // namespace discovery::node

@@ -6,7 +6,6 @@
 
 #include "lib/foundation/base/process.h"
 #include "lib/model/catalog/validation.h"
-#include "lib/net/http2/handler_connection.h"
 #include "lib/node/gauges.h"
 #include "lib/node/settings.h"
 
@@ -19,12 +18,6 @@ using env::Endpoint;
 /// Threads that answer DNS over UDP: one for each processor that may be used, but no more than this, as each
 /// keeps answers of its own.
 constexpr unsigned kMaxDnsThreads = 4;
-
-/// Peers present no certificate, so they reach only the service that authenticates them by a secret.
-constexpr grpc::ConnectionPolicy kPeerPolicy{
-    .path_prefix = "/hashicorp.consul.internal.peerstream.PeerStreamService/",
-    .max_message_bytes = std::size_t{50} << 20,
-    .stream_window_bytes = grpc::kWanWindowBytes};
 
 /// Where a service listens: at its own addresses, or the client addresses; nowhere if its port is off.
 std::vector<Endpoint> endpoints(const std::vector<std::string>& own, const std::vector<std::string>& client,
@@ -63,8 +56,6 @@ env::ListenOptions listen_options(const Config& config, const std::vector<std::s
           .unix_group = config.unix_sockets.group,
           .dual_stack = is_dual_stack(addresses, config.client_addr)};
 }
-
-bool negotiated_http2(const env::Stream& stream) { return tls::negotiated_protocol(stream) == "h2"; }
 
 bool is_default_grpc_port(const Config& config, bool secured) {
   return secured ? config.ports.grpc_tls_is_default : config.ports.grpc_is_default;
@@ -111,6 +102,7 @@ grpc::ServerOptions grpc_options(const Config& config) {
 }
 
 Status Listeners::start() {
+  parts_.front_ends.start([this] { return dns_setup(); });
   if (Status status = listen_http(); !status.ok()) return status;
   for (const bool secured : {false, true}) {
     if (Status status = listen_grpc(secured); !status.ok()) return status;
@@ -118,14 +110,18 @@ Status Listeners::start() {
   return listen_dns();
 }
 
-void Listeners::stop_dns() {
+void Listeners::serve(std::unique_ptr<env::Listener> socket, env::Listener::Accepted accepted) {
+  sockets_.emplace_back(std::move(socket))->start(std::move(accepted));
+}
+
+void Listeners::stop() {
+  sockets_.clear();
   udp_.clear();
-  dns_tcp_.clear();
+  parts_.front_ends.stop_dns();
 }
 
 void Listeners::set_zone(std::shared_ptr<const dns::Zone> zone) {
   zone_ = std::move(zone);
-  for (const auto& server : dns_tcp_) server->set_zone(zone_);
   for (const auto& server : udp_) server->set_zone(zone_);
 }
 
@@ -158,7 +154,7 @@ Status Listeners::listen_http() {
     if (!listener.ok())
       return {listener.status().code(), "HTTP: " + std::string(listener.status().message())};
     http_endpoints_.push_back((*listener)->local());
-    parts_.http.serve(*std::move(listener));
+    serve(*std::move(listener), std::bind_front(&FrontEnds::serve_http, &parts_.front_ends));
   }
   options.dual_stack = is_dual_stack(parts_.config.addresses.https, parts_.config.client_addr);
   for (const Endpoint& at :
@@ -170,7 +166,7 @@ Status Listeners::listen_http() {
     }
     auto listener = parts_.env.listen(at, options);
     if (!listener.ok()) return {listener.status().code(), "HTTPS: " + listener.status().message()};
-    parts_.http.serve(parts_.tls.https(*std::move(listener)), {negotiated_http2, http2::serve_handler});
+    serve(*std::move(listener), std::bind_front(&FrontEnds::serve_https, &parts_.front_ends));
   }
   return {};
 }
@@ -186,11 +182,9 @@ Status Listeners::listen_grpc(bool secured) {
   }
   auto listeners = open_grpc_port(parts_.env, parts_.config, secured);
   if (!listeners.ok()) return listeners.status();
-  const auto on_peer = [&server = parts_.grpc](std::unique_ptr<env::Stream> stream) {
-    server.accept(std::move(stream), kPeerPolicy);
-  };
   for (std::unique_ptr<env::Listener>& listener : *listeners)
-    parts_.grpc.serve(secured ? parts_.tls.grpc(std::move(listener), on_peer) : std::move(listener));
+    serve(std::move(listener),
+          [this, secured](auto stream) { parts_.front_ends.serve_grpc(std::move(stream), secured); });
   return {};
 }
 
@@ -206,8 +200,7 @@ Status Listeners::listen_dns() {
         at, {.dual_stack = is_dual_stack(parts_.config.addresses.dns, parts_.config.client_addr)});
     if (!listener.ok()) return {listener.status().code(), "DNS: " + std::string(listener.status().message())};
     dns_endpoints_.push_back((*listener)->local());
-    dns_tcp_.push_back(std::make_unique<dns::TcpServer>(parts_.env, dns::TcpServer::Limits(), dns_setup()));
-    dns_tcp_.back()->serve(*std::move(listener));
+    serve(*std::move(listener), std::bind_front(&FrontEnds::serve_dns, &parts_.front_ends));
   }
   return parts_.dns_over_udp ? listen_udp() : Status();
 }
@@ -233,9 +226,7 @@ Status Listeners::listen_udp() {
 }
 
 void Listeners::collect_metrics() {
-  dns::TcpServer::Counters tcp;
-  for (const auto& server : dns_tcp_) tcp += server->counters();
-  show_dns(parts_.metrics, tcp);
+  show_dns(parts_.metrics, parts_.front_ends.dns_counters());
   dns::UdpServer::Counters udp;
   for (const auto& server : udp_) udp += server->counters();
   show_dns(parts_.metrics, udp);

@@ -5,11 +5,10 @@
 
 #include "lib/agent/local/config.h"
 #include "lib/frontend/dns/forwarder.h"
-#include "lib/frontend/dns/tcp_server.h"
 #include "lib/frontend/dns/udp_server.h"
 #include "lib/net/grpc/server.h"
-#include "lib/net/http1/server.h"
 #include "lib/node/agent_tls.h"
+#include "lib/node/front_ends.h"
 
 namespace discovery::node {
 
@@ -19,7 +18,7 @@ void drop_unusable_grpc_defaults(env::Env& env, agent::Config& config, bool serv
 
 grpc::ServerOptions grpc_options(const agent::Config& config);
 
-/// Opens an agent's HTTP, HTTPS, gRPC and DNS ports, and owns its DNS servers. Threads: the loop's.
+/// Opens an agent's HTTP, HTTPS, gRPC and DNS ports, and owns its UDP servers. Threads: the loop's.
 class Listeners {
  public:
   struct Parts {
@@ -28,9 +27,8 @@ class Listeners {
     AgentTls& tls;
     metrics::Registry& metrics;
     model::Backend& backend;
-    http1::Server& http;
+    FrontEnds& front_ends;
     bool dns_over_udp;
-    grpc::Server& grpc;
     bool has_grpc_services;  ///< other than peering
   };
   explicit Listeners(const Parts& parts) : parts_(parts), forwarder_(parts.env) {}
@@ -43,7 +41,8 @@ class Listeners {
 
   /// kUnavailable if an address is in use; kPermissionDenied. REQUIRES: a zone is set.
   Status start();
-  void stop_dns();
+  /// Closes all ports, and DNS connections.
+  void stop();
 
   /// The bound addresses, after start().
   const std::vector<env::Endpoint>& http_endpoints() const { return http_endpoints_; }
@@ -52,6 +51,7 @@ class Listeners {
   void collect_metrics();
 
  private:
+  void serve(std::unique_ptr<env::Listener> socket, env::Listener::Accepted accepted);
   Status listen_http();
   Status listen_grpc(bool secured);
   Status listen_dns();
@@ -60,7 +60,7 @@ class Listeners {
   const Parts parts_;
   dns::Forwarder forwarder_;
   std::shared_ptr<const dns::Zone> zone_;
-  std::vector<std::unique_ptr<dns::TcpServer>> dns_tcp_;
+  std::vector<std::unique_ptr<env::Listener>> sockets_;
   std::vector<std::unique_ptr<dns::UdpServer>> udp_;
   std::vector<env::Endpoint> http_endpoints_, dns_endpoints_;
 };

@@ -23,7 +23,11 @@ struct TlsAgent {
     config.ports.https = 8501;
     config.tls.defaults.ca_file = config.tls.defaults.cert_file = config.tls.defaults.key_file = path;
     config.tls.defaults.verify_incoming = true;
-    listener->start([this](std::unique_ptr<env::Stream> stream) { accepted.push_back(std::move(stream)); });
+    listener->start([this](std::unique_ptr<env::Stream> stream) {
+      acceptor.accept(
+          std::move(stream), agent_tls.https(),
+          [this](std::unique_ptr<env::Stream> secured, bool) { accepted.push_back(std::move(secured)); });
+    });
   }
 
   /// Connects to the HTTPS port without TLS.
@@ -40,7 +44,8 @@ struct TlsAgent {
   env::Simulation world{1};
   env::SimEnv& machine = world.add_env("agent");
   AgentTls agent_tls{machine};
-  std::unique_ptr<env::Listener> listener = agent_tls.https(*machine.listen({machine.address(), 8501}, {}));
+  TlsAcceptor acceptor{machine, AgentTls::kMostHandshakes, agent_tls.warnings()};
+  std::unique_ptr<env::Listener> listener = *machine.listen({machine.address(), 8501}, {});
   std::vector<std::unique_ptr<env::Stream>> accepted;
   env::Reader reader;
   std::unique_ptr<env::Stream> plain;

@@ -93,6 +93,7 @@ constexpr std::array kCures = {
     Cure{"cannot be set to true", "keep one of the two"},
     Cure{"bootstrap_expect", "give the number of servers of the cluster, 1 or more"},
     Cure{"raft_multiplier", "give a number from 1 to 10"},
+    Cure{"event_loops", "give the number of cores to serve on, or leave it out"},
     Cure{"raft_protocol", "write 3, or leave it out"},
     Cure{"alt_domain cannot start", "choose another alt_domain"},
     Cure{"domain", "give a DNS name such as example.consul"},

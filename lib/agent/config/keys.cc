@@ -138,6 +138,7 @@ constexpr AgentKey kKeys[] = {
     at<&C::bootstrap>("bootstrap"),
     at<&C::bootstrap_expect>("bootstrap_expect"),
     at<&C::raft_multiplier>("performance.raft_multiplier"),
+    at<&C::event_loops>("performance.event_loops"),
     at<&C::raft_protocol>("raft_protocol"),
     at<&D::leave_on_terminate_set>("leave_on_terminate"),
     at<&D::skip_leave_on_interrupt_set>("skip_leave_on_interrupt"),

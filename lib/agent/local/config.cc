@@ -11,6 +11,7 @@
 #include "lib/foundation/base/strings.h"
 #include "lib/foundation/base/uuid.h"
 #include "lib/foundation/env/env.h"
+#include "lib/foundation/env/loops.h"
 #include "lib/model/catalog/records.h"
 #include "lib/model/catalog/validation.h"
 #include "lib/model/config/config_entry.h"
@@ -282,6 +283,10 @@ Status check_mode(const Config& config, Warnings& warnings) {
     return invalid_argument("'bootstrap_expect > 0' not allowed in dev mode");
   if (expect > 0 && config.bootstrap) {
     return invalid_argument("'bootstrap_expect > 0' and 'bootstrap = true' are mutually exclusive");
+  }
+  if (config.event_loops < 0 || config.event_loops > env::kMaxLoops) {
+    return invalid_argument("performance.event_loops cannot be " + std::to_string(config.event_loops) +
+                            ". Must be between 0 and " + std::to_string(env::kMaxLoops));
   }
   if (config.raft_multiplier < 1 || config.raft_multiplier > kMaxRaftMultiplier) {
     return invalid_argument("performance.raft_multiplier cannot be " +

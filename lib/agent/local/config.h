@@ -257,6 +257,7 @@ struct Config {
   std::string data_dir;      ///< must be set except in dev_mode
   int raft_multiplier = 1;   ///< scales the timing of elections, 1 to 10
   int raft_protocol = 3;
+  int event_loops = 0;  ///< that serve connections; 0: the host decides
   Duration grpc_keepalive_interval = std::chrono::seconds(30);
   Duration grpc_keepalive_timeout = std::chrono::seconds(20);
   Duration rpc_hold_timeout = std::chrono::seconds(7);  ///< how long a request waits for a leader

@@ -62,6 +62,7 @@ Async<acl::Uses> Identities::learn(Duration duration) {
   return Async<acl::Uses>::pending([this, duration](Async<acl::Uses>::Callback done) {
     if (lesson_) end_lesson({Code::kCancelled, "somebody else has begun to learn what tokens do"});
     lesson_ = std::make_shared<Lesson>();
+    learning_ = true;
     learnt_ = std::move(done);
     timer_->start(duration, [this] { end_lesson({}); });
   });
@@ -69,6 +70,7 @@ Async<acl::Uses> Identities::learn(Duration duration) {
 
 void Identities::end_lesson(const Status& why) {
   Result<acl::Uses> uses = std::exchange(lesson_, nullptr)->take();
+  learning_ = false;
   witnessed_.clear();
   std::exchange(learnt_, nullptr)(why.ok() ? std::move(uses) : why);
 }

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <map>
 #include <memory>
@@ -31,6 +32,8 @@ class Identities {
   acl::IdentityPtr asking(const acl::IdentityPtr& who) { return lesson_ ? witnessed(*who) : who; }
   /// As model::AgentControl says, of this agent alone.
   Async<acl::Uses> learn(Duration duration);
+  /// Whether requests must go through asking(). Threads: any.
+  bool learning() const { return learning_; }
 
  private:
   class Lesson;
@@ -46,6 +49,7 @@ class Identities {
   std::size_t sweep_at_ = 0;              ///< with so many of them those go that nobody has
   std::uint64_t last_number_ = 0;
   std::shared_ptr<Lesson> lesson_;
+  std::atomic<bool> learning_ = false;
   std::map<std::pair<std::string, std::uint64_t>, acl::IdentityPtr> witnessed_;
   Async<acl::Uses>::Callback learnt_;
   const std::unique_ptr<env::Timer> timer_;

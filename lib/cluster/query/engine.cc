@@ -21,6 +21,15 @@ constexpr Duration kEvictionDelay = std::chrono::milliseconds(200);
 
 }  // namespace
 
+model::Answer answer_key(const model::GetKey& query, const state::Snapshot& snapshot, const Meta& meta) {
+  state::KeyRow row = state::read_key_now(query.key, snapshot);
+  model::KvEntries entries;
+  if (row.entry) entries.push_back(std::move(row.entry));
+  model::Answer answer{meta, std::make_shared<const model::SharedAnswer>(std::move(entries))};
+  answer.meta.index = row.index;
+  return answer;
+}
+
 Engine::Engine(env::Env& env, const state::Store& store, const Limits& limits)
     : env_(env),
       store_(store),
@@ -47,6 +56,12 @@ Statistics Engine::statistics() const noexcept {
   Statistics now = statistics_;
   now.answer_bytes = answer_bytes_->load(std::memory_order_relaxed);
   return now;
+}
+
+const state::IndexRule* Engine::index_of_kept(std::string_view canonical,
+                                              const model::SharedAnswer& answer) const {
+  const auto found = shared_.find(canonical);
+  return found != shared_.end() && found->second->answer.get() == &answer ? &found->second->index : nullptr;
 }
 
 bool Engine::takes_long(const Shared& shared) const {
@@ -132,12 +147,7 @@ Async<model::Answer> Engine::query(model::Query query, model::Read read, const M
   if (const auto* key = std::get_if<model::GetKey>(&query); key != nullptr && read.min_index == 0) {
     // The most frequent question of all is cheaper to answer than to look up.
     ++statistics_.evaluations;
-    state::KeyRow row = state::read_key_now(key->key, store_.snapshot());
-    model::KvEntries entries;
-    if (row.entry) entries.push_back(std::move(row.entry));
-    model::Answer answer{meta, std::make_shared<const model::SharedAnswer>(std::move(entries))};
-    answer.meta.index = row.index;
-    return answer;
+    return answer_key(*key, store_.snapshot(), meta);
   }
   if (const auto* txn = std::get_if<model::ReadTxn>(&query)) {
     // Few ask the same, and nobody waits for a change of it: a short one is not kept.

@@ -63,6 +63,9 @@ struct Statistics {
   std::size_t answer_bytes = 0;  ///< that answers take
 };
 
+/// The answer to a read of one key. Threads: any.
+model::Answer answer_key(const model::GetKey& query, const state::Snapshot& snapshot, const Meta& meta);
+
 /// Threads: the loop's.
 class Engine {
  public:
@@ -86,6 +89,10 @@ class Engine {
   void on_commit(const state::Touched& touched);
   /// The state was replaced: all who wait get what there is now, in the new `epoch`.
   void on_restore(std::uint64_t epoch);
+
+  /// The index rule of `answer` if that is kept under this canonical form, and so will be superseded; or
+  /// null.
+  const state::IndexRule* index_of_kept(std::string_view canonical, const model::SharedAnswer& answer) const;
 
   Statistics statistics() const noexcept;
 

@@ -100,11 +100,12 @@ void Node::settle() {
                        "directory " +
                            options_.directory + " away, and start it again: it will get theirs"});
   if (transfer_ && core_->role() != Role::kLeader) transfer_->stop();
-  for (Message& message : output.messages) send(std::move(message));
   if (output.write) write_ = std::move(output.write);
   std::move(output.loads.begin(), output.loads.end(), std::back_inserter(loads_));
   if (output.restore) steps_.push_back({std::move(output.restore), {}});
   for (Entry& entry : output.committed) steps_.push_back({std::nullopt, std::move(entry)});
+  consumer_.set_lease(read_lease());
+  for (Message& message : output.messages) send(std::move(message));
   take_answers(output.reads);
   begin_job();
   const Time applying_since = now();
@@ -116,6 +117,7 @@ void Node::settle() {
   finish_transfer();
   replace_now();
   if (output.changed && broken_.ok()) consumer_.changed();
+  consumer_.set_lease(read_lease());
   arm();
   stats_.busy += now() - began;
 }
@@ -212,6 +214,7 @@ void Node::break_down(const Status& why) {
   end_all(Status(Code::kUnavailable, message),
           Status(Code::kUnknownOutcome, "the change may have been made, but " + message));
   if (std::exchange(leads_, false)) consumer_.lead(false);
+  consumer_.set_lease({});
   if (options_.on_fatal) options_.on_fatal(broken_);
 }
 

@@ -83,6 +83,9 @@ class Consumer {
   virtual void lead(bool leads) = 0;
   /// The term, the leader or the members are others than before.
   virtual void changed() {}
+  /// Until when the applied state is the latest in the cluster; zero: it may not be. Called after each turn,
+  /// and before any message that could let another server show a later state.
+  virtual void set_lease(Time /*until*/) {}
   /// A CommandRequest or CommandReply has come: they belong to a Router, if there is one.
   virtual void receive(Message&& /*message*/) {}
 
@@ -244,6 +247,7 @@ class Node {
   void settle_soon();
   void settle();
   void arm();
+  Time read_lease() const;
   void receive(Message message);
   void deliver(Message message);
   void send(Message message);

@@ -17,6 +17,12 @@ void Node::barrier(Duration timeout, UniqueFunction<void(Status)> passed) {
 
 bool Node::reads_at_once() const { return leads_ && broken_.ok() && core_->lease_until() > now(); }
 
+Time Node::read_lease() const {
+  if (!leads_ || !broken_.ok() || core_->role() != Role::kLeader) return {};
+  if (core_->followers().empty()) return Time::max();
+  return steps_.empty() ? core_->lease_until() : Time();
+}
+
 void Node::cancel_barriers(const Status& why) {
   for (Reader& each : std::exchange(readers_, {})) each.passed(why);
 }

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <atomic>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -68,6 +69,11 @@ class HiddenGets {
 /// the loop's.
 class AccessControl {
  public:
+  struct Known {
+    acl::IdentityPtr identity;
+    std::chrono::nanoseconds until{};  ///< when the token expires; 0: never
+  };
+
   /// `state` outlives it. `server` is asked about tokens that are not in it.
   AccessControl(env::Env& env, const state::Store& state, model::Backend& server, AclOptions options,
                 std::string datacenter, std::string node);
@@ -96,7 +102,17 @@ class AccessControl {
     forget();
   }
   /// Something has changed of who may do what.
-  void forget() { known_.clear(); }
+  void forget() {
+    known_.clear();
+    ++generation_;
+  }
+  /// What identify() remembers of a token, or null. It holds while generation() is unchanged.
+  const Known* find_known(const std::string& secret) const {
+    const auto found = known_.find(secret);
+    return found == known_.end() ? nullptr : &found->second;
+  }
+  /// Threads: any, as for permit() of a query.
+  std::uint64_t generation() const { return generation_; }
 
   /// Whether somebody may have a command carried out. kPermissionDenied, with Consul's text. Of a transaction
   /// each operation is looked at by itself: see refuse().
@@ -116,11 +132,6 @@ class AccessControl {
   static constexpr std::size_t kMostKnown = 16'384;
 
  private:
-  struct Known {
-    acl::IdentityPtr identity;
-    std::chrono::nanoseconds until{};  ///< when the token expires; 0: never
-  };
-
   acl::IdentityPtr make(std::string accessor, const acl::Rules& rules);
   Result<Known> look_up(const std::string& secret);
   std::chrono::nanoseconds now() const;
@@ -132,6 +143,7 @@ class AccessControl {
   const std::string node_;
   const std::string absent_name_ = options_.conceal ? "absent-" + env::random_uuid(env_.random()) : "";
   absl::flat_hash_map<std::string, Known> known_;
+  std::atomic<std::uint64_t> generation_ = 0;
   auth::Identities identities_{env_};
   auth::Tokens leaders_, primarys_;
 };

@@ -56,6 +56,7 @@ class RaftLog final : public ReplicatedLog, private raft::Consumer {
   Status restore(Index last, const base::Blob& state) override;
   void lead(bool leads) override;
   void changed() override;
+  void set_lease(raft::Time until) override { consumer_->set_lease(until); }
 
   env::Env& env_;
   const Duration started_ = env_.clock().monotonic();

@@ -37,6 +37,8 @@ class ReplicatedLog {
     virtual void lead(bool leads) = 0;
     /// Another server leads, or none, or other ones belong to the cluster.
     virtual void changed() {}
+    /// As raft::Consumer::set_lease(). A log without other servers need not call it.
+    virtual void set_lease(Duration /*until*/) {}
 
    protected:
     ~Consumer() = default;

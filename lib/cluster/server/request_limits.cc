@@ -10,8 +10,6 @@ namespace discovery::server {
 namespace {
 
 constexpr double kBurstSeconds = 10;
-constexpr std::string_view kReadRefused =
-    "rate limit exceeded, try again later or against a different server";
 
 double burst(double rate) { return std::floor(rate) * kBurstSeconds; }
 

@@ -17,6 +17,10 @@
 
 namespace discovery::server {
 
+/// Consul's text for a read that is refused for now.
+inline constexpr std::string_view kReadRefused =
+    "rate limit exceeded, try again later or against a different server";
+
 struct RequestLimits {
   bool enforce = true;    ///< false: what is too much is counted, and taken all the same
   double read_rate = -1;  ///< a second, below 0: any number; ten times as many may come at once

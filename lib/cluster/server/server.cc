@@ -165,6 +165,20 @@ Status check_services_of_checks(const model::RegisterCommand& command, const sta
 
 }  // namespace
 
+/// Spans a change of the state and its effects, and publishes the new version at its end.
+class Server::Applying {
+ public:
+  explicit Applying(Server& server) : server_(server) { ++server_.applying_; }
+  ~Applying() {
+    if (--server_.applying_ == 0) server_.published_.settled_version = server_.snapshot().version();
+  }
+  Applying(const Applying&) = delete;
+  Applying& operator=(const Applying&) = delete;
+
+ private:
+  Server& server_;
+};
+
 Server::Server(env::Env& env, ServerOptions options, std::unique_ptr<ReplicatedLog> log)
     : env_(env),
       options_(std::move(options)),
@@ -226,7 +240,18 @@ void Server::changed() {
   route_.lead_to(leader_ != nullptr, leader_address());
 }
 
+void Server::set_lease(Duration until) {
+  published_.lease_until = leader_ && unreadable_.ok() ? until : Duration::zero();
+  if (options_.raft_log == nullptr) return;
+  const raft::Node& node = options_.raft_log->node();
+  const bool follows =
+      node.core().role() == raft::Role::kFollower && node.broken().ok() && node.leader() != nullptr;
+  if (follows) published_.contact_at = node.core().last_contact();
+  published_.follows = follows;
+}
+
 void Server::lead(bool leads) {
+  published_.lease_until = Duration::zero();
   if (leads != (leader_ != nullptr))
     env_.log().write(Level::kInfo, "agent.server",
                      leads ? "cluster leadership acquired" : "cluster leadership lost");
@@ -244,6 +269,7 @@ void Server::lead(bool leads) {
                       primary, options_.connect_enabled, options_.data_dir, peering_context(), options_.wan},
       [this](model::Command command) { return apply_here(std::move(command), {}); });
   leader_->begin();
+  if (options_.raft_log == nullptr) set_lease(Duration::max());
   note_own_health(options_, *chronicle_, env_.clock().wall());
   changed();
 }
@@ -261,6 +287,7 @@ Result<model::CommandResult> Server::apply_entry(Index index, std::string_view e
                          " of the log is passed over: it is a ResourceOperation (type 42), and resources are "
                          "not kept here");
   }
+  const Applying applying(*this);
   const std::size_t known_gaps = machine_.unknown_fields().size();
   Result<model::CommandResult> result = machine_.apply(index, entry);
   if (machine_.unknown_fields().size() > known_gaps) {
@@ -272,6 +299,7 @@ Result<model::CommandResult> Server::apply_entry(Index index, std::string_view e
   }
   if (result.ok() || result.status().code() != Code::kDataLoss) return result;
   unreadable_ = result.status();
+  set_lease({});
   env_.log().write(Level::kError, "server",
                    "entry " + std::to_string(index) +
                        " of the log stops this server, which neither leads nor " +
@@ -425,12 +453,14 @@ model::Text Server::new_session_id() {
 }
 
 Result<state::LeftOut> Server::restore(Index last_index, const base::Blob& image) {
+  const Applying applying(*this);
   Result<state::LeftOut> left_out = machine_.restore(last_index, image);
   if (!left_out.ok()) return left_out;
   unreadable_ = {};
   applied_ = last_index;
   access_.forget();
   engine_.on_restore(++epoch_);
+  published_.epoch = epoch_;
   if (leader_) lead(true);  // its duties begin anew
   return left_out;
 }

@@ -11,6 +11,7 @@
 #include "lib/cluster/server/leader.h"
 #include "lib/cluster/server/leader_route.h"
 #include "lib/cluster/server/logins.h"
+#include "lib/cluster/server/published_state.h"
 #include "lib/cluster/server/replicated_log.h"
 #include "lib/cluster/server/request_metrics.h"
 #include "lib/cluster/server/state_machine.h"
@@ -116,7 +117,9 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
   std::size_t pending_garbage() const noexcept { return machine_.store().pending_garbage(); }
 
  private:
+  friend class ReadCache;
   class Watch;
+  class Applying;
   Async<model::Outcome> apply_for_caller(model::Command&& command, const Call& call);
   Async<model::Outcome> change_acls(model::AclCommand command, const Call& call);
   Async<model::Outcome> apply_as(const acl::IdentityPtr& who, model::Command command, const Call& call);
@@ -146,6 +149,7 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
   Result<state::LeftOut> restore(Index last_index, const base::Blob& image) override;
   void lead(bool leads) override;
   void changed() override;
+  void set_lease(Duration until) override;
   std::string leader_address() const;
   void on_commit(Index index, const state::Touched& touched, const state::Aftermath& aftermath);
   void tidy_in(Duration pause);
@@ -173,6 +177,8 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
   RequestMetrics metrics_{options_.metrics};
   StateMachine machine_;
   Index applied_ = 0;
+  int applying_ = 0;  ///< nesting depth
+  PublishedState published_;
   query::Engine engine_;
   AccessControl access_;
   Logins logins_;

@@ -12,9 +12,12 @@ Epochs::~Epochs() {
 }
 
 std::atomic<std::uint64_t>& Epochs::claim() {
+  // A thread starts where it last succeeded, so that threads settle on different cache lines.
+  thread_local std::size_t preferred = 0;
   Block* block = &first_;
   while (true) {
-    for (Slot& slot : block->slots) {
+    for (std::size_t tried = 0; tried < kSlotsPerBlock; ++tried, ++preferred) {
+      Slot& slot = block->slots[preferred % kSlotsPerBlock];
       // Claimed with version 0, older than all, so that a writer that looks between claim and pin frees
       // nothing.
       std::uint64_t idle = kIdle;

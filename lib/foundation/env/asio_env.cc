@@ -145,9 +145,9 @@ struct AsioEnv::Parts {
   explicit Parts(const Environment& host)
       : files(host.log), loop(std::make_shared<AsioLoop>(host.io_context)) {
     resolver.emplace(*loop);
-    pool.emplace(host.worker_threads);
-    waiting_pool.emplace(kMaxWaitingThreads, WorkerPool::Priority::kUsual);
-    background_pool.emplace(kMaxBackgroundThreads, WorkerPool::Priority::kBackground);
+    pool = std::make_shared<WorkerPool>(host.worker_threads);
+    waiting_pool = std::make_shared<WorkerPool>(kMaxWaitingThreads, WorkerPool::Priority::kUsual);
+    background_pool = std::make_shared<WorkerPool>(kMaxBackgroundThreads, WorkerPool::Priority::kBackground);
     if (host.io_context == nullptr) work.emplace(loop->io.get_executor());
   }
   Parts(const Parts&) = delete;
@@ -169,9 +169,9 @@ struct AsioEnv::Parts {
   /// Without it the loop would end for good in a moment in which nothing is under way. A host's loop is its
   /// own business.
   std::optional<asio::executor_work_guard<AsioLoop::Executor>> work;
-  std::optional<WorkerPool> pool;
-  std::optional<WorkerPool> waiting_pool;
-  std::optional<WorkerPool> background_pool;
+  std::shared_ptr<WorkerPool> pool;
+  std::shared_ptr<WorkerPool> waiting_pool;
+  std::shared_ptr<WorkerPool> background_pool;
   std::optional<AsioResolver> resolver;
 };
 
@@ -191,6 +191,23 @@ Result<std::unique_ptr<AsioEnv>> AsioEnv::create(const Environment& host) {
     parts->random = std::make_unique<SystemRandom>();
   }
   return std::unique_ptr<AsioEnv>(new AsioEnv(std::move(parts)));
+}
+
+std::unique_ptr<AsioEnv> AsioEnv::make_sibling() {
+  auto parts = std::make_unique<Parts>(Environment{.log = parts_->log});
+  parts->clock = parts_->clock;
+  parts->log = parts_->log;
+  parts->random = std::make_unique<SystemRandom>();
+  parts->pool = parts_->pool;
+  parts->waiting_pool = parts_->waiting_pool;
+  parts->background_pool = parts_->background_pool;
+  std::unique_ptr<AsioEnv> sibling(new AsioEnv(std::move(parts)));
+  sibling->make_timer();  // opens the reactor's descriptors
+  return sibling;
+}
+
+Result<std::unique_ptr<Stream>> AsioEnv::attach(DetachedSocket socket) {
+  return make_asio_stream(*parts_->loop, std::move(socket.fd), socket.family, std::move(socket.remote));
 }
 
 void AsioEnv::run() { parts_->loop->io.run(); }

@@ -18,6 +18,8 @@ class io_context;
 
 namespace discovery::env {
 
+struct DetachedSocket;
+
 /// The real world: Asio's loop, run by one thread, and POSIX. The loop is its own, or a host's io_context
 /// that one thread runs and that outlives it: then run(), stop() and run_some() are the host's business.
 /// Threads: create, use and destroy it and all that it made on one thread, or hand it over as a whole (e.g.
@@ -56,6 +58,12 @@ class AsioEnv final : public Env {
   std::unique_ptr<Process> spawn(ProcessOptions options,
                                  UniqueFunction<void(Result<ProcessResult>)> done) override;
   Result<std::unique_ptr<DatagramSocket>> bind(const Endpoint& at, const ListenOptions& options) override;
+
+  /// Another loop with the same clock, log and worker threads. It must be destroyed first. Throws
+  /// std::system_error if there are no file descriptors for it.
+  std::unique_ptr<AsioEnv> make_sibling();
+  /// Takes over a socket from another loop. kUnavailable.
+  Result<std::unique_ptr<Stream>> attach(DetachedSocket socket);
 
   /// For sockets that need more than Env offers. Their handlers must enter turns by run_turn().
   asio::io_context& context() noexcept;

@@ -107,6 +107,15 @@ class AsioLoop : public std::enable_shared_from_this<AsioLoop> {
 /// kUnavailable if the loop cannot watch it.
 Result<std::unique_ptr<Stream>> make_asio_stream(AsioLoop& loop, UniqueFd fd, int family, Endpoint remote);
 
+/// A connected socket that no loop watches.
+struct DetachedSocket {
+  UniqueFd fd;
+  int family = 0;
+  Endpoint remote;
+};
+/// Takes the socket out of an unused stream from make_asio_stream().
+DetachedSocket detach_asio_stream(Stream& stream);
+
 /// Env::bind() of the real world.
 Result<std::unique_ptr<DatagramSocket>> make_asio_datagram(AsioLoop& loop, const Endpoint& at,
                                                            const ListenOptions& options);

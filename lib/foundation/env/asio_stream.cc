@@ -97,6 +97,11 @@ class Connection final : public Outgoing {
     write_done_ = nullptr;
   }
 
+  UniqueFd take_socket() {
+    asio::error_code ignored;
+    return UniqueFd(socket_.release(ignored));
+  }
+
   void run_deferred() override {
     deferred_ = false;
     loop_->turn([this] {
@@ -258,7 +263,8 @@ class Connection final : public Outgoing {
 
 class AsioStream final : public Stream {
  public:
-  explicit AsioStream(base::Ref<Connection> connection) : connection_(std::move(connection)) {}
+  AsioStream(base::Ref<Connection> connection, int family)
+      : connection_(std::move(connection)), family_(family) {}
   AsioStream(const AsioStream&) = delete;
   AsioStream& operator=(const AsioStream&) = delete;
   ~AsioStream() override { connection_->abandon(); }
@@ -272,9 +278,11 @@ class AsioStream final : public Stream {
   void shutdown_send() override { connection_->shutdown_send(); }
   void close() override { connection_->close(); }
   const Endpoint& remote() const override { return connection_->remote(); }
+  DetachedSocket detach() { return {connection_->take_socket(), family_, remote()}; }
 
  private:
   base::Ref<Connection> connection_;
+  const int family_;
 };
 
 }  // namespace
@@ -287,7 +295,9 @@ Result<std::unique_ptr<Stream>> make_asio_stream(AsioLoop& loop, UniqueFd fd, in
   fd.release();
   socket.non_blocking(true, error);  // it is; now Asio knows and does not ask the kernel again
   return std::unique_ptr<Stream>(std::make_unique<AsioStream>(
-      base::Ref<Connection>::share(new Connection(loop, std::move(socket), std::move(remote)))));
+      base::Ref<Connection>::share(new Connection(loop, std::move(socket), std::move(remote))), family));
 }
+
+DetachedSocket detach_asio_stream(Stream& stream) { return dynamic_cast<AsioStream&>(stream).detach(); }
 
 }  // namespace discovery::env

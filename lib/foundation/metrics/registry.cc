@@ -66,6 +66,19 @@ void Registry::add(Series* series, double value, std::uint32_t times) {
   if (series == nullptr) return;
   const std::lock_guard lock(mutex_);
   touch(*series);
+  record(series, value, times);
+}
+
+void Registry::add_all(std::span<const Addition> additions) {
+  const std::lock_guard lock(mutex_);
+  const Series* previous = nullptr;
+  for (const auto& [series, value] : additions) {
+    if (std::exchange(previous, series) != series) touch(*series);
+    record(series, value, 1);
+  }
+}
+
+void Registry::record(Series* series, double value, std::uint32_t times) {
   series->now.add(value, times);
   series->total.add(value, times);
   keep(*series, value);

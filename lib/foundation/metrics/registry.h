@@ -12,6 +12,7 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <span>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -103,6 +104,9 @@ class Registry {
   void unset(Series* gauge);
   /// Counts `value` events, or adds a measurement that stands for `times` of them.
   void add(Series* series, double value = 1, std::uint32_t times = 1);
+  /// The same for many values, under one lock. REQUIRES: no series is null.
+  using Addition = std::pair<Series*, double>;
+  void add_all(std::span<const Addition> additions);
   /// Milliseconds since `start` of the clock's monotonic time.
   void add_since(Series* series, Duration start);
 
@@ -139,6 +143,7 @@ class Registry {
   /// Ends the interval if its time is over. The lock is held.
   void roll();
   void touch(Series& series);
+  void record(Series* series, double value, std::uint32_t times);
   /// The lock is held.
   void keep(const Series& series, double value);
   bool passes(std::string_view name) const;

@@ -30,11 +30,11 @@ class TcpServer::Impl {
     listeners_.push_back(std::move(listener));
     listeners_.back()->start([this](std::unique_ptr<env::Stream> stream) { accept(std::move(stream)); });
   }
+  void accept(std::unique_ptr<env::Stream> stream);
   void set_zone(std::shared_ptr<const Zone> zone) { responder_.set_zone(std::move(zone)); }
   Counters counters() const noexcept {
     Counters counters = counters_;
     counters.responder = responder_.counters();
-    counters.open = connections_.size();
     return counters;
   }
 
@@ -42,7 +42,6 @@ class TcpServer::Impl {
   class Connection;
   using Connections = std::list<std::unique_ptr<Connection>>;
 
-  void accept(std::unique_ptr<env::Stream> stream);
   void collect();
   /// Destroys the connection.
   void drop(Connection& connection);
@@ -71,8 +70,11 @@ class TcpServer::Impl::Connection {
       : server_(server),
         stream_(std::move(stream)),
         client_(IpAddress::parse(stream_->remote().address)),
-        idle_(server.env_.make_timer()) {}
+        idle_(server.env_.make_timer()) {
+    ++server_.counters_.open;
+  }
   ~Connection() {
+    --server_.counters_.open;
     for (const Responder::Ticket ticket : tickets_) server_.waiting_.erase(ticket);
   }
   Connection(const Connection&) = delete;
@@ -229,6 +231,8 @@ TcpServer::TcpServer(env::Env& env, const Limits& limits, ResponderSetup setup)
 TcpServer::~TcpServer() = default;
 
 void TcpServer::serve(std::unique_ptr<env::Listener> listener) { impl_->serve(std::move(listener)); }
+
+void TcpServer::accept(std::unique_ptr<env::Stream> stream) { impl_->accept(std::move(stream)); }
 
 void TcpServer::set_zone(std::shared_ptr<const Zone> zone) { impl_->set_zone(std::move(zone)); }
 

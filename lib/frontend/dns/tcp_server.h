@@ -7,6 +7,7 @@
 
 #include <discovery/types.h>
 
+#include "lib/foundation/base/counter.h"
 #include "lib/foundation/env/env.h"
 #include "lib/frontend/dns/responder.h"
 
@@ -40,15 +41,17 @@ class TcpServer {
 
   /// Serves the connections of a listener as well.
   void serve(std::unique_ptr<env::Listener> listener);
+  /// Serves one connection.
+  void accept(std::unique_ptr<env::Stream> stream);
   void set_zone(std::shared_ptr<const Zone> zone);
 
   struct Counters {
     Responder::Counters responder;
-    std::uint64_t open = 0;  ///< gauge: connections
-    std::uint64_t accepted = 0;
-    std::uint64_t pushed_out = 0;  ///< closed, new or quiet, because of max_connections
-    std::uint64_t timed_out = 0;   ///< closed by idle_timeout
-    std::uint64_t too_long = 0;    ///< closed because of kMaxQueryBytes
+    base::Counter open;  ///< gauge: connections
+    base::Counter accepted;
+    base::Counter pushed_out;  ///< closed, new or quiet, because of max_connections
+    base::Counter timed_out;   ///< closed by idle_timeout
+    base::Counter too_long;    ///< closed because of kMaxQueryBytes
 
     Counters& operator+=(const Counters& other) noexcept {
       responder += other.responder;
@@ -60,6 +63,7 @@ class TcpServer {
       return *this;
     }
   };
+  /// Threads: any.
   Counters counters() const noexcept;
 
  private:

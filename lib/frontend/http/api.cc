@@ -12,15 +12,14 @@
 #include "lib/frontend/http/path.h"
 #include "lib/frontend/http/rendering.h"
 #include "lib/frontend/http/request_log.h"
+#include "lib/net/http1/owned_request.h"
 
 namespace discovery::http {
 
 bool CacheNotes::note(std::string_view spelling) {
   const std::uint64_t hash = std::hash<std::string_view>{}(spelling) | 1;  // 0 is an empty slot
-  std::uint64_t& slot = hashes_[(hash >> 1) % kSlots];
-  const bool known = slot == hash;
-  slot = hash;
-  return known;
+  std::atomic<std::uint64_t>& slot = hashes_[(hash >> 1) % kSlots];
+  return slot == hash || slot.exchange(hash) == hash;
 }
 
 // --- api ---------------------------------------------------------------------------------------------------
@@ -88,7 +87,18 @@ bool is_blocked(std::string_view path, const Options& options) {
                      [path](const std::string& prefix) { return path.starts_with(prefix); });
 }
 
+/// Parsing is half of a transaction's cost, so an overloaded server refuses before it.
+Status shed_early(const Request& request) {
+  const auto& admit = request.context.around.admit_write;
+  return admit && request.path == "/v1/txn" && !request.params.has("stale") ? admit() : Status();
+}
+
 }  // namespace
+
+bool needs_only_backend(std::string_view target) {
+  return target.starts_with("/v1/kv/") || target.starts_with("/v1/health/") ||
+         target.starts_with("/v1/catalog/") || target.starts_with("/v1/txn");
+}
 
 Api::Api(model::Backend& backend, model::LocalAgent& agent, env::Env& env, Options options,
          Surroundings around)
@@ -173,6 +183,7 @@ void Api::dispatch(Request& request, const Route& route, Reply reply) {
   if (const std::string_view why = refuse_write(request); !why.empty())
     return std::move(reply).text(403, std::string(why));
   if (context_.around.metrics != nullptr) reply.time_into(timing_of(route, request));
+  if (const Status shed = shed_early(request); !shed.ok()) return std::move(reply).fail(shed);
   answer_if_permitted(request, route, std::move(reply));
 }
 
@@ -186,35 +197,6 @@ Status permit(const Result<model::Answer>& who, const Needs& needs, acl::Access 
   if (identities == nullptr || identities->empty()) return {};
   return identities->front()->require(needs.resource, access, name);
 }
-
-/// A request that outlives the call that it came with.
-struct HeldRequest {
-  explicit HeldRequest(Request& request)
-      : method(request.message.method),
-        target(request.message.target),
-        path(request.path),
-        address(request.message.remote_address),
-        message(std::move(request.message)) {
-    texts.reserve(2 * message.headers.size());
-    for (const http1::Header& header : message.headers) {
-      texts.emplace_back(header.name);
-      texts.emplace_back(header.value);
-      headers.push_back({texts[texts.size() - 2], texts.back()});
-    }
-    message.method = method;
-    message.target = target;
-    message.host = {};
-    message.remote_address = address;
-    message.headers = headers;
-  }
-  HeldRequest(const HeldRequest&) = delete;
-  HeldRequest& operator=(const HeldRequest&) = delete;
-
-  const std::string method, target, path, address;
-  std::vector<std::string> texts;
-  std::vector<http1::Header> headers;
-  http1::Request message;
-};
 
 }  // namespace
 
@@ -235,15 +217,15 @@ void Api::answer_if_permitted(Request& request, const Route& route, Reply reply)
     if (!permitted.ok()) return std::move(reply).fail(permitted);
     return route.endpoint(request, std::move(reply));
   }
-  auto held = std::make_unique<HeldRequest>(request);
-  who.then([this, &route, access, name, held = std::move(held),
+  auto held = std::make_unique<http1::OwnedRequest>(request.message);
+  who.then([this, &route, access, name, path = std::string(request.path), held = std::move(held),
             reply = std::move(reply)](const Result<model::Answer>& answer) mutable {
     if (Status permitted = permit(answer, route.needs, access, name); !permitted.ok())
       return std::move(reply).fail(permitted);
-    Request again(context_, held->message);
-    again.path = held->path;
+    Request again(context_, held->message());
+    again.path = path;
     again.tail = again.path.substr(route.pattern.size());
-    (void)again.params.parse(split_target(held->target).query);
+    (void)again.params.parse(split_target(again.message.target).query);
     route.endpoint(again, std::move(reply));
   });
 }

@@ -16,6 +16,10 @@
 
 namespace discovery::http {
 
+/// Whether a request's endpoint uses nothing but the Backend and metrics, so that an Api on any loop can
+/// serve it.
+bool needs_only_backend(std::string_view target);
+
 /// The HTTP API (https://developer.hashicorp.com/consul/api-docs, as Consul 1.16 answers): turns requests
 /// into queries, commands and calls of the agent, and shows what comes back. It has no rules of its own
 /// beyond those of HTTP, and knows no socket: an http1::Server calls it, or a test.
@@ -33,6 +37,8 @@ class Api final : public http1::Handler {
     context_.feeds.clear();
     context_.live.clear();
   }
+
+  const Context& context() const { return context_; }
 
   std::uint64_t body_limit(const http1::Request& head) override;
   void handle(http1::Request& request, http1::Responder responder) override;

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <array>
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -8,9 +9,11 @@
 #include <string_view>
 #include <vector>
 
+#include "lib/foundation/base/throttle.h"
 #include "lib/foundation/env/env.h"
 #include "lib/foundation/env/log_tap.h"
 #include "lib/foundation/env/loop_tasks.h"
+#include "lib/foundation/metrics/buffer.h"
 #include "lib/foundation/metrics/registry.h"
 #include "lib/frontend/http/bound_sessions.h"
 #include "lib/frontend/http/feeds.h"
@@ -34,7 +37,7 @@ namespace discovery::http {
 /// https://developer.hashicorp.com/consul/api-docs/features/caching). No answer is kept: each one is
 /// evaluated when it is asked for, from state that is at hand, so a "HIT" is as fresh as a "MISS" and its Age
 /// is always 0. Only hashes are kept, in a table of fixed size where a newer read pushes out an older one.
-/// Threads: not shared.
+/// Threads: safe.
 class CacheNotes {
  public:
   static constexpr std::size_t kSlots = 4096;
@@ -43,7 +46,14 @@ class CacheNotes {
   bool note(std::string_view spelling);
 
  private:
-  std::array<std::uint64_t, kSlots> hashes_{};
+  std::array<std::atomic<std::uint64_t>, kSlots> hashes_{};
+};
+
+/// What an agent's APIs on all event loops share. Threads: safe.
+struct SharedContext {
+  CacheNotes cache_notes{};
+  /// Explaining a denied request costs a query.
+  base::Throttle explanations{std::chrono::milliseconds(100), std::chrono::seconds(10)};
 };
 
 /// What an API may have beside backend and agent; endpoints that need what is missing are not available.
@@ -56,6 +66,10 @@ struct Surroundings {
   SiteBundle site{};
   model::LeafSource* leaves = nullptr;
   std::function<model::ProxyStatus(const std::string& proxy_id)> proxy_status{};
+  std::shared_ptr<SharedContext> shared = std::make_shared<SharedContext>();
+  metrics::Buffer* timings = nullptr;          ///< this loop's way into `metrics`
+  const std::string* default_token = nullptr;  ///< replaces that of `control`
+  std::function<Status()> admit_write{};       ///< fails while the server sheds writes
 };
 
 /// What all endpoints of one API work with. Threads: the loop's.
@@ -66,11 +80,10 @@ struct Context {
   const Options options;
   const Surroundings around{};
   http1::HeaderBlock common_headers{};  ///< those of every answer of an endpoint
-  CacheNotes cache_notes{};
+  CacheNotes& cache_notes = around.shared->cache_notes;
   std::unique_ptr<Renderings> renderings{};  ///< never null
   Feeds feeds{env};
   env::DelayedTasks later{env};
-  Duration explained_until{};  ///< each refusal that is explained counts for a while
   acl::RuleIndex explained_rules{};
   BoundSessions bound_sessions{backend};
   live::Streams live{*this};

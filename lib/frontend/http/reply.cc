@@ -21,7 +21,11 @@ void Reply::time_into(std::uint16_t row) {
 void Reply::note_time() const {
   if (timing_ == kUntimed) return;
   constexpr double kMicrosPerMilli = 1000;
-  context_->around.metrics->add(context_->timings[timing_], (microseconds() - began_) / kMicrosPerMilli);
+  const double elapsed = (microseconds() - began_) / kMicrosPerMilli;
+  const Surroundings& around = context_->around;
+  if (around.timings != nullptr && context_->env.on_loop())
+    return around.timings->add(context_->timings[timing_], elapsed);
+  around.metrics->add(context_->timings[timing_], elapsed);
 }
 
 http1::ResponseStream Reply::stream(http1::Response head) && {

@@ -68,8 +68,10 @@ std::string Request::token() const {
   if (!headers.token.empty()) return std::string(headers.token);
   if (const std::string_view token = bearer_token(headers.authorization); !token.empty())
     return std::string(token);
+  if (!context.options.acl_enabled) return {};
+  if (context.around.default_token != nullptr) return *context.around.default_token;
   const model::AgentControl* control = context.around.control;
-  return context.options.acl_enabled && control != nullptr ? control->default_token() : std::string();
+  return control != nullptr ? control->default_token() : std::string();
 }
 
 Call Request::call() const {

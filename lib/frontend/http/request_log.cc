@@ -18,9 +18,6 @@ namespace {
 
 constexpr std::string_view kUnit = "agent.http";
 
-/// To explain a refusal takes a question: ten a second, and a hundred at once.
-constexpr Duration kExplanationCost = std::chrono::milliseconds(100);
-constexpr Duration kExplanationBurst = std::chrono::seconds(10);
 /// Longer names stand in no header.
 constexpr std::size_t kLongestName = 1024;
 
@@ -119,9 +116,8 @@ class LoggedExchange final : public http1::Exchange {
     (void)params.parse(split_target(target_).query);
     cure.is_prefix = lacking.resource == acl::Resource::kKey && (params.has("recurse") || params.has("keys"));
     response.headers.add("X-Discovery-Would-Allow", acl::to_string(cure));
-    const Duration now = env_.clock().monotonic();
-    if (context_.explained_until > now + kExplanationBurst) return pass_on(std::move(response));
-    context_.explained_until = std::max(context_.explained_until, now) + kExplanationCost;
+    if (!context_.around.shared->explanations.allow(env_.clock().monotonic()))
+      return pass_on(std::move(response));
 
     const model::GetAclRecord own{.kind = model::AclKind::kToken,
                                   .secret = token_.empty() ? std::string(model::kAnonymousSecret) : token_,

@@ -79,11 +79,11 @@ void Connection::choose_route() {
 
 bool Connection::pick_endpoint() {
   for (const Target& target : route_->targets) {
-    const std::shared_ptr<Balancer>& balancer = listener_->balancers.at({target.id, target.policy});
+    const std::shared_ptr<SharedBalancer>& balancer = listener_->balancers.at({target.id, target.policy});
     const std::optional<Pick> pick = balancer->pick(target.endpoints, {.avoid = tried_});
     if (!pick) continue;
     if (std::find(tried_.begin(), tried_.end(), pick->ticket) != tried_.end()) {
-      balancer->done(pick->ticket, {.known = false});
+      balancer->release(pick->ticket);
       continue;
     }
     tried_.push_back(pick->ticket);
@@ -96,7 +96,7 @@ bool Connection::pick_endpoint() {
 }
 
 void Connection::release_endpoint() {
-  if (balancer_) std::exchange(balancer_, nullptr)->done(tried_.back(), {.known = false});
+  if (balancer_) std::exchange(balancer_, nullptr)->release(tried_.back());
 }
 
 void Connection::dial_upstream(const std::string& last_failure) {

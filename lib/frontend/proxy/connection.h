@@ -2,6 +2,7 @@
 
 #include <map>
 #include <memory>
+#include <mutex>
 #include <optional>
 #include <string>
 #include <vector>
@@ -15,7 +16,7 @@
 
 namespace discovery::proxy {
 
-/// What all connections of a proxy share. It always holds the latest configuration.
+/// What a proxy's connections on one loop share. It always holds the latest configuration.
 struct ProxyState {
   env::Env& env;
   health::Dialer dialer{env};
@@ -23,11 +24,30 @@ struct ProxyState {
   std::shared_ptr<const proxycfg::ProxyConfig> config{};
 };
 
+/// A balancer that all loops share, so that they see each other's open connections. Threads: safe.
+class SharedBalancer {
+ public:
+  explicit SharedBalancer(BalancerPtr balancer) : balancer_(std::move(balancer)) {}
+
+  std::optional<Pick> pick(const std::shared_ptr<const Instances>& view, const PickOptions& options) {
+    const std::lock_guard lock(mutex_);
+    return balancer_->pick(view, options);
+  }
+  void release(std::uint64_t ticket) {
+    const std::lock_guard lock(mutex_);
+    balancer_->done(ticket, {.known = false});
+  }
+
+ private:
+  std::mutex mutex_;
+  const BalancerPtr balancer_;
+};
+
 /// One version of a listener's configuration.
 struct ListenerState {
   ListenerPlan plan{};
   /// By target ID and policy; versions share them.
-  std::map<std::pair<std::string, std::string>, std::shared_ptr<Balancer>> balancers{};
+  std::map<std::pair<std::string, std::string>, std::shared_ptr<SharedBalancer>> balancers{};
 };
 
 /// One accepted connection: dialing, the handshake, the check of the peer, and relaying. Threads: the loop's.
@@ -68,7 +88,7 @@ class Connection {
   const Target* target_ = nullptr;
   const Instance* endpoint_ = nullptr;
   std::vector<std::uint64_t> tried_;  // tickets; the last one is open at `balancer_`
-  std::shared_ptr<Balancer> balancer_;
+  std::shared_ptr<SharedBalancer> balancer_;
   const std::string name_;
   const env::Endpoint client_;
   std::unique_ptr<env::Stream> accepted_, dialed_;

@@ -14,8 +14,21 @@ BalancerPtr make_balancer(std::string_view policy, std::uint64_t seed) {
 
 }  // namespace
 
-Proxy::Proxy(env::Env& env, std::function<void(const Status&)> failed)
-    : state_{env}, failed_(std::move(failed)) {}
+Proxy::Proxy(env::Env& env, std::function<void(const Status&)> failed, std::size_t loops)
+    : loops_(env, loops), state_{env}, failed_(std::move(failed)), by_loop_(loops + 1) {
+  loops_.set_up_each([this](env::Loop& loop) {
+    ProxyState& state = (by_loop_[loop.number()] = std::make_unique<PerLoop>(loop))->state;
+    state.tls = state_.tls;
+    state.config = state_.config;
+  });
+}
+
+void Proxy::share_config(PerLoop& with) {
+  with.loop.send([&with, tls = state_.tls, config = state_.config] {
+    with.state.tls = tls;
+    with.state.config = config;
+  });
+}
 
 void Proxy::apply(const proxycfg::Snapshot& snapshot) {
   const bool first = !state_.config;
@@ -24,6 +37,9 @@ void Proxy::apply(const proxycfg::Snapshot& snapshot) {
     if (!status.ok() && first) return failed_(status);
     if (!status.ok()) log(Level::kError, "keeping the previous certificates: " + status.message());
     state_.config = snapshot.config;
+    for (const auto& each : by_loop_) {
+      if (each) share_config(*each);
+    }
   }
   Plan plan = make_plan(snapshot);
   for (const std::string& warning : plan.warnings) {
@@ -55,7 +71,8 @@ void Proxy::configure(Port& port, ListenerPlan plan) {
       const std::pair key(target.id, target.policy);
       const bool known = port.state && port.state->balancers.contains(key);
       next->balancers[key] =
-          known ? port.state->balancers.at(key) : make_balancer(target.policy, state_.env.random().next());
+          known ? port.state->balancers.at(key)
+                : std::make_shared<SharedBalancer>(make_balancer(target.policy, state_.env.random().next()));
     }
   }
   port.state = std::move(next);
@@ -89,16 +106,20 @@ Status Proxy::listen(Port& port, const health::Dialer::Addresses& addresses) {
 
 void Proxy::accept(Port& port, std::unique_ptr<env::Stream> stream) {
   const ListenerPlan& plan = port.state->plan;
-  if (*port.open >= plan.max_connections)
+  if (std::cmp_greater(port.open.use_count(), plan.max_connections))
     return log_connection(Level::kWarn, plan.name + ": refused a connection: the limit of " +
                                             std::to_string(plan.max_connections) + " is reached");
-  ++*port.open;
-  const auto connection = connections_.emplace(connections_.end(), state_, port.state, std::move(stream));
-  connection->start([this, connection, count = port.open](Level level, const std::string& line) {
-    if (!line.empty()) log_connection(level, line);
-    --*count;
-    connections_.erase(connection);
-  });
+  dealer_.deal(std::move(stream),
+               [this, listener = port.state, count = port.open](env::Loop& loop, auto dealt) {
+                 PerLoop& here = *by_loop_[loop.number()];
+                 const auto connection =
+                     here.connections.emplace(here.connections.end(), here.state, listener, std::move(dealt));
+                 connection->start([this, &here, connection, count](Level level, const std::string& line) {
+                   if (!line.empty())
+                     here.loop.send_to_main([this, level, line] { log_connection(level, line); });
+                   here.connections.erase(connection);
+                 });
+               });
 }
 
 void Proxy::log(Level level, const std::string& line) { state_.env.log().write(level, "proxy", line); }

@@ -5,7 +5,9 @@
 #include <map>
 #include <memory>
 #include <string>
+#include <vector>
 
+#include "lib/foundation/env/loops.h"
 #include "lib/frontend/proxy/connection.h"
 
 namespace discovery::proxy {
@@ -19,8 +21,10 @@ class Proxy {
   static constexpr int kMaxWarningsPerSecond = 10;
 
   /// `failed` is called if the first snapshot's certificate or public listener is unusable. It must not
-  /// destroy the proxy. Other failures are logged and retried.
-  Proxy(env::Env& env, std::function<void(const Status&)> failed);
+  /// destroy the proxy. Other failures are logged and retried. Connections are spread over `loops` event
+  /// loops.
+  Proxy(env::Env& env, std::function<void(const Status&)> failed, std::size_t loops = 1);
+  ~Proxy() { loops_.stop(); }
   Proxy(const Proxy&) = delete;
   Proxy& operator=(const Proxy&) = delete;
 
@@ -30,8 +34,7 @@ class Proxy {
  private:
   struct Port {
     std::shared_ptr<const ListenerState> state;
-    std::shared_ptr<std::size_t> open =
-        std::make_shared<std::size_t>();  ///< connections, which may outlive it
+    std::shared_ptr<const void> open = std::make_shared<bool>();  ///< each connection holds a copy
     bool required = false;
     std::string failure;
     std::unique_ptr<health::Dialer::Attempt> lookup;
@@ -39,6 +42,14 @@ class Proxy {
     std::unique_ptr<env::Listener> socket;
   };
 
+  struct PerLoop {
+    explicit PerLoop(env::Loop& on) : loop(on), state{on.env()} {}
+    env::Loop& loop;
+    ProxyState state;
+    std::list<Connection> connections;
+  };
+
+  void share_config(PerLoop& with);
   void configure(Port& port, ListenerPlan plan);
   void open(Port& port);
   Status listen(Port& port, const health::Dialer::Addresses& addresses);
@@ -46,13 +57,15 @@ class Proxy {
   void log(Level level, const std::string& line);
   void log_connection(Level level, const std::string& line);
 
+  env::Loops loops_;
+  env::Dealer dealer_{loops_};
   ProxyState state_;
   const std::function<void(const Status&)> failed_;
   Warnings warnings_;  // already logged
   Duration warning_window_end_{};
   int warnings_in_window_ = 0;
   std::map<std::string, Port> ports_;
-  std::list<Connection> connections_;
+  std::vector<std::unique_ptr<PerLoop>> by_loop_;  // null until the loop starts; never resized
 };
 
 }  // namespace discovery::proxy

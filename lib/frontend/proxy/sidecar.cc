@@ -11,11 +11,12 @@
 
 namespace discovery::proxy {
 
-Sidecar::Sidecar(remote::RemoteBackend& backend, const std::function<void(const Status&)>& failed)
+Sidecar::Sidecar(remote::RemoteBackend& backend, const std::function<void(const Status&)>& failed,
+                 std::size_t loops)
     : backend_(backend),
       link_(backend.link()),
       failed_(failed),
-      proxy_(link_.env(), failed),
+      proxy_(link_.env(), failed, loops),
       timer_(link_.env().make_timer()) {}
 
 void Sidecar::configure(model::ServicePtr service) {

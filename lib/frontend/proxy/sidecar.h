@@ -14,7 +14,8 @@ namespace discovery::proxy {
 class Sidecar final : private proxycfg::Observer {
  public:
   /// `backend` outlives it. `failed` is called if the proxy cannot start, and must not destroy it.
-  Sidecar(remote::RemoteBackend& backend, const std::function<void(const Status&)>& failed);
+  Sidecar(remote::RemoteBackend& backend, const std::function<void(const Status&)>& failed,
+          std::size_t loops = 1);
 
   /// Runs as the proxy that is registered with this ID, following its changes.
   void follow(const std::string& proxy_id) { fetch(proxy_id, {}); }

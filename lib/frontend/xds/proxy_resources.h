@@ -7,7 +7,7 @@
 
 namespace discovery::xds {
 
-/// The encoded resources of one proxy, kept current from its snapshots. Threads: the loop's.
+/// The encoded resources of one proxy, kept current from its snapshots. Threads: a value.
 class ProxyResources {
  public:
   /// If the snapshot cannot be used, returns why, and applies only its instances to the last good one.

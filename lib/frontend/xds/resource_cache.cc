@@ -4,24 +4,34 @@
 #include "lib/foundation/base/strings.h"
 
 namespace discovery::xds {
-namespace {
 
-/// Adds `resource` to `index`, and returns a pointer to it whose last copy removes the entry.
-template <class Index>
-ResourcePtr remember(Index& index, typename Index::key_type key, ResourcePtr resource) {
-  const auto position = index.try_emplace(std::move(key)).first;
+template <class Table>
+ResourcePtr ResourceCache::find(Table& table, const typename Table::key_type& key) {
+  const std::lock_guard lock(mutex_);
+  const auto found = table.find(key);
+  return found == table.end() ? nullptr : found->second.lock();
+}
+
+/// Returns a pointer to `resource`, or to another thread's equal one, whose last copy removes the entry.
+template <class Table>
+ResourcePtr ResourceCache::remember(Table& table, typename Table::key_type key, ResourcePtr resource) {
   const Resource* const address = resource.get();
-  ResourcePtr handle(
-      address, [&index, position, owner = std::move(resource)](const Resource*) { index.erase(position); });
-  position->second = handle;
+  ResourcePtr handle(address, [this, &table, key, owner = std::move(resource)](const Resource*) mutable {
+    owner.reset();  // it may be a handle too, so not under the lock
+    const std::lock_guard lock(mutex_);
+    const auto found = table.find(key);
+    if (found != table.end() && found->second.expired()) table.erase(found);
+  });
+  const std::lock_guard lock(mutex_);
+  std::weak_ptr<const Resource>& entry = table[std::move(key)];
+  if (ResourcePtr other = entry.lock()) return other;
+  entry = handle;
   return handle;
 }
 
-}  // namespace
-
 Result<ResourcePtr> ResourceCache::encode(ResourceType type, const envoy::Resource& source) {
   std::pair key(type, base::sha256(source.json) + source.name);
-  if (const auto found = by_text_.find(key); found != by_text_.end()) return found->second.lock();
+  if (ResourcePtr known = find(by_text_, key)) return known;
   Result<std::string> bytes = schema_.encode(kTypeUrls[type], source.json);
   if (!bytes.ok()) {
     return invalid_argument((source.origin.empty() ? "" : source.origin + ": ") +
@@ -37,7 +47,7 @@ Result<ResourcePtr> ResourceCache::encode(const envoy::Assignment& assignment,
                                           const proxycfg::Snapshot& snapshot) {
   std::pair key(std::vector<proxycfg::InstancesPtr>(), assignment);
   for (const proxycfg::InstanceKey& list : assignment.lists) key.first.push_back(snapshot.instances.at(list));
-  if (const auto found = by_lists_.find(key); found != by_lists_.end()) return found->second.lock();
+  if (ResourcePtr known = find(by_lists_, key)) return known;
   Result<ResourcePtr> resource =
       encode(kEndpoints, {assignment.name, envoy::render_assignment(assignment, snapshot)});
   if (!resource.ok()) return resource;

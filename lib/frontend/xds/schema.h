@@ -11,7 +11,7 @@ namespace discovery::xds {
 /// The files in schema/ as a serialized FileDescriptorSet. The build generates its definition.
 std::string_view descriptor_set();
 
-/// Converts messages of Envoy's API from JSON to protobuf. Threads: one at a time.
+/// Converts messages of Envoy's API from JSON to protobuf. Threads: safe.
 class Schema {
  public:
   Schema();

@@ -5,6 +5,7 @@
 #include "lib/agent/proxycfg/directory.h"
 #include "lib/agent/proxycfg/manager.h"
 #include "lib/foundation/base/lifetime.h"
+#include "lib/foundation/env/loops.h"
 #include "lib/foundation/metrics/registry.h"
 #include "lib/model/agent/server_view.h"
 #include "lib/net/grpc/server.h"
@@ -26,6 +27,8 @@ class Service {
     proxycfg::Manager& manager;
     metrics::Registry& metrics;
     model::ServerView view{};  ///< for proxies that are only in the catalog
+    /// Where resources are built; null: on `env`. They must be stopped before the service is destroyed.
+    env::Loops* loops = nullptr;
   };
 
   explicit Service(const Parts& parts);

@@ -73,6 +73,7 @@ void Stream::read_node(std::string_view message) {
 void Stream::require_service(const std::string& service) {
   if (std::exchange(service_, service) != service) {
     snapshot_ = nullptr;
+    building_.reset();
     resources_ = {};
     build_status_ = {};
     state_->set_resources({});
@@ -112,7 +113,7 @@ void Stream::on_identity(const Result<model::Answer>& answer) {
   if (!verdict.ok()) return definite ? fail(verdict) : schedule_check(kCheckRetryDelay);
   if (!node_id_) return;
   watch();
-  if (snapshot_ && call_.writable()) apply_snapshot();
+  if (snapshot_ && !building_ && call_.writable()) build_resources();
   report_outcome();
   while (call_.writable()) {
     const std::optional<Response> response = state_->next_response();
@@ -129,9 +130,27 @@ void Stream::schedule_check(Duration delay) {
   });
 }
 
-void Stream::apply_snapshot() {
+/// On the least busy loop. Snapshots that arrive meanwhile coalesce.
+void Stream::build_resources() {
+  const env::Dealer::Seat loop = context_.builders.assign();
+  auto finish =
+      building_.emplace().guard([this, later = !loop->is_main()](ProxyResources built, Status status) {
+        building_.reset();
+        use_resources(std::move(built), std::move(status));
+        if (later) check_token();
+      });
+  loop->send([loop, finish, &cache = context_.cache, built = resources_,
+              snapshot = std::exchange(snapshot_, nullptr)]() mutable {
+    Status status = built.update(snapshot, cache);
+    loop->send_to_main([finish, built = std::move(built), status = std::move(status)]() mutable {
+      finish(std::move(built), std::move(status));
+    });
+  });
+}
+
+void Stream::use_resources(ProxyResources built, Status status) {
   const std::vector<std::string> warned = resources_.warnings();
-  Status status = resources_.update(std::exchange(snapshot_, nullptr), context_.cache);
+  resources_ = std::move(built);
   state_->set_resources(resources_.current());
   for (const std::string& warning : resources_.warnings()) {
     if (std::find(warned.begin(), warned.end(), warning) == warned.end())

@@ -18,6 +18,8 @@ namespace discovery::xds {
 struct StreamContext : Service::Parts {
   explicit StreamContext(const Service::Parts& parts) : Service::Parts(parts) {}
 
+  env::Loops only_main{env, 1};
+  env::Dealer builders{loops != nullptr ? *loops : only_main};
   ResourceCache cache;
   std::uint32_t streams = 0, streams_with_token = 0;
 };
@@ -63,7 +65,8 @@ class Stream : public grpc::CallHandler {
   void read_node(std::string_view message);
   void on_identity(const Result<model::Answer>& answer);
   void schedule_check(Duration delay);
-  void apply_snapshot();
+  void build_resources();
+  void use_resources(ProxyResources built, Status status);
   void report_outcome();
 
   StreamContext& context_;
@@ -75,6 +78,7 @@ class Stream : public grpc::CallHandler {
   proxycfg::SnapshotPtr snapshot_;  ///< not yet applied
   ProxyResources resources_;
   Status build_status_;
+  std::optional<base::Lifetime> building_;  ///< resetting it discards the running build
   std::array<std::string, kTypeCount> logged_rejections_;
   std::optional<std::string> reported_;
   std::optional<Duration> opened_at_;  ///< until the first resources are built

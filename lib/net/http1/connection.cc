@@ -66,7 +66,7 @@ bool is_other_protocol(std::string_view start) {
 
 Connection::Connection(ServerState& server, std::unique_ptr<env::Stream> stream, std::string address)
     : server_(&server), stream_(std::move(stream)), address_(std::move(address)) {
-  server_->joined(all_link_, address_);
+  server_->joined(all_link_);
 }
 
 Connection::~Connection() = default;
@@ -364,7 +364,7 @@ void Connection::note_memory() {
   std::size_t bytes = beyond_small(in_.capacity());
   if (incoming_) bytes += beyond_small(incoming_->request.body.capacity());
   if (incoming_) bytes += beyond_small(incoming_->normalized_head.capacity());
-  if (bytes != held_) server_->holds(load_link_, held_, bytes);
+  if (bytes != held_) server_->holds(*this, held_, bytes);
 }
 
 /// While a request comes in.

@@ -19,7 +19,7 @@ class EndListeners {
   bool add(std::weak_ptr<EndListener> listener) {
     if (all_.size() == all_.capacity()) std::erase_if(all_, [](const auto& one) { return one.expired(); });
     if (all_.size() >= kMax) return false;
-    all_.push_back(std::move(listener));
+    if (!listener.expired()) all_.push_back(std::move(listener));
     return true;
   }
 
@@ -30,7 +30,7 @@ class EndListeners {
   /// Calls and forgets them; later, since they may do anything. Not at shutdown, when no client has left.
   void notify(ServerState& server) {
     if (all_.empty() || server.closing) return;
-    server.env.post([listeners = std::exchange(all_, {})] {
+    server.group.home().post([listeners = std::exchange(all_, {})] {
       for (const std::weak_ptr<EndListener>& weak : listeners) {
         if (const auto listener = weak.lock()) listener->on_connection_end();
       }

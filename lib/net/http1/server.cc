@@ -1,5 +1,6 @@
 #include "lib/net/http1/server.h"
 
+#include <deque>
 #include <string>
 #include <utility>
 #include <vector>
@@ -20,10 +21,43 @@ constexpr std::string_view kTooManyConnectionsHead =
 
 }  // namespace
 
+ServerCounters& ServerCounters::operator+=(const ServerCounters& other) {
+  open += other.open;
+  waiting += other.waiting;
+  accepted += other.accepted;
+  requests += other.requests;
+  refused_total += other.refused_total;
+  pushed_out += other.pushed_out;
+  refused_per_address += other.refused_per_address;
+  bad_requests += other.bad_requests;
+  bodies_too_large += other.bodies_too_large;
+  incoming_bytes += other.incoming_bytes;
+  outgoing_bytes += other.outgoing_bytes;
+  cut_incoming += other.cut_incoming;
+  cut_outgoing += other.cut_outgoing;
+  refused_answers += other.refused_answers;
+  out_of_memory += other.out_of_memory;
+  timed_out += other.timed_out;
+  disconnects += other.disconnects;
+  unanswered += other.unanswered;
+  return *this;
+}
+
 class Server::Impl {
  public:
-  Impl(env::Env& env, const ServerOptions& options, Handler& handler)
-      : state_(env, options, handler), ticker_(env.make_timer()), ender_(env.make_timer()) {}
+  struct Arrival {
+    std::unique_ptr<env::Stream> stream;
+    ServerGroup::Reservation reservation;
+    AlternateProtocol alternate;
+  };
+  /// Connections that wait while other loops look for an idle one to close.
+  static constexpr std::size_t kMaxAwaitingRoom = 16;
+
+  Impl(env::Env& env, const ServerOptions& options, Handler& handler, ServerGroup* group)
+      : own_group_(env),
+        state_(env, options, handler, group != nullptr ? *group : own_group_),
+        ticker_(env.make_timer()),
+        ender_(env.make_timer()) {}
   Impl(const Impl&) = delete;
   Impl& operator=(const Impl&) = delete;
   ~Impl() {
@@ -35,8 +69,25 @@ class Server::Impl {
 
   void serve(std::unique_ptr<env::Listener> listener, const AlternateProtocol& alternate) {
     listeners_.push_back(std::move(listener));
-    listeners_.back()->start(
-        [this, alternate](std::unique_ptr<env::Stream> stream) { accept(std::move(stream), alternate); });
+    listeners_.back()->start([this, alternate](std::unique_ptr<env::Stream> stream) {
+      auto reservation = state_.group.reserve(stream->remote(), state_.options.max_connections_per_address);
+      accept({std::move(stream), std::move(reservation), alternate});
+    });
+  }
+
+  void accept(Arrival arrival) {
+    ++state_.counters.accepted;
+    if (try_admit(arrival)) return;
+    if (awaiting_room_.size() >= kMaxAwaitingRoom) {
+      ++state_.counters.refused_total;
+      return;
+    }
+    awaiting_room_.push_back(std::move(arrival));
+    state_.ask_others([](ServerState& other) { return other.push_out_idle(); },
+                      [this] {
+                        if (!try_admit(awaiting_room_.front())) ++state_.counters.refused_total;
+                        awaiting_room_.pop_front();
+                      });
   }
 
   void shutdown(Duration grace, UniqueFunction<void()> done) {
@@ -54,20 +105,24 @@ class Server::Impl {
   }
 
  private:
-  void accept(std::unique_ptr<env::Stream> stream, const AlternateProtocol& alternate) {
-    ServerCounters& counters = state_.counters;
-    ++counters.accepted;
-    if (counters.open >= state_.options.max_connections && !state_.push_out_idle()) {
-      ++counters.refused_total;
-      return;
+  bool try_admit(Arrival& arrival) {
+    if (state_.closing) return false;
+    while (!state_.group.open_connection(state_.options.max_connections)) {
+      if (!state_.push_out_idle()) return false;
     }
+    begin(std::move(arrival.stream), std::move(arrival.reservation), arrival.alternate);
+    return true;
+  }
+
+  void begin(std::unique_ptr<env::Stream> stream, ServerGroup::Reservation reservation,
+             const AlternateProtocol& alternate) {
+    ServerCounters& counters = state_.counters;
     if (counters.open == 0) {
       state_.refresh();
       tick_later();
     }
-    const env::Endpoint& remote = stream->remote();
-    std::string address = remote.is_unix() ? std::string() : remote.address;
-    const bool refused = !state_.has_room_for(address);
+    const bool refused = reservation.refused();
+    std::string address = ServerGroup::commit(std::move(reservation));
     if (refused) ++counters.refused_per_address;
     if (alternate.is_spoken_on != nullptr && alternate.is_spoken_on(*stream))
       return alternate.serve(state_, std::move(stream), refused);
@@ -94,18 +149,24 @@ class Server::Impl {
     while (Supervised* connection = state_.connections.front()) connection->cut();
   }
 
+  ServerGroup own_group_;
   ServerState state_;
+  std::deque<Arrival> awaiting_room_;
   std::unique_ptr<env::Timer> ticker_;
   std::unique_ptr<env::Timer> ender_;
   std::vector<std::unique_ptr<env::Listener>> listeners_;
 };
 
-Server::Server(env::Env& env, ServerOptions options, Handler& handler)
-    : impl_(std::make_unique<Impl>(env, options, handler)) {}
+Server::Server(env::Env& env, ServerOptions options, Handler& handler, ServerGroup* group)
+    : impl_(std::make_unique<Impl>(env, options, handler, group)) {}
 Server::~Server() = default;
 
 void Server::serve(std::unique_ptr<env::Listener> listener, const AlternateProtocol& alternate) {
   impl_->serve(std::move(listener), alternate);
+}
+void Server::accept(std::unique_ptr<env::Stream> stream, ServerGroup::Reservation reservation,
+                    const AlternateProtocol& alternate) {
+  impl_->accept({std::move(stream), std::move(reservation), alternate});
 }
 void Server::set_options(const ServerOptions& options) { impl_->state().options = options; }
 void Server::shutdown(Duration grace, UniqueFunction<void()> done) {

@@ -12,8 +12,10 @@
 #include <discovery/async.h>
 #include <discovery/types.h>
 
+#include "lib/foundation/base/counter.h"
 #include "lib/foundation/env/env.h"
 #include "lib/net/http1/handler.h"
+#include "lib/net/http1/server_group.h"
 
 namespace discovery::http1 {
 
@@ -43,24 +45,27 @@ struct ServerOptions {
 
 /// What a server has seen. Gauges go up and down, the others only up.
 struct ServerCounters {
-  std::uint64_t open = 0;     ///< gauge: connections
-  std::uint64_t waiting = 0;  ///< gauge: requests that a handler has not yet answered
-  std::uint64_t accepted = 0;
-  std::uint64_t requests = 0;             ///< handed to the handler
-  std::uint64_t refused_total = 0;        ///< over max_connections, and no other one was idle
-  std::uint64_t pushed_out = 0;           ///< idle, to make room for another one
-  std::uint64_t refused_per_address = 0;  ///< over max_connections_per_address
-  std::uint64_t bad_requests = 0;         ///< answered here: malformed, too long a head, unknown coding
-  std::uint64_t bodies_too_large = 0;
-  std::uint64_t incoming_bytes = 0;   ///< gauge: see max_incoming_bytes
-  std::uint64_t outgoing_bytes = 0;   ///< gauge: see max_outgoing_bytes
-  std::uint64_t cut_incoming = 0;     ///< cut off because of max_incoming_bytes
-  std::uint64_t cut_outgoing = 0;     ///< cut off because of max_outgoing_bytes
-  std::uint64_t refused_answers = 0;  ///< 503 because of max_outgoing_bytes
-  std::uint64_t out_of_memory = 0;    ///< requests that the system had no memory for: 503 or cut off
-  std::uint64_t timed_out = 0;        ///< cut off by one of the four timeouts
-  std::uint64_t disconnects = 0;      ///< clients that went before their answer
-  std::uint64_t unanswered = 0;       ///< Responders destroyed before their client had gone (answered 500)
+  base::Counter open;     ///< gauge: connections
+  base::Counter waiting;  ///< gauge: requests that a handler has not yet answered
+  base::Counter accepted;
+  base::Counter requests;             ///< handed to the handler
+  base::Counter refused_total;        ///< over max_connections, and no other one was idle
+  base::Counter pushed_out;           ///< idle, to make room for another one
+  base::Counter refused_per_address;  ///< over max_connections_per_address
+  base::Counter bad_requests;         ///< answered here: malformed, too long a head, unknown coding
+  base::Counter bodies_too_large;
+  base::Counter incoming_bytes;   ///< gauge: see max_incoming_bytes
+  base::Counter outgoing_bytes;   ///< gauge: see max_outgoing_bytes
+  base::Counter cut_incoming;     ///< cut off because of max_incoming_bytes
+  base::Counter cut_outgoing;     ///< cut off because of max_outgoing_bytes
+  base::Counter refused_answers;  ///< 503 because of max_outgoing_bytes
+  base::Counter out_of_memory;    ///< requests that the system had no memory for: 503 or cut off
+  base::Counter timed_out;        ///< cut off by one of the four timeouts
+  base::Counter disconnects;      ///< clients that went before their answer
+  base::Counter unanswered;       ///< Responders destroyed before their client had gone (answered 500)
+
+  /// The gauges of bytes are meaningful only as the sum over a ServerGroup.
+  ServerCounters& operator+=(const ServerCounters& other);
 };
 
 class ServerState;
@@ -78,13 +83,17 @@ struct AlternateProtocol {
 /// Responders that are still held elsewhere go on to nowhere, harmlessly.
 class Server {
  public:
-  Server(env::Env& env, ServerOptions options, Handler& handler);
+  /// The limits hold for all servers of `group` together, which outlives them; null: for this one.
+  Server(env::Env& env, ServerOptions options, Handler& handler, ServerGroup* group = nullptr);
   ~Server();
   Server(const Server&) = delete;
   Server& operator=(const Server&) = delete;
 
   /// Serves the connections of a listener as well.
   void serve(std::unique_ptr<env::Listener> listener, const AlternateProtocol& alternate = {});
+  /// Serves one connection, or answers 429 if its reservation was refused.
+  void accept(std::unique_ptr<env::Stream> stream, ServerGroup::Reservation reservation,
+              const AlternateProtocol& alternate = {});
 
   /// Changes the limits, for connections and requests to come.
   void set_options(const ServerOptions& options);
@@ -93,6 +102,7 @@ class Server {
   /// `grace`. Then calls `done`, from the loop; destroying the server drops it. Call it once.
   void shutdown(Duration grace, UniqueFunction<void()> done);
 
+  /// Threads: any.
   const ServerCounters& counters() const noexcept;
 
  private:

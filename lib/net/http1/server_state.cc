@@ -9,8 +9,24 @@
 
 namespace discovery::http1 {
 
-ServerState::ServerState(env::Env& world, const ServerOptions& limits, Handler& requests)
-    : env(world), handler(requests), options(limits), room_(world.make_timer()) {}
+ServerState::ServerState(env::Env& world, const ServerOptions& limits, Handler& requests, ServerGroup& shared)
+    : env(world), handler(requests), group(shared), options(limits), room_(world.make_timer()) {
+  group.add_server(*this);
+}
+
+void ServerState::ask_others(std::function<bool(ServerState&)> attempt, UniqueFunction<void()> done) {
+  if (&group.next_server(*this) == this) return done();
+  pass_on(*this, std::move(attempt), std::move(done));
+}
+
+void ServerState::pass_on(ServerState& origin, std::function<bool(ServerState&)> attempt,
+                          UniqueFunction<void()> done) {
+  ServerState& next = group.next_server(*this);
+  next.post([&origin, &next, attempt = std::move(attempt), done = std::move(done)]() mutable {
+    if (&next == &origin || attempt(next)) return origin.post(std::move(done));
+    next.pass_on(origin, std::move(attempt), std::move(done));
+  });
+}
 
 void ServerState::refresh() {
   if (!reserve_) reserve_.reset(new (std::nothrow) char[kReserve]);
@@ -48,25 +64,16 @@ Duration ServerState::timeout_of(Wait what) const noexcept {
   return {};
 }
 
-bool ServerState::has_room_for(const std::string& address) const {
-  if (address.empty() || options.max_connections_per_address == 0) return true;
-  const auto found = per_address_.find(address);
-  return found == per_address_.end() || found->second < options.max_connections_per_address;
-}
-
-void ServerState::joined(base::ListLink<Supervised>& link, const std::string& address) {
+void ServerState::joined(base::ListLink<Supervised>& link) {
   connections.push_back(link);
   ++counters.open;
-  if (!address.empty()) ++per_address_[address];
 }
 
 void ServerState::left(base::ListLink<Supervised>& link, const std::string& address) {
   link.unlink();
   --counters.open;
-  if (!address.empty()) {
-    const auto found = per_address_.find(address);
-    if (--found->second == 0) per_address_.erase(found);
-  }
+  group.release(address);
+  group.close_connection();
   if (counters.open == 0) report_empty();
 }
 
@@ -88,57 +95,54 @@ bool ServerState::push_out_idle() {
   return true;
 }
 
-void ServerState::holds(base::ListLink<Supervised>& link, std::size_t& held, std::size_t bytes) {
+void ServerState::holds(Supervised& holder, std::size_t& held, std::size_t bytes) {
+  if (bytes == held) return;
+  const std::size_t total = group.resize_upload({this, &holder}, held, bytes);
   counters.incoming_bytes += bytes - held;  // the difference may be negative, and wraps twice then
   held = bytes;
-  if (bytes == 0) return link.unlink();
-  if (!link.linked()) incoming_large_.push_back(link);
-  if (counters.incoming_bytes <= options.max_incoming_bytes || std::exchange(room_wanted_, true)) return;
+  if (bytes == 0 || total <= options.max_incoming_bytes || std::exchange(room_wanted_, true)) return;
   // Soon, since those that are cut off may be anywhere in their work now.
   room_->start(Duration::zero(), [this] { make_room_for_incoming(nullptr); });
 }
 
 void ServerState::make_room_for_incoming(const Supervised* spared) {
   room_wanted_ = false;
-  while (counters.incoming_bytes > options.max_incoming_bytes) {
-    Supervised* first = incoming_large_.front();
-    if (first == nullptr) return;
-    Supervised* const second = base::IntrusiveList<Supervised>::next(first->load_link());
-    if (second == nullptr) return;
-    if (first == spared) first = second;
+  while (true) {
+    const ServerGroup::Upload oldest = group.upload_to_cut(options.max_incoming_bytes, spared);
+    if (oldest.server == nullptr) return;
+    if (oldest.server != this)
+      return oldest.server->post([oldest] { oldest.server->make_room_for_incoming(nullptr); });
     ++counters.cut_incoming;
-    first->cut();
+    oldest.holder->cut();
   }
 }
 
 bool ServerState::has_room_to_send(std::string_view body) {
-  const auto fits = [&] {
-    return counters.outgoing_bytes == 0 || senders_.contains(body.data()) ||
-           counters.outgoing_bytes + body.size() <= options.max_outgoing_bytes;
-  };
-  while (!fits()) {
-    Supervised* const slowest = outgoing_.front();
-    if (slowest == nullptr || slowest->slice_begun() + kSlowSlice > now) {
-      ++counters.refused_answers;
-      return false;
-    }
-    ++counters.cut_outgoing;
-    slowest->cut();
+  while (!group.fits_download(body, options.max_outgoing_bytes)) {
+    if (cut_slow_download()) continue;
+    ++counters.refused_answers;
+    ask_others(&ServerState::cut_slow_download, [] {});  // makes room for the client's retry
+    return false;
   }
+  return true;
+}
+
+bool ServerState::cut_slow_download() {
+  Supervised* const slowest = outgoing_.front();
+  if (slowest == nullptr || slowest->slice_begun() + kSlowSlice > now) return false;
+  ++counters.cut_outgoing;
+  slowest->cut();
   return true;
 }
 
 void ServerState::sends(base::ListLink<Supervised>& link, std::string_view body) {
   outgoing_.push_back(link);
-  if (++senders_[body.data()] == 1) counters.outgoing_bytes += body.size();
+  counters.outgoing_bytes += group.begin_download(body);
 }
 
 void ServerState::sent(base::ListLink<Supervised>& link, std::string_view body) {
   link.unlink();
-  const auto found = senders_.find(body.data());
-  if (--found->second > 0) return;
-  senders_.erase(found);
-  counters.outgoing_bytes -= body.size();
+  counters.outgoing_bytes -= group.end_download(body);
 }
 
 void ServerState::report_empty() {

@@ -3,15 +3,15 @@
 #include <array>
 #include <chrono>
 #include <cstddef>
+#include <functional>
 #include <memory>
 #include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
 
-#include <absl/container/flat_hash_map.h>
-
 #include "lib/foundation/base/intrusive_list.h"
+#include "lib/foundation/base/lifetime.h"
 #include "lib/foundation/env/env.h"
 #include "lib/net/http1/handler.h"
 #include "lib/net/http1/message.h"
@@ -48,7 +48,14 @@ constexpr std::size_t kWaits = 6;
 /// coarse clock for all timeouts.
 class ServerState {
  public:
-  ServerState(env::Env& world, const ServerOptions& limits, Handler& requests);
+  ServerState(env::Env& world, const ServerOptions& limits, Handler& requests, ServerGroup& shared);
+  ~ServerState() { group.remove_server(*this); }
+  ServerState(const ServerState&) = delete;
+  ServerState& operator=(const ServerState&) = delete;
+
+  /// Runs `attempt` on the loop of one other server of the group after another until it returns true; then
+  /// `done` here.
+  void ask_others(std::function<bool(ServerState&)> attempt, UniqueFunction<void()> done);
 
   /// Reads the clocks. Called each kTick, and before a first connection.
   void refresh();
@@ -56,10 +63,8 @@ class ServerState {
   void wait_for(Wait what, base::ListLink<Supervised>& link, Duration& deadline);
   Duration timeout_of(Wait what) const noexcept;
 
-  /// Whether an address may have one connection more. Empty is no address and always may.
-  bool has_room_for(const std::string& address) const;
   /// A connection begins and ends.
-  void joined(base::ListLink<Supervised>& link, const std::string& address);
+  void joined(base::ListLink<Supervised>& link);
   void left(base::ListLink<Supervised>& link, const std::string& address);
   /// A connection waits for a client that is not served: to hear why, but not for long if there are many.
   void refuses(base::ListLink<Supervised>& link);
@@ -67,9 +72,9 @@ class ServerState {
   /// Ends the connection that has been idle for longest. False if none is.
   bool push_out_idle();
 
-  /// What `link`'s connection holds of a request that comes in: `held` until now, `bytes` from now on. If all
+  /// What `holder` holds of a request that comes in: `held` until now, `bytes` from now on. If all
   /// hold too much, some are cut off before another one reads on, or else soon.
-  void holds(base::ListLink<Supervised>& link, std::size_t& held, std::size_t bytes);
+  void holds(Supervised& holder, std::size_t& held, std::size_t bytes);
   /// To be called before `reader`, who is not in the middle of anything, holds more. Does not cut `reader`
   /// off.
   void before_more_comes(const Supervised& reader) {
@@ -95,6 +100,7 @@ class ServerState {
 
   env::Env& env;
   Handler& handler;
+  ServerGroup& group;
   ServerOptions options;
   ServerCounters counters;
   bool closing = false;
@@ -115,6 +121,10 @@ class ServerState {
 
  private:
   void make_room_for_incoming(const Supervised* spared);
+  bool cut_slow_download();
+  void pass_on(ServerState& origin, std::function<bool(ServerState&)> attempt, UniqueFunction<void()> done);
+  /// Threads: any.
+  void post(UniqueFunction<void()> task) { env.post(lifetime_.guard(std::move(task))); }
 
   static constexpr std::size_t kKept = 256;
   static constexpr std::size_t kLargestKeptOutput = 16384;
@@ -123,18 +133,16 @@ class ServerState {
                                           << 10;  // small enough to come from where small pieces come from
 
   std::chrono::system_clock::time_point date_of_;
-  absl::flat_hash_map<std::string, std::size_t> per_address_;
   std::vector<std::unique_ptr<Incoming>> incoming_;
   std::size_t kept_bodies_ = 0;  // the memory of bodies in incoming_
   std::vector<std::string> outputs_;
   base::IntrusiveList<Supervised> refused_;
   std::size_t refused_count_ = 0;
-  base::IntrusiveList<Supervised> incoming_large_;         // in the order in which they began
-  base::IntrusiveList<Supervised> outgoing_;               // in the order in which their present slices began
-  absl::flat_hash_map<const char*, std::size_t> senders_;  // of each large body, by where it is
+  base::IntrusiveList<Supervised> outgoing_;  // in the order in which their present slices began
   std::unique_ptr<env::Timer> room_;
   bool room_wanted_ = false;
   std::unique_ptr<char[]> reserve_;
+  base::Lifetime lifetime_;
 };
 
 }  // namespace discovery::http1

@@ -23,7 +23,6 @@ class Supervised {
 
   Duration deadline() const noexcept { return deadline_; }
   const base::ListLink<Supervised>& all_link() const noexcept { return all_link_; }
-  const base::ListLink<Supervised>& load_link() const noexcept { return load_link_; }
   /// When the current slice of a large response began to be sent.
   Duration slice_begun() const noexcept { return slice_begun_; }
 
@@ -32,7 +31,7 @@ class Supervised {
 
   base::ListLink<Supervised> all_link_{this};
   base::ListLink<Supervised> wait_link_{this};
-  base::ListLink<Supervised> load_link_{this};  ///< while it holds a large request, or is refused
+  base::ListLink<Supervised> load_link_{this};  ///< while it is refused
   base::ListLink<Supervised> out_link_{this};   ///< while it sends a large response
   Duration deadline_{};
   Duration slice_begun_{};

@@ -76,7 +76,7 @@ class HandlerConnection final : public http1::Supervised, private ServerSession:
                  *this) {}
 
   void start() {
-    server_.joined(all_link_, counted_address());
+    server_.joined(all_link_);
     if (!refused_) return update_idle_timeout();
     await_close();
     server_.refuses(load_link_);
@@ -102,7 +102,7 @@ class HandlerConnection final : public http1::Supervised, private ServerSession:
   void on_stream_closed(StreamId id) override;
   void on_session_closed() override { cut(); }
   void on_partial_head(std::size_t bytes) override {
-    if (!refused_) server_.holds(load_link_, held_, bytes > http1::BufferPool::kSize ? bytes : 0);
+    if (!refused_) server_.holds(*this, held_, bytes > http1::BufferPool::kSize ? bytes : 0);
   }
 
   std::string counted_address() const { return refused_ || remote_.is_unix() ? "" : remote_.address; }
@@ -283,12 +283,12 @@ class HandlerExchange final : public http1::Exchange, public http1::Supervised {
   void await_body() {
     wait_for(Wait::kBody);
     const std::size_t bytes = request_->head.bytes + request_->message.body.capacity();
-    if (bytes > http1::BufferPool::kSize) server_->holds(load_link_, held_, bytes);
+    if (bytes > http1::BufferPool::kSize) server_->holds(*this, held_, bytes);
   }
 
   std::unique_ptr<ReceivedRequest> take_request() {
     wait_for(Wait::kNothing);
-    server_->holds(load_link_, held_, 0);
+    server_->holds(*this, held_, 0);
     return std::move(request_);
   }
 
@@ -447,7 +447,7 @@ void HandlerConnection::cut() {
     exchange->on_closed();
   }
   end_listeners_.notify(server_);
-  refused_ ? server_.refused(load_link_) : server_.holds(load_link_, held_, 0);
+  refused_ ? server_.refused(load_link_) : server_.holds(*this, held_, 0);
   server_.left(all_link_, counted_address());
   delete this;
 }

@@ -1,0 +1,109 @@
+#pragma once
+
+/// \file
+/// Load shedding: a server that falls behind refuses new work instead of queueing it.
+
+#include <atomic>
+#include <chrono>
+#include <cstddef>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <string>
+#include <utility>
+
+#include <discovery/env.h>
+
+#include "lib/foundation/metrics/registry.h"
+#include "lib/model/backend.h"
+
+namespace discovery::server {
+
+/// Tracks the unanswered requests of one class, and refuses more while too many are late. It needs no
+/// estimate of capacity, and ignores bursts that drain in time. Threads: safe.
+class Gate {
+ public:
+  /// More than one client has connections by default.
+  static constexpr std::size_t kMaxLate = 256;
+
+  /// `name` labels the metric. `registry` outlives this.
+  Gate(metrics::Registry& registry, std::string name, Duration late_after, std::string refusal);
+
+  /// kResourceExhausted.
+  Status admit();
+
+  /// Counts `operation` from its start to its result. This must outlive it.
+  template <class T>
+  Async<T> track(Async<T> operation) {
+    if (operation.ready()) return operation;
+    struct Tracked {
+      Async<T> operation;
+      typename Async<T>::Callback done{};
+    };
+    return Async<T>::pending(
+        [this, tracked = std::make_unique<Tracked>(Tracked{std::move(operation)})](auto done) mutable {
+          Async<T> inner = std::move(tracked->operation);
+          tracked->done = std::move(done);
+          inner.then([ticket = enter(), tracked = std::move(tracked)](Result<T> result) mutable {
+            ticket.reset();
+            tracked->done(std::move(result));
+          });
+        });
+  }
+
+ private:
+  struct Leave {
+    Duration slot;
+    void operator()(Gate* gate) const;
+  };
+  std::unique_ptr<Gate, Leave> enter();
+
+  metrics::Registry& registry_;
+  metrics::Series* const refusals_;
+  const Duration late_after_;
+  const std::string refusal_;
+  std::atomic<std::size_t> open_ = 0;
+  std::mutex mutex_;                          // guards what follows
+  std::map<Duration, std::size_t> by_start_;  // requests by the 10 ms slot in which they began
+};
+
+/// A server's gates. Stale reads have their own, because they still work without a quorum. Threads: safe.
+class Admission {
+ public:
+  static constexpr Duration kLateWrite = std::chrono::milliseconds(500);
+  static constexpr Duration kLateRead = std::chrono::seconds(1);
+
+  Admission(metrics::Registry& registry, std::string datacenter);
+
+  /// \name Null for what is never shed: sessions, lock releases, ACLs, cluster operations, blocking queries,
+  /// and requests for other datacenters
+  /// @{
+  Gate* gate_for(const model::Command& command, const Call& call);
+  Gate* gate_for(const model::Query& query, const model::Read& read);
+  /// @}
+  Gate& writes() { return writes_; }
+
+ private:
+  bool is_local(const Call& call) const { return call.datacenter.empty() || call.datacenter == datacenter_; }
+
+  const std::string datacenter_;
+  Gate writes_, reads_, stale_reads_;
+};
+
+/// A Backend behind an Admission. A read that can be answered at once is never refused.
+class SheddingBackend final : public model::Backend {
+ public:
+  /// Both outlive it and its operations.
+  SheddingBackend(model::Backend& backend, Admission& admission) : backend_(backend), admission_(admission) {}
+
+  Async<model::Outcome> apply(model::Command command, Call call) override;
+  Async<model::Answer> query(model::Query query, model::Read read) override;
+  Async<model::SessionPtr> renew_session(std::string id, Call call) override;
+  std::unique_ptr<model::WatchHandle> watch(model::Query query, model::Read read, model::Sink& sink) override;
+
+ private:
+  model::Backend& backend_;
+  Admission& admission_;
+};
+
+}  // namespace discovery::server

@@ -1,0 +1,108 @@
+#include "lib/cluster/server/read_cache.h"
+
+#include <utility>
+#include <variant>
+
+#include "lib/cluster/query/permissions.h"
+
+namespace discovery::server {
+namespace {
+
+template <class... Kinds>
+bool is_any_of(const model::Query& query) {
+  return (std::holds_alternative<Kinds>(query) || ...);
+}
+
+}  // namespace
+
+bool reads_kv_or_catalog(const model::Query& query) {
+  return is_any_of<model::GetKey, model::ListServiceHealth, model::ListKeysWithValues, model::ListKeys,
+                   model::ListNodes, model::ListServices, model::ListServiceInstances, model::GetNodeServices,
+                   model::ListNodeChecks, model::ListServiceChecks, model::ListChecksInState>(query);
+}
+
+bool ReadCache::covers(const model::Query& query, const model::Read& read) const {
+  if (read.min_index != 0 || read.consistency == Consistency::kConsistent) return false;
+  if (read.consistency == Consistency::kDefault && server_.published_.follows) return false;
+  return reads_kv_or_catalog(query) && server_.is_local(read.call.datacenter);
+}
+
+std::optional<Meta> ReadCache::meta_if_fresh(Consistency consistency) const {
+  const PublishedState& published = server_.published_;
+  Meta meta;
+  meta.epoch = published.epoch;
+  meta.known_leader = true;
+  const Duration lease = published.lease_until;
+  if (lease == Duration::max() || server_.env_.clock().monotonic() < lease) return meta;
+  if (consistency != Consistency::kStale || !published.follows) return std::nullopt;
+  const Duration contact = published.contact_at;
+  meta.last_contact = server_.env_.clock().monotonic() - contact;
+  return meta;
+}
+
+const acl::IdentityPtr* ReadCache::permitted_caller(model::Query& query, const std::string& token) const {
+  AccessControl& access = server_.access_;
+  const auto found = callers_.find(token);
+  if (found == callers_.end() || acl_generation_ != access.generation() || access.identities().learning())
+    return nullptr;
+  const auto& [identity, expiry] = found->second;
+  if (expiry.count() != 0 && server_.env_.clock().wall().time_since_epoch() >= expiry) return nullptr;
+  if (!access.permit(*identity, query).ok()) return nullptr;
+  if (server_.options_.acl.conceal &&
+      query::concealed_name(query, *identity, server_.machine_.store()) != nullptr)
+    return nullptr;
+  return &identity;
+}
+
+/// The order matters: the lease, then the snapshot, then what a commit up to that snapshot has invalidated.
+std::optional<model::Answer> ReadCache::find(model::Query& query, model::Read& read) {
+  const std::optional<Meta> meta = meta_if_fresh(read.consistency);
+  if (!meta) return std::nullopt;
+  const state::Snapshot snapshot = server_.machine_.store().snapshot();
+  if (snapshot.version() > server_.published_.settled_version || meta->epoch != server_.published_.epoch)
+    return std::nullopt;
+  const acl::IdentityPtr* const caller =
+      server_.options_.acl.enabled ? permitted_caller(query, read.call.token) : &read.viewer;
+  if (caller == nullptr) return std::nullopt;
+  if (const auto* key = std::get_if<model::GetKey>(&query)) return query::answer_key(*key, snapshot, *meta);
+
+  acl::IdentityPtr viewer = *caller;
+  read.viewer.swap(viewer);
+  const auto kept = answers_.find(model::canonical(query, read));
+  read.viewer.swap(viewer);
+  if (kept == answers_.end()) return std::nullopt;
+  model::Answer answer{*meta, kept->second.answer.lock()};
+  if (!answer.shared || answer.shared->superseded()) return std::nullopt;
+  answer.meta.index = kept->second.index.resolve(snapshot);
+  return answer;
+}
+
+ReadCache::Fill ReadCache::make_fill(const model::Query& query, model::Read read,
+                                     const model::Answer& answer) const {
+  Fill fill;
+  if (server_.options_.acl.enabled) {
+    const AccessControl::Known* const caller = server_.access_.find_known(read.call.token);
+    if (caller == nullptr) return fill;
+    fill = {server_.access_.generation(), std::move(read.call.token), *caller};
+    read.viewer = caller->identity;
+  }
+  std::string key = model::canonical(query, read);
+  const state::IndexRule* const index = server_.engine_.index_of_kept(key, *answer.shared);
+  if (index == nullptr || key.size() > kMaxKeyBytes) return fill;
+  fill.key = std::move(key);
+  fill.kept = {answer.shared, *index};
+  return fill;
+}
+
+void ReadCache::add(Fill fill) {
+  if (fill.caller.identity) {
+    if (fill.acl_generation != acl_generation_ || callers_.size() >= kMaxEntries) callers_.clear();
+    acl_generation_ = fill.acl_generation;
+    callers_[std::move(fill.token)] = std::move(fill.caller);
+  }
+  if (fill.key.empty()) return;
+  if (answers_.size() >= kMaxEntries) answers_.clear();
+  answers_[std::move(fill.key)] = std::move(fill.kept);
+}
+
+}  // namespace discovery::server

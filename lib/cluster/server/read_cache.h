@@ -1,0 +1,60 @@
+#pragma once
+
+#include <chrono>
+#include <memory>
+#include <optional>
+#include <string>
+
+#include <absl/container/flat_hash_map.h>
+
+#include "lib/cluster/server/server.h"
+
+namespace discovery::server {
+
+/// Whether a query is one of the plain reads of keys, the catalog or health.
+bool reads_kv_or_catalog(const model::Query& query);
+
+/// Answers a server's non-blocking reads on another loop, without locks: single keys from a snapshot, the
+/// rest from answers that the query engine keeps. Whatever is in doubt, and every error, is left to the main
+/// loop. Threads: one loop's, except for make_fill().
+class ReadCache {
+ public:
+  /// When a table is full it starts over. The answers themselves count toward the engine's limits.
+  static constexpr std::size_t kMaxEntries = 4096;
+  static constexpr std::size_t kMaxKeyBytes = 512;
+
+  struct KeptAnswer {
+    std::weak_ptr<const model::SharedAnswer> answer;
+    state::IndexRule index;
+  };
+  /// What the main loop knows about a read that has missed.
+  struct Fill {
+    std::uint64_t acl_generation = 0;
+    std::string token{};
+    AccessControl::Known caller{};
+    std::string key{};  ///< empty: there is no kept answer
+    KeptAnswer kept{};
+  };
+
+  explicit ReadCache(Server& server) : server_(server) {}
+
+  /// Whether find() could answer such a read after a fill.
+  bool covers(const model::Query& query, const model::Read& read) const;
+  /// The arguments are unchanged on return. REQUIRES: covers().
+  std::optional<model::Answer> find(model::Query& query, model::Read& read);
+
+  /// After the server has answered the read with `answer`. Threads: the main loop's.
+  Fill make_fill(const model::Query& query, model::Read read, const model::Answer& answer) const;
+  void add(Fill fill);
+
+ private:
+  std::optional<Meta> meta_if_fresh(Consistency consistency) const;
+  const acl::IdentityPtr* permitted_caller(model::Query& query, const std::string& token) const;
+
+  Server& server_;
+  std::uint64_t acl_generation_ = 0;  // of all callers_
+  absl::flat_hash_map<std::string, AccessControl::Known> callers_;
+  absl::flat_hash_map<std::string, KeptAnswer> answers_;
+};
+
+}  // namespace discovery::server

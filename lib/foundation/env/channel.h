@@ -1,0 +1,41 @@
+#pragma once
+
+#include <chrono>
+#include <memory>
+#include <mutex>
+#include <vector>
+
+#include "lib/foundation/env/env.h"
+
+namespace discovery::env {
+
+/// Carries tasks from one event loop to another, in order. The tasks of one turn cost a single wake-up.
+class Channel : public std::enable_shared_from_this<Channel> {
+ public:
+  using Task = UniqueFunction<void()>;
+  /// After running tasks for this long, the receiver serves its sockets and timers.
+  static constexpr Duration kTimeSlice = std::chrono::microseconds(500);
+
+  /// Both exist until close().
+  Channel(Env& sender, Env& receiver) : sender_(sender), receiver_(receiver) {}
+
+  /// Threads: any.
+  void send(Task task);
+  /// Destroys queued and later tasks without running them. REQUIRES: neither loop runs on another thread.
+  void close();
+
+ private:
+  void post_drain();
+  void drain();
+
+  Env& sender_;
+  Env& receiver_;
+  bool closed_ = false;
+  std::vector<Task> batch_;  // the receiver's
+  std::size_t next_ = 0;     // in batch_
+  std::mutex mutex_;         // guards what follows
+  std::vector<Task> queued_;
+  bool scheduled_ = false;
+};
+
+}  // namespace discovery::env
