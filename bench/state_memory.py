@@ -13,6 +13,7 @@ import importlib
 import os
 import pathlib
 import re
+import shutil
 import signal
 import sys
 import tempfile
@@ -41,14 +42,22 @@ def fill(server: Agent, keys: int, size: int) -> None:
         list(writers.map(write, range(WRITERS)))
 
 
-def download(server: Agent) -> None:
+def download(server: Agent, archive: pathlib.Path) -> None:
     connection = server.connect()
     connection.timeout = None
     connection.request("GET", "/v1/snapshot")
     response = connection.getresponse()
     assert response.status == 200
-    while response.read(1 << 20):
-        pass
+    with archive.open("wb") as file:
+        shutil.copyfileobj(response, file)
+
+
+def restore(server: Agent, archive: pathlib.Path) -> None:
+    connection = server.connect()
+    connection.timeout = None
+    with archive.open("rb") as file:
+        connection.request("PUT", "/v1/snapshot", file, {"Content-Length": archive.stat().st_size})
+    assert connection.getresponse().status == 200
 
 
 def await_keys(server: Agent, keys: int) -> None:
@@ -84,7 +93,7 @@ def measure(program: str, folder: pathlib.Path, keys: int, size: int) -> None:
             fill(first, keys, size)
             time.sleep(SETTLE_SECONDS)
             report(step, first)
-        download(first)
+        download(first, folder / "archive")
         report("snapshot save", first)
     with running(program, folder / "first", "-bootstrap", server=rpc, serf_lan=serf) as first:
         await_keys(first, keys)
@@ -97,6 +106,11 @@ def measure(program: str, folder: pathlib.Path, keys: int, size: int) -> None:
             assert first.request(first.connect(), "DELETE", "/v1/kv/large/?recurse")[0] == 200
             time.sleep(SETTLE_SECONDS)
             report("delete", first)
+    with running(program, folder / "third", "-bootstrap") as third:
+        for step in ("restore, empty server", "restore, full server"):
+            restore(third, folder / "archive")
+            time.sleep(SETTLE_SECONDS)
+            report(step, third)
 
 
 def main() -> None:

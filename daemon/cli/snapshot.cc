@@ -94,7 +94,7 @@ class SnapshotSave final : public Command {
     });
     if (!saved.ok()) return fail(context, "Error saving snapshot: ", saved.status());
     if (saved->status != kOk) return fail(context, "Error saving snapshot: ", unexpected_response(*saved));
-    if (const auto read = raft::read_archive(archive); !read.ok())
+    if (const auto read = raft::open_archive(archive); !read.ok())
       return fail(context, "Error verifying snapshot file: ", read.status());
     if (Status written = env::PosixFiles().replace(*path, archive); !written.ok())
       return fail(context, "Error writing snapshot file: ", written);

@@ -11,6 +11,7 @@ Needs root. Exits with 1, and says what was seen, if something was wrong.
 import argparse
 import base64
 import http.client
+import itertools
 import json
 import random
 import socket
@@ -20,6 +21,7 @@ import raft
 from agent import DAEMON, eventually
 
 SERVERS, AGENTS = 3, 5
+READ_FORMS = itertools.cycle(["", "?recurse", None])
 
 
 class Member(raft.Member):
@@ -29,7 +31,7 @@ class Member(raft.Member):
         role = ["-server", f"-bootstrap-expect={SERVERS}", "-hcl=performance { raft_multiplier = 1 }",
                 f"-hcl=autopilot {{ min_quorum = {SERVERS} }}"] if self.number < SERVERS else []
         command = [DAEMON, "agent", *role, f"-node={self.name}", f"-data-dir={home}", f"-bind={raft.Network.address(self.number)}",
-                   f'-hcl=addresses {{ http = "unix://{home}.sock" }}', "-retry-interval=1s",
+                   f'-hcl=addresses {{ http = "unix://{home}.sock" }}', "-retry-interval=1s", "-hcl=performance { event_loops = 4 }",
                    *(f"-retry-join={raft.Network.address(n)}" for n in range(SERVERS))]
         with open(home + ".log", "ab") as log:
             self.process = self.cluster.network.start(self.number, command, stdout=log, stderr=log, env=self.environment)
@@ -44,12 +46,20 @@ class Member(raft.Member):
             try:
                 connection.request(method, "/v1/" + path, body and json.dumps(body))
                 answer = connection.getresponse()
+                if answer.status == 404:
+                    return "missing", None
                 return ("ok", json.loads(answer.read() or "null")) if answer.status == 200 else ("unknown", None)
             except (OSError, http.client.HTTPException):
                 return "unknown", None
 
     def ask(self, text, patience=raft.ANSWER):
         verb, key, *value = text.split()
+        # Serving loops answer these two forms themselves.
+        if verb == "get" and (form := next(READ_FORMS)) is not None:
+            outcome, rows = self.request("GET", f"kv/{key}{form}", patience=patience)
+            if outcome == "missing":
+                return "ok", "0 -"
+            return outcome, f"{rows[0]['ModifyIndex']} {base64.b64decode(rows[0]['Value']).decode()}" if rows else ""
         operations = [{"KV": {"Verb": "get-tree", "Key": key}}]
         operations += [{"KV": {"Verb": "set", "Key": key, "Value": base64.b64encode(each.encode()).decode()}} for each in value]
         outcome, answer = self.request("PUT", "txn?consistent" if verb == "get" else "txn", operations, patience)

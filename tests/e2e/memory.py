@@ -22,6 +22,10 @@ def write(server, key):
     assert connection.getresponse().status == 200
 
 
+def peak_mb(server):
+    return int(re.findall(r"VmHWM:\s*(\d+)", pathlib.Path(f"/proc/{server.process.pid}/status").read_text())[0]) / 1000
+
+
 def main():
     with tempfile.TemporaryDirectory() as folder, open(f"{folder}/log", "wb") as log:
         arguments = ["-server", "-bootstrap", f"-data-dir={folder}/data"]
@@ -35,11 +39,12 @@ def main():
             connection.timeout = 300
             connection.request("PUT", "/v1/snapshot", server.request(connection, "GET", "/v1/snapshot")[1])
             assert connection.getresponse().status == 200
+            assert peak_mb(server) < 3.2 * MEGABYTES, f"{peak_mb(server):.0f} MB in a restore"
             server.end(signal.SIGKILL)
 
             server = Agent(arguments, log)
             assert len(server.get("/v1/kv/large/?keys")) == keys
-            peak = int(re.findall(r"VmHWM:\s*(\d+)", pathlib.Path(f"/proc/{server.process.pid}/status").read_text())[0]) / 1000
+            peak = peak_mb(server)
             assert peak < 1.5 * MEGABYTES, f"{peak:.0f} MB at the start"
 
             # The last keys of the snapshot stay, and with them the end of the heap.

@@ -26,7 +26,7 @@ void write_and_read(const raft::SnapshotMeta& meta, std::string_view state) {
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   const std::string_view input(reinterpret_cast<const char*>(data), size);
   for (const std::string& archive : {std::string(input), base::gzip(input, base::Packing::kStored)}) {
-    (void)raft::read_archive(archive);
+    if (raft::read_archive(archive).ok() != raft::open_archive(archive).ok()) std::abort();
     const auto read = raft::read_archive(archive, /*check_sums=*/false);
     if (read.ok()) write_and_read(read->meta, read->state);
   }

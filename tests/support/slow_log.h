@@ -75,7 +75,7 @@ class SlowLog final : public ReplicatedLog {
     });
   }
 
-  Async<state::LeftOut> replace_state(std::string image, Index from) override {
+  Async<state::LeftOut> replace_state(base::Blob image, Index from) override {
     while (!under_way_.empty()) apply_first();
     applied_ = std::max(applied_, from) + 1;
     return consumer_->restore(applied_, image);

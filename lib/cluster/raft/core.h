@@ -139,7 +139,7 @@ class Core {
   /// Others get it as a snapshot. Returns the index of an entry that follows it: once that is accepted, so is
   /// the state. kNotLeader, kUnavailable, and kFailedPrecondition unless all that is in the log was accepted
   /// and applied.
-  Result<Index> replace(Time now, std::shared_ptr<const std::string> state, Index from);
+  Result<Index> replace(Time now, std::shared_ptr<const base::Blob> state, Index from);
   /// Asks from which entry on a read sees all that was accepted before this call.
   void read(Time now, std::uint64_t id);
   /// Lets somebody else lead: the given one, or the one with most of the log. It has an election timeout for

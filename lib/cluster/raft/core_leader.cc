@@ -244,16 +244,17 @@ Result<Index> Core::change(Time now, const Change& change) {
   return log_.last().index;
 }
 
-Result<Index> Core::replace(Time now, std::shared_ptr<const std::string> state, Index from) {
+Result<Index> Core::replace(Time now, std::shared_ptr<const base::Blob> state, Index from) {
   now_ = std::max(now_, now);
   if (Status status = may_append(0); !status.ok()) return status;
   if (!ready())
     return Status(Code::kUnavailable, "the leader is new, and does not know yet what is accepted");
   if (commit_ < log_.last().index || applied_ < commit_)
     return Status(Code::kFailedPrecondition, "other changes are under way");
-  SnapshotRequest request{
-      {{hard_.term, std::max(log_.last().index, from) + 1}, configuration(), log_.configuration_index()},
-      std::move(state)};
+  SnapshotRequest request{.mark = {{hard_.term, std::max(log_.last().index, from) + 1},
+                                   configuration(),
+                                   log_.configuration_index()},
+                          .stored = std::move(state)};
   log_ = Log(request.mark);
   commit_ = given_ = handed_ = request.mark.last.index;
   output_.restore = request;

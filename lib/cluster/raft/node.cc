@@ -251,11 +251,11 @@ void Node::change(const Change& change, UniqueFunction<void(Status)> done) {
   settle_soon();
 }
 
-void Node::replace(std::string state, Index from, UniqueFunction<void(Status)> done) {
+void Node::replace(base::Blob state, Index from, UniqueFunction<void(Status)> done) {
   if (!broken_.ok()) return done(broken_);
   if (replacement_) return done({Code::kFailedPrecondition, "another state is taking its place already"});
   replacement_.emplace(
-      Replacement{std::make_shared<const std::string>(std::move(state)), from, std::move(done)});
+      Replacement{std::make_shared<const base::Blob>(std::move(state)), from, std::move(done)});
   settle_soon();
 }
 

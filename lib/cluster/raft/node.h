@@ -163,8 +163,9 @@ class Node {
   /// that is under way. Errors: as Core::change(), and kUnknownOutcome.
   void change(const Change& change, UniqueFunction<void(Status)> done);
   /// Puts a state in the place of that of all servers, behind what was proposed before, and behind the index
-  /// `from`. `done` is called when that is accepted, and applied here. Errors: as propose().
-  void replace(std::string state, Index from, UniqueFunction<void(Status)> done);
+  /// `from`. `done` is called when that is accepted, and applied here. `state` owns its bytes. Errors: as
+  /// propose().
+  void replace(base::Blob state, Index from, UniqueFunction<void(Status)> done);
   /// Hands leadership over, see Core::transfer(); `done` is called when this server leads no more. Errors
   /// as there, and kUnavailable: nobody has taken over in time.
   void transfer(std::string_view to, UniqueFunction<void(Status)> done);
@@ -215,7 +216,7 @@ class Node {
   };
   /// A state that waits for the end of what is under way.
   struct Replacement {
-    std::shared_ptr<const std::string> state{};
+    std::shared_ptr<const base::Blob> state{};
     Index from = 0;
     UniqueFunction<void(Status)> done{};
   };

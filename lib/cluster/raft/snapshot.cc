@@ -148,7 +148,8 @@ Status unreadable(const std::string& why) { return invalid_argument("failed to r
 class TarReader {
  public:
   /// `archive_size`: of what it is unpacked from.
-  explicit TarReader(std::size_t archive_size) : likely_size_(archive_size * kLikelyRatio) {}
+  TarReader(std::size_t archive_size, bool checks_sums)
+      : likely_size_(archive_size * kLikelyRatio), checks_sums_(checks_sums) {}
 
   Status add(std::string_view bytes) {
     while (!bytes.empty()) {
@@ -174,16 +175,17 @@ class TarReader {
     return {};
   }
 
-  /// Moves the part of the state that was added so far into `chunk`. finish() then cannot check its digest.
+  /// Moves the part of the state that was added so far into `chunk`.
   void drain_state(std::string& chunk) {
     chunk.clear();
     chunk.swap(files_[std::string(kStateName)]);
     drained_ += chunk.size();
+    if (checks_sums_) state_digest_.add(chunk);
   }
 
-  Result<Snapshot> finish(bool check) {
+  Result<Snapshot> finish() {
     if (left_ > 0 || !header_.empty()) return unreadable("failed reading snapshot: unexpected EOF");
-    if (Status status = check ? check_sums() : Status(); !status.ok()) return status;
+    if (Status status = checks_sums_ ? check_sums() : Status(); !status.ok()) return status;
     if (unread_ > 0) return invalid_argument(std::to_string(unread_) + " unread uncompressed bytes remain");
     MetaFile about;
     const codec::JsonReadOptions options{.ignore_unknown_fields = true};
@@ -232,6 +234,8 @@ class TarReader {
       return unreadable("failed checking integrity of snapshot: " + why);
     };
     std::map<std::string, bool> seen{{std::string(kMetaName), false}, {std::string(kStateName), false}};
+    state_digest_.add(files_[std::string(kStateName)]);
+    const std::string state_sum = state_digest_.finish();
     std::string_view sums = files_[std::string(kSumsName)];
     while (!sums.empty()) {
       const std::size_t end = std::min(sums.find('\n'), sums.size());
@@ -242,7 +246,7 @@ class TarReader {
       const std::string name(line.substr(gap + 2));
       const auto known = seen.find(name);
       if (known == seen.end()) return bad("list missing hash for " + base::go_quote(name));
-      if (base::sha256_hex(files_[name]) != line.substr(0, gap))
+      if ((name == kStateName ? state_sum : base::sha256_hex(files_[name])) != line.substr(0, gap))
         return bad("hash check failed for " + base::go_quote(name));
       known->second = true;
     }
@@ -256,6 +260,8 @@ class TarReader {
   static constexpr std::size_t kLikelyRatio = 64;
 
   const std::size_t likely_size_;
+  const bool checks_sums_;
+  base::Sha256 state_digest_;
   std::map<std::string, std::string> files_;
   std::string header_;
   std::string* file_ = nullptr;
@@ -276,10 +282,10 @@ Status check_magic(std::string_view archive) {
   return why == nullptr ? Status() : invalid_argument(std::string("failed to decompress snapshot: ") + why);
 }
 
-/// Reads the state from an archive file, which outlives it, in constant memory.
+/// Reads the state from an archive, which outlives it, in constant memory.
 class ArchiveReader {
  public:
-  explicit ArchiveReader(const env::File& file) : file_(read_chunks(file, file.size())) {}
+  ArchiveReader(const base::Blob& archive, bool check_sums) : file_(archive.open()), tar_(0, check_sums) {}
   ArchiveReader(const ArchiveReader&) = delete;
   ArchiveReader& operator=(const ArchiveReader&) = delete;
 
@@ -309,27 +315,39 @@ class ArchiveReader {
 
  private:
   Result<std::string_view> read_file() {
-    Result<std::string_view> bytes = file_();
-    file_status_ = bytes.status();
-    if (!bytes.ok() || std::exchange(begun_, true)) return bytes;
-    if (Status status = check_magic(*bytes); !status.ok()) return status;
+    file_status_ = file_.fill(1);
+    if (!file_status_.ok()) return file_status_;
+    const std::string_view bytes = file_.bytes().substr(0, std::size_t{256} << 10);
+    file_.consume(bytes.size());
+    if (std::exchange(begun_, true)) return bytes;
+    if (Status status = check_magic(bytes); !status.ok()) return status;
     return bytes;
   }
   Result<std::string_view> finish() {
-    Result<Snapshot> rest = tar_.finish(/*check=*/false);
+    Result<Snapshot> rest = tar_.finish();
     if (!rest.ok()) return rest.status();
     meta_ = std::move(rest->meta);
     return std::string_view();
   }
 
-  const base::ChunkSource file_;
+  base::ByteWindow file_;
   const base::ChunkSource unpacked_ = base::gunzip(base::ByteWindow([this] { return read_file(); }));
   Status file_status_;
   bool begun_ = false;
-  TarReader tar_{0};
+  TarReader tar_;
   std::string chunk_;
   SnapshotMeta meta_;
 };
+
+/// REQUIRES: `meta` comes from ArchiveReader::verify() of this archive.
+StoredSnapshot stored_in(const base::Blob& archive, SnapshotMeta meta) {
+  const auto size = static_cast<std::uint64_t>(meta.size);
+  const auto open_state = [archive] {
+    return base::ByteWindow(
+        [reader = std::make_shared<ArchiveReader>(archive, false)] { return reader->next(); });
+  };
+  return {std::move(meta), {size, open_state}};
+}
 
 Status incomplete() { return {Code::kCancelled, "the state was not written to its end"}; }
 
@@ -414,10 +432,16 @@ Status write_archive(env::File& file, SnapshotMeta meta, std::chrono::system_clo
 
 Result<Snapshot> read_archive(std::string_view archive, bool check_sums) {
   if (Status status = check_magic(archive); !status.ok()) return status;
-  TarReader tar(archive.size());
+  TarReader tar(archive.size(), check_sums);
   const Status unpacked = base::gunzip(archive, [&tar](std::string_view bytes) { return tar.add(bytes); });
   if (!unpacked.ok()) return unpacked.code() == Code::kDataLoss ? unreadable(unpacked.message()) : unpacked;
-  return tar.finish(check_sums);
+  return tar.finish();
+}
+
+Result<StoredSnapshot> open_archive(const base::Blob& archive) {
+  Result<SnapshotMeta> meta = ArchiveReader(archive, true).verify();
+  if (!meta.ok()) return meta.status();
+  return stored_in(archive, *std::move(meta));
 }
 
 Status SnapshotFiles::open() {
@@ -434,17 +458,15 @@ Result<std::optional<StoredSnapshot>> SnapshotFiles::load(std::vector<std::strin
     auto opened = files_.open(path, env::Files::Access::kRead);
     if (!opened.ok()) return opened.status();
     const std::shared_ptr<const env::File> file = *std::move(opened);
+    const base::Blob archive(
+        file->size(), [file, size = file->size()] { return base::ByteWindow(read_chunks(*file, size)); });
     // A pass of its own: the metadata comes last, and a damaged state must not be applied or sent.
-    ArchiveReader first_pass(*file);
+    ArchiveReader first_pass(archive, false);
     Result<SnapshotMeta> meta = first_pass.verify();
     if (!first_pass.file_status().ok()) return first_pass.file_status();
     if (meta.ok()) {
-      const auto size = static_cast<std::uint64_t>(meta->size);
-      pace_.last_size = size;
-      const auto open_state = [file] {
-        return base::ByteWindow([reader = std::make_shared<ArchiveReader>(*file)] { return reader->next(); });
-      };
-      return std::optional(StoredSnapshot{*std::move(meta), {size, open_state}});
+      pace_.last_size = static_cast<std::uint64_t>(meta->size);
+      return std::optional(stored_in(archive, *std::move(meta)));
     }
     damaged.push_back("the snapshot " + path + " is damaged: " + meta.status().message());
   }

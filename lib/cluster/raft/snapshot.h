@@ -68,6 +68,8 @@ Status write_archive(env::File& file, SnapshotMeta meta, std::chrono::system_clo
 /// What an archive holds. kInvalidArgument with Consul's text: it is none, or damaged. `check_sums`: whether
 /// the digests in it are looked at, as who brings it may mean; damage shows without them.
 Result<Snapshot> read_archive(std::string_view archive, bool check_sums = true);
+/// The same in constant memory: verifies the archive, and unpacks it again for each reader of the state.
+Result<StoredSnapshot> open_archive(const base::Blob& archive);
 
 /// The snapshots of one server. Threads: one at a time. Blocking: all calls.
 class SnapshotStore {

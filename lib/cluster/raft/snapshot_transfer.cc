@@ -176,8 +176,9 @@ void SnapshotTransfer::store_piece(Message message, std::uint64_t term) {
   incoming_->writing = true;
   const std::shared_ptr<Spool> spool = incoming_->spool;
   if (incoming_->size >= kPieceBytes) close_when_unused(spool);
-  const auto write = [spool, bytes = std::get<SnapshotRequest>(message.body).state] {
-    return spool->append(*bytes);
+  const auto write = [spool, part = std::get<SnapshotRequest>(message.body)] {
+    const Status status = spool->append(*part.state);
+    return status.ok() && spool->content().size() == part.piece->total ? spool->finish() : status;
   };
   run_on<Status>(*disk_, write,
                  [this, spool, term, message = std::move(message)](const Status& written) mutable {

@@ -31,13 +31,23 @@ Status Spool::append(std::string_view bytes) {
       content_ = {size, [&file = *file_, size] { return base::ByteWindow(read_chunks(file, size)); }};
       return {};
     }
-    // Frees the space, which the compressed snapshot will need.
-    Result<std::string> written = content_.read_all();
-    if (!written.ok()) return written.status();
-    memory_ = *std::move(written);
-    file_.reset();
+    if (Status status = move_to_memory(); !status.ok()) return status;
   }
   content_ = memory_.append(bytes);
+  return {};
+}
+
+Status Spool::finish() {
+  if (!file_) return {};
+  const bool has_room = file_->preallocate(2 * content_.size(), env::File::Zeros::kPromised).ok();
+  return has_room ? file_->truncate(content_.size()) : move_to_memory();
+}
+
+Status Spool::move_to_memory() {
+  Result<std::string> written = content_.read_all();
+  if (!written.ok()) return written.status();
+  content_ = memory_ = *std::move(written);
+  file_.reset();
   return {};
 }
 

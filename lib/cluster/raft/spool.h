@@ -15,7 +15,7 @@ namespace discovery::raft {
 base::ChunkSource read_chunks(const env::File& file, std::uint64_t size);
 
 /// Collects an incoming snapshot in an unlinked file, or in memory if the disk does not take it.
-/// Threads: one at a time. Blocks: append() and the destructor.
+/// Threads: one at a time. Blocks: append(), finish() and the destructor.
 class Spool {
  public:
   /// `path` exists only for a moment. `files` outlives the calls of append().
@@ -23,10 +23,14 @@ class Spool {
 
   /// After an error the spool is unusable.
   Status append(std::string_view bytes);
-  /// Valid until the next append().
+  /// After the last append(). Moves the content to memory unless the disk has room for a snapshot made of it.
+  Status finish();
+  /// Valid until the next append() or finish().
   const base::Blob& content() const noexcept { return content_; }
 
  private:
+  Status move_to_memory();
+
   env::Files& files_;
   const std::string path_;
   std::unique_ptr<env::File> file_;

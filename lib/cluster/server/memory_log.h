@@ -37,7 +37,7 @@ class MemoryLog final : public ReplicatedLog {
                           result->number};
   }
   Async<Unit> read_barrier() override { return Unit{}; }
-  Async<state::LeftOut> replace_state(std::string image, Index from) override {
+  Async<state::LeftOut> replace_state(base::Blob image, Index from) override {
     const Index index = std::max(last_index_, from) + 1;
     Result<state::LeftOut> left_out = consumer_->restore(index, image);
     if (!left_out.ok()) return left_out.status();

@@ -41,7 +41,7 @@ class RaftLog final : public ReplicatedLog, private raft::Consumer {
   Status start(ReplicatedLog::Consumer& consumer) override;
   Async<model::Outcome> propose(std::string entry, Duration timeout) override;
   Async<Unit> read_barrier() override;
-  Async<state::LeftOut> replace_state(std::string image, Index from) override;
+  Async<state::LeftOut> replace_state(base::Blob image, Index from) override;
   std::string leader_address() const override;
   Duration last_contact() const override;
   Index last_index() const noexcept override { return node_->applied(); }

@@ -62,7 +62,7 @@ class ReplicatedLog {
   /// Replaces the state of all servers by that of a good image, as a change of its own behind all that were
   /// proposed before, and behind the index `from`, which is the image's: what is in it must not be newer than
   /// what comes next. Completes with what was left out. Errors: as propose().
-  virtual Async<state::LeftOut> replace_state(std::string image, Index from) = 0;
+  virtual Async<state::LeftOut> replace_state(base::Blob image, Index from) = 0;
 
   /// The leader's RPC address, or empty.
   virtual std::string leader_address() const = 0;

@@ -1,9 +1,11 @@
 // Saving and restoring a server's state as a snapshot archive.
 
 #include <memory>
+#include <optional>
 #include <utility>
 
 #include "lib/cluster/raft/snapshot.h"
+#include "lib/cluster/raft/spool.h"
 #include "lib/cluster/server/server.h"
 #include "lib/cluster/state/acl.h"
 #include "lib/foundation/base/and_then.h"
@@ -16,10 +18,10 @@ namespace {
 template <class T>
 Async<T> computed_by(env::Workers& workers, std::function<Result<T>()> work) {
   return Async<T>::pending([&workers, work = std::move(work)](typename Async<T>::Callback done) mutable {
-    const auto result = std::make_shared<Result<T>>(T());
+    const auto result = std::make_shared<std::optional<Result<T>>>();
     const auto waiter = std::make_shared<typename Async<T>::Callback>(std::move(done));
     const Status begun = workers.run([result, work = std::move(work)] { *result = work(); },
-                                     [result, waiter] { (*waiter)(std::move(*result)); });
+                                     [result, waiter] { (*waiter)(std::move(**result)); });
     if (!begun.ok()) (*waiter)(begun);
   });
 }
@@ -71,6 +73,25 @@ struct HeldSpool {
   const std::weak_ptr<env::Workers> enders;
 };
 
+/// Moves an archive to disk, if there is a `path`, so that its memory is free for the state.
+Result<base::Blob> set_aside(std::string archive, env::Files& files, const std::string& path) {
+  if (path.empty()) return base::Blob::owning(std::make_shared<const std::string>(std::move(archive)));
+  constexpr std::size_t kSyncedAtOnce = std::size_t{4} << 20;
+  const auto spool = std::make_shared<raft::Spool>(files, path);
+  for (std::size_t at = 0; at < archive.size(); at += kSyncedAtOnce) {
+    if (Status status = spool->append(std::string_view(archive).substr(at, kSyncedAtOnce)); !status.ok())
+      return status;
+  }
+  std::string().swap(archive);
+  if (Status status = spool->finish(); !status.ok()) return status;
+  return base::Blob(spool->content().size(), [spool] { return spool->content().open(); });
+}
+
+/// Empty if the server has no data directory.
+std::string temporary_path(const RaftLog* log, env::Random& random) {
+  return log == nullptr ? "" : log->node().directory() + "/" + env::random_uuid(random) + ".tmp";
+}
+
 /// A command that needs the same extension as some record of `state`, if any record needs one.
 model::Command extension_sample(const state::Snapshot& state) {
   for (const auto kind : {model::AclKind::kToken, model::AclKind::kRole, model::AclKind::kBindingRule}) {
@@ -99,9 +120,7 @@ Async<model::SavedState> Server::save_state(const Call& call) {
   meta.term = log_->term();
   for (std::string& address : log_->peer_addresses())
     meta.servers.push_back({0, options_.node.id.str(), std::move(address)});
-  std::string path;
-  if (options_.raft_log != nullptr)
-    path = options_.raft_log->node().directory() + "/" + env::random_uuid(env_.random()) + ".tmp";
+  const std::string path = temporary_path(options_.raft_log, env_.random());
   const raft::WriteState write = [image = std::make_shared<state::Image>(machine_.store().snapshot())](
                                      const raft::StateSink& sink) { return image->write(sink); };
   struct Made {
@@ -139,16 +158,19 @@ Async<state::LeftOut> Server::restore_state(std::string archive, const Call& cal
   if (!is_local(call.datacenter)) return model::no_path();
   if (!leader_) return model::no_leader();
   const auto sample = std::make_shared<model::Command>();
-  auto unpack = [sample, archive = std::move(archive)]() mutable -> Result<raft::Snapshot> {
-    Result<raft::Snapshot> read = raft::read_archive(std::exchange(archive, {}));
+  auto unpack = [this, sample, path = temporary_path(options_.raft_log, env_.random()),
+                 archive = std::move(archive)]() mutable -> Result<raft::StoredSnapshot> {
+    const Result<base::Blob> stored = set_aside(std::move(archive), env_.files(), path);
+    if (!stored.ok()) return stored.status();
+    Result<raft::StoredSnapshot> read = raft::open_archive(*stored);
     if (!read.ok()) return read;
     StateMachine trial([](Index, const state::Touched&, const state::Aftermath&) {});
     if (const auto tried = trial.restore(read->meta.index, read->state); !tried.ok()) return tried.status();
     *sample = extension_sample(trial.store().snapshot());
     return read;
   };
-  return base::and_then<state::LeftOut>(computed_by<raft::Snapshot>(*archivist_, std::move(unpack)),
-                                        [this, sample](raft::Snapshot good) -> Async<state::LeftOut> {
+  return base::and_then<state::LeftOut>(computed_by<raft::StoredSnapshot>(*archivist_, std::move(unpack)),
+                                        [this, sample](raft::StoredSnapshot good) -> Async<state::LeftOut> {
                                           if (Status status = check_feature_level(*sample); !status.ok())
                                             return status;
                                           return log_->replace_state(std::move(good.state), good.meta.index);

@@ -96,5 +96,17 @@ TEST_CASE("Pieces are spooled to disk, or to memory once that fails", "[raft][sn
   CHECK(bench.failure.ok() == readable);
 }
 
+TEST_CASE("A complete spool leaves room on the disk for its snapshot", "[raft][snapshot]") {
+  TransferBench bench;
+  bench.machine.sim_files().set_faults({.capacity = 150});
+  const std::string state(100, 'x');
+  Spool spool(bench.machine.files(), "/raft/spool");
+  REQUIRE(spool.append(state).ok());
+  REQUIRE(spool.finish().ok());
+  CHECK(bench.machine.files().replace("/raft/snapshot", state).ok());
+  bench.machine.sim_files().set_faults({.fail_read = 1});
+  CHECK(spool.content().read_all().value_or("") == state);
+}
+
 }  // namespace
 }  // namespace discovery::raft

@@ -70,7 +70,9 @@ struct MeshWorld : remote::testing::RemoteWorld {
     const int port = kFirstPublicPort + static_cast<int>(applications.size());
     serve({"127.0.0.1", static_cast<std::uint16_t>(port + 1000)}, id);
     enroll(id, port, proxy, fields);
-    sidecars.try_emplace(id, *backend, [this](const Status& status) { failure = status; })
+    sidecars
+        .try_emplace(
+            id, *backend, [this](const Status& status) { failure = status; }, /*loops=*/4)
         .first->second.follow(id);
     settle();
   }

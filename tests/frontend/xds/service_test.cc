@@ -104,6 +104,7 @@ struct ConnectedProxy {
     client.send(stream, grpc::frame(message));
     run();
   }
+  ~ConnectedProxy() { loops.stop(); }
   void publish(const std::string& name = "web") {
     agent.subscriber->on_registered(name);
     agent.subscriber->on_snapshot(shared(builder.build()));
@@ -121,7 +122,8 @@ struct ConnectedProxy {
   proxycfg::Manager manager{machine, agent, agent, {}};
   metrics::Registry registry{machine.clock(), {}};
   grpc::Server server{machine, {}};
-  Service service{{machine, server, agent, agent, manager, registry}};
+  env::Loops loops{machine, GENERATE(1U, 4U)};
+  Service service{{machine, server, agent, agent, manager, registry, {}, &loops}};
   http2::DuplexClient client{machine, address};
   http2::DuplexClient::Stream& stream =
       client.open("POST", "/envoy.service.discovery.v3.AggregatedDiscoveryService/DeltaAggregatedResources",
