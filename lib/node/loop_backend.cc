@@ -3,6 +3,7 @@
 #include <new>
 #include <utility>
 
+#include "lib/cluster/server/follower_reads.h"
 #include "lib/foundation/base/and_then.h"
 
 namespace discovery::node {
@@ -69,13 +70,50 @@ Async<model::Outcome> LoopBackend::apply(model::Command command, Call call) {
 }
 
 Async<model::Answer> LoopBackend::query(model::Query query, model::Read read) {
+  if (cache_ && cache_->needs_read_index(query, read)) {
+    auto held = std::make_unique<HeldRead>(HeldRead{std::move(query), std::move(read)});
+    return Async<model::Answer>::pending([this, held = std::move(held)](auto done) mutable {
+      held->done = std::move(done);
+      hold(std::move(held));
+    });
+  }
   const bool covered = cache_ && cache_->covers(query, read);
   if (covered) {
     if (std::optional<model::Answer> answer = cache_->find(query, read)) return *std::move(answer);
   }
+  return query_main(std::move(query), std::move(read), covered);
+}
+
+void LoopBackend::hold(std::unique_ptr<HeldRead> held) {
+  if (!batches_.empty() && !batches_.back().closed) return batches_.back().reads.push_back(std::move(held));
+  const auto batch = batches_.emplace(batches_.end());
+  batch->reads.push_back(std::move(held));
+  loop_.send_to_main([this, batch] {
+    batch->closed = true;
+    cache_->await_read_index([this, batch](bool is_current) {
+      loop_.send([this, batch, is_current] {
+        for (const auto& each : batch->reads) release(*each, is_current);
+        batches_.erase(batch);
+      });
+    });
+  });
+}
+
+void LoopBackend::release(HeldRead& held, bool is_current) {
+  if (!is_current)
+    return query_main(std::move(held.query), std::move(held.read), false).then(std::move(held.done));
+  held.read.consistency = Consistency::kStale;
+  query(std::move(held.query), std::move(held.read))
+      .then([done = std::move(held.done)](Result<model::Answer> answer) mutable {
+        if (answer.ok()) server::FollowerReads::mark_current(answer->meta);
+        done(std::move(answer));
+      });
+}
+
+Async<model::Answer> LoopBackend::query_main(model::Query&& query, model::Read&& read, bool fills) {
   return on_main<model::Answer>(reads_,
-                                [this, covered, query = std::move(query), read = std::move(read)]() mutable {
-                                  if (covered) return query_and_fill(std::move(query), std::move(read));
+                                [this, fills, query = std::move(query), read = std::move(read)]() mutable {
+                                  if (fills) return query_and_fill(std::move(query), std::move(read));
                                   return main_.query(std::move(query), std::move(read));
                                 });
 }

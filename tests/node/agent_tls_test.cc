@@ -23,11 +23,12 @@ struct TlsAgent {
     config.ports.https = 8501;
     config.tls.defaults.ca_file = config.tls.defaults.cert_file = config.tls.defaults.key_file = path;
     config.tls.defaults.verify_incoming = true;
-    listener->start([this](std::unique_ptr<env::Stream> stream) {
-      acceptor.accept(
-          std::move(stream), agent_tls.https(),
-          [this](std::unique_ptr<env::Stream> secured, bool) { accepted.push_back(std::move(secured)); });
-    });
+    serve([this](std::unique_ptr<env::Stream> stream, bool) { accepted.push_back(std::move(stream)); });
+  }
+
+  void serve(const TlsAcceptor::Secured& take) {
+    listener->start(
+        [this, take](auto stream) { acceptor.accept(std::move(stream), agent_tls.https(), take); });
   }
 
   /// Connects to the HTTPS port without TLS.
@@ -90,7 +91,7 @@ TEST_CASE_METHOD(TlsAgent, "running checks follow the agent's TLS settings", "[a
   spec.tls_skip_verify = GENERATE(false, true);
   checker.add(spec, 100);
   const std::string_view fine = "HTTP/1.1 204 No Content\r\n\r\n";
-  listener->start([&](std::unique_ptr<env::Stream> stream) {
+  serve([&](std::unique_ptr<env::Stream> stream, bool) {
     accepted.emplace_back(std::move(stream))->write({&fine, 1}, [](const Status&) {});
   });
   for (const std::string server_name : {"", "other", "node-1"}) {

@@ -40,6 +40,12 @@ class FollowerReads {
   bool available();
   /// `done` is never called inside this call.
   void await(Done done);
+  /// Gives a local answer after a round the metadata of a forwarded one.
+  static void mark_current(Meta& meta) {
+    meta.known_leader = true;
+    meta.last_contact = {};
+    meta.epoch = 1;
+  }
 
  private:
   bool leader_serves_read_index() const;

@@ -4,6 +4,7 @@
 #include <variant>
 
 #include "lib/cluster/query/permissions.h"
+#include "lib/cluster/server/follower_reads.h"
 
 namespace discovery::server {
 namespace {
@@ -21,10 +22,24 @@ bool reads_kv_or_catalog(const model::Query& query) {
                    model::ListNodeChecks, model::ListServiceChecks, model::ListChecksInState>(query);
 }
 
+bool ReadCache::is_plain(const model::Query& query, const model::Read& read) const {
+  return read.min_index == 0 && reads_kv_or_catalog(query) && server_.is_local(read.call.datacenter);
+}
+
 bool ReadCache::covers(const model::Query& query, const model::Read& read) const {
-  if (read.min_index != 0 || read.consistency == Consistency::kConsistent) return false;
-  if (read.consistency == Consistency::kDefault && server_.published_.follows) return false;
-  return reads_kv_or_catalog(query) && server_.is_local(read.call.datacenter);
+  return read.consistency != Consistency::kConsistent && is_plain(query, read);
+}
+
+bool ReadCache::needs_read_index(const model::Query& query, const model::Read& read) const {
+  return server_.published_.follows && read.consistency != Consistency::kStale && is_plain(query, read);
+}
+
+void ReadCache::await_read_index(UniqueFunction<void(bool)> done) const {
+  FollowerReads* const rounds = server_.follower_reads_.get();
+  if (rounds == nullptr || !rounds->available()) return done(false);
+  rounds->await([done = std::move(done)](FollowerReads::Outcome outcome) mutable {
+    done(outcome == FollowerReads::Outcome::kCurrent);
+  });
 }
 
 std::optional<Meta> ReadCache::meta_if_fresh(Consistency consistency) const {

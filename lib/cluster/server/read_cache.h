@@ -16,7 +16,7 @@ bool reads_kv_or_catalog(const model::Query& query);
 
 /// Answers a server's non-blocking reads on another loop, without locks: single keys from a snapshot, the
 /// rest from answers that the query engine keeps. Whatever is in doubt, and every error, is left to the main
-/// loop. Threads: one loop's, except for make_fill().
+/// loop. Threads: one loop's, unless noted.
 class ReadCache {
  public:
   /// When a table is full it starts over. The answers themselves count toward the engine's limits.
@@ -43,11 +43,17 @@ class ReadCache {
   /// The arguments are unchanged on return. REQUIRES: covers().
   std::optional<model::Answer> find(model::Query& query, model::Read& read);
 
+  /// Whether this is a follower, where the read may run as a stale one after await_read_index().
+  bool needs_read_index(const model::Query& query, const model::Read& read) const;
+  /// Calls `done` with whether the state has all that was committed before. Threads: the main loop's.
+  void await_read_index(UniqueFunction<void(bool)> done) const;
+
   /// After the server has answered the read with `answer`. Threads: the main loop's.
   Fill make_fill(const model::Query& query, model::Read read, const model::Answer& answer) const;
   void add(Fill fill);
 
  private:
+  bool is_plain(const model::Query& query, const model::Read& read) const;
   std::optional<Meta> meta_if_fresh(Consistency consistency) const;
   const acl::IdentityPtr* permitted_caller(model::Query& query, const std::string& token) const;
 

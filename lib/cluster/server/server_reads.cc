@@ -72,11 +72,7 @@ Async<model::Answer> Server::query_as_follower(model::Query&& query, model::Read
           if (current) held->read.consistency = Consistency::kStale;
           Async<model::Answer> answered = query_for_caller(std::move(held->query), std::move(held->read));
           answered.then([current, held = std::move(held)](Result<model::Answer> answer) {
-            if (current && answer.ok()) {  // the metadata of a forwarded read
-              answer->meta.known_leader = true;
-              answer->meta.last_contact = {};
-              answer->meta.epoch = 1;
-            }
+            if (current && answer.ok()) FollowerReads::mark_current(answer->meta);
             held->done(std::move(answer));
           });
         });

@@ -105,7 +105,9 @@ TEST_CASE("A complete spool leaves room on the disk for its snapshot", "[raft][s
   REQUIRE(spool.finish().ok());
   CHECK(bench.machine.files().replace("/raft/snapshot", state).ok());
   bench.machine.sim_files().set_faults({.fail_read = 1});
-  CHECK(spool.content().read_all().value_or("") == state);
+  const Result<std::string> kept = spool.content().read_all();
+  REQUIRE(kept.ok());
+  CHECK(*kept == state);
 }
 
 }  // namespace
