@@ -140,6 +140,9 @@ std::string Site::fill_in(std::string_view page) const {
   replace(text, "{{path}}", options_.ui.path);
   replace(text, "{{version}}", bundle_.version);
   replace(text, "{{datacenter}}", options_.datacenter);  // of letters, digits, '-' and '_'
+  const auto policy = [](bool allow) { return allow ? "allow" : "deny"; };
+  replace(text, "{{acl}}", options_.acl_enabled ? policy(options_.acl_default_allow) : "");
+  replace(text, "{{intentions}}", policy(options_.intentions_default_allow()));
   return text;
 }
 

@@ -40,7 +40,8 @@ struct Board::Job {
 Board::Board(Context& context, const Topic& topic, std::string argument, Call call)
     : context_(context),
       topic_(topic),
-      argument_(std::move(argument)),
+      scope_{std::move(argument), call.datacenter.empty() ? context.options.datacenter : call.datacenter,
+             context.options.intentions_default_allow()},
       call_(std::move(call)),
       epoch_(env::random_uuid(context.env.random()).substr(0, kEpochSize)) {
   if (topic_.ask != nullptr) {
@@ -49,7 +50,7 @@ Board::Board(Context& context, const Topic& topic, std::string argument, Call ca
     read.call = call_;
     read.consistency = Consistency::kStale;  // also while there is no leader
     read.pace = topic_.pace;
-    topic_.ask(argument_, query, read);
+    topic_.ask(scope_, query, read);
     watch_ = context_.backend.watch(std::move(query), std::move(read), *this);
   } else if (context_.around.events != nullptr) {
     subscription_ =
@@ -82,11 +83,13 @@ void Board::on_answer(const model::Answer& answer) {
   replaced_ = replaced_ || answer.meta.epoch != state_epoch_;
   state_epoch_ = answer.meta.epoch;
   take(
-      [shared = answer.shared, fill = topic_.fill, argument = argument_,
-       chronicle = call_.datacenter.empty() || call_.datacenter == context_.options.datacenter
-                       ? context_.around.chronicle
-                       : nullptr](Table& table) {
-        fill(table, {shared->value(), argument, chronicle.get()});
+      [shared = answer.shared, fill = topic_.fill, scope = scope_,
+       // As with the HTTP header, anonymous callers are not told.
+       filtered = !call_.token.empty() && answer.shared->filtered(),
+       chronicle = scope_.datacenter == context_.options.datacenter ? context_.around.chronicle
+                                                                    : nullptr](Table& table) {
+        fill(table, {shared->value(), scope, chronicle.get()});
+        if (filtered) table.mark_filtered();
       },
       model::value_rows(answer.value()));
 }

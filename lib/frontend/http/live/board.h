@@ -91,7 +91,7 @@ class Board final : private model::Sink {
 
   Context& context_;
   const Topic& topic_;
-  const std::string argument_;
+  const Scope scope_;
   const Call call_;
   const std::string epoch_;  // tells one board from another in the names of versions
   std::vector<Viewer*> viewers_;

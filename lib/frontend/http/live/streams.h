@@ -31,6 +31,8 @@ namespace live {
 ///     {"watch":3,"error":"..."}                              it cannot be answered; null: it can again
 ///     an empty line                                          nothing, but the agent is there
 ///
+/// A line with rows has `"filtered":true` while ACLs hide other rows from the token.
+///
 /// What a page watches is said as a whole, and may be said anew at any time. A page that has lost its
 /// connection names the versions that it knows, and gets what has changed since.
 ///

@@ -1,5 +1,7 @@
 #include "lib/frontend/http/live/table.h"
 
+#include <utility>
+
 #include "lib/foundation/codec/json_writer.h"
 #include "lib/model/catalog/describe_records.h"
 
@@ -25,6 +27,7 @@ void Table::begin() {
   seen_ = 0;
   left_out_before_ = left_out_;
   left_out_ = 0;
+  filtered_before_ = std::exchange(filtered_, false);
   changed_.clear();
 }
 
@@ -49,9 +52,14 @@ std::string* Table::row(std::string_view key, std::uint64_t stamp) {
   return &row.json;
 }
 
+void Table::set(std::string_view key, std::string json) {
+  if (std::string* stored = row(key, std::hash<std::string>()(json))) *stored = std::move(json);
+}
+
 std::string Table::end() {
   const bool any_gone = seen_ < rows_.size();
-  if (changed_.empty() && !any_gone && left_out_ == left_out_before_) return {};
+  if (changed_.empty() && !any_gone && left_out_ == left_out_before_ && filtered_ == filtered_before_)
+    return {};
   std::string out = "\"rows\":{";
   for (std::size_t at = 0; at < changed_.size(); ++at)
     append_row(out, changed_[at]->first, changed_[at]->second.json, at == 0);
@@ -94,6 +102,7 @@ std::string Table::whole() const {
 void Table::end_members(std::string& out) const {
   out += ",\"left_out\":";
   out += std::to_string(left_out_);
+  if (filtered_) out += ",\"filtered\":true";
 }
 
 }  // namespace discovery::http::live

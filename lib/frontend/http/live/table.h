@@ -22,6 +22,10 @@ class Table {
   /// A row that there is. `stamp` is another one whenever its JSON is; returns where that is to be written
   /// to, or null if the row is as it was, or too many.
   std::string* row(std::string_view key, std::uint64_t stamp);
+  /// Like row(), for a row that has no index to derive a stamp from.
+  void set(std::string_view key, std::string json);
+  /// Records that ACLs hide rows from this look.
+  void mark_filtered() noexcept { filtered_ = true; }
   /// Ends the look. What has changed since the one before, as members of a JSON object: "rows" with the new
   /// JSON by key, "gone" with the keys of those that are no more. Empty: nothing has.
   std::string end();
@@ -48,6 +52,8 @@ class Table {
   std::size_t seen_ = 0;
   std::size_t left_out_ = 0;
   std::size_t left_out_before_ = 0;
+  bool filtered_ = false;
+  bool filtered_before_ = false;
 };
 
 /// Makes a stamp of what a row is made from, one value after the other.

@@ -9,9 +9,12 @@
 #include <absl/container/flat_hash_map.h>
 
 #include "lib/foundation/codec/json_writer.h"
+#include "lib/frontend/http/live/mesh_topics.h"
 #include "lib/frontend/http/v1/bodies.h"
 #include "lib/model/acl/acl.h"
+#include "lib/model/agent/flapping.h"
 #include "lib/model/catalog/describe_records.h"
+#include "lib/model/catalog/prepared_query.h"
 
 namespace discovery::http::live {
 namespace {
@@ -41,11 +44,22 @@ Condition condition_of(const model::HealthCheck& check) {
   return check.status == model::kWarning ? Condition::kWarning : Condition::kCritical;
 }
 
+/// When a check stops flapping, in Unix milliseconds. May be in the past, or 0.
+std::int64_t flapping_until_ms(const Source& source, const model::HealthCheck& check) {
+  if (source.chronicle == nullptr) return 0;
+  const auto until = model::flapping_until(source.chronicle->changes(check.node, check.check_id));
+  return until ? unix_ms(*until) : 0;
+}
+
 /// How many are in which condition, and since when the worst of them.
 struct Tally {
   std::size_t counts[kConditions] = {};
   std::int64_t since = 0;  ///< of the first trouble that lasts; 0: there is none, or it is not known
+  std::int64_t flapping_until = 0;
 
+  void note_flapping(const Source& source, const model::HealthCheck& check) {
+    flapping_until = std::max(flapping_until, flapping_until_ms(source, check));
+  }
   void note_trouble(const Source& source, const model::HealthCheck& check) {
     if (source.chronicle == nullptr) return;
     const auto at = source.chronicle->changed_at(check.node, check.check_id);
@@ -58,6 +72,7 @@ struct Tally {
       if (counts[at] > 0) writer.field(kConditionNames[at], std::uint64_t{counts[at]});
     }
     if (since > 0) writer.field("since", since);
+    if (flapping_until > 0) writer.field("flapping_until", flapping_until);
   }
 };
 
@@ -83,7 +98,7 @@ void write_words(codec::JsonWriter& writer, std::string_view name, const Words& 
 
 std::string_view beginning(std::string_view text, std::size_t size) { return text.substr(0, size); }
 
-/// Since when each of these checks is as it is.
+/// Since when each of these checks is as it is, and until when it counts as flapping.
 void write_since(codec::JsonWriter& writer, const Source& source,
                  const std::vector<model::CheckPtr>& checks) {
   writer.key("Since");
@@ -94,6 +109,15 @@ void write_since(codec::JsonWriter& writer, const Source& source,
     if (!at) continue;
     writer.key(check->check_id);
     writer.integer(unix_ms(*at));
+  }
+  writer.end_object();
+  writer.key("FlappingUntil");
+  writer.begin_object();
+  for (const model::CheckPtr& check : checks) {
+    const std::int64_t until = flapping_until_ms(source, *check);
+    if (until == 0) continue;
+    writer.key(check->check_id);
+    writer.integer(until);
   }
   writer.end_object();
 }
@@ -114,6 +138,7 @@ void write_service(codec::JsonWriter& writer, const Source& source, const Servic
     for (const model::CheckPtr& check : instance->checks) {
       const Condition condition = condition_of(*check);
       worst = std::max(worst, condition);
+      tally.note_flapping(source, *check);
       if (condition != Condition::kPassing) tally.note_trouble(source, *check);
     }
     ++tally.counts[static_cast<std::size_t>(worst)];
@@ -124,6 +149,8 @@ void write_service(codec::JsonWriter& writer, const Source& source, const Servic
   }
   writer.begin_object();
   writer.field("kind", row.instances.front()->service->kind, {.omit_empty = true});
+  if (const auto& proxy = row.instances.front()->service->proxy)
+    writer.field("proxy_for", proxy->destination_service_name, {.omit_empty = true});
   tally.write(writer);
   write_words(writer, "tags", tags);
   write_words(writer, "meta", meta);
@@ -157,7 +184,9 @@ void write_node(codec::JsonWriter& writer, const Source& source, const model::No
   for (const model::CheckPtr& check : row.checks) {
     const Condition condition = condition_of(*check);
     ++tally.counts[static_cast<std::size_t>(condition)];
-    if (check->service_id.empty()) own = std::max(own, condition);
+    if (!check->service_id.empty()) continue;
+    own = std::max(own, condition);
+    tally.note_flapping(source, *check);
     if (condition != Condition::kPassing) tally.note_trouble(source, *check);
   }
   Words meta;
@@ -262,7 +291,7 @@ std::pair<std::string_view, std::string_view> split_check(std::string_view argum
 void fill_check(Table& table, const Source& source) {
   const auto* checks = std::get_if<model::Checks>(&source.value);
   if (checks == nullptr) return;
-  const std::string_view id = split_check(source.argument).second;
+  const std::string_view id = split_check(source.scope.argument).second;
   for (const model::CheckPtr& check : *checks) {
     if (check->check_id != id) continue;
     std::string* json = table.row("check", check->index.modify);
@@ -270,6 +299,7 @@ void fill_check(Table& table, const Source& source) {
     codec::JsonWriter writer(*json);
     writer.begin_object();
     writer.field("Check", check);
+    writer.field("FlappingUntil", flapping_until_ms(source, *check), {.omit_empty = true});
     writer.key("Changes");
     writer.begin_array();
     if (source.chronicle != nullptr) {
@@ -341,7 +371,7 @@ void fill_sessions(Table& table, const Source& source) {
   }
 }
 
-/// Tokens, policies or roles; never a secret.
+/// ACL records of one kind; never a secret.
 template <class Record>
 void fill_acls(Table& table, const Source& source) {
   const auto* records = std::get_if<model::AclRecords>(&source.value);
@@ -349,15 +379,21 @@ void fill_acls(Table& table, const Source& source) {
   for (const model::AclRecord& each : *records) {
     Record record = *std::get<std::shared_ptr<const Record>>(each);
     if constexpr (requires { record.secret; }) record.secret.clear();
-    std::string row = codec::to_json(model::row_of(record));
     // Not by its index: what it refers to may be renamed or go.
-    if (std::string* json = table.row(model::id_of(each), std::hash<std::string>()(row)))
-      *json = std::move(row);
+    table.set(model::id_of(each), codec::to_json(model::row_of(record)));
   }
 }
 template <class Record>
-void ask_acls(std::string_view /*argument*/, model::Query& query, model::Read& /*read*/) {
+void ask_acls(const Scope& /*scope*/, model::Query& query, model::Read& /*read*/) {
   query = model::ListAclRecords{model::kAclKind<Record>};
+}
+
+void fill_queries(Table& table, const Source& source) {
+  for (const model::PreparedQueryPtr& stored : std::get<model::PreparedQueries>(source.value)) {
+    model::PreparedQuery query = *stored;
+    query.token.clear();
+    table.set(query.id, codec::to_json(query));
+  }
 }
 
 void fill_counts(Table& table, const Source& source) {
@@ -378,61 +414,67 @@ constexpr Duration kOfCounts = std::chrono::milliseconds(250);
 
 constexpr Topic kTopics[] = {
     {"services",  // the argument is a filter expression on instances
-     [](std::string_view argument, Query& query, Read& read) {
+     [](const Scope& scope, Query& query, Read& read) {
        query = model::ListServiceHealth{.service = {},
                                         .tags = {},
                                         .node_meta = {},
                                         .passing_only = false,
                                         .role = model::ServiceRole::kAny};
-       read.filter = argument;
+       read.filter = scope.argument;
      },
      fill_services, kOfLists},
     {"service",
-     [](std::string_view argument, Query& query, Read&) {
-       query = model::ListServiceHealth{.service = std::string(argument),
+     [](const Scope& scope, Query& query, Read&) {
+       query = model::ListServiceHealth{.service = scope.argument,
                                         .tags = {},
                                         .node_meta = {},
                                         .passing_only = false,
                                         .role = model::ServiceRole::kPlain};
      },
      fill_service, kOfOne},
+    {"proxies",
+     [](const Scope& scope, Query& query, Read&) {
+       query = model::ListServiceHealth{
+           .service = scope.argument, .tags = {}, .node_meta = {}, .role = model::ServiceRole::kConnect};
+     },
+     fill_service, kOfOne},
     {"nodes",  // the argument is a filter expression on nodes
-     [](std::string_view argument, Query& query, Read& read) {
+     [](const Scope& scope, Query& query, Read& read) {
        query = model::ListNodeDetails{};
-       read.filter = argument;
+       read.filter = scope.argument;
      },
      fill_nodes, kOfLists},
-    {"node",
-     [](std::string_view argument, Query& query, Read&) {
-       query = model::ListNodeDetails{std::string(argument)};
-     },
+    {"node", [](const Scope& scope, Query& query, Read&) { query = model::ListNodeDetails{scope.argument}; },
      fill_node, kOfOne},
     {"checks",  // the argument is a state
-     [](std::string_view argument, Query& query, Read&) {
-       query = model::ListChecksInState{std::string(argument), {}};
+     [](const Scope& scope, Query& query, Read&) {
+       query = model::ListChecksInState{scope.argument, {}};
      },
      fill_checks, kOfOne},
     {"check",
-     [](std::string_view argument, Query& query, Read&) {
-       query = model::ListNodeChecks{std::string(split_check(argument).first)};
+     [](const Scope& scope, Query& query, Read&) {
+       query = model::ListNodeChecks{std::string(split_check(scope.argument).first)};
      },
      fill_check, kOfOne},
     {"keys",
-     [](std::string_view argument, Query& query, Read&) {
-       query = model::ListKeys{std::string(argument), "/"};
+     [](const Scope& scope, Query& query, Read&) {
+       query = model::ListKeys{scope.argument, "/"};
      },
      fill_keys, kOfLists},
-    {"key",
-     [](std::string_view argument, Query& query, Read&) { query = model::GetKey{std::string(argument)}; },
-     fill_key, kOfOne},
-    {"locks", [](std::string_view, Query& query, Read&) { query = model::ListLockedKeys{}; }, fill_locks,
+    {"key", [](const Scope& scope, Query& query, Read&) { query = model::GetKey{scope.argument}; }, fill_key,
+     kOfOne},
+    {"locks", [](const Scope&, Query& query, Read&) { query = model::ListLockedKeys{}; }, fill_locks,
      kOfLists},
-    {"sessions", [](std::string_view, Query& query, Read&) { query = model::ListSessions{}; }, fill_sessions,
+    {"sessions", [](const Scope&, Query& query, Read&) { query = model::ListSessions{}; }, fill_sessions,
      kOfLists},
     {"tokens", ask_acls<model::AclToken>, fill_acls<model::AclToken>, kOfLists},
     {"policies", ask_acls<model::AclPolicy>, fill_acls<model::AclPolicy>, kOfLists},
     {"roles", ask_acls<model::AclRole>, fill_acls<model::AclRole>, kOfLists},
-    {"counts", [](std::string_view, Query& query, Read&) { query = model::CountRecords{}; }, fill_counts,
+    {"auth-methods", ask_acls<model::AuthMethod>, fill_acls<model::AuthMethod>, kOfLists},
+    {"binding-rules", ask_acls<model::BindingRule>, fill_acls<model::BindingRule>, kOfLists},
+    {"queries", [](const Scope&, Query& query, Read&) { query = model::ListPreparedQueries{}; }, fill_queries,
+     kOfLists},
+    {"counts", [](const Scope&, Query& query, Read&) { query = model::CountRecords{}; }, fill_counts,
      kOfCounts},
     {"events", nullptr, nullptr, {}},
 };
@@ -440,9 +482,12 @@ constexpr Topic kTopics[] = {
 }  // namespace
 
 const Topic* find_topic(std::string_view name) {
-  const auto* const found = std::find_if(std::begin(kTopics), std::end(kTopics),
-                                         [name](const Topic& topic) { return topic.name == name; });
-  return found == std::end(kTopics) ? nullptr : found;
+  for (const auto topics : {std::span<const Topic>(kTopics), mesh_topics()}) {
+    for (const Topic& topic : topics) {
+      if (topic.name == name) return &topic;
+    }
+  }
+  return nullptr;
 }
 
 void fill_events(Table& table, const model::UserEvents& events, std::int64_t now_ms) {

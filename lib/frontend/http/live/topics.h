@@ -4,6 +4,7 @@
 /// What a page can watch: each topic is a question to the backend, and how its answer is laid out in rows.
 
 #include <cstdint>
+#include <string>
 #include <string_view>
 
 #include <discovery/types.h>
@@ -15,17 +16,24 @@
 
 namespace discovery::http::live {
 
+/// The parameters of one watch of a topic.
+struct Scope {
+  std::string argument;
+  std::string datacenter;  ///< never empty
+  bool default_allow;      ///< the agent's default intention policy
+};
+
 /// What the rows are made with beside the answer.
 struct Source {
   const model::Value& value;
-  std::string_view argument;
+  const Scope& scope;
   const model::Chronicle* chronicle;  ///< null: nothing is known of when things happened
 };
 
 struct Topic {
   std::string_view name;
   /// What is asked for this argument. Null: not the backend, but the event bus.
-  void (*ask)(std::string_view argument, model::Query& query, model::Read& read);
+  void (*ask)(const Scope& scope, model::Query& query, model::Read& read);
   /// Names all rows of an answer. Pure; any thread.
   void (*fill)(Table& table, const Source& source);
   Duration pace;  ///< answers come at most so often
