@@ -45,6 +45,12 @@ class LintTest(unittest.TestCase):
         write("new.py", "")
         self.assertEqual(selection.select(self.baseline), ["lib/old.cc", "new script", "new.py", "tests/new_test.cc"])
 
+    def test_javascript_and_typescript_count(self):
+        paths = ["tests/new.mjs", "ui/new.ts", "ui/new.tsx"]
+        for path in paths:
+            write(path, "")
+        self.assertEqual(selection.select(self.baseline), paths)
+
     def test_old_files_stay_exempt_after_moves_and_edits(self):
         for source, target in ("old.py", "moved.py"), ("moved.py", "again.py"), ("lib/old.cc", "lib/moved.cc"):
             selection.git("mv", source, target)

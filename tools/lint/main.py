@@ -13,6 +13,12 @@ def passes(command: list[str], paths: list[str]) -> bool:
     return not paths or subprocess.run([*command, *paths]).returncode == 0
 
 
+def eslint_passes(paths: list[str]) -> bool:
+    if paths and subprocess.run(["ui/install"]).returncode != 0:
+        return False
+    return passes(["ui/node_modules/.bin/eslint", "--config=ui/eslint.config.mjs", "--max-warnings=0"], paths)
+
+
 def main() -> int:
     parser = argparse.ArgumentParser(prog="scripts/lint", description=__doc__)
     parser.add_argument("--cache", type=Path, required=True, help=argparse.SUPPRESS)
@@ -23,11 +29,11 @@ def main() -> int:
     except subprocess.CalledProcessError:
         parser.error(f"the git history back to {selection.BASELINE[:7]} is needed; try `git fetch --unshallow`")
 
-    files: dict[str, list[str]] = {"c++": [], "python": [], "shell": []}
+    files: dict[str, list[str]] = {"c++": [], "python": [], "shell": [], "javascript": []}
     for path in paths:
         language = selection.language(path)
         if language is None:
-            parser.error(f"{path} does not exist, or is not C++, Python or shell")
+            parser.error(f"{path} does not exist, or is not C++, Python, shell, JavaScript or TypeScript")
         files[language].append(path)
 
     # Imported modules may be exempt, so their errors and missing annotations are not reported.
@@ -38,6 +44,7 @@ def main() -> int:
         "shellcheck": passes(["shellcheck", "--external-sources"], files["shell"]),
         "ruff": passes(["ruff", "check", "--no-cache"], files["python"]),
         "mypy": all([passes(mypy, [path]) for path in files["python"] if not path.startswith("tests/")]),
+        "eslint": eslint_passes(files["javascript"]),
         "clang-tidy": all([tidy.check(group, options.cache / "tidy") for group in units]),
     }
     failed = [name for name, passed in results.items() if not passed]

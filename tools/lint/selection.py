@@ -21,6 +21,8 @@ def language(path: str) -> str | None:
     file = Path(path)
     if "corpus" in file.parts or not file.is_file():
         return None
+    if file.suffix in (".js", ".mjs", ".ts", ".tsx"):
+        return "javascript"
     if file.suffix:
         return {".cc": "c++", ".h": "c++", ".py": "python", ".sh": "shell"}.get(file.suffix)
     interpreter = re.match(rb"#!.*\b(python3|bash|sh)\b", file.read_bytes())
