@@ -1,31 +1,34 @@
 // The agent's HTTP API, as far as single calls go.
 
+import { parseWithFlags } from "./json";
 import { datacenter } from "./place";
 
 /** Every request names the datacenter that is shown, except those about the agent itself. */
 export function apiPath(path: string) {
-  if (path.startsWith("agent/") || path === "catalog/datacenters") return "/v1/" + path;
+  if (path.startsWith("agent/") || path === "catalog/datacenters" || /[?&]dc=/.test(path)) return "/v1/" + path;
   return `/v1/${path}${path.includes("?") ? "&" : "?"}dc=${encodeURIComponent(datacenter)}`;
 }
 
-const SECRET = "secret"; // in the storage of this tab: no cookie, and nothing in the address
+const SECRET = "discovery-token"; // shared by all tabs: no cookie, and nothing in the address
+addEventListener("storage", ({ key }) => (key === SECRET || key === null) && location.reload());
 
 /** What goes with every request. */
-export function headers(secret = sessionStorage.getItem(SECRET)): Record<string, string> {
+export function headers(secret = localStorage.getItem(SECRET)): Record<string, string> {
   return secret ? { "X-Consul-Token": secret } : {};
 }
 
 export function loggedIn() {
-  return sessionStorage.getItem(SECRET) !== null;
+  return localStorage.getItem(SECRET) !== null;
 }
 /** The page begins anew, so that nothing stays of what somebody else was shown. */
 export async function logIn(secret: string) {
-  await call("GET", "acl/token/self", undefined, secret);
-  sessionStorage.setItem(SECRET, secret);
+  if (!/^[\x20-\x7e]+$/.test(secret)) throw new Error("This is not a token's secret ID.");
+  await call("GET", "acl/token/self?stale", undefined, { secret });
+  localStorage.setItem(SECRET, secret);
   location.reload();
 }
 export function logOut() {
-  sessionStorage.removeItem(SECRET);
+  localStorage.removeItem(SECRET);
   location.reload();
 }
 
@@ -38,31 +41,44 @@ export class Refusal extends Error {
   }
 }
 
-async function call(method: string, path: string, body?: BodyInit, secret?: string): Promise<Response> {
+export const message = (error: unknown) => (error instanceof Error ? error.message : String(error));
+
+/** Turns a 404 into undefined. */
+export function unlessMissing<T>(request: Promise<T>) {
+  return request.catch((error) => (error instanceof Refusal && error.status === 404 ? undefined : Promise.reject(error)));
+}
+
+export async function call(method: string, path: string, body?: BodyInit, { secret, signal }: { secret?: string; signal?: AbortSignal } = {}): Promise<Response> {
   // The browser or the agent would normalize such a path to that of something else.
   if (/\/\/|\/\.\.?(\/|$)/.test(path.split("?")[0])) throw new Refusal(400, 'A name cannot contain "//", or "." or ".." between slashes.');
   let answer: Response;
   try {
-    answer = await fetch(apiPath(path), { method, headers: headers(secret), cache: "no-store", body });
+    answer = await fetch(apiPath(path), { method, headers: headers(secret), cache: "no-store", body, signal });
   } catch {
-    throw new Refusal(0, "The agent cannot be reached. Nothing is known of whether this was done.");
+    throw new Refusal(0, signal?.aborted ? "The request timed out." : "The agent is unreachable." + (method === "GET" ? "" : " The request may or may not have been applied."));
   }
   if (answer.ok) return answer;
   throw new Refusal(answer.status, (await answer.text()).trim());
 }
 
 export async function get<T>(path: string): Promise<T> {
-  return (await (await call("GET", path)).json()) as T;
+  return parseWithFlags<T>(await (await call("GET", path)).text());
 }
-export async function put<T>(path: string, body?: BodyInit): Promise<T> {
-  return (await (await call("PUT", path, body)).json()) as T;
+export async function read<T>(path: string, signal: AbortSignal) {
+  const answer = await call("GET", path, undefined, { signal });
+  return { value: parseWithFlags<T>(await answer.text()), filtered: answer.headers.get("X-Consul-Results-Filtered-By-ACLs") === "true" };
 }
-export async function post<T>(path: string, body: BodyInit): Promise<T> {
-  return (await (await call("POST", path, body)).json()) as T;
+
+export const afterWrite = new Set<() => void>();
+
+async function write<T>(method: string, path: string, body?: BodyInit): Promise<T> {
+  const text = await (await call(method, path, body)).text();
+  afterWrite.forEach((listener) => listener());
+  return JSON.parse(text || "null") as T;
 }
-export async function remove<T>(path: string): Promise<T> {
-  return (await (await call("DELETE", path)).json()) as T;
-}
+export const put = <T>(path: string, body?: BodyInit) => write<T>("PUT", path, body);
+export const post = <T>(path: string, body: BodyInit) => write<T>("POST", path, body);
+export const remove = <T>(path: string) => write<T>("DELETE", path);
 
 /** A name or key as a part of a path. */
 export function encodePath(text: string) {
@@ -70,7 +86,7 @@ export function encodePath(text: string) {
 }
 
 export interface Self {
-  Config: { Datacenter: string; NodeName: string; NodeID: string; Server: boolean; Version: string };
+  Config: { Datacenter: string; PrimaryDatacenter?: string; NodeName: string; NodeID: string; Server: boolean; Version: string };
   DebugConfig?: { DNSPort?: number; DNSDomain?: string };
   Member?: { Addr?: string };
   Stats?: Record<string, Record<string, string>>;

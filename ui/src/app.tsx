@@ -2,55 +2,63 @@
 
 import { h, render } from "preact";
 import "./app.css";
-import { get, whoIsIt } from "./api";
+import "./widgets/widgets.css";
+import { get } from "./api";
+import { Banners } from "./banners";
 import { DatacenterLinks, UnknownDatacenter } from "./datacenters";
 import { Icon } from "./icons";
 import { live } from "./live";
+import { Identity } from "./login";
 import { PAGES } from "./pages";
 import type { Page } from "./pages";
 import { Dialog, Notes } from "./parts";
+import { aclEnabled } from "./permissions";
 import { datacenter, go, here, isLocal, onMove, startMoving, to } from "./place";
+import { SLOW_MS } from "./poll";
 import { View } from "./view";
-import { exact, timeOfDay } from "./words";
+import { PageHead } from "./widgets/page";
 
 const KEYS: [string, string][] = [
   ["/", "Search"],
-  ["↑ ↓", "Through a list; Enter opens"],
+  ["↑ ↓", "Move in a list; Enter opens"],
   ["← →", "Close and open a folder"],
   ["Ctrl S", "Save a key"],
-  ["Esc", "Out of a field, a question, a search"],
-  ["?", "These keys"],
+  ["Esc", "Leave a field or dialog"],
+  ["?", "Show shortcuts"],
 ];
 
 function isTyping(target: EventTarget | null) {
   return target instanceof HTMLElement && (target.isContentEditable || /^(INPUT|TEXTAREA|SELECT)$/.test(target.tagName));
 }
 
-// Empty if the agent cannot tell; each request then reports its own error.
-const datacenters = get<string[]>("catalog/datacenters").catch((): string[] => []);
+const NOT_FOUND: Page = {
+  path: "",
+  title: "Page not found",
+  all: () => (
+    <section class="page">
+      <PageHead title="Page not found" />
+      <p>There is no page at this address. <a href={to("overview")}>Go to the overview</a></p>
+    </section>
+  ),
+};
 
-class App extends View<{}, { help: boolean }> {
-  state = { help: false };
-  private known: string[] = [];
+class App extends View<{}, { help: boolean; menu: boolean }> {
+  state = { help: false, menu: false };
   private going = 0; // when "g" was pressed
   private address = location.pathname;
 
   private name(page: Page) {
-    document.title = `${here().rest.filter((part) => part && part !== "edit").pop() ?? page.title} – Discovery`;
+    document.title = `${(page.path === "services" ? here().rest[0] : here().rest.filter((part) => part && part !== "edit").pop()) || page.title} – Discovery`;
   }
 
   componentDidMount() {
     super.componentDidMount();
     live.listeners.add(() => this.setState({}));
-    datacenters.then((names) => {
-      this.known = [...names].sort();
-      this.setState({});
-    });
-    onMove(() => this.setState({}));
+    onMove(() => this.setState({ menu: false }));
     document.addEventListener("keydown", this.press);
   }
 
-  componentDidUpdate(props: {}, state: { help: boolean }) {
+  componentDidUpdate(props: {}, state: { help: boolean; menu: boolean }) {
     super.componentDidUpdate(props, state);
     if (this.address === location.pathname) return;
     this.address = location.pathname;
@@ -84,27 +92,28 @@ class App extends View<{}, { help: boolean }> {
   };
 
   private link() {
-    const lost = live.link === "lost";
+    const outage = this.outage();
+    const state = outage ? "lost" : outage === null ? live.link : "connecting";
     return (
-      <div class={"link-state " + live.link} role="status">
+      <div class={"link-state " + state} role="status">
         <i aria-hidden="true" />
-        {lost ? (
-          <span title={exact(live.heardAt)}>Agent lost, as of {timeOfDay(live.heardAt)}</span>
-        ) : (
-          <span>{live.link === "live" ? "Live" : "Connecting"}</span>
-        )}
+        <span>{live.link === "lost" ? "Agent lost" : { lost: "Stale data", live: "Live", connecting: "Connecting" }[state]}</span>
       </div>
     );
   }
 
   render() {
     const place = here();
-    const page = PAGES.find(({ path }) => path === place.page) ?? PAGES[0];
+    // Consul's links have auth methods below "acls".
+    const wanted = place.page === "acls" && place.rest[0] === "auth-methods" ? "auth-methods" : place.page || "overview";
+    const page = PAGES.find(({ path }) => path === wanted) ?? NOT_FOUND;
+    const known = [...(this.read<string[]>("catalog/datacenters", SLOW_MS).value ?? [])].sort();
     const counts = this.see<number>("counts").rows;
     this.name(page);
     const Shown = (page.one && place.rest.join("") ? page.one : page.all) as any;
-    const item = ({ path, title, icon, count }: Page) => (
+    const item = ({ path, title, icon, count, section }: Page) => (
       <li key={path}>
+        {section && <p class="nav-section">{section}</p>}
         <a href={to(path)} aria-current={path === page.path ? "page" : null}>
           <Icon of={icon ?? ""} />
           <span>{title}</span>
@@ -113,11 +122,11 @@ class App extends View<{}, { help: boolean }> {
       </li>
     );
     return (
-      <div class={"frame " + live.link}>
+      <div class={this.outage() ? "frame stale" : "frame"}>
         <a class="skip" href="#content" onClick={(event: Event) => { event.preventDefault(); document.querySelector<HTMLElement>("main h1")?.focus(); }}>
-          To the content
+          Skip to content
         </a>
-        <nav aria-label="Pages">
+        <nav aria-label="Pages" class={this.state.menu ? "open" : ""}>
           <a class="brand" href={to("overview")} aria-label="Discovery, overview">
             <svg viewBox="0 0 24 24" aria-hidden="true">
               <circle cx="12" cy="12" r="3" />
@@ -125,8 +134,12 @@ class App extends View<{}, { help: boolean }> {
             </svg>
             <span>{place.datacenter}</span>
           </a>
+          <button class="quiet menu" aria-label="Menu" aria-expanded={String(this.state.menu)} onClick={() => this.setState({ menu: !this.state.menu })}>
+            <Icon of="menu" />
+          </button>
+          {known.length > 1 && <DatacenterLinks names={known} page={page.icon ? page.path : "overview"} />}
           <ul>{PAGES.filter(({ icon }) => icon).map(item)}</ul>
-          {this.known.length > 1 && <DatacenterLinks names={this.known} page={page.icon ? page.path : "overview"} />}
+          {aclEnabled && <Identity />}
           <div class="nav-foot">
             {this.link()}
             <button class="quiet" onClick={() => this.setState({ help: true })} aria-label="Keyboard shortcuts">
@@ -135,6 +148,7 @@ class App extends View<{}, { help: boolean }> {
           </div>
         </nav>
         <main id="content">
+          <Banners />
           <Shown key={page.path === "kv" ? "kv" : location.pathname} />
         </main>
         <Notes />
@@ -156,7 +170,8 @@ class App extends View<{}, { help: boolean }> {
 }
 
 async function start() {
-  const known = isLocal ? [] : await datacenters;
+  // Empty if the agent cannot tell; each request then reports its own error.
+  const known = isLocal ? [] : await get<string[]>("catalog/datacenters").catch((): string[] => []);
   const root = document.getElementById("app")!;
   root.textContent = "";
   if (known.length > 0 && !known.includes(datacenter)) {
@@ -166,7 +181,6 @@ async function start() {
   startMoving();
   render(<App />, root);
   live.start();
-  whoIsIt().catch(() => {});
 }
 
 start();

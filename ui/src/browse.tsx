@@ -2,19 +2,23 @@
 
 import { h } from "preact";
 import type { Child } from "preact";
-import { Mark, SPOKEN } from "./icons";
+import { isRedundantSidecar } from "./health";
+import { Mark } from "./icons";
 import { List } from "./list";
 import type { Column } from "./list";
 import type { Feed } from "./live";
-import { Empty, Problem, Waiting, conditionOfAll } from "./parts";
+import { Empty, Problem, Waiting } from "./parts";
 import { here, note, to } from "./place";
 import { Search, complete, isExpression, wordTest } from "./search";
 import { View } from "./view";
-import { BADNESS, CONDITIONS, plural } from "./words";
+import { Filtered } from "./widgets/page";
+import { BADNESS, plural } from "./words";
 import type { Condition } from "./words";
 
 export interface BaseRow extends Partial<Record<Condition, number>> {
   since?: number;
+  flapping_until?: number;
+  kind?: string;
   tags?: string[];
   meta?: string[];
 }
@@ -34,6 +38,9 @@ interface Props<R> {
   page: string;
   columns: Column[];
   cells: (item: Item<R>) => Child[];
+  condition: (row: R) => Condition;
+  /** The conditions that rows can have, with their names. */
+  states: [Condition, string][];
   selectors: string[];
   empty: Child;
 }
@@ -72,8 +79,8 @@ export class Browse<R extends BaseRow> extends View<Props<R>, { asked: string }>
     feed.rows.forEach((row, name) => {
       let item = this.made.get(row);
       if (!item) {
-        const text = [name, ...(row.tags ?? []), ...(row.meta ?? [])].join(" ").toLowerCase();
-        item = { name, row, condition: conditionOfAll(row), text };
+        const text = [name, row.kind ?? "", ...(row.tags ?? []), ...(row.meta ?? [])].join(" ").toLowerCase();
+        item = { name, row, condition: this.props.condition(row), text };
         this.made.set(row, item);
       }
       this.items.push(item);
@@ -91,7 +98,7 @@ export class Browse<R extends BaseRow> extends View<Props<R>, { asked: string }>
   };
 
   render() {
-    const { topic, title, one, page, columns, cells, empty } = this.props;
+    const { topic, title, one, page, columns, cells, states, empty } = this.props;
     const query = here().query;
     const text = query.get("q") ?? "";
     const only = query.get("state") ?? "";
@@ -99,7 +106,8 @@ export class Browse<R extends BaseRow> extends View<Props<R>, { asked: string }>
     const feed = this.see<R>(topic, this.state.asked);
     const all = this.itemsOf(feed);
     const test = isExpression(text) ? () => true : wordTest(text);
-    const found = all.filter((item) => test(item.text));
+    const matching = all.filter((item) => test(item.text));
+    const found = text || query.has("sidecars") ? matching : matching.filter((item) => !isRedundantSidecar(item.row, feed.rows));
     const counts: Record<string, number> = {};
     for (const item of found) counts[item.condition] = (counts[item.condition] ?? 0) + 1;
     const shown = only ? found.filter((item) => item.condition === only) : found;
@@ -116,24 +124,24 @@ export class Browse<R extends BaseRow> extends View<Props<R>, { asked: string }>
           <button aria-pressed={only ? "false" : "true"} onClick={() => note({ state: "" })}>
             All <b>{found.length.toLocaleString()}</b>
           </button>
-          {CONDITIONS.map((condition) => (
+          {states.map(([condition, name]) => (
             <button key={condition} aria-pressed={only === condition ? "true" : "false"} class={counts[condition] ? "" : "none"} onClick={() => note({ state: only === condition ? "" : condition })}>
               <Mark of={condition} quiet />
-              <span class="chip-word">{SPOKEN[condition].replace("in m", "M").replace(/^./, (c) => c.toUpperCase())}</span> <b>{(counts[condition] ?? 0).toLocaleString()}</b>
+              <span class="chip-word">{name}</span> <b>{(counts[condition] ?? 0).toLocaleString()}</b>
             </button>
           ))}
+          {found.length < matching.length && <button onClick={() => note({ sidecars: "1" })}>Show {plural(matching.length - found.length, "sidecar")}</button>}
           {feed.leftOut > 0 && <span class="soft">{plural(feed.leftOut, "more", "more")} not shown: search with a filter</span>}
         </div>
-        {feed.error ? (
-          <Problem text={feed.error} />
-        ) : isEmpty ? (
+        <Filtered when={feed.filtered} />
+        {feed.error && <Problem text={feed.error} />}
+        {feed.error && !feed.ready ? null : isEmpty ? (
           empty
         ) : !feed.ready && all.length === 0 ? (
           <Waiting />
         ) : shown.length === 0 ? (
-          <Empty title={`No ${one} fits`}>
+          <Empty title={`No matching ${one}s`}>
             <p>
-              Nothing here matches what you are looking for.{" "}
               <button class="link" onClick={() => note({ q: "", state: "" })}>
                 Show all
               </button>

@@ -1,4 +1,5 @@
 import { h } from "preact";
+import { Flapping } from "./health";
 import { Mark } from "./icons";
 import { Empty, When } from "./parts";
 import { to } from "./place";
@@ -6,11 +7,11 @@ import type { Check } from "./records";
 import { BADNESS, conditionOf } from "./words";
 
 /** Checks, the worst first, each with what it says; `named`: and which service it is about. */
-export function Checks({ checks, since, named }: { checks: Check[]; since: Record<string, number>; named?: boolean }) {
+export function Checks({ checks, since, flapping, named }: { checks: Check[]; since: Record<string, number>; flapping: Record<string, number>; named?: boolean }) {
   if (checks.length === 0) {
     return (
       <Empty title="No checks">
-        <p>Without a check it counts as healthy, whatever happens. A check by HTTP, TCP or a TTL tells the truth.</p>
+        <p>Without a health check, the status is always passing.</p>
       </Empty>
     );
   }
@@ -22,7 +23,8 @@ export function Checks({ checks, since, named }: { checks: Check[]; since: Recor
           <Mark of={conditionOf(check)} />
           <div>
             <a href={to("checks", check.Node, check.CheckID)}>{check.Name || check.CheckID}</a>
-            <span class="soft"> {[check.Type, check.Interval && "every " + check.Interval, named ? check.ServiceID && "of " + check.ServiceID : check.ServiceID ? "" : "of the node"].filter(Boolean).join(" · ")}</span>
+            <span class="soft"> {[check.Type, check.Interval && "every " + check.Interval, named ? check.ServiceID && "of " + check.ServiceID : check.ServiceID ? "" : "node check"].filter(Boolean).join(" · ")}</span>{" "}
+            <Flapping until={flapping[check.CheckID]} />
             {check.Notes && <p class="soft">{check.Notes}</p>}
             {check.Output && <pre tabIndex={0} aria-label={"Output of " + (check.Name || check.CheckID)}>{check.Output.trim()}</pre>}
           </div>

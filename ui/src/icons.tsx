@@ -6,11 +6,13 @@ const SHAPES: Record<Condition, JSX.Element> = {
   passing: <circle cx="6" cy="6" r="3.25" />,
   warning: <path d="M6 1.1 11.4 10.6H.6z" />,
   critical: <path d="M1.5 1.5h9v9h-9z" />,
+  degraded: <path fill-rule="evenodd" d="M1.5 1.5h9v9h-9zM2.7 2.7v6.6l6.6-6.6z" />,
   maintenance: <path d="M2 1.5h3v9H2zM7 1.5h3v9H7z" />,
 };
 
 export const SPOKEN: Record<Condition, string> = {
-  passing: "healthy",
+  passing: "passing",
+  degraded: "degraded",
   warning: "warning",
   critical: "critical",
   maintenance: "in maintenance",
@@ -33,6 +35,12 @@ const LINES: Record<string, string> = {
   sessions: "M3 7h10v7H3zM5 7V5a3 3 0 0 1 6 0v2",
   events: "M9 1.5 3.5 9H8l-1 5.5L12.5 7H8z",
   access: "M8 1.5 13.5 3.5v4c0 3.5-2.5 6-5.5 7-3-1-5.5-3.5-5.5-7v-4zM5.5 8l2 2 3-4",
+  intentions: "M1.5 8h9M7.5 5l3 3-3 3M13.5 2.5v11",
+  troubleshoot: "M8 1.5a6.5 6.5 0 1 0 0 13 6.5 6.5 0 0 0 0-13zM6 6.3a2 2 0 1 1 2 2v.9M8 11.5h.01",
+  config: "M2 4.5h12M2 11.5h12M5.5 2.5v4M10.5 9.5v4",
+  peers: "M2 5h11M10.5 2.5 13 5l-2.5 2.5M14 11H3M5.5 8.5 3 11l2.5 2.5",
+  login: "M9 2.5h4.5v11H9M2 8h8M7.5 5.5 10 8l-2.5 2.5",
+  menu: "M2 4h12M2 8h12M2 12h12",
   search: "M7 2a5 5 0 1 0 0 10A5 5 0 0 0 7 2zM10.7 10.7 14 14",
   copy: "M5.5 5.5h8v8h-8zM10.5 3v-.5h-8v8H3",
   done: "M3 8.5 6.5 12 13 4.5",

@@ -2,6 +2,7 @@
 // lines are.
 
 import { apiPath, headers } from "./api";
+import { parseWithFlags } from "./json";
 
 /** One thing that is watched: its rows by key, as they are now. */
 export interface Feed<T> {
@@ -12,6 +13,8 @@ export interface Feed<T> {
   readonly error: string | null;
   /** How many rows are too many to be shown. */
   readonly leftOut: number;
+  /** Whether ACLs hide some rows. */
+  readonly filtered: boolean;
   /** Grows with each change. */
   readonly stamp: number;
 }
@@ -24,6 +27,7 @@ interface Line {
   rows?: Record<string, unknown>;
   gone?: string[];
   left_out?: number;
+  filtered?: boolean;
   error?: string | null;
 }
 
@@ -32,6 +36,7 @@ class Watched implements Feed<unknown> {
   ready = false;
   error: string | null = null;
   leftOut = 0;
+  filtered = false;
   stamp = 0;
   version = "";
   readonly listeners = new Set<() => void>();
@@ -49,6 +54,7 @@ class Watched implements Feed<unknown> {
     this.ready = true;
     this.version = line.version ?? "";
     this.leftOut = line.left_out ?? 0;
+    this.filtered = line.filtered ?? false;
     if (line.whole) this.rows = new Map();
     for (const key of Object.keys(line.rows)) this.rows.set(key, line.rows[key]);
     for (const key of line.gone ?? []) this.rows.delete(key);
@@ -58,7 +64,7 @@ class Watched implements Feed<unknown> {
 export type Link = "connecting" | "live" | "lost";
 
 const SILENCE_MS = 40_000; // the agent says something every 15 s
-const UNSEEN_MS = 600_000; // a page that nobody looks at for so long lets go of the agent
+const UNSEEN_MS = 2000; // a hidden tab then disconnects: all tabs share six HTTP/1.1 connections
 const BLIP_MS = 500; // a loss that is over by then is not worth a word
 const KEPT = 24; // feeds that nobody looks at now, for who comes back
 
@@ -68,6 +74,8 @@ class Live {
   heardAt = Date.now();
   /** By how much the agent's clock is ahead of this one. */
   clockAhead = 0;
+  /** Why the agent refused the stream, if it did. */
+  refusal = "";
   readonly listeners = new Set<() => void>();
 
   private readonly feeds = new Map<string, Watched>();
@@ -93,6 +101,7 @@ class Live {
       this.feeds.delete(key); // and back to the end: the latest used
     }
     this.feeds.set(key, feed);
+    if (feed.listeners.size === 0 && !this.told.includes(`watch=${feed.number}%20`)) feed.error = null;
     feed.listeners.add(changed);
     this.tellSoon();
     return feed;
@@ -114,6 +123,7 @@ class Live {
 
   async start() {
     document.addEventListener("visibilitychange", () => this.seen(!document.hidden));
+    this.seen(!document.hidden);
     addEventListener("online", () => this.wake?.());
     for (let failures = 0; ; ) {
       try {
@@ -124,7 +134,8 @@ class Live {
       }
       this.stream = "";
       clearTimeout(this.silence);
-      if (!this.blip && this.link !== "lost") this.blip = window.setTimeout(() => this.become("lost"), BLIP_MS);
+      if (this.asleep) this.become("connecting");
+      else if (!this.blip && this.link !== "lost") this.blip = window.setTimeout(() => this.become("lost"), BLIP_MS);
       const pause = Math.min(5000, 125 * 2 ** Math.min(failures, 6)) * (0.75 + Math.random() / 2);
       await new Promise<void>((resolve) => {
         this.wake = resolve;
@@ -176,6 +187,7 @@ class Live {
       cache: "no-store",
       signal: attempt.signal,
     });
+    this.refusal = answer.ok ? "" : (await answer.text()).slice(0, 200);
     if (!answer.ok || !answer.body) throw new Error(`the agent answers ${answer.status}`);
     const ahead = Date.parse(answer.headers.get("Date") ?? "") - Date.now();
     this.clockAhead = Math.abs(ahead) > 5000 ? ahead : 0; // that header counts whole seconds
@@ -194,7 +206,7 @@ class Live {
         const line = rest + text.slice(from, end);
         rest = "";
         from = end + 1;
-        if (line) this.take(JSON.parse(line) as Line, changed);
+        if (line) this.take(parseWithFlags<Line>(line), changed);
       }
       rest += text.slice(from);
       const listeners = new Set<() => void>();
@@ -211,6 +223,11 @@ class Live {
   private take(line: Line, changed: Set<Watched>) {
     if (line.stream) {
       this.stream = line.stream;
+      // A new stream repeats the errors that persist, but says nothing of those that have ended.
+      for (const feed of this.feeds.values()) {
+        feed.error = null;
+        changed.add(feed);
+      }
       this.become("live");
       this.tellSoon();
       return;

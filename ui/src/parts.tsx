@@ -2,9 +2,9 @@
 
 import { h, Component } from "preact";
 import type { Child } from "preact";
+import type { Tally } from "./health";
 import { Icon, Mark, SPOKEN } from "./icons";
 import { CONDITIONS, ago, exact, plural } from "./words";
-import type { Condition } from "./words";
 
 /** How long ago something was; with the exact time on hover. All of them tick together. */
 export class When extends Component<{ at?: number; before?: string; after?: string }> {
@@ -33,13 +33,8 @@ export class When extends Component<{ at?: number; before?: string; after?: stri
   }
 }
 
-type Tally = Partial<Record<Condition, number>>;
-
 export function total(tally: Tally) {
   return CONDITIONS.reduce((sum, condition) => sum + (tally[condition] ?? 0), 0);
-}
-export function conditionOfAll(tally: Tally): Condition {
-  return CONDITIONS.find((condition) => tally[condition]) ?? "passing";
 }
 
 /** How many are in which condition. The worse, the higher: it can be read without colours. */
@@ -68,7 +63,7 @@ export class Copy extends Component<{ text: string; what: string }, { done?: boo
     try {
       await navigator.clipboard.writeText(this.props.text);
     } catch {
-      return say("This browser lets nothing be copied here. Mark the text instead.");
+      return say("The browser blocks copying on this page. Select the text instead.");
     }
     this.setState({ done: true });
     clearTimeout(this.timer);
@@ -79,7 +74,7 @@ export class Copy extends Component<{ text: string; what: string }, { done?: boo
   }
   render() {
     return (
-      <button class="quiet copy" onClick={this.copy} aria-label={this.state.done ? "Copied" : "Copy " + this.props.what} title="Copy">
+      <button type="button" class="quiet copy" onClick={this.copy} aria-label={this.state.done ? "Copied" : "Copy " + this.props.what} title="Copy">
         <Icon of={this.state.done ? "done" : "copy"} />
       </button>
     );
@@ -113,7 +108,7 @@ export function Empty({ title, children }: { title: string; children?: Child }) 
 export function Waiting() {
   return (
     <div class="waiting" role="status">
-      Asking the agent …
+      Loading…
     </div>
   );
 }
@@ -149,6 +144,7 @@ export class Dialog extends Component<{ title: string; onClose: () => void; chil
   componentDidMount() {
     this.before = document.activeElement;
     this.element?.showModal();
+    this.element?.querySelector<HTMLElement>("input:enabled, select")?.focus();
   }
   componentWillUnmount() {
     this.element?.close();
@@ -160,7 +156,7 @@ export class Dialog extends Component<{ title: string; onClose: () => void; chil
       this.props.onClose();
     };
     return (
-      <dialog ref={(element: HTMLDialogElement | null) => (this.element = element)} aria-label={this.props.title} onCancel={close}>
+      <dialog ref={(element: HTMLDialogElement | null) => (this.element = element)} aria-label={this.props.title} onCancel={close} onClose={() => this.element?.isConnected && !this.element.open && this.element.showModal()}>
         <header>
           <h2>{this.props.title}</h2>
           <button class="quiet" aria-label="Close" onClick={this.props.onClose}>

@@ -32,8 +32,9 @@ function datacenterIn(path: string) {
 
 /** The datacenter that is shown, read and written. Moving to another one loads the interface anew. */
 export const datacenter = datacenterIn(location.pathname);
+export const localDatacenter = datacenterIn(home);
 /** Whether it is the agent's own. Members, received events and check histories exist only for that one. */
-export const isLocal = datacenter === datacenterIn(home);
+export const isLocal = datacenter === localDatacenter;
 
 export function datacenterAddress(name: string, ...parts: string[]) {
   return home + [name, ...parts].map(encode).join("/");
@@ -52,6 +53,10 @@ export function here(): Place {
 /** The address of a page; parts are encoded. */
 export function to(page: string, ...rest: string[]) {
   return datacenterAddress(datacenter, page, ...rest);
+}
+
+export function explainAddress(source: string, destination: string) {
+  return `${to("troubleshoot")}?${new URLSearchParams({ source, destination })}`;
 }
 
 export function keyAddress(key: string) {
@@ -86,6 +91,8 @@ export function note(values: Record<string, string>) {
   moved();
 }
 
+const hasUnsavedInput = () => document.querySelector("[data-unsaved]") !== null;
+
 /** Links within the interface do not load it anew. */
 function follow(event: MouseEvent) {
   const link = (event.target as Element).closest?.("a");
@@ -93,10 +100,12 @@ function follow(event: MouseEvent) {
   if (!link || !plain || event.defaultPrevented || link.target || link.hasAttribute("download")) return;
   if (link.origin !== location.origin || !link.pathname.startsWith(home) || datacenterIn(link.pathname) !== datacenter) return;
   event.preventDefault();
+  if (link.pathname !== location.pathname && hasUnsavedInput() && !confirm("Discard your changes?")) return;
   if (link.href !== location.href) go(link.href);
 }
 
 export function startMoving() {
+  addEventListener("beforeunload", (event) => hasUnsavedInput() && event.preventDefault());
   addEventListener("popstate", moved);
   document.addEventListener("click", follow);
 }

@@ -14,6 +14,23 @@ export interface Check {
   Timeout: string;
 }
 
+export interface Upstream {
+  DestinationName: string;
+  DestinationPeer?: string;
+  Datacenter?: string;
+  LocalBindPort?: number;
+  LocalBindSocketPath?: string;
+  CentrallyConfigured?: boolean;
+}
+
+export interface Proxy {
+  DestinationServiceName?: string;
+  DestinationServiceID?: string;
+  Mode?: string;
+  Upstreams?: Upstream[];
+  Expose?: { Paths?: { Path: string; ListenerPort: number }[] };
+}
+
 export interface Service {
   Kind?: string;
   ID: string;
@@ -24,6 +41,9 @@ export interface Service {
   SocketPath?: string;
   Meta: Record<string, string> | null;
   Weights: { Passing: number; Warning: number };
+  TaggedAddresses?: Record<string, { Address: string; Port: number }>;
+  Proxy?: Proxy;
+  Connect?: { Native?: boolean };
   CreateIndex: number;
 }
 
@@ -38,8 +58,10 @@ export interface Node {
 export interface Instance {
   Node: Node;
   Service: Service;
+  Protected?: boolean;
   Checks: Check[];
   Since: Record<string, number>;
+  FlappingUntil: Record<string, number>;
 }
 
 export interface NodeDetail {
@@ -47,6 +69,7 @@ export interface NodeDetail {
   Services: Service[];
   Checks: Check[];
   Since: Record<string, number>;
+  FlappingUntil: Record<string, number>;
 }
 
 export function pairs(meta: Record<string, string> | null) {

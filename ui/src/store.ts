@@ -1,18 +1,20 @@
 // Changes of keys. Each says which version it is meant for, so that nothing is overwritten that nobody has seen.
 
 import { encodePath, get, put, remove } from "./api";
+import { parseWithFlags, stringifyWithFlags } from "./json";
+import type { Flags } from "./json";
 
 export interface Entry {
   Key: string;
   Value: string | null;
-  Flags: number;
+  Flags: Flags;
   Session?: string;
   LockIndex: number;
   ModifyIndex: number;
 }
 
 /** False: somebody else has changed it meanwhile. An index of 0 stands for a key that is not there yet. */
-export function write(key: string, bytes: Uint8Array, index: number, flags: number) {
+export function write(key: string, bytes: Uint8Array, index: number, flags: Flags) {
   return put<boolean>(`kv/${encodePath(key)}?cas=${index}&flags=${flags}`, bytes as BufferSource as BodyInit);
 }
 export function erase(key: string, index: number) {
@@ -27,12 +29,12 @@ export async function list(prefix: string): Promise<Entry[]> {
   }
 }
 
-type Operation = { Verb: string; Key: string; Value?: string | null; Flags?: number; Index?: number };
+type Operation = { Verb: string; Key: string; Value?: string | null; Flags?: Flags; Index?: number };
 
 const AT_ONCE = 120; // a transaction takes 128
 
 async function transact(operations: Operation[]) {
-  await put("txn", JSON.stringify(operations.map((KV) => ({ KV }))));
+  await put("txn", stringifyWithFlags(operations.map((KV) => ({ KV }))));
 }
 
 /** Gives keys other names, all of them or none. Fails if one has changed, or a new name is taken. */
@@ -62,14 +64,14 @@ export async function eraseAll(entries: Entry[]) {
 /** The form of `kv export` and `kv import` on the command line. */
 export interface Exported {
   key: string;
-  flags: number;
+  flags: Flags;
   value: string;
 }
 export function toExport(entries: Entry[]): Exported[] {
   return entries.map((entry) => ({ key: entry.Key, flags: entry.Flags, value: entry.Value ?? "" }));
 }
 export function readExport(text: string): Exported[] {
-  const rows = JSON.parse(text) as Exported[];
+  const rows = parseWithFlags<Exported[]>(text);
   const sound = Array.isArray(rows) && rows.every((row) => typeof row?.key === "string" && typeof row.value === "string");
   if (!sound) throw new Error("This is no list of keys, as “kv export” writes it.");
   return rows;

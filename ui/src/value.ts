@@ -122,8 +122,8 @@ export interface Difference {
 
 /** The lines that two texts differ in, with some around them. */
 export function compare(before: string, after: string): Difference[] {
-  const a = before.split("\n");
-  const b = after.split("\n");
+  const a = before ? before.split("\n") : [];
+  const b = after ? after.split("\n") : [];
   let start = 0;
   while (start < a.length && start < b.length && a[start] === b[start]) ++start;
   let end = 0;

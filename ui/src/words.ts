@@ -2,9 +2,9 @@
 
 import { live } from "./live";
 
-export type Condition = "critical" | "warning" | "maintenance" | "passing";
-export const CONDITIONS: Condition[] = ["critical", "warning", "maintenance", "passing"];
-export const BADNESS: Record<Condition, number> = { critical: 3, warning: 2, maintenance: 1, passing: 0 };
+export type Condition = "critical" | "degraded" | "warning" | "maintenance" | "passing";
+export const CONDITIONS: Condition[] = ["critical", "degraded", "warning", "maintenance", "passing"];
+export const BADNESS: Record<Condition, number> = { critical: 4, degraded: 3, warning: 2, maintenance: 1, passing: 0 };
 
 export function plural(number: number, one: string, many = one + "s") {
   return `${number.toLocaleString()} ${number === 1 ? one : many}`;
@@ -30,6 +30,11 @@ export function exact(ms: number) {
 const clock = new Intl.DateTimeFormat(undefined, { timeStyle: "medium" });
 export function timeOfDay(ms: number) {
   return clock.format(ms);
+}
+
+/** "1h0m0s" becomes "1h". */
+export function shortDuration(text: string) {
+  return text.replace(/m0s$/, "m").replace(/h0m$/, "h");
 }
 
 export function size(bytes: number) {

@@ -1,10 +1,15 @@
 // Who one is and what one may do; tokens, policies and roles for who may see them.
 
 import { h, Component } from "preact";
-import { get, logIn, logOut, loggedIn, post, put, remove } from "../api";
-import { Command, Dialog, Empty, Problem, Waiting, Words, attempt, say } from "../parts";
+import { get, loggedIn, put, remove } from "../api";
+import { LoginForm } from "../login";
+import { Command, Copy, Dialog, Empty, Problem, Waiting, Words, attempt, say } from "../parts";
+import { aclEnabled, authorize } from "../permissions";
+import type { Permission } from "../permissions";
 import { View } from "../view";
-import { plural } from "../words";
+import { splitList } from "../widgets/form";
+import { Facts } from "../widgets/page";
+import { exact, plural } from "../words";
 
 /** A token, a policy or a role. What is not named here goes back to the agent as it came. */
 interface Grant {
@@ -17,27 +22,58 @@ interface Grant {
   Policies?: { Name: string }[];
   Roles?: { Name: string }[];
   ServiceIdentities?: { ServiceName: string }[];
-  NodeIdentities?: { NodeName: string }[];
+  NodeIdentities?: { NodeName: string; Datacenter: string }[];
+  Datacenters?: string[];
+  Local?: boolean;
+  AuthMethod?: string;
+  ExpirationTTL?: string;
+  ExpirationTime?: string;
   ModifyIndex?: number;
 }
 
-type Field = "Name" | "Description" | "Rules" | "Policies" | "Roles";
+interface ListField {
+  label: string;
+  hint?: string;
+  show: (grant: Grant) => string[] | undefined;
+  parse: (word: string, grant: Grant) => unknown;
+}
+
+const LISTS: Record<ListName, ListField> = {
+  Policies: { label: "Policies", show: (grant) => grant.Policies?.map(({ Name }) => Name), parse: (Name) => ({ Name }) },
+  Roles: { label: "Roles", show: (grant) => grant.Roles?.map(({ Name }) => Name), parse: (Name) => ({ Name }) },
+  ServiceIdentities: {
+    label: "Service identities",
+    show: (grant) => grant.ServiceIdentities?.map(({ ServiceName }) => ServiceName),
+    // An existing identity keeps its datacenters.
+    parse: (ServiceName, grant) => grant.ServiceIdentities?.find((old) => old.ServiceName === ServiceName) ?? { ServiceName },
+  },
+  NodeIdentities: {
+    label: "Node identities",
+    hint: "node:datacenter, separated by commas",
+    show: (grant) => grant.NodeIdentities?.map(({ NodeName, Datacenter }) => `${NodeName}:${Datacenter}`),
+    parse: (word) => ({ NodeName: word.split(":")[0], Datacenter: word.split(":")[1] }),
+  },
+  Datacenters: { label: "Datacenters", hint: "All datacenters", show: (grant) => grant.Datacenters, parse: (word) => word },
+};
+
+type ListName = "Policies" | "Roles" | "ServiceIdentities" | "NodeIdentities" | "Datacenters";
+type Field = "Name" | "Description" | "Rules" | ListName;
 interface Kind {
   one: string;
   title: string;
   fields: Field[];
 }
 const KINDS: Kind[] = [
-  { one: "token", title: "Tokens", fields: ["Description", "Policies", "Roles"] },
-  { one: "policy", title: "Policies", fields: ["Name", "Description", "Rules"] },
-  { one: "role", title: "Roles", fields: ["Name", "Description", "Policies"] },
+  { one: "token", title: "Tokens", fields: ["Description", "Policies", "Roles", "ServiceIdentities", "NodeIdentities"] },
+  { one: "policy", title: "Policies", fields: ["Name", "Description", "Rules", "Datacenters"] },
+  { one: "role", title: "Roles", fields: ["Name", "Description", "Policies", "ServiceIdentities", "NodeIdentities"] },
 ];
-const RESOURCES = ["service", "node", "key", "session", "event", "query", "agent", "operator", "acl"];
+const RESOURCES = ["service", "node", "key", "session", "event", "query", "agent", "intention", "mesh", "peering", "operator", "acl"];
 const MOST_SHOWN = 100;
 
 const idOf = (grant: Grant) => grant.AccessorID ?? grant.ID ?? "";
 const nameOf = (grant: Grant) => grant.Name || grant.Description || idOf(grant);
-const isLinks = (field: Field): field is "Policies" | "Roles" => field === "Policies" || field === "Roles";
+const isLinks = (field: Field): field is ListName => field in LISTS;
 
 function carried({ Policies = [], Roles = [], ServiceIdentities = [], NodeIdentities = [] }: Grant) {
   return [
@@ -55,7 +91,10 @@ function submitted(event: Event) {
   return (name: string) => String(data.get(name) ?? "");
 }
 
-class Editor extends Component<{ kind: Kind; grant: Grant; onClose: () => void }, { error?: string; secret?: string; deleting?: boolean }> {
+class Editor extends Component<{ kind: Kind; grant: Grant; writable: boolean; onClose: () => void }, { error?: string; secret?: string; deleting?: boolean }> {
+  // Preact reuses the elements of a closed editor, and with them what was typed.
+  private readonly formKey = Math.random();
+
   private path() {
     return ["acl", this.props.kind.one, idOf(this.props.grant)].filter(Boolean).join("/");
   }
@@ -67,9 +106,11 @@ class Editor extends Component<{ kind: Kind; grant: Grant; onClose: () => void }
     if (idOf(grant) && (await get<Grant>(this.path())).ModifyIndex !== grant.ModifyIndex) throw new Error("Somebody has changed it meanwhile. Open it again.");
     const changed = { ...grant };
     for (const field of kind.fields) {
-      if (isLinks(field)) changed[field] = value(field).split(/[\s,]+/).filter(Boolean).map((Name) => ({ Name }));
+      if (isLinks(field)) Object.assign(changed, { [field]: splitList(value(field)).map((word) => LISTS[field].parse(word, grant)) });
       else changed[field] = value(field);
     }
+    if (value("Local")) changed.Local = true;
+    if (value("ExpirationTTL")) changed.ExpirationTTL = value("ExpirationTTL");
     const saved = await put<Grant>(this.path(), JSON.stringify(changed));
     say(`${nameOf(saved)} saved`);
     if (saved.SecretID && !idOf(grant)) this.setState({ secret: saved.SecretID });
@@ -77,34 +118,44 @@ class Editor extends Component<{ kind: Kind; grant: Grant; onClose: () => void }
   }
 
   private field(field: Field) {
-    const { grant } = this.props;
-    const text = isLinks(field) ? (grant[field] ?? []).map(({ Name }) => Name).join(", ") : grant[field] ?? "";
+    const { grant, writable } = this.props;
+    const list = isLinks(field) ? LISTS[field] : null;
+    const text = (list ? list.show(grant)?.join(", ") : grant[field]) ?? "";
     return (
       <label key={field}>
-        {field}
+        {list?.label ?? field}
         {field === "Rules" ? (
-          <textarea name={field} rows={8} defaultValue={text} placeholder={'service_prefix "" { policy = "read" }'} />
+          <textarea name={field} rows={8} readOnly={!writable} defaultValue={text} placeholder={'service_prefix "" { policy = "read" }'} />
         ) : (
-          <input name={field} defaultValue={text} placeholder={isLinks(field) ? "Names, with commas between" : ""} autocomplete="off" />
+          <input name={field} readOnly={!writable} defaultValue={text} placeholder={list ? list.hint ?? "Names, separated by commas" : ""} autocomplete="off" />
         )}
       </label>
     );
   }
 
   render() {
-    const { kind, grant, onClose } = this.props;
+    const { kind, grant, writable, onClose } = this.props;
     const { error, secret, deleting } = this.state;
+    const clone = () => put<Grant>(this.path() + "/clone", "{}").then(({ SecretID }) => this.setState({ secret: SecretID }), this.failed);
     const erase = () => (deleting ? remove(this.path()).then(onClose, this.failed) : this.setState({ deleting: true }));
     return (
       <Dialog title={nameOf(grant) || "New " + kind.one} onClose={onClose}>
         {secret ? (
-          <Command title="Its secret" text={secret} />
+          <Command title="Secret ID of the new token" text={secret} />
         ) : (
-          <form onSubmit={(event: Event) => this.save(submitted(event)).catch(this.failed)}>
+          <form key={this.formKey} onSubmit={(event: Event) => this.save(submitted(event)).catch(this.failed)}>
             {kind.fields.map((field) => this.field(field))}
+            {kind.one === "token" && !idOf(grant) && [
+              <label>Expires after<input name="ExpirationTTL" placeholder="Never, or a duration such as 8h" /></label>,
+              <label class="checkbox"><input name="Local" type="checkbox" /> Valid in this datacenter only</label>,
+            ]}
+            {grant.AccessorID && (
+              <Facts facts={{ "Accessor ID": <code>{grant.AccessorID}</code>, "Secret ID": writable && <Copy text={grant.SecretID ?? ""} what="the secret ID" />, Scope: grant.Local ? "local" : "global", "Auth method": grant.AuthMethod, Expires: grant.ExpirationTime && exact(Date.parse(grant.ExpirationTime)) }} />
+            )}
             {error && <Problem text={error} />}
-            <div class="buttons">
-              {idOf(grant) && <button type="button" class="danger" onClick={erase}>{deleting ? "Delete for good" : "Delete"}</button>}
+            <div class="buttons" hidden={!writable}>
+              {grant.AccessorID && <button type="button" onClick={clone}>Clone</button>}
+              {idOf(grant) && <button type="button" class="danger" onClick={erase}>{deleting ? "Confirm delete" : "Delete"}</button>}
               <button class="primary">Save</button>
             </div>
           </form>
@@ -120,13 +171,15 @@ class Grants extends View<{ kind: Kind; search: string }, { open?: Grant }> {
     const all = [...this.see<Grant>(kind.title.toLowerCase()).rows.values()];
     const grants = all.filter((grant) => [nameOf(grant), idOf(grant), ...carried(grant)].join(" ").toLowerCase().includes(search));
     grants.sort((a, b) => nameOf(a).localeCompare(nameOf(b)));
+    const writable = this.can("acl", "write");
+    const verb = writable ? "Edit" : "View";
     const edit = (grant: Grant) => attempt(async () => this.setState({ open: await get<Grant>(`acl/${kind.one}/${idOf(grant)}`) }));
     return (
       <section>
         <header class="session-head">
           <h2>{kind.title}</h2>
           <span class="gap" />
-          <button onClick={() => this.setState({ open: {} })}>New {kind.one}</button>
+          {writable && <button onClick={() => this.setState({ open: {} })}>New {kind.one}</button>}
         </header>
         <ul class="sessions">
           {grants.slice(0, MOST_SHOWN).map((grant) => (
@@ -134,12 +187,12 @@ class Grants extends View<{ kind: Kind; search: string }, { open?: Grant }> {
               <b class="cut">{nameOf(grant)}</b>
               <span class="soft cut">{carried(grant).join(", ")}</span>
               <span class="gap" />
-              <button class="quiet" aria-label={"Edit " + nameOf(grant)} onClick={() => edit(grant)}>Edit</button>
+              <button class="quiet" aria-label={`${verb} ${nameOf(grant)}`} onClick={() => edit(grant)}>{verb}</button>
             </li>
           ))}
         </ul>
         {grants.length > MOST_SHOWN && <p class="soft">{plural(grants.length - MOST_SHOWN, "other")}: search for them.</p>}
-        {this.state.open && <Editor kind={kind} grant={this.state.open} onClose={() => this.setState({ open: undefined })} />}
+        {this.state.open && <Editor kind={kind} grant={this.state.open} writable={writable} onClose={() => this.setState({ open: undefined })} />}
       </section>
     );
   }
@@ -150,13 +203,13 @@ class Rights extends Component<{}, { token?: Grant; allowed?: string[] }> {
 
   private async ask(name: string) {
     this.asked = name;
-    const questions = RESOURCES.flatMap((Resource) => ["read", "write"].map((Access) => ({ Resource, Access, Segment: name })));
-    const answers = await post<{ Resource: string; Access: string; Allow: boolean }[]>("internal/acl/authorize", JSON.stringify(questions));
-    if (this.asked === name) this.setState({ allowed: answers.filter(({ Allow }) => Allow).map(({ Resource, Access }) => `${Resource}:${Access}`) });
+    const questions = RESOURCES.flatMap((resource): Permission[] => [[resource, "read", name], [resource, "write", name]]);
+    const answers = await Promise.all(questions.map(authorize));
+    if (this.asked === name) this.setState({ allowed: questions.filter((_, i) => answers[i].value).map(([resource, access]) => `${resource}:${access}`) });
   }
   componentDidMount() {
     attempt(async () => {
-      this.setState({ token: await get<Grant>("acl/token/self") });
+      this.setState({ token: await get<Grant>("acl/token/self?stale") });
       await this.ask("");
     });
   }
@@ -165,10 +218,10 @@ class Rights extends Component<{}, { token?: Grant; allowed?: string[] }> {
     if (!token) return null;
     return (
       <section>
-        <h2>You are {nameOf(token)}</h2>
-        <Words title="With" words={carried(token)} />
+        <h2>Logged in as {nameOf(token)}</h2>
+        <Words title="Policies, roles and identities" words={carried(token)} />
         <label>
-          What may I do with this name?
+          Check permissions for a name
           <input placeholder="A service, node or key" onInput={(event: Event) => attempt(() => this.ask((event.target as HTMLInputElement).value))} />
         </label>
         <Words title="Allowed" words={allowed.length ? allowed : ["nothing"]} />
@@ -178,39 +231,23 @@ class Rights extends Component<{}, { token?: Grant; allowed?: string[] }> {
 }
 
 export class Access extends View<{}, { search?: string }> {
-  private readonly enter = (event: Event) => {
-    const secret = submitted(event)("secret").trim();
-    attempt(() => logIn(secret));
-  };
-
   render() {
     const { ready, error } = this.see("policies");
-    const open = error?.includes("ACL support disabled");
     const manages = ready && !error;
     return (
       <section class="page access">
         <header class="page-head">
-          <h1 tabIndex={-1}>Access</h1>
-          {loggedIn() && <button onClick={logOut}>Log out</button>}
+          <h1 tabIndex={-1}>Access control</h1>
         </header>
         {!ready && !error && <Waiting />}
-        {open && (
-          <Empty title="Everybody may do everything">
-            <Command title="Make a closed cluster" text="discoveryd secure /etc/discoveryd/cluster 10.0.0.1 10.0.0.2 10.0.0.3" />
+        {!aclEnabled && (
+          <Empty title="ACLs are disabled">
+            <p>Anyone who can reach the API can read and change everything.</p>
+            <Command title="Generate a secure configuration" text="discoveryd secure /etc/discoveryd/cluster 10.0.0.1 10.0.0.2 10.0.0.3" />
           </Empty>
         )}
-        {(ready || error) && !open && (loggedIn() ? <Rights /> : (
-          <form onSubmit={this.enter}>
-            <label>
-              The secret of a token
-              <input name="secret" type="password" autocomplete="off" required />
-            </label>
-            <div class="buttons start">
-              <button class="primary">Log in</button>
-              <span class="soft">It is kept until this tab is closed.</span>
-            </div>
-          </form>
-        ))}
+        {aclEnabled && (loggedIn() ? <Rights key="rights" /> : <LoginForm key="login" />)}
+        {aclEnabled && loggedIn() && error && <p class="soft">Tokens, policies and roles are not shown. {error}</p>}
         {manages && <input data-search aria-label="Search" placeholder="Search tokens, policies and roles" onInput={(event: Event) => this.setState({ search: (event.target as HTMLInputElement).value.toLowerCase() })} />}
         {manages && KINDS.map((kind) => <Grants key={kind.one} kind={kind} search={this.state.search ?? ""} />)}
       </section>

@@ -1,5 +1,6 @@
 import { h } from "preact";
 import { encodePath, get, whoIsIt } from "../api";
+import { Flapping } from "../health";
 import { Mark, SPOKEN } from "../icons";
 import { live } from "../live";
 import { Empty, Problem, Waiting, When } from "../parts";
@@ -11,6 +12,7 @@ import type { Condition } from "../words";
 
 interface Row {
   Check: Check;
+  FlappingUntil?: number;
   Changes: { at: number; from: string; to: string; output: string }[];
 }
 
@@ -44,7 +46,7 @@ function changesOf(row: Row, history: History | null): Change[] {
   }));
 }
 
-const HEIGHTS: Record<Condition, number> = { passing: 8, warning: 18, critical: 30, maintenance: 18 };
+const HEIGHTS: Record<Condition, number> = { passing: 8, warning: 18, degraded: 18, critical: 30, maintenance: 18 };
 
 /** The states over time: the worse, the higher. */
 function Band({ changes }: { changes: Change[] }) {
@@ -98,7 +100,7 @@ export class CheckPage extends View<{}, { history: History | null; heard: number
           <header class="page-head">
             <h1 tabIndex={-1}>{id}</h1>
           </header>
-          {feed.error ? <Problem text={feed.error} /> : feed.ready ? <Empty title="This check is not there now"><p>It went with its service or node, or was removed.</p></Empty> : <Waiting />}
+          {feed.error ? <Problem text={feed.error} /> : feed.ready ? <Empty title="Check not found"><p>It is not registered, or your token cannot read it.</p></Empty> : <Waiting />}
         </section>
       );
     }
@@ -114,7 +116,7 @@ export class CheckPage extends View<{}, { history: History | null; heard: number
             <a class="up" href={check.ServiceName ? to("services", check.ServiceName) : to("nodes", check.Node)}>
               {check.ServiceName || check.Node}
             </a>
-            <h1 tabIndex={-1}>{check.Name || check.CheckID}</h1>
+            <h1 tabIndex={-1}>{check.Name || check.CheckID} <Flapping until={row.FlappingUntil} /></h1>
           </div>
           <span class={"state " + condition}>
             <Mark of={condition} quiet /> {SPOKEN[condition]} {changes.length > 0 && <When at={changes[changes.length - 1].at} before="for " />}
@@ -123,8 +125,8 @@ export class CheckPage extends View<{}, { history: History | null; heard: number
         <Band changes={changes} />
         <div class="columns-2">
           <div>
-            <h2 class="section">What has happened</h2>
-            {changes.length === 0 && <p class="soft">Nothing since the agent looks at it: it came up, and has stayed so.</p>}
+            <h2 class="section">Status changes</h2>
+            {changes.length === 0 && <p class="soft">This agent has recorded no changes.</p>}
             <ol class="timeline">
               {[...changes].reverse().map(({ at, from, to: state, cause, output }) => (
                 <li key={at + state}>
@@ -137,7 +139,7 @@ export class CheckPage extends View<{}, { history: History | null; heard: number
                 </li>
               ))}
             </ol>
-            {history && history.Forgotten > 0 && <p class="soft">{plural(history.Forgotten, "older change")} forgotten.</p>}
+            {history && history.Forgotten > 0 && <p class="soft">{plural(history.Forgotten, "older change")} not kept.</p>}
           </div>
           <div class="beside">
             {next.length > 0 && (
@@ -147,10 +149,10 @@ export class CheckPage extends View<{}, { history: History | null; heard: number
                 <p class="soft">As of {timeOfDay(heard)}</p>
               </div>
             )}
-            <h2 class="section">Now</h2>
-            {check.Output ? <pre class="output" tabIndex={0} aria-label="Output now">{check.Output.trim()}</pre> : <p class="soft">It says nothing.</p>}
+            <h2 class="section">Current output</h2>
+            {check.Output ? <pre class="output" tabIndex={0} aria-label="Output now">{check.Output.trim()}</pre> : <p class="soft">No output.</p>}
             <dl class="facts">
-              <dt>Kind</dt>
+              <dt>Type</dt>
               <dd>{[check.Type || "reported", check.Interval && "every " + check.Interval].filter(Boolean).join(", ")}</dd>
               <dt>Node</dt>
               <dd><a href={to("nodes", check.Node)}>{check.Node}</a></dd>

@@ -1,18 +1,26 @@
 import { h } from "preact";
-import { get } from "../api";
+import { DatacenterTable } from "../datacenters";
 import { Mark } from "../icons";
-import { Problem, Waiting, When } from "../parts";
 import { isLocal, to } from "../place";
 import { View } from "../view";
+import { PageHead } from "../widgets/page";
+import { Table } from "../widgets/table";
 import { plural } from "../words";
 
 interface Server {
   Name: string;
   Address: string;
   Status: string;
+  NodeStatus: string;
   Healthy: boolean;
   LastTerm: number;
   LastIndex: number;
+}
+
+export interface Autopilot {
+  Servers: Record<string, Server>;
+  Voters: string[] | null;
+  FailureTolerance: number;
 }
 
 interface Member {
@@ -22,100 +30,65 @@ interface Member {
   Tags: Record<string, string>;
 }
 
-interface Seen {
-  at: number;
-  servers: Server[];
-  tolerance: number;
-  members: Member[];
-  datacenters: string[];
-}
-
 const STATUS = ["unknown", "alive", "leaving", "left", "failed"];
-const MOST_MEMBERS = 500;
-const PACE_MS = 1000;
 
-async function look(): Promise<Seen> {
-  const [state, members, datacenters] = await Promise.all([
-    get<{ Servers: Record<string, Server>; FailureTolerance: number }>("operator/autopilot/state"),
-    isLocal ? get<Member[]>("agent/members") : ([] as Member[]),
-    get<string[]>("catalog/datacenters"),
-  ]);
-  const servers = Object.values(state.Servers).sort((a, b) => a.Name.localeCompare(b.Name));
-  return { at: Date.now(), servers, tolerance: state.FailureTolerance, members: members.sort((a, b) => b.Status - a.Status), datacenters };
+function quorum({ Servers, Voters, FailureTolerance }: Autopilot) {
+  const voters = Voters ?? [];
+  const alive = voters.filter((id) => Servers[id]?.NodeStatus === "alive").length;
+  const needed = Math.floor(voters.length / 2) + 1;
+  const counts = `${alive} of ${plural(voters.length, "voter")} alive, ${needed} needed.`;
+  if (alive < needed) return <p class="bad more"><b>Quorum lost:</b> {counts} Restart or reconnect the failed servers.</p>;
+  return <p class="soft more">{counts} Failure tolerance: {FailureTolerance}.</p>;
 }
 
-/** Logs and pools cannot be watched: they are looked at again when nodes or counts change, and when somebody asks. */
-export class Cluster extends View<{}, { seen: Seen | null; error: string | null }> {
-  state = { seen: null as Seen | null, error: null as string | null };
-  private stamp = -1;
-  private pause = 0;
-
-  private readonly refresh = () =>
-    look().then(
-      (seen) => this.setState({ seen, error: null }),
-      (error: Error) => this.setState({ error: error.message }),
+export class Cluster extends View {
+  private members() {
+    if (!isLocal) return <p class="soft more">Only agents of this datacenter can list its members.</p>;
+    const members = this.read<Member[]>("agent/members");
+    return (
+      <Table
+        label="members"
+        source={members}
+        items={[...(members.value ?? [])].sort((a, b) => b.Status - a.Status || a.Name.localeCompare(b.Name))}
+        id={(member) => member.Name}
+        columns={["Name", "Address", "Type", "Status"]}
+        cells={(member) => [
+          [<Mark of={member.Status === 1 ? "passing" : member.Status === 4 ? "critical" : "maintenance"} quiet />, " ", <a href={to("nodes", member.Name)}>{member.Name}</a>],
+          <code>{member.Addr}</code>,
+          member.Tags.role === "consul" ? "server" : "client",
+          STATUS[member.Status],
+        ]}
+      />
     );
-
-  private follow(stamp: number) {
-    if (stamp === this.stamp || this.pause) return;
-    this.stamp = stamp;
-    this.refresh();
-    this.pause = window.setTimeout(() => {
-      this.pause = 0;
-      this.setState({});
-    }, PACE_MS);
-  }
-
-  componentWillUnmount() {
-    clearTimeout(this.pause);
-    super.componentWillUnmount();
   }
 
   render() {
-    this.follow(this.see("nodes").stamp + this.see("counts").stamp);
-    const { seen, error } = this.state;
+    // Only the leader knows the current position of every log.
+    const state = this.read<Autopilot>("operator/autopilot/state" + (this.outage()?.cause === "leader" ? "?stale" : ""));
     return (
       <section class="page">
-        <header class="page-head">
-          <h1 tabIndex={-1}>Cluster</h1>
-          <button onClick={this.refresh}>Look again</button>
-        </header>
-        {error && <Problem text={error} />}
-        {!seen && !error && <Waiting />}
-        {seen && (
-          <div>
-            <p class="soft">
-              {seen.tolerance > 0 ? plural(seen.tolerance, "server") : "No server"} may fail. Datacenters, the nearest first: {seen.datacenters.join(", ")}. <When at={seen.at} before="Seen " after=" ago" />
-            </p>
-            <h2 class="section">Servers</h2>
-            <table class="grid">
-              <tr><th>Name</th><th>Address</th><th>Role</th><th class="numbers">Term</th><th class="numbers">Last entry</th></tr>
-              {seen.servers.map((server) => (
-                <tr key={server.Address}>
-                  <td><Mark of={server.Healthy ? "passing" : "critical"} /> {server.Name ? <a href={to("nodes", server.Name)}>{server.Name}</a> : "unknown"}</td>
-                  <td><code>{server.Address}</code></td>
-                  <td>{server.Status}</td>
-                  <td class="numbers">{server.LastTerm.toLocaleString()}</td>
-                  <td class="numbers">{server.LastIndex.toLocaleString()}</td>
-                </tr>
-              ))}
-            </table>
-            <h2 class="section">Members</h2>
-            {!isLocal && <p class="soft">Only agents of this datacenter can list its members.</p>}
-            <table class="grid" hidden={!isLocal}>
-              <tr><th>Name</th><th>Address</th><th>Kind</th><th>Status</th></tr>
-              {seen.members.slice(0, MOST_MEMBERS).map((member) => (
-                <tr key={member.Name}>
-                  <td><Mark of={member.Status === 1 ? "passing" : member.Status === 4 ? "critical" : "maintenance"} quiet /> <a href={to("nodes", member.Name)}>{member.Name}</a></td>
-                  <td><code>{member.Addr}</code></td>
-                  <td>{member.Tags.role === "consul" ? "server" : "client"}</td>
-                  <td>{STATUS[member.Status]}</td>
-                </tr>
-              ))}
-            </table>
-            {seen.members.length > MOST_MEMBERS && <p class="soft">{plural(seen.members.length - MOST_MEMBERS, "more member")}; those that are not alive come first.</p>}
-          </div>
-        )}
+        <PageHead title="Cluster" />
+        <h2 class="section">Servers</h2>
+        {state.value && !state.error && quorum(state.value)}
+        <Table
+          label="servers"
+          source={state}
+          items={Object.values(state.value?.Servers ?? {}).sort((a, b) => a.Name.localeCompare(b.Name))}
+          id={(server) => server.Address}
+          columns={["Name", "Address", "Role", "Status", "Term", "Last index"]}
+          cells={(server) => [
+            [<Mark of={server.NodeStatus !== "alive" ? "critical" : server.Healthy ? "passing" : "warning"} />, " ", server.Name ? <a href={to("nodes", server.Name)}>{server.Name}</a> : "unknown"],
+            <code>{server.Address}</code>,
+            server.Status,
+            server.NodeStatus,
+            server.LastTerm.toLocaleString(),
+            server.LastIndex.toLocaleString(),
+          ]}
+        />
+        <h2 class="section">Datacenters</h2>
+        <DatacenterTable />
+        <h2 class="section">Members</h2>
+        {this.members()}
       </section>
     );
   }

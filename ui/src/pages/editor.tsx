@@ -1,12 +1,16 @@
-import { h, Component } from "preact";
+import { h } from "preact";
+import { KeyHistory } from "../history/key";
 import { Mark } from "../icons";
-import { Copy, Dialog, Empty, Problem, Waiting, attempt, say } from "../parts";
-import { folderAddress, go, keyAddress, to } from "../place";
+import { formatJson } from "../json";
+import { Copy, Dialog, Problem, Waiting, attempt, say } from "../parts";
+import { folderAddress, go, here, keyAddress, to } from "../place";
 import { erase, move, restore, write } from "../store";
 import type { Entry } from "../store";
-import { compare, fromHex, kindOf, problemOf, toBase64, toBytes, toHex, toText } from "../value";
+import { fromHex, kindOf, problemOf, toBase64, toBytes, toHex, toText } from "../value";
 import type { Kind } from "../value";
 import { View } from "../view";
+import { CodeEditor, Diff } from "../widgets/code";
+import { Tabs } from "../widgets/page";
 import { size } from "../words";
 
 const KINDS: [Kind, string][] = [["text", "Text"], ["json", "JSON"], ["yaml", "YAML"], ["binary", "Binary"]];
@@ -20,43 +24,13 @@ function bytesOf(text: string, kind: Kind) {
 
 function Kinds({ kind, choose, binaryOnly }: { kind: Kind; choose: (kind: Kind) => void; binaryOnly: boolean }) {
   return (
-    <div class="segments" role="group" aria-label="What the value is">
+    <div class="segments" role="group" aria-label="Value format">
       {KINDS.map(([one, title]) => (
         <button key={one} type="button" aria-pressed={one === kind ? "true" : "false"} disabled={binaryOnly && one !== "binary"} onClick={() => choose(one)}>
           {title}
         </button>
       ))}
     </div>
-  );
-}
-
-function Value({ text, onText, onSave, invalid }: { text: string; onText: (text: string) => void; onSave: () => void; invalid: boolean }) {
-  return (
-    <textarea
-      aria-label="Value"
-      aria-invalid={invalid ? "true" : "false"}
-      spellCheck="false"
-      value={text}
-      onInput={(event: Event) => onText((event.target as HTMLTextAreaElement).value)}
-      onKeyDown={(event: KeyboardEvent) => {
-        if (event.key !== "s" || !(event.ctrlKey || event.metaKey)) return;
-        event.preventDefault();
-        onSave();
-      }}
-    />
-  );
-}
-
-/** What somebody else has written, against what stands here. */
-function Comparison({ theirs, mine }: { theirs: string; mine: string }) {
-  return (
-    <pre class="comparison" tabIndex={0} aria-label="What is different">
-      {compare(theirs, mine).map(({ sign, text }, index) => (
-        <span key={index} class={sign === "+" ? "mine" : sign === "-" ? "theirs" : ""}>
-          {sign + " " + text + "\n"}
-        </span>
-      ))}
-    </pre>
   );
 }
 
@@ -134,11 +108,11 @@ export class Editor extends View<{ name: string }, State> {
     return (
       <div class="conflict" role="alert">
         <p>
-          <Mark of="warning" quiet /> <b>{entry ? "Somebody else has changed this key" : "Somebody else has deleted this key"}</b> since you began to write.
+          <Mark of="warning" quiet /> <b>{entry ? "Somebody else has changed this key" : "Somebody else has deleted this key"}</b> since you started editing.
         </p>
-        <Comparison theirs={theirs} mine={this.state.draft ?? ""} />
+        <Diff before={theirs} after={this.state.draft ?? ""} />
         <div class="buttons start">
-          <button onClick={() => this.setState({ draft: null, kind: null })}>{entry ? "Take theirs" : "Let it go"}</button>
+          <button onClick={() => this.setState({ draft: null, kind: null })}>{entry ? "Take theirs" : "Discard mine"}</button>
           <button onClick={() => this.setState({ base: entry })}>Keep mine, and save over {entry ? "theirs" : "that"}</button>
           <span class="soft">
             <span class="theirs">− theirs</span> <span class="mine">+ yours</span>
@@ -153,37 +127,47 @@ export class Editor extends View<{ name: string }, State> {
     const { draft, base, saved, written, asked } = this.state;
     const feed = this.see<Entry>("key", name);
     const entry = feed.rows.get("key") ?? null;
-    if (!feed.ready) return feed.error ? <Problem text={feed.error} /> : <Waiting />;
-    if (!entry && draft === null) {
+    if (!feed.ready) return <div class="pane">{feed.error ? <Problem text={feed.error} /> : <Waiting />}</div>;
+    const writable = this.can("key", "write", name);
+    const missing = !entry && draft === null;
+    const showsHistory = missing || here().query.has("history");
+    const dirty = draft !== null && !saved;
+    const head = [
+      <div class="pane-head" data-unsaved={dirty}>
+        <h2 class="cut">{name}</h2>
+        <Copy text={name} what="the key's name" />
+        {this.permission("key", "write", name).value === false && <span class="badge">read-only</span>}
+      </div>,
+      feed.error && <Problem text={feed.error} />,
+      !missing && <Tabs tabs={[{ title: "Value", href: keyAddress(name), current: !showsHistory }, { title: "History", href: keyAddress(name) + "?history", current: showsHistory }]} />,
+    ];
+    if (showsHistory) {
+      const create = () => {
+        this.setState({ draft: "", base: null, kind: "text" });
+        go(keyAddress(name), true);
+      };
       return (
-        <Empty title="There is no such key">
-          <p>
-            <code>{name}</code> was never written, or has been deleted.
-          </p>
-          <p>
-            <button class="primary" onClick={() => this.setState({ draft: "", base: null, kind: "text" })}>Write it</button>
-          </p>
-        </Empty>
+        <div class="pane editor">
+          {head}
+          {missing && <p class="tools"><span class="gap">This key does not exist.</span> {writable && <button onClick={create}>Create key</button>}</p>}
+          <KeyHistory key="history" name={name} />
+        </div>
       );
     }
     const bytes = toBytes(entry?.Value ?? null);
     const kind = this.state.kind ?? kindOf(name, bytes);
     const text = draft ?? textOf(bytes, kind);
     const problem = text ? problemOf(kind, text) : null;
-    const dirty = draft !== null && !saved;
     const overtaken = dirty && !this.isOwn(entry) && entry?.ModifyIndex !== base?.ModifyIndex;
     return (
       <div class="pane editor">
-        <div class="pane-head">
-          <h2 class="cut">{name}</h2>
-          <Copy text={name} what="the key's name" />
-        </div>
+        {head}
         <div class="tools">
           <Kinds kind={kind} binaryOnly={draft === null && toText(bytes) === null} choose={(next) => this.setState(draft === null ? { kind: next } : { kind: next, draft: textOf(bytesOf(draft, kind) ?? new Uint8Array(), next) })} />
-          {kind === "json" && !problem && <button type="button" onClick={() => this.type(JSON.stringify(JSON.parse(text), null, 2) + "\n", kind)}>Tidy up</button>}
+          {writable && text && kind === "json" && !problem && <button type="button" onClick={() => attempt(async () => this.type(formatJson(text), kind))}>Format</button>}
           <span class="gap" />
-          {entry && <button onClick={() => this.setState({ asked: "move", name })}>Move</button>}
-          {entry && <button class="danger" onClick={() => this.setState({ asked: "delete" })}>Delete</button>}
+          {writable && entry && <button onClick={() => this.setState({ asked: "move", name })}>Move</button>}
+          {writable && entry && <button class="danger" onClick={() => this.setState({ asked: "delete" })}>Delete</button>}
         </div>
         {entry?.Session && (
           <p class="notice">
@@ -191,24 +175,24 @@ export class Editor extends View<{ name: string }, State> {
           </p>
         )}
         {overtaken && this.conflict(entry, kind)}
-        <Value text={text} invalid={problem !== null} onText={(next) => this.type(next, kind)} onSave={() => dirty && !overtaken && written === null && this.save(kind)} />
+        <CodeEditor key="value" label="Value" plain={kind === "text" || kind === "binary"} text={text} readOnly={!writable} invalid={problem !== null} onText={(next) => this.type(next, kind)} onSave={() => dirty && !overtaken && written === null && this.save(kind)} />
         <div class="editor-foot">
           <span class={problem ? "bad" : "soft"} role="status">
             {problem ?? `${size(bytesOf(text, kind)?.length ?? 0)}${entry?.Flags ? `, flags ${entry.Flags}` : ""}`}
           </span>
           <span class="gap" />
           {dirty && <button onClick={() => this.setState({ draft: null, kind: null })}>Discard</button>}
-          <button class="primary" disabled={!dirty || overtaken || written !== null || (kind === "binary" && problem !== null)} onClick={() => this.save(kind)}>
-            {problem && dirty ? "Save all the same" : "Save"}
+          <button class="primary" hidden={!writable} disabled={!dirty || overtaken || written !== null || (kind === "binary" && problem !== null)} onClick={() => this.save(kind)}>
+            {problem && dirty ? "Save anyway" : "Save"}
           </button>
         </div>
         {asked === "delete" && entry && (
           <Dialog title="Delete this key?" onClose={() => this.setState({ asked: "" })}>
             <p>
-              <code>{name}</code> goes for everybody who reads it. You can take it back for some seconds after that.
+              <code>{name}</code> will be deleted. You can undo this for 15 seconds.
             </p>
             <div class="buttons">
-              <button onClick={() => this.setState({ asked: "" })}>Keep it</button>
+              <button onClick={() => this.setState({ asked: "" })}>Cancel</button>
               <button class="danger" onClick={() => this.erase(entry)}>Delete</button>
             </div>
           </Dialog>
@@ -221,7 +205,7 @@ export class Editor extends View<{ name: string }, State> {
                 <input type="text" value={this.state.name} onInput={(event: Event) => this.setState({ name: (event.target as HTMLInputElement).value })} />
               </label>
               <div class="buttons">
-                <button type="button" onClick={() => this.setState({ asked: "" })}>Leave it</button>
+                <button type="button" onClick={() => this.setState({ asked: "" })}>Cancel</button>
                 <button class="primary" disabled={!this.state.name || this.state.name === name}>Move</button>
               </div>
             </form>
@@ -232,7 +216,7 @@ export class Editor extends View<{ name: string }, State> {
   }
 }
 
-export class NewKey extends Component<{ folder: string }, { name: string; text: string; kind: Kind }> {
+export class NewKey extends View<{ folder: string }, { name: string; text: string; kind: Kind }> {
   state = { name: this.props?.folder ?? "", text: "", kind: "text" as Kind };
 
   private readonly save = () => {
@@ -248,11 +232,12 @@ export class NewKey extends Component<{ folder: string }, { name: string; text: 
 
   render() {
     const { name, text, kind } = this.state;
-    const problem = text ? problemOf(kind, text) : null;
+    const denied = name !== "" && this.permission("key", "write", name).value === false;
+    const problem = denied ? "Your token cannot write this key." : text ? problemOf(kind, text) : null;
     return (
       <div class="pane editor">
         <div class="pane-head">
-          <h2>New key</h2>
+          <h2 data-unsaved={text !== ""}>New key</h2>
         </div>
         <label>
           Name
@@ -268,12 +253,12 @@ export class NewKey extends Component<{ folder: string }, { name: string; text: 
           <Kinds kind={kind} binaryOnly={false} choose={(next) => this.setState({ kind: next })} />
           <span class="soft">A slash in the name makes folders.</span>
         </div>
-        <Value text={text} invalid={problem !== null} onText={(next) => this.setState({ text: next })} onSave={this.save} />
+        <CodeEditor key="value" label="Value" plain={kind === "text" || kind === "binary"} text={text} invalid={problem !== null} onText={(next) => this.setState({ text: next })} onSave={this.save} />
         <div class="editor-foot">
           <span class={problem ? "bad" : "soft"} role="status">{problem ?? ""}</span>
           <span class="gap" />
           <a class="button" href={folderAddress(this.props.folder)}>Cancel</a>
-          <button class="primary" disabled={!name || (kind === "binary" && problem !== null)} onClick={this.save}>Create</button>
+          <button class="primary" disabled={!name || denied || (kind === "binary" && problem !== null)} onClick={this.save}>Create</button>
         </div>
       </div>
     );

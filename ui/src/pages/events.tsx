@@ -35,23 +35,25 @@ export class Events extends View<{}, { name: string; text: string }> {
   render() {
     const feed = isLocal ? this.see<EventRow>("events") : null;
     const events = [...(feed?.rows.values() ?? [])].sort((a, b) => b.Event.LTime - a.Event.LTime);
+    const denied = this.state.name !== "" && this.permission("event", "write", this.state.name).value === false;
     const input = (name: "name" | "text") => (event: Event) => this.setState({ [name]: (event.target as HTMLInputElement).value } as any);
     return (
       <section class="page">
         <header class="page-head">
           <h1 tabIndex={-1}>Events</h1>
           <form class="fire" onSubmit={this.fire}>
-            <input type="text" aria-label="Name of the event" placeholder="deploy" value={this.state.name} onInput={input("name")} />
-            <input type="text" aria-label="What it carries" placeholder="what it carries" value={this.state.text} onInput={input("text")} />
-            <button class="primary" disabled={!this.state.name}>Fire</button>
+            <input type="text" aria-label="Name of the event" placeholder="Event name" value={this.state.name} onInput={input("name")} />
+            <input type="text" aria-label="Payload" placeholder="Payload" value={this.state.text} onInput={input("text")} />
+            <button class="primary" disabled={!this.state.name || denied}>Fire</button>
           </form>
         </header>
+        {denied && <Problem text="Your token cannot fire an event with this name." />}
         {!feed && <p class="soft">Events can be fired from here, but only agents of this datacenter receive and list them.</p>}
         {feed?.error && <Problem text={feed.error} />}
         {feed && !feed.ready && !feed.error && <Waiting />}
         {feed?.ready && events.length === 0 && (
-          <Empty title="All quiet">
-            <p>Events are short messages to all nodes, kept nowhere. What reaches this agent appears here at once.</p>
+          <Empty title="No events to show">
+            <p>This page lists the recent user events that this agent received and your token can read.</p>
             <Command title="Fire one from a shell" text={`curl -X PUT ${quotedUrl("event/fire/deploy")} -d v42`} />
           </Empty>
         )}

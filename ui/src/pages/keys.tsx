@@ -1,13 +1,17 @@
 import { h } from "preact";
 import type { Child } from "preact";
+import { loggedIn } from "../api";
+import { FolderHistory } from "../history/folder";
 import { Icon } from "../icons";
+import { stringifyWithFlags } from "../json";
 import { List } from "../list";
-import { Command, Copy, Dialog, Empty, Problem, attempt, say } from "../parts";
+import { Command, Copy, Dialog, Problem, attempt, say } from "../parts";
 import { folderAddress, go, here, keyAddress, to } from "../place";
 import { quotedUrl } from "../shell";
 import { download, eraseAll, importAll, list, move, readExport, restore, toExport } from "../store";
 import type { Entry, Exported } from "../store";
 import { View } from "../view";
+import { Filtered } from "../widgets/page";
 import { plural } from "../words";
 import { Editor, NewKey } from "./editor";
 
@@ -27,7 +31,7 @@ function chosen() {
   if (last === "create") return { folder: before && before + "/", create: true };
   if (last === "edit" && before) return { key: before, folder: before.slice(0, before.lastIndexOf("/") + 1) };
   const path = parts.join("/");
-  if (path === "" || path.endsWith("/")) return { folder: path };
+  if (path === "" || path.endsWith("/") || here().query.has("prefix")) return { folder: path };
   return { key: path, folder: path.slice(0, path.lastIndexOf("/") + 1) };
 }
 
@@ -94,7 +98,7 @@ export class Keys extends View<{}, { open: string[]; at: string; asked: Asked; f
     });
   }
 
-  private async read(event: Event) {
+  private async readFile(event: Event) {
     const file = (event.target as HTMLInputElement).files?.[0];
     if (file) await attempt(async () => this.setState({ rows: readExport(await file.text()), file: file.name }));
   }
@@ -114,10 +118,10 @@ export class Keys extends View<{}, { open: string[]; at: string; asked: Asked; f
       return (
         <Dialog title={`Delete ${plural(found.length, "key")}?`} onClose={this.close}>
           <p>
-            Everything below <code>{folder || "the top"}</code> goes. You can take it back for some seconds after that.
+            Everything below <code>{folder || "the top"}</code> will be deleted. You can undo this for 15 seconds.
           </p>
           <div class="buttons">
-            <button onClick={this.close}>Keep them</button>
+            <button onClick={this.close}>Cancel</button>
             <button class="danger" onClick={() => this.erase(folder)}>Delete</button>
           </div>
         </Dialog>
@@ -131,9 +135,9 @@ export class Keys extends View<{}, { open: string[]; at: string; asked: Asked; f
               New name
               <input type="text" value={name} onInput={(event: Event) => this.setState({ name: (event.target as HTMLInputElement).value })} />
             </label>
-            <p class="soft">{plural(found.length, "key")}, all in one step or none.</p>
+            <p class="soft">{plural(found.length, "key")} will be moved in one transaction.</p>
             <div class="buttons">
-              <button type="button" onClick={this.close}>Leave it</button>
+              <button type="button" onClick={this.close}>Cancel</button>
               <button class="primary" disabled={!name || name === folder}>Move</button>
             </div>
           </form>
@@ -146,8 +150,8 @@ export class Keys extends View<{}, { open: string[]; at: string; asked: Asked; f
       return (
         <Dialog title="Import keys" onClose={this.close}>
           <label>
-            A file as “kv export” writes it
-            <input type="file" accept=".json,application/json" onChange={(event: Event) => this.read(event)} />
+            File from “kv export”
+            <input type="file" accept=".json,application/json" onChange={(event: Event) => this.readFile(event)} />
           </label>
           <p class="soft">
             {file ? `${plural(rows.length, "key")} in ${file}: ${rows.filter((row) => !old.has(row.key)).length} new, ${changed} with another value than now.` : "Nothing is written before you have seen what it would change."}
@@ -163,32 +167,22 @@ export class Keys extends View<{}, { open: string[]; at: string; asked: Asked; f
   }
 
   private folderPane(folder: string, isEmpty: boolean): Child {
-    const create = to("kv", ...folder.split("/").filter(Boolean), "create");
-    if (isEmpty && !folder) {
-      return (
-        <Empty title="No keys yet">
-          <p>Configuration, feature flags, leader locks: whatever your programs share.</p>
-          <p>
-            <a class="button primary" href={create}>Create the first key</a> <button onClick={() => this.ask("import", "")}>Import</button>
-          </p>
-          <Command title="Or from a shell" text={`curl -X PUT ${quotedUrl("kv/config/color")} -d blue`} />
-        </Empty>
-      );
-    }
+    const writable = this.can("key", "write-prefix", folder);
     return (
       <div class="pane">
         <div class="pane-head">
           <h2 class="cut">{folder || "All keys"}</h2>
           {folder && <Copy text={folder} what="the folder's name" />}
         </div>
-        <p class="soft">Choose a key, or do something with everything {folder ? "in this folder" : "here"}.</p>
+        {isEmpty && <p class="soft">No keys to show.</p>}
+        {isEmpty && writable && <Command title="Create a key from a shell" text={`curl -X PUT ${quotedUrl("kv/config/color")} -d blue`} />}
         <div class="buttons start">
-          <a class="button primary" href={create}>New key</a>
-          <button onClick={() => attempt(async () => download((folder.replace(/\W+/g, "-") || "keys") + ".json", JSON.stringify(toExport(await list(folder)), null, "\t")))}>Export</button>
-          <button onClick={() => this.ask("import", "")}>Import</button>
-          {folder && <button onClick={() => this.ask("move", folder)}>Move</button>}
-          {folder && <button class="danger" onClick={() => this.ask("delete", folder)}>Delete</button>}
+          <button onClick={() => attempt(async () => download((folder.replace(/\W+/g, "-") || "keys") + ".json", stringifyWithFlags(toExport(await list(folder)), "\t")))}>Export</button>
+          {writable && <button onClick={() => this.ask("import", "")}>Import</button>}
+          {writable && folder.endsWith("/") && <button onClick={() => this.ask("move", folder)}>Move</button>}
+          {writable && folder.endsWith("/") && <button class="danger" onClick={() => this.ask("delete", folder)}>Delete</button>}
         </div>
+        <FolderHistory key={"history " + folder} folder={folder} />
       </div>
     );
   }
@@ -201,11 +195,14 @@ export class Keys extends View<{}, { open: string[]; at: string; asked: Asked; f
     return (
       <section class={"page filled keys" + (key || create ? " has-key" : "")}>
         <header class="page-head">
-          <h1 tabIndex={-1}>Keys</h1>
+          <h1 tabIndex={-1}>Key/Value</h1>
+          <span class="gap" />
           <a class="button quiet-link narrow-only" href={folderAddress(folder)}>
             <Icon of="back" /> All keys
           </a>
+          {!create && (this.can("key", "write", folder) || (isEmpty && loggedIn())) && <a class="button primary" href={to("kv", ...folder.split("/").filter(Boolean), "create")}>New key</a>}
         </header>
+        <Filtered when={top.filtered} />
         {top.error && <Problem text={top.error} />}
         <div class={isEmpty ? "split no-tree" : "split"}>
           {!isEmpty && (

@@ -1,11 +1,15 @@
 import { h } from "preact";
 import { Checks } from "../checks";
+import { isFlapping } from "../health";
 import { Mark } from "../icons";
-import { Copy, Empty, Problem, Waiting, Words } from "../parts";
+import { Maintenance } from "../maintenance";
+import { Copy, Empty, Words } from "../parts";
 import { here, to } from "../place";
 import { pairs } from "../records";
 import type { NodeDetail } from "../records";
+import { RoundTrips } from "../round_trips";
 import { View } from "../view";
+import { LoadState } from "../widgets/page";
 import { BADNESS, conditionOf, plural, worst } from "../words";
 
 export class NodePage extends View {
@@ -15,10 +19,10 @@ export class NodePage extends View {
     const detail = feed.rows.get("node");
     const services = (detail?.Services ?? []).map((service) => ({
       service,
-      condition: worst((detail?.Checks ?? []).filter((check) => check.ServiceID === service.ID).map(conditionOf)),
+      condition: worst((detail?.Checks ?? []).filter((check) => !check.ServiceID || check.ServiceID === service.ID).map(conditionOf)),
     }));
     // What is well with its services is seen beside it.
-    const checks = (detail?.Checks ?? []).filter((check) => !check.ServiceID || check.Status !== "passing");
+    const checks = (detail?.Checks ?? []).filter((check) => !check.ServiceID || check.Status !== "passing" || isFlapping(detail?.FlappingUntil[check.CheckID]));
     const unseen = (detail?.Checks.length ?? 0) - checks.length;
     services.sort((a, b) => BADNESS[b.condition] - BADNESS[a.condition] || a.service.ID.localeCompare(b.service.ID));
     return (
@@ -37,24 +41,27 @@ export class NodePage extends View {
             </span>
           )}
         </header>
-        {feed.error && <Problem text={feed.error} />}
-        {!feed.ready ? (
-          <Waiting />
-        ) : !detail ? (
-          <Empty title={`There is no node “${name}” now`}>
+        <LoadState of={feed} />
+        {!feed.ready ? null : !detail ? (
+          <Empty title={`Node “${name}” not found`}>
             <p>
-              This page shows it as soon as it is there. <a href={to("nodes")}>All nodes</a>
+              It is not registered, or your token cannot read it. <a href={to("nodes")}>All nodes</a>
             </p>
           </Empty>
         ) : (
           <div class="columns-2">
             <div>
               <h2 class="section">Checks</h2>
-              <Checks checks={checks} since={detail.Since} named />
+              <Checks checks={checks} since={detail.Since} flapping={detail.FlappingUntil} named />
               {unseen > 0 && <p class="soft more">{plural(unseen, "check")} of its services {unseen === 1 ? "is" : "are"} passing.</p>}
+              <div class="buttons start">
+                <a class="button" href={`${to("sessions")}?${new URLSearchParams({ node: detail.Node.Node })}`}>Sessions on this node</a>
+                <Maintenance node={detail.Node.Node} checks={detail.Checks} />
+              </div>
+              <RoundTrips node={detail.Node.Node} />
             </div>
             <div class="beside">
-              <h2 class="section">Services here</h2>
+              <h2 class="section">Services</h2>
               {services.length === 0 && <p class="soft">None.</p>}
               <ul class="plain">
                 {services.map(({ service, condition }) => (

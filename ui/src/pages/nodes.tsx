@@ -1,6 +1,7 @@
 import { h } from "preact";
 import { Browse } from "../browse";
 import type { BaseRow, Item } from "../browse";
+import { Flapping } from "../health";
 import { Mark } from "../icons";
 import { Empty, Health, When } from "../parts";
 import type { Condition } from "../words";
@@ -18,6 +19,7 @@ function cells({ name, row, condition }: Item<NodeRow>) {
     <span class="name">
       <Mark of={condition} />
       <span class="cut">{name}</span>
+      <Flapping until={row.flapping_until} />
     </span>,
     <code class="cut">{row.address}</code>,
     <span class="number">{row.services}</span>,
@@ -41,10 +43,12 @@ export function Nodes() {
         { title: "Since", sort: "since", class: "right wide-2" },
       ]}
       cells={cells}
+      condition={(row) => row.own}
+      states={[["critical", "Critical"], ["warning", "Warning"], ["maintenance", "Maintenance"], ["passing", "Passing"]]}
       selectors={SELECTORS}
       empty={
-        <Empty title="No nodes">
-          <p>The agent enters itself as the first one; that takes a moment after its start.</p>
+        <Empty title="No nodes to show">
+          <p>With ACLs, listing a node needs read permission on it.</p>
         </Empty>
       }
     />

@@ -1,50 +1,22 @@
 import { h } from "preact";
-import { get, whoIsIt } from "../api";
+import { loggedIn, whoIsIt } from "../api";
 import type { Self } from "../api";
-import { Mark, SPOKEN } from "../icons";
-import { Command, Problem, When, conditionOfAll } from "../parts";
-import { datacenter, datacenterAddress, go, isLocal, to } from "../place";
+import { Flapping, ServiceBadge, isRedundantSidecar, serviceCondition, serviceState } from "../health";
+import { Mark } from "../icons";
+import { LoginForm } from "../login";
+import { Command, When } from "../parts";
+import { aclEnabled, defaultDeny } from "../permissions";
+import { datacenter, datacenterAddress, go, isLocal, localDatacenter, to } from "../place";
+import type { Loadable } from "../poll";
+import { findIssues, summarize } from "../problems";
+import type { FailingCheck, Issue } from "../problems";
+import { ProtectionBadge } from "../protection";
 import { quotedUrl } from "../shell";
 import { View } from "../view";
-import { BADNESS, plural } from "../words";
-import type { Condition } from "../words";
+import { Facts, LoadState, PageHead } from "../widgets/page";
+import { plural } from "../words";
+import type { Autopilot } from "./cluster";
 import type { ServiceRow } from "./services";
-
-interface Trouble {
-  node: string;
-  id: string;
-  name: string;
-  service?: string;
-  instance?: string;
-  condition: Condition;
-  output: string;
-  since?: number;
-}
-
-interface Group {
-  name: string;
-  href: string;
-  worst: Condition;
-  since?: number;
-  troubles: Trouble[];
-}
-
-/** What is wrong, by what it is wrong with: the worst first, and of the equally bad the newest. */
-function groups(troubles: Iterable<Trouble>): Group[] {
-  const found = new Map<string, Group>();
-  for (const trouble of troubles) {
-    const key = trouble.service ? "service " + trouble.service : "node " + trouble.node;
-    let group = found.get(key);
-    if (!group) {
-      group = { name: trouble.service ?? trouble.node, href: trouble.service ? to("services", trouble.service) : to("nodes", trouble.node), worst: trouble.condition, troubles: [] };
-      found.set(key, group);
-    }
-    group.troubles.push(trouble);
-    if (BADNESS[trouble.condition] > BADNESS[group.worst]) group.worst = trouble.condition;
-    if (trouble.since && (!group.since || trouble.since < group.since)) group.since = trouble.since;
-  }
-  return [...found.values()].sort((a, b) => BADNESS[b.worst] - BADNESS[a.worst] || (b.since ?? 0) - (a.since ?? 0) || (a.name < b.name ? -1 : 1));
-}
 
 const AT_ONCE = 30;
 const FIELD = 1500;
@@ -52,7 +24,7 @@ const NAMED = 36; // so few are shown with their names
 
 /** Every service as one mark, always at its place: what changes is seen from the corner of the eye. */
 function Field({ rows }: { rows: ReadonlyMap<string, ServiceRow> }) {
-  let services = [...rows].map(([name, row]) => ({ name, condition: conditionOfAll(row) })).sort((a, b) => (a.name < b.name ? -1 : 1));
+  let services = [...rows].map(([name, row]) => ({ name, condition: serviceCondition(row) })).sort((a, b) => (a.name < b.name ? -1 : 1));
   const all = services.length;
   if (all <= NAMED) {
     return (
@@ -77,12 +49,12 @@ function Field({ rows }: { rows: ReadonlyMap<string, ServiceRow> }) {
     <div>
       <div class="field" aria-hidden="true" onClick={open}>
         {services.map(({ name, condition }) => (
-          <span key={name} data-name={name} title={`${name}: ${SPOKEN[condition]}`} class={condition}>
+          <span key={name} data-name={name} title={`${name}: ${serviceState(condition)}`} class={condition}>
             <Mark of={condition} quiet />
           </span>
         ))}
       </div>
-      {all > FIELD && <p class="soft">Of {all.toLocaleString()} services those that are not healthy.</p>}
+      {all > FIELD && <p class="soft">Of {all.toLocaleString()} services, only those with problems are shown.</p>}
     </div>
   );
 }
@@ -96,56 +68,48 @@ const TILES: [string, string, string][] = [
   ["sessions", "Sessions", "sessions"],
 ];
 
-export class Overview extends View<{}, { self: Self | null; leader: string | null }> {
-  state = { self: null as Self | null, leader: null as string | null };
+export class Overview extends View<{}, { self: Self | null }> {
+  state = { self: null as Self | null };
 
   componentDidMount() {
     super.componentDidMount();
     whoIsIt().then((self) => this.setState({ self }), () => {});
-    get<string>("status/leader").then((leader) => this.setState({ leader }), () => {});
   }
 
-  private headline(found: Group[], ready: boolean) {
-    if (!ready) return <h1 tabIndex={-1}>Overview</h1>;
-    const failing = found.filter((group) => group.worst === "critical").length;
-    const warned = found.filter((group) => group.worst === "warning").length;
-    const text = failing ? `${failing === 1 ? "One thing is" : failing.toLocaleString() + " things are"} failing` : warned ? `${warned === 1 ? "One thing needs" : warned.toLocaleString() + " things need"} a look` : "All is well";
-    return (
-      <h1 tabIndex={-1}>
-        <Mark of={failing ? "critical" : warned ? "warning" : "passing"} quiet /> {text}
-      </h1>
-    );
+  /** Green only if the data is current and complete. */
+  private headline(found: Issue[], source: Loadable, visible: number) {
+    const outage = this.outage();
+    if (outage || source.error) return [<Mark of="critical" quiet />, "Current health is unknown"];
+    if (!source.ready || outage === undefined) return "Overview";
+    if (found.length > 0) return [<Mark of={found[0].condition === "passing" ? "warning" : found[0].condition} quiet />, summarize(found)];
+    if (visible === 0) return "No services are visible";
+    if (source.filtered || (aclEnabled && !loggedIn())) return "No problems in what you can read";
+    return [<Mark of="passing" quiet />, "All checks are passing"];
   }
 
-  private wrong(found: Group[]) {
+  private wrong(found: Issue[]) {
     return (
       <div>
-        <h2 class="section">Wrong now</h2>
+        <h2 class="section">{this.outage() ? "Last known problems" : "Problems"}</h2>
         <ul class="troubles">
-          {found.slice(0, AT_ONCE).map((group) => {
-            const [first] = [...group.troubles].sort((a, b) => BADNESS[b.condition] - BADNESS[a.condition]);
-            const more = group.troubles.length - 1;
-            return (
-              <li key={group.href}>
-                <Mark of={group.worst} />
-                <div class="trouble">
-                  <a href={group.href}>{group.name}</a>
-                  <span class="soft">
-                    {" "}
-                    {first.name}
-                    {first.service ? ` on ${first.node}` : ""}
-                    {more > 0 ? `, and ${plural(more, "more check")}` : ""}
-                  </span>
-                  <p class="said">{first.output.split("\n")[0]}</p>
+          {found.slice(0, AT_ONCE).map(({ kind, name, href, condition, summary, output, since, flappingUntil }) => (
+            <li key={kind + " " + name}>
+              <Mark of={condition} />
+              <div class="trouble">
+                <div class="tools">
+                  <a href={href}>{name}</a>
+                  {kind === "service" && [<ServiceBadge condition={condition} />, <ProtectionBadge service={name} />, <Flapping until={flappingUntil} />]}
+                  <span class="soft">{summary}</span>
                 </div>
-                <When at={group.since} />
-              </li>
-            );
-          })}
+                <p class="said" title={output}>{output}</p>
+              </div>
+              <When at={since} />
+            </li>
+          ))}
         </ul>
         {found.length > AT_ONCE && (
           <p>
-            <a href={to("services") + "?state=critical"}>{plural(found.length - AT_ONCE, "more", "more")}</a>
+            <a href={to("services")}>{plural(found.length - AT_ONCE, "more", "more")}</a>
           </p>
         )}
       </div>
@@ -155,11 +119,11 @@ export class Overview extends View<{}, { self: Self | null; leader: string | nul
   private services(rows: ReadonlyMap<string, ServiceRow>, onlyItself: boolean) {
     return (
       <div>
-        <h2 class="section">All services</h2>
+        <h2 class="section">Services</h2>
         <Field rows={rows} />
         {onlyItself && (
           <div class="first">
-            <p>So far the agent is alone. Register a service, and it lights up here:</p>
+            <p>No application services are registered yet.</p>
             <Command title="Register a service" text={`curl -X PUT ${quotedUrl("agent/service/register")} \\\n  -d '{"Name": "web", "Port": 8080}'`} />
           </div>
         )}
@@ -168,19 +132,36 @@ export class Overview extends View<{}, { self: Self | null; leader: string | nul
   }
 
   render() {
-    const critical = this.see<Trouble>("checks", "critical");
-    const warning = this.see<Trouble>("checks", "warning");
+    const critical = this.see<FailingCheck>("checks", "critical");
+    const warning = this.see<FailingCheck>("checks", "warning");
     const services = this.see<ServiceRow>("services");
     const counts = this.see<number>("counts");
-    const found = groups([...critical.rows.values(), ...warning.rows.values()]);
-    const ready = critical.ready && warning.ready;
-    const { self, leader } = this.state;
-    const onlyItself = isLocal && services.ready && services.rows.size <= 1;
+    const feeds = [critical, warning, services];
+    const source = { ready: feeds.every((feed) => feed.ready), error: feeds.find((feed) => feed.error)?.error ?? null, filtered: feeds.some((feed) => feed.filtered) };
+    if (defaultDeny && !loggedIn() && services.rows.size === 0) {
+      return (
+        <section class="page">
+          <PageHead title={"Log in to " + datacenter} />
+          <p class="soft intro">This cluster uses ACLs. Its services and their health are not visible without a token.</p>
+          <LoginForm />
+        </section>
+      );
+    }
+    // Without a leader the catalog does not learn that servers have failed, but gossip does.
+    const servers = Object.values(this.read<Autopilot>("operator/autopilot/state?stale").value?.Servers ?? {});
+    const failed = servers.filter((server) => server.NodeStatus === "failed").map((server) => server.Name);
+    const rows = new Map([...services.rows].filter(([, row]) => !isRedundantSidecar(row, services.rows)));
+    const found = findIssues(rows, [...critical.rows.values(), ...warning.rows.values()], failed);
+    const { self } = this.state;
+    const leader = this.outage() ? "unknown" : this.read<string>("status/leader").value;
+    const onlyItself = isLocal && !aclEnabled && services.ready && services.rows.size <= 1;
     return (
       <section class="page overview">
-        <header class="page-head">{this.headline(found, ready)}</header>
-        {critical.error && <Problem text={critical.error} />}
-        <div class="tiles">
+        <header class="page-head">
+          <h1 tabIndex={-1}>{this.headline(found, source, rows.size)}</h1>
+        </header>
+        <LoadState of={source} />
+        <div class="tiles" hidden={counts.error !== null}>
           {TILES.map(([key, title, page]) => (
             <a key={key} href={to(page)}>
               <b>{counts.ready ? (counts.rows.get(key) ?? 0).toLocaleString() : "\u2007"}</b>
@@ -189,20 +170,18 @@ export class Overview extends View<{}, { self: Self | null; leader: string | nul
           ))}
         </div>
         <div class="columns-2">
-          {found.length > 0 ? this.wrong(found) : this.services(services.rows, onlyItself)}
+          {found.length > 0 ? this.wrong(found) : this.services(rows, onlyItself)}
           <div class="beside">
-            {found.length > 0 && this.services(services.rows, false)}
+            {found.length > 0 && this.services(rows, false)}
             <h2 class="section">This agent</h2>
-            <dl class="facts">
-              <dt>Name</dt>
-              <dd>{self ? <a href={datacenterAddress(self.Config.Datacenter, "nodes", self.Config.NodeName)}>{self.Config.NodeName}</a> : "\u2007"}</dd>
-              <dt>Datacenter</dt>
-              <dd>{self?.Config.Datacenter ?? "\u2007"}</dd>
-              <dt>Speaks as</dt>
-              <dd>{self ? "Consul " + self.Config.Version : "\u2007"}</dd>
-              <dt>{isLocal ? "Leader" : `Leader of ${datacenter}`}</dt>
-              <dd>{leader === null ? "\u2007" : leader ? <code>{leader}</code> : "none"}</dd>
-            </dl>
+            <Facts
+              facts={{
+                Name: self && <a href={datacenterAddress(localDatacenter, "nodes", self.Config.NodeName)}>{self.Config.NodeName}</a>,
+                Datacenter: localDatacenter,
+                "API version": self && "Consul " + self.Config.Version,
+                [isLocal ? "Leader" : `Leader of ${datacenter}`]: servers.find((server) => server.Address === leader)?.Name ?? leader,
+              }}
+            />
           </div>
         </div>
       </section>

@@ -1,65 +1,30 @@
 import { h } from "preact";
 import { whoIsIt } from "../api";
 import type { Self } from "../api";
-import { Checks } from "../checks";
-import { Mark } from "../icons";
-import { Command, Copy, Empty, Health, Problem, Waiting, When, Words } from "../parts";
+import { ServiceBadge, serviceCondition } from "../health";
+import type { Tally } from "../health";
+import { InstanceRow, instanceCondition, instanceKey } from "../instances";
+import { GatewayServices } from "../mesh/gateway";
+import { Routing } from "../mesh/routing";
+import { Topology } from "../mesh/topology";
+import { Command, Empty, Health } from "../parts";
 import { datacenter, here, isLocal, to } from "../place";
-import { pairs } from "../records";
+import { ProtectionNotice, ProtectionSettings } from "../protection";
 import type { Instance } from "../records";
 import { isDnsLabel, quote, quotedUrl } from "../shell";
 import { View } from "../view";
-import { BADNESS, conditionOf, plural, worst } from "../words";
-import type { Condition } from "../words";
+import { LoadState, Tabs } from "../widgets/page";
+import { BADNESS, plural } from "../words";
+import { IntentionList } from "./intentions";
 
 const AT_ONCE = 100;
 
-function addressOf({ Node, Service }: Instance) {
-  if (Service.SocketPath) return Service.SocketPath;
-  const address = Service.Address || Node.Address;
-  return Service.Port ? `${address.includes(":") ? `[${address}]` : address}:${Service.Port}` : address;
-}
-
-function InstanceView({ instance, condition, open }: { instance: Instance; condition: Condition; open: boolean }) {
-  const { Node, Service, Checks: checks, Since } = instance;
-  const address = addressOf(instance);
-  const trouble = checks.filter((check) => check.Status !== "passing").map((check) => Since[check.CheckID]);
-  return (
-    <details class="instance" open={open}>
-      <summary>
-        <Mark of={condition} />
-        <span class="cut instance-id">{Service.ID}</span>
-        <code class="cut">{address}</code>
-        <span class="cut soft">{Node.Node}</span>
-        <span class="marks">
-          {checks.map((check) => (
-            <Mark key={check.CheckID} of={conditionOf(check)} quiet />
-          ))}
-        </span>
-        <When at={trouble.find(Boolean)} />
-      </summary>
-      <div class="instance-body">
-        <Checks checks={checks} since={Since} />
-        <dl class="facts">
-          <dt>Address</dt>
-          <dd>
-            <code>{address}</code> <Copy text={address} what="the address" />
-          </dd>
-          <dt>Node</dt>
-          <dd>
-            <a href={to("nodes", Node.Node)}>{Node.Node}</a>
-          </dd>
-          <dt>Weight</dt>
-          <dd>
-            {Service.Weights.Passing} healthy, {Service.Weights.Warning} with a warning
-          </dd>
-        </dl>
-        <Words title="Tags" words={Service.Tags ?? []} />
-        <Words title="Metadata" words={pairs(Service.Meta)} />
-      </div>
-    </details>
-  );
-}
+const TABS: Record<string, string[]> = {
+  "": ["topology", "intentions", "routing"],
+  "ingress-gateway": ["topology", "upstreams", "intentions"],
+  "api-gateway": ["topology", "intentions"],
+  "terminating-gateway": ["services"],
+};
 
 function commands(name: string, self: Self | null) {
   const port = self?.DebugConfig?.DNSPort ?? 8600;
@@ -80,15 +45,56 @@ export class ServicePage extends View<{}, { self: Self | null; all: boolean }> {
     whoIsIt().then((self) => this.setState({ self }), () => {});
   }
 
-  render() {
-    const name = here().rest[0];
-    const feed = this.see<Instance>("service", name);
-    const instances = [...feed.rows.values()].map((instance) => ({ instance, condition: worst(instance.Checks.map(conditionOf)) }));
-    instances.sort((a, b) => BADNESS[b.condition] - BADNESS[a.condition] || a.instance.Service.ID.localeCompare(b.instance.Service.ID));
-    const tally: Partial<Record<Condition, number>> = {};
-    for (const { condition } of instances) tally[condition] = (tally[condition] ?? 0) + 1;
+  private instances(name: string, instances: Instance[]) {
+    if (instances.length === 0) {
+      return (
+        <Empty title={`No instances of “${name}”`}>
+          <p>None is registered, or your token cannot read them. <a href={to("services")}>All services</a></p>
+        </Empty>
+      );
+    }
+    const sidecars = new Map([...this.see<Instance>("proxies", name).rows.values()].map((proxy) => [`${proxy.Node.Node}/${proxy.Service.Proxy?.DestinationServiceID}`, proxy]));
+    const linked = here().rest.slice(2, 4).join("/"); // Consul's links name an instance by node and ID
+    instances.sort((a, b) => BADNESS[instanceCondition(b)] - BADNESS[instanceCondition(a)] || a.Service.ID.localeCompare(b.Service.ID));
     const shown = this.state.all ? instances : instances.slice(0, AT_ONCE);
-    const kind = instances[0]?.instance.Service.Kind;
+    return (
+      <div class="columns-2">
+        <div class="instances">
+          <h2 class="section">{plural(instances.length, "instance")}</h2>
+          {shown.map((instance) => {
+            const key = instanceKey(instance);
+            return <InstanceRow key={key} instance={instance} sidecar={sidecars.get(key)} open={instances.length === 1 || key === linked} />;
+          })}
+          {shown.length < instances.length && <button onClick={() => this.setState({ all: true })}>Show all {instances.length.toLocaleString()}</button>}
+        </div>
+        <div class="beside">
+          <ProtectionSettings service={name} />
+          <h2 class="section">Lookup</h2>
+          {commands(name, this.state.self).map(([title, text]) => (
+            <Command key={title} title={title} text={text} />
+          ))}
+        </div>
+      </div>
+    );
+  }
+
+  private content(tab: string, name: string, kind: string, instances: Instance[]) {
+    if (tab === "instances") return this.instances(name, instances);
+    if (tab === "topology") return <Topology service={name} kind={kind} />;
+    if (tab === "intentions") return <IntentionList service={name} />;
+    if (tab === "routing") return <Routing service={name} />;
+    return <GatewayServices gateway={name} ingress={tab === "upstreams"} />;
+  }
+
+  render() {
+    const [name, wanted] = here().rest;
+    const feed = this.see<Instance>("service", name);
+    const instances = [...feed.rows.values()];
+    const tally: Tally = {};
+    for (const condition of instances.map(instanceCondition)) tally[condition] = (tally[condition] ?? 0) + 1;
+    const kind = instances[0]?.Service.Kind ?? "";
+    const tabs = ["instances", ...(Object.hasOwn(TABS, kind) ? TABS[kind] : [])];
+    const tab = tabs.includes(wanted) ? wanted : "instances";
     return (
       <section class="page">
         <header class="page-head">
@@ -97,39 +103,15 @@ export class ServicePage extends View<{}, { self: Self | null; all: boolean }> {
               Services
             </a>
             <h1 tabIndex={-1}>
-              {name} {kind && <span class="kind">{kind}</span>}
+              <span>{name}</span> <ServiceBadge condition={serviceCondition(tally)} /> {kind && <span class="kind">{kind}</span>}
             </h1>
           </div>
           {instances.length > 0 && <Health tally={tally} one="instance" />}
         </header>
-        {feed.error && <Problem text={feed.error} />}
-        {!feed.ready ? (
-          <Waiting />
-        ) : instances.length === 0 ? (
-          <Empty title={`There is no service “${name}” now`}>
-            <p>
-              It was never registered, or all its instances have gone. This page shows it as soon as there is one. <a href={to("services")}>All services</a>
-            </p>
-          </Empty>
-        ) : (
-          <div class="columns-2">
-            <div class="instances">
-              <h2 class="section">{plural(instances.length, "instance")}</h2>
-              {shown.map(({ instance, condition }) => (
-                <InstanceView key={instance.Node.Node + "/" + instance.Service.ID} instance={instance} condition={condition} open={instances.length === 1 || condition === "critical"} />
-              ))}
-              {shown.length < instances.length && (
-                <button onClick={() => this.setState({ all: true })}>Show all {instances.length.toLocaleString()}</button>
-              )}
-            </div>
-            <div class="beside">
-              <h2 class="section">Reach it</h2>
-              {commands(name, this.state.self).map(([title, text]) => (
-                <Command key={title} title={title} text={text} />
-              ))}
-            </div>
-          </div>
-        )}
+        <ProtectionNotice service={name} />
+        <Tabs tabs={tabs.map((one) => ({ title: one[0].toUpperCase() + one.slice(1), href: to("services", name, one), current: one === tab }))} />
+        <LoadState of={feed} />
+        <div key={tab}>{feed.ready && this.content(tab, name, kind, instances)}</div>
       </section>
     );
   }

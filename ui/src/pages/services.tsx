@@ -1,13 +1,15 @@
 import { h } from "preact";
 import { Browse } from "../browse";
 import type { BaseRow, Item } from "../browse";
+import { Flapping, ServiceBadge, serviceCondition } from "../health";
 import { Mark } from "../icons";
 import { Command, Empty, Health, When } from "../parts";
 import { isLocal } from "../place";
+import { ProtectionBadge } from "../protection";
 import { quotedUrl } from "../shell";
 
 export interface ServiceRow extends BaseRow {
-  kind?: string;
+  proxy_for?: string;
 }
 
 const SELECTORS = [
@@ -23,10 +25,13 @@ function cells({ name, row, condition }: Item<ServiceRow>) {
     <span class="name">
       <Mark of={condition} />
       <span class="cut">{name}</span>
+      <ServiceBadge condition={condition} />
+      {condition !== "passing" && <ProtectionBadge service={name} />}
+      <Flapping until={row.flapping_until} />
       {row.kind && <span class="kind">{row.kind.replace("connect-", "")}</span>}
     </span>,
     <Health tally={row} one="instance" />,
-    <span class="tags">{(row.tags ?? []).slice(0, 12).map((tag) => <span key={tag}>{tag}</span>)}</span>,
+    <span class="tags" title={row.tags?.join(", ")}>{(row.tags ?? []).map((tag) => <span key={tag}>{tag}</span>)}</span>,
     condition !== "passing" ? <When at={row.since} /> : "",
   ];
 }
@@ -40,15 +45,17 @@ export function Services() {
       page="services"
       columns={[
         { title: "Name", sort: "name" },
-        { title: "Healthy", sort: "state", class: "wide-2" },
+        { title: "Passing", sort: "state", class: "wide-2" },
         { title: "Tags", class: "wide-3" },
         { title: "Since", sort: "since", class: "right" },
       ]}
       cells={cells}
+      condition={serviceCondition}
+      states={[["critical", "Down"], ["degraded", "Degraded"], ["warning", "Warning"], ["maintenance", "Maintenance"], ["passing", "Passing"]]}
       selectors={SELECTORS}
       empty={
-        <Empty title="No services yet">
-          <p>Register the first one, and it is here in the same moment:</p>
+        <Empty title="No services to show">
+          <p>With ACLs, listing a service needs read permission on the service and on its node.</p>
           {isLocal && <Command title="Register a service" text={REGISTER} />}
         </Empty>
       }

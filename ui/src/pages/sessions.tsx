@@ -2,9 +2,10 @@ import { h } from "preact";
 import { put } from "../api";
 import { Icon } from "../icons";
 import { Command, Copy, Dialog, Empty, Problem, Waiting, When, attempt, say } from "../parts";
-import { datacenter, keyAddress, to } from "../place";
+import { datacenter, here, keyAddress, to } from "../place";
 import { quote } from "../shell";
 import { View } from "../view";
+import { Filtered } from "../widgets/page";
 import { plural } from "../words";
 
 interface Session {
@@ -18,8 +19,8 @@ interface Lock {
 }
 
 function until({ Session: session }: Session) {
-  const ends = [session.TTL && session.TTL !== "0s" ? `not renewed for twice ${session.TTL}` : "", session.NodeChecks?.length ? `${session.NodeChecks.join(", ")} fails` : "", "its node goes"];
-  return "Until it is ended, or " + ends.filter(Boolean).join(", or ");
+  const ends = [session.TTL && session.TTL !== "0s" ? `not renewed for twice ${session.TTL}` : "", session.NodeChecks?.length ? `${session.NodeChecks.join(", ")} fails` : "", "its node is deregistered"];
+  return "Invalidated if " + ends.filter(Boolean).join(", or ");
 }
 
 export class Sessions extends View<{}, { ending: Session | null }> {
@@ -29,7 +30,7 @@ export class Sessions extends View<{}, { ending: Session | null }> {
     this.setState({ ending: null });
     attempt(async () => {
       await put(`session/destroy/${session.ID}`);
-      say(`Session ${session.Name || session.ID.slice(0, 8)} ended`);
+      say(`Session ${session.Name || session.ID.slice(0, 8)} invalidated`);
     });
   }
 
@@ -41,18 +42,20 @@ export class Sessions extends View<{}, { ending: Session | null }> {
       held.set(id, [...(held.get(id) ?? []), { key, since }]);
     });
     const keysOf = (session: Session) => held.get(session.Session.ID.toLowerCase()) ?? [];
-    const sessions = [...feed.rows.values()].sort((a, b) => keysOf(b).length - keysOf(a).length || (b.began ?? 0) - (a.began ?? 0));
+    const node = here().query.get("node");
+    const sessions = [...feed.rows.values()].filter(({ Session: { Node } }) => !node || Node === node).sort((a, b) => keysOf(b).length - keysOf(a).length || (b.began ?? 0) - (a.began ?? 0));
     const { ending } = this.state;
     return (
       <section class="page">
         <header class="page-head">
-          <h1 tabIndex={-1}>Sessions and locks</h1>
+          <h1 tabIndex={-1}>Sessions and locks{node && ` on ${node}`}</h1>
         </header>
+        <Filtered when={feed.filtered || this.see("locks").filtered} />
         {feed.error && <Problem text={feed.error} />}
         {!feed.ready && !feed.error && <Waiting />}
         {feed.ready && sessions.length === 0 && (
-          <Empty title="Nobody holds a lock">
-            <p>Programs that elect a leader or take turns show up here, with what they hold.</p>
+          <Empty title="No sessions to show">
+            <p>This page lists the sessions that your token can read, with their locks.</p>
             <Command title="Try it" text={`discoveryd lock -datacenter=${quote(datacenter)} jobs/nightly 'sleep 60'`} />
           </Empty>
         )}
@@ -69,7 +72,7 @@ export class Sessions extends View<{}, { ending: Session | null }> {
                   <Copy text={ID} what="the session's id" />
                   <span class="gap" />
                   <When at={session.began} after=" ago" />
-                  <button onClick={() => this.setState({ ending: session })}>End</button>
+                  {this.can("session", "write", Node) && <button onClick={() => this.setState({ ending: session })}>Invalidate</button>}
                 </div>
                 <p class="soft">
                   On <a href={to("nodes", Node)}>{Node}</a>. {until(session)}.
@@ -81,7 +84,7 @@ export class Sessions extends View<{}, { ending: Session | null }> {
                         <Icon of="key" />
                         <a href={keyAddress(key)}>{key}</a>
                         <When at={since} before="for " />
-                        <span class="soft">{Behavior === "delete" ? "is deleted with it" : "is free again after it"}</span>
+                        <span class="soft">{Behavior === "delete" ? "deleted on invalidation" : "released on invalidation"}</span>
                       </li>
                     ))}
                   </ul>
@@ -90,15 +93,15 @@ export class Sessions extends View<{}, { ending: Session | null }> {
             );
           })}
         </ul>
-        {sessions.length > 500 && <p class="soft">{plural(sessions.length - 500, "more session")}, which hold less.</p>}
+        {sessions.length > 500 && <p class="soft">{plural(sessions.length - 500, "more session")} not shown.</p>}
         {ending && (
-          <Dialog title="End this session?" onClose={() => this.setState({ ending: null })}>
+          <Dialog title="Invalidate this session?" onClose={() => this.setState({ ending: null })}>
             <p>
-              {keysOf(ending).length ? `${plural(keysOf(ending).length, "key")} ${ending.Session.Behavior === "delete" ? "will be deleted" : "will be free for others"}` : "It holds nothing"}; the program that made it is not asked.
+              {keysOf(ending).length ? `${plural(keysOf(ending).length, "key")} ${ending.Session.Behavior === "delete" ? "will be deleted" : "will be released"}` : "It holds no lock that your token can read"}.
             </p>
             <div class="buttons">
-              <button onClick={() => this.setState({ ending: null })}>Let it be</button>
-              <button class="danger" onClick={() => this.end(ending)}>End it</button>
+              <button onClick={() => this.setState({ ending: null })}>Cancel</button>
+              <button class="danger" onClick={() => this.end(ending)}>Invalidate</button>
             </div>
           </Dialog>
         )}

@@ -1,0 +1,60 @@
+// Warnings above every page when its data is stale or incomplete.
+
+import { h } from "preact";
+import { loggedIn } from "./api";
+import { Mark } from "./icons";
+import { LoginButton } from "./login";
+import type { Outage } from "./outage";
+import { When } from "./parts";
+import { aclEnabled, defaultDeny } from "./permissions";
+import { datacenter, to } from "./place";
+import { View } from "./view";
+import { timeOfDay } from "./words";
+
+const TITLES: Record<Outage["cause"], string> = {
+  agent: "The connection to the agent is lost.",
+  servers: `The servers of ${datacenter} are unreachable.`,
+  leader: `No leader in ${datacenter} is reachable. Writes fail and health is not updated.`,
+  token: "Your token was rejected. It may have expired or been deleted.",
+};
+
+function OutageBanner({ outage: { cause, detail, asOf } }: { outage: Outage }) {
+  return (
+    <div class="banner critical">
+      <Mark of="critical" quiet />
+      <p>
+        <b role="alert">{TITLES[cause]}</b>{" "}
+        {asOf && <span>Data is from {timeOfDay(asOf)} or earlier (<When at={asOf} after=" ago" />). </span>}
+        {detail && <code>{detail}</code>}
+      </p>
+      {cause === "leader" && <a class="button" href={to("cluster")}>Servers</a>}
+      {cause === "token" && <LoginButton />}
+    </div>
+  );
+}
+
+export class Banners extends View {
+  render() {
+    const outage = this.outage();
+    // The agent refuses this check, like every write, from an origin that it does not trust.
+    const refusal = aclEnabled && !outage && this.permission("acl", "write").error;
+    return (
+      <div class="banners">
+        {outage && <OutageBanner outage={outage} />}
+        {defaultDeny && !loggedIn() && (
+          <div class="banner warning" key="login">
+            <Mark of="warning" quiet />
+            <p><b>You are not logged in.</b> Anything that needs a token is hidden, including failures.</p>
+            <LoginButton />
+          </div>
+        )}
+        {refusal && (
+          <div class="banner warning" key="refusal">
+            <Mark of="warning" quiet />
+            <p><b>Your permissions could not be checked.</b> {refusal}</p>
+          </div>
+        )}
+      </div>
+    );
+  }
+}

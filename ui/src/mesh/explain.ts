@@ -1,0 +1,224 @@
+// Checks each condition for a connection between two services. `connect explain` applies the same rules
+// (daemon/mesh/explanation.cc), and the browser tests compare the two.
+
+import { encodePath, message, read } from "../api";
+import { live } from "../live";
+import { datacenter, isLocal } from "../place";
+import type { Instance, Service, Upstream } from "../records";
+import { exact } from "../words";
+import { describeMatch, describeNode, describeTarget } from "./chain";
+import type { Chain, Target } from "./chain";
+import type { Intention } from "./intention_store";
+
+/** From best to worst. */
+export const GRADES = ["ok", "note", "warn", "error", "fail"] as const;
+export type Grade = (typeof GRADES)[number];
+
+export interface Finding {
+  grade: Grade;
+  topic: string;
+  text: string;
+  /** The service for which an allow intention would resolve the finding. */
+  deniedBy?: string;
+}
+
+interface ProxyStatus {
+  Streams: number;
+  Configured: boolean;
+  ReadError?: string;
+  Rejection?: string;
+  CertificateExpiry?: string;
+}
+
+const MAX_FAILURES_SHOWN = 5;
+const MAX_OUTPUT = 120;
+
+function failingCheck({ Service, Checks }: Instance, onlyPassing = false) {
+  const check = Checks.find(({ Status }) => Status !== "passing" && (Status !== "warning" || onlyPassing));
+  return check ? `${Service.ID}: check "${check.Name}" is ${check.Status}: ${check.Output.slice(0, MAX_OUTPUT)}` : "";
+}
+
+export class Explainer {
+  private readonly findings: Finding[] = [];
+  private readonly visited = new Set<string>();
+  /** The service names of the destination's proxies. */
+  private readonly receivers = new Set<string>();
+  private upstream?: Upstream;
+
+  constructor(
+    private readonly source: string,
+    private readonly destination: string,
+    private readonly signal: AbortSignal,
+  ) {}
+
+  async run() {
+    const ca = await this.get<{ Roots?: { Active: boolean; NotAfter: string }[] }>("certificate", "connect/ca/roots");
+    if (!ca) return this.findings;
+    const root = ca.Roots?.find(({ Active }) => Active);
+    if (root) this.checkExpiry("The CA root", root.NotAfter);
+    else this.add("fail", "certificate", "The CA has no active root");
+    await this.checkSource();
+    await this.checkRoutes();
+    if (isLocal) await this.checkLocalProxies();
+    return this.findings;
+  }
+
+  /** Returns whether traffic can pass. */
+  private add(grade: Grade, topic: string, text: string, deniedBy?: string) {
+    this.findings.push({ grade, topic, text, deniedBy });
+    return grade !== "fail";
+  }
+
+  /** Lowers the failures from position `first` on, because another path works. */
+  private soften(first: number, grade: Grade) {
+    for (const finding of this.findings.slice(first)) if (finding.grade === "fail") finding.grade = grade;
+  }
+
+  private async get<T>(topic: string, path: string, query: Record<string, string> = {}) {
+    try {
+      return (await read<T>(`${encodePath(path)}?${new URLSearchParams({ ...query, stale: "" })}`, this.signal)).value;
+    } catch (error) {
+      this.add("error", topic, `Cannot read /v1/${path}: ${message(error)}`);
+      return undefined;
+    }
+  }
+
+  private checkExpiry(what: string, time: string) {
+    const expired = Date.parse(time) < live.now();
+    this.add(expired ? "fail" : "ok", "certificate", `${what} ${expired ? "expired at" : "is valid until"} ${exact(Date.parse(time))}`);
+  }
+
+  private dialMethod({ Connect, Proxy }: Service) {
+    if (Connect?.Native) return "connects without a proxy";
+    const upstream = Proxy?.Upstreams?.find((one) => one.DestinationName === this.destination && !one.CentrallyConfigured);
+    if (!upstream) return Proxy?.Mode === "transparent" ? "is a transparent proxy" : "";
+    this.upstream = upstream;
+    return "has the upstream on " + (upstream.LocalBindSocketPath || "port " + upstream.LocalBindPort);
+  }
+
+  private async checkSource() {
+    const instances = await this.get<Instance[]>("upstream", "health/connect/" + this.source, { "merge-central-config": "" });
+    if (instances?.length === 0) return this.checkGatewaySource();
+    const first = this.findings.length;
+    let works = false;
+    for (const instance of instances ?? []) {
+      const method = this.dialMethod(instance.Service);
+      works = this.add(method ? "ok" : "fail", "upstream", `${instance.Service.ID} on ${instance.Node.Node} ${method || "has no upstream " + this.destination}`) || works;
+      if (failingCheck(instance)) this.add("warn", "source", failingCheck(instance));
+    }
+    if (works) this.soften(first, "warn");
+  }
+
+  private async checkGatewaySource() {
+    const { source, destination } = this;
+    const links = await this.get<{ Service: { Name: string }; GatewayKind: string; Port: number }[] | null>("upstream", "catalog/gateway-services/" + source);
+    const bound = await this.get<{ Name: string; Services?: object }[]>("upstream", "config/bound-api-gateway");
+    if (links === undefined) return;
+    const link = links?.find((one) => one.Service.Name === destination && one.GatewayKind === "ingress-gateway");
+    if (link) this.add("ok", "upstream", `The gateway routes to ${destination} on port ${link.Port}`);
+    else if (bound?.some((one) => one.Name === source && Object.hasOwn(one.Services ?? {}, destination))) this.add("ok", "upstream", `A route of the gateway leads to ${destination}`);
+    else this.add("fail", "upstream", `${source} has no sidecar, native instance or gateway route to ${destination} that your token can read`);
+  }
+
+  private async checkRoutes() {
+    if (this.upstream?.DestinationPeer) {
+      await this.checkPeer(this.destination, this.upstream.DestinationPeer);
+      return;
+    }
+    const answer = await this.get<{ Chain: Chain }>("route", "discovery-chain/" + this.destination, { "compile-dc": this.upstream?.Datacenter || datacenter });
+    const first = this.findings.length;
+    if (answer && (await this.follow(answer.Chain, answer.Chain.StartNode))) this.soften(first, "warn");
+  }
+
+  /** Whether any path from a node of the chain works. Each node is reported once. */
+  private async follow(chain: Chain, key: string): Promise<boolean> {
+    if (this.visited.has(key)) return false;
+    this.visited.add(key);
+    const { Resolver, Routes = [], Splits = [] } = chain.Nodes[key];
+    if (Resolver) return this.followTargets([Resolver.Target, ...(Resolver.Failover?.Targets ?? [])].map((id) => chain.Targets[id]));
+    const branches = [
+      ...Routes.map((route) => [describeMatch(route.Definition.Match?.HTTP), route.NextNode]),
+      ...Splits.filter((split) => split.Weight).map((split) => [split.Weight + "%", split.NextNode]),
+    ];
+    let works = false;
+    for (const [share, next] of branches) {
+      this.add("ok", "route", `${share} → ${describeNode(chain, next)}`);
+      works = (await this.follow(chain, next)) || works;
+    }
+    return works;
+  }
+
+  /** Traffic goes to the first target with a healthy instance. */
+  private async followTargets(targets: Target[]) {
+    const first = this.findings.length;
+    for (const target of targets) {
+      this.add("ok", "route", (target === targets[0] ? "Resolves to " : "Fails over to ") + describeTarget(target));
+      if (!(await (target.Peer ? this.checkPeer(target.Service, target.Peer) : this.checkHealth(target)))) continue;
+      this.soften(first, "note");
+      return this.checkIntention(target);
+    }
+    await this.checkIntention(targets[0]);
+    return false;
+  }
+
+  private async checkHealth(target: Target) {
+    const name = describeTarget(target);
+    const instances = await this.get<Instance[]>("health", "health/connect/" + target.Service, { dc: target.Datacenter ?? datacenter, filter: target.Subset?.Filter ?? "" });
+    if (!instances) return false;
+    if (instances.length === 0) return this.add("fail", "health", `${name} has no instance in the mesh that your token can read`);
+    for (const instance of instances) this.receivers.add(instance.Service.Service);
+    const failures = instances.map((instance) => failingCheck(instance, target.Subset?.OnlyPassing)).filter(Boolean);
+    for (const failure of failures.slice(0, MAX_FAILURES_SHOWN)) this.add("note", "health", failure);
+    const healthy = instances.length - failures.length;
+    return this.add(healthy ? "ok" : "fail", "health", `${healthy} of ${instances.length} instances of ${name} are healthy`);
+  }
+
+  private async checkPeer(service: string, peer: string) {
+    const gateways = await this.get<Instance[]>("health", "health/connect/" + service, { peer });
+    if (!gateways) return false;
+    if (gateways.every((gateway) => failingCheck(gateway))) return this.add("fail", "health", `Peer ${peer} does not export ${service} through a healthy mesh gateway`);
+    this.add("ok", "health", `Peer ${peer} exports ${service} through a healthy mesh gateway`);
+    return this.add("warn", "intention", `Peer ${peer} decides by its own intentions; the source needs Envoy`);
+  }
+
+  private async checkIntention({ Service: name, Datacenter: dc = datacenter, Peer }: Target) {
+    if (Peer) return true;
+    const matches = await this.get<Record<string, Intention[] | null>>("intention", "connect/intentions/match", { by: "destination", name, dc });
+    if (!matches) return false;
+    const match = matches[name]?.find(({ SourceName, SourcePeer }) => !SourcePeer && (SourceName === this.source || SourceName === "*"));
+    if (!match) {
+      const fallback = await this.get<{ Allowed: boolean }>("intention", "connect/intentions/check", { source: this.source, destination: name, dc });
+      if (!fallback) return false;
+      const text = "No intention matches, and the default is ";
+      return fallback.Allowed ? this.add("ok", "intention", text + "allow") : this.add("fail", "intention", text + "deny", name);
+    }
+    const subject = `The intention ${match.SourceName} → ${match.DestinationName}`;
+    if (match.Action === "deny") return this.add("fail", "intention", subject + " denies it", name);
+    if (match.Action === "allow") this.add("ok", "intention", subject + " allows it");
+    const rules = match.Permissions?.map(({ Action, HTTP }) => `${Action} ${describeMatch(HTTP)}`).join("; ");
+    if (rules) this.add("warn", "intention", `${subject} needs Envoy and decides per request: ${rules}`);
+    if (match.JWT) this.add("warn", "intention", subject + " needs Envoy and requires a JWT");
+    return true;
+  }
+
+  private async checkLocalProxies() {
+    for (const { ID, Service: name, Kind, Proxy } of Object.values((await this.get<Record<string, Service>>("proxy", "agent/services")) ?? {})) {
+      if (!Kind || (name !== this.source && !this.receivers.has(name) && Proxy?.DestinationServiceName !== this.source)) continue;
+      const status = await this.get<ProxyStatus>("proxy", "agent/connect/status/" + ID);
+      if (status) this.checkProxy(ID, Kind !== "connect-proxy", status);
+    }
+  }
+
+  private checkProxy(id: string, isGateway: boolean, { Streams, Configured, Rejection, ReadError, CertificateExpiry }: ProxyStatus) {
+    if (!Streams) {
+      this.add(isGateway ? "warn" : "note", "proxy", `${id} has no Envoy connected${isGateway ? "" : "; a built-in proxy reports to its own log"}`);
+    } else if (!Configured) {
+      this.add("fail", "proxy", `${id} is waiting for its configuration. ${ReadError ?? ""}`);
+    } else {
+      if (Rejection) this.add("warn", "proxy", `${id} does not have the latest configuration: ${Rejection}`);
+      if (ReadError) this.add("warn", "proxy", `${id} has stale or missing data: ${ReadError}`);
+      if (!Rejection && !ReadError) this.add("ok", "proxy", `${id} is connected and has rejected nothing`);
+      if (CertificateExpiry) this.checkExpiry("The leaf certificate of " + id, CertificateExpiry);
+    }
+  }
+}
