@@ -320,6 +320,8 @@ Async<model::Outcome> Server::apply_here(model::Command&& command, const Call& c
   }
   if (!leader_->settled() && wants_lock(command)) return apply_behind_barrier(std::move(command), call);
   if (Status status = prepare(command); !status.ok()) return status;
+  if (const auto* rollback = std::get_if<model::RollbackCommand>(&command))
+    return leader_->roll_back(*rollback);
   Decision early = decide(command);
   if (!early.ok()) return early.status();
   if (*early) return **std::move(early);
@@ -340,6 +342,7 @@ Async<model::Outcome> Server::append(const model::Command& command, const Call& 
     return Status(Code::kResourceExhausted, "there is no memory for such a large change");
   }
   if (Status status = check_readable(command, entry); !status.ok()) return status;
+  leader_->clock().stamp(command);
   const bool ends_sessions = may_end_sessions(command);
   const Duration began = env_.clock().monotonic();
   Async<model::Outcome> proposal = log_->propose(std::move(entry), call.timeout);

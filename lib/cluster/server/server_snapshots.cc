@@ -73,6 +73,8 @@ struct HeldSpool {
 
 /// A command that needs the same extension as some record of `state`, if any record needs one.
 model::Command extension_sample(const state::Snapshot& state) {
+  if (!state.table<state::HistoryPolicyTable>().empty()) return model::HistoryCommand{};
+  if (!state.table<state::ProtectionTable>().empty()) return model::ProtectionCommand{};
   for (const auto kind : {model::AclKind::kToken, model::AclKind::kRole, model::AclKind::kBindingRule}) {
     auto change = std::make_shared<model::AclChange>();
     change->records = state::list_acl_records(state, {.kind = kind});
