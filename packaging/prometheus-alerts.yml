@@ -75,6 +75,11 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Services are not being exchanged with the peer {{ $labels.peer_name }}."
+      - alert: DiscoverydServiceProtected
+        expr: consul_protection_instances > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "Too few instances of {{ $labels.service }} pass their checks; failing ones are served for a limited time."
       - alert: DiscoverydFileDescriptorsLow
         expr: consul_runtime_open_files / consul_runtime_max_files > 0.9
         for: 5m

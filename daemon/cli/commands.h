@@ -73,6 +73,14 @@ std::unique_ptr<Command> make_kv_delete();
 std::unique_ptr<Command> make_kv_get();
 std::unique_ptr<Command> make_kv_put();
 
+// kv_history.cc
+std::unique_ptr<Command> make_kv_history();
+std::unique_ptr<Command> make_kv_history_policy_delete();
+std::unique_ptr<Command> make_kv_history_policy_list();
+std::unique_ptr<Command> make_kv_history_policy_set();
+std::unique_ptr<Command> make_kv_purge_history();
+std::unique_ptr<Command> make_kv_rollback();
+
 // kv_transfer.cc
 std::unique_ptr<Command> make_kv_export();
 std::unique_ptr<Command> make_kv_import();
@@ -114,6 +122,11 @@ std::unique_ptr<Command> make_peering_read();
 
 // rtt.cc
 std::unique_ptr<Command> make_rtt();
+
+// protection.cc
+std::unique_ptr<Command> make_protection_delete();
+std::unique_ptr<Command> make_protection_list();
+std::unique_ptr<Command> make_protection_set();
 
 // services.cc
 std::unique_ptr<Command> make_services_deregister();

@@ -73,6 +73,9 @@ struct HttpCheck {
   Duration timeout = std::chrono::seconds(10);
   std::string tls_server_name{};  ///< the name that the certificate must have; empty: the URL's host
   bool tls_skip_verify = false;
+  std::vector<int>
+      expected_status{};        ///< the statuses that pass instead of 2xx; a listed redirect is not followed
+  std::string expected_body{};  ///< an RE2 pattern; critical unless it is found in the body's last 64 KiB
 };
 
 /// What a CallCheck calls: any function that takes a std::stop_token or nothing, and returns a Status or

@@ -27,6 +27,7 @@ struct CheckState {
   std::string output{};                           ///< what was seen last, for people; at most 4 KiB of it
   std::chrono::system_clock::time_point since{};  ///< when it got this health
   Duration latency{};                             ///< of the latest run; 0: there was none yet
+  bool flapping = false;                          ///< its health changed 5 times in 10 minutes
 };
 
 /// A check's health has changed.

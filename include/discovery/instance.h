@@ -65,6 +65,8 @@ struct Instance {
   Duration rtt{};  ///< the estimated round trip from here; 0: not known
   std::map<std::string, TaggedAddress> tagged_addresses{};  ///< the service's, e.g. "lan", "wan"
   std::string peer{};  ///< the cluster peer that it is imported from; empty: this cluster
+  /// Not passing, but kept in service by a protection threshold. It keeps its weight, and balancers use it.
+  bool is_protected = false;
 
   friend bool operator==(const Instance&, const Instance&) = default;
 };

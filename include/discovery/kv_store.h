@@ -14,6 +14,7 @@
 
 #include <discovery/async.h>
 #include <discovery/export.h>
+#include <discovery/kv_history.h>
 #include <discovery/status.h>
 #include <discovery/types.h>
 #include <discovery/watch.h>
@@ -103,6 +104,22 @@ class DISCOVERY_EXPORT KVStore {
   Watch<std::optional<KvPair>> watch_key(std::string key, Read read = {});
   /// All keys that begin with `prefix`, now and after each change.
   Watch<KvPairs> watch(std::string prefix, Read read = {});
+
+  /// Enables history for a prefix, or replaces its limits. kInvalidArgument: a limit, an overlap with another
+  /// prefix, or a server that does not support history.
+  Async<Unit> enable_history(KvHistoryPolicy policy, const Call& call = {});
+  /// Deletes the policy with this prefix, and its history. kInvalidArgument: there is none.
+  Async<Unit> disable_history(std::string prefix, const Call& call = {});
+  /// The policies whose prefix the token may read.
+  Async<View<std::vector<KvHistoryUsage>>> history_policies(Read read = {});
+  /// The current state and the earlier versions, by key and newest first. A prefix lists only the keys that
+  /// have history. kInvalidArgument: history is not enabled there.
+  Async<View<std::vector<KvVersion>>> history(KeyRange keys, Read read = {});
+  /// Drops earlier versions; current values stay. Errors as history().
+  Async<Unit> purge_history(KeyRange keys, const Call& call = {});
+  /// Restores an earlier state in one transaction. kConflict: a key has changed in the meantime.
+  /// kInvalidArgument: the history does not reach back.
+  Async<KvRollbackResult> rollback(KvRollback rollback, const Call& call = {});
 
  private:
   friend class Agent;

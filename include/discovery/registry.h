@@ -17,6 +17,7 @@
 #include <discovery/check.h>
 #include <discovery/export.h>
 #include <discovery/instance.h>
+#include <discovery/protection.h>
 #include <discovery/status.h>
 #include <discovery/types.h>
 #include <discovery/watch.h>
@@ -54,7 +55,7 @@ struct ServiceSpec {
 
 /// Which instances are wanted, and how they are read.
 struct Lookup {
-  bool passing_only = true;         ///< only those whose checks, and whose node's, are all passing
+  bool passing_only = true;         ///< only those whose own and node checks all pass, or that are protected
   std::vector<std::string> tags{};  ///< those that have all of them
   std::string near{};               ///< in the order of their distance from this node; "_agent": this one
   Read read{};
@@ -183,6 +184,15 @@ class DISCOVERY_EXPORT Registry {
 
   /// The prepared queries that the token may read. kInvalidArgument: `read.filter` is not supported.
   Async<View<std::vector<PreparedQuerySpec>>> queries(Read read = {});
+
+  /// Sets a service's protection threshold. kInvalidArgument: a value, or a server that does not support it.
+  Async<Unit> enable_protection(ProtectionPolicy policy, const Call& call = {});
+
+  /// Deletes it. kInvalidArgument: the service has none.
+  Async<Unit> disable_protection(std::string service, const Call& call = {});
+
+  /// The protection of one service, or with an empty name of all that the token may read.
+  Async<View<std::vector<ProtectionStatus>>> protections(std::string service = {}, Read read = {});
 
  private:
   friend class Agent;

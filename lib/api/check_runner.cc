@@ -63,6 +63,13 @@ Status validate_probe(const Http2PingCheck& probe) { return validate_server("Htt
 Status validate_probe(const HttpCheck& probe) {
   if (const auto url = health::parse_url(probe.url); !url.ok())
     return invalid_argument("HttpCheck: " + std::string(url.status().message()));
+  model::CheckSpec spec;
+  spec.http = probe.url;
+  spec.method = probe.method;
+  spec.expected_status.assign(probe.expected_status.begin(), probe.expected_status.end());
+  spec.expected_body = probe.expected_body;
+  if (const Status status = model::validate_expectations(spec); !status.ok())
+    return invalid_argument("HttpCheck: " + status.message());
   return validate_times(probe.interval, probe.timeout);
 }
 

@@ -1,10 +1,10 @@
-#include <deque>
 #include <map>
 #include <mutex>
 #include <new>
 #include <system_error>
 #include <thread>
 #include <utility>
+#include <vector>
 
 #include <discovery/health_checker.h>
 
@@ -13,6 +13,7 @@
 #include "lib/api/check_runner.h"
 #include "lib/foundation/base/fork_mark.h"
 #include "lib/foundation/env/asio_env.h"
+#include "lib/model/agent/flapping.h"
 
 namespace discovery::inline v0 {
 namespace {
@@ -100,14 +101,16 @@ class HealthChecker::Impl : public std::enable_shared_from_this<Impl> {
     const std::lock_guard lock(mutex_);
     const auto found = known_.find(id);
     if (found == known_.end()) return no_such_check(id);
-    return found->second.state;
+    CheckState state = found->second.state;
+    state.flapping = env_->clock().wall() < model::flapping_until(found->second.history);
+    return state;
   }
 
   Result<std::vector<CheckChange>> history(std::uint64_t id) const {
     const std::lock_guard lock(mutex_);
     const auto found = known_.find(id);
     if (found == known_.end()) return no_such_check(id);
-    return std::vector<CheckChange>(found->second.history.begin(), found->second.history.end());
+    return found->second.history;
   }
 
   Status report(std::uint64_t id, Health health, std::string output) {
@@ -130,7 +133,7 @@ class HealthChecker::Impl : public std::enable_shared_from_this<Impl> {
     std::string name;
     bool is_ttl = false;
     CheckState state;
-    std::deque<CheckChange> history;
+    std::vector<CheckChange> history;
   };
 
   /// Threads: the loop's.
@@ -150,7 +153,8 @@ class HealthChecker::Impl : public std::enable_shared_from_this<Impl> {
       change.output = seen.output.substr(0, health::History::kMaxOutput);
       known.state.health = change.to;
       known.state.since = change.at;
-      if (known.history.size() == health::History::kMaxTransitions) known.history.pop_front();
+      if (known.history.size() == health::History::kMaxTransitions)
+        known.history.erase(known.history.begin());
       known.history.push_back(change);
     }
     delivery_->push(std::move(change));

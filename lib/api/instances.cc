@@ -11,10 +11,6 @@
 namespace discovery::api {
 namespace {
 
-/// The words of the agent's own maintenance checks.
-constexpr std::string_view kNodeMaintenance = "_node_maintenance";
-constexpr std::string_view kServiceMaintenance = "_service_maintenance:";
-
 Health worst_health(const model::CheckServiceNode& row) {
   Health worst = Health::kPassing;
   for (const model::CheckPtr& check : row.checks) worst = std::max(worst, health_of_check(*check));
@@ -33,7 +29,8 @@ std::uint32_t weight_of(const model::Weights& weights, Health health) {
 
 /// Made from the same records.
 bool same_row(const model::CheckServiceNode& a, const model::CheckServiceNode& b) {
-  return a.node == b.node && a.service == b.service && a.checks == b.checks;
+  return a.node == b.node && a.service == b.service && a.checks == b.checks &&
+         a.is_protected == b.is_protected;
 }
 
 bool same_instance(const model::CheckServiceNode& a, const model::CheckServiceNode& b) {
@@ -70,9 +67,7 @@ Labels to_labels(const model::Labels& labels) {
 }
 
 Health health_of_check(const model::HealthCheck& check) {
-  const std::string_view id = check.check_id;
-  if (id == kNodeMaintenance || id.starts_with(kServiceMaintenance)) return Health::kMaintenance;
-  if (check.status == model::kImportedMaintenance) return Health::kMaintenance;
+  if (check.is_maintenance()) return Health::kMaintenance;
   if (check.status == model::kCritical) return Health::kCritical;
   return check.status == model::kWarning ? Health::kWarning : Health::kPassing;
 }
@@ -87,7 +82,9 @@ Instance to_instance(const model::CheckServiceNode& row) {
   instance.address = row.service->address.empty() ? row.node->address.str() : row.service->address.str();
   instance.port = to_port(row.service->port);
   instance.health = worst_health(row);
-  instance.weight = weight_of(row.service->weights, instance.health);
+  instance.is_protected = row.is_protected;
+  const bool as_passing = row.is_protected && instance.health == Health::kCritical;
+  instance.weight = weight_of(row.service->weights, as_passing ? Health::kPassing : instance.health);
   for (const model::Text& tag : row.service->tags) instance.tags.push_back(tag.str());
   instance.meta = to_labels(row.service->meta);
   for (const auto& [tag, at] : row.service->tagged_addresses)

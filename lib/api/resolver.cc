@@ -127,7 +127,8 @@ struct Resolver::Lease::Owner {
     const auto found = tier.balancer->pick(view.value, {.hash = hash, .now = began, .avoid = avoid});
     if (!found) return no_instance();
     if ((accept != Accept::kAny && std::find(avoid.begin(), avoid.end(), found->ticket) != avoid.end()) ||
-        (accept == Accept::kHealthy && found->instance->health == Health::kCritical)) {
+        (accept == Accept::kHealthy && found->instance->health == Health::kCritical &&
+         !found->instance->is_protected)) {
       tier.balancer->done(found->ticket, {.known = false});
       return no_instance();
     }

@@ -50,6 +50,8 @@ void set_probe(const HttpCheck& probe, model::CheckSpec& spec) {
   spec.method = probe.method;
   spec.header = probe.headers;
   spec.body = probe.body;
+  spec.expected_status.assign(probe.expected_status.begin(), probe.expected_status.end());
+  spec.expected_body = probe.expected_body;
   set_common(probe, spec);
 }
 

@@ -59,12 +59,14 @@ struct HealthForm {
   NodePtr node;
   ServicePtr service;
   std::vector<CheckPtr> checks;
+  bool is_protected = false;
 };
 template <class Archive>
 void describe(Archive& archive, HealthForm& form) {
   archive.field("Node", form.node);
   archive.field("Service", form.service);
   archive.field("Checks", form.checks);
+  archive.field("Protected", form.is_protected);
 }
 
 /// A node's own list has what is shown of it here, and more.
@@ -179,7 +181,7 @@ inline NodeDetail to_row(NodeDetailForm&& form) {
           std::move(form.checks)};
 }
 inline CheckServiceNode to_row(HealthForm&& form) {
-  return {std::move(form.node), std::move(form.service), std::move(form.checks)};
+  return {std::move(form.node), std::move(form.service), std::move(form.checks), form.is_protected};
 }
 /// @}
 

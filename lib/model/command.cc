@@ -164,7 +164,11 @@ Status feature_level_missing(const Command& command, const std::string& address)
 }
 
 unsigned feature_level_of(const Command& command) {
-  if (!extension_used(command).empty()) return 2;
+  if (!extension_used(command).empty())
+    return std::holds_alternative<HistoryCommand>(command) ||
+                   std::holds_alternative<ProtectionCommand>(command)
+               ? 3
+               : 2;
   if (const auto* config = std::get_if<ConfigEntryCommand>(&command))
     return says_newer(config->entry->root()) ? 1 : 0;
   const auto* const acl = std::get_if<AclCommand>(&command);

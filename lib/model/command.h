@@ -15,6 +15,8 @@
 #include <variant>
 #include <vector>
 
+#include <discovery/kv_history.h>
+#include <discovery/protection.h>
 #include <discovery/status.h>
 
 #include "lib/foundation/base/large_variant.h"
@@ -143,11 +145,28 @@ struct AclCommand {
   std::shared_ptr<const AclChange> change;
 };
 
+enum class HistoryVerb : std::uint8_t { kEnable, kDisable, kPurgeKey, kPurgePrefix };
+/// Changes a history policy, or purges history.
+struct HistoryCommand {
+  HistoryVerb verb = HistoryVerb::kEnable;
+  KvHistoryPolicy policy{};  ///< verbs other than kEnable use only `prefix`, which may be a key
+};
+
+/// The leader turns it into a transaction. The outcome's details are Rollbacks with one element.
+struct RollbackCommand : KvRollback {};
+
+/// Sets or deletes a service's protection threshold.
+struct ProtectionCommand {
+  bool deletes = false;
+  ProtectionPolicy policy{};
+};
+
 using CommandVariant =
     std::variant<RegisterCommand, DeregisterCommand, KvOperation, ReapTombstonesCommand,
                  UpdateCoordinatesCommand, TxnCommand, SessionCommand, AuthorityCommand, ConfigEntryCommand,
                  IntentionCommand, PreparedQueryCommand, AutopilotCommand, FederationStateCommand,
-                 SystemMetadataCommand, VirtualAddressCommand, PeeringCommand, AclCommand>;
+                 SystemMetadataCommand, VirtualAddressCommand, PeeringCommand, AclCommand, HistoryCommand,
+                 RollbackCommand, ProtectionCommand>;
 struct Command : base::LargeVariant<CommandVariant> {
   using LargeVariant::LargeVariant;
 };
@@ -156,6 +175,9 @@ struct Command : base::LargeVariant<CommandVariant> {
 /// check names). kInvalidArgument with Consul's text.
 Status validate(RegisterCommand& command);
 Status validate(const DeregisterCommand& command);
+Status validate(const HistoryCommand& command);
+Status validate(const RollbackCommand& command);
+Status validate(const ProtectionCommand& command);
 /// `ttl_min` is the shortest TTL that may be asked for.
 Status validate(SessionCommand& command, Duration ttl_min);
 
@@ -165,9 +187,9 @@ std::string datacenter_of(const Command& command);
 /// \name Feature levels
 /// A leader logs no command above the level of any server of its cluster, which would lose a part of it.
 /// Level 0 is what Consul 1.16 understands; 1 adds later fields of configuration entries, and auth methods of
-/// OpenID Connect; 2 adds what extension_used() names.
+/// OpenID Connect; 2 adds the fields that extension_used() names; 3 adds key history and protection.
 /// @{
-inline constexpr unsigned kFeatureLevel = 2;  ///< of this version
+inline constexpr unsigned kFeatureLevel = 3;  ///< of this version
 unsigned feature_level_of(const Command& command);
 /// The refusal of a command that the server at `address` would not store in full.
 Status feature_level_missing(const Command& command, const std::string& address);

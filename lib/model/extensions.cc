@@ -46,6 +46,10 @@ std::string_view first_extension(const Records& records) {
 }  // namespace
 
 std::string_view extension_used(const Command& command) {
+  if (const auto* history = std::get_if<HistoryCommand>(&command))
+    return history->verb == HistoryVerb::kEnable ? "key history" : "";
+  if (const auto* protection = std::get_if<ProtectionCommand>(&command))
+    return protection->deletes ? "" : "protection thresholds";
   if (const auto* acl = std::get_if<AclCommand>(&command)) return first_extension(acl->change->records);
   if (const auto* txn = std::get_if<TxnCommand>(&command)) return first_extension(txn->operations);
   const auto* const entity = std::get_if<RegisterCommand>(&command);

@@ -14,12 +14,15 @@
 #include <variant>
 #include <vector>
 
+#include <discovery/kv_history.h>
+#include <discovery/protection.h>
 #include <discovery/types.h>
 
 #include "lib/foundation/base/large_variant.h"
 #include "lib/model/acl/identity.h"
 #include "lib/model/catalog/records.h"
 #include "lib/model/forward.h"
+#include "lib/model/kv/key_version.h"
 #include "lib/model/kv/kv_entry.h"
 #include "lib/model/kv/session.h"
 #include "lib/model/kv/txn.h"
@@ -305,6 +308,20 @@ struct ListAclRecords {
 /// Who the caller is, and what he may do. Answer: Identities with one; none if everybody may do everything.
 struct GetIdentity {};
 
+/// The current state of a key and its earlier versions. Answer: KeyVersions, by key and newest first.
+/// kInvalidArgument if history is not enabled for it.
+struct ListKeyVersions {
+  std::string key;
+  bool prefix = false;     ///< all keys that start with `key` and have history
+  bool keys_only = false;  ///< only the current state, without its value
+};
+/// Answer: HistoryPolicies, by prefix.
+struct ListHistoryPolicies {};
+/// Answer: Protections, by service.
+struct ListProtections {
+  std::string service{};  ///< empty: all
+};
+
 using QueryVariant =
     std::variant<GetKey, ListKeysWithValues, ListKeys, ListNodes, ListServices, ListServiceInstances,
                  ListServiceHealth, GetNodeServices, FindNodeByAddress, ListNodeChecks, ListServiceChecks,
@@ -315,7 +332,7 @@ using QueryVariant =
                  GetTopology, GetVirtualAddress, ListExportedServices, GetPreparedQuery, ListPreparedQueries,
                  ExecutePreparedQuery, ExplainPreparedQuery, GetAutopilotConfig, ListFederationStates,
                  ListPeerings, GetAclRecord, ListAclRecords, GetIdentity, ListUpstreams, ListPeeredServices,
-                 ListTrustBundles>;
+                 ListTrustBundles, ListKeyVersions, ListHistoryPolicies, ListProtections>;
 struct Query : base::LargeVariant<QueryVariant> {
   using LargeVariant::LargeVariant;
 };
@@ -365,6 +382,10 @@ struct PeeredService {
   auto operator<=>(const PeeredService&) const = default;
 };
 using PeeredServices = std::vector<PeeredService>;
+using KeyVersions = std::vector<KeyVersion>;
+using HistoryPolicies = std::vector<KvHistoryUsage>;
+using Rollbacks = std::vector<KvRollbackResult>;
+using Protections = std::vector<ProtectionStatus>;
 using AclRecords = std::vector<AclRecord>;
 using Identities = std::vector<acl::IdentityPtr>;
 /// Service names in order, each with its distinct tags in order.
@@ -381,7 +402,8 @@ using ValueVariant =
                  Coordinates, TxnResults, Sessions, Authorities, NodeDetails, Counts, ConfigEntries,
                  DiscoveryChains, Intentions, IntentionLists, GatewayServices, GatewayInstances, Topologies,
                  PreparedQueries, QueryExecutions, AutopilotConfigs, FederationStates, Peerings, AclRecords,
-                 Identities, PeeredServices, TrustBundles>;
+                 Identities, PeeredServices, TrustBundles, KeyVersions, HistoryPolicies, Rollbacks,
+                 Protections>;
 struct Value : base::LargeVariant<ValueVariant> {
   using LargeVariant::LargeVariant;
 };

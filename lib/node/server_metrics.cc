@@ -20,6 +20,23 @@ void ServerMetrics::collect() {
   collect_ca();
   collect_replication();
   collect_peerings();
+  collect_protections();
+  registry_.set(history_bytes_,
+                server_.leader() != nullptr ? static_cast<double>(server_.leader()->history_bytes()) : 0);
+}
+
+void ServerMetrics::collect_protections() {
+  std::vector<metrics::Series*> ended = std::exchange(protections_, {});
+  if (server_.leader() != nullptr) {
+    for (const ProtectionStatus& status : server_.leader()->active_protections()) {
+      protections_.push_back(registry_.series(metrics::Kind::kGauge, "protection.instances",
+                                              {{"service", status.policy.service}}));
+      registry_.set(protections_.back(), static_cast<double>(status.protected_instances));
+      std::erase(ended, protections_.back());
+    }
+  }
+  for (metrics::Series* series : ended) registry_.unset(series);
+  registry_.set(protected_services_, static_cast<double>(protections_.size()));
 }
 
 void ServerMetrics::collect_peerings() {

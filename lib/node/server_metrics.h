@@ -24,6 +24,7 @@ class ServerMetrics {
   void collect_ca();
   void collect_replication();
   void collect_peerings();
+  void collect_protections();
   Duration oldest_log_age(const raft::Core& core);
   metrics::Series* gauge(const char* name) { return registry_.declare(metrics::Kind::kGauge, name); }
   metrics::Series* counter(const char* name) { return registry_.declare(metrics::Kind::kCounter, name); }
@@ -38,8 +39,11 @@ class ServerMetrics {
   std::deque<std::pair<Index, Duration>> snapshots_;
   std::vector<metrics::Series*> lags_;            ///< the replication lags that were last reported
   std::vector<metrics::Series*> peering_health_;  ///< likewise
+  std::vector<metrics::Series*> protections_;     ///< likewise
 
   metrics::Series* const is_leader_ = gauge("server.isLeader");
+  metrics::Series* const protected_services_ = gauge("protection.active");
+  metrics::Series* const history_bytes_ = gauge("kv.history.bytes");
   metrics::Series* const leaderships_ = counter("raft.state.leader");
   metrics::Series* const elections_ = counter("raft.state.candidate");
   metrics::Series* const last_contact_ = sample("raft.leader.lastContact");

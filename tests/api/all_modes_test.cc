@@ -46,6 +46,44 @@ void check_keys(InMode& test) {
   CHECK(test.world.run_until([&] { return watch.latest().value->size() == 2; }));
 }
 
+void check_history(InMode& test) {
+  KVStore kv = test.agent->kv();
+  CHECK(test.status_of(kv.history({"app/h"})).code() == Code::kInvalidArgument);
+  const Index first = test.await(kv.put({"app/h", "1\n", 7}));
+  test.await(kv.enable_history({.prefix = "app/", .max_versions = 5}));
+  test.await(kv.put("app/h", "2\n"));
+  test.await(kv.erase("app/h"));
+  const std::vector<KvVersion> versions = *test.await(kv.history({"app/", true})).value;
+  REQUIRE(versions.size() == 3);
+  CHECK(versions[0].deleted);
+  CHECK(versions[1].time.has_value());
+  CHECK_THAT(unified_diff(versions[2], versions[1]), Catch::EndsWith("\n-1\n+2\n"));
+  CHECK(test.status_of(kv.rollback({.key = "app/h", .if_unchanged_since = first})).code() == Code::kConflict);
+  const KvRollbackResult result =
+      test.await(kv.rollback({.key = "app/h", .to = first, .if_unchanged_since = 0}));
+  CHECK(test.await(kv.get("app/h")).value->value() == KvPair{"app/h", "1\n", 7, result.index, result.index});
+  CHECK(test.await(kv.history_policies()).value->at(0).versions == 3);
+  test.await(kv.purge_history({"app/h"}));
+  CHECK(test.await(kv.history({"app/h"})).value->size() == 1);
+  test.await(kv.disable_history("app/"));
+  CHECK(test.await(kv.history_policies()).value->empty());
+}
+
+void check_protection(InMode& test) {
+  Registry registry = test.agent->registry();
+  test.await(registry.enable_protection({"web", 0.5}));
+  const Registration web = test.await(
+      registry.add({.name = "web", .checks = {{.probe = TtlCheck{5s}, .initial = Health::kPassing}}}));
+  auto watch = registry.watch("web");
+  test.world.run_for(10s);
+  const Instance instance = *watch.latest().value->at(0);
+  CHECK(instance.is_protected);
+  CHECK(instance.health == Health::kCritical);
+  CHECK(test.await(registry.protections()).value->at(0).until.has_value());
+  test.await(registry.disable_protection("web"));
+  CHECK(test.world.run_until([&] { return watch.latest().value->empty(); }));
+}
+
 void check_locks(InMode& test) {
   Lock first(test.await(test.agent->open_session()), "app/lock");
   Lock second(test.await(test.agent->open_session()), "app/lock");
@@ -99,6 +137,8 @@ TEST_CASE("the API behaves alike in all modes", "[modes]") {
   check_services(test);
   check_keys(test);
   check_locks(test);
+  check_history(test);
+  check_protection(test);
   check_events(test);
   check_raw_requests(test);
   check_snapshots(test);

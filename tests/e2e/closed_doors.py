@@ -21,7 +21,8 @@ from agent_process import Agent, Failure
 ROOT = "7c6b1c8e-5ad5-4b1f-9f0f-3c2c6e1d0a11"
 STRANGER = "0d4c4bd0-7d36-4f0e-8a4e-9b1a2f6f2e55"
 METHODS = {"kGet": ("GET",), "kPut": ("PUT",), "kPost": ("POST",), "kGetPut": ("GET", "PUT"), "kGetPost": ("GET", "POST"),
-           "kGetDelete": ("GET", "DELETE"), "kGetPutDelete": ("GET", "PUT", "DELETE"), "kDelete": ("DELETE",),
+           "kGetDelete": ("GET", "DELETE"), "kPutDelete": ("PUT", "DELETE"),
+           "kGetPutDelete": ("GET", "PUT", "DELETE"), "kDelete": ("DELETE",),
            "kAllFour": ("GET", "PUT", "POST", "DELETE"), "kAny": ("GET", "PUT", "POST", "DELETE")}
 
 # What the agent is asked about itself tells who knows an ID whether it is there, as Consul's does.

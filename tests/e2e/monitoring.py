@@ -25,6 +25,11 @@ def scenario():
     start_server(ADDRESS, CONFIG, DEFAULT_DENY, peers=[ADDRESS])
     healthy_leader([ADDRESS])
     assert call(ADDRESS, "connect/ca/roots")
+    assert call(ADDRESS, "kv-history/policy/a", {})
+    assert call(ADDRESS, "protection/web", {"Threshold": 1})
+    for status in ("passing", "critical"):
+        entity = {"Node": "n", "Address": ADDRESS, "Service": {"Service": "web"}, "Check": {"Name": "c", "Status": status}}
+        assert call(ADDRESS, "catalog/register", entity)
     assert call(ADDRESS, "kv/a", 1)
     subprocess.check_output([DAEMON, "peering", "generate-token", "-name=other", f"-token={ROOT_TOKEN}"])
     for question in (["consul.service.consul"], ["+tcp", "consul.service.consul"], ["-x", ADDRESS]):
@@ -41,6 +46,8 @@ def scenario():
 
     expected = {"server_isLeader": 1, "kvs_apply_count": 1, "dns_domain_query_count": 2, "dns_ptr_query_count": 1}
     assert {name: values[name] for name in expected} == expected, text
+    assert values["protection_active"] == values["protection_instances"] == 1
+    assert values["kv_history_bytes"] > 0
     assert values["acl_ResolveToken_count"] > 0
     assert 9 * DAY < values["agent_tls_cert_expiry"] <= 10 * DAY
     assert values["mesh_active_root_ca_expiry"] > 3600 * DAY

@@ -85,6 +85,8 @@ class Visit:
                                      "Check": {**check, "ServiceID": "hidden"}})
         put("/v1/catalog/register", {**node, "Service": {"Service": "hidden-gate", "Kind": "ingress-gateway", "Port": 2}})
         put("/v1/agent/service/register", {"Name": "hidden", "Check": {**check, "TTL": "1h"}})
+        put("/v1/kv-history/policy/hidden")
+        put("/v1/protection/hidden", {"Threshold": 1})
         put("/v1/config", {"Kind": "service-defaults", "Name": "hidden", "Expose": {"Paths": [{"Path": "/hidden"}]}})
         put("/v1/config", {"Kind": "ingress-gateway", "Name": "hidden-gate", "Listeners": [{"Port": 3, "Services": [{"Name": "hidden"}]}]})
         put("/v1/config", {"Kind": "exported-services", "Name": "default", "Services": [{"Name": "hidden", "Consumers": [{"Peer": "p"}]}]})

@@ -42,7 +42,7 @@ expect() { # OFFERED WORD...
   [ "$offer" = "$1" ] || fail "for '${*:2}' bash offers '$offer', not '$1'"
 }
 expect 'kv' discoveryd kv
-expect 'delete export get import put' discoveryd kv ''
+expect 'delete export get history history-policy import purge-history put rollback' discoveryd kv ''
 expect '-recurse' discoveryd kv get -rec
 expect '-retry-join -retry-join-wan' discoveryd agent -dev -retry-j
 expect '' discoveryd kv import ''

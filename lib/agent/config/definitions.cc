@@ -150,6 +150,8 @@ const Schema& check_definition() {
       {"method", Type::kString},
       {"body", Type::kString},
       {"disable_redirects", Type::kBool},
+      {"expected_status", Type::kInts},
+      {"expected_body", Type::kString},
       {"output_max_size", Type::kInt},
       {"tcp", Type::kString},
       {"tcp_use_tls", Type::kBool},

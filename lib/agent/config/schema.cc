@@ -113,6 +113,7 @@ class Reader {
       case Type::kDuration:
         return read_duration(value, path, path);
       case Type::kStrings:
+      case Type::kInts:
       case Type::kAnyList:
       case Type::kObjectList:
         return read_list(value, type, nested, path);
@@ -200,6 +201,7 @@ class Reader {
   std::optional<Value> read_list(const Value& value, Type type, const Schema& (*nested)(),
                                  const std::string& path) {
     const Type element_type = type == Type::kStrings   ? Type::kString
+                              : type == Type::kInts    ? Type::kInt
                               : type == Type::kAnyList ? Type::kAny
                                                        : Type::kObject;
     Value::List out;
@@ -208,7 +210,7 @@ class Reader {
         auto element = read((*list)[i], element_type, nested, path + "[" + std::to_string(i) + "]");
         if (element) out.push_back(std::move(*element));
       }
-    } else if (value.as_object() != nullptr && type != Type::kStrings) {
+    } else if (type == Type::kInts || (value.as_object() != nullptr && type != Type::kStrings)) {
       if (auto element = read(value, element_type, nested, path + "[0]")) out.push_back(std::move(*element));
     } else {
       return wrong_type(value, quoted(path) + ": source data must be an array or slice, got " +
@@ -258,7 +260,7 @@ void put(std::vector<Setting>& settings, Setting setting, std::string_view path,
 }  // namespace
 
 bool is_list(Type type) noexcept {
-  return type == Type::kStrings || type == Type::kAnyList || type == Type::kObjectList;
+  return type == Type::kStrings || type == Type::kInts || type == Type::kAnyList || type == Type::kObjectList;
 }
 
 Schema::Schema(std::span<const Key> keys) : keys_(keys) {

@@ -39,6 +39,7 @@ enum class Type : std::uint8_t {
   kObject,       ///< an object with the keys of Key::nested
   kObjectList,   ///< a list of such objects, or one
   kObjectMap,    ///< an object of such objects; its keys are the user's
+  kInts,         ///< a list of integers, or one
 };
 
 /// Whether values of the type grow from source to source instead of being replaced.

@@ -14,6 +14,7 @@
 #include "lib/foundation/base/encoding.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/foundation/base/text.h"
+#include "lib/foundation/filter/pattern.h"
 #include "lib/net/dial/url.h"
 #include "lib/net/dial/web_request.h"
 #include "lib/net/http1/client.h"
@@ -22,6 +23,8 @@ namespace discovery::health {
 namespace {
 
 constexpr std::size_t kMaxResponseHead = std::size_t{1} << 20;
+/// A pattern is searched in so many bytes at the end of a body.
+constexpr std::size_t kMaxMatchedBody = std::size_t{64} << 10;
 
 /// What few checks have.
 struct Extras {
@@ -31,6 +34,9 @@ struct Extras {
   std::string tls_server_name;
   bool tls_skip_verify = false;
   bool disable_redirects = false;
+  std::vector<std::int64_t> expected_status{};
+  std::string expected_body{};
+  std::optional<filter::Pattern> pattern{};  // of expected_body; an invalid one matches nothing
 };
 
 /// What a check asks, as it stays from one run to the next.
@@ -49,7 +55,30 @@ struct HttpTarget {
   std::string_view method() const {
     return extras && !extras->method.empty() ? std::string_view(extras->method) : "GET";
   }
+  bool matches_body() const { return extras && !extras->expected_body.empty(); }
+  bool lists_status(int status) const {
+    return extras && std::count(extras->expected_status.begin(), extras->expected_status.end(), status) > 0;
+  }
 };
+
+/// The health that a response shows. Appends an unmet expectation to `output`.
+Health judge_response(const HttpTarget& target, const http1::ClientResponse& response, std::string& output) {
+  const bool has_list = target.extras && !target.extras->expected_status.empty();
+  if (has_list ? !target.lists_status(response.status) : response.status / 100 != 2) {
+    if (has_list) {
+      output += " (expected status";
+      for (const std::int64_t status : target.extras->expected_status)
+        output += " " + std::to_string(status) + ",";
+      output.back() = ')';
+    }
+    return response.status == 429 ? Health::kWarning : Health::kCritical;
+  }
+  if (!target.matches_body() || (target.extras->pattern && target.extras->pattern->found_in(response.body)))
+    return Health::kPassing;
+  output += response.body.size() < kMaxMatchedBody ? " (the body does" : " (the last 64 KiB of the body do";
+  output += " not match " + base::go_quote(target.extras->expected_body) + ")";
+  return Health::kCritical;
+}
 
 /// "Get" for GET: errors of Go's client begin like that.
 std::string title(std::string_view method) {
@@ -192,13 +221,14 @@ class HttpRun {
   }
 
   void ask(std::unique_ptr<env::Stream> stream) {
-    const http1::ClientLimits limits{.timeout = left(),
-                                     .max_header_bytes = kMaxResponseHead,
-                                     .max_body_bytes = target_.max_output,
-                                     .keep_end = true,
-                                     .keep_fields = false,
-                                     .buffers = &target_.world.buffers,
-                                     .best_effort_body = true};
+    const http1::ClientLimits limits{
+        .timeout = left(),
+        .max_header_bytes = kMaxResponseHead,
+        .max_body_bytes = target_.matches_body() ? kMaxMatchedBody : target_.max_output,
+        .keep_end = true,
+        .keep_fields = false,
+        .buffers = &target_.world.buffers,
+        .best_effort_body = true};
     const auto done = [this](const Result<http1::ClientResponse>& response) {
       response.ok() ? on_response(*response) : fail(response.status());
     };
@@ -213,18 +243,20 @@ class HttpRun {
   void on_response(const http1::ClientResponse& response) {
     const bool follow = target_.extras == nullptr || !target_.extras->disable_redirects;
     const std::string_view location = redirect_location(response);
-    if (follow && !location.empty()) return redirect(response.status, location);
+    if (follow && !location.empty() && !target_.lists_status(response.status))
+      return redirect(response.status, location);
     const int status = response.status;
-    const Health health = status / 100 == 2 ? Health::kPassing
-                          : status == 429   ? Health::kWarning
-                                            : Health::kCritical;
+    const std::string_view body =
+        std::string_view(response.body)
+            .substr(response.body.size() - std::min(response.body.size(), target_.max_output));
     const std::string_view method = target_.method();
     std::string output;
-    output.reserve(method.size() + target_.url.size() + response.reason.size() + response.body.size() + 24);
+    output.reserve(method.size() + target_.url.size() + response.reason.size() + body.size() + 24);
     output.append("HTTP ").append(method).append(1, ' ').append(target_.url.view()).append(": ");
     output.append(std::to_string(status));
     if (!response.reason.empty()) output.append(1, ' ').append(response.reason);
-    output.append(" Output: ").append(response.body);
+    const Health health = judge_response(target_, response, output);
+    output.append(" Output: ").append(body);
     end({health, status, std::move(output)});
   }
 
@@ -290,10 +322,15 @@ class HttpProbe final : public Probe {
 std::unique_ptr<const Extras> extras_of(const model::CheckSpec& spec) {
   const bool ordinary = (spec.method.empty() || spec.method == "GET") && spec.header.empty() &&
                         spec.body.empty() && spec.tls_server_name.empty() && !spec.tls_skip_verify &&
-                        !spec.disable_redirects;
+                        !spec.disable_redirects && spec.expected_status.empty() && spec.expected_body.empty();
   if (ordinary) return nullptr;
-  return std::make_unique<const Extras>(Extras{spec.method, spec.header, spec.body, spec.tls_server_name,
-                                               spec.tls_skip_verify, spec.disable_redirects});
+  auto extras = std::make_unique<Extras>(Extras{spec.method, spec.header, spec.body, spec.tls_server_name,
+                                                spec.tls_skip_verify, spec.disable_redirects,
+                                                spec.expected_status, spec.expected_body});
+  if (spec.expected_body.empty()) return extras;
+  if (auto pattern = filter::Pattern::compile(spec.expected_body); pattern.ok())
+    extras->pattern = *std::move(pattern);
+  return extras;
 }
 
 }  // namespace

@@ -7,6 +7,7 @@
 #include "lib/agent/local/local_state.h"
 #include "lib/foundation/base/go_time.h"
 #include "lib/foundation/base/strings.h"
+#include "lib/model/agent/flapping.h"
 
 namespace discovery::agent {
 
@@ -166,6 +167,7 @@ Result<model::CheckHistory> LocalState::history(std::string_view id, Duration no
   history.consecutive_successes = check.successes;
   history.consecutive_failures = check.failures;
   history.forgotten = check.history.forgotten();
+  history.flapping = now < model::flapping_until(check.history.list());
   for (auto& one : check.history.list()) {
     model::CheckTransition transition;
     transition.time =

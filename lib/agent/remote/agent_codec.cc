@@ -183,6 +183,7 @@ void describe(Archive& archive, HistoryForm& form) {
   archive.field("ConsecutiveSuccesses", form.history.consecutive_successes);
   archive.field("ConsecutiveFailures", form.history.consecutive_failures);
   archive.field("Forgotten", form.history.forgotten);
+  archive.field("Flapping", form.history.flapping);
   archive.field("Transitions", form.transitions);
   archive.field("Next", form.history.next);
 }

@@ -12,7 +12,9 @@
 #include "lib/foundation/base/strings.h"
 #include "lib/model/answer.h"
 #include "lib/model/answer_forms.h"
+#include "lib/model/catalog/protection.h"
 #include "lib/model/errors.h"
+#include "lib/model/kv/history.h"
 
 namespace discovery::remote {
 namespace {
@@ -143,12 +145,19 @@ class Decoder {
     return missing_ ? Decoded(model::Value(model::ConfigEntries()))
                     : as_value(decode_config_entry(query.kind, body_));
   }
+  Decoded operator()(const model::ListKeyVersions&) const { return forms<model::KeyVersionForm>(); }
+  Decoded operator()(const model::ListHistoryPolicies&) const { return forms<model::HistoryUsageForm>(); }
+  Decoded operator()(const model::ListProtections&) const { return forms<model::ProtectionForm>(); }
   template <class Other>
   Decoded operator()(const Other&) const {
     return invalid_argument("this question cannot be asked over HTTP");
   }
 
  private:
+  template <class Form>
+  Decoded forms() const {
+    return as_value(read_list<Form>(body_, [](const Form& form) { return to_row(form); }));
+  }
   Decoded entries() const {
     if (missing_) return model::Value(model::KvEntries());
     return as_value(read_list<KeyForm>(body_, [](const KeyForm& form) { return to_row(form); }));

@@ -17,6 +17,7 @@
 #include "lib/foundation/codec/json_reader.h"
 #include "lib/foundation/env/env.h"
 #include "lib/foundation/env/loop_tasks.h"
+#include "lib/model/kv/history.h"
 
 namespace discovery::remote {
 namespace {
@@ -104,6 +105,10 @@ Result<model::Outcome> read_outcome(const model::Command& command, const http1::
     status = codec::from_json(response.body, made, kTolerant);
     if (status.ok() && made.id.empty()) status = makes_no_sense("the session has no id");
     outcome.id = std::move(made.id);
+  } else if (std::holds_alternative<model::RollbackCommand>(command)) {
+    KvRollbackResult result;
+    status = codec::from_json(response.body, result, kTolerant);
+    outcome = model::rollback_outcome(std::move(result));
   } else if (!response.body.empty()) {
     status = codec::from_json(response.body, outcome.result, kTolerant);
   }

@@ -10,6 +10,8 @@
 #include "lib/foundation/base/strings.h"
 #include "lib/foundation/codec/json_writer.h"
 #include "lib/model/catalog/describe_records.h"
+#include "lib/model/catalog/protection.h"
+#include "lib/model/kv/history.h"
 
 namespace discovery::remote {
 namespace {
@@ -19,6 +21,12 @@ std::string path(std::string_view folder, std::string_view name) {
 }
 
 std::string kv_path(std::string_view key) { return "/v1/kv/" + base::percent_encode(key, "/"); }
+
+Target history_target(std::string_view endpoint, std::string_view key, bool recurse) {
+  Target target("/v1/kv-history/" + std::string(endpoint) + "/" + base::percent_encode(key, "/"));
+  if (recurse) target.add("recurse");
+  return target;
+}
 
 /// Whether a text is what an IP address looks like; anything else has no place in a filter.
 bool looks_like_address(std::string_view text) {
@@ -132,6 +140,17 @@ class QuestionSpeller {
                       .add("name", query.names.front()));
   }
   Spelled operator()(const model::CompileChain& query) const;
+  Spelled operator()(const model::ListKeyVersions& query) const {
+    return key(
+        query.key,
+        history_target("versions", query.key, query.prefix).add_if("keys", query.keys_only ? "true" : ""));
+  }
+  Spelled operator()(const model::ListHistoryPolicies&) const {
+    return finish(Target("/v1/kv-history/policies"));
+  }
+  Spelled operator()(const model::ListProtections& query) const {
+    return finish(Target(path("/v1/protection/", query.service)));
+  }
   /// What has no endpoint.
   template <class Other>
   Spelled operator()(const Other&) const {
@@ -344,6 +363,27 @@ class CommandSpeller {
     message.body = txn_body(command.operations);
     return SpelledCommand{std::move(message), false};
   }
+  Spelled operator()(const model::HistoryCommand& command) const {
+    const std::string& name = command.policy.prefix;
+    if (Status status = check_key(name); !status.ok()) return status;
+    if (command.verb == model::HistoryVerb::kEnable)
+      return once("PUT", history_target("policy", name, false), codec::to_json(command.policy));
+    return once("DELETE", history_target(command.verb == model::HistoryVerb::kDisable ? "policy" : "versions",
+                                         name, command.verb == model::HistoryVerb::kPurgePrefix));
+  }
+  Spelled operator()(const model::RollbackCommand& command) const {
+    if (Status status = check_key(command.key); !status.ok()) return status;
+    Target target = history_target("rollback", command.key, command.prefix);
+    if (command.to != 0) target.add("to", std::to_string(command.to));
+    if (command.if_unchanged_since) target.add("cas", std::to_string(*command.if_unchanged_since));
+    if (command.partial) target.add("partial");
+    if (command.dry_run) target.add("dry-run");
+    return once("PUT", std::move(target));
+  }
+  Spelled operator()(const model::ProtectionCommand& command) const {
+    const Target target(path("/v1/protection/", command.policy.service));
+    return command.deletes ? once("DELETE", target) : once("PUT", target, codec::to_json(command.policy));
+  }
   /// What servers decide themselves.
   template <class Other>
   Spelled operator()(const Other&) const {
@@ -351,6 +391,13 @@ class CommandSpeller {
   }
 
  private:
+  /// A request that is not repeated when its outcome is unknown.
+  Spelled once(const char* method, Target target, std::string json = {}) const {
+    http1::ClientRequest message{.method = method,
+                                 .target = std::move(target.add_if("dc", datacenter_)).take()};
+    message.body = std::move(json);
+    return SpelledCommand{std::move(message), false};
+  }
   template <class Entity>
   Spelled body(std::string_view verb, const Entity& command) const {
     http1::ClientRequest message{.method = "PUT", .target = "/v1/catalog/" + std::string(verb)};

@@ -31,6 +31,8 @@ class SnapshotSizes final : public model::queries::TableSizes {
         return count<state::TombstoneTable>(prefix);
       case Table::kLockedKeys:
         return count<state::HolderTable>(prefix);
+      case Table::kKeyVersions:
+        return count<state::VersionTable>(prefix);
       case Table::kNodes:
         return count<state::NodeTable>(prefix);
       case Table::kServiceNames:

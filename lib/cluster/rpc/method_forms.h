@@ -174,7 +174,8 @@ inline void narrow(const model::Query& query, model::CheckServiceNodes& rows) {
   const auto* health = std::get_if<model::ListServiceHealth>(&query);
   if (health == nullptr || !health->passing_only) return;
   std::erase_if(rows, [](const model::CheckServiceNode& row) {
-    return !std::all_of(row.checks.begin(), row.checks.end(),
+    return !row.is_protected &&
+           !std::all_of(row.checks.begin(), row.checks.end(),
                         [](const model::CheckPtr& check) { return check->status == model::kPassing; });
   });
 }
@@ -400,6 +401,50 @@ constexpr ChangeMethod change(std::string_view name, std::string_view refusal = 
 }
 
 /// @}
+
+/// The arguments of a command whose RPC differs from its log entry; specialised like QueryFields.
+template <class C>
+struct CommandFields;
+
+template <class C>
+struct CommandArguments {
+  C command{};
+  Call call{};
+
+  template <class Archive>
+  friend void describe(Archive& archive, CommandArguments& arguments) {
+    fields(archive, arguments);
+  }
+  template <class Archive>
+  friend void describe(Archive& archive, const CommandArguments& arguments) {
+    fields(archive, arguments);
+  }
+  static void fields(auto& archive, auto& arguments) {
+    archive.field("Datacenter", arguments.call.datacenter);
+    archive.field("Token", arguments.call.token);
+    CommandFields<C>::describe(archive, arguments.command);
+  }
+  static Result<Change> read(std::string_view bytes) {
+    CommandArguments arguments;
+    if (MsgpackReader reader(bytes, kMostElements); !reader.read(arguments)) return reader.status();
+    return Change{std::move(arguments.command), std::move(arguments.call)};
+  }
+  static void write(std::string& out, const model::Command& given, const Call& by) {
+    codec::append_msgpack(out, CommandArguments{std::get<C>(given), by});
+  }
+};
+
+template <class C, class Reply>
+constexpr ChangeMethod described_change(std::string_view name) {
+  return {name,
+          kIndexOf<C, model::Command>,
+          "",
+          nullptr,
+          &CommandArguments<C>::read,
+          &CommandArguments<C>::write,
+          &Reply::write,
+          &Reply::read};
+}
 
 inline constexpr std::string_view kRaftApplyFailed = "raft apply failed: ";
 

@@ -13,11 +13,11 @@ namespace {
 
 /// Searched in order, so the busiest services come first.
 constexpr std::array kMethodTables{
-    &kKvsMethods,          &kHealthMethods,     &kCatalogMethods,        &kSessionMethods,
-    &kTxnMethods,          &kCoordinateMethods, &kStatusMethods,         &kAclMethods,
-    &kConfigEntryMethods,  &kConnectCaMethods,  &kDiscoveryChainMethods, &kFederationStateMethods,
-    &kIntentionMethods,    &kInternalMethods,   &kOperatorMethods,       &kPeeringMethods,
-    &kPreparedQueryMethods};
+    &kKvsMethods,           &kHealthMethods,     &kCatalogMethods,        &kSessionMethods,
+    &kTxnMethods,           &kCoordinateMethods, &kStatusMethods,         &kAclMethods,
+    &kConfigEntryMethods,   &kConnectCaMethods,  &kDiscoveryChainMethods, &kFederationStateMethods,
+    &kIntentionMethods,     &kInternalMethods,   &kOperatorMethods,       &kPeeringMethods,
+    &kPreparedQueryMethods, &kKvHistoryMethods,  &kProtectionMethods};
 
 template <class Method, class Predicate>
 const Method* find_method(std::span<const Method> MethodTable::*rows, const Predicate& matches) {

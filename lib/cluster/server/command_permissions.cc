@@ -100,9 +100,7 @@ class Permit {
   Status operator()(const model::KvOperation& operation) const {
     switch (operation.verb) {
       case model::Verb::kDeleteTree:
-        return who_.allows_keys_below(Access::kWrite, operation.key)
-                   ? Status()
-                   : who_.denied(Resource::kKey, Access::kWrite, operation.key);
+        return write_keys(operation.key, true);
       case model::Verb::kGet:
       case model::Verb::kGetTree:
       case model::Verb::kGetOrEmpty:
@@ -113,6 +111,16 @@ class Permit {
       default:
         return write(Resource::kKey, operation.key);
     }
+  }
+
+  Status operator()(const model::HistoryCommand& command) const {
+    return write_keys(command.policy.prefix, command.verb != model::HistoryVerb::kPurgeKey);
+  }
+  Status operator()(const model::RollbackCommand& command) const {
+    return write_keys(command.key, command.prefix);
+  }
+  Status operator()(const model::ProtectionCommand& command) const {
+    return write(Resource::kService, command.policy.service);
   }
 
   Status operator()(const model::NodeOperation& operation) const {
@@ -202,6 +210,11 @@ class Permit {
 
   Status write(Resource resource, std::string_view name = {}) const {
     return who_.require(resource, Access::kWrite, name);
+  }
+  Status write_keys(std::string_view key, bool prefix) const {
+    if (!prefix) return write(Resource::kKey, key);
+    return who_.allows_keys_below(Access::kWrite, key) ? Status()
+                                                       : who_.denied(Resource::kKey, Access::kWrite, key);
   }
 
   /// \name What is to be concealed from him

@@ -20,6 +20,7 @@
 #include "lib/cluster/server/coordinate_batch.h"
 #include "lib/cluster/server/federation_pruner.h"
 #include "lib/cluster/server/lock_delays.h"
+#include "lib/cluster/server/log_clock.h"
 #include "lib/cluster/server/membership.h"
 #include "lib/cluster/server/replication.h"
 #include "lib/cluster/server/session_timers.h"
@@ -84,6 +85,14 @@ class Leader {
   mesh::CertificateAuthority& authority() noexcept { return authority_; }
   /// Null: peering is disabled.
   peering::Manager* peerings() const noexcept { return peerings_.get(); }
+  LogClock& clock() noexcept { return clock_; }
+  /// Plans a rollback and proposes it as a transaction. Errors: those of state::plan_rollback().
+  Async<model::Outcome> roll_back(const model::RollbackCommand& command);
+  /// \name For metrics
+  /// @{
+  model::Protections active_protections() const;
+  std::uint64_t history_bytes() const;
+  /// @}
   /// The status of ACL replication.
   model::ReplicationStatus replication() const;
   /// Empty in the primary datacenter.
@@ -125,6 +134,7 @@ class Leader {
   const std::unique_ptr<env::Timer> registering_, releasing_, reaping_;
   mesh::CertificateAuthority authority_;
   Upkeep upkeep_;
+  LogClock clock_{env_, state_, std::bind_front(&Leader::propose, this)};
   std::optional<Membership> membership_;
   std::optional<CoordinateBatch> coordinates_;
   std::optional<FederationPruner> pruner_;

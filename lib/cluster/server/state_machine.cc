@@ -17,11 +17,14 @@
 #include "lib/cluster/state/kv.h"
 #include "lib/cluster/state/peerings.h"
 #include "lib/cluster/state/prepared_queries.h"
+#include "lib/cluster/state/protection.h"
 #include "lib/cluster/state/sessions.h"
+#include "lib/cluster/state/settings.h"
 #include "lib/cluster/state/store.h"
 #include "lib/cluster/state/txn.h"
 #include "lib/cluster/state/virtual_ips.h"
 #include "lib/model/catalog/prepared_query.h"
+#include "lib/model/log/settings.h"
 #include "lib/model/mesh/intention.h"
 
 namespace discovery::server {
@@ -96,7 +99,14 @@ Applied change(state::Transaction& tx, const model::FederationStateCommand& comm
 }
 Applied change(state::Transaction& tx, const model::SystemMetadataCommand& command) {
   state::note_metadata(tx, command);
+  if (Status status = state::apply_setting(tx, command); !status.ok()) return status;
   return kDone;
+}
+Applied change(state::Transaction& tx, const model::HistoryCommand& command) {
+  return change(tx, model::to_metadata(command));
+}
+Applied change(state::Transaction& tx, const model::ProtectionCommand& command) {
+  return change(tx, model::to_metadata(command));
 }
 Applied change(state::Transaction& tx, const model::PeeringCommand& command) {
   if (Status status = state::change_peering(tx, *command.change); !status.ok()) return status;
@@ -137,6 +147,7 @@ Applied StateMachine::apply(Index index, model::Command&& command) {
   Applied result = std::visit([&](auto& kind) { return change(tx, kind); }, command);
   // What lost a comparison has changed nothing, but a transaction may have until then.
   if (!result.ok() || !result->won) return result;
+  state::record_lapses(tx, store_);
   const state::Touched touched = tx.commit();
   if (!touched.empty()) observer_(index, touched, std::move(tx.aftermath()));
   return result;

@@ -113,7 +113,8 @@ std::vector<model::Command> Upkeep::due(const state::Snapshot& snapshot) const {
     query.service = service;
     const auto found = state::evaluate(query, snapshot);
     for (const model::CheckServiceNode& row : std::get<model::CheckServiceNodes>(found->value)) {
-      if (row.service->kind == kMeshGateway) here->mesh_gateways.push_back(row);
+      if (row.service->kind == kMeshGateway)
+        here->mesh_gateways.push_back({row.node, row.service, row.checks});
     }
   }
   const model::FederationStates said = state::federation_states(snapshot, datacenter_);

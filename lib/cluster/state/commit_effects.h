@@ -39,6 +39,8 @@ enum class Topic : std::uint8_t {
   kPeerings,        ///< what is known of other clusters
   kImported,        ///< the imported catalog, by peer and subject
   kAcl,             ///< anything of who may do what
+  kKeyHistory,      ///< history policies, and versions dropped without a write to their key
+  kProtection,      ///< protection policies
   kKey,             ///< one key of the KV store
   kKeyPrefix,       ///< all keys that start with a prefix; in a commit: all such keys were deleted
 };

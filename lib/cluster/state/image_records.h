@@ -130,6 +130,7 @@ void describe(Archive& archive, R& row) {
 struct SavedMetadata {
   std::string key;
   SystemMetadata metadata;
+  std::string data{};  ///< ours; see kDerivedRowKey
 };
 template <class Archive, codec::Described<SavedMetadata> R>
 void describe(Archive& archive, R& row) {
@@ -137,6 +138,7 @@ void describe(Archive& archive, R& row) {
   archive.field("Value", row.metadata.value);
   archive.field("CreateIndex", row.metadata.index.create);
   archive.field("ModifyIndex", row.metadata.index.modify);
+  archive.bytes("Data", row.data, {.omit_empty = true});
 }
 
 /// As in the log.

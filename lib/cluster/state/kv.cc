@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "lib/cluster/state/kv_history.h"
 #include "lib/cluster/state/sessions.h"
 
 namespace discovery::state {
@@ -54,6 +55,7 @@ const KvEntry& put(Transaction& tx, const model::KvOperation& write, const KvEnt
     if (same) return *before;
     attributes.create_index = before->create_index();
   }
+  keep_version(tx, write.key, before);
   const model::KvEntryRef entry = KvEntry::make(write.key, write.value, attributes);
   if (holder != lock.session) set_holder(tx, entry->key(), entry->session());
   tx.touched().add(Topic::kKey, write.key);
@@ -89,15 +91,18 @@ Result<bool> unlock(Transaction& tx, const model::KvOperation& write, const KvEn
 void erase(Transaction& tx, const KvEntry& entry) {
   const model::KvEntryRef held = model::KvEntryRef::share(&entry);  // its key is what is asked for
   if (!held->session().empty()) set_holder(tx, held->key(), {});
+  keep_version(tx, held->key(), held.get());
   tx.erase<KvTable>(held->key());
   bury(tx, held->key());
   tx.bump(kKvRow);
   tx.touched().add(Topic::kKey, held->key());
 }
 
-/// Costs no more for many keys than for one, but for those that are locked. The tombstone stands for all that
-/// was below, older tombstones too: one that stayed would be taken for the latest change of a deeper prefix.
+/// Costs no more for many keys than for one, but for those that are locked or have history. The tombstone
+/// stands for all that was below, older tombstones too: one that stayed would be taken for the latest change
+/// of a deeper prefix.
 void erase_tree(Transaction& tx, const model::KvOperation& write) {
+  keep_versions_below(tx, write.key);
   if (!tx.erase_prefix<KvTable>(write.key)) return;
   tx.table<HolderTable>().scan(write.key, [&](const HolderTable::Leaf& leaf) {
     tx.erase<LockTable>(lock_row(leaf.value(), leaf.key()));

@@ -4,6 +4,7 @@
 #include <array>
 
 #include "lib/cluster/state/acl.h"
+#include "lib/cluster/state/kv_history.h"
 #include "lib/cluster/state/prepared_queries.h"
 #include "lib/cluster/state/reads.h"
 
@@ -35,6 +36,10 @@ struct WhyNot {
       if (Status status = check_acl_id(asked.kind, id); !status.ok()) return status;
     }
     return {};
+  }
+  Status operator()(const model::ListKeyVersions& asked) const {
+    if (asked.key.empty() && !asked.prefix) return invalid_argument("Missing key name");
+    return require_history(store.snapshot(), asked.key, asked.prefix);
   }
   template <class Other>
   Status operator()(const Other&) const {

@@ -12,8 +12,10 @@
 #include "lib/cluster/state/gateways.h"
 #include "lib/cluster/state/import_reads.h"
 #include "lib/cluster/state/kv.h"
+#include "lib/cluster/state/kv_history.h"
 #include "lib/cluster/state/mesh_reads.h"
 #include "lib/cluster/state/peerings.h"
+#include "lib/cluster/state/protection.h"
 #include "lib/cluster/state/sessions.h"
 #include "lib/cluster/state/txn.h"
 #include "lib/cluster/state/usage.h"
@@ -150,6 +152,15 @@ Evaluation read(const model::ListKeysWithValues& query, const Snapshot& snapshot
 Evaluation read(const model::ListKeys& query, const Snapshot& snapshot) {
   return read_key_names(query, snapshot);
 }
+Evaluation read(const model::ListKeyVersions& query, const Snapshot& snapshot) {
+  return read_versions(query, snapshot);
+}
+Evaluation read(const model::ListHistoryPolicies&, const Snapshot& snapshot) {
+  return read_history_policies(snapshot);
+}
+Evaluation read(const model::ListProtections& query, const Snapshot& snapshot) {
+  return read_protections(query, snapshot);
+}
 
 Evaluation read(const model::ListNodes& query, const Snapshot& snapshot) {
   Evaluation result{model::Nodes{}, {0, IndexRule::kNodes}, {}};
@@ -219,14 +230,16 @@ Evaluation read(const model::ListServiceHealth& query, const Snapshot& snapshot)
       select_instances(query, snapshot, IndexRule::kNodes | IndexRule::kServices | IndexRule::kChecks);
   model::CheckServiceNodes rows;
   rows.reserve(selection.rows.size());
+  ProtectedInstances protection(snapshot);
   for (model::ServiceNode& row : selection.rows) {
     std::vector<CheckPtr> checks;
     append_checks(snapshot, row.node->name, "", checks);
     append_checks(snapshot, row.node->name, row.service->id, checks);
     const bool passing = std::all_of(checks.begin(), checks.end(),
                                      [](const CheckPtr& check) { return check->status == model::kPassing; });
-    if (query.passing_only && !passing) continue;
-    rows.push_back({std::move(row.node), std::move(row.service), std::move(checks)});
+    const bool is_protected = !passing && protection.contains(*row.service);
+    if (query.passing_only && !passing && !is_protected) continue;
+    rows.push_back({std::move(row.node), std::move(row.service), std::move(checks), is_protected});
   }
   Evaluation result{std::move(rows), std::move(selection.index), std::move(selection.touched)};
   if (query.merged) merge_central_config(result, snapshot);

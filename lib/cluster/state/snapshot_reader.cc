@@ -21,6 +21,7 @@
 #include "lib/cluster/state/peerings.h"
 #include "lib/cluster/state/prepared_queries.h"
 #include "lib/cluster/state/sessions.h"
+#include "lib/cluster/state/settings.h"
 #include "lib/cluster/state/virtual_ips.h"
 #include "lib/foundation/base/read_ahead.h"
 #include "lib/foundation/codec/msgpack.h"
@@ -362,7 +363,14 @@ class Restorer {
   void operator()(SavedFederation& row) {
     put_back(tx_, std::make_shared<const model::FederationState>(std::move(row.state)));
   }
-  void operator()(SavedMetadata& row) { put_back(tx_, row.key, std::move(row.metadata)); }
+  void operator()(SavedMetadata& row) {
+    if (row.key != kDerivedRowKey) {
+      put_back(tx_, row.key, row.metadata);
+      restore_setting(tx_, {row.key, row.metadata.value});
+    } else if (status_.ok()) {
+      status_ = restore_derived_row(tx_, row.metadata.value, row.data);
+    }
+  }
   void operator()(model::Peering& row) { put_back(tx_, std::move(row)); }
   void operator()(model::TrustBundle& row) { put_back(tx_, std::move(row)); }
   void operator()(model::StoredSecrets& row) { put_back(tx_, std::move(row)); }

@@ -17,6 +17,7 @@
 #include "lib/cluster/state/kv.h"
 #include "lib/cluster/state/peerings.h"
 #include "lib/cluster/state/prepared_queries.h"
+#include "lib/cluster/state/settings.h"
 #include "lib/cluster/state/usage.h"
 #include "lib/cluster/state/virtual_ips.h"
 #include "lib/foundation/codec/msgpack.h"
@@ -150,6 +151,10 @@ void write_cluster(const Snapshot& snapshot, ImageWriter& out) {
     out.record(kFederationRecord, SavedFederation{"upsert", *state});
   snapshot.table<SystemMetadataTable>().scan("", [&](const SystemMetadataTable::Leaf& leaf) {
     return out.record(kMetadataRecord, SavedMetadata{std::string(leaf.key()), leaf.value()});
+  });
+  save_derived_rows(snapshot, [&](std::string_view kind, std::string data) {
+    return out.record(kMetadataRecord,
+                      SavedMetadata{std::string(kDerivedRowKey), {std::string(kind), {}}, std::move(data)});
   });
 }
 

@@ -17,12 +17,15 @@
 
 #include <absl/container/flat_hash_set.h>
 
+#include <discovery/kv_history.h>
+#include <discovery/protection.h>
 #include <discovery/types.h>
 
 #include "lib/cluster/state/tree.h"
 #include "lib/foundation/base/text.h"
 #include "lib/model/catalog/records.h"
 #include "lib/model/forward.h"
+#include "lib/model/kv/key_version.h"
 #include "lib/model/kv/kv_entry.h"
 #include "lib/model/kv/session.h"
 
@@ -92,6 +95,12 @@ struct VirtualAddress {
   std::vector<std::string> manual;
   model::RaftIndexes index;
   std::string peer{};  ///< the cluster that the service is imported from
+};
+
+/// When an instance of a service with a protection threshold stopped passing.
+struct Lapse {
+  Index index = 0;
+  model::LogTime time{};
 };
 
 template <std::size_t Number, class LeafType>
@@ -177,7 +186,19 @@ struct ImportedCheckTable : Table<33, Box<model::CheckPtr>> {};
 struct ImportedAddressTable : Table<34, Box<VirtualAddress>> {};
 /// @}
 
-inline constexpr std::size_t kTableCount = 35;
+/// prefix
+struct HistoryPolicyTable : Table<35, Box<KvHistoryUsage>> {};
+/// policy's prefix, index at which it was replaced, rest of the key: earlier versions, oldest first
+struct VersionTable : Table<36, Box<model::KeyVersion>> {};
+/// key: the indexes at which its stored versions were replaced, ascending
+struct KeyChangeTable : Table<37, Box<std::vector<Index>>> {};
+
+/// service
+struct ProtectionTable : Table<38, Box<ProtectionPolicy>> {};
+/// service, node, service id
+struct LapseTable : Table<39, Box<Lapse>> {};
+
+inline constexpr std::size_t kTableCount = 40;
 
 /// An editor for each table, in the order of their numbers.
 using Editors = std::tuple<
@@ -194,7 +215,9 @@ using Editors = std::tuple<
     TreeEditor<AclTable::Leaf>, TreeEditor<AclNameTable::Leaf>, TreeEditor<GatewayTable::Leaf>,
     TreeEditor<FollowingCheckTable::Leaf>, TreeEditor<ImportedNodeTable::Leaf>,
     TreeEditor<ImportedServiceTable::Leaf>, TreeEditor<ImportedCheckTable::Leaf>,
-    TreeEditor<ImportedAddressTable::Leaf>>;
+    TreeEditor<ImportedAddressTable::Leaf>, TreeEditor<HistoryPolicyTable::Leaf>,
+    TreeEditor<VersionTable::Leaf>, TreeEditor<KeyChangeTable::Leaf>, TreeEditor<ProtectionTable::Leaf>,
+    TreeEditor<LapseTable::Leaf>>;
 static_assert(std::tuple_size_v<Editors> == kTableCount);
 
 /// ASCII letters in lower case.

@@ -105,6 +105,7 @@ class EjectOutliers final : public Balancer {
           if (members[i].use != Use::kUsable || !known_[members[i].slot].ejected) continue;
           auto looks = std::make_shared<Instance>(*(*copy)[i]);
           looks->health = Health::kCritical;
+          looks->is_protected = false;
           (*copy)[i] = std::move(looks);
         }
         shown_ = std::move(copy);

@@ -11,7 +11,7 @@ const Instances kNone;
 
 Use use_of(const Instance& instance) noexcept {
   if (instance.health == Health::kMaintenance || instance.weight == 0) return Use::kDraining;
-  return instance.health == Health::kCritical ? Use::kCritical : Use::kUsable;
+  return instance.health == Health::kCritical && !instance.is_protected ? Use::kCritical : Use::kUsable;
 }
 
 }  // namespace

@@ -154,10 +154,11 @@ std::uint16_t named_port(const model::ServiceInstance& service, std::string_view
 }
 
 bool is_usable(const model::CheckServiceNode& instance, bool only_passing) {
-  return std::none_of(
-      instance.checks.begin(), instance.checks.end(), [only_passing](const model::CheckPtr& check) {
-        return model::is_failing(check->status) || (only_passing && check->status != model::kPassing);
-      });
+  return instance.is_protected || std::none_of(instance.checks.begin(), instance.checks.end(),
+                                               [only_passing](const model::CheckPtr& check) {
+                                                 return model::is_failing(check->status) ||
+                                                        (only_passing && check->status != model::kPassing);
+                                               });
 }
 
 std::uint16_t srv_weight(const model::CheckServiceNode& instance) {
@@ -176,7 +177,7 @@ std::uint16_t srv_weight(const model::CheckServiceNode& instance) {
       return 1;  // a word that the catalog took, but that means nothing
     }
   }
-  if (maintenance || critical) return 0;
+  if (maintenance || (critical && !instance.is_protected)) return 0;
   return clamp_to_16_bits(warning ? weights.warning : weights.passing);
 }
 

@@ -98,6 +98,10 @@ class Counter {
     add(row.checks);
   }
   void add(const model::PeeredService&) { size_ += kSmallRecord; }
+  void add(const model::KeyVersion& version) { add(version.entry); }
+  void add(const model::OneOf<KvHistoryUsage, KvRollbackResult, ProtectionStatus> auto&) {
+    size_ += kSmallRecord;
+  }
   void add(const model::Count&) { size_ += kText; }
   void add(const model::AgentService& own) { add(own.service); }
   void add(const model::ServiceAddress& address) { add(address.address); }

@@ -111,7 +111,7 @@ struct Showing {
 
 void Showing::fail(Reply reply, const Status& failure) const {
   if (reply.drop_if_gone(failure)) return;
-  http1::Response response = reply.response(http_status(failure));
+  http1::Response response = reply.response(http_status(failure, {view.invalid_argument}));
   if (view.meta_with_errors) add_meta(response.headers, Meta{});
   set_text(response, std::string(failure.message()));
   std::move(reply).send(std::move(response));

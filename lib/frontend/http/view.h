@@ -34,6 +34,7 @@ struct View {
   bool streams = false;  ///< served from a stream of changes when it is watched
   bool shares_bytes =
       true;  ///< no other view renders the same query's answers; so its bytes are kept with them
+  int invalid_argument = 500;  ///< the status when the backend finds the query invalid
 };
 
 /// Renders a value of one kind as it is described.

@@ -1,6 +1,8 @@
 
 #include "lib/model/agent/check_spec.h"
 
+#include "lib/foundation/filter/pattern.h"
+
 namespace discovery::model {
 
 CheckKind CheckSpec::kind() const {
@@ -67,7 +69,21 @@ Status validate(const CheckSpec& spec) {
   if (spec.failures_before_warning > spec.failures_before_critical) {
     return invalid_argument("FailuresBeforeWarning can't be higher than FailuresBeforeCritical");
   }
-  return {};
+  return validate_expectations(spec);
+}
+
+Status validate_expectations(const CheckSpec& spec) {
+  if (spec.expected_status.empty() && spec.expected_body.empty()) return {};
+  if (spec.kind() != CheckKind::kHttp)
+    return invalid_argument("ExpectedStatus and ExpectedBody can only be set for HTTP checks");
+  for (const std::int64_t status : spec.expected_status) {
+    if (status < 200 || status > 599)
+      return invalid_argument("ExpectedStatus must be between 200 and 599, not " + std::to_string(status));
+  }
+  if (spec.expected_body.empty()) return {};
+  if (spec.method == "HEAD") return invalid_argument("ExpectedBody cannot be set with the method HEAD");
+  const auto pattern = filter::Pattern::compile(spec.expected_body);
+  return pattern.ok() ? Status() : invalid_argument("ExpectedBody: " + pattern.status().message());
 }
 
 }  // namespace discovery::model

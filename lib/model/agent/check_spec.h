@@ -78,6 +78,8 @@ struct CheckSpec {
       deregister_critical_service_after{};  ///< its service goes when it was critical for so long; 0: never
   std::int64_t output_max_size = 0;         ///< longer outputs are cut; 0: the agent's default
   Origin origin = Origin::kApi;
+  std::vector<std::int64_t> expected_status{};  ///< HTTP: the statuses that pass; empty: 2xx
+  std::string expected_body{};                  ///< HTTP: an RE2 pattern that the body must contain
 
   bool operator==(const CheckSpec&) const = default;
 
@@ -91,6 +93,8 @@ std::string_view type_name(CheckKind kind);
 
 /// Whether a definition makes sense. kInvalidArgument with Consul's text. Pure.
 Status validate(const CheckSpec& spec);
+/// The part of validate() for `expected_status` and `expected_body`.
+Status validate_expectations(const CheckSpec& spec);
 
 /// What was seen when a check changed its state.
 struct Evidence {
@@ -119,6 +123,7 @@ struct CheckHistory {
   std::uint64_t forgotten = 0;  ///< older changes that are no longer kept
   std::vector<CheckTransition> transitions;
   std::vector<std::string> next;  ///< what happens next, in words
+  bool flapping = false;          ///< see flapping.h
 };
 
 }  // namespace discovery::model

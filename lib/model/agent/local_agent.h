@@ -190,6 +190,8 @@ void describe_check(Archive& archive, auto& check, auto& scripts) {
   archive.duration("DeregisterCriticalServiceAfter", check.deregister_critical_service_after,
                    {.alias = "deregister_critical_service_after"});
   archive.field("OutputMaxSize", check.output_max_size);
+  archive.field("ExpectedStatus", check.expected_status, {.omit_empty = true, .alias = "expected_status"});
+  archive.field("ExpectedBody", check.expected_body, {.omit_empty = true, .alias = "expected_body"});
 }
 
 /// A member of the gossip pool, as agents show it

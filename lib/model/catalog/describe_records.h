@@ -312,6 +312,7 @@ void describe(Archive& archive, const CheckServiceNode& row) {
   archive.field("Node", *row.node);
   archive.field("Service", *row.service);
   archive.field("Checks", row.checks);
+  if (row.is_protected) archive.field("Protected", row.is_protected, {.hidden_from_filter = true});
 }
 
 /// Only filtered.

@@ -297,6 +297,12 @@ struct HealthCheck {
     return definition && !definition->session_name.empty() && type == "session";
   }
 
+  /// Whether it stands for the maintenance mode of its node or instance.
+  bool is_maintenance() const {
+    return check_id == "_node_maintenance" || check_id.view().starts_with("_service_maintenance:") ||
+           status == kImportedMaintenance;
+  }
+
   bool same_content(const HealthCheck& other) const {
     return node == other.node && check_id == other.check_id && name == other.name && status == other.status &&
            notes == other.notes && output == other.output && service_id == other.service_id &&
@@ -320,6 +326,7 @@ struct CheckServiceNode {
   NodePtr node;
   ServicePtr service;
   std::vector<CheckPtr> checks;  ///< the node's first, then the instance's
+  bool is_protected = false;     ///< not passing, but kept in service by a protection threshold
 };
 
 /// A node with all that is on it: what the pages about nodes show.

@@ -122,6 +122,13 @@ Result<Command> decode_federation(const LogEntry& entry);
 Result<Command> decode_metadata(const LogEntry& entry);
 /// @}
 
+/// \name Key history and protection (settings.cc)
+/// @{
+void append_command(std::string& out, const HistoryCommand& command);
+void append_command(std::string& out, const RollbackCommand& command);
+void append_command(std::string& out, const ProtectionCommand& command);
+/// @}
+
 /// \name ACLs (acl_codec.cc)
 /// @{
 void append_command(std::string& out, const AclCommand& command);

@@ -40,6 +40,11 @@ class Reader {
   bool sees(const KvEntryRef& entry) const {
     return caller_.allows(Resource::kKey, Access::kRead, entry->key());
   }
+  bool sees(const KeyVersion& row) const { return sees(row.entry); }
+  bool sees(const KvHistoryUsage& row) const {
+    return caller_.allows(Resource::kKey, Access::kRead, row.policy.prefix);
+  }
+  bool sees(const ProtectionStatus& row) const { return service(row.policy.service); }
   bool sees(const NodePtr& row) const { return node(row->name, row->peer); }
   bool sees(const std::pair<Text, Tags>& row) const { return service(row.first); }
   bool sees(const ServiceNode& row) const {

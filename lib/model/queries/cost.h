@@ -42,6 +42,7 @@ enum class Table : std::uint8_t {
   kSessions,
   kSessionChecks,  ///< by node
   kPreparedQueries,
+  kKeyVersions,
 };
 
 /// Row counts of one snapshot. Counting may stop once the rows exceed the budget.

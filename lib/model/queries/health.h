@@ -83,4 +83,18 @@ struct Traits<ListChecksInState> : AnyCaller, FilterRows<Checks>, NoConcealedNam
   }
 };
 
+template <>
+struct Traits<ListProtections> : AnyCaller, FilterRows<Protections> {
+  static void cache_key(const ListProtections& query, CacheKey& key) {
+    key.text(base::to_lower(query.service));
+  }
+  static std::string* concealed_name(ListProtections& query, const AclCheck& check) {
+    return check.if_unreadable(Resource::kService, query.service);
+  }
+  static Cost cost(const ListProtections& query, const TableSizes& sizes) {
+    return {sizes.instances(query.service, query.service.empty() ? ServiceRole::kAny : ServiceRole::kPlain),
+            Cost::kHealth};
+  }
+};
+
 }  // namespace discovery::model::queries

@@ -78,6 +78,26 @@ struct Traits<ListLockedKeys> : NoArguments, AnyCaller, FilterRows<KvEntries>, N
   }
 };
 
+template <>
+struct Traits<ListKeyVersions> : FilterRows<KeyVersions>, NoConcealedName {
+  static void cache_key(const ListKeyVersions& query, CacheKey& key) {
+    key.text(query.key);
+    key.flag(query.prefix);
+    key.flag(query.keys_only);
+  }
+  static Status permit(const ListKeyVersions& query, const AclCheck& check) {
+    const bool lists = query.prefix && check.caller.rights->reads_some_key_below(query.key);
+    return lists ? permit_key_listing(check, query.key) : check.read(Resource::kKey, query.key);
+  }
+  static Cost cost(const ListKeyVersions& query, const TableSizes& sizes) {
+    return {query.prefix ? sizes.rows(Table::kKeyVersions) : 0, Cost::kInstance};
+  }
+};
+
+template <>
+struct Traits<ListHistoryPolicies>
+    : NoArguments, AnyCaller, FilterRows<HistoryPolicies>, NoConcealedName, Cheap {};
+
 /// The server checks the permission of each operation, as for a transaction that writes.
 template <>
 struct Traits<ReadTxn> : AnyCaller, FilterRows<TxnResults>, NoConcealedName {

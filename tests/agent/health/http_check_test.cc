@@ -37,6 +37,36 @@ TEST_CASE("An answer's status is the check's", "[http_check]") {
   }
 }
 
+TEST_CASE("A check can expect a status and a body", "[http_check]") {
+  ProbeFixture f;
+  Target target(f.server);
+  auto spec = http_check("http://server/");
+  spec.expected_status = {302, 401};
+  spec.expected_body = "state: (up|ok)";
+  const auto run = [&](const std::string& status, const std::string& body) {
+    target.answer = [=](const std::string&) { return response(status, body, "Location: /\r\n"); };
+    return f.run(spec, 10);
+  };
+  CHECK(run("302 Found", "state: ok").health == Health::kPassing);
+  CHECK(run("401 No", "state: up" + std::string(60'000, '.')).output ==
+        "HTTP GET http://server/: 401 No Output: ..........");
+  CHECK(run("429 Later", "").health == Health::kWarning);
+  for (const auto& [result, why] :
+       {std::pair(run("200 OK", "state: up"), "(expected status 302, 401)"),
+        std::pair(run("401 No", "state: down"), "the body does not match"),
+        std::pair(run("401 No", "state: up" + std::string(70'000, '.')), "last 64 KiB")}) {
+    CHECK(result.health == Health::kCritical);
+    CHECK_THAT(result.output, Catch::Contains(why));
+  }
+
+  spec.expected_body = "(";
+  CHECK_THAT(validate_expectations(spec).message(), Catch::StartsWith("ExpectedBody: "));
+  spec.expected_status = {20};
+  CHECK_THAT(validate_expectations(spec).message(), Catch::StartsWith("ExpectedStatus must"));
+  spec.http.clear();
+  CHECK_THAT(validate_expectations(spec).message(), Catch::Contains("only be set for HTTP"));
+}
+
 TEST_CASE("The request, to the byte", "[http_check]") {
   ProbeFixture f;
   Target target(f.server, 8080);

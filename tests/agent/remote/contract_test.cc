@@ -8,6 +8,8 @@
 
 #include "lib/foundation/codec/json_writer.h"
 #include "lib/model/catalog/describe_records.h"
+#include "lib/model/catalog/protection.h"
+#include "lib/model/kv/history.h"
 #include "tests/agent/remote/world.h"
 
 namespace discovery::remote {

@@ -10,8 +10,10 @@
 #include "lib/model/acl/acl.h"
 #include "lib/model/catalog/describe_records.h"
 #include "lib/model/catalog/prepared_query.h"
+#include "lib/model/catalog/protection.h"
 #include "lib/model/cluster/autopilot.h"
 #include "lib/model/cluster/federation.h"
+#include "lib/model/kv/history.h"
 #include "lib/model/mesh/authority.h"
 #include "lib/model/mesh/discovery_chain.h"
 #include "lib/model/mesh/intention.h"
@@ -325,9 +327,23 @@ model::Command RandomCommand::about_imports() {
   return command;
 }
 
+model::Command RandomCommand::setting() {
+  const std::chrono::seconds limit(1 + below(3));
+  if (chance(25))
+    return model::SystemMetadataCommand{std::string(model::kClockKey),
+                                        std::to_string(state_.last_index() / 4)};
+  if (chance(50)) return model::ProtectionCommand{chance(15), {any(kServices), chance(50) ? 0.5 : 1, limit}};
+  return model::HistoryCommand{static_cast<model::HistoryVerb>(chance(60) ? 0 : below(4)),
+                               {any(kPrefixes), 1 + below(3), limit, chance(50) ? 1024U : 8192U}};
+}
+
 model::Command RandomCommand::make() {
   while (true) {
-    switch (below(27)) {
+    switch (below(30)) {
+      case 27:
+      case 28:
+      case 29:
+        return setting();
       case 22:
       case 23:
       case 24:
@@ -431,6 +447,11 @@ struct ShowCommand {
   std::string operator()(const model::SystemMetadataCommand& command) const {
     return "metadata " + command.key + " = " + command.value;
   }
+  std::string operator()(
+      const model::OneOf<model::HistoryCommand, model::ProtectionCommand> auto& command) const {
+    return (*this)(to_metadata(command));
+  }
+  std::string operator()(const model::RollbackCommand& command) const { return "rollback " + command.key; }
   std::string operator()(const model::AclCommand& command) const {
     return "access " + std::to_string(static_cast<int>(command.change->verb));
   }
@@ -652,6 +673,12 @@ std::vector<query::Question> all_questions() {
   out.push_back({model::ListSessions{}});
   out.push_back({model::ListNodeDetails{}});
   out.push_back({model::ListLockedKeys{}});
+  out.push_back({model::ListKeyVersions{"a/b"}});
+  out.push_back({model::ListKeyVersions{"a", true}});
+  out.push_back({model::ListKeyVersions{"", true, true}});
+  out.push_back({model::ListHistoryPolicies{}});
+  out.push_back({model::ListProtections{}});
+  out.push_back({model::ListProtections{"web"}});
   out.push_back({model::CountRecords{}});
   out.push_back({model::GetAutopilotConfig{}});
   out.push_back({model::ListFederationStates{}});

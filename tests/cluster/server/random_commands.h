@@ -52,6 +52,7 @@ class RandomCommand {
   model::AuthorityCommand authority();
   model::Command about_mesh();
   model::Command about_imports();
+  model::Command setting();
 
   std::mt19937_64 random_;
   const state::Snapshot& state_;

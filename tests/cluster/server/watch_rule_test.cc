@@ -188,7 +188,8 @@ TEST_CASE("who waits hears of every change, and its index rises", "[server][bloc
       FAIL("history " << history << " breaks the rule:\n" << tell(shorten(steps)));
     }
   }
-  CHECK(commands.size() == std::variant_size_v<model::CommandVariant>);
+  constexpr std::size_t kNeverApplied = 1;  // the leader turns a rollback into a transaction
+  CHECK(commands.size() + kNeverApplied == std::variant_size_v<model::CommandVariant>);
 }
 
 TEST_CASE("every query about the state is tried", "[server][blocking]") {

@@ -29,6 +29,7 @@ void append_history(std::string& out, const model::CheckHistory& history, codec:
   writer.field("CheckID", history.check_id);
   writer.field("ServiceID", history.service_id);
   writer.field("Status", history.status);
+  writer.field("Flapping", history.flapping, {.omit_empty = true});
   writer.field("ConsecutiveSuccesses", history.consecutive_successes);
   writer.field("ConsecutiveFailures", history.consecutive_failures);
   writer.field("Forgotten", history.forgotten);

@@ -1,0 +1,286 @@
+// `kv history`, `kv rollback`, `kv purge-history` and `kv history-policy`.
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "daemon/cli/commands.h"
+#include "daemon/cli/format.h"
+#include "daemon/cli/request_command.h"
+#include "lib/foundation/base/go_number.h"
+#include "lib/foundation/base/go_time.h"
+#include "lib/foundation/base/strings.h"
+#include "lib/foundation/codec/json_writer.h"
+#include "lib/model/kv/history.h"
+
+namespace discovery::cli {
+namespace {
+
+/// As in the other `kv` commands, a leading slash is dropped, so "/" stands for all keys.
+std::string history_key(const std::string& argument) {
+  return argument.substr(argument.starts_with('/') ? 1 : 0);
+}
+
+ApiRequest history_request(const char* method, const char* endpoint, const std::string& argument,
+                           bool recurse = false) {
+  return {.method = method,
+          .path = std::string("/v1/kv-history/") + endpoint + "/" + escape_path(history_key(argument)),
+          .query = recurse ? Query{{"recurse", ""}} : Query()};
+}
+
+void add_optional_number(FlagSet& flags, const FlagText& text, std::optional<Index>& target) {
+  flags.add(text, false, [&target](const std::string& value) {
+    const auto parsed = base::parse_go_uint(value);
+    if (parsed.ok()) target = *parsed;
+    return parsed.status();
+  });
+}
+
+class KvHistory final : public RequestCommand {
+ public:
+  KvHistory() : RequestCommand("KEY") {}
+  std::string_view usage() const override {
+    return "Usage: discoveryd kv history [options] KEY_OR_PREFIX\n"
+           "\n"
+           "  Lists the current and earlier versions of a key, newest first, deletions included.\n"
+           "  History is recorded only after \"kv history-policy set\".\n"
+           "\n"
+           "      $ discoveryd kv history config/port\n"
+           "      $ discoveryd kv history -diff config/app.yaml\n";
+  }
+
+  void declare(FlagSet& flags) override {
+    add_optional_number(flags, {"at", "index", "Print only the whole value that the key had at this index."},
+                        at_);
+    flags.add({"diff", "", "Show each change as a unified diff. Default: false."}, diff_);
+    flags.add({"recurse", "", "Show all keys with this prefix that have history. Default: false."}, recurse_);
+    RequestCommand::declare(flags);
+  }
+
+ private:
+  using Versions = std::vector<model::KeyVersionForm>;
+
+  Status execute(Context& context, ApiClient& client, const std::string& key) override {
+    if (at_ && (diff_ || recurse_)) return invalid_argument("Cannot combine -at with -diff or -recurse");
+    const auto versions = fetch<Versions>(client, history_request("GET", "versions", key, recurse_));
+    if (!versions.ok()) return versions.status();
+    if (versions->empty())
+      return {Code::kNotFound,
+              "No history exists at: " + key + (recurse_ ? "" : " (for a prefix, use -recurse)")};
+    if (at_) return print_value(context, *versions, *at_);
+    diff_ ? print_diffs(context, *versions) : print_table(context, *versions);
+    return {};
+  }
+
+  static Status print_value(Context& context, const Versions& versions, Index index) {
+    for (const model::KeyVersionForm& version : versions) {
+      if (version.index > index) continue;
+      if (version.deleted) break;
+      context.out << version.value << '\n';
+      return {};
+    }
+    return {Code::kNotFound, "The history has no value at index " + std::to_string(index)};
+  }
+
+  static void print_diffs(Context& context, const Versions& versions) {
+    for (std::size_t at = 0; at < versions.size(); ++at) {
+      const model::KeyVersionForm& version = versions[at];
+      const bool oldest = at + 1 == versions.size() || versions[at + 1].key != version.key;
+      context.out << (at == 0 ? "" : "\n") << version.key << (version.deleted ? " deleted" : " written")
+                  << " at index " << version.index << (version.time.empty() ? "" : ", ") << version.time
+                  << (oldest ? " (oldest version kept)\n" : "\n")
+                  << diff_versions(oldest ? model::absent_version({}, 0) : to_row(versions[at + 1]),
+                                   to_row(version));
+    }
+  }
+
+  static void print_table(Context& context, const Versions& versions) {
+    constexpr std::size_t kShownBytes = 48;
+    std::vector<std::vector<std::string>> rows{{"Key", "Index", "Time", "Flags", "Value"}};
+    for (const model::KeyVersionForm& version : versions) {
+      std::string value =
+          version.deleted ? "(deleted)" : base::go_quote(version.value.substr(0, kShownBytes));
+      if (version.value.size() > kShownBytes)
+        value += "... (" + std::to_string(version.value.size()) + " bytes)";
+      rows.push_back({version.key, std::to_string(version.index), version.time.empty() ? "-" : version.time,
+                      std::to_string(version.flags), value});
+    }
+    context.out << columns(rows) << '\n';
+  }
+
+  std::optional<Index> at_;
+  bool diff_ = false, recurse_ = false;
+};
+
+class KvRollbackCommand final : public RequestCommand {
+ public:
+  KvRollbackCommand() : RequestCommand("KEY") {}
+  std::string_view usage() const override {
+    return "Usage: discoveryd kv rollback [options] KEY_OR_PREFIX\n"
+           "\n"
+           "  Restores a key, or all keys with a prefix, to their state at an earlier index, in\n"
+           "  one transaction. Keys that did not exist then are deleted. Without -to it undoes the\n"
+           "  latest change, so a second run undoes the first.\n"
+           "\n"
+           "      $ discoveryd kv rollback -to=844 config/port\n"
+           "      $ discoveryd kv rollback -recurse -dry-run config/\n";
+  }
+
+  void declare(FlagSet& flags) override {
+    flags.add({"dry-run", "", "Only print what would change. Default: false."}, dry_run_);
+    add_optional_number(
+        flags, {"modify-index", "index", "Fail if any of the keys has changed after this index."}, cas_);
+    flags.add(
+        {"partial", "", "Skip keys whose history does not reach back, instead of failing. Default: false."},
+        partial_);
+    flags.add({"recurse", "", "Roll back all keys with this prefix. Default: false."}, recurse_);
+    add_optional_number(flags, {"to", "index", "The index to restore, as listed by \"kv history\"."}, to_);
+    RequestCommand::declare(flags);
+  }
+
+ private:
+  Status execute(Context& context, ApiClient& client, const std::string& key) override {
+    ApiRequest request = history_request("PUT", "rollback", key, recurse_);
+    if (to_) request.query.emplace_back("to", std::to_string(*to_));
+    if (cas_) request.query.emplace_back("cas", std::to_string(*cas_));
+    if (partial_) request.query.emplace_back("partial", "");
+    if (dry_run_) request.query.emplace_back("dry-run", "");
+    const auto result = fetch<KvRollbackResult>(client, request);
+    if (!result.ok()) return result.status();
+    for (const std::string& name : result->set) context.out << "set     " << name << '\n';
+    for (const std::string& name : result->deleted) context.out << "delete  " << name << '\n';
+    context.out << (dry_run_ ? "Dry run: would roll back " : "Success! Rolled back ") << key << " to index "
+                << result->to << ": " << result->set.size() << " set, " << result->deleted.size()
+                << " deleted\n";
+    return {};
+  }
+
+  std::optional<Index> to_, cas_;
+  bool dry_run_ = false, partial_ = false, recurse_ = false;
+};
+
+class KvPurgeHistory final : public RequestCommand {
+ public:
+  KvPurgeHistory() : RequestCommand("KEY") {}
+  std::string_view usage() const override {
+    return "Usage: discoveryd kv purge-history [options] KEY_OR_PREFIX\n"
+           "\n"
+           "  Permanently drops the earlier versions of a key. Its current value stays.\n";
+  }
+
+  void declare(FlagSet& flags) override {
+    flags.add({"recurse", "", "Purge all keys with this prefix. Default: false."}, recurse_);
+    RequestCommand::declare(flags);
+  }
+
+ private:
+  Status execute(Context& context, ApiClient& client, const std::string& key) override {
+    const auto done = fetch(client, history_request("DELETE", "versions", key, recurse_));
+    if (done.ok())
+      context.out << "Success! Purged the history of " << (recurse_ ? "prefix: " : "key: ") << key << '\n';
+    return done.status();
+  }
+
+  bool recurse_ = false;
+};
+
+class HistoryPolicySet final : public RequestCommand {
+ public:
+  HistoryPolicySet() : RequestCommand("PREFIX") {}
+  std::string_view usage() const override {
+    return "Usage: discoveryd kv history-policy set [options] PREFIX\n"
+           "\n"
+           "  Enables history for the keys that start with PREFIX (\"/\" for all), or changes the\n"
+           "  given limits of its policy. Any token that can read a key can read its old values.\n"
+           "\n"
+           "      $ discoveryd kv history-policy set -max-versions=20 config/\n";
+  }
+
+  void declare(FlagSet& flags) override {
+    flags.add({"max-age", "duration", "How long a replaced version is kept. Default: 720h."}, max_age_);
+    add_optional_number(flags, {"max-bytes", "number", "Memory for the whole prefix. Default: 67108864."},
+                        max_bytes_);
+    add_optional_number(flags, {"max-versions", "number", "Earlier versions per key. Default: 10."},
+                        max_versions_);
+    RequestCommand::declare(flags);
+  }
+
+ private:
+  Status execute(Context& context, ApiClient& client, const std::string& prefix) override {
+    // Resetting an omitted limit to its default could drop versions.
+    const auto existing = fetch<model::HistoryPolicies>(client, {.path = "/v1/kv-history/policies"});
+    KvHistoryPolicy policy{history_key(prefix)};
+    if (!existing.ok()) return existing.status();
+    for (const KvHistoryUsage& usage : *existing) {
+      if (usage.policy.prefix == policy.prefix) policy = usage.policy;
+    }
+    policy.max_versions = max_versions_.value_or(policy.max_versions);
+    policy.max_bytes = max_bytes_.value_or(policy.max_bytes);
+    if (!max_age_.empty()) {
+      const auto age = base::parse_go_duration(max_age_);
+      if (!age.ok()) return invalid_argument("Invalid -max-age: " + age.status().message());
+      policy.max_age = *age;
+    }
+    ApiRequest request = history_request("PUT", "policy", prefix);
+    request.body = codec::to_json(policy);
+    const auto done = fetch(client, request);
+    if (done.ok()) context.out << "Success! Keeping history for prefix: " << prefix << '\n';
+    return done.status();
+  }
+
+  std::string max_age_;
+  std::optional<std::uint64_t> max_bytes_, max_versions_;
+};
+
+class HistoryPolicyDelete final : public RequestCommand {
+ public:
+  HistoryPolicyDelete() : RequestCommand("PREFIX") {}
+  std::string_view usage() const override {
+    return "Usage: discoveryd kv history-policy delete [options] PREFIX\n"
+           "\n"
+           "  Disables history for a prefix and permanently drops its earlier versions.\n";
+  }
+
+ private:
+  Status execute(Context& context, ApiClient& client, const std::string& prefix) override {
+    const auto done = fetch(client, history_request("DELETE", "policy", prefix));
+    if (done.ok()) context.out << "Success! Deleted the policy and history of prefix: " << prefix << '\n';
+    return done.status();
+  }
+};
+
+class HistoryPolicyList final : public RequestCommand {
+ public:
+  HistoryPolicyList() : RequestCommand("") {}
+  std::string_view usage() const override {
+    return "Usage: discoveryd kv history-policy list [options]\n"
+           "\n"
+           "  Lists the prefixes that have history, with their limits and usage.\n";
+  }
+
+ private:
+  Status execute(Context& context, ApiClient& client, const std::string& /*argument*/) override {
+    const auto policies = fetch<model::HistoryPolicies>(client, {.path = "/v1/kv-history/policies"});
+    if (!policies.ok()) return policies.status();
+    std::vector<std::vector<std::string>> rows{
+        {"Prefix", "MaxVersions", "MaxAge", "MaxBytes", "Versions", "Bytes", "OldestIndex"}};
+    for (const auto& [policy, versions, bytes, oldest_index] : *policies) {
+      rows.push_back({policy.prefix.empty() ? "/" : policy.prefix, std::to_string(policy.max_versions),
+                      base::format_go_duration(policy.max_age), std::to_string(policy.max_bytes),
+                      std::to_string(versions), std::to_string(bytes), std::to_string(oldest_index)});
+    }
+    context.out << columns(rows) << '\n';
+    return {};
+  }
+};
+
+}  // namespace
+
+std::unique_ptr<Command> make_kv_history() { return std::make_unique<KvHistory>(); }
+std::unique_ptr<Command> make_kv_history_policy_delete() { return std::make_unique<HistoryPolicyDelete>(); }
+std::unique_ptr<Command> make_kv_history_policy_list() { return std::make_unique<HistoryPolicyList>(); }
+std::unique_ptr<Command> make_kv_history_policy_set() { return std::make_unique<HistoryPolicySet>(); }
+std::unique_ptr<Command> make_kv_purge_history() { return std::make_unique<KvPurgeHistory>(); }
+std::unique_ptr<Command> make_kv_rollback() { return std::make_unique<KvRollbackCommand>(); }
+
+}  // namespace discovery::cli

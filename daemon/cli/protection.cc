@@ -1,0 +1,117 @@
+// `protection set`, `protection delete` and `protection list`.
+
+#include "lib/model/catalog/protection.h"
+
+#include <string>
+#include <vector>
+
+#include "daemon/cli/commands.h"
+#include "daemon/cli/format.h"
+#include "daemon/cli/request_command.h"
+#include "lib/foundation/codec/json_writer.h"
+
+namespace discovery::cli {
+namespace {
+
+using ProtectionRows = std::vector<model::ProtectionForm>;
+
+std::string protection_path(const std::string& service) { return "/v1/protection/" + escape_path(service); }
+
+class ProtectionSet final : public RequestCommand {
+ public:
+  ProtectionSet() : RequestCommand("SERVICE") {}
+  std::string_view usage() const override {
+    return "Usage: discoveryd protection set -threshold=SHARE [options] SERVICE\n"
+           "\n"
+           "  While fewer than SHARE of the service's instances pass their checks, DNS and health\n"
+           "  queries also return those that passed most recently, up to that share. It applies\n"
+           "  to instances that fail from now on.\n"
+           "\n"
+           "      $ discoveryd protection set -threshold=0.5 web\n";
+  }
+
+  void declare(FlagSet& flags) override {
+    flags.add({"max-duration", "duration",
+               "How long after it last passed an instance may be returned. Default: 15m."},
+              false, [this](const std::string& value) {
+                const auto parsed = base::parse_go_duration(value);
+                if (parsed.ok()) policy_.max_duration = *parsed;
+                return parsed.status();
+              });
+    flags.add(
+        {"threshold", "share", "Above 0 and at most 1. Required."}, false, [this](const std::string& value) {
+          const bool valid = codec::from_json(value, policy_.threshold, {.allow_trailing_data = false}).ok();
+          return valid ? Status() : invalid_argument("expected a share such as 0.5");
+        });
+    RequestCommand::declare(flags);
+  }
+
+ private:
+  Status execute(Context& context, ApiClient& client, const std::string& service) override {
+    policy_.service = service;
+    const auto done =
+        fetch(client, {.method = "PUT", .path = protection_path(service), .body = codec::to_json(policy_)});
+    if (!done.ok()) return done.status();
+    context.out << "Success! Set the protection threshold of service: " << service << '\n';
+    const auto rows = fetch<ProtectionRows>(client, {.path = protection_path(service)});
+    if (!rows.ok() || rows->empty()) return {};
+    const ProtectionStatus& status = rows->front().status;
+    if (status.instances == 0) warn(context, "the service has no instances at present");
+    if (status.passing < status.instances && status.protected_instances == 0)
+      warn(context, "instances that failed before a threshold was set are not protected");
+    return {};
+  }
+
+  ProtectionPolicy policy_;
+};
+
+class ProtectionDelete final : public RequestCommand {
+ public:
+  ProtectionDelete() : RequestCommand("SERVICE") {}
+  std::string_view usage() const override {
+    return "Usage: discoveryd protection delete [options] SERVICE\n"
+           "\n"
+           "  Deletes a service's protection threshold. Active protection ends at once.\n";
+  }
+
+ private:
+  Status execute(Context& context, ApiClient& client, const std::string& service) override {
+    const auto done = fetch(client, {.method = "DELETE", .path = protection_path(service)});
+    if (done.ok()) context.out << "Success! Deleted the protection threshold of service: " << service << '\n';
+    return done.status();
+  }
+};
+
+class ProtectionList final : public RequestCommand {
+ public:
+  ProtectionList() : RequestCommand("") {}
+  std::string_view usage() const override {
+    return "Usage: discoveryd protection list [options]\n"
+           "\n"
+           "  Lists the services that have a protection threshold, and whether it is active.\n";
+  }
+
+ private:
+  Status execute(Context& context, ApiClient& client, const std::string& /*argument*/) override {
+    const auto services = fetch<ProtectionRows>(client, {.path = "/v1/protection"});
+    if (!services.ok()) return services.status();
+    std::vector<std::vector<std::string>> rows{
+        {"Service", "Threshold", "MaxDuration", "Instances", "Passing", "Protected", "State"}};
+    for (const auto& [status, until] : *services) {
+      rows.push_back({status.policy.service, codec::to_json(status.policy.threshold),
+                      base::format_go_duration(status.policy.max_duration), std::to_string(status.instances),
+                      std::to_string(status.passing), std::to_string(status.protected_instances),
+                      until.empty() ? "inactive" : "active until " + until});
+    }
+    context.out << columns(rows) << '\n';
+    return {};
+  }
+};
+
+}  // namespace
+
+std::unique_ptr<Command> make_protection_delete() { return std::make_unique<ProtectionDelete>(); }
+std::unique_ptr<Command> make_protection_list() { return std::make_unique<ProtectionList>(); }
+std::unique_ptr<Command> make_protection_set() { return std::make_unique<ProtectionSet>(); }
+
+}  // namespace discovery::cli

@@ -1,0 +1,337 @@
+#include "lib/cluster/state/kv_history.h"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "lib/cluster/state/settings.h"
+#include "lib/foundation/base/strings.h"
+#include "lib/model/kv/history.h"
+
+namespace discovery::state {
+namespace {
+
+using model::KeyVersion;
+
+/// Moves when a policy changes or versions are dropped without a write to their key.
+constexpr std::string_view kHistoryRow = "kv-history";
+/// The memory of a version's rows, without its key and value.
+constexpr std::size_t kVersionOverhead = 256;
+constexpr std::size_t kMaxExpiredAtOnce = 10'000;
+
+std::uint64_t bytes_of(const KeyVersion& version) {
+  return kVersionOverhead + 3 * version.entry->key().size() + version.entry->value().size();
+}
+
+/// No prefix starts with another, so no separator is needed.
+std::string version_row(std::string_view prefix, Index replaced, std::string_view key) {
+  constexpr unsigned kDigits = 16;
+  std::string row;
+  row.reserve(key.size() + kDigits);
+  row += prefix;
+  for (unsigned digit = kDigits; digit-- > 0;) row += static_cast<char>((replaced >> (4 * digit)) & 15U);
+  row += key.substr(prefix.size());
+  return row;
+}
+
+template <class State>
+const KeyVersion& stored_version(const State& state, const KvHistoryUsage& usage, Index replaced,
+                                 std::string_view key) {
+  return state.template table<VersionTable>().find(version_row(usage.policy.prefix, replaced, key))->value();
+}
+
+template <class State>
+const KeyVersion* oldest_version(const State& state, const KvHistoryUsage& usage) {
+  const KeyVersion* oldest = nullptr;
+  state.template table<VersionTable>().scan(usage.policy.prefix, [&](const VersionTable::Leaf& leaf) {
+    oldest = &leaf.value();
+    return false;
+  });
+  return oldest;
+}
+
+template <class State>
+bool oldest_has_expired(const State& state, const KvHistoryUsage& usage, model::LogTime now) {
+  const KeyVersion* oldest = oldest_version(state, usage);
+  return oldest != nullptr &&
+         now - oldest->replaced_time > std::chrono::floor<model::LogTime>(usage.policy.max_age);
+}
+
+template <class State>
+std::vector<Index> changes_of(const State& state, std::string_view key) {
+  std::vector<Index> changes;
+  if (const auto* leaf = state.template table<KeyChangeTable>().find(key)) {
+    changes.reserve(leaf->value().size() + 1);
+    changes.assign(leaf->value().begin(), leaf->value().end());
+  }
+  return changes;
+}
+
+/// `entry` is the key's, or null.
+template <class State>
+KeyVersion current_version(const State& state, const KvHistoryUsage* usage, std::string_view key,
+                           const model::KvEntry* entry, const std::vector<Index>& changes) {
+  KeyVersion version = entry != nullptr ? KeyVersion{model::KvEntryRef::share(entry)}
+                                        : model::absent_version(key, changes.empty() ? 0 : changes.back());
+  if (usage != nullptr && !changes.empty())
+    version.time = stored_version(state, *usage, changes.back(), key).replaced_time;
+  return version;
+}
+
+template <class Table>
+std::vector<std::string> row_keys(const Transaction& tx, std::string_view prefix) {
+  std::vector<std::string> keys;
+  tx.table<Table>().scan(prefix, [&](const typename Table::Leaf& leaf) { keys.emplace_back(leaf.key()); });
+  return keys;
+}
+
+void touch_history(Transaction& tx) {
+  tx.bump(kHistoryRow);
+  tx.touched().add(Topic::kKeyHistory);
+}
+
+/// Changes the versions under one policy. save() stores the resulting usage.
+class HistoryEditor {
+ public:
+  HistoryEditor(Transaction& tx, KvHistoryUsage usage) : tx_(tx), usage_(std::move(usage)) {}
+
+  void keep(std::string_view key, const model::KvEntry* before) {
+    std::vector<Index> changes = changes_of(tx_, key);
+    // States within a transaction were never visible.
+    if (!changes.empty() && changes.back() >= tx_.index()) return;
+    if (usage_.oldest_index == tx_.index()) return;  // this change alone exceeds max_bytes
+    KeyVersion version = current_version(tx_, &usage_, key, before, changes);
+    version.replaced_index = tx_.index();
+    version.replaced_time = log_time(tx_);
+    add(std::move(version), std::move(changes));
+    enforce_max_bytes();
+  }
+
+  void add(KeyVersion version, std::vector<Index> changes) {
+    const model::KvEntryRef entry = version.entry;
+    changes.push_back(version.replaced_index);
+    ++usage_.versions;
+    usage_.bytes += bytes_of(version);
+    tx_.put<VersionTable>(version_row(usage_.policy.prefix, changes.back(), entry->key()),
+                          std::move(version));
+    trim(entry->key(), std::move(changes), usage_.policy.max_versions);
+  }
+
+  /// Keeps the newest `count` versions of a key.
+  void trim(std::string_view key, std::vector<Index> changes, std::size_t count) {
+    const auto kept = changes.end() - static_cast<std::ptrdiff_t>(std::min(count, changes.size()));
+    for (auto change = changes.begin(); change != kept; ++change) {
+      const std::string row = version_row(usage_.policy.prefix, *change, key);
+      --usage_.versions;
+      usage_.bytes -= bytes_of(tx_.table<VersionTable>().find(row)->value());
+      tx_.erase<VersionTable>(row);
+    }
+    changes.erase(changes.begin(), kept);
+    if (changes.empty()) {
+      tx_.erase<KeyChangeTable>(key);
+    } else {
+      tx_.put<KeyChangeTable>(key, std::move(changes));
+    }
+  }
+
+  void trim_below(std::string_view prefix, std::size_t count) {
+    for (const std::string& key : row_keys<KeyChangeTable>(tx_, prefix))
+      trim(key, changes_of(tx_, key), count);
+  }
+
+  /// REQUIRES: there is a version.
+  void drop_oldest() {
+    const KeyVersion oldest = *oldest_version(tx_, usage_);
+    std::vector<Index> changes = changes_of(tx_, oldest.entry->key());
+    const std::size_t remaining = changes.size() - 1;
+    trim(oldest.entry->key(), std::move(changes), remaining);
+    usage_.oldest_index = std::max(usage_.oldest_index, oldest.replaced_index);
+    dropped_ = true;
+  }
+
+  void enforce_max_bytes() {
+    while (usage_.bytes > usage_.policy.max_bytes) drop_oldest();
+  }
+
+  void save() {
+    tx_.put<HistoryPolicyTable>(usage_.policy.prefix, usage_);
+    if (dropped_) touch_history(tx_);
+  }
+
+ private:
+  Transaction& tx_;
+  KvHistoryUsage usage_;
+  bool dropped_ = false;
+};
+
+/// The policies that cover any key which starts with `prefix`.
+std::vector<KvHistoryUsage> overlapping_policies(const Transaction& tx, std::string_view prefix) {
+  if (const KvHistoryUsage* usage = history_policy_of(tx, prefix)) return {*usage};
+  std::vector<KvHistoryUsage> below;
+  tx.table<HistoryPolicyTable>().scan(
+      prefix, [&](const HistoryPolicyTable::Leaf& leaf) { below.push_back(leaf.value()); });
+  return below;
+}
+
+Status enable_history(Transaction& tx, const KvHistoryPolicy& policy) {
+  KvHistoryUsage usage{.oldest_index = tx.index()};
+  if (const auto others = overlapping_policies(tx, policy.prefix); !others.empty()) {
+    usage = others.front();
+    if (usage.policy.prefix != policy.prefix) {
+      return invalid_argument("Prefix " + base::go_quote(policy.prefix) +
+                              " overlaps the history policy for " + base::go_quote(usage.policy.prefix));
+    }
+  } else if (tx.table<HistoryPolicyTable>().count() >= model::kMaxHistoryPolicies) {
+    return invalid_argument("history can be enabled for at most " +
+                            std::to_string(model::kMaxHistoryPolicies) + " prefixes");
+  }
+  const bool fewer = policy.max_versions < usage.policy.max_versions;
+  usage.policy = policy;
+  HistoryEditor editor(tx, std::move(usage));
+  if (fewer) editor.trim_below(policy.prefix, policy.max_versions);
+  editor.enforce_max_bytes();
+  editor.save();
+  return {};
+}
+
+void erase_history(Transaction& tx, std::string_view policy_prefix) {
+  tx.erase_prefix<VersionTable>(policy_prefix);
+  tx.erase_prefix<KeyChangeTable>(policy_prefix);
+}
+
+Status purge_history(Transaction& tx, std::string_view key, bool prefix) {
+  if (Status status = require_history(tx, key, prefix); !status.ok()) return status;
+  for (KvHistoryUsage& usage : overlapping_policies(tx, key)) {
+    if (prefix && usage.policy.prefix.starts_with(key)) {
+      erase_history(tx, usage.policy.prefix);
+      HistoryEditor(tx, {.policy = usage.policy, .oldest_index = tx.index()}).save();
+      continue;
+    }
+    HistoryEditor editor(tx, std::move(usage));
+    prefix ? editor.trim_below(key, 0) : editor.trim(key, changes_of(tx, key), 0);
+    editor.save();
+  }
+  return {};
+}
+
+}  // namespace
+
+Status history_disabled(std::string_view key) {
+  return invalid_argument("key history is not enabled for " + base::go_quote(key) +
+                          ": it starts with the prefix of no history policy");
+}
+
+void keep_version(Transaction& tx, std::string_view key, const model::KvEntry* before) {
+  const KvHistoryUsage* usage = history_policy_of(tx, key);
+  if (usage == nullptr) return;
+  HistoryEditor editor(tx, *usage);
+  editor.keep(key, before);
+  editor.save();
+}
+
+void keep_versions_below(Transaction& tx, std::string_view prefix) {
+  for (const KvHistoryUsage& usage : overlapping_policies(tx, prefix)) {
+    HistoryEditor editor(tx, usage);
+    tx.table<KvTable>().scan(std::max<std::string_view>(prefix, usage.policy.prefix),
+                             [&](const model::KvEntry& entry) { editor.keep(entry.key(), &entry); });
+    editor.save();
+  }
+}
+
+Status change_history(Transaction& tx, const model::HistoryCommand& command) {
+  const std::string& name = command.policy.prefix;
+  touch_history(tx);
+  if (command.verb == model::HistoryVerb::kEnable) return enable_history(tx, command.policy);
+  if (command.verb != model::HistoryVerb::kDisable)
+    return purge_history(tx, name, command.verb == model::HistoryVerb::kPurgePrefix);
+  // An error, or a mistyped prefix would suggest that old secrets are gone.
+  if (!tx.erase<HistoryPolicyTable>(name))
+    return invalid_argument("there is no history policy with the prefix " + base::go_quote(name));
+  erase_history(tx, name);
+  return {};
+}
+
+bool has_expired_versions(const Snapshot& snapshot, model::LogTime now) {
+  bool expired = false;
+  snapshot.table<HistoryPolicyTable>().scan("", [&](const HistoryPolicyTable::Leaf& leaf) {
+    expired = expired || oldest_has_expired(snapshot, leaf.value(), now);
+  });
+  return expired;
+}
+
+void expire_versions(Transaction& tx, model::LogTime now) {
+  std::size_t left = kMaxExpiredAtOnce;
+  for (const KvHistoryUsage& usage : overlapping_policies(tx, "")) {
+    if (!oldest_has_expired(tx, usage, now)) continue;
+    HistoryEditor editor(tx, usage);
+    for (; left > 0 && oldest_has_expired(tx, usage, now); --left) editor.drop_oldest();
+    editor.save();
+  }
+}
+
+bool put_back(Transaction& tx, KeyVersion version) {
+  const KvHistoryUsage* usage = history_policy_of(tx, version.entry->key());
+  std::vector<Index> changes = changes_of(tx, version.entry->key());
+  if (usage == nullptr || version.replaced_index <= (changes.empty() ? 0 : changes.back())) return false;
+  HistoryEditor editor(tx, *usage);
+  editor.add(std::move(version), std::move(changes));
+  editor.save();
+  return true;
+}
+
+model::KeyVersions versions_of(const Snapshot& snapshot, std::string_view key) {
+  const KvHistoryUsage* usage = history_policy_of(snapshot, key);
+  const std::vector<Index> changes = changes_of(snapshot, key);
+  model::KeyVersions versions{
+      current_version(snapshot, usage, key, snapshot.table<KvTable>().find(key), changes)};
+  for (std::size_t at = changes.size(); usage != nullptr && at > 0; --at)
+    versions.push_back(stored_version(snapshot, *usage, changes[at - 1], key));
+  return versions;
+}
+
+KeyVersion version_at(const Snapshot& snapshot, std::string_view key, Index index) {
+  const KvHistoryUsage* usage = history_policy_of(snapshot, key);
+  const std::vector<Index> changes = changes_of(snapshot, key);
+  const auto next = std::upper_bound(changes.begin(), changes.end(), index);
+  if (usage != nullptr && next != changes.end()) return stored_version(snapshot, *usage, *next, key);
+  return current_version(snapshot, usage, key, snapshot.table<KvTable>().find(key), changes);
+}
+
+Evaluation read_versions(const model::ListKeyVersions& query, const Snapshot& snapshot) {
+  Evaluation result{model::KeyVersions{}, {snapshot.index(kHistoryRow)}, {}};
+  auto& rows = std::get<model::KeyVersions>(result.value);
+  const auto take = [&](std::string_view key) {
+    for (KeyVersion& version : versions_of(snapshot, key)) {
+      if (version.index() == 0) continue;
+      result.index.fixed = std::max(result.index.fixed, version.index());
+      if (query.keys_only) {
+        version.entry =
+            model::KvEntry::make(key, {}, {.flags = version.entry->flags(), .modify_index = version.index()});
+      }
+      rows.push_back(std::move(version));
+      if (query.keys_only) break;
+    }
+  };
+  if (query.prefix) {
+    snapshot.table<KeyChangeTable>().scan(query.key,
+                                          [&](const KeyChangeTable::Leaf& leaf) { take(leaf.key()); });
+  } else if (history_policy_of(snapshot, query.key) != nullptr) {
+    take(query.key);
+  }
+  result.touched.add(query.prefix ? Topic::kKeyPrefix : Topic::kKey, query.key);
+  result.touched.add(Topic::kKeyHistory);
+  return result;
+}
+
+Evaluation read_history_policies(const Snapshot& snapshot) {
+  Evaluation result{model::HistoryPolicies{}, {snapshot.index(kHistoryRow), IndexRule::kKv}, {}};
+  snapshot.table<HistoryPolicyTable>().scan("", [&](const HistoryPolicyTable::Leaf& leaf) {
+    std::get<model::HistoryPolicies>(result.value).push_back(leaf.value());
+  });
+  result.touched.add(Topic::kKeyPrefix);
+  result.touched.add(Topic::kKeyHistory);
+  return result;
+}
+
+}  // namespace discovery::state

@@ -1,0 +1,101 @@
+#include "lib/cluster/state/settings.h"
+
+#include <charconv>
+#include <cstdint>
+
+#include "lib/cluster/state/kv_history.h"
+#include "lib/cluster/state/protection.h"
+#include "lib/foundation/codec/msgpack.h"
+#include "lib/model/kv/history.h"
+#include "lib/model/log/settings.h"
+
+namespace discovery::state {
+namespace {
+
+constexpr std::string_view kSavedOldestIndex = "oldest-index";
+constexpr std::string_view kSavedVersion = "version";
+constexpr std::string_view kSavedLapse = "lapse";
+
+/// A lapse, or the oldest index of a history policy.
+struct SavedMoment {
+  std::string row;
+  Index index = 0;
+  std::uint32_t time = 0;
+};
+template <class Archive, codec::Described<SavedMoment> R>
+void describe(Archive& archive, R& saved) {
+  archive.field("Row", saved.row);
+  archive.field("Index", saved.index);
+  archive.field("Time", saved.time);
+}
+
+bool put_back_derived(Transaction& tx, std::string_view kind, std::string_view data) {
+  if (kind == kSavedVersion) {
+    model::KeyVersionForm form;
+    return codec::from_msgpack(data, form).ok() && put_back(tx, to_row(form));
+  }
+  SavedMoment saved;
+  if (!codec::from_msgpack(data, saved).ok()) return false;
+  if (kind == kSavedLapse) {
+    tx.put<LapseTable>(saved.row, Lapse{saved.index, model::LogTime(saved.time)});
+    return true;
+  }
+  const auto* policy = tx.table<HistoryPolicyTable>().find(saved.row);
+  if (kind != kSavedOldestIndex || policy == nullptr) return false;
+  KvHistoryUsage usage = policy->value();
+  usage.oldest_index = saved.index;
+  tx.put<HistoryPolicyTable>(saved.row, std::move(usage));
+  return true;
+}
+
+}  // namespace
+
+model::LogTime log_time(const Transaction& tx) {
+  std::uint32_t seconds = 0;
+  if (const auto* leaf = tx.table<SystemMetadataTable>().find(model::kClockKey)) {
+    const std::string& text = leaf->value().value;
+    std::from_chars(text.data(), text.data() + text.size(), seconds);
+  }
+  return model::LogTime(seconds);
+}
+
+Status apply_setting(Transaction& tx, const model::SystemMetadataCommand& entry) {
+  if (const auto history = to_history_command(entry)) return change_history(tx, *history);
+  if (const auto protection = to_protection_command(entry)) return change_protection(tx, *protection);
+  if (entry.key == model::kClockKey) {
+    expire_versions(tx, log_time(tx));
+    expire_lapses(tx, log_time(tx));
+  }
+  return {};
+}
+
+void restore_setting(Transaction& tx, const model::SystemMetadataCommand& entry) {
+  // This fails only for a policy that the cluster refused and that an older server stored anyway.
+  if (!apply_setting(tx, entry).ok()) tx.erase<SystemMetadataTable>(entry.key);
+}
+
+void save_derived_rows(const Snapshot& snapshot,
+                       const std::function<bool(std::string_view kind, std::string data)>& write) {
+  const auto save = [&](std::string_view kind, const auto& row) {
+    std::string data;
+    codec::append_msgpack(data, row);
+    return write(kind, std::move(data));
+  };
+  snapshot.table<HistoryPolicyTable>().scan("", [&](const HistoryPolicyTable::Leaf& leaf) {
+    return save(kSavedOldestIndex, SavedMoment{std::string(leaf.key()), leaf.value().oldest_index});
+  });
+  snapshot.table<VersionTable>().scan(
+      "", [&](const VersionTable::Leaf& leaf) { return save(kSavedVersion, leaf.value()); });
+  snapshot.table<LapseTable>().scan("", [&](const LapseTable::Leaf& leaf) {
+    return save(kSavedLapse, SavedMoment{std::string(leaf.key()), leaf.value().index,
+                                         static_cast<std::uint32_t>(leaf.value().time.count())});
+  });
+}
+
+Status restore_derived_row(Transaction& tx, std::string_view kind, std::string_view data) {
+  if (data.empty()) return {};  // the snapshot has passed through an older server
+  if (put_back_derived(tx, kind, data)) return {};
+  return {Code::kDataLoss, "damaged snapshot: invalid record of key history or protection"};
+}
+
+}  // namespace discovery::state

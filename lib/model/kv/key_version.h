@@ -1,0 +1,26 @@
+#pragma once
+
+#include <chrono>
+
+#include <discovery/types.h>
+
+#include "lib/model/kv/kv_entry.h"
+
+namespace discovery::model {
+
+/// A time that the leader wrote to the log, since the Unix epoch; 0: unknown.
+using LogTime = std::chrono::seconds;
+
+/// The state of a key from one change to the next. It shares the entry that the KV table held.
+struct KeyVersion {
+  KvEntryRef entry;  ///< never null; of a deleted key it has only the name and the index
+  bool deleted = false;
+  LogTime time{};
+  Index replaced_index = 0;  ///< 0: this is the current state
+  LogTime replaced_time{};
+
+  /// Of the write or deletion; 0: the key has been absent for as long as the history reaches.
+  Index index() const { return entry->modify_index(); }
+};
+
+}  // namespace discovery::model

@@ -1,0 +1,34 @@
+#pragma once
+
+/// \file
+/// Key history and protection in the log. Their commands are logged as system metadata, which Consul and
+/// earlier releases store without interpreting it. Pure.
+
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "lib/model/command.h"
+#include "lib/model/kv/key_version.h"
+
+namespace discovery::model {
+
+/// Holds the leader's time in seconds. The state machine has no other clock.
+inline constexpr std::string_view kClockKey = "discovery/clock";
+
+SystemMetadataCommand to_metadata(const HistoryCommand& command);
+SystemMetadataCommand to_metadata(const ProtectionCommand& command);
+
+/// \name The inverse; nothing if the entry is not a valid command of that kind
+/// @{
+std::optional<HistoryCommand> to_history_command(const SystemMetadataCommand& entry);
+std::optional<ProtectionCommand> to_protection_command(const SystemMetadataCommand& entry);
+/// @}
+
+/// \name RFC 3339; an unknown time is empty
+/// @{
+std::string format_log_time(LogTime time);
+LogTime parse_log_time(std::string_view text);
+/// @}
+
+}  // namespace discovery::model

@@ -1,0 +1,147 @@
+#!/usr/bin/env python3
+"""Key history, protection thresholds and check expectations through a client agent, while servers are killed.
+
+    tests/e2e/history_and_protection.py [OLD...]
+
+Each OLD is Consul or an earlier discoveryd. It joins as a server and must read the log and a snapshot.
+"""
+
+import base64
+import json
+import os
+import subprocess
+import sys
+
+from agent import DAEMON
+from sandbox import SERVERS, call, healthy_leader, run, start_agent, start_server, wait_for
+
+CLIENT = "127.0.0.1"
+OLD_PROGRAMS = [os.path.abspath(path) for path in sys.argv[1:]]
+CHECK = """-hcl=check {
+  name = "missing" http = "http://127.0.0.1:8500/v1/agent/service/none" interval = "1s"
+  expected_status = [404] expected_body = "unknown service"
+}"""
+
+
+def cli(arguments, data=None, code=0):
+    done = subprocess.run([DAEMON, *arguments.split()], input=data, capture_output=True, text=True, check=False)
+    assert done.returncode == code, done
+    return done.stdout + done.stderr
+
+
+def dig(kind):
+    command = ["dig", "+short", "+tcp", f"@{CLIENT}", "-p8600", "web.service.consul", kind]
+    return sorted(subprocess.run(command, capture_output=True, text=True, check=False).stdout.splitlines())
+
+
+def report(numbers, status):
+    for number in numbers:
+        assert call(CLIENT, "catalog/register", {
+            "Node": f"n{number}", "Address": f"192.0.2.{number}", "Service": {"Service": "web"},
+            "Check": {"Name": "db", "ServiceID": "web", "Status": status}})
+
+
+def check_protected():
+    wait_for("protected addresses", lambda: dig("A") == ["192.0.2.7", "192.0.2.8", "192.0.2.9"])
+    assert [record.split()[1] for record in dig("SRV")] == ["1"] * 3
+    assert dig("TXT") == ['"protection=active"']
+    rows = call(CLIENT, "health/service/web?passing")
+    assert [(row.get("Protected"), row["Checks"][0]["Status"]) for row in rows] == [
+        (True, "critical"), (True, "critical"), (None, "passing")]
+    assert "active until" in cli("protection list")
+
+
+def check_one_key():
+    for value in ("old", "new"):
+        cli(f"kv put app/key {value}")
+    new, old = (version["Index"] for version in call(CLIENT, "kv-history/versions/app/key"))
+    assert cli(f"kv history -at={old} app/key") == "old\n"
+    diff = call(CLIENT, "kv-history/diff/app/key")
+    assert "\n-old\n" in diff and diff in cli("kv history -diff app/key")
+    assert "409" in cli(f"kv rollback -modify-index={old} app/key", code=1)
+    assert call(CLIENT, "kv-history/versions/app/key?recursive") is None
+    assert "1 set" in cli("kv rollback -dry-run app/key")
+    cli(f"kv rollback -to={old} -modify-index={new} app/key")
+    assert cli("kv get app/key") == "old\n"
+    cli("kv purge-history app/key")
+    assert "new" not in cli("kv history app/key")
+
+
+def check_checks():
+    wait_for("the expected 404", lambda: call(CLIENT, "agent/checks")["missing"]["Status"] == "passing")
+    call(CLIENT, "agent/check/register", {"Name": "ttl", "TTL": "1h"})
+    for verb in ("pass", "fail", "pass", "fail", "pass"):
+        assert "Flapping" not in call(CLIENT, "agent/check/ttl/history")
+        call(CLIENT, f"agent/check/{verb}/ttl", {})
+    assert call(CLIENT, "agent/check/ttl/history")["Flapping"]
+
+
+def check_old_server(program, name, address):
+    process = start_agent(name, address, "-server", "-hcl=disable_update_check = true", program=program)
+    healthy_leader((*SERVERS, address))
+    for command in ("kv history-policy set other/", "protection set -threshold=1 db"):
+        assert "needs feature level 3" in cli(command, code=1)
+    cli("kv delete -recurse app/tree/")
+    cli("kv rollback -recurse app/tree/")
+    wait_for("equal keys", lambda: call(address, "kv/?recurse&stale") == call(CLIENT, "kv/?recurse"))
+    cli(f"snapshot save -stale -http-addr={address}:8500 {name}.snap")
+    cli(f"leave -http-addr={address}:8500")
+    process.wait()
+    healthy_leader()
+
+
+def scenario():
+    servers = {address: start_server(address) for address in SERVERS}
+    start_agent("client", CLIENT, CHECK)
+    leader = healthy_leader()
+    wait_for("the client", lambda: call(CLIENT, "status/leader"))
+    tree = [{"key": f"app/tree/{n}", "flags": n, "value": base64.b64encode(b"\xff%d" % n).decode()} for n in range(1000)]
+    cli("kv import -", json.dumps(tree))
+    exported = cli("kv export app/tree/")
+    cli("kv history-policy set -max-versions=50 app/")
+    cli("kv history-policy set -max-age=1h app/")
+    assert cli("kv history-policy list").splitlines()[1].split()[:3] == ["app/", "50", "1h0m0s"]
+    cli("protection set -threshold=0.3 web")
+    report(range(10), "passing")
+    assert dig("TXT") == []
+    report(range(9), "critical")
+    check_protected()
+    check_one_key()
+    check_checks()
+
+    cli("kv delete -recurse app/tree/")
+    servers[leader].kill()
+    servers[leader].wait()
+    wait_for("a new leader", lambda: call(CLIENT, "kv/probe", 1))
+    assert "1000 set, 0 deleted" in cli("kv rollback -recurse app/tree/")
+    assert cli("kv export app/tree/") == exported
+
+    history = cli("kv history -recurse app/")
+    for process in servers.values():
+        process.kill()
+        process.wait()
+    for address in SERVERS:
+        start_server(address)
+    healthy_leader()
+    wait_for("the restart", lambda: call(CLIENT, "kv/probe", 2))
+    assert cli("kv history -recurse app/") == history
+    cli("snapshot save saved.snap")
+    for number, program in enumerate(OLD_PROGRAMS):
+        check_old_server(program, f"by-log{number}", f"127.0.1.{number + 1}")
+
+    cli("kv history-policy delete app/")
+    cli("protection delete web")
+    wait_for("the end of protection", lambda: dig("A") == ["192.0.2.9"])
+    cli("snapshot restore saved.snap")
+    assert cli("kv history -recurse app/") == history
+    check_protected()
+    for number, program in enumerate(OLD_PROGRAMS):
+        check_old_server(program, f"by-snapshot{number}", f"127.0.2.{number + 1}")
+    for number in range(len(OLD_PROGRAMS)):
+        cli(f"snapshot restore by-snapshot{number}.snap")
+        assert [(row["MaxVersions"], row["Versions"]) for row in call(CLIENT, "kv-history/policies")] == [(50, 0)]
+        assert cli("kv export app/tree/") == exported
+
+
+if __name__ == "__main__":
+    run(scenario)
