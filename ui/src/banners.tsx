@@ -13,6 +13,7 @@ import { timeOfDay } from "./words";
 
 const TITLES: Record<Outage["cause"], string> = {
   agent: "The connection to the agent is lost.",
+  timeout: `The agent or the servers of ${datacenter} are not responding.`,
   servers: `The servers of ${datacenter} are unreachable.`,
   leader: `No leader in ${datacenter} is reachable. Writes fail and health is not updated.`,
   token: "Your token was rejected. It may have expired or been deleted.",

@@ -44,7 +44,7 @@ class Poller implements Polled<unknown> {
   async refresh() {
     this.request?.abort();
     const request = (this.request = new AbortController());
-    const timer = setTimeout(() => request.abort(), TIMEOUT_MS);
+    const timer = setTimeout(() => request.abort("timeout"), TIMEOUT_MS);
     const update = await this.load(request.signal).then(
       ({ value, filtered = false }) => ({ value, filtered, ready: true, error: null, due: Date.now() + this.intervalMs }),
       (error) => ({ error: message(error), due: error instanceof Refusal && error.status === 403 ? Date.now() + SLOW_MS : 0 }),
@@ -87,9 +87,12 @@ function tick() {
 setInterval(tick, TICK_MS);
 document.addEventListener("visibilitychange", tick);
 
-// The delay merges the writes of a batch.
 let pending = 0;
-afterWrite.add(() => {
+
+/** Reads everything again. The delay merges the writes of a batch. */
+export function refreshAll() {
   clearTimeout(pending);
   pending = window.setTimeout(() => pollers.forEach((poller) => poller.refresh()), 100);
-});
+}
+
+afterWrite.add(refreshAll);

@@ -23,8 +23,6 @@ export interface Version {
 }
 
 export interface Rollback {
-  To: number;
-  Index: number;
   Set: string[] | null;
   Deleted: string[] | null;
 }

@@ -1,7 +1,7 @@
 // Rolls a whole folder back, after a dry run has shown which keys change.
 
 import { h, Component } from "preact";
-import { message, put } from "../api";
+import { call, message, put } from "../api";
 import { Problem, Waiting, Words, say } from "../parts";
 import { Checkbox, FormDialog, Select } from "../widgets/form";
 import { plural } from "../words";
@@ -10,6 +10,7 @@ import type { Rollback, Version } from "./api";
 
 const MAX_POINTS = 100;
 const MAX_KEYS_SHOWN = 20;
+const MAX_BATCH_GAP_MS = 5000;
 
 interface Choice {
   /** The index of the first change to undo. */
@@ -17,29 +18,44 @@ interface Choice {
   partial: boolean;
 }
 
+/** `index` was read before the dry run, so any change that the plan does not show fails the check-and-set. */
+type Plan = Rollback & { index: string | null };
+
 function affected(verb: string, keys: string[]) {
   return <Words title={`${plural(keys.length, "key")} to ${verb}`} words={keys.length > MAX_KEYS_SHOWN ? [...keys.slice(0, MAX_KEYS_SHOWN), "…"] : keys} />;
 }
 
+/** A large folder is deleted in several transactions, which count as one change here. */
+function startOfLatestChange(changes: Version[]) {
+  const continues = (newer: Version, older?: Version) => newer.Deleted && older?.Deleted && Date.parse(newer.Time ?? "") - Date.parse(older.Time ?? "") <= MAX_BATCH_GAP_MS;
+  return changes.find((change, i) => !continues(change, changes[i + 1]))!.Index;
+}
+
 /** `changes` holds the latest change of each key, newest first. */
-export class FolderRollback extends Component<{ folder: string; changes: Version[]; onClose: () => void }, { choice?: Choice; plan?: Rollback; error?: string }> {
+export class FolderRollback extends Component<{ folder: string; changes: Version[]; onClose: () => void }, { choice?: Choice; plan?: Plan; error?: string }> {
   componentDidMount() {
-    this.preview({ before: this.props.changes[0].Index, partial: false });
+    this.preview({ before: startOfLatestChange(this.props.changes), partial: false });
   }
 
   private request({ before, partial }: Choice, parameter: string) {
     return put<Rollback>(`${historyPath("rollback", this.props.folder)}?recurse&to=${before - 1}${partial ? "&partial" : ""}&${parameter}`);
   }
 
+  private async plan(choice: Choice): Promise<Plan> {
+    const listing = await call("GET", historyPath("versions", this.props.folder) + "?recurse&keys");
+    await listing.body?.cancel();
+    return { ...(await this.request(choice, "dry-run")), index: listing.headers.get("X-Consul-Index") };
+  }
+
   private async preview(choice: Choice) {
     this.setState({ choice, plan: undefined, error: "" });
-    const result = await this.request(choice, "dry-run").then((plan) => ({ plan }), (error) => ({ error: message(error) }));
+    const result = await this.plan(choice).then((plan) => ({ plan }), (error) => ({ error: message(error) }));
     if (this.state.choice === choice) this.setState(result);
   }
 
-  private async apply(choice: Choice, plan: Rollback) {
+  private async apply(choice: Choice, plan: Plan) {
     try {
-      await this.request(choice, "cas=" + plan.Index);
+      await this.request(choice, "cas=" + plan.index);
       say("Folder rolled back");
     } catch (error) {
       await this.preview(choice);
@@ -50,7 +66,7 @@ export class FolderRollback extends Component<{ folder: string; changes: Version
   render() {
     const { folder, changes, onClose } = this.props;
     const { choice, plan, error } = this.state;
-    const points = [...new Map(changes.map((change) => [String(change.Index), `Index ${change.Index}, ${timeOf(change)}`]))].slice(0, MAX_POINTS);
+    const points = [...new Map(changes.map((change) => [String(change.Index), `Index ${change.Index}, ${timeOf(change)}`]))].filter(([index], i) => i < MAX_POINTS || Number(index) === choice?.before);
     return (
       <FormDialog title={`Roll back ${folder || "all keys"}`} verb="Roll back" onClose={onClose} onSubmit={choice && plan && (() => this.apply(choice, plan))}>
         {choice && <Select label="To the state before" value={String(choice.before)} options={points} onText={(index) => this.preview({ ...choice, before: Number(index) })} />}

@@ -48,7 +48,8 @@ export class KeyHistory extends View<{ name: string }, State> {
     const { name } = this.props;
     const { limit = PAGE_SIZE, rollback } = this.state;
     const polled = this.read<Version[]>(historyPath("versions", name) + "?stale");
-    const versions = polled.value ?? [];
+    // The oldest version may only record that the key did not exist yet.
+    const versions = (polled.value ?? []).filter((version, i, all) => !version.Deleted || i < all.length - 1);
     const writable = this.can("key", "write", name);
     const item = (version: Version, i: number) => (
       <li key={version.Index}>

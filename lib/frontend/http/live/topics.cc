@@ -227,7 +227,7 @@ void fill_service(Table& table, const Source& source) {
   if (instances == nullptr) return;
   for (const model::CheckServiceNode& row : *instances) {
     Stamp stamp;
-    stamp.add(row.node->index.modify).add(row.service->index.modify);
+    stamp.add(row.node->index.modify).add(row.service->index.modify).add(row.is_protected ? 1 : 0);
     for (const model::CheckPtr& check : row.checks) stamp.add(check->index.modify);
     std::string* json = table.row(row.node->name + "/" + row.service->id, stamp.value());
     if (json == nullptr) continue;
@@ -235,6 +235,7 @@ void fill_service(Table& table, const Source& source) {
     writer.begin_object();
     writer.field("Node", row.node);
     writer.field("Service", row.service);
+    writer.field("Protected", row.is_protected, {.omit_empty = true});
     writer.field("Checks", row.checks);
     write_since(writer, source, row.checks);
     writer.end_object();
