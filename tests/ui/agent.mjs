@@ -7,7 +7,7 @@ import net from "node:net";
 import { once } from "node:events";
 import { setTimeout as pause } from "node:timers/promises";
 
-const DAEMON = new URL(`../../build/${process.env.DISCOVERY_PRESET ?? "quick"}/discoveryd`, import.meta.url).pathname;
+export const DAEMON = new URL(`../../build/${process.env.DISCOVERY_PRESET ?? "quick"}/discoveryd`, import.meta.url).pathname;
 const PATIENCE_MS = 20_000;
 
 async function freePort() {

@@ -1,32 +1,18 @@
 // The web interface in a real browser, against a real agent.
-//   node browser.mjs [part of a test's name]
-//   node browser.mjs --screenshots FOLDER    pictures of all pages, for people to look at
+//   tests/ui/run [part of a test's name]
+//   tests/ui/run --screenshots FOLDER    pictures of all pages, for people to look at
 
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { createRequire } from "node:module";
+import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { Agent, slowWay } from "./agent.mjs";
 import { each, fill, fillMany } from "./data.mjs";
-
-const require = createRequire(new URL("../../ui/package.json", import.meta.url));
-const { chromium } = require("playwright-core");
-const axe = readFileSync(require.resolve("axe-core/axe.min.js"), "utf8");
-
-const browser = await chromium.launch({ executablePath: process.env.CHROMIUM ?? "/usr/bin/chromium", args: ["--no-sandbox"] });
-const complaints = []; // what the browser's console has said
+import { axe, browser, complaints, openUrl, results, runTests } from "./harness.mjs";
+import { runSecuredTests, takeSecuredScreenshots } from "./secured/suite.mjs";
 
 /** A window of its own, at an address behind the datacenter. */
-async function open(port, path, options = {}) {
-  const context = await browser.newContext({ viewport: { width: 1280, height: 800 }, ...options });
-  const page = await context.newPage();
-  page.setDefaultTimeout(8000);
-  page.on("console", (message) => ["error", "warning"].includes(message.type()) && complaints.push(`${path}: ${message.text()}`));
-  page.on("pageerror", (error) => complaints.push(`${path}: ${error.stack}`));
-  await page.goto(`http://127.0.0.1:${port}/ui/dc1/${path}`);
-  return page;
-}
+const open = (port, path, options) => openUrl(`http://127.0.0.1:${port}/ui/dc1/${path}`, options);
 const close = (page) => page.context().close();
 const sees = (page, text) => page.getByText(text, { exact: false }).first().waitFor();
 
@@ -67,7 +53,7 @@ const tests = {
     const broke = await timeToSee(page, "PUT", "/v1/agent/check/fail/canary-ttl?note=out+of+seed", "", ".checks pre", "out of seed");
     await page.getByRole("link", { name: /canary.*check/i }).click();
     await sees(page, "passing → critical");
-    const healed = await timeToSee(page, "PUT", "/v1/agent/check/pass/canary-ttl", "", ".timeline", "critical → healthy");
+    const healed = await timeToSee(page, "PUT", "/v1/agent/check/pass/canary-ttl", "", ".timeline", "critical → passing");
     console.log(`  seen after ${[added, broke, healed].map((ms) => ms.toFixed(0)).join(", ")} ms`);
     assertTiming(Math.min(added, broke, healed) < 100);
     assertTiming(Math.max(added, broke, healed) < 1000); // a machine may be busy for a moment
@@ -218,9 +204,9 @@ const tests = {
     const page = await open(agent.port, "cluster");
     await sees(page, "leader");
     await sees(page, "alive");
-    const before = await page.locator("td.numbers").last().textContent();
+    const before = await page.locator('[data-label="Last index"]').textContent();
     await agent.put("/v1/kv/moves-the-log", "x");
-    await page.waitForFunction((before) => document.querySelectorAll("td.numbers")[1].textContent !== before, before);
+    await page.waitForFunction((before) => document.querySelector('[data-label="Last index"]').textContent !== before, before);
     await close(page);
   },
 
@@ -265,9 +251,9 @@ const tests = {
         for (const [label, text] of Object.entries(fields)) await page.getByLabel(label).fill(text);
         await press(button);
       };
-      await enter({ "The secret": "wrong" }, "Log in");
+      await enter({ "Token (secret ID)": "wrong" }, "Log in");
       await sees(page, "ACL not found");
-      await enter({ "The secret": root }, "Log in");
+      await enter({ "Token (secret ID)": root }, "Log in");
       await sees(page, "acl:write");
       await press("New policy");
       await page.getByLabel("Name", { exact: true }).fill("web");
@@ -275,7 +261,7 @@ const tests = {
       await press("New role");
       await page.getByLabel("Name", { exact: true }).fill("passing");
       await press("Save");
-      for (const name of ["Edit passing", "Delete", "Delete for good", "New token"]) await press(name);
+      for (const name of ["Edit passing", "Delete", "Confirm delete", "New token"]) await press(name);
       await enter({ Description: "deploy", Policies: "web" }, "Save");
       const secret = await page.locator("dialog pre").textContent();
       await press("Close");
@@ -286,8 +272,8 @@ const tests = {
       await page.evaluate(axe);
       assert.deepEqual((await page.evaluate(() => window.axe.run())).violations.map(({ id }) => id), []);
       await press("Log out");
-      await enter({ "The secret": secret }, "Log in");
-      await page.getByLabel("What may I do").fill("web");
+      await enter({ "Token (secret ID)": secret }, "Log in");
+      await page.getByLabel("Check permissions").fill("web");
       await sees(page, "service:write");
       assert.equal(await page.getByRole("button", { name: "New token" }).count(), 0);
       assert(page.url().endsWith("/acls"));
@@ -330,7 +316,7 @@ const tests = {
     const [bytes, painted, told, floor] = [Math.max(...pages.map((one) => one.bytes)), least(pages, "painted"), least(pages, "told"), least(plain, "painted")];
     console.log(`  ${(bytes / 1024).toFixed(1)} KiB, painted after ${painted.toFixed(0)} ms, with what the agent says after ${told.toFixed(0)} ms; one word: ${floor.toFixed(0)} ms`);
     assert(bytes < 120 * 1024);
-    assert(painted < Math.max(150, 2 * floor + 75)); // a busy machine slows both down
+    assertTiming(painted < Math.max(150, 2 * floor + 75)); // a busy machine slows both down
   },
 
   async "the agent is lost, and had again"(agent) {
@@ -443,27 +429,15 @@ async function takeScreenshots(folder) {
   }
 }
 
-let failed = 0;
 if (process.argv[2] === "--screenshots") {
+  await takeSecuredScreenshots(process.argv[3]);
   await takeScreenshots(process.argv[3]);
 } else {
-  const chosen = Object.entries(tests).filter(([name]) => name.includes(process.argv[2] ?? ""));
   const agent = await Agent.start();
-  for (const [name, test] of chosen) {
-    const begun = Date.now();
-    complaints.length = 0;
-    try {
-      await test(agent);
-      assert.deepEqual(complaints, [], "the console is to be silent");
-      console.log(`ok      ${name} (${Date.now() - begun} ms)`);
-    } catch (error) {
-      ++failed;
-      console.log(`FAILED  ${name}\n${error.stack}\n${complaints.join("\n")}`);
-      for (const context of browser.contexts()) await context.close();
-    }
-  }
+  await runTests(tests, agent);
   await agent.kill();
-  console.log(`${chosen.length - failed} passed, ${failed} failed`);
+  await runSecuredTests();
+  console.log(`${results.passed} passed, ${results.failed} failed`);
 }
 await browser.close();
-process.exit(failed ? 1 : 0);
+process.exit(results.failed ? 1 : 0);
