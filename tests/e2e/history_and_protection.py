@@ -44,7 +44,7 @@ def report(numbers, status):
 def check_protected():
     wait_for("protected addresses", lambda: dig("A") == ["192.0.2.7", "192.0.2.8", "192.0.2.9"])
     assert [record.split()[1] for record in dig("SRV")] == ["1"] * 3
-    assert dig("TXT") == ['"protection=active"']
+    assert dig("TXT") == ['"protection=active"', *dig("A")]
     rows = call(CLIENT, "health/service/web?passing")
     assert [(row.get("Protected"), row["Checks"][0]["Status"]) for row in rows] == [
         (True, "critical"), (True, "critical"), (None, "passing")]
@@ -103,7 +103,7 @@ def scenario():
     assert cli("kv history-policy list").splitlines()[1].split()[:3] == ["app/", "50", "1h0m0s"]
     cli("protection set -threshold=0.3 web")
     report(range(10), "passing")
-    assert dig("TXT") == []
+    assert dig("TXT") == dig("A")
     report(range(9), "critical")
     check_protected()
     check_one_key()

@@ -200,10 +200,10 @@ Reply Builder::service_reply(const Step& step, const ServiceLookup& lookup) {
       step, {*std::get_if<HealthyInstances>(&instances), lookup.peer.empty() ? lookup.datacenter : "",
              zone_.service_ttl(lookup.service), lookup.port_name});
   const HealthyInstances& found = *std::get_if<HealthyInstances>(&instances);
-  // Only for TXT, so that the mark displaces no address from a packet. A CNAME allows no other record.
+  // Only for TXT, so that the mark displaces nothing from an A or SRV answer. A CNAME allows no other record.
   if (step.type == Type::kTxt && reply.fixed.empty() &&
       std::any_of(found.begin(), found.end(), [](const auto* instance) { return instance->is_protected; })) {
-    reply = {};
+    reply.authority.clear();
     reply.fixed.push_back({step.name, Type::kTxt, kClassInternet, zone_.service_ttl(lookup.service),
                            Txt{{"protection=active"}}});
   }
