@@ -128,7 +128,7 @@ class LoggedExchange final : public http1::Exchange {
                  .datacenter = params.has("dc") ? std::string(params.get("dc")) : context_.options.datacenter,
                  .timeout = std::chrono::seconds(1)};
     context_.backend.query(own, read).then(
-        [this, lacking, cure, where = read.call.datacenter,
+        [this, self = std::unique_ptr<LoggedExchange>(this), lacking, cure, where = read.call.datacenter,
          response = std::move(response)](const Result<model::Answer>& answer) mutable {
           const auto* records = answer.ok() ? std::get_if<model::AclRecords>(&answer->value()) : nullptr;
           if (records != nullptr && !records->empty()) {
@@ -142,7 +142,7 @@ class LoggedExchange final : public http1::Exchange {
                             {"denied_by", why},
                             {"would_allow", acl::to_string(cure)}});
           }
-          pass_on(std::move(response));
+          self.release()->pass_on(std::move(response));
         });
   }
 
