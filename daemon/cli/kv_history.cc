@@ -32,7 +32,7 @@ void add_optional_number(FlagSet& flags, const FlagText& text, std::optional<Ind
   flags.add(text, false, [&target](const std::string& value) {
     const auto parsed = base::parse_go_uint(value);
     if (parsed.ok()) target = *parsed;
-    return parsed.status();
+    return parsed.ok() ? Status() : invalid_argument("expected a whole number");
   });
 }
 

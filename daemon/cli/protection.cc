@@ -2,12 +2,14 @@
 
 #include "lib/model/catalog/protection.h"
 
+#include <cmath>
 #include <string>
 #include <vector>
 
 #include "daemon/cli/commands.h"
 #include "daemon/cli/format.h"
 #include "daemon/cli/request_command.h"
+#include "lib/foundation/base/go_number.h"
 #include "lib/foundation/codec/json_writer.h"
 
 namespace discovery::cli {
@@ -38,11 +40,13 @@ class ProtectionSet final : public RequestCommand {
                 if (parsed.ok()) policy_.max_duration = *parsed;
                 return parsed.status();
               });
-    flags.add(
-        {"threshold", "share", "Above 0 and at most 1. Required."}, false, [this](const std::string& value) {
-          const bool valid = codec::from_json(value, policy_.threshold, {.allow_trailing_data = false}).ok();
-          return valid ? Status() : invalid_argument("expected a share such as 0.5");
-        });
+    flags.add({"threshold", "share", "Above 0 and at most 1. Required."}, false,
+              [this](const std::string& value) {
+                const auto share = base::parse_go_float(value);
+                const bool valid = share.ok() && std::isfinite(*share);
+                if (valid) policy_.threshold = *share;
+                return valid ? Status() : invalid_argument("expected a share such as 0.5");
+              });
     RequestCommand::declare(flags);
   }
 

@@ -115,7 +115,7 @@ class DISCOVERY_EXPORT KVStore {
   /// The current state and the earlier versions, by key and newest first. A prefix lists only the keys that
   /// have history. kInvalidArgument: history is not enabled there.
   Async<View<std::vector<KvVersion>>> history(KeyRange keys, Read read = {});
-  /// Drops earlier versions; current values stay. Errors as history().
+  /// Drops earlier versions; current values stay. kInvalidArgument: the keys have no history.
   Async<Unit> purge_history(KeyRange keys, const Call& call = {});
   /// Restores an earlier state in one transaction. kConflict: a key has changed in the meantime.
   /// kInvalidArgument: the history does not reach back.

@@ -60,6 +60,7 @@ def check_one_key():
     assert "\n-old\n" in diff and diff in cli("kv history -diff app/key")
     assert "409" in cli(f"kv rollback -modify-index={old} app/key", code=1)
     assert call(CLIENT, "kv-history/versions/app/key?recursive") is None
+    assert 'try "app/"' in cli("kv rollback -recurse app", code=1)
     assert "1 set" in cli("kv rollback -dry-run app/key")
     cli(f"kv rollback -to={old} -modify-index={new} app/key")
     assert cli("kv get app/key") == "old\n"

@@ -18,6 +18,7 @@ using model::KeyVersion;
 constexpr std::string_view kHistoryRow = "kv-history";
 /// The memory of a version's rows, without its key and value.
 constexpr std::size_t kVersionOverhead = 256;
+constexpr std::uint64_t kMaxEvictionSlack = std::uint64_t{16} << 10;
 constexpr std::size_t kMaxExpiredAtOnce = 10'000;
 
 std::uint64_t bytes_of(const KeyVersion& version) {
@@ -27,11 +28,10 @@ std::uint64_t bytes_of(const KeyVersion& version) {
 /// No prefix starts with another, so no separator is needed.
 std::string version_row(std::string_view prefix, Index replaced, std::string_view key) {
   constexpr unsigned kDigits = 16;
-  std::string row;
-  row.reserve(key.size() + kDigits);
-  row += prefix;
-  for (unsigned digit = kDigits; digit-- > 0;) row += static_cast<char>((replaced >> (4 * digit)) & 15U);
-  row += key.substr(prefix.size());
+  std::string row(key.size() + kDigits, '\0');
+  char* at = std::copy(prefix.begin(), prefix.end(), row.data());
+  for (unsigned digit = kDigits; digit-- > 0;) *at++ = static_cast<char>((replaced >> (4 * digit)) & 15U);
+  key.copy(at, key.size(), prefix.size());
   return row;
 }
 
@@ -59,23 +59,18 @@ bool oldest_has_expired(const State& state, const KvHistoryUsage& usage, model::
 }
 
 template <class State>
-std::vector<Index> changes_of(const State& state, std::string_view key) {
-  std::vector<Index> changes;
-  if (const auto* leaf = state.template table<KeyChangeTable>().find(key)) {
-    changes.reserve(leaf->value().size() + 1);
-    changes.assign(leaf->value().begin(), leaf->value().end());
-  }
-  return changes;
+KeyChanges changes_of(const State& state, std::string_view key) {
+  const auto* leaf = state.template table<KeyChangeTable>().find(key);
+  return leaf != nullptr ? leaf->value() : KeyChanges();
 }
 
+Index latest_index(const KeyChanges& changes) { return changes.indexes.empty() ? 0 : changes.indexes.back(); }
+
 /// `entry` is the key's, or null.
-template <class State>
-KeyVersion current_version(const State& state, const KvHistoryUsage* usage, std::string_view key,
-                           const model::KvEntry* entry, const std::vector<Index>& changes) {
+KeyVersion current_version(std::string_view key, const model::KvEntry* entry, const KeyChanges& changes) {
   KeyVersion version = entry != nullptr ? KeyVersion{model::KvEntryRef::share(entry)}
-                                        : model::absent_version(key, changes.empty() ? 0 : changes.back());
-  if (usage != nullptr && !changes.empty())
-    version.time = stored_version(state, *usage, changes.back(), key).replaced_time;
+                                        : model::absent_version(key, latest_index(changes));
+  version.time = changes.latest;
   return version;
 }
 
@@ -97,38 +92,40 @@ class HistoryEditor {
   HistoryEditor(Transaction& tx, KvHistoryUsage usage) : tx_(tx), usage_(std::move(usage)) {}
 
   void keep(std::string_view key, const model::KvEntry* before) {
-    std::vector<Index> changes = changes_of(tx_, key);
+    KeyChanges changes = changes_of(tx_, key);
     // States within a transaction were never visible.
-    if (!changes.empty() && changes.back() >= tx_.index()) return;
+    if (latest_index(changes) >= tx_.index()) return;
     if (usage_.oldest_index == tx_.index()) return;  // this change alone exceeds max_bytes
-    KeyVersion version = current_version(tx_, &usage_, key, before, changes);
+    KeyVersion version = current_version(key, before, changes);
     version.replaced_index = tx_.index();
     version.replaced_time = log_time(tx_);
     add(std::move(version), std::move(changes));
     enforce_max_bytes();
   }
 
-  void add(KeyVersion version, std::vector<Index> changes) {
+  void add(KeyVersion version, KeyChanges changes) {
     const model::KvEntryRef entry = version.entry;
-    changes.push_back(version.replaced_index);
+    changes.indexes.push_back(version.replaced_index);
+    changes.latest = version.replaced_time;
     ++usage_.versions;
     usage_.bytes += bytes_of(version);
-    tx_.put<VersionTable>(version_row(usage_.policy.prefix, changes.back(), entry->key()),
+    tx_.put<VersionTable>(version_row(usage_.policy.prefix, changes.indexes.back(), entry->key()),
                           std::move(version));
     trim(entry->key(), std::move(changes), usage_.policy.max_versions);
   }
 
   /// Keeps the newest `count` versions of a key.
-  void trim(std::string_view key, std::vector<Index> changes, std::size_t count) {
-    const auto kept = changes.end() - static_cast<std::ptrdiff_t>(std::min(count, changes.size()));
-    for (auto change = changes.begin(); change != kept; ++change) {
+  void trim(std::string_view key, KeyChanges changes, std::size_t count) {
+    const auto* const kept =
+        changes.indexes.end() - static_cast<std::ptrdiff_t>(std::min(count, changes.indexes.size()));
+    for (const auto* change = changes.indexes.begin(); change != kept; ++change) {
       const std::string row = version_row(usage_.policy.prefix, *change, key);
       --usage_.versions;
       usage_.bytes -= bytes_of(tx_.table<VersionTable>().find(row)->value());
       tx_.erase<VersionTable>(row);
     }
-    changes.erase(changes.begin(), kept);
-    if (changes.empty()) {
+    changes.indexes.erase(changes.indexes.begin(), kept);
+    if (changes.indexes.empty()) {
       tx_.erase<KeyChangeTable>(key);
     } else {
       tx_.put<KeyChangeTable>(key, std::move(changes));
@@ -143,15 +140,19 @@ class HistoryEditor {
   /// REQUIRES: there is a version.
   void drop_oldest() {
     const KeyVersion oldest = *oldest_version(tx_, usage_);
-    std::vector<Index> changes = changes_of(tx_, oldest.entry->key());
-    const std::size_t remaining = changes.size() - 1;
+    KeyChanges changes = changes_of(tx_, oldest.entry->key());
+    const std::size_t remaining = changes.indexes.size() - 1;
     trim(oldest.entry->key(), std::move(changes), remaining);
     usage_.oldest_index = std::max(usage_.oldest_index, oldest.replaced_index);
     dropped_ = true;
   }
 
   void enforce_max_bytes() {
-    while (usage_.bytes > usage_.policy.max_bytes) drop_oldest();
+    const std::uint64_t limit = usage_.policy.max_bytes;
+    if (usage_.bytes <= limit) return;
+    // Dropping several versions in one transaction copies their common branches once.
+    const std::uint64_t slack = std::min(limit / 256, kMaxEvictionSlack);
+    while (usage_.bytes > limit - slack) drop_oldest();
   }
 
   void save() {
@@ -208,6 +209,10 @@ Status purge_history(Transaction& tx, std::string_view key, bool prefix) {
       HistoryEditor(tx, {.policy = usage.policy, .oldest_index = tx.index()}).save();
       continue;
     }
+    // An error, or a mistyped key would suggest that an old secret is gone.
+    if (prefix ? !tx.table<KeyChangeTable>().any(key) : tx.table<KeyChangeTable>().find(key) == nullptr)
+      return invalid_argument(base::go_quote(key) + " has no history to purge" +
+                              (prefix ? "" : "; for the keys below it, purge recursively"));
     HistoryEditor editor(tx, std::move(usage));
     prefix ? editor.trim_below(key, 0) : editor.trim(key, changes_of(tx, key), 0);
     editor.save();
@@ -219,7 +224,7 @@ Status purge_history(Transaction& tx, std::string_view key, bool prefix) {
 
 Status history_disabled(std::string_view key) {
   return invalid_argument("key history is not enabled for " + base::go_quote(key) +
-                          ": it starts with the prefix of no history policy");
+                          "; \"kv history-policy\" lists and sets the prefixes that have it");
 }
 
 void keep_version(Transaction& tx, std::string_view key, const model::KvEntry* before) {
@@ -245,7 +250,6 @@ Status change_history(Transaction& tx, const model::HistoryCommand& command) {
   if (command.verb == model::HistoryVerb::kEnable) return enable_history(tx, command.policy);
   if (command.verb != model::HistoryVerb::kDisable)
     return purge_history(tx, name, command.verb == model::HistoryVerb::kPurgePrefix);
-  // An error, or a mistyped prefix would suggest that old secrets are gone.
   if (!tx.erase<HistoryPolicyTable>(name))
     return invalid_argument("there is no history policy with the prefix " + base::go_quote(name));
   erase_history(tx, name);
@@ -272,8 +276,8 @@ void expire_versions(Transaction& tx, model::LogTime now) {
 
 bool put_back(Transaction& tx, KeyVersion version) {
   const KvHistoryUsage* usage = history_policy_of(tx, version.entry->key());
-  std::vector<Index> changes = changes_of(tx, version.entry->key());
-  if (usage == nullptr || version.replaced_index <= (changes.empty() ? 0 : changes.back())) return false;
+  KeyChanges changes = changes_of(tx, version.entry->key());
+  if (usage == nullptr || version.replaced_index <= latest_index(changes)) return false;
   HistoryEditor editor(tx, *usage);
   editor.add(std::move(version), std::move(changes));
   editor.save();
@@ -282,20 +286,19 @@ bool put_back(Transaction& tx, KeyVersion version) {
 
 model::KeyVersions versions_of(const Snapshot& snapshot, std::string_view key) {
   const KvHistoryUsage* usage = history_policy_of(snapshot, key);
-  const std::vector<Index> changes = changes_of(snapshot, key);
-  model::KeyVersions versions{
-      current_version(snapshot, usage, key, snapshot.table<KvTable>().find(key), changes)};
-  for (std::size_t at = changes.size(); usage != nullptr && at > 0; --at)
-    versions.push_back(stored_version(snapshot, *usage, changes[at - 1], key));
+  const KeyChanges changes = changes_of(snapshot, key);
+  model::KeyVersions versions{current_version(key, snapshot.table<KvTable>().find(key), changes)};
+  for (std::size_t at = changes.indexes.size(); usage != nullptr && at > 0; --at)
+    versions.push_back(stored_version(snapshot, *usage, changes.indexes[at - 1], key));
   return versions;
 }
 
 KeyVersion version_at(const Snapshot& snapshot, std::string_view key, Index index) {
   const KvHistoryUsage* usage = history_policy_of(snapshot, key);
-  const std::vector<Index> changes = changes_of(snapshot, key);
-  const auto next = std::upper_bound(changes.begin(), changes.end(), index);
-  if (usage != nullptr && next != changes.end()) return stored_version(snapshot, *usage, *next, key);
-  return current_version(snapshot, usage, key, snapshot.table<KvTable>().find(key), changes);
+  const KeyChanges changes = changes_of(snapshot, key);
+  const auto* const next = std::upper_bound(changes.indexes.begin(), changes.indexes.end(), index);
+  if (usage != nullptr && next != changes.indexes.end()) return stored_version(snapshot, *usage, *next, key);
+  return current_version(key, snapshot.table<KvTable>().find(key), changes);
 }
 
 Evaluation read_versions(const model::ListKeyVersions& query, const Snapshot& snapshot) {

@@ -23,6 +23,17 @@ Status history_too_short(const KvRollback& request, std::string_view key, Index 
                           (request.prefix ? "; a partial rollback restores the keys that it can" : ""));
 }
 
+Status outside_policy(const Snapshot& snapshot, const KvRollback& request) {
+  Status status = history_disabled(request.key);
+  if (!request.prefix) return status;
+  snapshot.table<HistoryPolicyTable>().scan(request.key, [&](const HistoryPolicyTable::Leaf& leaf) {
+    status = invalid_argument("a rollback must stay within one history policy: try " +
+                              base::go_quote(leaf.key()) + " instead of " + base::go_quote(request.key));
+    return false;
+  });
+  return status;
+}
+
 /// The keys in the request's range that exist or have history, in order.
 Result<std::vector<std::string_view>> keys_to_examine(const Snapshot& snapshot, const KvRollback& request) {
   if (!request.prefix) return std::vector<std::string_view>{request.key};
@@ -65,7 +76,7 @@ Result<Index> rollback_target(const Snapshot& snapshot, const KvRollback& reques
 
 Result<RollbackPlan> plan_rollback(const Snapshot& snapshot, const KvRollback& request) {
   const KvHistoryUsage* usage = history_policy_of(snapshot, request.key);
-  if (usage == nullptr) return history_disabled(request.key);
+  if (usage == nullptr) return outside_policy(snapshot, request);
   const auto keys = keys_to_examine(snapshot, request);
   if (!keys.ok()) return keys.status();
   model::KeyVersions current;

@@ -2,18 +2,18 @@
 
 #include <charconv>
 #include <cstdint>
+#include <vector>
 
 #include "lib/cluster/state/kv_history.h"
 #include "lib/cluster/state/protection.h"
 #include "lib/foundation/codec/msgpack.h"
-#include "lib/model/kv/history.h"
 #include "lib/model/log/settings.h"
 
 namespace discovery::state {
 namespace {
 
 constexpr std::string_view kSavedOldestIndex = "oldest-index";
-constexpr std::string_view kSavedVersion = "version";
+constexpr std::string_view kSavedVersions = "versions";
 constexpr std::string_view kSavedLapse = "lapse";
 
 /// A lapse, or the oldest index of a history policy.
@@ -29,11 +29,65 @@ void describe(Archive& archive, R& saved) {
   archive.field("Time", saved.time);
 }
 
-bool put_back_derived(Transaction& tx, std::string_view kind, std::string_view data) {
-  if (kind == kSavedVersion) {
-    model::KeyVersionForm form;
-    return codec::from_msgpack(data, form).ok() && put_back(tx, to_row(form));
+/// Versions outnumber all other records, so they are saved in batches and without field names.
+void append_version(std::string& batch, const model::KeyVersion& version) {
+  codec::MsgpackWriter writer(batch);
+  writer.value(version.entry->key());
+  writer.value(version.entry->value());
+  writer.value(version.entry->flags());
+  writer.value(version.deleted);
+  writer.value(version.index());
+  writer.value(version.time.count());
+  writer.value(version.replaced_index);
+  writer.value(version.replaced_time.count());
+}
+
+bool put_back_versions(Transaction& tx, std::string_view batch) {
+  for (codec::MsgpackReader reader(batch); !reader.rest().empty();) {
+    std::string_view key, value;
+    model::KvEntry::Attributes attributes;
+    bool deleted = false;
+    Index replaced_index = 0;
+    std::uint32_t time = 0, replaced_time = 0;
+    const auto read_all = [&](auto&... fields) { return (reader.read(fields) && ...); };
+    if (!read_all(key, value, attributes.flags, deleted, attributes.modify_index, time, replaced_index,
+                  replaced_time))
+      return false;
+    if (!put_back(tx, model::KeyVersion{model::KvEntry::make(key, value, attributes), deleted,
+                                        model::LogTime(time), replaced_index, model::LogTime(replaced_time)}))
+      return false;
   }
+  return true;
+}
+
+void save_versions(const Snapshot& snapshot, const DerivedRowSink& write) {
+  constexpr std::size_t kBatchBytes = std::size_t{32} << 10;
+  constexpr std::size_t kPrefetched = 32;
+  std::string batch;
+  std::vector<const model::KeyVersion*> pending;
+  bool wanted = true;
+  // Versions are scattered over the heap; prefetching a group overlaps the cache misses.
+  const auto append_pending = [&] {
+    for (const model::KeyVersion* version : pending) __builtin_prefetch(version->entry.get());
+    for (const model::KeyVersion* version : pending) {
+      append_version(batch, *version);
+      if (batch.size() < kBatchBytes) continue;
+      wanted = write(kSavedVersions, batch);
+      batch.clear();
+    }
+    pending.clear();
+  };
+  snapshot.table<VersionTable>().scan("", [&](const VersionTable::Leaf& leaf) {
+    __builtin_prefetch(pending.emplace_back(&leaf.value()));
+    if (pending.size() == kPrefetched) append_pending();
+    return wanted;
+  });
+  append_pending();
+  if (!batch.empty()) write(kSavedVersions, batch);
+}
+
+bool put_back_derived(Transaction& tx, std::string_view kind, std::string_view data) {
+  if (kind == kSavedVersions) return put_back_versions(tx, data);
   SavedMoment saved;
   if (!codec::from_msgpack(data, saved).ok()) return false;
   if (kind == kSavedLapse) {
@@ -74,8 +128,7 @@ void restore_setting(Transaction& tx, const model::SystemMetadataCommand& entry)
   if (!apply_setting(tx, entry).ok()) tx.erase<SystemMetadataTable>(entry.key);
 }
 
-void save_derived_rows(const Snapshot& snapshot,
-                       const std::function<bool(std::string_view kind, std::string data)>& write) {
+void save_derived_rows(const Snapshot& snapshot, const DerivedRowSink& write) {
   const auto save = [&](std::string_view kind, const auto& row) {
     std::string data;
     codec::append_msgpack(data, row);
@@ -84,8 +137,7 @@ void save_derived_rows(const Snapshot& snapshot,
   snapshot.table<HistoryPolicyTable>().scan("", [&](const HistoryPolicyTable::Leaf& leaf) {
     return save(kSavedOldestIndex, SavedMoment{std::string(leaf.key()), leaf.value().oldest_index});
   });
-  snapshot.table<VersionTable>().scan(
-      "", [&](const VersionTable::Leaf& leaf) { return save(kSavedVersion, leaf.value()); });
+  save_versions(snapshot, write);
   snapshot.table<LapseTable>().scan("", [&](const LapseTable::Leaf& leaf) {
     return save(kSavedLapse, SavedMoment{std::string(leaf.key()), leaf.value().index,
                                          static_cast<std::uint32_t>(leaf.value().time.count())});

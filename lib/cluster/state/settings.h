@@ -25,9 +25,9 @@ void restore_setting(Transaction& tx, const model::SystemMetadataCommand& entry)
 /// releases drop the field, so they keep neither old secrets nor a history that would have gaps.
 inline constexpr std::string_view kDerivedRowKey = "discovery/derived";
 
-/// Calls `write` for each derived row; it returns false if it wants no more.
-void save_derived_rows(const Snapshot& snapshot,
-                       const std::function<bool(std::string_view kind, std::string data)>& write);
+/// Takes the next record; returns false if it wants no more.
+using DerivedRowSink = std::function<bool(std::string_view kind, std::string data)>;
+void save_derived_rows(const Snapshot& snapshot, const DerivedRowSink& write);
 /// Restores one, after the settings. kDataLoss.
 Status restore_derived_row(Transaction& tx, std::string_view kind, std::string_view data);
 

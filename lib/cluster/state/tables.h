@@ -16,6 +16,7 @@
 #include <vector>
 
 #include <absl/container/flat_hash_set.h>
+#include <absl/container/inlined_vector.h>
 
 #include <discovery/kv_history.h>
 #include <discovery/protection.h>
@@ -95,6 +96,13 @@ struct VirtualAddress {
   std::vector<std::string> manual;
   model::RaftIndexes index;
   std::string peer{};  ///< the cluster that the service is imported from
+};
+
+/// When the stored versions of a key were replaced.
+struct KeyChanges {
+  absl::InlinedVector<Index, 11>
+      indexes;              ///< ascending; with the default limit, a put does not allocate here
+  model::LogTime latest{};  ///< the time of the last one
 };
 
 /// When an instance of a service with a protection threshold stopped passing.
@@ -190,8 +198,8 @@ struct ImportedAddressTable : Table<34, Box<VirtualAddress>> {};
 struct HistoryPolicyTable : Table<35, Box<KvHistoryUsage>> {};
 /// policy's prefix, index at which it was replaced, rest of the key: earlier versions, oldest first
 struct VersionTable : Table<36, Box<model::KeyVersion>> {};
-/// key: the indexes at which its stored versions were replaced, ascending
-struct KeyChangeTable : Table<37, Box<std::vector<Index>>> {};
+/// key
+struct KeyChangeTable : Table<37, Box<KeyChanges>> {};
 
 /// service
 struct ProtectionTable : Table<38, Box<ProtectionPolicy>> {};

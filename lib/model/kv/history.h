@@ -1,7 +1,7 @@
 #pragma once
 
 /// \file
-/// Key history: limits, and the field lists for HTTP, RPC and snapshots.
+/// Key history: limits, and the field lists for HTTP, RPC and the log.
 
 #include <cstddef>
 #include <cstdint>

@@ -100,6 +100,7 @@ TEST_CASE("purging drops earlier values and keeps the current ones", "[history]"
   };
   CHECK(after(model::HistoryVerb::kPurgeKey, "a/k") == "2 21 21");
   CHECK_FALSE(world.roll_back({"a/k"}).ok());
+  CHECK_FALSE(world.apply(model::HistoryCommand{model::HistoryVerb::kPurgeKey, {"a/"}}).ok());
   CHECK(after(model::HistoryVerb::kPurgePrefix, "a/k") == "2 2 21");
   CHECK(after(GENERATE(model::HistoryVerb::kPurgePrefix, model::HistoryVerb::kDisable), "a/") == "2 2 2");
   CHECK(world.usage().bytes == 0);

@@ -33,7 +33,7 @@ void history_policy(Request& request, Reply reply) {
   model::HistoryCommand command{.policy = {std::string(request.tail)}};
   if (request.method == Method::kDelete) {
     command.verb = model::HistoryVerb::kDisable;
-  } else if (!decode_policy(request, reply, command.policy)) {
+  } else if (!decode_policy(request, reply, command.policy, "MaxAge")) {
     return;
   }
   if (command.policy.prefix != request.tail)

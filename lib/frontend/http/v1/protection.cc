@@ -23,7 +23,7 @@ void protection(Request& request, Reply reply) {
   }
   if (!parse_strictly(request, reply, {})) return;
   model::ProtectionCommand command{request.method == Method::kDelete, {service}};
-  if (!command.deletes && !decode_policy(request, reply, command.policy)) return;
+  if (!command.deletes && !decode_policy(request, reply, command.policy, "MaxDuration")) return;
   if (command.policy.service != service)
     return std::move(reply).text(400, "Service in the body differs from the one in the URL");
   apply_setting(request, std::move(reply), std::move(command));

@@ -6,6 +6,7 @@
 
 #include <initializer_list>
 #include <optional>
+#include <string>
 #include <string_view>
 #include <utility>
 #include <variant>
@@ -25,13 +26,14 @@ struct BoundParam {
 bool parse_strictly(const Request& request, Reply& reply, std::initializer_list<BoundParam> own,
                     ReadParams* read = nullptr);
 
-/// Reads an optional JSON body.
+/// Reads an optional JSON body. `duration` names its duration field, which the decoder's errors do not.
 template <class Policy>
-bool decode_policy(const Request& request, Reply& reply, Policy& policy) {
+bool decode_policy(const Request& request, Reply& reply, Policy& policy, const std::string& duration) {
   constexpr std::uint64_t kMaxBytes = std::uint64_t{64} << 10;
   if (refuse_large_body(request, reply, kMaxBytes)) return false;
   const Status status = request.message.body.empty() ? Status() : decode_body(request, policy);
-  if (!status.ok()) std::move(reply).refuse(status);
+  const bool is_duration = status.message().find("time: ") != std::string::npos;
+  if (!status.ok()) std::move(reply).text(400, status.message() + (is_duration ? " for " + duration : ""));
   return status.ok();
 }
 
