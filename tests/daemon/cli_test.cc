@@ -58,7 +58,8 @@ TEST_CASE("cli: a group", "[cli]") {
   const auto alone = run_cli({"kv"});
   CHECK(alone.code == 1);
   CHECK(alone.out.empty());
-  CHECK(alone.err.find("Subcommands:\n    delete    Deletes keys\n    export    ") != std::string::npos);
+  CHECK(alone.err.find("Subcommands:\n    delete            Deletes keys\n    export    ") !=
+        std::string::npos);
   const auto help = run_cli({"kv", "-h"});
   CHECK(help.code == 0);
   CHECK(help.out == alone.err);
