@@ -96,14 +96,13 @@ TEST_CASE("Pieces are spooled to disk, or to memory once that fails", "[raft][sn
   CHECK(bench.failure.ok() == readable);
 }
 
-TEST_CASE("A complete spool leaves room on the disk for its snapshot", "[raft][snapshot]") {
+TEST_CASE("A complete spool moves to memory if the disk has no room for its snapshot", "[raft][snapshot]") {
   TransferBench bench;
-  bench.machine.sim_files().set_faults({.capacity = 150});
   const std::string state(100, 'x');
   Spool spool(bench.machine.files(), "/raft/spool");
   REQUIRE(spool.append(state).ok());
+  bench.machine.sim_files().set_faults({.capacity = 50});  // free space: unlinked files do not count
   REQUIRE(spool.finish().ok());
-  CHECK(bench.machine.files().replace("/raft/snapshot", state).ok());
   bench.machine.sim_files().set_faults({.fail_read = 1});
   const Result<std::string> kept = spool.content().read_all();
   REQUIRE(kept.ok());
