@@ -83,7 +83,7 @@ def check_old_server(program, name, address):
     for command in ("kv history-policy set other/", "protection set -threshold=1 db"):
         assert "needs feature level 3" in cli(command, code=1)
     cli("kv delete -recurse app/tree/")
-    cli("kv rollback -recurse app/tree/")
+    cli(f"kv rollback -recurse -http-addr={SERVERS[0]}:8500 app/tree/")  # the client might ask the old server
     wait_for("equal keys", lambda: call(address, "kv/?recurse&stale") == call(CLIENT, "kv/?recurse"))
     cli(f"snapshot save -stale -http-addr={address}:8500 {name}.snap")
     cli(f"leave -http-addr={address}:8500")

@@ -342,6 +342,13 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
                            std::string_view prefix = model::kRelayedFailure) {
     const Status& failure = ending.reply.status();
     if (ending.answered) {
+      for (const char* unknown :
+           {"rpc: can't find service KVHistory.", "rpc: can't find service Protection."}) {
+        if (failure.message().starts_with(unknown))
+          return invalid_argument(
+              "this request needs feature level 3 (key history and protection thresholds), "
+              "and reached a server without it: upgrade or remove the older servers");
+      }
       const Code code = ending.has_code ? failure.code() : model::code_of_failure(failure.message(), writes);
       return {code, std::string(prefix) + failure.message()};
     }

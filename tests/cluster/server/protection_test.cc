@@ -26,7 +26,7 @@ struct ProtectionWorld : World {
       check.service_id = service;
       check.status = status;
       check.output = std::to_string(++reports);
-      REQUIRE(apply(std::move(command)).ok());
+      REQUIRE(apply(command).ok());
     }
   }
   static model::Query passing() { return model::ListServiceHealth{"web", {}, {}, true}; }
