@@ -32,7 +32,8 @@ PATHS = ("/v1/kv/key", "/v1/health/service/web")
 
 def serving_us(server: Agent) -> float:
     tasks = pathlib.Path(f"/proc/{server.process.pid}/task").iterdir()
-    return sum(int((task / "schedstat").read_text().split()[0]) for task in tasks if (task / "comm").read_text().startswith("loop-")) / 1000
+    return sum(int((task / "schedstat").read_text().split()[0]) for task in tasks
+               if (task / "comm").read_text().startswith("loop-")) / 1000
 
 
 def drive(server: Agent, path: str, seconds: float) -> float:
@@ -58,7 +59,8 @@ def drive(server: Agent, path: str, seconds: float) -> float:
 
 def measure(loops: int, path: str, seconds: float) -> tuple[float, float, float]:
     with tempfile.TemporaryDirectory() as folder, open(f"{folder}/log", "wb") as log:
-        server = agent.Agent(["-server", "-bootstrap", f"-data-dir={folder}/data", f"-hcl=performance {{ event_loops = {loops} }}"], log)
+        server = agent.Agent(["-server", "-bootstrap", f"-data-dir={folder}/data",
+                              f"-hcl=performance {{ event_loops = {loops} }}"], log)
         try:
             server.put("/v1/kv/key", "x" * 100)
             server.put("/v1/catalog/register", {"Node": "n", "Address": "127.0.0.9", "Service": {"Service": "web"}})
@@ -78,7 +80,8 @@ def main() -> None:
     parser.add_argument("--seconds", type=float, default=2)
     options = parser.parse_args()
     for path in PATHS:
-        rounds = [(*measure(1, path, options.seconds), *measure(options.loops, path, options.seconds)) for _ in range(options.rounds)]
+        rounds = [(*measure(1, path, options.seconds), *measure(options.loops, path, options.seconds))
+                  for _ in range(options.rounds)]
         rate, cpu, _, more_rate, more_cpu, share = map(statistics.median, zip(*rounds, strict=True))
         print(f"{path}: {rate:,.0f} -> {more_rate:,.0f} per second ({more_rate / rate:.2f} times), "
               f"{cpu:.2f} -> {more_cpu:.2f} us each ({more_cpu / cpu:.2f} times), main loop {share:.2%}")

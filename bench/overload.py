@@ -69,10 +69,14 @@ def renew(server: Agent, session: str, seconds: float) -> str:
     return f"slowest renewal {slowest * 1000:.0f} ms, peak memory {memory:.0f} MB"
 
 
+def raft_stats(server: Agent) -> dict[str, str]:
+    return dict(server.get("/v1/agent/self")["Stats"]["raft"])
+
+
 def measure(leader: Agent, factor: float, seconds: float) -> None:
     capacity = len(offer(leader.port, 1e9, 64, 4)[200]) / 4
     print(f"capacity {capacity:.0f} per second")
-    term = int(leader.get("/v1/agent/self")["Stats"]["raft"]["term"])
+    term = int(raft_stats(leader)["term"])
     session = json.loads(leader.request(leader.connect(), "PUT", "/v1/session/create", {"TTL": "10s"})[1])["ID"]
     with concurrent.futures.ThreadPoolExecutor(1) as pool:
         renewals = pool.submit(renew, leader, session, seconds)
@@ -81,7 +85,7 @@ def measure(leader: Agent, factor: float, seconds: float) -> None:
             print(f"{status}: {len(times) / seconds:.0f} per second, p50 {times[len(times) // 2] * 1000:.1f} ms, "
                   f"p99 {times[len(times) * 99 // 100] * 1000:.0f} ms")
         print(renewals.result())
-    print("elections:", int(leader.get("/v1/agent/self")["Stats"]["raft"]["term"]) - term)
+    print("elections:", int(raft_stats(leader)["term"]) - term)
 
 
 def main() -> None:
@@ -95,12 +99,13 @@ def main() -> None:
     with tempfile.TemporaryDirectory() as folder, open(f"{folder}/log", "wb") as log, contextlib.ExitStack() as stack:
         ports, servers = agent.free_ports(3), []
         for port in ports:
-            flags = ["-server", "-bootstrap-expect=3", f"-node=s{port}", f"-data-dir={folder}/{port}", f"-retry-join=127.0.0.1:{ports[0]}",
+            flags = ["-server", "-bootstrap-expect=3", f"-node=s{port}", f"-data-dir={folder}/{port}",
+                     f"-retry-join=127.0.0.1:{ports[0]}",
                      f"-hcl=limits {{ http_max_conns_per_client = {MAX_CONNECTIONS + 10} }}",
                      f"-hcl=performance {{ event_loops = {options.loops} }}"]
             servers.append(agent.Agent(flags, log, serf_lan=port))
             stack.callback(servers[-1].end, signal.SIGKILL)
-        leaders = agent.eventually("a leader", lambda: [s for s in servers if s.get("/v1/agent/self")["Stats"]["raft"]["state"] == "Leader"])
+        leaders = agent.eventually("a leader", lambda: [s for s in servers if raft_stats(s)["state"] == "Leader"])
         measure(leaders[0], options.factor, options.seconds)
 
 

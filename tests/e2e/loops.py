@@ -37,10 +37,11 @@ class LoopsTest(unittest.TestCase):
 
     def start(self, **config):
         """Leaves one connection per loop in `self.each`."""
-        config = {"performance": {"event_loops": LOOPS}, "acl": {"enabled": True, "tokens": {"initial_management": ROOT}}, **config}
+        config |= {"performance": {"event_loops": LOOPS}, "acl": {"enabled": True, "tokens": {"initial_management": ROOT}}}
         (self.folder / "agent.json").write_text(json.dumps(config))
         log = self.enterContext((self.folder / "log").open("wb"))
-        self.agent = Agent(["-server", "-bootstrap", f"-data-dir={self.folder}/data", f"-config-file={self.folder}/agent.json"], log)
+        self.agent = Agent(["-server", "-bootstrap", f"-data-dir={self.folder}/data",
+                            f"-config-file={self.folder}/agent.json"], log)
         self.addCleanup(self.stop)
         self.each = [self.connect()]
         eventually("ACLs are ready", lambda: call(self.each[0], "GET", "acl/token/self").status == 200)
