@@ -10,7 +10,10 @@ class Counter {
  public:
   Counter(std::uint64_t value = 0) noexcept : value_(value) {}
   Counter(const Counter& other) noexcept : value_(other) {}
-  Counter& operator=(const Counter& other) noexcept { return set(other); }
+  Counter& operator=(const Counter& other) noexcept {
+    set(other);
+    return *this;
+  }
 
   operator std::uint64_t() const noexcept { return value_.load(std::memory_order_relaxed); }
   Counter& operator+=(std::uint64_t amount) noexcept { return set(*this + amount); }
