@@ -11,7 +11,7 @@ void Channel::send(Task task) {
     queued_.push_back(std::move(task));
     if (std::exchange(scheduled_, true)) return;
   }
-  sender_.post([self = shared_from_this()] { self->post_drain(); });
+  post_drain();
 }
 
 void Channel::close() {

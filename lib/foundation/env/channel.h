@@ -9,26 +9,25 @@
 
 namespace discovery::env {
 
-/// Carries tasks from one event loop to another, in order. The tasks of one turn cost a single wake-up.
+/// Carries tasks to an event loop, in order. Tasks that arrive while it has others cost no wake-up.
 class Channel : public std::enable_shared_from_this<Channel> {
  public:
   using Task = UniqueFunction<void()>;
   /// After running tasks for this long, the receiver serves its sockets and timers.
   static constexpr Duration kTimeSlice = std::chrono::microseconds(500);
 
-  /// Both exist until close().
-  Channel(Env& sender, Env& receiver) : sender_(sender), receiver_(receiver) {}
+  /// `receiver` exists until close().
+  explicit Channel(Env& receiver) : receiver_(receiver) {}
 
   /// Threads: any.
   void send(Task task);
-  /// Destroys queued and later tasks without running them. REQUIRES: neither loop runs on another thread.
+  /// Destroys queued and later tasks without running them. REQUIRES: no other thread uses the channel.
   void close();
 
  private:
   void post_drain();
   void drain();
 
-  Env& sender_;
   Env& receiver_;
   bool closed_ = false;
   std::vector<Task> batch_;  // the receiver's

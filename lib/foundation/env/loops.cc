@@ -47,8 +47,8 @@ Loop::Loop(Env& main, std::size_t number) : main_(main), number_(number) {
     own_env_ = real->make_sibling();
     env_ = own_env_.get();
   }
-  inbound_ = std::make_shared<Channel>(main_, *env_);
-  outbound_ = std::make_shared<Channel>(*env_, main_);
+  inbound_ = std::make_shared<Channel>(*env_);
+  outbound_ = std::make_shared<Channel>(main_);
   if (own_env_) thread_ = std::thread([this] { run(); });
 }
 
