@@ -1,3 +1,5 @@
+#include <httplib.h>
+
 #include <chrono>
 #include <future>
 
@@ -16,15 +18,17 @@ TEST_CASE("an embedded agent's serving loops answer cached reads while its main 
   const auto host =
       Agent::start({.http_listen = "127.0.0.1:0", .config = "performance { event_loops = 2 }"}, environment);
   REQUIRE(host.ok());
-  const auto client = Agent::start({.mode = Mode::kRemote, .remote_urls = {(*host)->http_address()}});
-  REQUIRE(client.ok());
+  // One connection: a second would need the main loop to accept it, and would find a cold cache.
+  httplib::Client client("http://" + (*host)->http_address());
+  client.set_keep_alive(true);
+  const auto is_ok = [](const httplib::Result& response) { return response && response->status == 200; };
   const auto reads_work = [&] {
-    const auto key = (*client)->kv().get("key").get();
-    return key.ok() && key->value->has_value() && (*client)->registry().find("web").get().ok();
+    return is_ok(client.Get("/v1/kv/key")) && is_ok(client.Get("/v1/kv/?recurse"));
   };
 
-  auto warm_up = std::async(std::launch::async,
-                            [&] { return (*client)->kv().put("key", "value").get().ok() && reads_work(); });
+  auto warm_up = std::async(std::launch::async, [&] {
+    return is_ok(client.Put("/v1/kv/key", "value", "text/plain")) && reads_work();
+  });
   while (warm_up.wait_for(std::chrono::seconds(0)) != std::future_status::ready)
     io.run_for(std::chrono::milliseconds(10));
   REQUIRE(warm_up.get());
