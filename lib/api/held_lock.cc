@@ -45,9 +45,10 @@ void LettingGo::attempt(std::optional<Completion<Unit>> done) {
 /// Hears when the key is lost. What belongs to the loop ends by detach().
 class HeldLock::Guard final : public Attached, private model::Sink {
  public:
-  Guard(std::shared_ptr<OpenSession> session, std::string key, Kind kind)
+  Guard(std::shared_ptr<OpenSession> session, std::string key, Index fence, Kind kind)
       : session_(std::move(session)),
         key_(std::move(key)),
+        fence_(fence),
         kind_(std::move(kind)),
         session_lost_(session_->state()->lost(), [lost = lost_]() mutable { lost.request_stop(); }) {
     core().add(*this);
@@ -81,6 +82,7 @@ class HeldLock::Guard final : public Attached, private model::Sink {
 
   void end_watch() {
     handle_.reset();
+    verification_.reset();
     core().remove(*this);
     ended_.store(true, std::memory_order_release);
     core().executor()->post([lost = lost_]() mutable { lost.request_stop(); });
@@ -88,16 +90,38 @@ class HeldLock::Guard final : public Attached, private model::Sink {
 
   void on_answer(const model::Answer& answer) override {
     if (!answer.meta.live || kind_.is_held(answer.value())) return;
+    // A shared watch may still show the state before the acquisition, but a reset also lowers the index.
+    if (answer.meta.index < fence_) return verify_after(Duration::zero());
     // Not in here: this call comes from what lose() destroys.
     core().parts().env->post(lifetime_.guard([this] { lose(); }));
   }
   void on_error(const Status&) override {}
 
+  void verify_after(Duration delay) {
+    if (!verification_) verification_ = core().parts().env->make_timer();
+    verification_->start(delay, [this] {
+      model::Read read;
+      read.call = session_->scope();
+      core()
+          .parts()
+          .backend->query(kind_.watched, std::move(read))
+          .then(lifetime_.guard(std::bind_front(&Guard::on_verified, this)));
+    });
+  }
+
+  void on_verified(const Result<model::Answer>& answer) {
+    if (!handle_) return;
+    if (!answer.ok()) return verify_after(kLongestPause);
+    if (!kind_.is_held(answer->value())) lose();
+  }
+
   const std::shared_ptr<OpenSession> session_;
   const std::string key_;
+  const Index fence_;
   const Kind kind_;
   base::Lifetime lifetime_;
   std::unique_ptr<model::WatchHandle> handle_;
+  std::unique_ptr<env::Timer> verification_;
   std::atomic<bool> ended_{false};
   std::stop_source lost_;
   std::stop_callback<std::function<void()>> session_lost_;
@@ -106,7 +130,7 @@ class HeldLock::Guard final : public Attached, private model::Sink {
 HeldLock::HeldLock(std::shared_ptr<OpenSession> session, std::string key, std::uint64_t fence, Kind kind)
     : session_(session),
       fence_(fence),
-      guard_(std::make_shared<Guard>(std::move(session), std::move(key), std::move(kind))) {}
+      guard_(std::make_shared<Guard>(std::move(session), std::move(key), fence, std::move(kind))) {}
 
 HeldLock::~HeldLock() {
   if (guard_) release().then([](const Result<Unit>&) {});
