@@ -107,6 +107,8 @@ class Core {
   /// It is next_wake(), or later.
   void wake(Time now);
   Time next_wake() const noexcept;
+  /// When the next heartbeats are due; kNever unless this server leads.
+  Time next_heartbeat() const noexcept { return heartbeat_at_; }
   /// The write is safe on the disk.
   void written(Time now);
   /// The disk was full: nothing of the write counts, and it will be given out again later. What nobody else

@@ -91,7 +91,7 @@ Duration RaftLog::last_contact() const {
   const Duration now = env_.clock().monotonic();
   if (core.role() != raft::Role::kLeader) return now - std::max(core.last_contact(), started_);
   // A leader that resumes from a pause may answer before it notices that it was deposed.
-  const Duration overdue = now - std::min(now, core.next_wake());
+  const Duration overdue = now - std::min(now, core.next_heartbeat());
   return !core.followers().empty() && overdue > core.options().election_timeout ? overdue : Duration::zero();
 }
 
