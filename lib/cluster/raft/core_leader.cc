@@ -50,6 +50,8 @@ void Core::tend() {
   }
   for (Progress& each : followers_) {
     each.paused = false;
+    // A follower forgets the commit index in a restart, which an idle leader may not notice.
+    if (each.state() == Progress::State::kReplicate && now_ >= each.commit_expires) each.commit = 0;
     tell_commit(each);  // who was told while he did not hear
     if (transfer_ && transfer_->to == each.id()) ask_to_stand(each);
   }
@@ -138,6 +140,7 @@ void Core::send_entries(Progress& to, std::vector<Entry> entries) {
   for (const Entry& entry : entries) bytes += entry.data.size() + Log::kEntryOverhead;
   to.sent(last, bytes);
   to.commit = std::min(commit_, last);
+  to.commit_expires = now_ + options_.election_timeout;
   post({options_.id,
         to.id(),
         hard_.term,
@@ -164,6 +167,7 @@ void Core::tell_commit(Progress& to) {
   const Position match{log_.term(to.match()).value_or(0), to.match()};
   if (to.paused || match.term == 0 || std::min(commit_, match.index) <= to.commit) return;
   to.commit = std::min(commit_, match.index);
+  to.commit_expires = now_ + options_.election_timeout;
   post({options_.id,
         to.id(),
         hard_.term,
