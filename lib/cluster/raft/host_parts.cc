@@ -171,9 +171,9 @@ class HostTransport final : public Transport {
     const std::uint64_t number = ++last_number_;
     const auto* snapshot = std::get_if<SnapshotRequest>(&message.body);
     const std::string_view state =
-        snapshot != nullptr ? std::string_view(*snapshot->state) : std::string_view();
+        snapshot != nullptr && snapshot->state ? std::string_view(*snapshot->state) : std::string_view();
     // All servers here take a state in pieces: the first one was lost, and the core begins again.
-    const bool goes = !to.address.empty() && state.size() <= SnapshotTransfer::kPieceBytes;
+    const bool goes = !to.address.empty() && (snapshot == nullptr || !snapshot->stored);
     if (std::optional<Message> lost = lost_answer(message)) {
       Asked& asked = asked_[number];
       asked = {*std::move(lost), env_.make_timer()};

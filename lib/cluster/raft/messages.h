@@ -69,11 +69,13 @@ struct SnapshotRequest {
   /// Where a part belongs in a state of `total` bytes.
   struct Piece {
     std::uint64_t offset = 0, total = 0;
+    bool restarts = false;  ///< discards earlier pieces; set by StateSplitter, never sent
   };
   SnapshotMark mark{};
   std::shared_ptr<const std::string> state{};
   std::optional<Piece> piece{};  ///< `state` is only that; the core sees none, see snapshot_transfer.h
-  std::shared_ptr<const base::Blob> stored{};  ///< replaces `state` within a server; no Transport sees one
+  /// Replaces `state` within a server. A Transport streams it in one request, or reports the request as lost.
+  std::shared_ptr<const base::Blob> stored{};
 
   /// Valid as long as the request.
   base::Blob content() const { return stored ? *stored : base::Blob(*state); }

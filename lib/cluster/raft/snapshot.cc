@@ -444,6 +444,17 @@ Result<StoredSnapshot> open_archive(const base::Blob& archive) {
   return stored_in(archive, *std::move(meta));
 }
 
+Status check_archive_head(std::string_view head) {
+  head = head.substr(0, std::size_t{64} << 10);
+  Status status;
+  // Two lengths, because a cut exactly between gzip members looks like a complete archive that lacks files.
+  for (const std::size_t size : {head.size(), head.size() - 1}) {
+    status = open_archive(head.substr(0, size)).status();
+    if (status.ok() || status.message().ends_with("unexpected EOF")) return {};
+  }
+  return status;
+}
+
 Status SnapshotFiles::open() {
   if (Status status = files_.make_directory(directory_); !status.ok()) return status;
   return files_.remove_leftovers(directory_);

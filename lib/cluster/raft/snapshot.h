@@ -71,6 +71,10 @@ Result<Snapshot> read_archive(std::string_view archive, bool check_sums = true);
 /// The same in constant memory: verifies the archive, and unpacks it again for each reader of the state.
 Result<StoredSnapshot> open_archive(const base::Blob& archive);
 
+/// Whether an archive can start with `head`, of which at most 64 KiB are inspected. Errors: as
+/// read_archive().
+Status check_archive_head(std::string_view head);
+
 /// The snapshots of one server. Threads: one at a time. Blocking: all calls.
 class SnapshotStore {
  public:

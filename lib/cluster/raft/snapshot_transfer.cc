@@ -142,7 +142,7 @@ void SnapshotTransfer::take_answer(Message message) {
   if (reply.received) return options_.deliver(*lost_answer(ended.whole));  // more than there is
   if (reply.outcome != AppendReply::Outcome::kLost || ended.understood)
     return options_.deliver(std::move(message));
-  send_whole(ended.to, std::move(ended.whole));
+  transport_.send(ended.to, std::move(ended.whole));
 }
 
 // --- receiving -------------------------------------------------------------------------------------------
@@ -161,7 +161,8 @@ void SnapshotTransfer::take_piece(Message message, std::uint64_t term) {
   const bool fits = piece.total <= kMostStateBytes && piece.offset <= piece.total &&
                     request.state->size() <= piece.total - piece.offset;
   if (message.term < term || !fits) return acknowledge(message, term, std::nullopt);
-  if (!incoming_ || incoming_->term != message.term || incoming_->index != request.mark.last.index) {
+  if (!incoming_ || piece.restarts || incoming_->term != message.term ||
+      incoming_->index != request.mark.last.index) {
     const std::string path = options_.directory + "/incoming-" + std::to_string(++spools_) + ".tmp";
     incoming_.emplace(
         Incoming{message.term, request.mark.last.index, std::make_shared<Spool>(env_.files(), path)});

@@ -21,7 +21,7 @@ namespace discovery::raft {
 ///
 /// A transfer begins with an empty piece, whose answer says how much is there already: one that broke off
 /// goes on where it was. Who does not answer that is taken for a server of hashicorp/raft's, and gets the
-/// state whole. Otherwise only one piece is in memory: workers read and write the rest.
+/// state in one request. Only one piece is in memory: workers read and write the rest.
 ///
 /// Threads: the loop's. Blocks: never.
 class SnapshotTransfer {

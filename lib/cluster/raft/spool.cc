@@ -20,7 +20,7 @@ base::ChunkSource read_chunks(const env::File& file, std::uint64_t size) {
 }
 
 Status Spool::append(std::string_view bytes) {
-  if (!file_ && memory_.empty()) {
+  if (!file_ && memory_.empty() && !path_.empty()) {
     auto opened = files_.open(path_, env::Files::Access::kWrite);
     if (opened.ok() && files_.remove(path_).ok()) file_ = *std::move(opened);
   }

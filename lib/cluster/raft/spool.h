@@ -18,7 +18,7 @@ base::ChunkSource read_chunks(const env::File& file, std::uint64_t size);
 /// Threads: one at a time. Blocks: append(), finish() and the destructor.
 class Spool {
  public:
-  /// `path` exists only for a moment. `files` outlives the calls of append().
+  /// `path` exists only for a moment; empty: use memory. `files` outlives the calls of append().
   Spool(env::Files& files, std::string path) : files_(files), path_(std::move(path)) {}
 
   /// After an error the spool is unusable.

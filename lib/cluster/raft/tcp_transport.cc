@@ -8,6 +8,7 @@
 #include <variant>
 
 #include "lib/cluster/raft/snapshot_transfer.h"
+#include "lib/cluster/raft/state_splitter.h"
 #include "lib/cluster/raft/wire.h"
 #include "lib/foundation/base/lifetime.h"
 
@@ -43,6 +44,23 @@ Lane lane_of(const Message& message) {
   return append != nullptr && !append->heartbeat() ? kEntries : kUrgent;
 }
 
+/// Reads a stored state sequentially.
+struct StateReader {
+  /// Sets `piece`, which is empty at the end. Blocks.
+  void read() {
+    if (!window) window = state->open();
+    status = window->forward(SnapshotTransfer::kPieceBytes, [this](std::string_view chunk) {
+      piece += chunk;
+      return true;
+    });
+  }
+
+  std::shared_ptr<const base::Blob> state;
+  std::optional<base::ByteWindow> window{};
+  std::string piece{};
+  Status status{};
+};
+
 }  // namespace
 
 /// Writes one thing after the other; what has gathered meanwhile goes together.
@@ -59,6 +77,8 @@ class TcpTransport::Output {
     queue_.push_back({std::move(bytes), std::move(tail)});
     flush();
   }
+  /// Calls `drained` once, when the queue next becomes empty. It may destroy this.
+  void on_drained(UniqueFunction<void()> drained) { drained_ = std::move(drained); }
   /// Of what was added and not written; without tails.
   std::size_t waiting_bytes() const noexcept { return waiting_bytes_; }
 
@@ -83,14 +103,14 @@ class TcpTransport::Output {
         waiting_bytes_ -= queue_.front().bytes.size();
         queue_.pop_front();
       }
-      if (status.ok()) return flush();
+      if (status.ok()) return queue_.empty() && drained_ ? std::exchange(drained_, nullptr)() : flush();
       UniqueFunction<void()> failed = std::move(failed_);
       failed();  // may destroy this
     });
   }
 
   env::Stream* stream_ = nullptr;
-  UniqueFunction<void()> failed_;
+  UniqueFunction<void()> failed_, drained_;
   std::deque<Item> queue_;
   std::size_t writing_ = 0;  ///< how many of them
   std::size_t waiting_bytes_ = 0;
@@ -118,7 +138,8 @@ class TcpTransport::Link {
     }
     const auto* snapshot = std::get_if<SnapshotRequest>(&message.body);
     const std::shared_ptr<const std::string> state = snapshot != nullptr ? snapshot->state : nullptr;
-    const std::uint64_t size = state ? state->size() : 0;
+    const std::shared_ptr<const base::Blob> stored = snapshot != nullptr ? snapshot->stored : nullptr;
+    const std::uint64_t size = state || stored ? snapshot->content().size() : 0;
     // The last piece is answered when all of the state is on the disk.
     const bool completes =
         snapshot != nullptr && snapshot->piece && snapshot->piece->offset + size == snapshot->piece->total;
@@ -131,6 +152,7 @@ class TcpTransport::Link {
       output_->add(std::string(1, kRaft));
     }
     output_->add(encode_request(message, owner_.options_.address, size), state);
+    if (stored) stream_state(std::make_shared<StateReader>(StateReader{stored}));
     if (stream_ == nullptr && !dialing_) dial();
   }
   bool unused() const { return stream_ == nullptr && asked_.empty(); }
@@ -144,6 +166,25 @@ class TcpTransport::Link {
     std::uint64_t term = 0;
     Time due{};
   };
+
+  /// Sends the next piece once the output is written.
+  void stream_state(const std::shared_ptr<StateReader>& reader) {
+    output_->on_drained([this, reader] {
+      auto done = lifetime_.guard([this, reader] { on_state_read(reader); });
+      if (!owner_.disk_->run([reader] { reader->read(); }, std::move(done)).ok()) fail(false);
+    });
+  }
+
+  void on_state_read(const std::shared_ptr<StateReader>& reader) {
+    if (!reader->status.ok()) {
+      owner_.env_.log().write(Level::kError, "raft",
+                              "failed to read a snapshot for " + address_ + ": " + reader->status.message());
+      return fail(false);
+    }
+    if (reader->piece.empty()) return;
+    output_->add(std::exchange(reader->piece, {}));
+    stream_state(reader);
+  }
 
   void dial() {
     dialing_ = true;
@@ -258,6 +299,17 @@ class TcpTransport::Session {
       read();
     }
   }
+  /// The request number of those pieces of a split state whose answers the sender does not expect.
+  static constexpr std::uint64_t kInnerPiece = 0;
+
+  void on_piece_stored(Message answer) {
+    auto* const reply = std::get_if<SnapshotReply>(&answer.body);
+    if (reply == nullptr || !std::exchange(storing_, false)) return;
+    if (std::exchange(reply->received, std::nullopt) != snapshot_->offset())
+      refusal_ = encode_answer(answer, owner_.options_.address);
+    owner_.env_.post(lifetime_.guard([this] { advance(); }));
+  }
+
   /// When something came last.
   Time heard() const noexcept { return heard_; }
 
@@ -274,34 +326,45 @@ class TcpTransport::Session {
         if (bytes.front() != kRaft) return end();
         bytes.remove_prefix(1);
       }
-      if (snapshot_) {  // what follows is its state
-        const std::size_t part =
-            std::min<std::uint64_t>(bytes.size(), snapshot_->state_bytes - state_.size());
-        state_.append(bytes.substr(0, part));
-        bytes.remove_prefix(part);
-      }
       input_.append(bytes);
-      if (!take_requests()) return end();
-      waits_ = answers_.size() >= kMostUnanswered;
-      if (!waits_) read();
+      advance();
     });
+  }
+
+  void advance() {
+    if (!take_requests()) return end();
+    if (storing_) return;
+    waits_ = answers_.size() >= kMostUnanswered;
+    if (!waits_) read();
+  }
+
+  /// Passes on the next piece of a snapshot. False if it has to wait for input or for the disk.
+  bool take_state() {
+    std::optional<Message> piece = snapshot_->take(input_);
+    if (!piece) return false;
+    if (snapshot_->complete()) {
+      owner_.receives_state_ = 0;
+      snapshot_.reset();
+      refusal_.empty() ? hand_over(*std::move(piece)) : refuse(std::exchange(refusal_, {}));
+    } else if (refusal_.empty()) {
+      storing_ = true;
+      piece->to = owner_.id_;
+      piece->ticket = {.previous = number_, .last = kInnerPiece};
+      owner_.deliver(*std::move(piece));
+    }
+    return !storing_;
+  }
+
+  void refuse(std::string bytes) {
+    answers_.emplace_back();
+    answer(first_ + answers_.size() - 1, std::move(bytes));
   }
 
   /// False if what came is nothing that a server would say.
   bool take_requests() {
     while (true) {
-      if (snapshot_) {
-        const std::size_t part =
-            std::min<std::uint64_t>(input_.size(), snapshot_->state_bytes - state_.size());
-        state_.append(input_, 0, part);
-        input_.erase(0, part);
-        if (state_.size() < snapshot_->state_bytes) return true;
-        owner_.receives_state_ = 0;
-        std::get<SnapshotRequest>(snapshot_->message.body).state =
-            std::make_shared<const std::string>(std::exchange(state_, {}));
-        Message message = std::move(snapshot_->message);
-        snapshot_.reset();
-        hand_over(std::move(message));
+      while (snapshot_) {
+        if (!take_state()) return true;
       }
       if (input_.size() < 2) return true;
       const std::string_view body = std::string_view(input_).substr(1);
@@ -313,14 +376,12 @@ class TcpTransport::Session {
       input_.erase(0, 1 + scanner_.size());
       scanner_ = ValueScanner(1);
       if (!request.ok()) {
-        answers_.emplace_back();
-        answer(first_ + answers_.size() - 1, encode_error(request.status().message()));
+        refuse(encode_error(request.status().message()));
       } else if (std::holds_alternative<SnapshotRequest>(request->message.body)) {
-        if (request->state_bytes > SnapshotTransfer::kMostStateBytes) return false;
+        if (!snapshot_.emplace(*std::move(request)).plausible()) return false;
         // One at a time. Who began the other may be gone without a word.
         if (owner_.receives_state_ != 0) owner_.drop(owner_.receives_state_);
         owner_.receives_state_ = number_;
-        snapshot_ = *std::move(request);
       } else {
         hand_over(std::move(request->message));
       }
@@ -341,9 +402,12 @@ class TcpTransport::Session {
   const std::uint64_t number_;
   bool greeted_;  ///< the first byte has been read
   std::string chunk_ = std::string(kReadBytes, '\0');
-  std::string input_, state_;
+  std::string input_;
   ValueScanner scanner_{1};
-  std::optional<ReceivedRequest> snapshot_;
+  std::optional<StateSplitter> snapshot_;
+  bool storing_ = false;  ///< a piece of it is on its way to the disk
+  std::string refusal_;   ///< sent after the rest of the state, since Consul reads nothing earlier
+  base::Lifetime lifetime_;
   std::uint64_t first_ = 1;  ///< the number of the first request in `answers_`
   std::deque<std::optional<std::string>> answers_;
   bool waits_ = false;
@@ -436,9 +500,10 @@ Status TcpTransport::listen(const env::Endpoint& at) {
 void TcpTransport::send(const Server& to, Message message) {
   if (is_answer(message)) {
     const auto session = sessions_.find(message.ticket.previous);
-    if (session != sessions_.end())
-      session->second->answer(message.ticket.last, encode_answer(message, options_.address));
-    return;
+    if (session == sessions_.end()) return;
+    if (message.ticket.last == Session::kInnerPiece)
+      return session->second->on_piece_stored(std::move(message));
+    return session->second->answer(message.ticket.last, encode_answer(message, options_.address));
   }
   members_.insert(to.id);
   const std::string& address = address_of(to);

@@ -83,6 +83,7 @@ class TcpTransport final : public Transport {
   std::map<std::uint64_t, std::unique_ptr<Session>> sessions_;
   std::uint64_t receives_state_ = 0;  ///< the session that does; 0: none
   std::unique_ptr<env::Listener> listener_;
+  const std::unique_ptr<env::Workers> disk_ = env_.make_waiting_workers(Configuration::kMaxServers);
 };
 
 }  // namespace discovery::raft

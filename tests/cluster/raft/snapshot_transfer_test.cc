@@ -51,7 +51,7 @@ TEST_CASE("Who knows no pieces gets a state whole", "[raft][snapshot]") {
   bench.offer(*state);
   CHECK(std::get<SnapshotRequest>(bench.sent.at(0).body).state->empty());
   CHECK_FALSE(bench.receive(*lost_answer(bench.sent.at(0))));
-  CHECK(bool(*std::get<SnapshotRequest>(bench.sent.at(1).body).state == *state));
+  CHECK(bool(*std::get<SnapshotRequest>(bench.sent.at(1).body).stored->read_all() == *state));
   CHECK_FALSE(std::get<SnapshotRequest>(bench.sent.at(1).body).piece);
   CHECK(bench.receive(*lost_answer(bench.sent.at(1))));
 }
