@@ -94,7 +94,9 @@ Result<EncodedRequest> encode(const ClientRequest& request) {
   }
   HeaderBlock own;
   own.add("Host", request.host);
-  if (!request.body.empty() || (request.method != "GET" && request.method != "HEAD")) {
+  if (request.chunked) {
+    own.add("Transfer-Encoding", "chunked");
+  } else if (!request.body.empty() || (request.method != "GET" && request.method != "HEAD")) {
     own.add("Content-Length", std::uint64_t{request.body.size()});
   }
   if (!request.keep_alive) own.add("Connection", "close");
@@ -168,14 +170,32 @@ void ClientConnection::round_trip(const EncodedRequest& request, const ClientLim
   keep_alive_ = request.keep_alive;
   response_ = {};
   timer_->start(limits_.timeout, [this] { fail(Status(Code::kDeadlineExceeded, "no answer in time")); });
-  const std::array<std::string_view, 1> pieces = {request.bytes};
+  write(request.bytes);
+  read();
+}
+
+void ClientConnection::write(std::string_view bytes) {
+  const std::array<std::string_view, 1> pieces = {bytes};
   writing_ = true;
   // An answer may come before all is written; only when none comes does the failed write count.
   stream_->write(pieces, [this](Status status) {
     writing_ = false;
     write_failure_ = std::move(status);
+    if (source_ && write_failure_.ok()) write_chunk();
   });
-  read();
+}
+
+void ClientConnection::write_chunk() {
+  const Result<std::string_view> piece = source_();
+  if (!piece.ok()) return fail(piece.status());
+  chunk_.clear();
+  append_chunk_head(chunk_, piece->size());
+  if (piece->empty()) {
+    source_ = nullptr;
+  } else {
+    chunk_.append(*piece).append("\r\n");
+  }
+  write(chunk_);
 }
 
 void ClientConnection::read() {

@@ -16,6 +16,7 @@
 #include <discovery/status.h>
 #include <discovery/types.h>
 
+#include "lib/foundation/base/blob.h"
 #include "lib/foundation/env/env.h"
 #include "lib/net/http1/message.h"
 #include "lib/net/http1/parser.h"
@@ -31,6 +32,7 @@ struct ClientRequest {
   HeaderBlock headers{};
   std::string body{};
   bool keep_alive = false;  ///< the connection is to carry further requests
+  bool chunked = false;     ///< `body` is empty; the content comes from ClientConnection::set_body_source()
 };
 
 /// What a client takes, and how long it waits.
@@ -117,6 +119,10 @@ class ClientConnection {
   /// the exchange ends well and the connection is closed.
   void on_body(UniqueFunction<bool(std::string_view)> take) { take_ = std::move(take); }
 
+  /// Supplies the body of the next request, which must be `chunked`. `source` runs on the loop; its error
+  /// ends the exchange.
+  void set_body_source(base::ChunkSource source) { source_ = std::move(source); }
+
   /// Whether it may carry another exchange once this one is over.
   bool open() const noexcept { return stream_ != nullptr; }
   /// Whether any byte has come of the answer to the latest request.
@@ -125,6 +131,8 @@ class ClientConnection {
   void on_close(UniqueFunction<void()> closed) { closed_ = std::move(closed); }
 
  private:
+  void write(std::string_view bytes);
+  void write_chunk();
   void read();
   void on_read(const Result<std::size_t>& size);
   void on_end();
@@ -142,6 +150,8 @@ class ClientConnection {
   BufferPool& pool_;
   UniqueFunction<void()> closed_;
   UniqueFunction<bool(std::string_view)> take_;
+  base::ChunkSource source_;
+  std::string chunk_;
   bool reading_ = false;
   bool writing_ = false;
 

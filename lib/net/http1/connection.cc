@@ -96,6 +96,10 @@ void Connection::read() {
   std::span<char> room = watching_ ? std::span<char>(watch_) : in_.space();
   if (phase_ == Phase::kLingering) room = server_->discarded;
   if (phase_ == Phase::kBody && incoming_->decoder.plain_content() > 0) room = make_room_in_place();
+  if (uploading()) {
+    if (!streamed_->upload.wants_more()) return;
+    room = streamed_->buffer;
+  }
   reading_ = true;
   stream_->read_some(room, [this](const Result<std::size_t>& result) { on_read(result); });
 }
@@ -104,6 +108,7 @@ void Connection::on_read(const Result<std::size_t>& result) {
   reading_ = false;
   if (!result || *result == 0) return on_client_end(!result);
   server_->before_more_comes(*this);
+  if (uploading()) return on_upload_read(*result);
   if (phase_ == Phase::kLingering) {
     drained_ += *result;
     return drained_ > server_->options.max_drain_bytes ? close() : read();
@@ -112,7 +117,7 @@ void Connection::on_read(const Result<std::size_t>& result) {
     std::string& body = incoming_->request.body;
     body.resize(body.size() - std::exchange(in_place_, 0) + *result);
     incoming_->decoder.pass(*result);
-    return read_body();
+    return continue_body();
   }
   if (watching_) {
     try {
@@ -127,7 +132,7 @@ void Connection::on_read(const Result<std::size_t>& result) {
     case Phase::kHead:
       return read_head();
     case Phase::kBody:
-      return read_body();
+      return continue_body();
     case Phase::kHandling:
     case Phase::kStreaming:
       // The client has sent on. What it sends is kept for later, up to a bound.
@@ -251,16 +256,16 @@ void Connection::receive_body() {
   phase_ = Phase::kBody;
   wait_for(Wait::kBody);
   if (!incoming.head.expect_continue || request.version < 11 || in_.size() > incoming.head_size)
-    return read_body();
+    return continue_body();
   make_room_for_body();
   writing_ = true;
   stream_->write(std::span(&kContinue, 1), [this](const Status& status) {
     writing_ = false;
-    return status.ok() ? read_body() : close();
+    return status.ok() ? continue_body() : close();
   });
 }
 
-void Connection::read_body() {
+void Connection::continue_body() {
   if (writing_) return;  // the invitation; its end comes here again
   try {
     decode_body();
@@ -288,6 +293,9 @@ void Connection::decode_body() {
       break;
   }
   in_.truncate(incoming.head_size);
+  if (incoming.request.body.size() >= Upload::kPieceBytes && !reading_ &&
+      server_->handler.streams_body(incoming.request))
+    return begin_upload();
   wait_for(Wait::kBody);
   make_room_for_body();
   note_memory();
@@ -338,7 +346,7 @@ void Connection::dispatch() {
   responder_out_ = true;
   to_head_ = request.method == "HEAD";
   http10_ = request.version < 11;
-  keep_alive_ = request.keep_alive && !request.body_too_large;
+  keep_alive_ = request.keep_alive && !request.body_too_large && !request.body_continues;
   try {
     server_->handler.handle(request, Responder(*this));
   } catch (const std::bad_alloc&) {  // its Responder has answered as it went
@@ -530,6 +538,7 @@ void Connection::linger() {
   if (client_gone_) return close();
   stream_->shutdown_send();
   phase_ = Phase::kLingering;
+  if (streamed_) std::string().swap(streamed_->upload.bytes());
   wait_for(Wait::kLinger);
   read();
 }

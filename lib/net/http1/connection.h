@@ -12,6 +12,7 @@
 #include "lib/foundation/base/lifetime.h"
 #include "lib/net/http1/end_listeners.h"
 #include "lib/net/http1/server_state.h"
+#include "lib/net/http1/upload.h"
 
 namespace discovery::http1 {
 
@@ -38,6 +39,7 @@ class Connection final : public Exchange, public Supervised {
   void on_disconnect(UniqueFunction<void()> callback) override;
   bool disconnected() const noexcept override { return client_gone_; }
   bool on_connection_end(std::weak_ptr<EndListener> listener) override;
+  void read_body(BodyCallback done) override;
 
  private:
   enum class Phase : std::uint8_t {
@@ -47,6 +49,13 @@ class Connection final : public Exchange, public Supervised {
     kAnswering,  // the answer goes out
     kStreaming,  // pieces of the answer go out as they are given
     kLingering,  // all is said; what still comes is thrown away
+  };
+
+  /// A streamed body. Its request is the connection's last, since the answer may come before the body's end.
+  struct StreamedBody {
+    BodyDecoder decoder;
+    Upload upload{};
+    std::array<char, std::size_t{64} << 10> buffer{};
   };
 
   Connection(ServerState& server, std::unique_ptr<env::Stream> stream, std::string address);
@@ -65,7 +74,7 @@ class Connection final : public Exchange, public Supervised {
   void reject(HeadError error);
   void reject(std::string_view status, std::string_view text);
   void receive_body();
-  void read_body();
+  void continue_body();
   void decode_body();
   void make_room_for_body();
   std::span<char> make_room_in_place();
@@ -73,6 +82,12 @@ class Connection final : public Exchange, public Supervised {
   void forget_request();
   void note_memory();
   void run_out_of_memory();
+
+  // A streamed body.
+  void begin_upload();
+  void on_upload_read(std::size_t size);
+  void advance_upload();
+  bool uploading() const { return streamed_ && !streamed_->upload.ended(); }
 
   // The answer.
   void begin_answer(const Response& response, bool streamed);
@@ -118,9 +133,10 @@ class Connection final : public Exchange, public Supervised {
   ReadBuffer in_;
   HeadScanner scanner_;
   std::unique_ptr<Incoming> incoming_;  // from the head's end until the handler returns
-  std::string out_;                     // the head and what is sent along with it
-  Body body_;                           // then this, in slices
-  std::string_view tail_;               // then this
+  std::unique_ptr<StreamedBody> streamed_;
+  std::string out_;        // the head and what is sent along with it
+  Body body_;              // then this, in slices
+  std::string_view tail_;  // then this
   std::size_t body_sent_ = 0;
   std::size_t drained_ = 0;
   std::size_t in_place_ = 0;  // the read goes into the last so many bytes of the request's body

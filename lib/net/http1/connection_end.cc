@@ -16,6 +16,7 @@ bool Connection::end_waiting() {
   responder_out_ = false;
   on_disconnect_ = nullptr;
   piece_done_ = nullptr;
+  if (streamed_) (void)streamed_->upload.take_reader();
   if (server_ != nullptr) --server_->counters.waiting;
   if (stream_) return true;
   delete this;
@@ -62,15 +63,18 @@ void Connection::detach() {
   all_link_.unlink();
   load_link_.unlink();
   out_link_.unlink();
-  on_disconnect_ = nullptr;
-  piece_done_ = nullptr;
   client_gone_ = true;
+  // These may own the Responder, and so delete this when they go out of scope.
+  const auto on_disconnect = std::exchange(on_disconnect_, nullptr);
+  const auto piece_done = std::exchange(piece_done_, nullptr);
+  const BodyCallback reader = streamed_ ? streamed_->upload.take_reader() : nullptr;
   if (!responder_out_) delete this;
 }
 
 void Connection::report_end() {
   if (!std::exchange(client_gone_, true)) ++server_->counters.disconnects;
   end_listeners_.notify(*server_);
+  if (streamed_) call_later(&Connection::advance_upload);
   const auto alive = lifetime().token();
   if (!stream_ && piece_done_) {
     UniqueFunction<void(Status)> done = std::move(piece_done_);

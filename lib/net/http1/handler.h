@@ -10,6 +10,7 @@
 #include <cassert>
 #include <cstdint>
 #include <memory>
+#include <string>
 #include <utility>
 
 #include <discovery/async.h>
@@ -28,6 +29,9 @@ class EndListener {
   virtual void on_connection_end() = 0;
 };
 
+/// Receives a piece of a request's body.
+using BodyCallback = UniqueFunction<void(Result<std::string>)>;
+
 /// Where the answer to one request goes: the server's connection, or a test. Not called by handlers, who hold
 /// a Responder. Its user ends it by exactly one of send(), finish(), abandon(), and does not touch it after
 /// that.
@@ -43,6 +47,8 @@ class Exchange {
   virtual void on_disconnect(UniqueFunction<void()> callback) = 0;
   virtual bool disconnected() const noexcept = 0;
   virtual bool on_connection_end(std::weak_ptr<EndListener> listener) = 0;
+  /// The default is for exchanges whose requests are always complete.
+  virtual void read_body(BodyCallback done) { done(std::string()); }
 
  protected:
   ~Exchange() = default;
@@ -115,6 +121,11 @@ class Responder {
     return exchange_->on_connection_end(std::move(listener));
   }
 
+  /// Calls `done` from the loop with the next piece of the body; an empty one is the end. One call at a time.
+  /// Answering drops `done` and discards the rest. kResourceExhausted: over Handler::body_limit();
+  /// kInvalidArgument: malformed; kUnavailable: the client has gone. REQUIRES: Request::body_continues.
+  void read_body(BodyCallback done) { exchange_->read_body(std::move(done)); }
+
   /// Whether the client has gone.
   bool disconnected() const noexcept { return exchange_->disconnected(); }
 
@@ -131,6 +142,10 @@ class Handler {
   /// only if a body follows. A request with more comes to handle() with `body_too_large` and without its
   /// body; its connection ends after the answer.
   virtual std::uint64_t body_limit(const Request& head) = 0;
+
+  /// Asked when a body grows large. True: handle() is called now, and gets the rest from
+  /// Responder::read_body().
+  virtual bool streams_body(const Request& /*head*/) { return false; }
 
   /// Answers through `responder`, now or later. The request's views end with this call.
   virtual void handle(Request& request, Responder responder) = 0;

@@ -48,6 +48,7 @@ struct Request {
   bool keep_alive = true;             ///< whether the connection goes on after the answer
   std::string_view remote_address{};  ///< the peer's IP address, empty for a Unix socket
   std::uint16_t remote_port = 0;
+  bool body_continues = false;  ///< `body` is only the first piece; see Handler::streams_body()
 
   /// The value of the first field of that name; empty if there is none.
   std::string_view header(std::string_view name) const noexcept { return find_header(headers, name); }

@@ -38,6 +38,7 @@ class Relay::RelayedExchange final : public Exchange, public std::enable_shared_
     link_.unlink();
     std::exchange(on_disconnect_, nullptr);
     std::exchange(on_written_, nullptr);
+    std::exchange(on_body_, nullptr);
   }
 
   void send(Response&& response) override {
@@ -57,6 +58,16 @@ class Relay::RelayedExchange final : public Exchange, public std::enable_shared_
       stream_->write(std::move(piece), [this](Status status) {
         loop_.send_to_main([self = shared_from_this(), status = std::move(status)] {
           if (self->on_written_) std::exchange(self->on_written_, nullptr)(status);
+        });
+      });
+    });
+  }
+  void read_body(BodyCallback done) override {
+    on_body_ = std::move(done);
+    loop_.send([this] {
+      responder_->read_body([this](Result<std::string> piece) {
+        loop_.send_to_main([self = shared_from_this(), piece = std::move(piece)]() mutable {
+          if (self->on_body_) std::exchange(self->on_body_, nullptr)(std::move(piece));
         });
       });
     });
@@ -118,6 +129,7 @@ class Relay::RelayedExchange final : public Exchange, public std::enable_shared_
   base::ListLink<RelayedExchange> link_{this};
   UniqueFunction<void()> on_disconnect_;
   UniqueFunction<void(Status)> on_written_;
+  BodyCallback on_body_;
   bool streaming_ = false;
   bool disconnected_ = false;
 };

@@ -14,6 +14,7 @@
 #include "lib/foundation/base/strings.h"
 #include "lib/net/http1/end_listeners.h"
 #include "lib/net/http1/server_state.h"
+#include "lib/net/http1/upload.h"
 #include "lib/net/http2/server_session.h"
 
 namespace discovery::http2 {
@@ -155,6 +156,7 @@ class HandlerExchange final : public http1::Exchange, public http1::Supervised {
   }
 
   void on_data(std::string_view data) {
+    if (upload_ && !upload_->ended()) return on_upload_data(data);
     session().consume(id_, data.size());
     if (!request_) return discard(data.size());
     std::string& body = request_->message.body;
@@ -166,7 +168,19 @@ class HandlerExchange final : public http1::Exchange, public http1::Supervised {
       take_request();
       return respond(http1::text_response(503, http1::kNoMemory));
     }
-    await_body();
+    if (body.size() < http1::Upload::kPieceBytes || !server_->handler.streams_body(request_->message))
+      return await_body();
+    upload_.emplace();
+    upload_allowance_ = request_->body_limit - body.size();
+    request_->message.body_continues = true;
+    dispatch();
+  }
+
+  /// May delete this.
+  void on_request_end() {
+    if (!upload_) return dispatch();
+    upload_->end({});
+    advance_upload();
   }
 
   /// Hands the request to the handler, unless it has been answered early. May delete this.
@@ -216,9 +230,11 @@ class HandlerExchange final : public http1::Exchange, public http1::Supervised {
     server_ = nullptr;
     open_ = false;
     for (auto* link : {&all_link_, &wait_link_, &load_link_, &out_link_}) link->unlink();
-    piece_done_ = nullptr;
-    if (!has_responder_) return destroy();
-    std::exchange(on_disconnect_, nullptr);  // may own the Responder, and so delete this
+    // These may own the Responder, and so delete this when they go out of scope.
+    const auto on_disconnect = std::exchange(on_disconnect_, nullptr);
+    const auto piece_done = std::exchange(piece_done_, nullptr);
+    const http1::BodyCallback reader = upload_ ? upload_->take_reader() : nullptr;
+    if (!has_responder_) destroy();
   }
 
   void send(http1::Response&& response) override {
@@ -237,6 +253,11 @@ class HandlerExchange final : public http1::Exchange, public http1::Supervised {
       send_more();
     }
     if (!open_ || !sending_) notify_soon();
+  }
+  void read_body(http1::BodyCallback done) override {
+    if (server_ == nullptr) return;
+    upload_->set_reader(std::move(done));
+    notify_soon();
   }
   void finish() override {
     if (!release_responder()) return;
@@ -294,8 +315,38 @@ class HandlerExchange final : public http1::Exchange, public http1::Supervised {
 
   /// The rest of a refused body is read, since some clients drop the response if the stream is reset.
   void discard(std::size_t bytes) {
+    if (bytes > 0 && bytes <= upload_allowance_) {
+      upload_allowance_ -= bytes;
+      return wait_for(Wait::kBody);
+    }
     discarded_ += bytes;
     if (discarded_ > server_->options.max_drain_bytes) session().reset(id_, ResetCode::kNone);
+  }
+
+  /// The client's window opens only as fast as the handler reads.
+  void on_upload_data(std::string_view data) {
+    unconsumed_ += data.size();
+    if (data.size() > upload_allowance_) {
+      ++server_->counters.bodies_too_large;
+      upload_->end(http1::Upload::too_large());
+    }
+    upload_allowance_ -= std::min<std::uint64_t>(upload_allowance_, data.size());
+    try {
+      upload_->bytes() += data;
+    } catch (const std::bad_alloc&) {
+      note_out_of_memory(*server_);
+      return cut();
+    }
+    advance_upload();
+  }
+
+  /// May delete this.
+  void advance_upload() {
+    if (!open_) upload_->end(http1::Upload::interrupted());
+    UniqueFunction<void()> deliver = upload_->take_delivery();
+    if (open_) wait_for(upload_->wants_more() ? Wait::kBody : Wait::kNothing);
+    if (upload_->wants_more()) session().consume(id_, std::exchange(unconsumed_, 0));
+    if (deliver) deliver();
   }
 
   void refuse_body() {
@@ -383,6 +434,8 @@ class HandlerExchange final : public http1::Exchange, public http1::Supervised {
     has_responder_ = false;
     on_disconnect_ = nullptr;
     piece_done_ = nullptr;
+    upload_.reset();
+    if (open_ && unconsumed_ > 0) session().consume(id_, std::exchange(unconsumed_, 0));
     if (server_ != nullptr) --server_->counters.waiting;
     if (open_) return true;
     destroy();
@@ -397,6 +450,7 @@ class HandlerExchange final : public http1::Exchange, public http1::Supervised {
       if (!alive.expired() && piece_done_ && (!open_ || !sending_))
         std::exchange(piece_done_,
                       nullptr)(open_ ? Status() : Status(Code::kUnavailable, "the client has gone"));
+      if (!alive.expired() && upload_) advance_upload();
       if (!alive.expired() && on_disconnect_ && !open_) std::exchange(on_disconnect_, nullptr)();
     });
   }
@@ -419,6 +473,9 @@ class HandlerExchange final : public http1::Exchange, public http1::Supervised {
   bool sending_ = false;                      // the session borrows a slice of body_
   bool complete_ = false;                     // the handler has supplied the whole body
   std::unique_ptr<ReceivedRequest> request_;  // until it is dispatched
+  std::optional<http1::Upload> upload_;       // a streamed body, until the answer
+  std::uint64_t upload_allowance_ = 0;        // bytes left of its limit
+  std::size_t unconsumed_ = 0;                // not yet returned to the client's window
   http1::Body body_, next_piece_;
   std::size_t body_sent_ = 0;
   std::size_t discarded_ = 0;
@@ -434,7 +491,7 @@ void HandlerConnection::on_request(StreamId id, RequestHead head) {
 }
 
 void HandlerConnection::on_data(StreamId id, std::string_view data) { exchanges_.at(id)->on_data(data); }
-void HandlerConnection::on_request_end(StreamId id) { exchanges_.at(id)->dispatch(); }
+void HandlerConnection::on_request_end(StreamId id) { exchanges_.at(id)->on_request_end(); }
 void HandlerConnection::on_drained(StreamId id) { exchanges_.at(id)->on_drained(); }
 
 void HandlerConnection::on_stream_closed(StreamId id) {

@@ -48,6 +48,7 @@ class TestHandler final : public Handler {
     if (limit_fails) throw std::bad_alloc();
     return limit;
   }
+  bool streams_body(const Request& head) override { return head.target == "/streamed"; }
   void handle(Request& request, Responder responder) override {
     SeenRequest seen;
     seen.method = request.method;
