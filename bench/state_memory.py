@@ -62,6 +62,8 @@ def restore(server: Agent, archive: pathlib.Path) -> None:
 
 def await_keys(server: Agent, keys: int) -> None:
     def has_all() -> bool:
+        if server.get("/v1/agent/self")["Stats"]["raft"]["applied_index"] == "0":  # it would forward the read
+            return False
         body: bytes = server.request(server.connect(), "GET", "/v1/kv/large/?keys&stale")[1]
         time.sleep(0.5)
         return body.count(b"large/") == keys

@@ -73,7 +73,8 @@ class Exchange : public std::enable_shared_from_this<Exchange> {
            const http1::EncodedRequest& request, const ApiClient::Sink& sink)
       : env_(env), config_(config), context_(context), request_(request), sink_(sink), dialer_(env) {}
 
-  void begin() {
+  void begin(base::ChunkSource body) {
+    body_ = std::move(body);
     if (config_.unix_socket.empty()) {
       const health::Route route{.host = config_.host,
                                 .port = static_cast<std::uint16_t>(config_.port),
@@ -108,6 +109,7 @@ class Exchange : public std::enable_shared_from_this<Exchange> {
   void ask(Result<std::unique_ptr<env::Stream>> stream) {
     if (!stream.ok()) return end(stream.status());
     connection_ = std::make_unique<http1::ClientConnection>(env_, *std::move(stream));
+    connection_->set_body_source(std::move(body_));
     if (sink_) connection_->on_body(sink_);
     const http1::ClientLimits limits{.timeout = sink_ ? kForever : Duration(kAnswerTimeout),
                                      .max_body_bytes = kMaxResponseBytes};
@@ -119,6 +121,7 @@ class Exchange : public std::enable_shared_from_this<Exchange> {
   const std::shared_ptr<const tls::Context>& context_;
   const http1::EncodedRequest& request_;
   const ApiClient::Sink& sink_;
+  base::ChunkSource body_;
   health::Dialer dialer_;
   std::optional<health::Opening> opening_;
   std::unique_ptr<http1::ClientConnection> connection_;
@@ -148,7 +151,8 @@ http1::ClientRequest to_message(const ApiClientConfig& config, const ApiRequest&
     message.headers.add("Authorization",
                         "Basic " + base::encode_base64(config.username + ":" + config.password));
   }
-  if (!request.body.empty()) message.headers.add("Content-Type", request.content_type);
+  message.chunked = request.body_source != nullptr;
+  if (!request.body.empty() || message.chunked) message.headers.add("Content-Type", request.content_type);
   if (config.proxy && !config.tls) {  // forwarded, not tunnelled
     message.target.insert(0, "http://" + message.host);
     if (!config.proxy->authorization.empty())
@@ -173,7 +177,7 @@ class ApiClient::Impl {
     if (cancelled_) {
       end_cancelled();
     } else {
-      exchange_->begin();
+      exchange_->begin(request.body_source);
     }
     while (!exchange_->outcome()) env_->run_some(std::chrono::minutes(1));
     Result<http1::ClientResponse> response = *std::move(std::exchange(exchange_, nullptr)->outcome());

@@ -10,6 +10,7 @@
 
 #include <discovery/status.h>
 
+#include "lib/foundation/base/blob.h"
 #include "lib/net/http1/proxy.h"
 
 namespace discovery::cli {
@@ -41,6 +42,7 @@ struct ApiRequest {
   Query query{};
   std::string body{};
   std::string content_type = "application/octet-stream";  ///< of the body, if there is one
+  base::ChunkSource body_source{};  ///< instead of `body`, for one that is too large for memory
 };
 
 /// Statuses that commands tell apart.

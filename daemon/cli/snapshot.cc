@@ -2,10 +2,7 @@
 
 #include <algorithm>
 #include <array>
-#include <cerrno>
 #include <cstdio>
-#include <filesystem>
-#include <fstream>
 #include <map>
 #include <string>
 #include <utility>
@@ -15,10 +12,9 @@
 #include "daemon/cli/format.h"
 #include "daemon/cli/http_options.h"
 #include "daemon/cli/reply.h"
+#include "daemon/cli/snapshot_file.h"
 #include "lib/foundation/codec/json_writer.h"
 #include "lib/foundation/codec/msgpack.h"
-#include "lib/foundation/env/posix.h"
-#include "lib/foundation/env/posix_files.h"
 
 namespace discovery::cli {
 namespace {
@@ -33,34 +29,15 @@ bool has_file(Context& context, const std::vector<std::string>& args) {
   return args.size() == 1;
 }
 
-/// Whether an archive can start with `head`: reading it must fail only for lack of the rest.
-Status check_archive_head(std::string_view head) {
-  Status status;
-  // Two lengths, because a cut exactly between gzip members looks like a complete archive that lacks files.
-  for (const std::size_t size : {head.size(), head.size() - 1}) {
-    status = raft::read_archive(head.substr(0, size)).status();
-    if (status.ok() || status.message().ends_with("unexpected EOF")) return {};
-  }
-  return status;
-}
-
-/// Reads a file or pipe, but stops after the first block if that is not the start of a snapshot.
 Result<std::string> read_snapshot_file(const std::string& path) {
-  std::ifstream file(path, std::ios::binary);
-  if (!file) return env::posix_error("cannot open " + path, errno);
-  std::string archive;
-  std::array<char, 64U << 10U> block{};
-  while (file.read(block.data(), block.size()) || file.gcount() > 0) {
-    if (archive.size() == block.size()) {
-      if (const Status status = check_archive_head(archive); !status.ok())
-        return Status(status.code(), path + ": " + status.message());
-      std::error_code no_size;
-      if (const auto size = std::filesystem::file_size(path, no_size); !no_size) archive.reserve(size);
-    }
-    archive.append(block.data(), static_cast<std::size_t>(file.gcount()));
+  const Result<base::ChunkSource> source = open_snapshot_file(path);
+  if (!source.ok()) return source.status();
+  for (std::string archive;;) {
+    const Result<std::string_view> block = (*source)();
+    if (!block.ok()) return block.status();
+    if (block->empty()) return archive;
+    archive += *block;
   }
-  if (file.bad()) return env::posix_error("cannot read " + path, errno);
-  return archive;
 }
 
 class SnapshotSave final : public Command {
@@ -87,16 +64,15 @@ class SnapshotSave final : public Command {
     if (!client.ok()) return fail(context, client.status().message());
     const Result<std::string> path = append_.empty() ? args[0] : extended(*client, args[0]);
     if (!path.ok()) return fail(context, "Error fetching version and datacenter: ", path.status());
-    std::string archive;  // may be larger than any other answer
-    const Result<ApiResponse> saved = client->stream({.path = "/v1/snapshot"}, [&](std::string_view piece) {
-      archive += piece;
-      return true;
-    });
+    SnapshotDownload file(*path);
+    const Result<ApiResponse> saved =
+        client->stream({.path = "/v1/snapshot"}, [&](std::string_view piece) { return file.append(piece); });
+    if (!file.status().ok()) return fail(context, "Error writing snapshot file: ", file.status());
     if (!saved.ok()) return fail(context, "Error saving snapshot: ", saved.status());
     if (saved->status != kOk) return fail(context, "Error saving snapshot: ", unexpected_response(*saved));
-    if (const auto read = raft::open_archive(archive); !read.ok())
-      return fail(context, "Error verifying snapshot file: ", read.status());
-    if (Status written = env::PosixFiles().replace(*path, archive); !written.ok())
+    if (const Status read = file.verify(); !read.ok())
+      return fail(context, "Error verifying snapshot file: ", read);
+    if (Status written = file.commit(); !written.ok())
       return fail(context, "Error writing snapshot file: ", written);
     context.out << "Saved and verified snapshot to index " << saved->index << '\n';
     return kExitSuccess;
@@ -144,10 +120,10 @@ class SnapshotRestore final : public Command {
     if (!has_file(context, args)) return kExitFailure;
     Result<ApiClient> client = http_.connect(context.env);
     if (!client.ok()) return fail(context, client.status().message());
-    Result<std::string> archive = read_snapshot_file(args[0]);
+    Result<base::ChunkSource> archive = open_snapshot_file(args[0]);
     if (!archive.ok()) return fail(context, "Error opening snapshot file: ", archive.status());
     const Result<ApiResponse> restored =
-        client->send({.method = "PUT", .path = "/v1/snapshot", .body = *std::move(archive)});
+        client->send({.method = "PUT", .path = "/v1/snapshot", .body_source = *std::move(archive)});
     if (!restored.ok()) return fail(context, "Error restoring snapshot: ", restored.status());
     if (restored->status != kOk)
       return fail(context, "Error restoring snapshot: ", unexpected_response(*restored));

@@ -104,7 +104,7 @@ class ClusterMember final : public server::Neighbours, public rpc::ServerCalls {
   Async<Unit> remove_server(std::string id, std::string address, Call call) override;
   Async<Unit> transfer_leadership(std::string id, Call call) override;
   Async<model::SavedState> save_state(Call call, bool stale) override;
-  Async<state::LeftOut> restore_archive(std::string archive, Call call);
+  Async<state::LeftOut> restore_archive(model::IncomingArchive archive, Call call);
   /// @}
   const raft::Core& core() const { return log_->node().core(); }
   model::LogStanding standing() const { return log_->standing(); }
@@ -139,7 +139,7 @@ class ClusterMember final : public server::Neighbours, public rpc::ServerCalls {
   Async<Unit> fire_event(std::string name, std::string message, Call call) override;
   Async<std::vector<model::KeyringReport>> change_keys(model::KeyOrder order, Call call) override;
   Async<std::vector<model::DatacenterPlaces>> datacenters() override;
-  Async<Unit> restore_state(std::string archive, Call call) override;
+  Async<Unit> restore_state(model::IncomingArchive archive, Call call) override;
   /// Whom a call is for: a server of another datacenter, the leader, or (null) this one. kUnavailable.
   Result<rpc::Client*> addressee(const Call& call, bool takes_leader);
   rpc::RemoteCalls at(rpc::Client& client) const { return {parts_.env, client}; }

@@ -81,7 +81,7 @@ Async<model::SavedState> ClusterMember::save_state(Call call, bool stale) {
   return server_->save_state(call);
 }
 
-Async<state::LeftOut> ClusterMember::restore_archive(std::string archive, Call call) {
+Async<state::LeftOut> ClusterMember::restore_archive(model::IncomingArchive archive, Call call) {
   const Result<rpc::Client*> other = addressee(call, true);
   if (!other.ok()) return other.status();
   if (*other != nullptr)
@@ -90,7 +90,7 @@ Async<state::LeftOut> ClusterMember::restore_archive(std::string archive, Call c
   return server_->restore_state(std::move(archive), call);
 }
 
-Async<Unit> ClusterMember::restore_state(std::string archive, Call call) {
+Async<Unit> ClusterMember::restore_state(model::IncomingArchive archive, Call call) {
   return base::and_then<Unit>(restore_archive(std::move(archive), std::move(call)),
                               [](const state::LeftOut&) { return Unit(); });
 }

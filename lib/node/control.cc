@@ -147,7 +147,7 @@ Async<model::SavedState> Control::save_state(Call call, bool stale) {
                                    : parts_.server->save_state(call);
 }
 
-Async<std::map<std::string, std::size_t>> Control::restore_state(std::string archive, Call call) {
+Async<std::map<std::string, std::size_t>> Control::restore_state(model::IncomingArchive archive, Call call) {
   if (parts_.server == nullptr)
     return base::and_then<state::LeftOut>(parts_.servers->restore_state(std::move(archive), std::move(call)),
                                           [](Unit) { return state::LeftOut(); });

@@ -63,7 +63,7 @@ class Control final : public model::AgentControl {
   model::Coordinate coordinate() override;
   Async<std::vector<model::DatacenterPlaces>> datacenters() override;
   Async<model::SavedState> save_state(Call call, bool stale) override;
-  Async<std::map<std::string, std::size_t>> restore_state(std::string archive, Call call) override;
+  Async<std::map<std::string, std::size_t>> restore_state(model::IncomingArchive archive, Call call) override;
   model::AgentStats stats() override { return parts_.stats(); }
   std::string runtime_config() override;
   std::string host() override;

@@ -53,7 +53,7 @@ Async<model::SavedState> GuardedCalls::save_state(Call call, bool stale) {
                                  [this, call, stale] { return calls_.save_state(call, stale); });
 }
 
-Async<Unit> GuardedCalls::restore_state(std::string archive, Call call) {
+Async<Unit> GuardedCalls::restore_state(model::IncomingArchive archive, Call call) {
   return with<Unit>(call, {.resource = Resource::kAcl, .access = Access::kWrite},
                     [this, archive = std::move(archive), call]() mutable {
                       return calls_.restore_state(std::move(archive), call);

@@ -35,7 +35,7 @@ class GuardedCalls final : public rpc::ServerCalls {
   Async<Unit> fire_event(std::string name, std::string message, Call call) override;
   Async<std::vector<model::KeyringReport>> change_keys(model::KeyOrder order, Call call) override;
   Async<model::SavedState> save_state(Call call, bool stale) override;
-  Async<Unit> restore_state(std::string archive, Call call) override;
+  Async<Unit> restore_state(model::IncomingArchive archive, Call call) override;
 
   Async<acl::Uses> learn(Duration duration, bool alone, Call call) override;
 

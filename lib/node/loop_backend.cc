@@ -92,7 +92,12 @@ void LoopBackend::hold(std::unique_ptr<HeldRead> held) {
     batch->closed = true;
     cache_->await_read_index([this, batch](bool is_current) {
       loop_.send([this, batch, is_current] {
-        for (const auto& each : batch->reads) release(*each, is_current);
+        for (const auto& each : batch->reads) {
+          try {
+            release(*each, is_current);
+          } catch (const std::bad_alloc&) {  // only this request is dropped
+          }
+        }
         batches_.erase(batch);
       });
     });

@@ -138,7 +138,10 @@ class Writer:
 
 def kept(server):
     """The numbers that a server has, by itself."""
-    return {int(key.rpartition("/")[2]) for key in server.read("/v1/kv/log/?keys&stale") or []}
+    status, headers, text = server.ask("GET", "/v1/kv/log/?keys&stale")
+    if status != 200 or (headers["X-Consul-LastContact"] == "0" and not leader([server])):  # forwarded
+        return set()
+    return {int(key.rpartition("/")[2]) for key in json.loads(text)}
 
 
 def check_loss(servers, lead):
@@ -292,10 +295,10 @@ def main():
             check_rolling_restart(servers, others[0])
             check_leaving(servers)
         except (Failure, TimeoutError) as failure:
-            print(f"FAILED: {failure}")
             for server in servers + others:
                 with open(server.log, encoding="utf-8", errors="replace") as log:
                     print(f"--- s{server.number}\n" + "".join(log.readlines()[-25:]))
+            print(f"FAILED: {failure}")
             return 1
         finally:
             for server in servers + others:

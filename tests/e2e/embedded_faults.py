@@ -13,7 +13,7 @@ import sys
 import time
 
 from agent import BUILD
-from sandbox import call, healthy_leader, run, wait_for
+from sandbox import call, healthy_leader, own_keys, run, wait_for
 
 ADDRESSES = ("10.9.0.1", "10.9.0.2", "10.9.0.3")
 
@@ -82,7 +82,7 @@ def verify(servers):
 
     keys = {key for (key,) in reports("put")}
     for address in ADDRESSES:
-        wait_for(f"all writes at {address}", lambda at=address: keys <= set(call(at, "kv/load/?keys&stale") or []))
+        wait_for(f"all writes at {address}", lambda at=address: keys <= own_keys(at, "load/"))
     fences = [fence for (fence,) in reports("held")]
     assert len(set(fences)) == len(fences), "a fence was held twice"
     numbers = [int(number) for _, number in sorted(reports("counted"), key=lambda report: int(report[0]))]

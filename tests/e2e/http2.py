@@ -71,6 +71,15 @@ class Http2(unittest.TestCase):
         self.assertEqual(self.ask("/v1/kv/5?raw", "--compressed"), values[5])
         self.assertIn(b"too large", self.ask("/v1/kv/large", body=snapshot, status=413))
 
+    def test_streamed_upload_is_refused_midway(self):
+        self.config["limits"] = {"snapshot_max_size": 2_500_000}
+        self.start()
+        self.assertIn(b"invalid header", self.ask("/v1/snapshot", body=bytes(2_400_000), status=500))
+        for number in range(8):
+            self.ask(f"/v1/kv/{number}", body=os.urandom(500_000))
+        refusal = self.ask("/v1/snapshot", "-H", "Content-Length:", body=self.ask("/v1/snapshot"), status=413)
+        self.assertIn(b"snapshot_max_size", refusal)
+
     def test_http1_remains(self):
         self.start()
         for option in ("--http1.1", "--no-alpn"):

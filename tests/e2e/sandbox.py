@@ -1,5 +1,6 @@
 """Runs a scenario in its own network and process namespaces, with agents on default ports. Needs root."""
 
+import contextlib
 import http.client
 import json
 import os
@@ -73,6 +74,19 @@ def call(address, path, body=None, *, port=8500, token=ROOT_TOKEN, timeout=20):
     return json.loads(text) if text and "json" in response.getheader("Content-Type", "") else text
 
 
+def own_keys(address, prefix):
+    """The keys in a server's own state; none while it forwards stale reads to the leader."""
+    with contextlib.closing(http.client.HTTPConnection(address, 8500, timeout=20)) as connection:
+        try:
+            connection.request("GET", f"/v1/kv/{prefix}?keys&stale", headers={"Authorization": f"Bearer {ROOT_TOKEN}"})
+            response = connection.getresponse()
+            keys = json.load(response) if response.status == 200 else []
+        except (OSError, http.client.HTTPException):
+            return set()
+    leader = (call(address, "status/leader") or "").rpartition(":")[0].strip("[]")
+    return set(keys) if leader == address or response.getheader("X-Consul-LastContact") != "0" else set()
+
+
 def wait_for(what, probe, timeout=120):
     deadline = time.monotonic() + timeout
     while not (result := probe()):
@@ -123,4 +137,4 @@ class Load:
             thread.join()
 
     def verify(self, address):
-        wait_for(f"all writes at {address}", lambda: self.acknowledged <= set(call(address, "kv/load/?keys&stale") or []))
+        wait_for(f"all writes at {address}", lambda: self.acknowledged <= own_keys(address, "load/"))

@@ -108,7 +108,7 @@ TEST_CASE("operators see and change the cluster through a client agent", "[node]
       "");
   REQUIRE(fleet.put(client, "a", "later").ok());
   CHECK(fleet.await_leader() == next);
-  REQUIRE(fleet.wait_for(control.restore_state(saved->archive, {})).ok());
+  REQUIRE(fleet.wait_for(control.restore_state({saved->archive}, {})).ok());
   CHECK(fleet.get(client, "a") == "saved");
 }
 

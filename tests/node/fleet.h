@@ -214,6 +214,7 @@ class Fleet {
     for (const model::Query& query : queries) {
       const auto answer = wait_for(backend(at).query(query, read));
       REQUIRE(answer.ok());
+      if (answer->meta.last_contact == 0s && leader_of(at) != at) return "forwarded by " + machine(at).name();
       text += std::to_string(answer->meta.index) + "\n";
       if (const auto* keys = std::get_if<model::KvEntries>(&answer->value())) {
         for (const model::KvEntryRef& entry : *keys)

@@ -1,5 +1,6 @@
 // Default and consistent reads at a follower.
 
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -87,6 +88,42 @@ TEST_CASE("A follower that stops completes the reads that it holds", "[node][fol
   }
   fleet.crash(fleet.follower);
   for (const auto& read : reads) CHECK(read->value().status().code() == Code::kCancelled);
+}
+
+TEST_CASE("A leader with unwritten entries reports no delay in contact", "[node][follower-reads]") {
+  ReadingFleet fleet;
+  model::KvOperation put;
+  put.verb = model::Verb::kSet;
+  put.key = "b";
+  std::optional<Duration> contact;
+  fleet.machine(fleet.leader).post([&] {
+    Fleet::begin(fleet.backend(fleet.leader).apply(put, {}));
+    fleet.backend(fleet.leader).query(model::GetKey{"a"}, {}).then([&](const Result<model::Answer>& answer) {
+      contact = answer->meta.last_contact;
+    });
+  });
+  fleet.world.run_for(1s);
+  CHECK(contact == Duration::zero());
+}
+
+TEST_CASE("A restarted server serves stale reads only after it has caught up", "[node][follower-reads]") {
+  ReadingFleet fleet;
+  const auto stale = [&] { return fleet.get(fleet.follower, "a", Consistency::kStale); };
+  fleet.world.run_for(1s);
+  fleet.crash(fleet.follower);
+  const bool isolated = GENERATE(false, true);
+  if (isolated) fleet.isolate(fleet.follower);
+  fleet.restart(fleet.follower);
+  if (isolated) {
+    CHECK_THAT(stale(), Catch::Contains("No cluster leader"));
+    fleet.isolate(fleet.follower, false);
+  }
+  CHECK(stale() == "first");
+
+  fleet.world.run_for(10s);
+  fleet.isolate(fleet.follower);
+  fleet.world.run_for(30s);
+  CHECK(stale() == "first");
 }
 
 }  // namespace

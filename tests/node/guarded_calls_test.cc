@@ -50,7 +50,7 @@ TEST_CASE("guarded calls: nobody has a server change or tell anything without th
   };
   ask_for_all("", Code::kPermissionDenied);
   ask_for_all("0d4c4bd0-7d36-4f0e-8a4e-9b1a2f6f2e55", Code::kUnauthenticated);
-  CHECK(code(guarded.restore_state("", {})) == Code::kPermissionDenied);
+  CHECK(code(guarded.restore_state({""}, {})) == Code::kPermissionDenied);
   CHECK(facts.removed.empty());
   CHECK(facts.successor.empty());
   CHECK(facts.fired.empty());

@@ -169,7 +169,7 @@ TEST_CASE("a snapshot with multi-port services is restored only if all servers c
   fleet.restart(1);  // nobody knows the third server's feature level
   fleet.world.run_for(5s);
   const auto restore = [&] {
-    return fleet.wait_for(fleet.agent(0).control().restore_state(archive, {})).status();
+    return fleet.wait_for(fleet.agent(0).control().restore_state({archive}, {})).status();
   };
   CHECK_THAT(restore().message(), Catch::Contains("multi-port services"));
   fleet.restart(2);

@@ -533,9 +533,8 @@ bool is_valid_datacenter(std::string_view name) {
 }
 
 std::uint64_t snapshot_limit(const Config& config) {
-  constexpr std::uint64_t kGibibyte = std::uint64_t{1} << 30;
-  if (config.limits.snapshot_max_size != 0) return config.limits.snapshot_max_size;
-  return config.acl.enabled ? kGibibyte : 8 * kGibibyte;
+  constexpr std::uint64_t kDefault = std::uint64_t{8} << 30;
+  return config.limits.snapshot_max_size != 0 ? config.limits.snapshot_max_size : kDefault;
 }
 
 Result<std::vector<std::string>> validate(const Config& config) {

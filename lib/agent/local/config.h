@@ -357,8 +357,7 @@ int ip_version(const std::string& address);
 /// Whether `name` may be that of a datacenter: lower-case letters, digits, '-' and '_', at least one. Pure.
 bool is_valid_datacenter(std::string_view name);
 
-/// The most bytes of an archive that is restored. It is taken into memory before its token is looked at, so
-/// unless the limit is set it is lower where not everybody is trusted. Pure.
+/// The size limit for an archive to restore, in bytes. Pure.
 std::uint64_t snapshot_limit(const Config& config);
 
 /// Checks what no single key can tell: names, addresses, ranges, and what contradicts what. Returns warnings

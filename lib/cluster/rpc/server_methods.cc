@@ -522,7 +522,7 @@ Async<model::SavedState> RemoteCalls::save_state(Call call, bool stale) {
   return fetch_snapshot(env_, client_.options().dial, client_.server(), complete(std::move(call)), stale);
 }
 
-Async<Unit> RemoteCalls::restore_state(std::string archive, Call call) {
+Async<Unit> RemoteCalls::restore_state(model::IncomingArchive archive, Call call) {
   if (client_.server().empty()) return nobody();
   return send_snapshot(env_, client_.options().dial, client_.server(), std::move(archive),
                        complete(std::move(call)));

@@ -38,7 +38,7 @@ class ClusterCalls {
   /// At the server that is called `alone`, or at all of its datacenter.
   virtual Async<acl::Uses> learn(Duration duration, bool alone, Call call) = 0;
   virtual Async<model::SavedState> save_state(Call call, bool stale) = 0;
-  virtual Async<Unit> restore_state(std::string archive, Call call) = 0;
+  virtual Async<Unit> restore_state(model::IncomingArchive archive, Call call) = 0;
   /// @}
 };
 
@@ -76,7 +76,7 @@ class RemoteCalls final : public ClusterCalls {
   Async<model::ReplicationStatus> replication(Call call) override;
   Async<acl::Uses> learn(Duration duration, bool alone, Call call) override;
   Async<model::SavedState> save_state(Call call, bool stale) override;
-  Async<Unit> restore_state(std::string archive, Call call) override;
+  Async<Unit> restore_state(model::IncomingArchive archive, Call call) override;
 
  private:
   Call complete(Call call) const;

@@ -15,6 +15,8 @@ namespace discovery::rpc {
 namespace {
 
 constexpr std::size_t kPieceBytes = std::size_t{256} << 10;
+/// At least this much of a refused archive is read and discarded.
+constexpr std::size_t kMinDiscardedBytes = std::size_t{1} << 30;
 constexpr std::size_t kMostHead = std::size_t{64} << 10;
 /// A server says nothing until its archive is written, which takes minutes a gigabyte while it gives way.
 constexpr Duration kSnapshotTimeout = std::chrono::hours(1);
@@ -72,22 +74,56 @@ class Snapshots::Session : public std::enable_shared_from_this<Session> {
 
   void read() {
     timer_->start(owner_.limits_.silence, [this] { end(); });
+    reading_ = true;
     stream_->read_some(piece_, [this](const Result<std::size_t>& size) {
       const auto self = shared_from_this();
+      reading_ = false;
       if (!size.ok()) return end();
-      if (*size == 0) return has_head_ ? restore() : end();
-      bytes_.append(piece_, 0, *size);
-      if (!has_head_ && !take_head()) return;
-      if (bytes_.size() > owner_.limits_.max_archive_bytes) {
-        return answer(Status(Code::kResourceExhausted,
-                             "the snapshot is too large: raise limits.snapshot_max_size at the servers"));
-      }
-      read();
+      answer_.empty() ? take_input(*size) : discard_input(*size);
     });
   }
 
  private:
-  void end() { owner_.sessions_.erase(number_); }
+  void end() {
+    const auto self = shared_from_this();
+    owner_.sessions_.erase(number_);
+    if (reader_) std::exchange(reader_, nullptr)(upload_lost());
+  }
+
+  static Status upload_lost() {
+    return {Code::kUnavailable, "the connection ended before the snapshot was complete"};
+  }
+
+  void take_input(std::size_t size) {
+    input_ended_ = size == 0;
+    if (input_ended_ && !has_head_) return end();
+    bytes_.append(piece_, 0, size);
+    if (!has_head_ && !take_head()) return;
+    if (received_ + bytes_.size() > owner_.limits_.max_archive_bytes) {
+      return answer(Status(Code::kResourceExhausted,
+                           "the snapshot is too large: raise limits.snapshot_max_size at the servers"));
+    }
+    if (!input_ended_ && bytes_.size() < model::SavedState::kPieceBytes) return read();
+    timer_->cancel();
+    received_ += bytes_.size();
+    reader_ ? std::exchange(reader_, nullptr)(std::exchange(bytes_, {})) : restore();
+  }
+
+  /// Closing with anything unread, such as TLS's close_notify, resets the connection and loses the answer.
+  /// Consul reads a refusal only after it has sent the whole archive.
+  void discard_input(std::size_t size) {
+    if (!answered_) return;  // write_next() reads again
+    discarded_ += size;
+    size > 0 && discarded_ <= std::max(owner_.limits_.max_archive_bytes, kMinDiscardedBytes) ? read() : end();
+  }
+
+  Async<std::string> next_piece() {
+    if (input_ended_) return std::string();
+    return Async<std::string>::pending([self = shared_from_this()](Async<std::string>::Callback done) {
+      self->reader_ = std::move(done);
+      self->read();
+    });
+  }
 
   /// Whether more is to be read.
   bool take_head() {
@@ -123,18 +159,27 @@ class Snapshots::Session : public std::enable_shared_from_this<Session> {
   }
 
   void restore() {
-    timer_->cancel();
-    owner_.server_.restore_state(std::exchange(bytes_, {}), call())
+    model::IncomingArchive archive{std::exchange(bytes_, {})};
+    if (!input_ended_) {
+      archive.more = [weak = weak_from_this()]() -> Async<std::string> {
+        const auto self = weak.lock();
+        if (!self || !self->answer_.empty()) return upload_lost();
+        return self->next_piece();
+      };
+    }
+    owner_.server_.restore_state(std::move(archive), call())
         .then([weak = weak_from_this()](const Result<Unit>& restored) {
           if (const auto self = weak.lock()) self->answer(restored.status());
         });
   }
 
   void answer(const Status& status, Index index = 0, bool known_leader = true) {
-    if (!status.ok()) bytes_.clear();
+    if (!answer_.empty()) return;
+    if (!status.ok() || head_.order == Order::kRestore) bytes_.clear();
     answer_ = codec::to_msgpack(
         SnapshotAnswer{status.message(), std::max<Index>(index, 1), status.ok() && known_leader});
     write(answer_);
+    if (reader_) std::exchange(reader_, nullptr)(upload_lost());
   }
 
   void write_next() {
@@ -144,7 +189,8 @@ class Snapshots::Session : public std::enable_shared_from_this<Session> {
     if (more_) return fetch();
     stream_->shutdown_send();
     std::string().swap(bytes_);
-    linger();
+    answered_ = true;
+    if (!reading_) read();
   }
 
   /// The protocol cannot tell of a failure from here on; the archive's checksums do.
@@ -157,15 +203,6 @@ class Snapshots::Session : public std::enable_shared_from_this<Session> {
       self->bytes_ = *std::move(piece);
       self->written_ = 0;
       self->write_next();
-    });
-  }
-
-  /// Until the other end has finished too, or the time of the last write is up. Closing with anything unread,
-  /// such as the farewell of TLS, resets the connection, and what is still on its way is lost.
-  void linger() {
-    stream_->read_some(piece_, [this](const Result<std::size_t>& size) {
-      const auto self = shared_from_this();
-      size.ok() && *size > 0 ? linger() : end();
     });
   }
 
@@ -182,6 +219,11 @@ class Snapshots::Session : public std::enable_shared_from_this<Session> {
   const std::uint64_t number_;
   SnapshotHead head_;
   bool has_head_ = false;
+  bool reading_ = false;
+  bool input_ended_ = false;
+  bool answered_ = false;  ///< all output is written
+  std::size_t received_ = 0, discarded_ = 0;
+  Async<std::string>::Callback reader_;  ///< waits for the next piece of an upload
   std::string piece_;
   std::string bytes_;  ///< that came, or are to go
   std::string answer_;
@@ -211,7 +253,8 @@ class Transfer : public std::enable_shared_from_this<Transfer> {
  public:
   using Done = UniqueFunction<void(Result<model::SavedState>)>;
 
-  Transfer(env::Env& env, const SnapshotHead& head, std::string archive, Duration timeout, Done done)
+  Transfer(env::Env& env, const SnapshotHead& head, model::IncomingArchive archive, Duration timeout,
+           Done done)
       : order_(head.order),
         out_(std::string(1, static_cast<char>(Protocol::kSnapshot)) + codec::to_msgpack(head)),
         archive_(std::move(archive)),
@@ -239,10 +282,23 @@ class Transfer : public std::enable_shared_from_this<Transfer> {
   }
 
   void send() {
-    const std::string_view pieces[] = {out_, archive_};
+    const std::string_view pieces[] = {out_, archive_.first};
     stream_->write(pieces, [self = shared_from_this()](const Status& status) {
       // The server reads to the end; a failure shows in what is read.
-      if (status.ok() && self->stream_) self->stream_->shutdown_send();
+      if (status.ok() && self->stream_) self->send_more();
+    });
+  }
+
+  void send_more() {
+    out_.clear();
+    if (!archive_.more) return stream_->shutdown_send();
+    archive_.more().then([weak = weak_from_this()](Result<std::string> piece) {
+      const auto self = weak.lock();
+      if (!self || !self->stream_) return;
+      if (!piece.ok()) return self->end(piece.status());
+      if (piece->empty()) return self->stream_->shutdown_send();
+      self->archive_.first = *std::move(piece);
+      self->send();
     });
   }
 
@@ -301,8 +357,8 @@ class Transfer : public std::enable_shared_from_this<Transfer> {
   }
 
   const Order order_;
-  const std::string out_;
-  const std::string archive_;
+  std::string out_;
+  model::IncomingArchive archive_;  ///< `first` is the piece being written
   std::string piece_, in_;
   std::optional<SnapshotAnswer> answer_;  ///< once it has come
   Done done_;
@@ -312,7 +368,7 @@ class Transfer : public std::enable_shared_from_this<Transfer> {
 };
 
 void transfer(env::Env& env, const ServerConnection::Dial& dial, const std::string& address,
-              SnapshotHead head, std::string archive, const Call& call, Transfer::Done done) {
+              SnapshotHead head, model::IncomingArchive archive, const Call& call, Transfer::Done done) {
   head.datacenter = call.datacenter;
   head.token = call.token;
   const Duration timeout = call.timeout > Duration::zero() ? call.timeout : kSnapshotTimeout;
@@ -330,7 +386,7 @@ Async<model::SavedState> fetch_snapshot(env::Env& env, const ServerConnection::D
 }
 
 Async<Unit> send_snapshot(env::Env& env, const ServerConnection::Dial& dial, std::string address,
-                          std::string archive, const Call& call) {
+                          model::IncomingArchive archive, const Call& call) {
   return Async<Unit>::pending(
       [&env, dial, address = std::move(address), archive = std::move(archive), call](auto done) mutable {
         transfer(env, dial, address, {.order = Order::kRestore}, std::move(archive), call,

@@ -53,6 +53,6 @@ Async<model::SavedState> fetch_snapshot(env::Env& env, const ServerConnection::D
                                         std::string address, const Call& call, bool stale = false);
 /// Gives it another state. kUnknownOutcome: it may have taken it.
 Async<Unit> send_snapshot(env::Env& env, const ServerConnection::Dial& dial, std::string address,
-                          std::string archive, const Call& call);
+                          model::IncomingArchive archive, const Call& call);
 
 }  // namespace discovery::rpc

@@ -16,7 +16,7 @@ struct alignas(64) PublishedState {
   /// the store for which that is complete.
   std::atomic<std::uint64_t> settled_version = 0;
   std::atomic<std::uint64_t> epoch = 1;
-  /// Whether this is a follower that knows its leader; and when it last heard from it.
+  /// Whether this is a follower that has caught up and knows its leader; and when it last heard from it.
   std::atomic<bool> follows = false;
   std::atomic<Duration> contact_at{Duration::zero()};
 };

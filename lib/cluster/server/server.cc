@@ -247,7 +247,10 @@ void Server::set_lease(Duration until) {
   const bool follows =
       node.core().role() == raft::Role::kFollower && node.broken().ok() && node.leader() != nullptr;
   if (follows) published_.contact_at = node.core().last_contact();
-  published_.follows = follows;
+  // The leader may have truncated the end of the log.
+  const Index replayed = std::max<Index>(std::min(replayed_until_, node.core().last().index), 1);
+  caught_up_ = caught_up_ || leader_ || (follows && node.applied() >= replayed);
+  published_.follows = follows && caught_up_;
 }
 
 void Server::lead(bool leads) {

@@ -7,6 +7,7 @@
 
 #include "lib/cluster/query/engine.h"
 #include "lib/cluster/server/access_control.h"
+#include "lib/cluster/server/archive_receiver.h"
 #include "lib/cluster/server/history.h"
 #include "lib/cluster/server/leader.h"
 #include "lib/cluster/server/leader_route.h"
@@ -79,7 +80,7 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
 
   /// As model::AgentControl says. Threads: the loop's.
   Async<model::SavedState> save_state(const Call& call);
-  Async<state::LeftOut> restore_state(std::string archive, const Call& call);
+  Async<state::LeftOut> restore_state(model::IncomingArchive archive, const Call& call);
 
   /// Who may do what, and the ways to a token. Threads: the loop's.
   AccessControl& access() noexcept { return access_; }
@@ -147,13 +148,15 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
   Result<model::CommandResult> apply_entry(Index index, std::string_view entry) override;
   state::Snapshot snapshot() const override { return machine_.store().snapshot(); }
   Result<state::LeftOut> restore(Index last_index, const base::Blob& image) override;
+  Async<state::LeftOut> restore_archive(base::Blob archive);
   void lead(bool leads) override;
   void changed() override;
   void set_lease(Duration until) override;
   std::string leader_address() const;
   void on_commit(Index index, const state::Touched& touched, const state::Aftermath& aftermath);
   void tidy_in(Duration pause);
-  Async<model::Answer> query_here(model::Query&& query, model::Read&& read);
+  /// `own_state`: a stale read is answered here even before this server has caught up.
+  Async<model::Answer> query_here(model::Query&& query, model::Read&& read, bool own_state = false);
   Async<model::Answer> query_behind(Async<Unit> barrier, model::Query query, model::Read read);
   Async<model::Answer> query_with_authority(model::Query query, model::Read read);
   Async<model::Answer> evaluate_confirmed(model::Query query, model::Read read);
@@ -188,8 +191,12 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
   const std::unique_ptr<env::Workers> archivist_;
   const std::unique_ptr<env::Workers> archive_readers_;
   const std::shared_ptr<env::Workers> archive_enders_;  ///< shared: a download may outlive this
+  ArchiveReceiver uploads_{env_};
   Index replayed_until_ = ~Index{0};  ///< entries up to here were in the log before this start
   std::uint64_t epoch_ = 1;           ///< changes when the state is replaced
+  /// Whether it has heard from a leader since its start and replayed its log. Until then its state may be
+  /// empty or older than what it served before, so stale reads are forwarded too.
+  bool caught_up_ = options_.raft_log == nullptr;
   std::uint64_t refused_for_memory_ = 0;
   Status unreadable_;  ///< why nothing more of the log is applied here
   const std::unique_ptr<env::Timer> stepping_down_;

@@ -81,7 +81,7 @@ Async<model::Answer> Server::query_as_follower(model::Query&& query, model::Read
 
 Async<model::Answer> Server::ask_itself(model::Query query, model::Read read) {
   read.consistency = Consistency::kStale;
-  return query_here(std::move(query), std::move(read));
+  return query_here(std::move(query), std::move(read), /*own_state=*/true);
 }
 
 model::ServerView Server::view() {
@@ -98,7 +98,7 @@ Meta Server::current_meta() const {
   return meta;
 }
 
-Async<model::Answer> Server::query_here(model::Query&& query, model::Read&& read) {
+Async<model::Answer> Server::query_here(model::Query&& query, model::Read&& read, bool own_state) {
   if (!is_local(read.call.datacenter)) return model::no_path();
   const Meta meta = current_meta();
   const auto cluster_answer = [&](model::Names names) -> Async<model::Answer> {
@@ -117,7 +117,8 @@ Async<model::Answer> Server::query_here(model::Query&& query, model::Read&& read
     const model::AuthorityPtr there = authority();
     return !there || there->active_root() == nullptr;
   };
-  if (!leader_ && (read.consistency != Consistency::kStale || lacks_ca())) {
+  const bool needs_leader = read.consistency != Consistency::kStale || !(caught_up_ || own_state);
+  if (!leader_ && (needs_leader || lacks_ca())) {
     const Duration until = env_.clock().monotonic() + read.wait;
     return route_.ask<model::Answer>(
         [this, until, query = std::move(query), read = std::move(read)](model::Backend& leader) mutable {

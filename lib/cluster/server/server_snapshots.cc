@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "lib/cluster/raft/snapshot.h"
-#include "lib/cluster/raft/spool.h"
 #include "lib/cluster/server/server.h"
 #include "lib/cluster/state/acl.h"
 #include "lib/foundation/base/and_then.h"
@@ -72,20 +71,6 @@ struct HeldSpool {
   std::shared_ptr<Spool> spool;
   const std::weak_ptr<env::Workers> enders;
 };
-
-/// Moves an archive to disk, if there is a `path`, so that its memory is free for the state.
-Result<base::Blob> set_aside(std::string archive, env::Files& files, const std::string& path) {
-  if (path.empty()) return base::Blob::owning(std::make_shared<const std::string>(std::move(archive)));
-  constexpr std::size_t kSyncedAtOnce = std::size_t{4} << 20;
-  const auto spool = std::make_shared<raft::Spool>(files, path);
-  for (std::size_t at = 0; at < archive.size(); at += kSyncedAtOnce) {
-    if (Status status = spool->append(std::string_view(archive).substr(at, kSyncedAtOnce)); !status.ok())
-      return status;
-  }
-  std::string().swap(archive);
-  if (Status status = spool->finish(); !status.ok()) return status;
-  return base::Blob(spool->content().size(), [spool] { return spool->content().open(); });
-}
 
 /// Empty if the server has no data directory.
 std::string temporary_path(const RaftLog* log, env::Random& random) {
@@ -155,16 +140,19 @@ Async<model::SavedState> Server::save_state(const Call& call) {
       });
 }
 
-/// A state that cannot be read must not come into the log: it is tried beside the running one first.
-Async<state::LeftOut> Server::restore_state(std::string archive, const Call& call) {
+Async<state::LeftOut> Server::restore_state(model::IncomingArchive archive, const Call& call) {
   if (!is_local(call.datacenter)) return model::no_path();
   if (!leader_) return model::no_leader();
+  return base::and_then<state::LeftOut>(
+      uploads_.receive(std::move(archive), temporary_path(options_.raft_log, env_.random())),
+      [this](base::Blob stored) { return restore_archive(std::move(stored)); });
+}
+
+/// A state that cannot be read must not come into the log: it is tried beside the running one first.
+Async<state::LeftOut> Server::restore_archive(base::Blob archive) {
   const auto sample = std::make_shared<model::Command>();
-  auto unpack = [this, sample, path = temporary_path(options_.raft_log, env_.random()),
-                 archive = std::move(archive)]() mutable -> Result<raft::StoredSnapshot> {
-    const Result<base::Blob> stored = set_aside(std::move(archive), env_.files(), path);
-    if (!stored.ok()) return stored.status();
-    Result<raft::StoredSnapshot> read = raft::open_archive(*stored);
+  auto unpack = [sample, archive = std::move(archive)]() -> Result<raft::StoredSnapshot> {
+    Result<raft::StoredSnapshot> read = raft::open_archive(archive);
     if (!read.ok()) return read;
     StateMachine trial([](Index, const state::Touched&, const state::Aftermath&) {});
     if (const auto tried = trial.restore(read->meta.index, read->state); !tried.ok()) return tried.status();

@@ -118,8 +118,12 @@ std::uint64_t Api::body_limit(const http1::Request& head) {
   // The endpoint looks again; this is so that too large values are not read in vain.
   const Options& options = context_.options;
   if (head.target.starts_with("/v1/kv/")) return options.kv_max_value_size;
-  if (head.target.starts_with("/v1/snapshot")) return options.max_snapshot_size;
+  if (streams_body(head)) return options.max_snapshot_size;
   return head.target.starts_with("/v1/txn") ? options.max_txn_size() : options.max_body_size;
+}
+
+bool Api::streams_body(const http1::Request& head) {
+  return head.method == "PUT" && split_target(head.target).path == "/v1/snapshot";
 }
 
 void Api::handle(http1::Request& message, http1::Responder responder) {

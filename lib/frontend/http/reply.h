@@ -49,6 +49,9 @@ class Reply {
   /// Calls `callback` on the loop if the client goes before the answer. Threads: the loop's.
   void on_disconnect(UniqueFunction<void()> callback) { responder_.on_disconnect(std::move(callback)); }
 
+  /// As http1::Responder::read_body().
+  void read_body(http1::BodyCallback done) { responder_.read_body(std::move(done)); }
+
   /// Tells `listener` of the connection's end, also long after the answer (http1::Responder). Threads: the
   /// loop's.
   bool on_connection_end(std::weak_ptr<http1::EndListener> listener) {

@@ -98,6 +98,7 @@ class LoggedExchange final : public http1::Exchange {
   void on_disconnect(UniqueFunction<void()> callback) override {
     stream_ ? stream_->on_disconnect(std::move(callback)) : responder_->on_disconnect(std::move(callback));
   }
+  void read_body(http1::BodyCallback done) override { responder_->read_body(std::move(done)); }
   bool disconnected() const noexcept override { return responder_->disconnected(); }
   bool on_connection_end(std::weak_ptr<http1::EndListener> listener) override {
     return responder_->on_connection_end(std::move(listener));

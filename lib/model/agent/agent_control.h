@@ -34,6 +34,13 @@ struct SavedState {
   bool known_leader = true;  ///< to the server that made it
 };
 
+/// An archive to restore.
+struct IncomingArchive {
+  std::string first;  ///< all of it, or the first piece
+  /// As SavedState::more. Once the restore has completed, a pending piece may never be delivered.
+  std::function<Async<std::string>()> more{};
+};
+
 /// What to do with the keys of gossip, at all members of the agent's pools.
 struct KeyOrder {
   enum class Verb : std::uint8_t { kList, kInstall, kUse, kRemove };
@@ -110,7 +117,7 @@ class AgentControl {
   /// Completes with what there was in it that is not kept here: kinds, with how many there were of each.
   /// kInvalidArgument with Consul's text if it is no good archive; kUnavailable as above, and if it cannot be
   /// stored.
-  virtual Async<std::map<std::string, std::size_t>> restore_state(std::string archive, Call call) = 0;
+  virtual Async<std::map<std::string, std::size_t>> restore_state(IncomingArchive archive, Call call) = 0;
   /// The agent's inner state.
   virtual AgentStats stats() = 0;
   /// The configuration that it runs with, as a JSON object without space; secrets are hidden.

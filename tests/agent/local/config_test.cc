@@ -58,11 +58,11 @@ TEST_CASE("a configuration made by hand is checked like one from files") {
   CHECK(error_of(config) == "dns_config.service_ttl[\"web\"] cannot be negative");
 }
 
-TEST_CASE("a snapshot may be larger where everybody is trusted, or as large as is said") {
+TEST_CASE("the snapshot limit is configurable and independent of ACLs") {
   Config config;
   CHECK(snapshot_limit(config) == std::uint64_t{8} << 30);
   config.acl.enabled = true;
-  CHECK(snapshot_limit(config) == std::uint64_t{1} << 30);
+  CHECK(snapshot_limit(config) == std::uint64_t{8} << 30);
   config.limits.snapshot_max_size = 5;
   CHECK(snapshot_limit(config) == 5);
 }

@@ -54,7 +54,7 @@ struct Facts final : ServerCalls {
     return std::vector<model::DatacenterPlaces>{{"dc1", {{"one", "", {}}}}};
   }
   Async<model::SavedState> save_state(Call call, bool /*stale*/) override { return server.save_state(call); }
-  Async<Unit> restore_state(std::string archive, Call call) override {
+  Async<Unit> restore_state(model::IncomingArchive archive, Call call) override {
     return Async<Unit>::pending([this, archive = std::move(archive), call](auto done) mutable {
       server.restore_state(std::move(archive), call)
           .then([done = std::move(done)](const Result<state::LeftOut>& restored) mutable {

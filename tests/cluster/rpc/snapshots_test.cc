@@ -17,11 +17,11 @@ TEST_CASE("A state goes to another machine and comes back", "[rpc][snapshots]") 
   const Result<model::SavedState> saved = calls.wait(fetch_snapshot(calls.other, dial, "", {}));
   REQUIRE(saved.ok());
   REQUIRE(calls.world.put("lost").ok());
-  REQUIRE(calls.wait(send_snapshot(calls.other, dial, "", saved->archive, {})).ok());
+  REQUIRE(calls.wait(send_snapshot(calls.other, dial, "", {saved->archive}, {})).ok());
   CHECK(std::get<model::KvEntries>(calls.ask(model::GetKey{"kept"})->value()).size() == 1);
   CHECK(std::get<model::KvEntries>(calls.ask(model::GetKey{"lost"})->value()).empty());
 
-  CHECK_FALSE(calls.wait(send_snapshot(calls.other, dial, "", "no archive", {})).ok());
+  CHECK_FALSE(calls.wait(send_snapshot(calls.other, dial, "", {"no archive"}, {})).ok());
   Call elsewhere;
   elsewhere.datacenter = "nope";
   CHECK(calls.wait(fetch_snapshot(calls.other, dial, "", elsewhere)).status().message() ==

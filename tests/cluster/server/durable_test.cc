@@ -98,7 +98,7 @@ class DurableWorld {
   std::string image() { return raft::read_archive(archive())->state; }
   Result<state::LeftOut> restore(std::string archive) {
     std::optional<Result<state::LeftOut>> restored;
-    server->restore_state(std::move(archive), {}).then([&](Result<state::LeftOut> result) {
+    server->restore_state({std::move(archive)}, {}).then([&](Result<state::LeftOut> result) {
       restored = std::move(result);
     });
     REQUIRE(simulation.run_until([&] { return restored.has_value(); }, 60s));

@@ -270,7 +270,7 @@ TEST_CASE("an archive takes the place of the state on all servers", "[server][ra
   REQUIRE(group.put(leader, "a", "old").ok());
   const auto saved = group.wait_for(group.server(leader).save_state({}));
   REQUIRE(group.put(leader, "a", "new").ok());
-  const auto restored = group.wait_for(group.server(leader).restore_state(saved->archive, {}));
+  const auto restored = group.wait_for(group.server(leader).restore_state({saved->archive}, {}));
   INFO(restored.status().message());
   REQUIRE(restored.ok());
   CHECK(group.get(leader, "a") == "old");

@@ -65,7 +65,7 @@ TEST_CASE("a state that has it all is not written to", "[server]") {
   }();
   const Index before = last_index(world);
   std::optional<Result<state::LeftOut>> restored;
-  world.server->restore_state(saved.archive, {}).then([&](Result<state::LeftOut> left) {
+  world.server->restore_state({saved.archive}, {}).then([&](Result<state::LeftOut> left) {
     restored = std::move(left);
   });
   world.simulation.run_until([&] { return restored.has_value(); }, 1s);

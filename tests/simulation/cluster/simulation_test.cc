@@ -188,7 +188,7 @@ class Story {
     guarded_.clear();
     former_holders_ += std::exchange(holders_, {}).size();
     const std::string lost = std::to_string(generation_++);
-    const auto restored = fleet_.wait_for(fleet_.agent(at).control().restore_state(saved->archive, {}));
+    const auto restored = fleet_.wait_for(fleet_.agent(at).control().restore_state({saved->archive}, {}));
     if (!restored.ok()) {
       broken_ = "a restore failed: " + restored.status().message();
     } else if (written && fleet_.get(at, "after-snapshot", Consistency::kConsistent) == lost) {

@@ -2,6 +2,7 @@
 
 #include <cstddef>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -47,21 +48,48 @@ void save(model::AgentControl& control, const Request& request, Reply reply) {
       });
 }
 
+constexpr std::string_view kLimitHint = " Raise limits.snapshot_max_size to restore this snapshot.";
+
+/// Empty once it has been sent.
+using SharedReply = std::shared_ptr<std::optional<Reply>>;
+
+Async<std::string> read_piece(const SharedReply& reply, std::uint64_t limit) {
+  if (!reply || !*reply) return Status(Code::kCancelled, "the request has ended");
+  return Async<std::string>::pending([reply, limit](Async<std::string>::Callback done) {
+    (*reply)->read_body([reply, limit, done = std::move(done)](Result<std::string> piece) mutable {
+      if (piece.status().code() == Code::kResourceExhausted) {
+        std::exchange(*reply, std::nullopt)
+            .value()
+            .over_limit(413, "body",
+                        "Request body too large, max size: " + std::to_string(limit) + " bytes." +
+                            std::string(kLimitHint));
+      }
+      done(std::move(piece));
+    });
+  });
+}
+
+void answer_restore(Reply reply, const Result<std::map<std::string, std::size_t>>& left_out) {
+  if (!left_out.ok()) return std::move(reply).fail(left_out.status());
+  http1::Response response = reply.response();
+  std::string names;
+  for (const auto& [kind, count] : *left_out)
+    names += (names.empty() ? "" : ", ") + std::to_string(count) + " " + kind;
+  if (!names.empty()) response.headers.add("X-Discovery-Left-Out", names);
+  std::move(reply).send(std::move(response));
+}
+
 void restore(model::AgentControl& control, Request& request, Reply reply) {
   if (request.params.has("stale")) return std::move(reply).text(500, "stale not allowed for restore");
-  if (refuse_large_body(request, reply, request.context.options.max_snapshot_size,
-                        " Raise limits.snapshot_max_size to restore this snapshot."))
-    return;
-  control.restore_state(std::move(request.message.body), request.call())
-      .then([reply = std::move(reply)](const Result<std::map<std::string, std::size_t>>& left_out) mutable {
-        if (!left_out.ok()) return std::move(reply).fail(left_out.status());
-        http1::Response response = reply.response();
-        std::string names;
-        for (const auto& [kind, count] : *left_out)
-          names += (names.empty() ? "" : ", ") + std::to_string(count) + " " + kind;
-        if (!names.empty()) response.headers.add("X-Discovery-Left-Out", names);
-        std::move(reply).send(std::move(response));
-      });
+  const std::uint64_t limit = request.context.options.max_snapshot_size;
+  if (refuse_large_body(request, reply, limit, kLimitHint)) return;
+  const SharedReply shared = std::make_shared<std::optional<Reply>>(std::move(reply));
+  model::IncomingArchive archive{std::move(request.message.body)};
+  if (request.message.body_continues)
+    archive.more = [weak = std::weak_ptr(shared), limit] { return read_piece(weak.lock(), limit); };
+  control.restore_state(std::move(archive), request.call()).then([shared](const auto& left_out) {
+    if (*shared) answer_restore(*std::exchange(*shared, std::nullopt), left_out);
+  });
 }
 
 /// GET /v1/snapshot: the whole state as an archive. PUT: replaces it by that of one.
