@@ -5,6 +5,8 @@
 #include <utility>
 #include <vector>
 
+#include <absl/container/fixed_array.h>
+
 #include "lib/cluster/state/settings.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/model/kv/history.h"
@@ -25,20 +27,27 @@ std::uint64_t bytes_of(const KeyVersion& version) {
   return kVersionOverhead + 3 * version.entry->key().size() + version.entry->value().size();
 }
 
-/// No prefix starts with another, so no separator is needed.
-std::string version_row(std::string_view prefix, Index replaced, std::string_view key) {
-  constexpr unsigned kDigits = 16;
-  std::string row(key.size() + kDigits, '\0');
-  char* at = std::copy(prefix.begin(), prefix.end(), row.data());
-  for (unsigned digit = kDigits; digit-- > 0;) *at++ = static_cast<char>((replaced >> (4 * digit)) & 15U);
-  key.copy(at, key.size(), prefix.size());
-  return row;
-}
+/// A key of the VersionTable. No prefix starts with another, so no separator is needed.
+class VersionRow {
+ public:
+  VersionRow(std::string_view prefix, Index replaced, std::string_view key) : bytes_(key.size() + kDigits) {
+    char* at = std::copy(prefix.begin(), prefix.end(), bytes_.data());
+    for (unsigned digit = kDigits; digit-- > 0;) *at++ = static_cast<char>((replaced >> (4 * digit)) & 15U);
+    key.copy(at, key.size(), prefix.size());
+  }
+  std::string_view view() const { return {bytes_.data(), bytes_.size()}; }
+
+ private:
+  static constexpr unsigned kDigits = 16;
+  absl::FixedArray<char> bytes_;
+};
 
 template <class State>
 const KeyVersion& stored_version(const State& state, const KvHistoryUsage& usage, Index replaced,
                                  std::string_view key) {
-  return state.template table<VersionTable>().find(version_row(usage.policy.prefix, replaced, key))->value();
+  return state.template table<VersionTable>()
+      .find(VersionRow(usage.policy.prefix, replaced, key).view())
+      ->value();
 }
 
 template <class State>
@@ -109,7 +118,7 @@ class HistoryEditor {
     changes.latest = version.replaced_time;
     ++usage_.versions;
     usage_.bytes += bytes_of(version);
-    tx_.put<VersionTable>(version_row(usage_.policy.prefix, changes.indexes.back(), entry->key()),
+    tx_.put<VersionTable>(VersionRow(usage_.policy.prefix, changes.indexes.back(), entry->key()).view(),
                           std::move(version));
     trim(entry->key(), std::move(changes), usage_.policy.max_versions);
   }
@@ -119,10 +128,10 @@ class HistoryEditor {
     const auto* const kept =
         changes.indexes.end() - static_cast<std::ptrdiff_t>(std::min(count, changes.indexes.size()));
     for (const auto* change = changes.indexes.begin(); change != kept; ++change) {
-      const std::string row = version_row(usage_.policy.prefix, *change, key);
+      const VersionRow row(usage_.policy.prefix, *change, key);
       --usage_.versions;
-      usage_.bytes -= bytes_of(tx_.table<VersionTable>().find(row)->value());
-      tx_.erase<VersionTable>(row);
+      usage_.bytes -= bytes_of(tx_.table<VersionTable>().find(row.view())->value());
+      tx_.erase<VersionTable>(row.view());
     }
     changes.indexes.erase(changes.indexes.begin(), kept);
     if (changes.indexes.empty()) {
