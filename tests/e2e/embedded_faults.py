@@ -13,7 +13,7 @@ import sys
 import time
 
 from agent import BUILD
-from sandbox import call, healthy_leader, own_keys, run, wait_for
+from sandbox import healthy_leader, own_keys, run, wait_for
 
 ADDRESSES = ("10.9.0.1", "10.9.0.2", "10.9.0.3")
 
