@@ -2,12 +2,15 @@
 """A large snapshot passes through the CLI and a client agent in constant memory, and failed uploads change nothing.
 
     tests/e2e/uploads.py
+
+Needs root, for a mount namespace.
 """
 
 import os
 import pathlib
 import signal
 import subprocess
+import sys
 import tempfile
 import unittest
 
@@ -76,6 +79,16 @@ class Uploads(unittest.TestCase):
             self.assertRegex(self.upload(agent, self.archive[:5 << 20]), "^500 .*unexpected EOF")
         self.assertTrue(self.has_marker(self.server))
 
+    def test_restore_is_refused_if_the_disk_is_too_small(self):
+        (self.folder / "small").mkdir()
+        subprocess.check_call(["mount", "-t", "tmpfs", "-o", "size=30m", "tmpfs", self.folder / "small"])
+        self.addClassCleanup(subprocess.check_call, ["umount", self.folder / "small"])
+        small = self.start("small", "-server", "-bootstrap")
+        small.put("/v1/kv/marker", 1)
+        self.assertRegex(self.upload(small, self.archive), "^500 nothing was changed.*No space left")
+        self.assertTrue(self.has_marker(small))
+        small.put("/v1/kv/marker", 2)
+
     def test_chunked_upload_over_the_limit(self):
         client = self.client("limited", "-hcl=limits { snapshot_max_size = 2000000 }")
         pieces = (self.archive[at:at + 100_000] for at in range(0, 3_000_000, 100_000))
@@ -105,4 +118,6 @@ class Uploads(unittest.TestCase):
 
 
 if __name__ == "__main__":
+    if os.readlink("/proc/self/ns/mnt") == os.environ.setdefault("OUTER_MOUNTS", os.readlink("/proc/self/ns/mnt")):
+        os.execvp("unshare", ["unshare", "--mount", sys.executable, *sys.argv])
     unittest.main(warnings="ignore")  # the functions of agent.py leave sockets to the garbage collector

@@ -267,7 +267,15 @@ void Node::replace_now() {
   UniqueFunction<void(Status)> done = std::move(replacement_->done);
   replacement_.reset();
   if (!behind.ok()) return done(behind.status());
-  wait(*behind, now() + options_.timeout, std::make_unique<OwnProposal>(std::move(done)));
+  // The state is replaced from here on, so a failure of the entry behind it does not mean that nothing
+  // changed.
+  auto report = [done = std::move(done)](Status status) mutable {
+    if (status.ok() || status.code() == Code::kUnknownOutcome) return done(std::move(status));
+    done({Code::kUnknownOutcome,
+          "the state was replaced but not committed, so a restart or a new leader may undo it; see the "
+          "server's log"});
+  };
+  wait(*behind, now() + options_.timeout, std::make_unique<OwnProposal>(std::move(report)));
   settle_soon();
 }
 

@@ -77,6 +77,17 @@ std::string temporary_path(const RaftLog* log, env::Random& random) {
   return log == nullptr ? "" : log->node().directory() + "/" + env::random_uuid(random) + ".tmp";
 }
 
+/// Raft replaces the state before it writes the snapshot, so a lack of space has to show earlier. Blocks.
+Status check_disk_space(env::Files& files, const std::string& path, std::uint64_t bytes) {
+  if (path.empty()) return {};
+  const auto probe = files.open(path, env::Files::Access::kWrite);
+  Status status = probe.ok() ? files.remove(path) : probe.status();
+  if (status.ok()) status = (*probe)->preallocate(bytes, env::File::Zeros::kPromised);
+  if (status.ok()) return {};
+  return {Code::kUnavailable,
+          "nothing was changed, since the leader cannot store the snapshot: " + status.message()};
+}
+
 /// A command that needs the same extension as some record of `state`, if any record needs one.
 model::Command extension_sample(const state::Snapshot& state) {
   if (!state.table<state::HistoryPolicyTable>().empty()) return model::HistoryCommand{};
@@ -151,11 +162,13 @@ Async<state::LeftOut> Server::restore_state(model::IncomingArchive archive, cons
 /// A state that cannot be read must not come into the log: it is tried beside the running one first.
 Async<state::LeftOut> Server::restore_archive(base::Blob archive) {
   const auto sample = std::make_shared<model::Command>();
-  auto unpack = [sample, archive = std::move(archive)]() -> Result<raft::StoredSnapshot> {
+  auto unpack = [this, sample, path = temporary_path(options_.raft_log, env_.random()),
+                 archive = std::move(archive)]() -> Result<raft::StoredSnapshot> {
     Result<raft::StoredSnapshot> read = raft::open_archive(archive);
     if (!read.ok()) return read;
     StateMachine trial([](Index, const state::Touched&, const state::Aftermath&) {});
     if (const auto tried = trial.restore(read->meta.index, read->state); !tried.ok()) return tried.status();
+    if (Status status = check_disk_space(env_.files(), path, archive.size()); !status.ok()) return status;
     *sample = extension_sample(trial.store().snapshot());
     return read;
   };

@@ -372,6 +372,22 @@ TEST_CASE("a snapshot has a node once, and its services come back with what they
   CHECK(summary.tags[1].second == 1);
 }
 
+TEST_CASE("a restore that fails after replacing the state says so", "[server][durable]") {
+  DurableWorld world(3);
+  REQUIRE(world.start().ok());
+  REQUIRE(world.put("a", "old").ok());
+  const std::string archive = world.archive();
+  REQUIRE(world.put("a", "new").ok());
+  std::optional<Code> outcome;
+  world.server->restore_state({archive}, {}).then([&](const auto& result) {
+    outcome = result.status().code();
+  });
+  REQUIRE(world.simulation.run_until([&] { return world.get("a") == "old"; }, 60s));
+  world.machine.sim_files().set_faults({.capacity = 0});
+  world.simulation.run_for(60s);
+  CHECK(outcome == Code::kUnknownOutcome);
+}
+
 TEST_CASE("a full disk refuses changes with a clear word until it has space", "[server][durable]") {
   DurableWorld world(3);
   REQUIRE(world.start().ok());
