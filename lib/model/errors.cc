@@ -26,6 +26,8 @@ Code code_of_failure(std::string_view text, bool writes) {
                   "Remote DC has no server currently reachable", "rpc error getting client"})) {
     return Code::kUnavailable;
   }
+  if (!writes && says(text, {"node is not the leader", "Not ready to serve consistent reads"}))
+    return Code::kUnavailable;
   if (says(text, {"ACL not found"})) return Code::kUnauthenticated;
   if (says(text, {"Permission denied"})) return Code::kPermissionDenied;
   if (says(text, {"Failed to create boolean expression", "Invalid Session TTL", "Session TTL '",

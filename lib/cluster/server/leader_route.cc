@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "lib/foundation/base/and_then.h"
+
 namespace discovery::server {
 namespace {
 
@@ -41,6 +43,25 @@ void LeaderRoute::lead_to(bool here, const std::string& address) {
   }
   model::Backend* const leader = here ? &self_ : remote_.get();
   if (std::exchange(leader_, leader) != leader && leader != nullptr) go_on(true);
+}
+
+Async<model::Answer> LeaderRoute::query(model::Query query, model::Read read) {
+  const Duration until = env_.clock().monotonic() + read.wait;
+  return ask<model::Answer>(
+      [this, until, query = std::move(query), read = std::move(read)](model::Backend& leader) {
+        model::Read sent = read;
+        if (sent.wait > Duration::zero()) sent.wait = std::max(until - env_.clock().monotonic(), Duration(1));
+        // A blocking query waits for its index anyway, and could not be shared if it were consistent.
+        if (sent.min_index > 0 || &leader == &self_ || confirmed_reign_ == reign_)
+          return leader.query(query, std::move(sent));
+        sent.consistency = Consistency::kConsistent;
+        return base::and_then<model::Answer>(
+            leader.query(query, std::move(sent)),
+            [this, reign = reign_, life = lifetime_.token()](model::Answer answer) {
+              if (!life.expired() && reign == reign_) confirmed_reign_ = reign;
+              return answer;
+            });
+      });
 }
 
 void LeaderRoute::hold(Duration due, bool refused, UniqueFunction<void(bool in_vain)> go) {

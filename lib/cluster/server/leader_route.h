@@ -48,6 +48,10 @@ class LeaderRoute {
         });
   }
 
+  /// Forwards a read. It is sent as a consistent read until the current leader has answered one: a newly
+  /// elected Consul server answers other reads before it has applied its log, possibly from an empty state.
+  Async<model::Answer> query(model::Query query, model::Read read);
+
   /// Requests that wait at a time. Further ones are told at once.
   static constexpr std::size_t kMostWaiting = 16384;
 
@@ -109,7 +113,8 @@ class LeaderRoute {
   base::Lifetime lifetime_;
   std::string address_;  ///< of the leader, if it is another server
   std::unique_ptr<model::Backend> remote_;
-  std::uint64_t reign_ = 0;  ///< counts who has led
+  std::uint64_t reign_ = 0;            ///< counts who has led
+  std::uint64_t confirmed_reign_ = 0;  ///< the last in which a consistent read was answered
   /// Those before it, who may have something to answer yet.
   std::vector<std::unique_ptr<model::Backend>> former_;
   model::Backend* leader_ = nullptr;

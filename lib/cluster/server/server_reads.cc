@@ -118,15 +118,7 @@ Async<model::Answer> Server::query_here(model::Query&& query, model::Read&& read
     return !there || there->active_root() == nullptr;
   };
   const bool needs_leader = read.consistency != Consistency::kStale || !(caught_up_ || own_state);
-  if (!leader_ && (needs_leader || lacks_ca())) {
-    const Duration until = env_.clock().monotonic() + read.wait;
-    return route_.ask<model::Answer>(
-        [this, until, query = std::move(query), read = std::move(read)](model::Backend& leader) mutable {
-          if (read.wait > Duration::zero())
-            read.wait = std::max(until - env_.clock().monotonic(), Duration(1));
-          return leader.query(query, read);
-        });
-  }
+  if (!leader_ && (needs_leader || lacks_ca())) return route_.query(std::move(query), std::move(read));
   if (is_about_mesh(query) && !options_.connect_enabled) return no_mesh();
   if (auto* chain = std::get_if<model::CompileChain>(&query); chain && chain->datacenter.empty())
     chain->datacenter = options_.datacenter;
