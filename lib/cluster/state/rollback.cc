@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "lib/cluster/state/kv_history.h"
+#include "lib/cluster/state/txn.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/model/kv/history.h"
 
@@ -101,6 +102,8 @@ Result<RollbackPlan> plan_rollback(const Snapshot& snapshot, const KvRollback& r
     if (then.deleted == now.deleted && wanted.flags() == now.entry->flags() &&
         wanted.value() == now.entry->value())
       continue;
+    if (!then.deleted && plan.result.set.size() == kMaxWriteTxnRows)
+      return rollback_too_large(kMaxWriteTxnRows, " restored keys");
     bytes += key.size() + wanted.value().size();
     if (bytes > model::kMaxRollbackBytes) return rollback_too_large(model::kMaxRollbackBytes, " bytes");
     plan.transaction.operations.emplace_back(

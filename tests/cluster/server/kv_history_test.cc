@@ -5,6 +5,7 @@
 
 #include <catch2/catch.hpp>
 
+#include "lib/cluster/state/txn.h"
 #include "lib/model/kv/history.h"
 #include "tests/cluster/server/server_world.h"
 
@@ -116,6 +117,24 @@ TEST_CASE("invalid history policies are refused by name", "[history]") {
   for (std::size_t i = 1; i < model::kMaxHistoryPolicies; ++i)
     REQUIRE(world.enable({std::to_string(i) + "/"}).ok());
   CHECK_THAT(world.enable({"b/"}).message(), Catch::Contains("at most 128"));
+}
+
+TEST_CASE("a rollback works up to its limits and names the one that it exceeds", "[history]") {
+  HistoryWorld world;
+  const std::size_t bytes_per_key = model::kMaxRollbackBytes / (state::kMaxWriteTxnRows + 1);
+  model::TxnCommand fill;
+  for (std::size_t i = 0; i < state::kMaxWriteTxnRows; ++i) {
+    const std::string key = "a/many/" + std::to_string(i);
+    fill.operations.emplace_back(
+        model::KvOperation{Verb::kSet, key, std::string(bytes_per_key - key.size(), 'v')});
+  }
+  REQUIRE(world.apply(std::move(fill))->result);
+  REQUIRE(world.put("a/one-more").ok());
+  world.remove_tree("a/");
+  CHECK_THAT(world.roll_back({.key = "a/", .prefix = true, .dry_run = true}).status().message(),
+             Catch::Contains("limited to 65536 restored keys"));
+  REQUIRE(world.roll_back({"a/many/", true}).ok());
+  CHECK(world.contents().size() == state::kMaxWriteTxnRows);
 }
 
 TEST_CASE("a rollback restores an earlier state exactly or changes nothing", "[history]") {
