@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -190,14 +191,17 @@ namespace {
 void count_in(ServiceSummary& summary, const ServiceInstance& service, int by) {
   if (summary.instances == 0) summary.name = service.name;
   summary.instances += static_cast<std::size_t>(by);
+  auto& tags = summary.tags;
+  std::map<model::Text, std::size_t> added;  // inserting them one by one would take quadratic time
   for (const model::Text& tag : service.tags) {
-    auto& tags = summary.tags;
-    auto at =
+    const auto at =
         std::partition_point(tags.begin(), tags.end(), [&](const auto& one) { return one.first < tag; });
-    if (at == tags.end() || at->first != tag) at = tags.emplace(at, tag, 0);
-    at->second += static_cast<std::size_t>(by);
-    if (at->second == 0) tags.erase(at);
+    (at != tags.end() && at->first == tag ? at->second : added[tag]) += static_cast<std::size_t>(by);
   }
+  if (by < 0) std::erase_if(tags, [](const auto& one) { return one.second == 0; });
+  if (added.empty()) return;
+  const auto first_added = tags.insert(tags.end(), added.begin(), added.end());
+  std::inplace_merge(std::lower_bound(tags.begin(), first_added, *first_added), first_added, tags.end());
 }
 
 void count_instance(Transaction& tx, const ServiceInstance& service, int by) {
