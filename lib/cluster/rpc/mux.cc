@@ -203,6 +203,7 @@ class Mux::Impl : public std::enable_shared_from_this<Impl> {
       channel.taken = 0;
     }
     yamux_.consumed(id, size);
+    flush_soon();  // the sender may be waiting for the window update
     forget_bytes(size);
     std::exchange(channel.reading, nullptr)(size);
   }

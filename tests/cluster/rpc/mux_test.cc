@@ -114,6 +114,17 @@ TEST_CASE("Many streams share a connection, each with its own bytes", "[rpc][mux
   CHECK(link.server->streams() == 0);
 }
 
+TEST_CASE("A reader that fell a full window behind resumes the sender at once", "[rpc][mux]") {
+  Link link;
+  Sender sender{link.client->open(), std::string(4 * std::size_t{Yamux::kWindow}, 'x')};
+  const std::string_view pieces[] = {sender.message};
+  sender.stream->write(pieces, [](const Status&) {});
+  link.simulation.run_for(1s);
+  sender.read();
+  link.simulation.run_for(1s);  // no ping is due yet
+  CHECK(sender.received.size() == sender.message.size());
+}
+
 TEST_CASE("An idle connection lives, and a dead one is noticed", "[rpc][mux]") {
   Link link;
   Sender waits{link.client->open(), "x"};
