@@ -10,8 +10,6 @@
 #include <malloc.h>
 #endif
 
-#include "lib/foundation/base/process.h"
-
 namespace discovery {
 namespace {
 
@@ -38,7 +36,8 @@ void tune_heap() {
 
 void HeapTrimmer::trim_if_due() {
   constexpr std::size_t kLeastGain = std::size_t{32} << 20;
-  const std::size_t used = base::heap_use().used;
+  if (!heap_.refresh(std::chrono::steady_clock::now().time_since_epoch())) return;
+  const std::size_t used = heap_.used();
   const auto unused = [used] { return std::max(anonymous_resident_bytes(), used) - used; };
   const std::size_t before = unused();
   baseline_ = std::min(baseline_, before);

@@ -6,6 +6,8 @@
 #include <chrono>
 #include <cstddef>
 
+#include "lib/foundation/base/heap_sampler.h"
+
 namespace discovery {
 
 /// To be called before there is a second thread.
@@ -21,6 +23,7 @@ class HeapTrimmer {
   void trim_if_due();
 
  private:
+  base::HeapSampler heap_;
   std::size_t baseline_ = 0;  ///< resident and not in use, but out of a trim's reach
 };
 

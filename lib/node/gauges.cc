@@ -61,7 +61,11 @@ void count(metrics::Registry& registry, server::Server& server, const char* name
 
 Gauges::Gauges(env::Env& env, metrics::Registry& registry, server::Server* server,
                std::function<http1::ServerCounters()> connections)
-    : registry_(registry), server_(server), connections_(std::move(connections)), timer_(env.make_timer()) {
+    : env_(env),
+      registry_(registry),
+      server_(server),
+      connections_(std::move(connections)),
+      timer_(env.make_timer()) {
   registry_.on_collect([this] { collect(); });
 }
 
@@ -80,7 +84,8 @@ void Gauges::set(const char* name, double value) {
 
 void Gauges::collect() {
   const ProcessFacts process = process_facts();
-  set("runtime.alloc_bytes", static_cast<double>(process.heap_bytes));
+  heap_.refresh(env_.clock().monotonic());
+  set("runtime.alloc_bytes", static_cast<double>(heap_.used()));
   set("runtime.sys_bytes", static_cast<double>(process.resident_bytes));
   set("runtime.num_goroutines", static_cast<double>(process.threads));
   set("runtime.open_files", static_cast<double>(process.open_files));

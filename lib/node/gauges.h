@@ -4,6 +4,7 @@
 #include <memory>
 
 #include "lib/cluster/server/server.h"
+#include "lib/foundation/base/heap_sampler.h"
 #include "lib/foundation/env/env.h"
 #include "lib/foundation/metrics/registry.h"
 #include "lib/frontend/dns/forwarder.h"
@@ -39,10 +40,12 @@ class Gauges {
   void set(const char* name, double value);
   void arm();
 
+  env::Env& env_;
   metrics::Registry& registry_;
   server::Server* server_;
   const std::function<http1::ServerCounters()> connections_;
   std::unique_ptr<env::Timer> timer_;
+  base::HeapSampler heap_;
 };
 
 }  // namespace discovery::node

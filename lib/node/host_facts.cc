@@ -16,7 +16,6 @@
 #include <string_view>
 #include <system_error>
 
-#include "lib/foundation/base/process.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/foundation/codec/json_writer.h"
 
@@ -229,7 +228,6 @@ ProcessFacts process_facts() {
   std::uint64_t resident = 0;
   file >> size >> resident;
   facts.resident_bytes = resident * static_cast<std::uint64_t>(sysconf(_SC_PAGESIZE));
-  facts.heap_bytes = base::heap_use().used;
   facts.threads = number(get(read_pairs("/proc/self/status", ':'), "Threads"));
   facts.open_files = open_files();
   rlimit files{};

@@ -14,7 +14,6 @@ std::string host_facts_json(std::chrono::system_clock::time_point now);
 /// What the process uses of it.
 struct ProcessFacts {
   std::uint64_t resident_bytes = 0;
-  std::uint64_t heap_bytes = 0;  ///< allocated and in use
   std::uint64_t threads = 0;
   std::uint64_t open_files = 0;
   std::uint64_t max_files = 0;  ///< it may have open
