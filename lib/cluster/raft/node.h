@@ -329,6 +329,7 @@ class Node {
   Index ready_at_ = 0;          ///< what was accepted before it
 
   std::uint64_t bytes_since_snapshot_ = 0;
+  std::uint64_t bytes_in_snapshot_ = 0;        ///< of those, the ones that the running snapshot covers
   std::uint64_t bytes_between_snapshots_ = 0;  ///< of entries that are kept for the older one
   std::uint64_t state_bytes_ = 0;              ///< of the last snapshot
   bool snapshotting_ = false;                  ///< snapshots are being written or read

@@ -32,7 +32,9 @@ void Node::snapshot_if_due() {
   const std::uint64_t most = std::max(options_.snapshot_bytes, state_bytes_ / 2);
   const std::uint64_t behind = most + most / 4;
   const bool after_burst = bytes_between_snapshots_ > behind && now() < burst_counts_until_;
-  snapshots_->hurry(bytes_since_snapshot_ > behind || after_burst);
+  // A running snapshot keeps overwritten values in memory.
+  const bool overtaken = snapshotting_ && bytes_since_snapshot_ > bytes_in_snapshot_ + most / 4;
+  snapshots_->hurry(bytes_since_snapshot_ > behind || after_burst || overtaken);
   const bool due = bytes_since_snapshot_ >= options_.snapshot_bytes && replay_is_long();
   if (due || (bytes_since_snapshot_ > 0 && log_piles_up())) take_snapshot();
 }
@@ -61,11 +63,12 @@ void Node::take_snapshot() {
     taken->write = nullptr;
     keep_reserve();
   };
-  auto done = [this, taken, mark, covered = bytes_since_snapshot_] {
+  bytes_in_snapshot_ = bytes_since_snapshot_;
+  auto done = [this, taken, mark] {
     snapshotting_ = false;
     if (taken->oldest.ok()) {
-      bytes_since_snapshot_ -= std::min(covered, bytes_since_snapshot_);
-      bytes_between_snapshots_ = covered;
+      bytes_since_snapshot_ -= std::min(bytes_in_snapshot_, bytes_since_snapshot_);
+      bytes_between_snapshots_ = bytes_in_snapshot_;
       burst_counts_until_ = now() + kBurstCounts;
       state_bytes_ = taken->bytes;
       core_->snapshot_saved(mark);

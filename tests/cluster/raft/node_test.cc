@@ -174,22 +174,23 @@ TEST_CASE("A server that is alone leads at once, and keeps what it has confirmed
   CHECK(world.places[0].words->text == "one two ");
 }
 
-TEST_CASE("Snapshots hurry after a burst of writes, but not long after", "[raft][node]") {
-  struct Noting final : SnapshotStore {
-    Status open() override { return {}; }
-    Result<std::optional<StoredSnapshot>> load(std::vector<std::string>&) override {
-      return std::optional<StoredSnapshot>();
-    }
-    Result<Index> save(SnapshotMeta, std::chrono::system_clock::time_point, const WriteState&,
-                       std::size_t) override {
-      hurried.push_back(haste);
-      return Index{0};
-    }
-    void hurry(bool wanted) noexcept override { haste = wanted; }
+struct Noting final : SnapshotStore {
+  Status open() override { return {}; }
+  Result<std::optional<StoredSnapshot>> load(std::vector<std::string>&) override {
+    return std::optional<StoredSnapshot>();
+  }
+  Result<Index> save(SnapshotMeta, std::chrono::system_clock::time_point, const WriteState&,
+                     std::size_t) override {
+    hurried.push_back(haste);
+    return Index{0};
+  }
+  void hurry(bool wanted) noexcept override { haste = wanted; }
 
-    bool haste = false;
-    std::vector<bool> hurried;
-  };
+  bool haste = false;
+  std::vector<bool> hurried;
+};
+
+TEST_CASE("Snapshots hurry after a burst of writes, but not long after", "[raft][node]") {
   World world(1, /*seed=*/1, /*snapshot_bytes=*/10'000);
   const auto store = std::make_shared<Noting>();
   world.stop(0);
@@ -201,6 +202,21 @@ TEST_CASE("Snapshots hurry after a burst of writes, but not long after", "[raft]
   world.propose(0, std::string(10'500, 'x'));
   world.simulation.run_for(5s);
   CHECK(store->hurried == std::vector<bool>{true, soon});
+}
+
+TEST_CASE("A snapshot that began early hurries once writes overtake it", "[raft][node]") {
+  World world(1, /*seed=*/1, /*snapshot_bytes=*/10'000);
+  const auto store = std::make_shared<Noting>();
+  world.stop(0);
+  world.places[0].snapshots = store;
+  REQUIRE(world.start(0).ok());
+  world.write(std::string(39'900, 'x'));  // almost as much log as may be retained
+  world.simulation.run_for(120s);
+  // These are applied in several turns, the first of which starts the snapshot.
+  const bool many = GENERATE(true, false);
+  for (int i = 0; i < (many ? 9'000 : 2'000); ++i) world.propose(0, "x");
+  world.simulation.run_for(5s);
+  CHECK(store->hurried.at(1) == many);
 }
 
 TEST_CASE("Three servers agree, and go on without one", "[raft][node]") {
