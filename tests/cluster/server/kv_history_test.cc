@@ -128,7 +128,7 @@ TEST_CASE("a rollback works up to its limits and names the one that it exceeds",
     fill.operations.emplace_back(
         model::KvOperation{Verb::kSet, key, std::string(bytes_per_key - key.size(), 'v')});
   }
-  REQUIRE(world.apply(std::move(fill))->result);
+  REQUIRE(world.apply(fill)->result);
   REQUIRE(world.put("a/one-more").ok());
   world.remove_tree("a/");
   CHECK_THAT(world.roll_back({.key = "a/", .prefix = true, .dry_run = true}).status().message(),
