@@ -129,7 +129,9 @@ def broken_off(world):
         if number % 2 == 0:  # a reset instead of an end
             connection.setsockopt(1, 13, b"\1\0\0\0\0\0\0\0")  # SOL_SOCKET, SO_LINGER: at once
         connection.close()
-    require(world.ask("GET", "/v1/kv/half")[0] == 404, "half of a request was taken for a whole one")
+        if number % 20 == 19:  # an unpaced burst could reach the limit of 200 connections per client
+            answer = world.ask("GET", "/v1/kv/half")
+            require(answer[0] == 404, f"expected no key after half of a request, got {answer}")
     world.bounded(32)
 
 
