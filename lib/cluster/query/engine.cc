@@ -16,7 +16,7 @@ namespace discovery::query {
 
 namespace {
 
-/// Forms of kept answers are rendered after these were kept, so a while later they are counted again.
+/// Interval for checking the size of kept answers, which other threads may render at any time.
 constexpr Duration kEvictionDelay = std::chrono::milliseconds(200);
 
 }  // namespace
@@ -139,7 +139,7 @@ void Engine::evict() {
   if (idle_.empty() || std::exchange(eviction_due_, true)) return;
   eviction_->start(kEvictionDelay, [this] {
     eviction_due_ = false;
-    if (*answer_bytes_ > limits_.max_answer_bytes) evict();
+    evict();
   });
 }
 

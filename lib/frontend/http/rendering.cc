@@ -1,6 +1,7 @@
 #include "lib/frontend/http/rendering.h"
 
 #include <algorithm>
+#include <atomic>
 #include <memory>
 #include <new>
 #include <string_view>
@@ -49,6 +50,12 @@ using Form = model::SharedAnswer::Form;
 constexpr std::size_t kLongToFree = 1U << 20;
 /// How many clients one turn of the loop sends a body to before it lets others have theirs.
 constexpr std::size_t kSendBatch = 4;
+
+/// One count for the process, so that the limit does not grow with the number of event loops.
+std::atomic<std::size_t>& bytes_to_free() {
+  static std::atomic<std::size_t> bytes = 0;
+  return bytes;
+}
 
 Form plain_form(Format format) { return format.pretty ? Form::kJsonPretty : Form::kJson; }
 Form gzip_form(Format format) { return format.pretty ? Form::kJsonPrettyGzip : Form::kJsonGzip; }
@@ -167,12 +174,12 @@ std::shared_ptr<const std::string> Renderings::freed_by_worker(std::shared_ptr<c
 
 void Renderings::free_later(std::shared_ptr<const std::string> bytes) {
   const std::size_t size = bytes->size();
-  const std::size_t behind = to_free_->load(std::memory_order_relaxed);
+  const std::size_t behind = bytes_to_free().load(std::memory_order_relaxed);
   if (behind > 0 && behind + size > kMaxToFree) return;
-  const auto counted = [sum = to_free_, size](const std::string*) {
-    sum->fetch_sub(size, std::memory_order_relaxed);
+  const auto counted = [size](const std::string*) {
+    bytes_to_free().fetch_sub(size, std::memory_order_relaxed);
   };
-  to_free_->fetch_add(size, std::memory_order_relaxed);
+  bytes_to_free().fetch_add(size, std::memory_order_relaxed);
   // It is no longer counted once it is gone, wherever that happens.
   std::shared_ptr<const std::string> token(bytes.get(), counted);
   (void)workers_->run(

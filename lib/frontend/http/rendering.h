@@ -3,7 +3,6 @@
 /// \file
 /// From an answer to the bytes of a body; and what takes long of it, off the loop.
 
-#include <atomic>
 #include <compare>
 #include <cstddef>
 #include <map>
@@ -99,7 +98,6 @@ class Renderings {
   env::Env& env_;
   std::map<Key, Waiting> waiting_;
   base::Lifetime lifetime_;
-  std::shared_ptr<std::atomic<std::size_t>> to_free_ = std::make_shared<std::atomic<std::size_t>>(0);
   std::unique_ptr<env::Workers> workers_;
 };
 

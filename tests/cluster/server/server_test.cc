@@ -256,6 +256,17 @@ TEST_CASE("kept answers are bounded by their bytes, rendered ones included", "[s
   REQUIRE(world.server->query_statistics().answer_bytes <= limits.max_answer_bytes);
 }
 
+TEST_CASE("a kept answer that is rendered much later is evicted without another query", "[server]") {
+  World world({.max_answer_bytes = 10'000});
+  const std::weak_ptr<const model::SharedAnswer> kept = world.ask(health("web"))->shared;
+  world.simulation.run_for(5s);
+  REQUIRE_FALSE(kept.expired());
+  kept.lock()->bytes(model::SharedAnswer::Form::kJson,
+                     [](const model::Value&) { return std::string(20'000, 'x'); });
+  world.simulation.run_for(1s);
+  CHECK(kept.expired());
+}
+
 TEST_CASE("filters and distance shape rows", "[server]") {
   World world;
   REQUIRE(world.add("n1", "web", {"v1"}).ok());

@@ -53,6 +53,12 @@ TEST_CASE("what workers have to free does not pile up behind their other work") 
     CHECK_FALSE(seen[0].expired());
     CHECK_FALSE(seen[1].expired());
     CHECK(seen[2].expired());  // at once: the workers have enough of them
+
+    Renderings of_another_loop(machine);
+    auto bytes = std::make_shared<const std::string>(Renderings::kMaxToFree / 2, 'x');
+    const std::weak_ptr<const std::string> other = bytes;
+    of_another_loop.freed_by_worker(std::move(bytes)).reset();
+    CHECK(other.expired());
   });
   world.run_for(std::chrono::seconds(1));
   REQUIRE(seen.size() == 3);
