@@ -2,7 +2,7 @@ cmake_minimum_required(VERSION 3.25)
 
 project(
   discovery
-  VERSION 0.2.0
+  VERSION 0.3.0
   DESCRIPTION "Embeddable service discovery: registry, health checks, key/value store, locks, Raft"
   LANGUAGES CXX)
 
