@@ -78,7 +78,7 @@ Async<model::SavedState> ClusterMember::save_state(Call call, bool stale) {
   const Result<rpc::Client*> other = addressee(call, !stale);
   if (!other.ok()) return other.status();
   if (*other != nullptr) return at(**other).save_state(std::move(call), stale);
-  return server_->save_state(call);
+  return server_->save_state(call, stale);
 }
 
 Async<state::LeftOut> ClusterMember::restore_archive(model::IncomingArchive archive, Call call) {

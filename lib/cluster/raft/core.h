@@ -164,6 +164,10 @@ class Core {
   bool transferring() const noexcept { return transfer_.has_value(); }
   Index commit() const noexcept { return commit_; }
   Position last() const noexcept { return log_.last(); }
+  /// The last entry that is on this server's disk.
+  Index durable() const noexcept { return durable_; }
+  /// Whether the latest write failed for lack of space.
+  bool disk_full() const noexcept { return full_until_ != Time{}; }
   const Log& log() const noexcept { return log_; }
   const Configuration& configuration() const noexcept { return log_.configuration(); }
   /// Whom it sends the log to, while it leads.

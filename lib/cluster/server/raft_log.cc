@@ -98,8 +98,8 @@ Duration RaftLog::last_contact() const {
 model::LogStanding RaftLog::standing() const {
   const raft::Core& core = node_->core();
   const bool heard = core.role() == raft::Role::kLeader || core.last_contact() > Duration::zero();
-  return {heard ? std::optional(last_contact()) : std::nullopt, core.last().term, core.last().index,
-          model::kFeatureLevel};
+  return {heard ? std::optional(last_contact()) : std::nullopt,
+          core.log().term(core.durable()).value_or(core.last().term), core.durable(), model::kFeatureLevel};
 }
 
 std::vector<std::string> RaftLog::peer_addresses() const {

@@ -79,7 +79,8 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
   std::unique_ptr<model::WatchHandle> watch(model::Query query, model::Read read, model::Sink& sink) override;
 
   /// As model::AgentControl says. Threads: the loop's.
-  Async<model::SavedState> save_state(const Call& call);
+  /// Saves this server's own state and checks no permission.
+  Async<model::SavedState> save_state(const Call& call, bool stale = false);
   Async<state::LeftOut> restore_state(model::IncomingArchive archive, const Call& call);
 
   /// Who may do what, and the ways to a token. Threads: the loop's.
@@ -148,6 +149,9 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
   Result<model::CommandResult> apply_entry(Index index, std::string_view entry) override;
   state::Snapshot snapshot() const override { return machine_.store().snapshot(); }
   Result<state::LeftOut> restore(Index last_index, const base::Blob& image) override;
+  Async<model::SavedState> archive_state();
+  /// Empty if the server has no data directory.
+  std::string temporary_path();
   Async<state::LeftOut> restore_archive(base::Blob archive);
   void lead(bool leads) override;
   void changed() override;

@@ -84,6 +84,12 @@ Async<model::Answer> Server::ask_itself(model::Query query, model::Read read) {
   return query_here(std::move(query), std::move(read), /*own_state=*/true);
 }
 
+Async<model::SavedState> Server::save_state(const Call& call, bool stale) {
+  if (!is_local(call.datacenter)) return model::no_path();
+  if (stale) return archive_state();
+  return base::and_then<model::SavedState>(log_->read_barrier(), [this](Unit) { return archive_state(); });
+}
+
 model::ServerView Server::view() {
   return {std::bind_front(&Server::ask_itself, this), [this] { return cluster(); }};
 }
