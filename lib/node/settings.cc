@@ -243,7 +243,8 @@ raft::NodeOptions raft_options(const Config& config, const std::string& node_id)
   options.core.id = node_id;
   // As long as Consul's leaders lead without a majority. Its followers wait twice as long, and so do ours for
   // them.
-  options.core.election_timeout = std::chrono::milliseconds(500) * config.raft_multiplier;
+  options.core.shortest_timeout = std::chrono::milliseconds(500);
+  options.core.election_timeout = options.core.shortest_timeout * config.raft_multiplier;
   // Whoever has not heard from its leader for twice as long is taken for ill by autopilot.
   options.core.heartbeat = std::chrono::milliseconds(100);
   options.directory = config.data_dir + "/raft";

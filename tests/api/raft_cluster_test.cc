@@ -247,6 +247,34 @@ TEST_CASE_METHOD(SimulatedRaft, "a server that returns without its data is repor
   }
 }
 
+TEST_CASE_METHOD(SimulatedRaft, "a server that has lost its data elects no lagging one", "[raft_node]") {
+  form();
+  const int lagging = 6 - leader - follower;
+  world.crash(std::move(nodes[lagging]));
+  REQUIRE(code_of(nodes[leader]->propose("acknowledged")) == Code::kOk);
+  world.crash(std::move(nodes[leader]));
+  REQUIRE(launch(lagging).ok());
+  options.data_dir = "/empty";
+  restart(follower);
+  run(10s);
+  restart(follower);
+  CHECK(code_of(nodes[lagging]->read_barrier({.timeout = 10s})) != Code::kOk);
+  options.data_dir = "/data";
+  REQUIRE(launch(leader).ok());
+  for (int i = 1; i <= 3; ++i) {
+    REQUIRE(code_of(nodes[i]->read_barrier()) == Code::kOk);
+    CHECK(states[i]->counts["acknowledged"] == 1);
+  }
+}
+
+TEST_CASE_METHOD(SimulatedRaft, "a founder that starts late still votes", "[raft_node]") {
+  for (int i = 1; i <= 2; ++i) REQUIRE(launch(i).ok());
+  REQUIRE(code_of(nodes[1]->propose("early")) == Code::kOk);
+  world.crash(std::move(nodes[1]));
+  REQUIRE(launch(3).ok());
+  CHECK(code_of(nodes[3]->propose("late")) == Code::kOk);
+}
+
 TEST_CASE_METHOD(SimulatedRaft, "a new server adds itself through a contact", "[raft_node]") {
   queued = GENERATE(false, true);
   form();

@@ -9,7 +9,9 @@
 #include "lib/cluster/raft/core.h"
 #include "lib/cluster/raft/leveldb_tail.h"
 #include "lib/cluster/raft/messages.h"
+#include "lib/cluster/raft/staged_files.h"
 #include "lib/cluster/raft/wire.h"
+#include "lib/foundation/base/digest.h"
 
 namespace {
 
@@ -26,6 +28,15 @@ Core make_core() {
   log.append({1, 1, EntryType::kConfiguration, encode(members)});
   log.append({2, 1, EntryType::kCommand, "x"});
   return {{.id = "a"}, {1, ""}, {}, std::move(log), 7, std::chrono::hours(1)};
+}
+
+/// With a valid checksum, so that the parser behind it is reached.
+void check_staged_record(std::string_view body) {
+  std::string bytes = std::string("\x05\x02") + std::string(body.substr(body.empty() ? 0 : 1));
+  const std::uint32_t sum = base::crc32(bytes);
+  for (const int shift : {24, 16, 8, 0}) bytes += static_cast<char>(sum >> shift);
+  const Result<StagedRecord> record = decode_staged_record(bytes);
+  if (record.ok()) require(decode_staged_record(encode(*record))->entries == record->entries);
 }
 
 /// Does all that a core says, at once.
@@ -55,6 +66,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     Message answer = *lost_answer({"a", "b", 1, {}, AppendRequest{}});
     (void)decode_answer(body, answer);
     require(find_torn_record(body).value_or(0) <= body.size());
+    check_staged_record(body);
     Result<ReceivedRequest> received = decode_request(kind, body);
     if (!received.ok()) continue;
     const std::string again = encode_request(received->message, received->address, received->state_bytes);

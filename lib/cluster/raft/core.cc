@@ -7,6 +7,8 @@
 #include <type_traits>
 #include <utility>
 
+#include "lib/foundation/base/invariant.h"
+
 namespace discovery::raft {
 namespace {
 
@@ -18,7 +20,8 @@ constexpr std::size_t kNoLimit = std::size_t{1} << 62;
 
 }  // namespace
 
-Core::Core(CoreOptions options, HardState hard, SnapshotMark snapshot, Log log, std::uint64_t seed, Time now)
+Core::Core(CoreOptions options, HardState hard, SnapshotMark snapshot, Log log, std::uint64_t seed, Time now,
+           std::optional<StagedLog> staged)
     : options_(std::move(options)),
       draw_(seed),
       now_(now),
@@ -31,8 +34,15 @@ Core::Core(CoreOptions options, HardState hard, SnapshotMark snapshot, Log log, 
       handed_(log_.last().index),
       durable_(handed_),
       read_request_(draw_.next()) {
-  if (log_.last().term > hard_.term) hard_ = {log_.last().term, {}};
+  if (!staged && log_.last().index <= (hard_.term == 0 ? 1 : 0)) hard_.recovering = true;
   log_.release(applied_, options_.kept_bytes);
+  if (staged) {
+    stage(std::move(staged->snapshot));
+    for (Entry& entry : staged->entries) log_.append(std::move(entry));
+    staged_->durable = log_.last().index;
+    restages_ = false;
+  }
+  if (log_.last().term > hard_.term) hard_ = {log_.last().term, {}, hard_.recovering};
   const Duration timeout = options_.election_timeout;
   // Before it stopped it may have let a leader count on it.
   if (hard_.term > 0) promised_until_ = now_ + timeout;
@@ -52,8 +62,11 @@ Output Core::take() {
     ask_leader();
   }
   begin_write();
+  base::check_invariant(given_ <= commit_, "the commit index never falls");
   if (given_ < commit_) {
-    output_.committed = log_.copy(given_ + 1, commit_, kNoLimit);
+    output_.committed = stored_log().copy(given_ + 1, commit_, kNoLimit);
+    base::check_invariant(output_.committed.size() == commit_ - given_,
+                          "committed Raft entries are in memory");
     given_ = commit_;
   }
   return std::exchange(output_, {});
@@ -79,7 +92,8 @@ void Core::answer(const Message& request, Body body, Index needs) {
 // --- the disk -------------------------------------------------------------------------------------------
 
 bool Core::has_to_write() const noexcept {
-  return !writing_ && (!is_promise_safe() || install_ || cut_ || handed_ < log_.last().index);
+  return !writing_ &&
+         (!is_promise_safe() || install_ || cut_ || restages_ || handed_ < stored_log().last().index);
 }
 
 /// While one write is under way the next one gathers: that is what makes batches, here and on followers.
@@ -89,10 +103,22 @@ void Core::begin_write() {
   write.snapshot = std::exchange(install_, std::nullopt);
   write.cut_behind = std::exchange(cut_, std::nullopt);
   if (!is_promise_safe()) write.hard_state = hard_;
-  write.entries = log_.copy(handed_ + 1, log_.last().index, options_.write_bytes);
+  write.restages = std::exchange(restages_, false);
+  if (write.restages && staged_)
+    write.staged = {staged_->snapshot, log_.copy(log_.base().index + 1, log_.last().index, kNoLimit)};
+  // All staged entries must be in the log store before the staged log is removed.
+  write.entries = stored_log().copy(handed_ + 1, stored_log().last().index,
+                                    write.snapshot ? kNoLimit : options_.write_bytes);
   const Index behind = handed_;
   if (!write.entries.empty()) handed_ = write.entries.back().index;
-  writing_ = Writing{now_, behind, handed_, promises_, write.cut_behind, write.snapshot};
+  writing_ = Writing{now_,
+                     behind,
+                     handed_,
+                     promises_,
+                     write.cut_behind,
+                     write.snapshot,
+                     write.restages,
+                     write.staged ? log_.last().index : 0};
 }
 
 void Core::written(Time now) {
@@ -102,6 +128,8 @@ void Core::written(Time now) {
   durable_ = std::max(durable_, done.last);
   safe_promises_ = done.promises;
   if (done.snapshot) snapshot_ = done.snapshot->mark;
+  if (staged_) staged_->durable = std::max(staged_->durable, done.staged_last);
+  finish_recovery();
   std::erase_if(waiting_, [&](Waiting& each) {
     if (!is_safe(each.entries) || each.promises > safe_promises_) return false;
     output_.messages.push_back(std::move(each.message));
@@ -116,25 +144,33 @@ void Core::written(Time now) {
 
 void Core::not_written(Time now) {
   now_ = std::max(now_, now);
+  if (!disk_full()) full_since_ = now_;
   full_until_ = now_ + kFullPause;
   const Writing failed = *std::exchange(writing_, std::nullopt);
+  restages_ |= failed.restages;
   if (!install_) {  // else all that was to be written is out of date
     install_ = failed.snapshot;
     if (failed.cut) cut_ = std::min(cut_.value_or(*failed.cut), *failed.cut);
     handed_ = std::min(handed_, failed.behind);
   }
-  if (role_ == Role::kLeader && followers_.empty()) cut_behind(std::max({durable_, commit_, term_start_}));
+  if (role_ != Role::kLeader || !followers_.empty()) return;
+  if (staged_ && staged_->durable == 0 && log_.base().term == hard_.term) discard_staged();
+  cut_behind(std::max({durable(), commit_, term_start_}));
 }
 
 void Core::applied(Index index) {
+  base::check_invariant(index <= given_, "only committed Raft entries are applied");
   applied_ = std::max(applied_, index);
-  log_.release(std::min(applied_, durable_), options_.kept_bytes);
+  stored_log().release(std::min(applied_, durable_), options_.kept_bytes);
 }
 
-/// What was not safe yet behind an index never will be: whoever waits for it hears so.
+/// What was not safe yet behind an index never will be.
 void Core::forsake(Index behind) {
   durable_ = std::min(durable_, behind);
   if (writing_) writing_->last = std::min(writing_->last, behind);
+}
+
+void Core::refuse_waiting(Index behind) {
   for (Waiting& each : waiting_) {
     if (each.entries <= behind) continue;
     each.entries = 0;
@@ -147,12 +183,25 @@ void Core::forsake(Index behind) {
 
 void Core::cut_behind(Index index) {
   if (index >= log_.last().index) return;
+  base::check_invariant(index >= commit_ && index >= log_.base().index,
+                        "committed Raft entries are never truncated");
+  base::check_invariant(followers_.empty(), "a leader never truncates entries that it may have sent");
   if (log_.configuration_index() > index) output_.changed = true;
   log_.cut_behind(index);
+  refuse_waiting(index);
+  if (staged_) return restage(index);
   forsake(index);
   if (handed_ <= index) return;
   cut_ = std::min(cut_.value_or(index), index);
   handed_ = index;
+}
+
+void Core::append_entry(Entry entry) {
+  const Position last = log_.last();
+  base::check_invariant(entry.index == last.index + 1 && entry.term <= hard_.term,
+                        "Raft entries are appended in order, and none is of a future term");
+  log_.append(std::move(entry));
+  if (staged_) restage(last.index);
 }
 
 // --- what comes in --------------------------------------------------------------------------------------
@@ -185,18 +234,26 @@ void Core::handle(Message& message, AppendRequest& request) {
   if (!is_sound(message, request)) return answer(message, reply);
   follow(message.term, message.from);
   hear_leader(message, request.heartbeat());
-  const bool parted = contradicts(request.previous) ||
-                      std::any_of(request.entries.begin(), request.entries.end(), [&](const Entry& entry) {
-                        return contradicts({entry.term, entry.index});
-                      });
-  if (parted) {
+  const auto any_position = [&](const auto& holds) {
+    return holds(request.previous) ||
+           std::any_of(request.entries.begin(), request.entries.end(), [&](const Entry& entry) {
+             return holds({entry.term, entry.index});
+           });
+  };
+  if (any_position([&](const Position& entry) { return contradicts(entry); })) {
     output_.forsaken = true;
     return answer(message, reply);
   }
+  if (staged_ && any_position([&](const Position& entry) { return excludes_staged(entry); })) {
+    discard_staged();
+    reply.last = log_.last().index;
+  }
   if (!has(request.previous)) {
-    // Entries of later terms than the leader's one there are unlike the leader's, all of them.
+    // Entries of later terms than the leader's one there are unlike the leader's, all of them. A probe at the
+    // staged snapshot decides whether the leader has it.
     reply.outcome = AppendReply::Outcome::kMismatch;
-    reply.last = std::max(commit_, log_.last_up_to(request.previous.index - 1, request.previous.term));
+    reply.last = std::max(staged_ ? log_.base().index : commit_,
+                          log_.last_up_to(request.previous.index - 1, request.previous.term));
     return answer(message, reply);
   }
   // This server is slower than the others: the leader waits for a while.
@@ -208,10 +265,15 @@ void Core::handle(Message& message, AppendRequest& request) {
     if (has({entry.term, entry.index})) continue;
     cut_behind(entry.index - 1);
     if (entry.type == EntryType::kConfiguration) output_.changed = true;
-    log_.append(std::move(entry));
+    append_entry(std::move(entry));
   }
   // Behind `common` there may be entries of a former leader: of them nothing is said here.
   commit_up_to(std::min(request.commit, common));
+  // A leader's commit index covers all earlier terms only once it lies in its own.
+  if (hard_.recovering && recovered_at_ == 0 && commit_ >= request.commit && !staged_ &&
+      log_.term(request.commit) == message.term)
+    recovered_at_ = request.commit;
+  finish_recovery();
   reply.outcome = AppendReply::Outcome::kAccepted;
   answer(message, reply, common);
 }
@@ -228,29 +290,20 @@ bool Core::is_sound(const Message& message, const AppendRequest& request) const 
   });
 }
 
-void Core::handle(Message& message, SnapshotRequest& request) {
-  const Position last = request.mark.last;
-  if (!is_sound(message, {.previous = last}))
-    return answer(message, SnapshotReply{AppendReply::Outcome::kRefused});
-  follow(message.term, message.from);
-  hear_leader(message, false);
-  if (has(last)) {
-    commit_up_to(last.index);
-    return answer(message, SnapshotReply{}, last.index);
-  }
-  forsake(commit_);
-  log_ = Log(request.mark);
-  commit_ = given_ = handed_ = last.index;
-  cut_.reset();
-  output_.restore = request;
-  output_.changed = true;
-  install_ = std::move(request);
-  answer(message, SnapshotReply{}, last.index);
+/// Replies wait until the end of the recovery is on disk, so that a leader never depends on a server that
+/// would abstain after a restart.
+void Core::finish_recovery() {
+  if (!hard_.recovering || recovered_at_ == 0 || durable_ < recovered_at_) return;
+  hard_.recovering = false;
+  promise(hard_.term, hard_.voted_for.empty() ? leader_ : hard_.voted_for);  // it may have voted in this term
+  for (Waiting& each : waiting_) each.promises = promises_;
 }
 
 void Core::commit_up_to(Index index) {
-  if (index <= commit_) return;
+  if (index <= commit_ || (staged_ && index < log_.base().index)) return;
+  base::check_invariant(index <= log_.last().index, "the commit index never passes the end of the Raft log");
   const bool changing = !is_settled();
+  if (staged_) install_staged();
   commit_ = index;
   if (role_ != Role::kLeader) return;
   commit_at_ = std::min(commit_at_, now_ + options_.commit_delay);
@@ -261,7 +314,12 @@ void Core::commit_up_to(Index index) {
 
 /// Another term, or a vote in this one. Whatever is said from now on waits until the disk has it.
 void Core::promise(std::uint64_t term, std::string vote) {
-  hard_ = {term, std::move(vote)};
+  base::check_invariant(term >= hard_.term, "the Raft term never falls");
+  base::check_invariant(term > hard_.term || hard_.voted_for.empty() || hard_.voted_for == vote,
+                        "a server votes once in a term");
+  hard_.recovering = hard_.recovering && vote.empty();
+  hard_.term = term;
+  hard_.voted_for = std::move(vote);
   ++promises_;
   output_.changed = true;
 }
@@ -280,6 +338,12 @@ void Core::follow(std::uint64_t term, const std::string& leader) {
   own_reads_.insert(own_reads_.begin(), asked_reads_.begin(), asked_reads_.end());
   asked_reads_.clear();
   output_.changed = true;
+}
+
+/// Steps down, and lets the others campaign first.
+void Core::step_back() {
+  follow(hard_.term, {});
+  election_at_ += 3 * options_.election_timeout;
 }
 
 void Core::hear_leader(const Message& message, bool heartbeat) {
@@ -313,7 +377,8 @@ Duration Core::up_to(Duration limit) { return limit / 1024 * draw_.below(1024); 
 /// one that knows of it: then it must lead until that is committed.
 bool Core::may_lead() const {
   const bool stuck = writing_ && now_ - writing_->began > options_.election_timeout;
-  return electable_ && !stuck && log_.may_vote(options_.id, commit_);
+  const bool full = disk_full() && !is_alone();
+  return electable_ && !stuck && !full && !abstains(log_.last()) && log_.may_vote(options_.id, commit_);
 }
 
 /// Nobody leads, as it seems: asks whether others would vote for it, which does not disturb them.
@@ -362,7 +427,7 @@ void Core::handle(Message& message, VoteRequest& request) {
   const bool new_here = members.servers.empty();  // and so it knows nobody
   if (!new_here && members.find(message.from) == nullptr) return answer(message, reply);
   if (has_promised(message.from) && !request.transfer) return answer(message, reply);
-  if (message.term < hard_.term) return answer(message, reply);
+  if (message.term < hard_.term || abstains(request.last)) return answer(message, reply);
   if (!request.pre_vote && message.term > hard_.term) follow(message.term, {});
   reply.granted = (new_here || members.votes(message.from)) && is_complete(request.last) &&
                   (request.pre_vote || may_vote_for(message.from));

@@ -7,7 +7,7 @@
 ///
 /// Beyond the paper: nobody stands who would not win (pre-vote); nobody votes against a leader whom it hears;
 /// a leader that hears no majority any more gives up, and until then answers reads without asking (lease);
-/// members change one at a time.
+/// members change one at a time; a snapshot is staged like an uncommitted entry (core_staging.cc).
 
 #include <chrono>
 #include <cstddef>
@@ -40,6 +40,8 @@ struct CoreOptions {
   /// hears no majority for this long gives up. Heartbeats are ten times as frequent. All servers should have
   /// about the same; a follower has more patience with a leader whose heartbeats are slower.
   Duration election_timeout = std::chrono::seconds(1);
+  /// The shortest election timeout that any member may have, which bounds the lease; 0: all have this one's.
+  Duration shortest_timeout{};
   /// Heartbeats are at least this frequent, however patient followers are; 0: only as above.
   Duration heartbeat{};
   /// How long followers may wait to hear that something is committed if there is nothing else to tell them.
@@ -62,6 +64,8 @@ struct Write {
   std::optional<SnapshotRequest> snapshot{};  ///< becomes the latest one, and all entries go
   std::optional<Index> cut_behind{};
   std::vector<Entry> entries{};
+  bool restages = false;  ///< `staged`, or its absence, replaces the staged log on disk
+  std::optional<StagedLog> staged{};
 };
 /// Entries that are not in memory any more, to be read for a follower; see Core::loaded().
 struct Load {
@@ -85,24 +89,34 @@ struct Output {
   std::vector<ReadAnswer> reads{};
   std::vector<Load> loads{};
   bool changed = false;  ///< who leads, the own role, the term, or who belongs to the cluster
-  /// The leader's log contradicts what was accepted here: this server has a state that it put in the place of
-  /// another (Core::replace()) and nobody else has got. It can take no part with that.
+  /// The leader's log contradicts what is committed here, so this server must stop. That happens only after
+  /// a leader of an earlier version has announced a restore as committed, and then lost it.
   bool forsaken = false;
 };
 /// @}
 
 enum class Role : std::uint8_t { kFollower, kPreCandidate, kCandidate, kLeader };
 
+/// What the peers of a server that started with an empty disk say about it.
+enum class Origin : std::uint8_t { kUnknown, kNew, kLostData };
+
+/// The refusal of a change during a restore.
+inline Status restore_in_progress() {
+  return {Code::kUnavailable, "a snapshot is being restored; nothing was changed"};
+}
+
 /// One server's part in the agreement. Pure: it is told the time, and its random numbers follow from a seed.
 /// Threads: not shared.
 class Core {
  public:
   /// Goes on with what the disk has: `log` with all entries that are there. `snapshot` is the latest one.
-  Core(CoreOptions options, HardState hard, SnapshotMark snapshot, Log log, std::uint64_t seed, Time now);
+  Core(CoreOptions options, HardState hard, SnapshotMark snapshot, Log log, std::uint64_t seed, Time now,
+       std::optional<StagedLog> staged = std::nullopt);
 
   /// \name What happens
   /// After each of them take() is to be called.
   /// @{
+  /// REQUIRES: a snapshot that would_stage() is on disk, unless it is marked as committed.
   void receive(Time now, Message message);
   /// It is next_wake(), or later.
   void wake(Time now);
@@ -123,7 +137,7 @@ class Core {
     if (mark.last > snapshot_.last) snapshot_ = std::move(mark);
   }
   /// The disk has no entries up to here any more; they are in a snapshot.
-  void dropped(Index until) { log_.drop_until(until); }
+  void dropped(Index until) { stored_log().drop_until(until); }
   /// What a Load asked for; nothing if it is not there.
   void loaded(Time now, std::string_view to, std::vector<Entry> entries);
   /// @}
@@ -137,11 +151,16 @@ class Core {
   /// Changes who belongs to the cluster. Errors: as propose() and changed(), and kFailedPrecondition while
   /// another change is under way.
   Result<Index> change(Time now, const Change& change);
-  /// Puts a state in the place of that which the log has made, behind its last entry and behind `from`.
-  /// Others get it as a snapshot. Returns the index of an entry that follows it: once that is accepted, so is
-  /// the state. kNotLeader, kUnavailable, and kFailedPrecondition unless all that is in the log was accepted
-  /// and applied.
-  Result<Index> replace(Time now, std::shared_ptr<const base::Blob> state, Index from);
+  /// The position for a snapshot that replaces the state: after the last entry and after `from`. kNotLeader,
+  /// kUnavailable, and kFailedPrecondition until the whole log is committed and applied.
+  Result<SnapshotMark> plan_replacement(Index from) const;
+  /// Stages a snapshot that is on disk with such a mark. It is committed like an entry, and nothing can be
+  /// proposed until then. Returns the index of a no-op entry that follows it. Errors: as plan_replacement(),
+  /// and kUnavailable if the mark is outdated.
+  Result<Index> replace(Time now, SnapshotRequest snapshot);
+  /// Makes a leader whose staged snapshot does not reach a quorum step down, so that others can go on without
+  /// it. With `discard`, it also drops a snapshot of its own term.
+  void abandon_staged(Time now, bool discard);
   /// Asks from which entry on a read sees all that was accepted before this call.
   void read(Time now, std::uint64_t id);
   /// Lets somebody else lead: the given one, or the one with most of the log. It has an election timeout for
@@ -149,6 +168,7 @@ class Core {
   Status transfer(Time now, std::string_view to = {});
   /// Whether this server may lead. One that cannot apply what the log has must not.
   void set_electable(bool electable) { electable_ = electable; }
+  void set_origin(Origin origin) { origin_ = origin; }
   /// @}
 
   Output take();
@@ -165,9 +185,17 @@ class Core {
   Index commit() const noexcept { return commit_; }
   Position last() const noexcept { return log_.last(); }
   /// The last entry that is on this server's disk.
-  Index durable() const noexcept { return durable_; }
+  Index durable() const noexcept { return staged_ ? staged_->durable : durable_; }
   /// Whether the latest write failed for lack of space.
   bool disk_full() const noexcept { return full_until_ != Time{}; }
+  /// See HardState::recovering.
+  bool recovering() const noexcept { return hard_.recovering; }
+  /// The snapshot at the base of log() that is not known to be committed, or null.
+  const SnapshotRequest* staged() const noexcept { return staged_ ? &staged_->snapshot : nullptr; }
+  /// Whether receive() would stage this snapshot.
+  bool would_stage(const Message& message, const SnapshotRequest& request) const;
+  /// Whether the disk needs no staged snapshot but staged().
+  bool staging_written() const noexcept;
   const Log& log() const noexcept { return log_; }
   const Configuration& configuration() const noexcept { return log_.configuration(); }
   /// Whom it sends the log to, while it leads.
@@ -195,6 +223,13 @@ class Core {
     std::uint64_t promises = 0;
     std::optional<Index> cut{};
     std::optional<SnapshotRequest> snapshot{};
+    bool restages = false;
+    Index staged_last = 0;
+  };
+  struct Staged {
+    SnapshotRequest snapshot{};
+    Log previous;       ///< the log that becomes current again if the snapshot is discarded
+    Index durable = 0;  ///< the last staged index on disk
   };
   struct Read {
     std::uint64_t id = 0, round = 0;
@@ -209,13 +244,31 @@ class Core {
 
   /// \name The rules that all safety hangs on
   /// @{
-  /// Whether an entry is in this log, as in that of whoever leads: what is committed is alike everywhere.
+  /// Whether an entry is in this log, as in that of whoever leads: what is committed is alike everywhere. A
+  /// staged snapshot stands for the entries before it, unless one of them excludes it.
   bool has(const Position& entry) const noexcept {
+    if (staged_ && entry.index <= log_.base().index) return !excludes_staged(entry);
     return entry.index <= commit_ || log_.term(entry.index) == entry.term;
+  }
+  /// Whether a log with this entry cannot contain the staged snapshot, since terms never fall along a log.
+  bool excludes_staged(const Position& entry) const noexcept {
+    if (!staged_) return false;
+    const Position& base = log_.base();
+    return entry.index == base.index ? entry.term != base.term
+                                     : entry.index < base.index && entry.term > base.term;
   }
   /// Whether a leader has another entry where this server has one that it took for committed.
   bool contradicts(const Position& entry) const noexcept {
-    return entry.index <= commit_ && log_.term(entry.index).value_or(entry.term) != entry.term;
+    if (entry.index > commit_) return false;
+    if (const auto known = stored_log().term(entry.index)) return *known != entry.term;
+    const std::uint64_t later = stored_log().base().term;
+    return later > 0 && entry.term > later;
+  }
+  /// Whether a server that may have lost its disk stays out of an election. A candidate with no more than the
+  /// first configuration is founding the cluster, so there is nothing to have lost.
+  bool abstains(const Position& candidate) const noexcept {
+    if (!hard_.recovering || origin_ == Origin::kNew) return false;
+    return origin_ == Origin::kLostData || candidate.index > 1;
   }
   /// Whether a candidate has all that may be committed.
   bool is_complete(const Position& candidate) const noexcept { return candidate >= log_.last(); }
@@ -230,7 +283,7 @@ class Core {
   /// Whether a majority's having an entry makes it committed: entries of former terms may yet be replaced.
   bool counts(Index index) const noexcept { return index >= term_start_; }
   /// Whether the disk has all entries up to here.
-  bool is_safe(Index index) const noexcept { return index <= durable_; }
+  bool is_safe(Index index) const noexcept { return index <= durable(); }
   /// Whether the disk has the term, and the vote in it.
   bool is_promise_safe() const noexcept { return promises_ == safe_promises_; }
   /// Whether the configuration is one that cannot be taken back any more.
@@ -270,7 +323,20 @@ class Core {
   bool is_sound(const Message& message, const AppendRequest& request) const;
   void cut_behind(Index index);
   void forsake(Index behind);
+  void refuse_waiting(Index behind);
+  void append_entry(Entry entry);
   void commit_up_to(Index index);
+  void finish_recovery();
+  void step_back();
+
+  // Staging.
+  /// The log that the log store holds, or will.
+  Log& stored_log() noexcept { return staged_ ? staged_->previous : log_; }
+  const Log& stored_log() const noexcept { return staged_ ? staged_->previous : log_; }
+  void stage(SnapshotRequest snapshot);
+  void discard_staged();
+  void install_staged();
+  void restage(Index unchanged);
 
   // Leading.
   void lead();
@@ -281,6 +347,7 @@ class Core {
   Progress* follower(std::string_view id);
   const Progress* follower(std::string_view id) const;
   void tend();
+  bool yield_for_disk();
   void send_heartbeats();
   void replicate(Progress& to);
   void send_entries(Progress& to, std::vector<Entry> entries);
@@ -302,6 +369,10 @@ class Core {
   HardState hard_;
   SnapshotMark snapshot_;
   Log log_;
+  std::optional<Staged> staged_;
+  bool restages_ = false;  ///< the staged log has changed since the disk was given it
+  Origin origin_ = Origin::kUnknown;
+  Index recovered_at_ = 0;  ///< recovery ends when the log is on disk up to here; 0: not known yet
   Role role_ = Role::kFollower;
   std::string leader_;
   bool electable_ = true;
@@ -317,6 +388,7 @@ class Core {
   std::optional<Writing> writing_;
   std::deque<Waiting> waiting_;
   Time full_until_{};  ///< the disk was full, and is not asked before
+  Time full_since_{};
 
   Time election_at_{};
   Time contact_{}, heartbeat_{};  ///< when the leader was last heard, and its last heartbeat

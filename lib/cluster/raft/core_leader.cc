@@ -39,11 +39,7 @@ void Core::tend() {
   const Duration timeout = options_.election_timeout;
   heartbeat_at_ = now_ + heartbeat_interval();
   if (now_ - std::max(last_majority(), led_since_) >= timeout) return follow(hard_.term, {});
-  if (writing_ && now_ - writing_->began >= timeout && configuration().voters() > 1) {
-    // Others may have a disk that answers.
-    if (now_ - writing_->began >= 3 * timeout) return follow(hard_.term, {});
-    if (!transfer_) (void)transfer(now_);
-  }
+  if (yield_for_disk()) return;
   if (transfer_ && now_ >= transfer_->deadline) {
     transfer_.reset();
     output_.changed = true;
@@ -56,6 +52,25 @@ void Core::tend() {
     if (transfer_ && transfer_->to == each.id()) ask_to_stand(each);
   }
   send_heartbeats();
+}
+
+/// A leader whose disk hangs or is full transfers leadership, and steps down if that fails; then the result
+/// is true. With a full disk it stays unless the others form a quorum that has stored more: no successor
+/// could commit either, and it can still answer reads.
+bool Core::yield_for_disk() {
+  const Duration timeout = options_.election_timeout;
+  const bool hangs = writing_ && now_ - writing_->began >= timeout && configuration().voters() > 1;
+  const bool outrun = disk_full() && configuration().quorum([&](const Server& server) {
+    const Progress* known = follower(server.id);
+    return known != nullptr && known->match() > durable();
+  });
+  if (!hangs && !outrun) return false;
+  if (now_ - (hangs ? writing_->began : full_since_) >= 3 * timeout) {
+    follow(hard_.term, {});
+    return true;
+  }
+  if (!transfer_) (void)transfer(now_);
+  return false;
 }
 
 Duration Core::heartbeat_interval() const noexcept {
@@ -78,12 +93,15 @@ Time Core::last_majority() const {
   });
 }
 
-/// Those who have answered promised not to vote for anybody else for an election timeout, by their clocks.
+/// Those who have answered promised not to vote for anybody else for their election timeout, by their clocks.
 /// The tenth that is missing is what clocks may differ.
 Time Core::lease_until() const {
   if (!ready() || !has_lease_) return {};
   const Time heard = last_majority();
-  return heard >= led_since_ ? heard + options_.election_timeout / 10 * 9 : Time{};
+  const Duration promised = options_.shortest_timeout > Duration::zero()
+                                ? std::min(options_.shortest_timeout, options_.election_timeout)
+                                : options_.election_timeout;
+  return heard >= led_since_ ? heard + promised / 10 * 9 : Time{};
 }
 
 // --- replication ----------------------------------------------------------------------------------------
@@ -107,7 +125,7 @@ void Core::meet_members() {
 }
 
 Index Core::append(EntryType type, base::Text data, base::Text extensions) {
-  log_.append({log_.last().index + 1, hard_.term, type, std::move(data), std::move(extensions)});
+  append_entry({log_.last().index + 1, hard_.term, type, std::move(data), std::move(extensions)});
   return log_.last().index;
 }
 
@@ -115,11 +133,11 @@ void Core::replicate(Progress& to) {
   while (to.next() <= log_.last().index &&
          to.wants(log_.bytes_behind(to.next() - 1), options_.batch_bytes, options_.window_bytes)) {
     if (to.next() <= log_.base().index) {  // what he needs is gone
-      const Index last = snapshot_.last.index;
-      if (last < log_.base().index) return;  // a state that took the log's place is not on the disk yet
+      const SnapshotMark& mark = staged_ ? staged_->snapshot.mark : snapshot_;
+      const Index last = mark.last.index;
+      if (staged_ ? !is_safe(last) : last < log_.base().index) return;  // it is not on the disk yet
       to.sent_snapshot(last);
-      return post({options_.id, to.id(), hard_.term, {last, last, now_, round_}, SnapshotRequest{snapshot_}},
-                  0);
+      return post({options_.id, to.id(), hard_.term, {last, last, now_, round_}, SnapshotRequest{mark}}, 0);
     }
     const bool probe = to.state() == Progress::State::kProbe;
     const std::size_t bytes = probe ? 1 : options_.batch_bytes;
@@ -206,7 +224,7 @@ void Core::handle(Message& message, SnapshotReply& reply) {
 /// Counts who has what on his disk, the leader too: its own is no more than one of them.
 void Core::advance_commit() {
   const Index common = configuration().quorum([&](const Server& server) {
-    if (server.id == options_.id) return durable_;
+    if (server.id == options_.id) return durable();
     const Progress* known = follower(server.id);
     return known != nullptr ? known->match() : Index{0};
   });
@@ -218,10 +236,11 @@ void Core::advance_commit() {
 Status Core::may_append(std::size_t bytes) const {
   if (role_ != Role::kLeader)
     return {Code::kNotLeader, leader_.empty() ? "no server leads now" : "the leader is " + leader_};
-  if (transfer_) return {Code::kUnavailable, "leadership is being handed over; nothing was changed"};
   // One that is alone lets the next change find out whether there is room again.
-  if (now_ < full_until_ && !followers_.empty())
+  if (disk_full() && !followers_.empty())
     return {Code::kUnavailable, "the leader's disk is full; nothing was changed"};
+  if (transfer_) return {Code::kUnavailable, "leadership is being handed over; nothing was changed"};
+  if (staged_) return restore_in_progress();
   if (log_.bytes_behind(applied_) + bytes > options_.max_unapplied_bytes)
     return {Code::kResourceExhausted, "too many changes are under way; nothing was changed"};
   return {};
@@ -246,24 +265,6 @@ Result<Index> Core::change(Time now, const Change& change) {
   meet_members();
   output_.changed = true;
   return log_.last().index;
-}
-
-Result<Index> Core::replace(Time now, std::shared_ptr<const base::Blob> state, Index from) {
-  now_ = std::max(now_, now);
-  if (Status status = may_append(0); !status.ok()) return status;
-  if (!ready())
-    return Status(Code::kUnavailable, "the leader is new, and does not know yet what is accepted");
-  if (commit_ < log_.last().index || applied_ < commit_)
-    return Status(Code::kFailedPrecondition, "other changes are under way");
-  SnapshotRequest request{.mark = {{hard_.term, std::max(log_.last().index, from) + 1},
-                                   configuration(),
-                                   log_.configuration_index()},
-                          .stored = std::move(state)};
-  log_ = Log(request.mark);
-  commit_ = given_ = handed_ = request.mark.last.index;
-  output_.restore = request;
-  install_ = std::move(request);
-  return append(EntryType::kNoop, {});
 }
 
 /// The new configuration is there to stay: who is not in it hears of that, and of nothing more.

@@ -13,6 +13,8 @@ namespace discovery::raft {
 struct HardState {
   std::uint64_t term = 0;
   std::string voted_for{};  ///< in that term; empty: for nobody
+  /// The server started with an empty disk and has not caught up, so it may have forgotten entries and votes.
+  bool recovering = false;
 
   friend bool operator==(const HardState&, const HardState&) = default;
 };

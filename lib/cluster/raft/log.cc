@@ -137,4 +137,16 @@ Result<Log> recover_log(const SnapshotMark& snapshot, LogStore& store) {
   return Log(snapshot);
 }
 
+Result<bool> recover_staged(const Position& staged, std::span<const Entry> entries, const Position& snapshot,
+                            Log& log, LogStore& store) {
+  if (staged.index > snapshot.index && staged.term >= snapshot.term) return true;
+  const Position last = log.last();
+  if (last.index < staged.index || last.index - staged.index >= entries.size()) return false;
+  const std::size_t moved = last.index - staged.index;
+  if (last.term != (moved == 0 ? staged.term : entries[moved - 1].term)) return false;
+  if (Status status = store.append(entries.subspan(moved)); !status.ok()) return status;
+  for (const Entry& entry : entries.subspan(moved)) log.append(entry);
+  return false;
+}
+
 }  // namespace discovery::raft

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <deque>
 #include <optional>
+#include <span>
 #include <string_view>
 #include <vector>
 
@@ -98,5 +99,10 @@ class Log {
 /// The log of a server that starts, from what its disk has. Entries that the latest snapshot has replaced are
 /// dropped there. kDataLoss, with what to do; and what the store says. Blocking.
 Result<Log> recover_log(const SnapshotMark& snapshot, LogStore& store);
+
+/// Whether a staged snapshot that a restart finds is still pending. If `snapshot` has overtaken it, appends
+/// to `log` and `store` those of its `entries` that a crash kept from being moved there. Blocking.
+Result<bool> recover_staged(const Position& staged, std::span<const Entry> entries, const Position& snapshot,
+                            Log& log, LogStore& store);
 
 }  // namespace discovery::raft

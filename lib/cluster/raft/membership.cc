@@ -61,7 +61,7 @@ Status decode_change_result(const std::string& bytes) {
 
 std::string lost_data_message(const std::string& id) {
   return "server " + id +
-         " has lost its data directory and reuses its ID, which can lose committed entries. "
+         " has lost its data directory and reuses its ID. It does not vote until it has caught up. "
          "Remove it and add it under a new ID";
 }
 
@@ -231,6 +231,7 @@ void Membership::learn(const PeerStatus& peer) {
     env_.log().write(Level::kError, "raft", lost_data_message(self));
     options_.on_change();
   }
+  if (lost_data_ || peer.data_id != 0) node_.set_origin(lost_data_ ? Origin::kLostData : Origin::kNew);
   if (removed_by_ || !core.leader().empty() || peer.members_index == 0 || peer.members.find(self) != nullptr)
     return;
   // A peer that lags behind may not know yet that this server was added.

@@ -76,13 +76,25 @@ struct SnapshotRequest {
   std::optional<Piece> piece{};  ///< `state` is only that; the core sees none, see snapshot_transfer.h
   /// Replaces `state` within a server. A Transport streams it in one request, or reports the request as lost.
   std::shared_ptr<const base::Blob> stored{};
+  /// Set by a receiver whose cluster never replaces its state: the snapshot is installed without staging.
+  bool committed = false;
 
-  /// Valid as long as the request.
-  base::Blob content() const { return stored ? *stored : base::Blob(*state); }
+  /// Shares ownership of the bytes.
+  base::Blob content() const {
+    if (!stored) return base::Blob::owning(state);
+    return {stored->size(), [owner = stored] { return owner->open(); }};
+  }
 };
 struct SnapshotReply {
   AppendReply::Outcome outcome = AppendReply::Outcome::kAccepted;
   std::optional<std::uint64_t> received{};  ///< to a piece that is not the last: how many bytes are there
+};
+
+/// A snapshot that is not known to be committed, with the entries that follow it. Together they are the
+/// server's log for elections and replication, but the previous log and snapshot stay on disk.
+struct StagedLog {
+  SnapshotRequest snapshot{};
+  std::vector<Entry> entries{};
 };
 
 /// The leader wants the receiver to stand for election at once.

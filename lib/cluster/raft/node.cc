@@ -13,16 +13,6 @@ constexpr std::string_view kStopped = "the server has stopped";
 
 }  // namespace
 
-/// Whoever waits for an entry that the consumer never sees, such as a change of members.
-class Node::OwnProposal final : public Proposal {
- public:
-  explicit OwnProposal(UniqueFunction<void(Status)> done) : done_(std::move(done)) {}
-  void fail(Status why) override { done_(std::move(why)); }
-
- private:
-  UniqueFunction<void(Status)> done_;
-};
-
 SnapshotMeta Node::meta_of(const SnapshotMark& mark) {
   SnapshotMeta meta;
   meta.index = mark.last.index;
@@ -43,6 +33,8 @@ Node::Node(env::Env& env, NodeOptions options, Consumer& consumer, Transport* tr
       transport_(transport),
       snapshots_(options_.snapshots ? options_.snapshots
                                     : std::make_shared<SnapshotFiles>(env.files(), path(kSnapshots))),
+      staged_files_(options_.snapshots ? nullptr
+                                       : std::make_unique<StagedFiles>(env.files(), path(kSnapshots))),
       transfer_(transport != nullptr
                     ? std::make_unique<SnapshotTransfer>(
                           env, *transport,
@@ -56,6 +48,7 @@ Node::Node(env::Env& env, NodeOptions options, Consumer& consumer, Transport* tr
       later_(env),
       disk_(env.make_waiting_workers(1)),
       snapshot_worker_(env.make_background_workers(1)),
+      staging_worker_(env.make_waiting_workers(1)),
       chores_(env.make_background_workers(1)) {}
 
 Node::~Node() {
@@ -72,11 +65,7 @@ void Node::end_all(Status why, const Status& unknown) {
   for (Staged& each : std::exchange(staged_, {})) each.done(unknown);
   for (Staged& each : std::exchange(queued_, {})) each.done(broken_);
   if (handed_over_) std::exchange(handed_over_, nullptr)(unknown);
-  if (replacement_) {
-    UniqueFunction<void(Status)> done = std::move(replacement_->done);
-    replacement_.reset();
-    done(broken_);
-  }
+  end_replacement(broken_);
 }
 
 // --- one turn -------------------------------------------------------------------------------------------
@@ -96,7 +85,7 @@ void Node::settle() {
   if (output.changed) report_role();
   if (output.forsaken)
     return break_down({Code::kDataLoss,
-                       "its state was replaced by one that the others have not got. Stop it, move the "
+                       "it has installed a restore that the cluster did not commit. Stop it, move the "
                        "directory " +
                            options_.directory + " away, and start it again: it will get theirs"});
   if (transfer_ && core_->role() != Role::kLeader) transfer_->stop();
@@ -115,7 +104,7 @@ void Node::settle() {
   change_next();
   promote_staged();
   finish_transfer();
-  replace_now();
+  tend_staging();
   if (output.changed && broken_.ok()) consumer_.changed();
   consumer_.set_lease(read_lease());
   arm();
@@ -143,12 +132,18 @@ void Node::receive(Message message) {
 
 void Node::deliver(Message message) {
   if (!broken_.ok()) return;
+  if (auto* snapshot = std::get_if<SnapshotRequest>(&message.body)) {
+    snapshot->committed = staged_files_ == nullptr;
+    if (!snapshot->committed && core_->would_stage(message, *snapshot))
+      return queue_snapshot(std::move(message));
+  }
   core_->receive(now(), std::move(message));
   settle_soon();
 }
 
 void Node::send(Message message) {
-  if (std::holds_alternative<SnapshotRequest>(message.body)) return send_snapshot(std::move(message));
+  if (std::holds_alternative<SnapshotRequest>(message.body))
+    return core_->staged() != nullptr ? send_staged(std::move(message)) : send_snapshot(std::move(message));
   const Server* to = core_->configuration().find(message.to);
   // Whoever has asked is answered, whether he belongs to the cluster or not.
   const Server outsider{0, to == nullptr ? message.to : std::string(), {}};
@@ -222,8 +217,7 @@ void Node::break_down(const Status& why) {
 
 void Node::propose(base::Text data, Duration timeout, std::unique_ptr<Proposal> own) {
   if (!broken_.ok()) return own->fail(broken_);
-  if (replacement_)
-    return own->fail({Code::kUnavailable, "the state is being replaced by another; nothing was changed"});
+  if (replacement_) return own->fail(restore_in_progress());
   const Time moment = now();
   const Result<Index> index = core_->propose(moment, EntryType::kCommand, std::move(data));
   if (!index.ok()) return own->fail(index.status());
@@ -233,6 +227,7 @@ void Node::propose(base::Text data, Duration timeout, std::unique_ptr<Proposal> 
 
 void Node::change(const Change& change, UniqueFunction<void(Status)> done) {
   if (!broken_.ok()) return done(broken_);
+  if (replacement_) return done(restore_in_progress());
   if (changes_members()) return queued_.push_back({.change = change, .done = std::move(done)});
   Change first = change;
   const bool staged =
@@ -248,34 +243,6 @@ void Node::change(const Change& change, UniqueFunction<void(Status)> done) {
   const Result<Index> index = core_->change(now(), first);
   if (!index.ok() || *index <= last) return done(index.status());
   wait(*index, now() + options_.timeout, std::make_unique<OwnProposal>(std::move(done)));
-  settle_soon();
-}
-
-void Node::replace(base::Blob state, Index from, UniqueFunction<void(Status)> done) {
-  if (!broken_.ok()) return done(broken_);
-  if (replacement_) return done({Code::kFailedPrecondition, "another state is taking its place already"});
-  replacement_.emplace(
-      Replacement{std::make_shared<const base::Blob>(std::move(state)), from, std::move(done)});
-  settle_soon();
-}
-
-/// As soon as nothing else is under way.
-void Node::replace_now() {
-  if (!replacement_ || !broken_.ok()) return;
-  const Result<Index> behind = core_->replace(now(), replacement_->state, replacement_->from);
-  if (behind.status().code() == Code::kFailedPrecondition) return;
-  UniqueFunction<void(Status)> done = std::move(replacement_->done);
-  replacement_.reset();
-  if (!behind.ok()) return done(behind.status());
-  // The state is replaced from here on, so a failure of the entry behind it does not mean that nothing
-  // changed.
-  auto report = [done = std::move(done)](Status status) mutable {
-    if (status.ok() || status.code() == Code::kUnknownOutcome) return done(std::move(status));
-    done({Code::kUnknownOutcome,
-          "the state was replaced but not committed, so a restart or a new leader may undo it; see the "
-          "server's log"});
-  };
-  wait(*behind, now() + options_.timeout, std::make_unique<OwnProposal>(std::move(report)));
   settle_soon();
 }
 

@@ -27,6 +27,7 @@
 #include "lib/cluster/raft/core.h"
 #include "lib/cluster/raft/log_store.h"
 #include "lib/cluster/raft/snapshot.h"
+#include "lib/cluster/raft/staged_files.h"
 #include "lib/foundation/base/lifetime.h"
 #include "lib/foundation/env/env.h"
 #include "lib/foundation/env/loop_tasks.h"
@@ -69,15 +70,16 @@ struct Accepted {
 /// They may call the node, and must not destroy it.
 class Consumer {
  public:
-  /// Applies accepted commands in their order, and takes from the front of `commands` what it has applied.
+  /// Applies accepted commands in their order, and takes from the front of `commands` what it has applied;
+  /// the rest comes again in a later turn.
   /// What a command fails with is no failure here: it is alike everywhere. kResourceExhausted: there is no
   /// memory, and what is left comes again; anything else, as kDataLoss: this server cannot read a command,
-  /// and must go no further.
+  /// and must go no further. See also Node::pause_applying().
   virtual Status apply(std::span<const Accepted>& commands) = 0;
   /// What writes the state with all that was applied so far. It is called once, on another thread, while
   /// others go on to change the state, and destroyed there. Null: not now.
   virtual WriteState snapshot() = 0;
-  /// Replaces the state. `last` is the last entry that is in it. kDataLoss.
+  /// Replaces the state. `last` is the last entry that is in it. kDataLoss. See also Node::pause_applying().
   virtual Status restore(Index last, const base::Blob& state) = 0;
   /// This server leads, and all that was accepted before was applied here; or it leads no more.
   virtual void lead(bool leads) = 0;
@@ -86,6 +88,8 @@ class Consumer {
   /// Until when the applied state is the latest in the cluster; zero: it may not be. Called after each turn,
   /// and before any message that could let another server show a later state.
   virtual void set_lease(Time /*until*/) {}
+  /// Whether another server is known to stage snapshots, rather than install them before they are committed.
+  virtual bool stages_snapshots(const std::string& /*id*/) const { return true; }
   /// A CommandRequest or CommandReply has come: they belong to a Router, if there is one.
   virtual void receive(Message&& /*message*/) {}
 
@@ -155,6 +159,14 @@ class Node {
   /// Whether all that was accepted can be read here at once: it leads, and nobody else can.
   bool reads_at_once() const;
 
+  /// For a consumer that moves long work off the loop, inside apply() or restore(): that command or snapshot
+  /// is not done, and is offered again after resume_applying(). Consensus goes on meanwhile.
+  /// REQUIRES: may_pause().
+  void pause_applying() noexcept { paused_ = true; }
+  void resume_applying();
+  /// False during start(), which applies everything before it returns.
+  bool may_pause() const noexcept { return core_ != nullptr && !starting_; }
+
   /// Where its files are.
   const std::string& directory() const noexcept { return options_.directory; }
 
@@ -162,9 +174,9 @@ class Node {
   /// has no vote until it has the log: else nothing might be accepted meanwhile. A change waits for the one
   /// that is under way. Errors: as Core::change(), and kUnknownOutcome.
   void change(const Change& change, UniqueFunction<void(Status)> done);
-  /// Puts a state in the place of that of all servers, behind what was proposed before, and behind the index
-  /// `from`. `done` is called when that is accepted, and applied here. `state` owns its bytes. Errors: as
-  /// propose().
+  /// Replaces the state of all servers or of none, after what was proposed before and after the index `from`.
+  /// `done` is called when that is committed, and applied here; other changes are refused until then. `state`
+  /// owns its bytes. Errors: as propose(). REQUIRES: NodeOptions::snapshots is null.
   void replace(base::Blob state, Index from, UniqueFunction<void(Status)> done);
   /// Hands leadership over, see Core::transfer(); `done` is called when this server leads no more. Errors
   /// as there, and kUnavailable: nobody has taken over in time.
@@ -172,6 +184,7 @@ class Node {
 
   /// Whether this server may campaign.
   void set_electable(bool electable) { core_->set_electable(electable); }
+  void set_origin(Origin origin) { core_->set_origin(origin); }
 
   const Core& core() const noexcept { return *core_; }
   const NodeStats& stats() const noexcept { return stats_; }
@@ -179,8 +192,8 @@ class Node {
   Index applied() const noexcept { return applied_; }
   /// Whether nobody waits for a command or a change of members.
   bool idle() const noexcept { return waiting_.empty() && !replacement_; }
-  /// Whether committed entries were left for a later turn, so that a follower may have applied more.
-  bool has_backlog() const noexcept { return has_backlog_; }
+  /// Whether a restore that was requested here is in progress.
+  bool replacing() const noexcept { return replacement_.has_value(); }
   /// Why it takes no part any more; ok if it does.
   const Status& broken() const noexcept { return broken_; }
   /// The leader as the configuration has it; null if none is known.
@@ -214,11 +227,17 @@ class Node {
     int rounds = 0;  ///< how often it has reached its goal
     UniqueFunction<void(Status)> done{};
   };
-  /// A state that waits for the end of what is under way.
+  /// A restore, from the request until it is applied.
   struct Replacement {
-    std::shared_ptr<const base::Blob> state{};
+    std::shared_ptr<const base::Blob> state{};  ///< null once the leader has begun to store it
     Index from = 0;
+    Time due{};  ///< for earlier entries to commit
     UniqueFunction<void(Status)> done{};
+  };
+  /// A leader's attempt to bring a staged snapshot to a quorum.
+  struct Spreading {
+    Time due{};
+    bool irrevocable = false;  ///< it was sent to a server that may install it at once
   };
   /// What the disk does in one go.
   struct Job {
@@ -235,7 +254,15 @@ class Node {
     std::optional<SnapshotRequest> restore{};
     Entry entry{};
   };
-  class OwnProposal;
+  /// Waits for an entry that the consumer never sees, such as a change of members.
+  class OwnProposal final : public Proposal {
+   public:
+    explicit OwnProposal(UniqueFunction<void(Status)> done) : done_(std::move(done)) {}
+    void fail(Status why) override { done_(std::move(why)); }
+
+   private:
+    UniqueFunction<void(Status)> done_;
+  };
 
   std::string path(std::string_view name) const { return options_.directory + "/" + std::string(name); }
   void note(Level level, const std::string& message) { env_.log().write(level, "raft", message); }
@@ -244,6 +271,9 @@ class Node {
   Result<SnapshotMark> recover_state();
   Status bootstrap(SnapshotMark& mark, std::uint64_t term);
   Status impose_members(Log& log);
+  Result<std::optional<StagedRecord>> load_staged_record();
+  Result<std::optional<StagedLog>> recover_staged_log(StagedRecord record, const Position& snapshot,
+                                                      Log& log);
 
   void settle_soon();
   void settle();
@@ -255,6 +285,17 @@ class Node {
   void send_snapshot(Message message);
   bool answers(std::string_view id) const;
 
+  void tend_staging();
+  void store_staged(const SnapshotRequest& snapshot, UniqueFunction<void(Status)> done);
+  void queue_snapshot(Message message);
+  void store_incoming();
+  void send_staged(Message message);
+  void watch_spreading();
+  void sweep_staged();
+  void begin_replacement();
+  void commit_replacement(SnapshotRequest snapshot);
+  void end_replacement(Status status);
+
   void report_role();
   void report_followers();
   void report_failure(std::string_view action, const Status& status);
@@ -262,6 +303,7 @@ class Node {
   void begin_job();
   void run(Job& job);
   Status write(const Write& write);
+  Status install(const SnapshotRequest& snapshot);
   Status make_room(const Write& write);
   void keep_reserve();
   void land(Job& job);
@@ -279,7 +321,6 @@ class Node {
   void take_answers(const std::vector<ReadAnswer>& answers);
   void ask_again();
   void answer_readers();
-  void replace_now();
   void promote_staged();
   bool changes_members() const;
   void change_next();
@@ -299,6 +340,8 @@ class Node {
   Consumer& consumer_;
   Transport* const transport_;
   const std::shared_ptr<SnapshotStore> snapshots_;
+  /// Null with the host's own snapshot store. Such a cluster has no restores, so its snapshots are committed.
+  const std::unique_ptr<StagedFiles> staged_files_;
   const std::unique_ptr<SnapshotTransfer> transfer_;  ///< null without a transport
   std::unique_ptr<LogStore> store_;
   std::unique_ptr<Core> core_;
@@ -313,7 +356,8 @@ class Node {
   Index drop_until_ = 0;
 
   std::deque<Step> steps_;
-  bool has_backlog_ = false;
+  bool paused_ = false;  ///< the consumer works on the first step
+  std::optional<Time> restore_began_;
   Index applied_ = 0;
   std::deque<Waiting> waiting_;  ///< by their indexes
   std::vector<Reader> readers_;  ///< by their ids
@@ -324,6 +368,13 @@ class Node {
   std::vector<Staged> queued_;  ///< changes that wait for another one
   UniqueFunction<void(Status)> handed_over_;
   std::optional<Replacement> replacement_;
+  std::optional<Spreading> spreading_;
+  std::optional<Message> incoming_;  ///< a leader's snapshot that waits to be stored
+  Time store_again_at_{};            ///< after a failure
+  bool staging_busy_ = false;        ///< `staging_worker_` runs
+  bool sweep_due_ = true;
+  Position swept_for_{};  ///< the staged snapshot at the last sweep
+  Index installed_ = 0;   ///< the latest snapshot that replaced the log
   bool leads_ = false;
   std::uint64_t ready_in_ = 0;  ///< the term of the latest leadership here
   Index ready_at_ = 0;          ///< what was accepted before it
@@ -351,7 +402,7 @@ class Node {
   env::DelayedTasks later_;
   // Their work uses what is above.
   const std::unique_ptr<env::Workers> disk_;
-  const std::unique_ptr<env::Workers> snapshot_worker_, chores_;
+  const std::unique_ptr<env::Workers> snapshot_worker_, staging_worker_, chores_;
 };
 
 template <class Which>

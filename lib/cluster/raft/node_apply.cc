@@ -17,34 +17,39 @@ constexpr Duration kMemoryPause = std::chrono::milliseconds(50);
 void Node::apply() {
   Status status;
   std::size_t room = kStepBytes;
-  while (status.ok() && !steps_.empty() && room > 0) {
+  while (status.ok() && !paused_ && !steps_.empty() && room > 0) {
     status = steps_.front().restore ? restore_next() : apply_commands(room);
     if (starting_) room = kStepBytes;
   }
   const bool full = status.code() == Code::kResourceExhausted;
   if (!status.ok() && !full) return break_down(status);
-  has_backlog_ = !steps_.empty();
   core_->applied(applied_);
   answer_readers();
   snapshot_if_due();
   watch();
   if (full) {
     later_.run_after(kMemoryPause, [this] { settle_soon(); });
-  } else if (!steps_.empty()) {
+  } else if (!steps_.empty() && !paused_) {
     settle_soon();
   }
 }
 
+void Node::resume_applying() {
+  paused_ = false;
+  settle_soon();
+}
+
 Status Node::restore_next() {
-  const SnapshotRequest snapshot = *std::move(steps_.front().restore);
-  steps_.pop_front();
+  const SnapshotRequest snapshot = *steps_.front().restore;
   const Index last = snapshot.mark.last.index;
   fail_waiting([&](const Waiting& each) { return each.index <= last; },
                {Code::kUnknownOutcome, "another server leads now; the change may have been made"});
-  const Time began = now();
+  if (!restore_began_) restore_began_ = now();
   if (Status status = consumer_.restore(last, snapshot.content()); !status.ok())
     return {Code::kDataLoss, status.message()};
-  stats_.last_restore = now() - began;
+  if (paused_) return {};
+  steps_.pop_front();
+  stats_.last_restore = now() - *std::exchange(restore_began_, std::nullopt);
   ++stats_.restores;
   state_bytes_ = snapshot.content().size();
   bytes_since_snapshot_ = bytes_between_snapshots_ = 0;
@@ -65,6 +70,7 @@ Status Node::apply_commands(std::size_t& room) {
   std::span<const Accepted> left = commands;
   Status status;
   if (!commands.empty()) status = consumer_.apply(left);
+  if (!left.empty()) room = 0;
   std::size_t done = commands.empty() ? 1 : commands.size() - left.size();
   for (; done > 0; --done) {
     const Entry entry = std::move(steps_.front().entry);

@@ -57,9 +57,10 @@ void Node::answer_readers() {
   std::vector<Reader> answered(std::make_move_iterator(first), std::make_move_iterator(readers_.end()));
   readers_.erase(first, readers_.end());
   for (Reader& reader : answered) {
-    reader.passed(reader.failed
-                      ? Status(Code::kUnavailable, "no server is known to lead, or a majority is away")
-                      : Status());
+    const char* const cause = reader.index == 0
+                                  ? "no server is known to lead, or a majority is away"
+                                  : "this server has not yet applied the latest committed entries";
+    reader.passed(reader.failed ? Status(Code::kUnavailable, cause) : Status());
   }
 }
 

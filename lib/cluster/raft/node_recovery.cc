@@ -14,6 +14,9 @@ Status Node::start() {
   if (Status status = env_.files().make_directory(path(kLog)); !status.ok()) return status;
   Result<HardState> hard = load_hard_state(env_.files(), path(kHardState));
   if (!hard.ok()) return hard.status();
+  if (!options_.recover.empty()) hard->recovering = false;
+  Result<std::optional<StagedRecord>> record = load_staged_record();
+  if (!record.ok()) return record.status();
   Result<SnapshotMark> mark = recover_state();
   if (!mark.ok()) return mark.status();
   Result<OpenedLog> opened =
@@ -28,11 +31,14 @@ Status Node::start() {
                                      ". To go on without what came later, move the files there away and "
                                      "start again"};
   }
+  Result<std::optional<StagedLog>> staged = std::optional<StagedLog>();
+  if (*record) staged = recover_staged_log(**std::move(record), mark->last, *log);
+  if (!staged.ok()) return staged.status();
   if (Status status = impose_members(*log); !status.ok()) return status;
   keep_reserve();
   applied_ = mark->last.index;
   core_ = std::make_unique<Core>(options_.core, *std::move(hard), *std::move(mark), *std::move(log),
-                                 env_.random().next(), now());
+                                 env_.random().next(), now(), *std::move(staged));
   if (transport_ != nullptr) {
     transport_->start(options_.core.id,
                       lifetime_.guard([this](Message message) { receive(std::move(message)); }));
@@ -42,6 +48,33 @@ Status Node::start() {
   settle();
   starting_ = false;
   return broken_;
+}
+
+/// An operator's recovery takes the whole log for committed, and so a staged snapshot too.
+Result<std::optional<StagedRecord>> Node::load_staged_record() {
+  if (staged_files_ == nullptr) return std::optional<StagedRecord>();
+  Result<std::optional<StagedRecord>> record = staged_files_->load_record();
+  if (record.ok() && *record && !options_.recover.empty()) {
+    if (Status status = staged_files_->install((*record)->snapshot); !status.ok()) return status;
+  }
+  return record;
+}
+
+Result<std::optional<StagedLog>> Node::recover_staged_log(StagedRecord record, const Position& snapshot,
+                                                          Log& log) {
+  const Result<bool> pending = recover_staged(record.snapshot, record.entries, snapshot, log, *store_);
+  if (!pending.ok()) return pending.status();
+  if (!*pending) {
+    if (Status status = staged_files_->save_record(std::nullopt); !status.ok()) return status;
+    return std::optional<StagedLog>();
+  }
+  Result<StoredSnapshot> stored = staged_files_->open(record.snapshot);
+  if (!stored.ok()) return stored.status();
+  note(Level::kInfo, "the snapshot at index " + std::to_string(record.snapshot.index) +
+                         " is staged, and waits for a leader to commit or discard it");
+  return std::optional(StagedLog{
+      {.mark = mark_of(stored->meta), .stored = std::make_shared<const base::Blob>(std::move(stored->state))},
+      std::move(record.entries)});
 }
 
 Result<SnapshotMark> Node::recover_state() {

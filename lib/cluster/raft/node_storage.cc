@@ -14,7 +14,7 @@ constexpr std::size_t kReserveBytes = std::size_t{1} << 20;
 
 void Node::begin_job() {
   if (job_runs_ || !broken_.ok() || (!write_ && loads_.empty() && drop_until_ == 0)) return;
-  if (write_ && write_->snapshot && snapshotting_) return;  // both would write snapshots
+  if (write_ && write_->snapshot && !staged_files_ && snapshotting_) return;  // both would write snapshots
   auto job = std::make_shared<Job>();
   job->write = std::exchange(write_, std::nullopt);
   job->loads = std::exchange(loads_, {});
@@ -62,21 +62,36 @@ Status Node::write(const Write& write) {
       return status;
   }
   if (write.snapshot) {
-    const base::Blob content = write.snapshot->content();
-    Status read;
-    const auto state = [&](const StateSink& sink) {
-      read = content.open().forward(content.size(), sink);
-      return read.ok();
-    };
-    const auto saved = snapshots_->save(meta_of(write.snapshot->mark), env_.clock().wall(), state, 1);
-    if (!read.ok() && read.code() != Code::kCancelled) return read;
-    if (!saved.ok()) return saved.status();
+    if (Status status = install(*write.snapshot); !status.ok()) return status;
     if (Status status = store_->drop_until(store_->last_index()); !status.ok()) return status;
   }
   if (write.cut_behind) {
     if (Status status = store_->cut_behind(*write.cut_behind); !status.ok()) return status;
   }
-  return write.entries.empty() ? Status() : store_->append(write.entries);
+  if (!write.entries.empty()) {
+    if (Status status = store_->append(write.entries); !status.ok()) return status;
+  }
+  if (!write.restages || !staged_files_) return {};
+  std::optional<StagedRecord> record;
+  if (write.staged) record = {write.staged->snapshot.mark.last, write.staged->entries};
+  Status status = staged_files_->save_record(record);
+  // A write that finds no space is repeated, so it must leave no entries.
+  if (status.code() == Code::kResourceExhausted && !write.entries.empty() && !write.snapshot) {
+    if (Status undone = store_->cut_behind(write.entries.front().index - 1); !undone.ok()) return undone;
+  }
+  return status;
+}
+
+Status Node::install(const SnapshotRequest& snapshot) {
+  if (staged_files_) return staged_files_->install(snapshot.mark.last);
+  const base::Blob content = snapshot.content();
+  Status read;
+  const auto state = [&](const StateSink& sink) {
+    read = content.open().forward(content.size(), sink);
+    return read.ok();
+  };
+  const auto saved = snapshots_->save(meta_of(snapshot.mark), env_.clock().wall(), state, 1);
+  return !read.ok() && read.code() != Code::kCancelled ? read : saved.status();
 }
 
 /// What a cluster needs to agree on a leader finds space where commands do not.
@@ -104,9 +119,17 @@ void Node::land(Job& job) {
   report_failure("compact the log", job.compacted);
   report_failure("read log entries for a follower", job.read);
   const bool full = job.result.code() == Code::kResourceExhausted;
-  if (job.write && job.result.ok()) core_->written(now());
+  if (job.write && job.result.ok()) {
+    if (core_->disk_full()) note(Level::kInfo, "the disk has room again");
+    core_->written(now());
+    if (job.write->snapshot) {
+      installed_ = job.write->snapshot->mark.last.index;
+      sweep_due_ = true;
+    }
+  }
   if (job.write && full) {
-    note(Level::kError, "changes are refused until there is room: " + job.result.message());
+    if (!core_->disk_full())
+      note(Level::kError, "changes are refused until there is room: " + job.result.message());
     core_->not_written(now());
     const Status refused(Code::kUnavailable,
                          "nothing was changed, since there is no room: " + job.result.message());

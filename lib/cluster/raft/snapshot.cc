@@ -360,13 +360,15 @@ constexpr std::string_view kArchiveSuffix = ".tgz";
 constexpr std::string_view kUnfinished = ".tmp";
 constexpr std::size_t kIndexDigits = 20;
 
-std::string archive_name(const SnapshotMeta& meta) {
-  const std::string index = std::to_string(meta.index);
-  return std::string(kIndexDigits - index.size(), '0') + index + "-" + std::to_string(meta.term) +
+}  // namespace
+
+std::string archive_name(Index index, std::uint64_t term) {
+  const std::string digits = std::to_string(index);
+  return std::string(kIndexDigits - digits.size(), '0') + digits + "-" + std::to_string(term) +
          std::string(kArchiveSuffix);
 }
 
-std::optional<Index> index_of(std::string_view name) {
+std::optional<Index> archive_index(std::string_view name) {
   Index index = 0;
   if (name.size() <= kIndexDigits || name[kIndexDigits] != '-' || !name.ends_with(kArchiveSuffix))
     return std::nullopt;
@@ -374,8 +376,6 @@ std::optional<Index> index_of(std::string_view name) {
   if (error != std::errc() || end != name.data() + kIndexDigits) return std::nullopt;
   return index;
 }
-
-}  // namespace
 
 Result<std::string> make_archive(SnapshotMeta meta, std::chrono::system_clock::time_point now,
                                  const WriteState& write_state) {
@@ -464,7 +464,7 @@ Result<std::optional<StoredSnapshot>> SnapshotFiles::load(std::vector<std::strin
   const auto names = files_.list(directory_);
   if (!names.ok()) return names.status();
   for (auto name = names->rbegin(); name != names->rend(); ++name) {
-    if (!index_of(*name)) continue;
+    if (!archive_index(*name)) continue;
     const std::string path = directory_ + "/" + *name;
     auto opened = files_.open(path, env::Files::Access::kRead);
     if (!opened.ok()) return opened.status();
@@ -486,7 +486,7 @@ Result<std::optional<StoredSnapshot>> SnapshotFiles::load(std::vector<std::strin
 
 Result<Index> SnapshotFiles::save(SnapshotMeta meta, std::chrono::system_clock::time_point now,
                                   const WriteState& write_state, std::size_t kept) {
-  const std::string name = archive_name(meta);
+  const std::string name = archive_name(meta.index, meta.term);
   const std::string path = directory_ + "/" + name;
   const std::string unfinished = path + std::string(kUnfinished);
   auto file = files_.open(unfinished, env::Files::Access::kWrite);
@@ -503,12 +503,12 @@ Result<Index> SnapshotFiles::save(SnapshotMeta meta, std::chrono::system_clock::
   }
   auto names = files_.list(directory_);
   if (!names.ok()) return Index{0};
-  std::erase_if(*names, [](const std::string& other) { return !index_of(other); });
+  std::erase_if(*names, [](const std::string& other) { return !archive_index(other); });
   while (names->size() > kept) {
     if (Status status = files_.remove(directory_ + "/" + names->front()); !status.ok()) break;
     names->erase(names->begin());
   }
-  return index_of(names->front()).value_or(0);
+  return archive_index(names->front()).value_or(0);
 }
 
 }  // namespace discovery::raft

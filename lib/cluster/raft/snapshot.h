@@ -75,6 +75,10 @@ Result<StoredSnapshot> open_archive(const base::Blob& archive);
 /// read_archive().
 Status check_archive_head(std::string_view head);
 
+/// The file name of a snapshot in SnapshotFiles, and the index in such a name.
+std::string archive_name(Index index, std::uint64_t term);
+std::optional<Index> archive_index(std::string_view name);
+
 /// The snapshots of one server. Threads: one at a time. Blocking: all calls.
 class SnapshotStore {
  public:

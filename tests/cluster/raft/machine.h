@@ -26,6 +26,7 @@ class Disk final : public LogStore {
   HardState hard{};
   SnapshotMark snapshot{};
   std::uint64_t state = 0;  ///< the one in the snapshot
+  std::optional<StagedLog> staged{};
 
   Index first_index() const noexcept override { return entries_.empty() ? 0 : entries_.front().index; }
   Index last_index() const noexcept override { return entries_.empty() ? 0 : entries_.back().index; }
@@ -63,10 +64,16 @@ class Disk final : public LogStore {
   }
   /// Whether it has an entry, or a snapshot with it.
   bool has(const Position& entry) const {
+    if (staged && staged->snapshot.mark.last == entry) return true;
+    if (staged && std::any_of(staged->entries.begin(), staged->entries.end(), [&](const Entry& each) {
+          return Position{each.term, each.index} == entry;
+        }))
+      return true;
     const Entry* found = find(entry.index);
     return found != nullptr ? found->term == entry.term : entry.index <= snapshot.last.index;
   }
-  /// Does the first `steps` of a write: the term, the snapshot, what the log loses, then entry by entry.
+  /// Does the first `steps` of a write: the term, the snapshot, what the log loses, entry by entry, and
+  /// the staged log.
   void write(const Write& write, std::size_t steps = ~std::size_t{0}) {
     const auto goes_on = [&] { return steps > 0 && steps-- > 0; };
     if (write.hard_state && goes_on()) hard = *write.hard_state;
@@ -77,6 +84,7 @@ class Disk final : public LogStore {
     }
     if (write.cut_behind && goes_on()) (void)cut_behind(*write.cut_behind);
     (void)append(std::span(write.entries).first(std::min(steps, write.entries.size())));
+    if (write.restages && steps > write.entries.size()) staged = write.staged;
   }
 
  private:
@@ -101,10 +109,14 @@ struct Machine {
   bool start(CoreOptions options, std::uint64_t seed, Time now) {
     Result<Log> log = recover_log(disk.snapshot, disk);
     if (!log.ok()) return false;
+    if (disk.staged && !*recover_staged(disk.staged->snapshot.mark.last, disk.staged->entries,
+                                        disk.snapshot.last, *log, disk))
+      disk.staged.reset();
     options.id = id;
     applied = disk.snapshot.last.index;
     state = disk.state;
-    core = std::make_unique<Core>(std::move(options), disk.hard, disk.snapshot, *std::move(log), seed, now);
+    core = std::make_unique<Core>(std::move(options), disk.hard, disk.snapshot, *std::move(log), seed, now,
+                                  disk.staged);
     return true;
   }
   /// Of a write that is under way the first `steps` are done.
@@ -121,12 +133,28 @@ struct Machine {
     applied = snapshot.mark.last.index;
     std::memcpy(&state, snapshot.state->data(), sizeof state);
   }
-  /// Puts the state of the latest snapshot into a request that is about to go out.
+  /// Asks a leader to replace the state by `replacement`. Returns the snapshot's position.
+  Result<Position> replace(Time now, Index from, std::uint64_t replacement, bool committed = false) const {
+    Result<SnapshotMark> mark = core->plan_replacement(from);
+    if (!mark.ok()) return mark.status();
+    const Result<Index> behind =
+        core->replace(now, {.mark = *mark, .state = bytes_of(replacement), .committed = committed});
+    if (!behind.ok()) return behind.status();
+    return mark->last;
+  }
+  static std::shared_ptr<const std::string> bytes_of(std::uint64_t digest) {
+    return std::make_shared<const std::string>(reinterpret_cast<const char*>(&digest), sizeof digest);
+  }
+  /// Puts the state of the staged or latest snapshot into a request that is about to go out.
   void load_snapshot(Message& message, SnapshotRequest& request) const {
+    if (const SnapshotRequest* staged = core->staged();
+        staged != nullptr && staged->mark.last == request.mark.last) {
+      request.state = staged->state;
+      return;
+    }
     request.mark = disk.snapshot;
     message.ticket.last = message.ticket.previous = disk.snapshot.last.index;
-    request.state =
-        std::make_shared<const std::string>(reinterpret_cast<const char*>(&disk.state), sizeof disk.state);
+    request.state = bytes_of(disk.state);
   }
 };
 

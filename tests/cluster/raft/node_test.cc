@@ -5,6 +5,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -58,8 +59,9 @@ class Words final : public Consumer {
     return {};
   }
   void lead(bool now) override { leads = now; }
+  bool stages_snapshots(const std::string& id) const override { return id != old_server; }
 
-  std::string text;
+  std::string text, old_server;
   int restored = 0, refusals = 3;
   bool leads = false;
 };
@@ -137,6 +139,15 @@ class World {
     const Ending ending = propose(await_leader(), word);
     REQUIRE(simulation.run_until([&] { return ending->has_value(); }, 30s));
     REQUIRE(**ending == Status());
+  }
+  Ending replace(std::size_t at, const std::string& text, Index from) {
+    auto ending = std::make_shared<std::optional<Status>>();
+    places[at].node->replace(base::Blob::owning(std::make_shared<const std::string>(text)), from,
+                             [ending](Status status) { *ending = std::move(status); });
+    return ending;
+  }
+  std::vector<std::string> snapshot_files(std::size_t at) const {
+    return *places[at].machine->files().list("/data/raft/snapshots");
   }
   Status barrier(std::size_t at) {
     std::optional<Status> passed;
@@ -394,6 +405,104 @@ TEST_CASE("A disk that fails ends a server's part; a full one does not", "[raft]
     const Ending unknown = world.propose(0, "unreadable");
     REQUIRE(world.simulation.run_until([&] { return unknown->has_value(); }, 5s));
     CHECK_FALSE(world.places[0].fatal.ok());
+  }
+}
+
+TEST_CASE("A leader with a full disk hands over, and logs the cause once", "[raft][node]") {
+  World world(3);
+  world.write("one");
+  const std::size_t full = world.await_leader();
+  env::SimEnv& machine = *world.places[full].machine;
+  machine.sim_files().set_faults({.capacity = 0});
+  world.propose(full, std::string(2 << 20, 'x'));
+  world.simulation.run_for(1s);
+  REQUIRE(world.await_leader() != full);
+  world.write("two");
+  world.simulation.run_for(10s);
+  CHECK(std::ranges::count_if(machine.log_lines(), [](const env::SimLogLine& line) {
+          return line.message.starts_with("changes are refused");
+        }) == 1);
+  machine.sim_files().set_faults({});
+  CHECK(world.agreed("one " + shown(std::string(20, 'x')) + "two "));
+}
+
+TEST_CASE("A restore takes effect everywhere or nowhere, whenever the power fails", "[raft][node][restore]") {
+  const std::size_t servers = GENERATE(1U, 3U);
+  const bool at_leader = GENERATE(true, false);
+  std::set<std::string> outcomes;
+  for (std::uint64_t steps = 0; steps < 45; ++steps) {
+    CAPTURE(servers, at_leader, steps);
+    World world(servers, steps + 1);
+    world.write("old");
+    const std::size_t leader = world.await_leader(), victim = at_leader ? leader : (leader + 1) % servers;
+    world.places[victim].machine->sim_files().lose_power_after(steps);
+    const Ending ending = world.replace(leader, "backup ", 1000);
+    world.simulation.run_for(100ms);
+    const bool confirmed = ending->has_value() && (*ending)->ok();
+    const bool served =
+        std::ranges::any_of(world.places, [](const Place& each) { return each.words->text == "backup "; });
+    for (std::size_t at = 0; at < servers; ++at) world.crash(at);
+    for (std::size_t at = 0; at < servers; ++at) REQUIRE(world.start(at).ok());
+    world.write("new");
+    const std::string text = world.places[world.await_leader()].words->text;
+    REQUIRE((text == "backup new " || (text == "old new " && !confirmed && !served)));
+    REQUIRE(world.agreed(text));
+    outcomes.insert(text);
+    world.simulation.run_for(1s);
+    for (std::size_t at = 0; at < servers; ++at)
+      for (const std::string& name : world.snapshot_files(at)) REQUIRE(name.ends_with(".tgz"));
+  }
+  CHECK(outcomes.size() == (at_leader || servers == 1 ? 2 : 1));
+}
+
+TEST_CASE("A restore that no follower can store is abandoned", "[raft][node][restore]") {
+  World world(3);
+  world.write("old");
+  const std::size_t leader = world.await_leader();
+  for (const std::size_t at : {(leader + 1) % 3, (leader + 2) % 3})
+    world.places[at].machine->sim_files().set_faults({.fail_write = 1, .only = ".staged"});
+  const Ending ending = world.replace(leader, "backup ", 1000);
+  world.simulation.run_for(1s);
+  CHECK(**world.propose(leader, "refused") == restore_in_progress());
+  CHECK(world.barrier(leader).ok());
+  CHECK(world.agreed("old "));
+  const bool restarts = GENERATE(false, true);
+  if (restarts) {
+    world.crash(leader);
+    REQUIRE(world.start(leader).ok());
+  }
+  world.simulation.run_for(45s);
+  CHECK((*ending)->code() == Code::kUnknownOutcome);
+  world.write("new");
+  CHECK(world.agreed("old new "));
+}
+
+TEST_CASE("A server that cannot stage gets a restore early only if the quorum needs it",
+          "[raft][node][restore]") {
+  World world(3);
+  world.write("old");
+  const std::size_t leader = world.await_leader(), old = (leader + 1) % 3, other = (leader + 2) % 3;
+  world.places[leader].words->old_server = World::id(old);
+  world.places[other].machine->sim_files().set_faults({.fail_write = 1, .only = ".staged"});
+  const Ending ending = world.replace(leader, "backup ", 1000);
+  world.simulation.run_for(5s);
+  CHECK(world.snapshot_files(old).empty());
+  world.crash(other);
+  REQUIRE(world.simulation.run_until([&] { return ending->has_value(); }, 5s));
+  CHECK((*ending)->ok());
+  CHECK(world.agreed("backup "));
+}
+
+TEST_CASE("A damaged record of a staged snapshot is refused", "[raft][restore]") {
+  const StagedRecord record{{3, 7}, {{8, 3, EntryType::kNoop}, {9, 4, EntryType::kCommand, "data", "more"}}};
+  const std::string bytes = encode(record);
+  CHECK(decode_staged_record(bytes)->snapshot == record.snapshot);
+  CHECK(decode_staged_record(bytes)->entries == record.entries);
+  for (std::size_t at = 0; at < bytes.size(); ++at) {
+    std::string damaged = bytes;
+    damaged[at] ^= 1;
+    CHECK(decode_staged_record(damaged).status().code() == Code::kDataLoss);
+    CHECK(decode_staged_record(bytes.substr(0, at)).status().code() == Code::kDataLoss);
   }
 }
 

@@ -3,7 +3,8 @@
 /// \file
 /// Whole clusters under virtual time, from one seed: the production's core, a network that loses, repeats,
 /// delays and cuts, disks that stall, fill up and forget what was not synced, servers that crash and pause,
-/// clocks that drift, members that come and go. What Raft promises is checked after every event.
+/// clocks that drift and jump, unequal timeouts, slow state machines, restores, rolling restarts, and members
+/// that come and go. What Raft promises is checked after every event.
 
 #include <algorithm>
 #include <array>
@@ -12,6 +13,7 @@
 #include <cstdint>
 #include <deque>
 #include <optional>
+#include <stdexcept>
 #include <string>
 #include <utility>
 #include <variant>
@@ -37,6 +39,9 @@ struct Lies {
   bool read_at_once = false;     ///< reads are answered from what this server knows
   bool lease_for_long = false;   ///< a leader trusts its lease for longer than it lasts
   bool snapshot_ahead = false;   ///< a snapshot says that it has more than it does
+  bool trust_restores = false;   ///< a snapshot is installed before it is committed
+  bool lease_of_own = false;     ///< a lease follows from the leader's own timeout
+  bool forget_staged = false;    ///< a staged snapshot is not written
 };
 
 class Simulator {
@@ -44,9 +49,9 @@ class Simulator {
   static constexpr std::size_t kMostServers = 7;
 
   /// Kinds of faults, and a set of them by their places here.
-  static constexpr std::array kFaults = {"loss",    "duplicate", "late",    "spite", "crash",
-                                         "pause",   "cut",       "one-way", "stall", "fill",
-                                         "members", "transfer",  "snapshot"};
+  static constexpr std::array kFaults = {"loss",     "duplicate", "late",  "spite",   "crash",   "pause",
+                                         "cut",      "one-way",   "stall", "fill",    "members", "transfer",
+                                         "snapshot", "restore",   "slow",  "unequal", "jump",    "rolling"};
   using FaultSet = std::uint32_t;
 
   /// Which faults there are, and how many, follows from the seed as well; but for those that are left out.
@@ -62,6 +67,8 @@ class Simulator {
     for (std::size_t i = 0; i < kMostServers; ++i) {
       machines_[i].id = id(i);
       machines_[i].drift = static_cast<std::int64_t>(draw_.below(2 * faults_.drift + 1)) - faults_.drift;
+      machines_[i].timeout = millis(faults_.unequal && draw_.below(2) == 0 ? 4000 : 1000);
+      machines_[i].founder = i < servers_;
       if (i >= servers_) continue;
       (void)machines_[i].disk.append(std::span(&first, 1));
       start(i);
@@ -72,7 +79,7 @@ class Simulator {
 
   /// Faults for a while, then none: everything must come to an end then. Returns what was wrong; empty if
   /// nothing was.
-  std::string run(Duration safety) {
+  std::string run(Duration safety) try {
     run_until(now_ + safety);
     if (!failure_.empty()) return failure_;
     heal();
@@ -85,6 +92,9 @@ class Simulator {
     run_until(now_ + std::chrono::seconds(10));  // a disk may stall for eight of them yet
     if (failure_.empty() && !settled(0)) fail("not all members have everything: " + unsettled_);
     return failure_;
+  } catch (const std::logic_error& violated) {
+    fail(violated.what());
+    return failure_;
   }
 
   std::uint64_t events() const noexcept { return events_run_; }
@@ -94,6 +104,7 @@ class Simulator {
   std::uint64_t elections() const noexcept { return elections_; }
   std::uint64_t faults() const noexcept { return faults_done_; }
   std::uint64_t reads() const noexcept { return reads_done_; }
+  std::uint64_t restores() const noexcept { return restores_done_; }
   Duration time() const noexcept { return now_ - kStart; }
   /// Where all servers stand, for people.
   std::string report() const {
@@ -112,7 +123,8 @@ class Simulator {
               std::to_string(core.log().base().index) + ".." + std::to_string(core.last().index) +
               " of term " + std::to_string(core.last().term) + ", committed " +
               std::to_string(core.commit()) + ", applied " + std::to_string(machine.applied) +
-              (machine.writing ? ", writes" : "") + "; members";
+              (machine.writing ? ", writes" : "") + (core.staged() != nullptr ? ", staged" : "") +
+              (core.recovering() ? ", recovering" : "") + "; members";
       for (const Server& server : core.configuration().servers)
         text += " " + server.id + (server.votes() ? "" : "-");
       for (const Progress& each : core.followers())
@@ -133,9 +145,22 @@ class Simulator {
     std::int64_t drift = 0;  ///< of clocks, in millionths
     bool crash = false, pause = false, cut = false, one_way = false, stall = false, fill = false;
     bool members = false, transfer = false, snapshot = false;
+    bool restore = false, slow = false, unequal = false, jump = false, rolling = false;
     std::uint32_t spite = 0;  ///< servers fall just when they have got somewhere
   };
-  enum What : std::uint8_t { kWake, kArrival, kWritten, kLoaded, kRestart, kClient, kNemesis, kMend, kFall };
+  enum What : std::uint8_t {
+    kWake,
+    kArrival,
+    kWritten,
+    kLoaded,
+    kApply,
+    kRestart,
+    kClient,
+    kNemesis,
+    kMend,
+    kFall,
+    kRoll
+  };
   struct Event {
     Time at{};
     std::uint64_t number = 0;
@@ -154,6 +179,10 @@ class Simulator {
     std::uint32_t life = 0;
     std::int64_t drift = 0;
     Time wake_at = kNever, paused_until{}, stalls_until{}, full_until{};
+    Duration timeout{}, jumped{};
+    bool founder = false;
+    Time slow_until{};
+    std::deque<std::variant<SnapshotRequest, Entry>> backlog{};  ///< committed, and not yet applied
     std::deque<Proposal> proposals{};
     Index unsafe = kSafe;  ///< with Lies::sync_nothing: what a crash takes from here on
     bool led = false;
@@ -164,6 +193,11 @@ class Simulator {
     std::uint64_t state = 0;
     std::uint64_t term = 0;  ///< the entry's
     std::uint64_t seen = 0;  ///< the term of the server that was the first to apply it
+  };
+
+  struct Restore {
+    Index previous = 0;  ///< the last entry before it
+    std::uint64_t state = 0;
   };
 
   static std::string id(std::size_t number) { return {'s', static_cast<char>('0' + number)}; }
@@ -185,7 +219,8 @@ class Simulator {
     faults_.drift = coin() ? 20'000 : 200;
     if (coin()) faults_.spite = std::array<std::uint32_t, 3>{10, 50, 200}[draw_.below(3)];
     for (bool* each : {&faults_.crash, &faults_.pause, &faults_.cut, &faults_.one_way, &faults_.stall,
-                       &faults_.fill, &faults_.members, &faults_.transfer, &faults_.snapshot})
+                       &faults_.fill, &faults_.members, &faults_.transfer, &faults_.snapshot,
+                       &faults_.restore, &faults_.slow, &faults_.unequal, &faults_.jump, &faults_.rolling})
       *each = coin();
   }
 
@@ -195,7 +230,8 @@ class Simulator {
     for (std::uint32_t* each : {&faults_.loss, &faults_.duplicate, &faults_.late, &faults_.spite})
       if (next()) *each = 0;
     for (bool* each : {&faults_.crash, &faults_.pause, &faults_.cut, &faults_.one_way, &faults_.stall,
-                       &faults_.fill, &faults_.members, &faults_.transfer, &faults_.snapshot})
+                       &faults_.fill, &faults_.members, &faults_.transfer, &faults_.snapshot,
+                       &faults_.restore, &faults_.slow, &faults_.unequal, &faults_.jump, &faults_.rolling})
       if (next()) *each = false;
   }
 
@@ -208,7 +244,7 @@ class Simulator {
   }
   /// What a machine's clock shows.
   Time clock(const Simulated& machine) const {
-    return now_ + Duration((now_ - kStart).count() / 1'000'000 * machine.drift);
+    return now_ + machine.jumped + Duration((now_ - kStart).count() / 1'000'000 * machine.drift);
   }
   void run_until(Time end) {
     while (failure_.empty() && !events_.empty() && events_.front().at <= end) {
@@ -243,6 +279,10 @@ class Simulator {
         return finish_write(event.machine);
       case kLoaded:
         return load(event.machine, take_message(event.cargo));
+      case kApply:
+        return settle(event.machine);
+      case kRoll:
+        return roll(event.machine);
       case kRestart:
         return machine.core == nullptr ? start(event.machine) : void();
       case kClient:
@@ -265,7 +305,12 @@ class Simulator {
     ++machine.life;
     machine.wake_at = kNever;
     machine.led = false;
-    if (!machine.start({}, draw_.next(), clock(machine))) return fail(machine.id + " cannot start again");
+    const CoreOptions options{.election_timeout = machine.timeout,
+                              .shortest_timeout = lies_.lease_of_own ? Duration() : millis(1000)};
+    if (!machine.start(options, draw_.next(), clock(machine)))
+      return fail(machine.id + " cannot start again");
+    note_installed(machine, machine.disk.snapshot.last);
+    if (!machine.founder) machine.core->set_origin(Origin::kNew);  // it may be made a voter without a log
     settle(at);
   }
 
@@ -277,6 +322,7 @@ class Simulator {
     if (machine.unsafe != kSafe) (void)machine.disk.cut_behind(machine.unsafe);
     machine.unsafe = kSafe;
     machine.proposals.clear();
+    machine.backlog.clear();
     machine.paused_until = machine.stalls_until = {};
     // Their connections break, and with them all that was to be answered.
     for (const Simulated& other : machines_) {
@@ -297,6 +343,7 @@ class Simulator {
     }
     Write write = *std::exchange(machine.writing, std::nullopt);
     for (const Entry& entry : write.entries) check_entry(entry);
+    if (lies_.forget_staged) write.staged.reset();
     if (lies_.forget_promises) write.hard_state.reset();
     if (lies_.forget_cuts && write.cut_behind) {
       write.cut_behind.reset();
@@ -326,15 +373,10 @@ class Simulator {
       schedule(kWritten, at, takes);
     }
     for (Message& message : output.messages) send(at, std::move(message));
-    if (output.restore) {
-      const std::uint64_t before = machine.state;
-      machine.restore(*output.restore);
-      if (lies_.forget_restore) machine.state = before;
-      check_state(machine, 0);
-      core.applied(machine.applied);
-    }
-    for (const Entry& entry : output.committed) apply(machine, entry);
-    if (!output.committed.empty()) core.applied(machine.applied);
+    if (output.restore) machine.backlog.emplace_back(*std::move(output.restore));
+    machine.backlog.insert(machine.backlog.end(), output.committed.begin(), output.committed.end());
+    if (now_ >= machine.slow_until) apply_backlog(machine);
+    if (output.forsaken) fail(machine.id + " has diverged from its leader");
     for (const ReadAnswer& answer : output.reads) check_read(answer);
     for (Load& wanted : output.loads) {
       Message note{{}, wanted.to, wanted.from, {.last = wanted.bytes}, {}};
@@ -352,6 +394,18 @@ class Simulator {
     }
   }
 
+  void apply_backlog(Simulated& machine) {
+    if (machine.backlog.empty()) return;
+    for (const auto& step : std::exchange(machine.backlog, {})) {
+      if (const auto* entry = std::get_if<Entry>(&step)) {
+        apply(machine, *entry);
+      } else {
+        restore(machine, std::get<SnapshotRequest>(step));
+      }
+    }
+    machine.core->applied(machine.applied);
+  }
+
   void load(std::size_t at, const Message& note) {
     Simulated& machine = machines_[at];
     machine.core->loaded(clock(machine), note.to, machine.disk.load({note.to, note.term, note.ticket.last}));
@@ -362,6 +416,7 @@ class Simulator {
     Simulated& machine = machines_[at];
     if (machine.core == nullptr || machine.applied <= machine.disk.snapshot.last.index) return;
     if (machine.writing && machine.writing->snapshot) return;
+    if (machine.applied < machine.core->log().base().index) return;
     SnapshotMark mark = machine.core->log().mark(machine.applied);
     if (lies_.snapshot_ahead) ++mark.last.index;
     machine.disk.snapshot = mark;
@@ -431,6 +486,8 @@ class Simulator {
       if (auto answer = lost_answer(message)) deliver(*std::move(answer), millis(1 + draw_.below(20)));
       return;
     }
+    if (auto* snapshot = std::get_if<SnapshotRequest>(&message.body))
+      snapshot->committed = lies_.trust_restores;
     machine.core->receive(clock(machine), std::move(message));
     settle(at);
   }
@@ -457,12 +514,19 @@ class Simulator {
     propose(at);
   }
 
+  /// Forgets proposals that were dropped with a staged snapshot, at indexes that may never be reached.
+  static void await(Simulated& machine, Index index) {
+    while (!machine.proposals.empty() && machine.proposals.back().index >= index)
+      machine.proposals.pop_back();
+    machine.proposals.push_back({index, machine.core->term()});
+  }
+
   bool propose(std::size_t at) {
     Simulated& machine = machines_[at];
     if (machine.core == nullptr || machine.core->role() != Role::kLeader) return false;
     const std::string data = std::to_string(++operations_);
     const Result<Index> index = machine.core->propose(clock(machine), EntryType::kCommand, data);
-    if (index.ok()) machine.proposals.push_back({*index, machine.core->term()});
+    if (index.ok()) await(machine, *index);
     settle(at);
     return index.ok();
   }
@@ -495,7 +559,7 @@ class Simulator {
     Simulated& machine = machines_[at];
     if (machine.core == nullptr) return;
     ++faults_done_;
-    const std::uint32_t choice = draw_.below(9);
+    const std::uint32_t choice = draw_.below(14);
     if (choice == 0 && faults_.crash) return fell(at);
     if (choice == 1 && faults_.pause) machine.paused_until = now_ + millis(draw_.below(6000));
     if (choice == 2 && faults_.cut) return cut();
@@ -505,13 +569,55 @@ class Simulator {
     }
     if (choice == 4 && faults_.stall) machine.stalls_until = now_ + millis(draw_.below(8000));
     if (choice == 5 && faults_.fill) machine.full_until = now_ + millis(draw_.below(3000));
+    if (choice == 9 && faults_.slow) {
+      machine.slow_until = now_ + millis(draw_.below(4000));
+      schedule(kApply, at, machine.slow_until - now_);
+    }
+    if (choice == 10 && faults_.rolling) return roll(0);
     if (now_ < machine.paused_until) return;
+    // A follower's promise rests on its clock, as the lease does. A leader's clock may jump.
+    if (choice == 11 && faults_.jump && machine.core->role() == Role::kLeader) {
+      machine.jumped += millis(draw_.below(10'000));
+      return settle(at);
+    }
+    if (choice >= 12 && faults_.restore) return begin_restore(at);
     if (choice == 6 && faults_.members) return change_members(at);
     if (choice == 7 && faults_.transfer) {
       (void)machine.core->transfer(clock(machine));
       return settle(at);
     }
     if (choice == 8 && faults_.snapshot) take_snapshot(at);
+  }
+
+  /// Often followed at once by another fault, which meets the snapshot on its way.
+  void begin_restore(std::size_t at) {
+    Simulated& machine = machines_[at];
+    if (machine.core->staged() != nullptr) {
+      machine.core->abandon_staged(clock(machine), draw_.below(2) == 0);
+      return settle(at);
+    }
+    const Restore begun{machine.core->last().index, draw_.next()};
+    const Index from = begun.previous + (draw_.below(2) == 0 ? 0 : draw_.below(300));
+    const Result<Position> position =
+        machine.replace(clock(machine), from, begun.state, lies_.trust_restores);
+    if (!position.ok()) return;
+    restores_[position->term << 32 | position->index] = begun;
+    await(machine, position->index + 1);
+    const std::uint32_t next = draw_.below(6);
+    if (next == 0 && faults_.crash) schedule(kFall, at, std::chrono::microseconds(draw_.below(3000)));
+    if (next == 1 && faults_.cut) cut();
+    if (next == 2 && faults_.pause) machine.paused_until = now_ + millis(draw_.below(6000));
+    settle(at);
+  }
+
+  /// Restarts the machines from `at` on, one after another.
+  void roll(std::size_t at) {
+    while (at < kMostServers && machines_[at].core == nullptr) ++at;
+    if (at == kMostServers) return;
+    crash(at);
+    const Duration down = millis(draw_.below(1000));
+    schedule(kRestart, at, down);
+    if (at + 1 < kMostServers) schedule(kRoll, at + 1, down + millis(draw_.below(2000)));
   }
 
   /// One, or all at once.
@@ -595,6 +701,26 @@ class Simulator {
     }
   }
 
+  /// A restore takes effect after the entry that it followed in its leader's log, or never.
+  void note_installed(const Machine& machine, const Position& last) {
+    const auto begun = restores_.find(last.term << 32 | last.index);
+    if (begun != restores_.end() && begun->second.previous + 1 == history_.size()) {
+      history_.resize(last.index);
+      history_.push_back({begun->second.state, last.term, machine.core->term()});
+      ++restores_done_;
+    }
+  }
+
+  void restore(Simulated& machine, const SnapshotRequest& snapshot) {
+    note_installed(machine, snapshot.mark.last);
+    if (snapshot.mark.last.index >= history_.size())
+      return fail(machine.id + " installs a restore that the others have dropped");
+    const std::uint64_t before = machine.state;
+    machine.restore(snapshot);
+    if (lies_.forget_restore) machine.state = before;
+    check_state(machine, 0);
+  }
+
   void apply(Simulated& machine, const Entry& entry) {
     if (entry.index != machine.applied + 1) return fail(machine.id + " applies out of order");
     machine.apply(entry);
@@ -630,8 +756,13 @@ class Simulator {
       const auto [other, first] = leaders_.try_emplace(core.term(), machine.id);
       if (!first) fail("term " + std::to_string(core.term()) + " has two leaders");
       Index last = history_.size() - 1;
-      while (history_[last].seen >= core.term()) --last;  // it may have been elected late
-      const bool complete = last <= core.log().base().index || core.log().term(last) == history_[last].term;
+      // It may have been elected late. The indexes that a restore skips have no term.
+      while (last > 0 && (history_[last].seen >= core.term() || history_[last].term == 0)) --last;
+      const Position& base = core.log().base();
+      const auto staged =
+          core.staged() != nullptr ? restores_.find(base.term << 32 | base.index) : restores_.end();
+      const Index covered = staged != restores_.end() ? staged->second.previous : base.index;
+      const bool complete = last <= covered || core.log().term(last) == history_[last].term;
       if (!complete)
         fail(machine.id + " leads without entry " + std::to_string(last) + ", which is committed");
     }
@@ -639,7 +770,7 @@ class Simulator {
 
   void check_leader(const Simulated& machine) {
     const Core& core = *machine.core;
-    if (core.commit() > proven_) {
+    if (core.commit() > proven_ && core.staged() == nullptr) {
       proven_ = core.commit();
       const Position entry{core.log().term(proven_).value_or(0), proven_};
       const bool safe = core.configuration().quorum(
@@ -650,7 +781,8 @@ class Simulator {
         fail("entry " + std::to_string(proven_) + " is committed, but not on the disks of a majority");
     }
     const Duration more = lies_.lease_for_long ? std::chrono::seconds(2) : Duration();
-    if (const Time lease = core.lease_until(); lease > Time{} && lease + more > clock(machine)) {
+    if (const Time lease = core.lease_until();
+        lease > Time{} && lease + more > clock(machine) && machine.backlog.empty()) {
       if (machine.applied < acknowledged_)
         fail(machine.id + " would read the state at " + std::to_string(machine.applied) +
              " by its lease, but " + std::to_string(acknowledged_) + " was acknowledged");
@@ -693,6 +825,8 @@ class Simulator {
   std::array<std::array<bool, kMostServers>, kMostServers> blocked_{};
 
   std::uint64_t operations_ = 0, elections_ = 0, faults_done_ = 0, reads_done_ = 0, reads_lost_ = 0;
+  std::uint64_t restores_done_ = 0;
+  absl::flat_hash_map<std::uint64_t, Restore> restores_;  ///< by term and index
   Index acknowledged_ = 0, goal_ = 0, proven_ = 0;
   std::vector<Applied> history_{Applied{}};
   Configuration members_;

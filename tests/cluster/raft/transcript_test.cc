@@ -15,6 +15,9 @@
 //     disk a hangs|full|works  writes do not come to an end; find no room; or are done at once
 //     snapshot a [n]           of a's state; the last n entries stay in the log
 //     crash a | start a        a server that does not run gets no messages
+//     restore a n              replaces the state by a backup of index n
+//     abandon a                a gives up the restore that it began
+//     wipe a                   a restarts with an empty disk
 //     unfit a                  cannot apply what the log has
 //     show                     where all stand
 
@@ -122,7 +125,8 @@ class Stage {
         {"demote", &Stage::demote},   {"remove", &Stage::remove},     {"transfer", &Stage::transfer},
         {"disk", &Stage::set_disk},   {"snapshot", &Stage::snapshot}, {"crash", &Stage::crash},
         {"elect", &Stage::elect},     {"start", &Stage::start_again}, {"unfit", &Stage::unfit},
-        {"show", &Stage::show}};
+        {"show", &Stage::show},       {"restore", &Stage::restore},   {"abandon", &Stage::abandon},
+        {"wipe", &Stage::wipe}};
     return all;
   }
 
@@ -177,6 +181,7 @@ class Stage {
       out_ << id << " " << kRoles[static_cast<std::size_t>(core.role())] << " in term " << core.term()
            << "\n";
     }
+    if (output.forsaken) out_ << id << " has diverged\n";
     for (Message& message : output.messages) {
       if (auto* request = std::get_if<SnapshotRequest>(&message.body))
         machine.load_snapshot(message, *request);
@@ -343,6 +348,18 @@ class Stage {
   void transfer(const Arguments& ids) {
     say(ids.at(0), actor(ids[0]).core->transfer(now_, ids.size() > 1 ? ids[1] : ""));
   }
+  void restore(const Arguments& words) {
+    say(words.at(0), actor(words[0]).replace(now_, std::stoull(words.at(1)), 7).status());
+  }
+  void abandon(const Arguments& ids) {
+    actor(ids.at(0)).core->abandon_staged(now_, true);
+    settle(ids[0]);
+  }
+  void wipe(const Arguments& ids) {
+    actor(ids.at(0)).crash(0);
+    actor(ids[0]).disk = Disk();
+    start(ids[0]);
+  }
   void unfit(const Arguments& ids) { actor(ids.at(0)).core->set_electable(false); }
 
   void snapshot(const Arguments& words) {
@@ -365,6 +382,7 @@ class Stage {
       }
       const Log& log = machine.core->log();
       if (log.base().index > 0) out_ << " ..." << text_of(log.base());
+      if (machine.core->staged() != nullptr) out_ << " (staged)";
       for (Index index = log.base().index + 1; index <= log.last().index; ++index)
         out_ << " " << text_of(Position{log.term(index).value_or(0), index});
       out_ << ", committed " << machine.core->commit() << ", term " << machine.core->term() << ", "

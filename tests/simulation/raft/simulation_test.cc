@@ -75,7 +75,7 @@ TEST_CASE("Whatever goes wrong, nothing that was accepted is lost, and the clust
     return seed < first + seeds || std::chrono::steady_clock::now() - begun < minutes;
   };
   Duration virtual_time{};
-  std::uint64_t seed = first, events = 0, entries = 0, elections = 0, faults = 0, reads = 0;
+  std::uint64_t seed = first, events = 0, entries = 0, elections = 0, faults = 0, reads = 0, restores = 0;
   for (; runs_on(seed); ++seed) {
     const Plan plan = plan_of(seed);
     Simulator simulator(seed, {}, plan.without);
@@ -98,13 +98,16 @@ TEST_CASE("Whatever goes wrong, nothing that was accepted is lost, and the clust
     elections += simulator.elections();
     faults += simulator.faults();
     reads += simulator.reads();
+    restores += simulator.restores();
   }
+  if (seeds > 1 && std::getenv("RAFT_WITHOUT") == nullptr) CHECK(restores > 0);
   if (minutes.count() == 0) return;
   const std::chrono::duration<double> took = std::chrono::steady_clock::now() - begun;
   const std::chrono::duration<double, std::ratio<3600>> hours = virtual_time;
   std::cout << seed - first << " seeds, " << hours.count() << " cluster-hours ("
             << hours.count() / took.count() * 60 << " a minute), " << events << " events, " << entries
-            << " entries, " << reads << " reads, " << elections << " elections, " << faults << " faults\n";
+            << " entries, " << reads << " reads, " << elections << " elections, " << restores << " restores, "
+            << faults << " faults\n";
 }
 
 TEST_CASE("A run that fails becomes smaller, and still fails", "[raft][simulation]") {

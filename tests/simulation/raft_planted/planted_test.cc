@@ -44,8 +44,9 @@ Bug planted = Bug::kNone;
 #define is_settled() (planted == Bug::kChangesTwice || is_settled())
 #define ready() (planted == Bug::kChangesEarly || ready())
 
-#include "lib/cluster/raft/core.cc"         // NOLINT(bugprone-suspicious-include)
-#include "lib/cluster/raft/core_leader.cc"  // NOLINT(bugprone-suspicious-include)
+#include "lib/cluster/raft/core.cc"          // NOLINT(bugprone-suspicious-include)
+#include "lib/cluster/raft/core_leader.cc"   // NOLINT(bugprone-suspicious-include)
+#include "lib/cluster/raft/core_staging.cc"  // NOLINT(bugprone-suspicious-include)
 
 #undef has
 #undef is_complete
@@ -84,6 +85,9 @@ const Plant kPlants[] = {
     {"reads at once", Bug::kNone, {.read_at_once = true}},
     {"trusts its lease for long", Bug::kNone, {.lease_for_long = true}},
     {"snapshots more than there is", Bug::kNone, {.snapshot_ahead = true}},
+    {"installs a restore before it is committed", Bug::kNone, {.trust_restores = true}},
+    {"takes a lease as long as its own timeout", Bug::kNone, {.lease_of_own = true}},
+    {"forgets a staged snapshot", Bug::kNone, {.forget_staged = true}},
 };
 
 TEST_CASE("The simulation finds every bug that was planted", "[raft][simulation]") {
