@@ -78,7 +78,16 @@ Async<model::SavedState> ClusterMember::save_state(Call call, bool stale) {
   const Result<rpc::Client*> other = addressee(call, !stale);
   if (!other.ok()) return other.status();
   if (*other != nullptr) return at(**other).save_state(std::move(call), stale);
-  return server_->save_state(call, stale);
+  return Async<model::SavedState>::pending([this, call, stale](Async<model::SavedState>::Callback done) {
+    server_->save_state(call, stale)
+        .then([this, call, done = std::move(done)](Result<model::SavedState> saved) mutable {
+          if (saved.status().code() != Code::kNotLeader) return done(std::move(saved));
+          // This server was deposed, or has not caught up.
+          const Result<rpc::Client*> leader = addressee(call, true);
+          if (!leader.ok() || *leader == nullptr) return done(model::no_leader());
+          at(**leader).save_state(call, false).then(std::move(done));
+        });
+  });
 }
 
 Async<state::LeftOut> ClusterMember::restore_archive(model::IncomingArchive archive, Call call) {

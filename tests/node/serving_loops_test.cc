@@ -60,6 +60,18 @@ TEST_CASE_METHOD(ServingFleet, "a deposed leader's loops serve only stale reads"
   CHECK(stale.header("X-Consul-KnownLeader") == "false");
 }
 
+TEST_CASE_METHOD(ServingFleet, "a read cache stops answering when the lease expires", "[loops]") {
+  CHECK(read(leader, "kv/a?raw").body == "old");
+  isolate(leader);
+  world.run_for(460ms);  // beyond the lease, and before the election timeout
+  REQUIRE(leader_of(leader) == leader);
+  for (int loop = 0; loop < 4; ++loop) {
+    const auto answer = begin(request(leader, "GET", "kv/a?raw"));
+    world.run_for(5ms);
+    CHECK_FALSE(answer->has_value());
+  }
+}
+
 TEST_CASE_METHOD(ServingFleet, "a cached stale read reports the time since the leader's contact", "[loops]") {
   CHECK(read(follower, "kv/?keys&stale").status == 200);
   isolate(follower);
@@ -84,6 +96,7 @@ TEST_CASE_METHOD(ServingFleet, "a cached token expires, and acl learn sees its r
   REQUIRE(uses->value().ok());
   CHECK(std::any_of((**uses)->begin(), (**uses)->end(), [](const acl::Use& use) { return use.name == "a"; }));
 
+  isolate(follower);  // so that it does not learn that the leader deletes the token
   world.run_for(created + 1min + 50ms - world.now());
   CHECK(read(follower, path).status == 403);
 }

@@ -38,6 +38,8 @@ class FollowerReads {
   /// False: reads must be forwarded. After a failed round that holds until a probe, which this call may
   /// start, has succeeded.
   bool available();
+  /// Whether a read barrier works at this follower.
+  bool leader_serves_read_index() const;
   /// `done` is never called inside this call.
   void await(Done done);
   /// Gives a local answer after a round the metadata of a forwarded one.
@@ -48,7 +50,6 @@ class FollowerReads {
   }
 
  private:
-  bool leader_serves_read_index() const;
   void schedule_round();
   void begin_round();
   void end_round(Outcome outcome);

@@ -45,7 +45,7 @@ void LeaderRoute::lead_to(bool here, const std::string& address) {
   if (std::exchange(leader_, leader) != leader && leader != nullptr) go_on(true);
 }
 
-Async<model::Answer> LeaderRoute::query(model::Query query, model::Read read) {
+Async<model::Answer> LeaderRoute::query(model::Query query, model::Read read, std::optional<Duration> hold) {
   const Duration until = env_.clock().monotonic() + read.wait;
   return ask<model::Answer>(
       [this, until, query = std::move(query), read = std::move(read)](model::Backend& leader) {
@@ -61,7 +61,8 @@ Async<model::Answer> LeaderRoute::query(model::Query query, model::Read read) {
               if (!life.expired() && reign == reign_) confirmed_reign_ = reign;
               return answer;
             });
-      });
+      },
+      hold);
 }
 
 void LeaderRoute::hold(Duration due, bool refused, UniqueFunction<void(bool in_vain)> go) {

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -38,19 +39,20 @@ class LeaderRoute {
   void lead_to(bool here, const std::string& address);
 
   /// Asks whoever leads. `question` may be called several times, always with somebody else or after a while.
+  /// `hold` replaces the usual time to wait for a leader.
   template <class T>
-  Async<T> ask(std::function<Async<T>(model::Backend& leader)> question) {
+  Async<T> ask(std::function<Async<T>(model::Backend& leader)> question, std::optional<Duration> hold = {}) {
     if (!dial_) return model::no_leader();
     return Async<T>::pending(
-        [this, question = std::move(question)](typename Async<T>::Callback done) mutable {
-          attempt(std::make_shared<Question<T>>(
-              Question<T>{std::move(question), std::move(done), env_.clock().monotonic() + hold_timeout_}));
+        [this, hold, question = std::move(question)](typename Async<T>::Callback done) mutable {
+          const Duration due = env_.clock().monotonic() + hold.value_or(hold_timeout_);
+          attempt(std::make_shared<Question<T>>(Question<T>{std::move(question), std::move(done), due}));
         });
   }
 
   /// Forwards a read. It is sent as a consistent read until the current leader has answered one: a newly
   /// elected Consul server answers other reads before it has applied its log, possibly from an empty state.
-  Async<model::Answer> query(model::Query query, model::Read read);
+  Async<model::Answer> query(model::Query query, model::Read read, std::optional<Duration> hold = {});
 
   /// Requests that wait at a time. Further ones are told at once.
   static constexpr std::size_t kMostWaiting = 16384;
@@ -76,7 +78,7 @@ class LeaderRoute {
 
   template <class T>
   void attempt(std::shared_ptr<Question<T>> question) {
-    if (leader_ == nullptr) return wait(std::move(question), false);
+    if (leader_ == nullptr) return wait(std::move(question), {});
     const bool elsewhere = leader_ != &self_;
     question->asked = env_.clock().monotonic();
     question->reign = reign_;
@@ -92,14 +94,17 @@ class LeaderRoute {
           if (now - question->asked > std::max<Duration>(hold_timeout_ / 2, kMinBlockedTime))
             question->due = now + hold_timeout_;
           if (!refused || now >= question->due) return question->done(std::move(result));
-          wait(std::move(question), true);
+          wait(std::move(question), result.status());
         });
   }
+  /// If time runs out under the leader that refused, the caller learns that leader's reason.
   template <class T>
-  void wait(std::shared_ptr<Question<T>> question, bool refused) {
+  void wait(std::shared_ptr<Question<T>> question, const Status& refusal) {
     const Duration due = question->due;
-    hold(due, refused, [this, question = std::move(question)](bool in_vain) mutable {
-      in_vain ? question->done(model::no_leader()) : attempt(std::move(question));
+    hold(due, !refusal.ok(), [this, refusal, question = std::move(question)](bool in_vain) mutable {
+      if (!in_vain) return attempt(std::move(question));
+      const bool stands = !refusal.ok() && leader_ != nullptr && question->reign == reign_;
+      question->done(stands ? Status(Code::kUnavailable, refusal.message()) : model::no_leader());
     });
   }
   void hold(Duration due, bool refused, UniqueFunction<void(bool in_vain)> go);

@@ -5,10 +5,26 @@
 
 #include <discovery/types.h>
 
+#include "lib/foundation/env/env.h"
+
 namespace discovery::server {
 
-/// What a server's main loop publishes so that other loops can answer reads. Threads: safe.
+/// What a server's main loop publishes about its state, for every reader on every loop. Threads: safe.
 struct alignas(64) PublishedState {
+  /// The one decision whether the local state may answer a read at once. Otherwise the read needs a barrier,
+  /// or goes to the leader.
+  bool may_answer(Consistency consistency, env::Clock& clock) const {
+    return consistency == Consistency::kStale ? caught_up.load()
+                                              : consistency == Consistency::kDefault && has_lease(clock);
+  }
+  bool has_lease(env::Clock& clock) const {
+    const Duration until = lease_until;
+    return until == Duration::max() || clock.monotonic() < until;
+  }
+
+  /// Whether the server has heard from a leader since its start and replayed its log. Until then its state
+  /// may be empty, or older than what it served before.
+  std::atomic<bool> caught_up = false;
   /// Until this monotonic time, no server shows a later state than this one. Zero on a follower, and while
   /// committed entries await the state machine.
   std::atomic<Duration> lease_until{Duration::zero()};

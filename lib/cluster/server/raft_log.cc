@@ -112,18 +112,31 @@ std::vector<std::string> RaftLog::peer_addresses() const {
 // --- what the node asks for -----------------------------------------------------------------------------
 
 Status RaftLog::apply(std::span<const raft::Accepted>& commands) {
-  for (; !commands.empty(); commands = commands.subspan(1)) {
+  constexpr Duration kLongestTurn = std::chrono::milliseconds(20);
+  constexpr std::size_t kEntriesPerClockRead = 8;
+  const Duration until = env_.clock().monotonic() + kLongestTurn;
+  for (std::size_t count = 1; !commands.empty(); commands = commands.subspan(1), ++count) {
+    if (count % kEntriesPerClockRead == 0 && env_.clock().monotonic() >= until) break;
     const raft::Entry& entry = *commands.front().entry;
     auto* const own = static_cast<Pending*>(commands.front().own);
     std::optional<Result<model::CommandResult>> result;
     try {
-      const Result<std::optional<base::Text>> command = chunks_.add(entry);
-      if (!command.ok()) return command.status();
-      if (!*command) continue;
-      result = consumer_->apply_entry(entry.index, **command);
+      if (!unfinished_) {
+        Result<std::optional<base::Text>> command = chunks_.add(entry);
+        if (!command.ok()) return command.status();
+        unfinished_ = *std::move(command);
+        if (!unfinished_) continue;
+      }
+      result = node_->may_pause() ? consumer_->try_apply(entry.index, *unfinished_)
+                                  : consumer_->apply_entry(entry.index, *unfinished_);
     } catch (const std::bad_alloc&) {
       return {Code::kResourceExhausted, "there is no memory for a command"};
     }
+    if (!result) {
+      node_->pause_applying();
+      return {};
+    }
+    unfinished_.reset();
     if (!result->ok() && result->status().code() == Code::kDataLoss) return result->status();
     if (own != nullptr) own->end(entry.index, *std::move(result));
   }
@@ -132,7 +145,7 @@ Status RaftLog::apply(std::span<const raft::Accepted>& commands) {
 
 /// Pieces of a command are not in the state: there is no snapshot as long as some wait for others.
 raft::WriteState RaftLog::snapshot() {
-  if (chunks_.pending()) return nullptr;
+  if (chunks_.pending() || unfinished_) return nullptr;
   return [image = std::make_shared<state::Image>(consumer_->snapshot())](const raft::StateSink& sink) {
     return std::move(*image).write_once(sink);
   };
@@ -140,9 +153,14 @@ raft::WriteState RaftLog::snapshot() {
 
 Status RaftLog::restore(Index last, const base::Blob& state) {
   chunks_.clear();
-  Result<state::LeftOut> left_out = consumer_->restore(last, state);
-  if (!left_out.ok()) return left_out.status();
-  left_out_ = *std::move(left_out);
+  std::optional<Result<state::LeftOut>> left_out =
+      node_->may_pause() ? consumer_->try_restore(last, state) : consumer_->restore(last, state);
+  if (!left_out) {
+    node_->pause_applying();
+    return {};
+  }
+  if (!left_out->ok()) return left_out->status();
+  left_out_ = **std::move(left_out);
   for (const auto& [kind, count] : left_out_)
     env_.log().write(
         Level::kWarn, "raft",

@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -42,6 +43,7 @@ class RaftLog final : public ReplicatedLog, private raft::Consumer {
   Async<model::Outcome> propose(std::string entry, Duration timeout) override;
   Async<Unit> read_barrier() override;
   Async<state::LeftOut> replace_state(base::Blob image, Index from) override;
+  void resume() override { node_->resume_applying(); }
   std::string leader_address() const override;
   Duration last_contact() const override;
   Index last_index() const noexcept override { return node_->applied(); }
@@ -57,6 +59,7 @@ class RaftLog final : public ReplicatedLog, private raft::Consumer {
   void lead(bool leads) override;
   void changed() override;
   void set_lease(raft::Time until) override { consumer_->set_lease(until); }
+  bool stages_snapshots(const std::string& id) const override { return consumer_->stages_snapshots(id); }
 
   env::Env& env_;
   const Duration started_ = env_.clock().monotonic();
@@ -64,7 +67,8 @@ class RaftLog final : public ReplicatedLog, private raft::Consumer {
   raft::Transport* const transport_;
   ReplicatedLog::Consumer* consumer_ = nullptr;
   Chunks chunks_;
-  state::LeftOut left_out_;  ///< of the latest state that took the place of another
+  std::optional<base::Text> unfinished_;  ///< the next entry's command, if it was offered before
+  state::LeftOut left_out_;               ///< of the latest state that took the place of another
   std::unique_ptr<raft::Node> node_;
 };
 

@@ -47,9 +47,9 @@ std::optional<Meta> ReadCache::meta_if_fresh(Consistency consistency) const {
   Meta meta;
   meta.epoch = published.epoch;
   meta.known_leader = true;
-  const Duration lease = published.lease_until;
-  if (lease == Duration::max() || server_.env_.clock().monotonic() < lease) return meta;
-  if (consistency != Consistency::kStale || !published.follows) return std::nullopt;
+  if (!server_.may_answer(consistency)) return std::nullopt;
+  if (consistency != Consistency::kStale || published.has_lease(server_.env_.clock())) return meta;
+  if (!published.follows) return std::nullopt;  // only the main loop can fill in the metadata
   const Duration contact = published.contact_at;
   meta.last_contact = server_.env_.clock().monotonic() - contact;
   return meta;

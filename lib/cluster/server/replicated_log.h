@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -32,6 +33,13 @@ class ReplicatedLog {
     /// Replaces the state by that of an image (lib/cluster/state/image.h), at the index of the last entry in
     /// it, and says what was left out. kDataLoss.
     virtual Result<state::LeftOut> restore(Index last_index, const base::Blob& image) = 0;
+    /// \name Work that may be too long for the loop
+    /// As apply_entry() and restore(), but an empty result means that a worker has it. The log then applies
+    /// nothing else, and repeats the call after resume(). `image` owns its bytes.
+    /// @{
+    virtual std::optional<Result<model::CommandResult>> try_apply(Index index, const base::Text& entry) = 0;
+    virtual std::optional<Result<state::LeftOut>> try_restore(Index last_index, const base::Blob& image) = 0;
+    /// @}
     /// This server leads from now on, and all that was accepted before has been applied here; or it leads no
     /// more.
     virtual void lead(bool leads) = 0;
@@ -39,6 +47,8 @@ class ReplicatedLog {
     virtual void changed() {}
     /// As raft::Consumer::set_lease(). A log without other servers need not call it.
     virtual void set_lease(Duration /*until*/) {}
+    /// As raft::Consumer::stages_snapshots().
+    virtual bool stages_snapshots(const std::string& id) const = 0;
 
    protected:
     ~Consumer() = default;
@@ -63,6 +73,9 @@ class ReplicatedLog {
   /// proposed before, and behind the index `from`, which is the image's: what is in it must not be newer than
   /// what comes next. Completes with what was left out. Errors: as propose().
   virtual Async<state::LeftOut> replace_state(base::Blob image, Index from) = 0;
+
+  /// See Consumer::try_apply().
+  virtual void resume() {}
 
   /// The leader's RPC address, or empty.
   virtual std::string leader_address() const = 0;

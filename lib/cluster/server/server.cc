@@ -13,7 +13,6 @@
 #include "lib/cluster/state/prepared_queries.h"
 #include "lib/cluster/state/sessions.h"
 #include "lib/foundation/base/and_then.h"
-#include "lib/foundation/base/invariant.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/foundation/codec/tree.h"
 #include "lib/foundation/env/env.h"
@@ -22,9 +21,6 @@
 
 namespace discovery::server {
 namespace {
-
-/// After which it is looked again whether memory that is still being read can be freed.
-constexpr Duration kReaderPause = std::chrono::milliseconds(50);
 
 /// What is in the log must be applied: whether that can be is asked before, where it may take much.
 constexpr std::size_t kLargeEntry = std::size_t{256} << 10;
@@ -165,20 +161,6 @@ Status check_services_of_checks(const model::RegisterCommand& command, const sta
 
 }  // namespace
 
-/// Spans a change of the state and its effects, and publishes the new version at its end.
-class Server::Applying {
- public:
-  explicit Applying(Server& server) : server_(server) { ++server_.applying_; }
-  ~Applying() {
-    if (--server_.applying_ == 0) server_.published_.settled_version = server_.snapshot().version();
-  }
-  Applying(const Applying&) = delete;
-  Applying& operator=(const Applying&) = delete;
-
- private:
-  Server& server_;
-};
-
 Server::Server(env::Env& env, ServerOptions options, std::unique_ptr<ReplicatedLog> log)
     : env_(env),
       options_(std::move(options)),
@@ -194,9 +176,11 @@ Server::Server(env::Env& env, ServerOptions options, std::unique_ptr<ReplicatedL
       archivist_(env.make_background_workers(kMaxArchives)),
       archive_readers_(env.make_waiting_workers(kMaxArchiveReaders)),
       archive_enders_(env.make_background_workers(kMaxArchiveReaders)),
+      drafter_(env.make_waiting_workers(1)),
       stepping_down_(env.make_timer()),
       route_(env, *this, options_.dial, options_.hold_timeout),
       log_(std::move(log)) {
+  published_.caught_up = options_.raft_log == nullptr;
   engine_.on_late_answer([this](Meta& meta) {
     const Meta current = current_meta();
     meta.known_leader = current.known_leader;
@@ -204,7 +188,10 @@ Server::Server(env::Env& env, ServerOptions options, std::unique_ptr<ReplicatedL
   });
 }
 
-Server::~Server() { follower_reads_.reset(); }
+Server::~Server() {
+  stopping_ = true;
+  follower_reads_.reset();
+}
 
 Status Server::start() {
   if (!options_.acl.primary.empty() && !options_.wan)
@@ -247,10 +234,16 @@ void Server::set_lease(Duration until) {
   const bool follows =
       node.core().role() == raft::Role::kFollower && node.broken().ok() && node.leader() != nullptr;
   if (follows) published_.contact_at = node.core().last_contact();
-  // The leader may have truncated the end of the log.
-  const Index replayed = std::max<Index>(std::min(replayed_until_, node.core().last().index), 1);
-  caught_up_ = caught_up_ || leader_ || (follows && node.applied() >= replayed);
-  published_.follows = follows && caught_up_;
+  // The leader may have truncated the end of the log, or discarded a staged snapshot.
+  replayed_until_ = std::min(replayed_until_, node.core().last().index);
+  const bool replayed = node.applied() >= std::max<Index>(replayed_until_, 1) && !node.core().recovering();
+  if (leader_ || (follows && replayed)) published_.caught_up = true;
+  published_.follows = follows && published_.caught_up;
+}
+
+bool Server::stages_snapshots(const std::string& id) const {
+  constexpr unsigned kStagingLevel = 4;
+  return !autopilot_ || autopilot_->feature_level_of(id) >= kStagingLevel;
 }
 
 void Server::lead(bool leads) {
@@ -277,50 +270,12 @@ void Server::lead(bool leads) {
   changed();
 }
 
-/// What cannot be read is never skipped: the state would differ from the others'. Reads that need no leader
-/// go on.
-Result<model::CommandResult> Server::apply_entry(Index index, std::string_view entry) {
-  if (!unreadable_.ok()) return unreadable_;
-  base::check_invariant(index >= std::exchange(applied_, index),
-                        "the state never goes back to an earlier entry");
-  constexpr char kResourceOperation = 42;
-  if (entry.starts_with(kResourceOperation)) {
-    env_.log().write(Level::kWarn, "server",
-                     "entry " + std::to_string(index) +
-                         " of the log is passed over: it is a ResourceOperation (type 42), and resources are "
-                         "not kept here");
-  }
-  const Applying applying(*this);
-  const std::size_t known_gaps = machine_.unknown_fields().size();
-  Result<model::CommandResult> result = machine_.apply(index, entry);
-  if (machine_.unknown_fields().size() > known_gaps) {
-    std::string names;
-    for (const std::string& name : machine_.unknown_fields()) names += " " + name;
-    env_.log().write(Level::kWarn, "server",
-                     "entry " + std::to_string(index) +
-                         " of the log says more than this version understands; unknown are:" + names);
-  }
-  if (result.ok() || result.status().code() != Code::kDataLoss) return result;
-  unreadable_ = result.status();
-  set_lease({});
-  env_.log().write(Level::kError, "server",
-                   "entry " + std::to_string(index) +
-                       " of the log stops this server, which neither leads nor " +
-                       "follows from here on; a newer version may read it: " + result.status().to_string());
-  stepping_down_->start(Duration::zero(), [this] { leader_.reset(); });
-  return result;
-}
-
-bool Server::hands_over() const {
-  return options_.raft_log != nullptr && options_.raft_log->node().core().transferring();
-}
-
-/// Whether another server may show a later state: this one was paused, is cut off, or is slow to apply
-/// entries.
-bool Server::lacks_lease() const {
-  if (options_.raft_log == nullptr) return false;
+/// Why this leader takes no writes for a while, if it does not.
+Status Server::defers_writes() const {
+  if (options_.raft_log == nullptr) return {};
   const raft::Node& node = options_.raft_log->node();
-  return !node.core().followers().empty() && (!node.reads_at_once() || node.has_backlog());
+  if (leader_ && node.replacing()) return raft::restore_in_progress();
+  return node.core().transferring() ? model::no_leader() : Status();
 }
 
 bool Server::is_local(const std::string& datacenter) const {
@@ -385,19 +340,10 @@ Async<model::Outcome> Server::append(const model::Command& command, const Call& 
 
 /// For a lock that is wanted while commands are under way that may end its holder's session.
 Async<model::Outcome> Server::apply_behind_barrier(model::Command command, const Call& call) {
-  struct Held {
-    model::Command command;
-    Call call;
-  };
-  return Async<model::Outcome>::pending(
-      [this, held = std::make_unique<Held>(Held{std::move(command), call})](auto done) mutable {
-        if (!leader_) return done(model::no_leader());
-        log_->read_barrier().then([this, endings = leader_->endings(), held = std::move(held),
-                                   done = std::move(done)](const Result<Unit>& passed) mutable {
-          if (!passed.ok() && !deposed(passed.status())) return done(passed.status());
-          if (leader_) leader_->settle(endings);
-          apply_here(std::move(held->command), held->call).then(std::move(done));
-        });
+  return after_barrier<model::Outcome>(
+      [this, endings = leader_->endings(), command = std::move(command), call]() mutable {
+        if (leader_) leader_->settle(endings);
+        return apply_here(std::move(command), call);
       });
 }
 
@@ -458,41 +404,6 @@ model::Text Server::new_session_id() {
   }
 }
 
-Result<state::LeftOut> Server::restore(Index last_index, const base::Blob& image) {
-  const Applying applying(*this);
-  Result<state::LeftOut> left_out = machine_.restore(last_index, image);
-  if (!left_out.ok()) return left_out;
-  unreadable_ = {};
-  applied_ = last_index;
-  access_.forget();
-  engine_.on_restore(++epoch_);
-  published_.epoch = epoch_;
-  if (leader_) lead(true);  // its duties begin anew
-  return left_out;
-}
-
-void Server::on_commit(Index index, const state::Touched& touched, const state::Aftermath& aftermath) {
-  for (const state::Subject& subject : touched) {
-    if (subject.topic == state::Topic::kAcl) access_.forget();
-  }
-  if (leader_) leader_->on_commit(index, touched, aftermath);
-  // First: who is woken may want to know since when.
-  if (index > replayed_until_) chronicle_->note(aftermath, env_.clock().wall());
-  engine_.on_commit(touched);
-  if (machine_.store().pending_garbage() > 0) tidy_in(Duration::zero());
-}
-
-/// Frees memory that a commit took out, because it would have taken long: a part of it a turn.
-void Server::tidy_in(Duration pause) {
-  if (std::exchange(tidying_due_, true)) return;
-  tidying_->start(pause, [this] {
-    tidying_due_ = false;
-    const bool freed = machine_.tidy();
-    // What is not freed now is still being read.
-    if (machine_.store().pending_garbage() > 0) tidy_in(freed ? Duration::zero() : kReaderPause);
-  });
-}
-
 Async<model::SessionPtr> Server::renew_session(std::string id, Call call) {
   if (env_.on_loop()) return renew_here(id, call);
   return env::on_loop<model::SessionPtr>(env_, lifetime_.token(), stopped(),
@@ -501,12 +412,15 @@ Async<model::SessionPtr> Server::renew_session(std::string id, Call call) {
                                          });
 }
 
-Async<model::SessionPtr> Server::renew_here(const std::string& id, const Call& call) {
+Async<model::SessionPtr> Server::renew_here(const std::string& id, const Call& call, bool confirmed) {
   if (!is_local(call.datacenter)) return model::no_path();
   if (!leader_) {
     return route_.ask<model::SessionPtr>(
         [id, call](model::Backend& leader) { return leader.renew_session(id, call); });
   }
+  // A successor may have ended the session.
+  if (!confirmed && !may_answer(Consistency::kDefault))
+    return after_barrier<model::SessionPtr>([this, id, call] { return renew_here(id, call, true); });
   const auto key = model::SessionKey::parse(id);
   model::SessionPtr session = key ? state::find_session(machine_.store().snapshot(), *key) : nullptr;
   // Where this is said before the token is looked at, one that is unknown tells which sessions there are.

@@ -1,5 +1,8 @@
 #pragma once
 
+#include <atomic>
+#include <exception>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -79,7 +82,8 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
   std::unique_ptr<model::WatchHandle> watch(model::Query query, model::Read read, model::Sink& sink) override;
 
   /// As model::AgentControl says. Threads: the loop's.
-  /// Saves this server's own state and checks no permission.
+  /// Saves this server's own state, as current as a consistent or a stale read, and checks no permission.
+  /// kNotLeader: only the leader can do that now.
   Async<model::SavedState> save_state(const Call& call, bool stale = false);
   Async<state::LeftOut> restore_state(model::IncomingArchive archive, const Call& call);
 
@@ -122,7 +126,13 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
   friend class ReadCache;
   class Watch;
   class Applying;
-  Async<model::Outcome> apply_for_caller(model::Command&& command, const Call& call);
+  /// What a worker has made of a slow entry or an image.
+  struct Drafting {
+    StateMachine::Draft draft{};
+    std::exception_ptr failure{};
+  };
+  /// `confirmed`: the request has passed a read barrier.
+  Async<model::Outcome> apply_for_caller(model::Command&& command, const Call& call, bool confirmed = false);
   Async<model::Outcome> change_acls(model::AclCommand command, const Call& call);
   Async<model::Outcome> apply_as(const acl::IdentityPtr& who, model::Command command, const Call& call);
   Result<std::optional<model::Outcome>> refuse_operations(const acl::Identity& who, model::TxnCommand& txn);
@@ -145,8 +155,18 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
   Result<std::optional<model::Outcome>> decide(model::Command& command);
   Status check_feature_level(const model::Command& command);
   model::Text new_session_id();
-  Async<model::SessionPtr> renew_here(const std::string& id, const Call& call);
+  Async<model::SessionPtr> renew_here(const std::string& id, const Call& call, bool confirmed = false);
   Result<model::CommandResult> apply_entry(Index index, std::string_view entry) override;
+  std::optional<Result<model::CommandResult>> try_apply(Index index, const base::Text& entry) override;
+  Result<model::CommandResult> conclude_entry(Index index, std::string_view entry,
+                                              Result<model::CommandResult>&& result);
+  std::optional<Result<state::LeftOut>> try_restore(Index last_index, const base::Blob& image) override;
+  Result<state::LeftOut> commit_image(Index last_index, StateMachine::Draft draft);
+  bool begin_draft(const std::function<StateMachine::Draft()>& make);
+  StateMachine::Draft take_draft();
+  /// The same bytes, but reading them fails once the server stops. Threads: any.
+  base::Blob until_stopped(const base::Blob& blob) const;
+  bool stages_snapshots(const std::string& id) const override;
   state::Snapshot snapshot() const override { return machine_.store().snapshot(); }
   Result<state::LeftOut> restore(Index last_index, const base::Blob& image) override;
   Async<model::SavedState> archive_state();
@@ -175,8 +195,13 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
     return {Code::kFailedPrecondition, "peering must be enabled to use this endpoint"};
   }
   bool is_secondary() const { return !options_.primary.empty() && options_.wan; }
-  bool hands_over() const;
-  bool lacks_lease() const;
+  Status defers_writes() const;
+  bool may_answer(Consistency consistency) const { return published_.may_answer(consistency, env_.clock()); }
+  Duration stale_hold() const;
+  Status check_catching_up() const;
+  /// Runs `next` after a read barrier, or when this server has lost leadership instead.
+  template <class T>
+  Async<T> after_barrier(UniqueFunction<Async<T>()> next);
   bool is_local(const std::string& datacenter) const;
 
   env::Env& env_;
@@ -190,17 +215,19 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
   AccessControl access_;
   Logins logins_;
   const std::shared_ptr<Chronicle> chronicle_ = std::make_shared<Chronicle>();
+  std::atomic<bool> stopping_ = false;  ///< ends the work of the workers below
+  std::optional<Drafting> drafting_;
   const std::unique_ptr<env::Timer> tidying_;
   bool tidying_due_ = false;
   const std::unique_ptr<env::Workers> archivist_;
   const std::unique_ptr<env::Workers> archive_readers_;
   const std::shared_ptr<env::Workers> archive_enders_;  ///< shared: a download may outlive this
+  const std::unique_ptr<env::Workers> drafter_;
   ArchiveReceiver uploads_{env_};
   Index replayed_until_ = ~Index{0};  ///< entries up to here were in the log before this start
   std::uint64_t epoch_ = 1;           ///< changes when the state is replaced
-  /// Whether it has heard from a leader since its start and replayed its log. Until then its state may be
-  /// empty or older than what it served before, so stale reads are forwarded too.
-  bool caught_up_ = options_.raft_log == nullptr;
+  const Duration started_ = env_.clock().monotonic();
+  std::size_t reported_fields_ = 0;  ///< of StateMachine::unknown_fields()
   std::uint64_t refused_for_memory_ = 0;
   Status unreadable_;  ///< why nothing more of the log is applied here
   const std::unique_ptr<env::Timer> stepping_down_;
@@ -212,5 +239,17 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
       log_;  ///< it answers those who wait for it when it goes, which is first
   base::Lifetime lifetime_;
 };
+
+template <class T>
+Async<T> Server::after_barrier(UniqueFunction<Async<T>()> next) {
+  return Async<T>::pending([this, next = std::move(next)](typename Async<T>::Callback done) mutable {
+    if (!leader_) return next().then(std::move(done));
+    log_->read_barrier().then(
+        [this, next = std::move(next), done = std::move(done)](const Result<Unit>& passed) mutable {
+          if (!passed.ok() && !deposed(passed.status())) return done(passed.status());
+          next().then(std::move(done));
+        });
+  });
+}
 
 }  // namespace discovery::server

@@ -98,10 +98,20 @@ Result<bool> is_replicated(const model::Command& command) {
   return invalid_argument("exported-services writes must not target secondary datacenters.");
 }
 
+/// Whether a leader may answer a command from its state without logging it, as when it changes nothing.
+bool may_skip_log(const model::Command& command) {
+  return !std::holds_alternative<model::KvOperation>(command) &&
+         !std::holds_alternative<model::TxnCommand>(command) &&
+         !std::holds_alternative<model::RegisterCommand>(command) &&
+         !std::holds_alternative<model::DeregisterCommand>(command) &&
+         !std::holds_alternative<model::SessionCommand>(command) &&
+         !std::holds_alternative<model::UpdateCoordinatesCommand>(command);
+}
+
 }  // namespace
 
 /// Asks first whether the caller may.
-Async<model::Outcome> Server::apply_for_caller(model::Command&& command, const Call& call) {
+Async<model::Outcome> Server::apply_for_caller(model::Command&& command, const Call& call, bool confirmed) {
   if (is_secondary() && is_local(call.datacenter)) {
     const Result<bool> forwarded = is_replicated(command);
     if (!forwarded.ok()) return forwarded.status();
@@ -111,10 +121,16 @@ Async<model::Outcome> Server::apply_for_caller(model::Command&& command, const C
       return options_.wan().apply(std::move(command), std::move(there));
     }
   }
-  if (hands_over()) {
-    return route_.ask<model::Outcome>([this, command = std::move(command), call](model::Backend& leader) {
-      return hands_over() ? Status(Code::kNotLeader, model::no_leader().message())
-                          : leader.apply(command, call);
+  if (!defers_writes().ok()) {
+    return route_.ask<model::Outcome>(
+        [this, command = std::move(command), call](model::Backend& leader) -> Async<model::Outcome> {
+          const Status deferred = defers_writes();
+          return deferred.ok() ? leader.apply(command, call) : Status(Code::kNotLeader, deferred.message());
+        });
+  }
+  if (leader_ && !confirmed && may_skip_log(command) && !may_answer(Consistency::kDefault)) {
+    return after_barrier<model::Outcome>([this, command = std::move(command), call]() mutable {
+      return apply_for_caller(std::move(command), call, true);
     });
   }
   if (!access_.options().enabled) {

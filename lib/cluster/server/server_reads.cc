@@ -49,7 +49,28 @@ Async<model::Answer> Server::query(model::Query query, model::Read read) {
       });
 }
 
+/// How much longer a stale read waits for a first leader. A restarted server normally hears from one within
+/// an election; after that callers are better served by another server.
+Duration Server::stale_hold() const {
+  constexpr int kElectionTimeouts = 4;
+  if (options_.raft_log == nullptr || !log_->leader_address().empty()) return options_.hold_timeout;
+  const Duration grace = kElectionTimeouts * options_.raft_log->node().core().options().election_timeout;
+  return std::min(grace, options_.hold_timeout) - (env_.clock().monotonic() - started_);
+}
+
+/// Fails if neither this server nor a leader can answer a stale read.
+Status Server::check_catching_up() const {
+  if (may_answer(Consistency::kStale) || stale_hold() > Duration::zero()) return {};
+  return {Code::kUnavailable,
+          model::no_leader().message() + ", and this server has not caught up since its start"};
+}
+
 Async<model::Answer> Server::query_on_loop(model::Query&& query, model::Read&& read) {
+  // Before the token is resolved, since the state may lack it.
+  if (read.consistency == Consistency::kStale && !may_answer(Consistency::kStale) && !is_public(query) &&
+      !std::holds_alternative<model::GetIdentity>(query) && is_local(read.call.datacenter)) {
+    if (Status status = check_catching_up(); !status.ok()) return status;
+  }
   if (!leader_ && follower_reads_ && suits_read_index(query, read) && follower_reads_->available())
     return query_as_follower(std::move(query), std::move(read));
   return query_for_caller(std::move(query), std::move(read));
@@ -86,7 +107,10 @@ Async<model::Answer> Server::ask_itself(model::Query query, model::Read read) {
 
 Async<model::SavedState> Server::save_state(const Call& call, bool stale) {
   if (!is_local(call.datacenter)) return model::no_path();
-  if (stale) return archive_state();
+  if (stale && may_answer(Consistency::kStale)) return archive_state();
+  if (Status status = stale ? check_catching_up() : Status(); !status.ok()) return status;
+  if (!leader_ && !(follower_reads_ && follower_reads_->leader_serves_read_index()))
+    return Status(Code::kNotLeader, model::no_leader().message());
   return base::and_then<model::SavedState>(log_->read_barrier(), [this](Unit) { return archive_state(); });
 }
 
@@ -123,8 +147,11 @@ Async<model::Answer> Server::query_here(model::Query&& query, model::Read&& read
     const model::AuthorityPtr there = authority();
     return !there || there->active_root() == nullptr;
   };
-  const bool needs_leader = read.consistency != Consistency::kStale || !(caught_up_ || own_state);
-  if (!leader_ && (needs_leader || lacks_ca())) return route_.query(std::move(query), std::move(read));
+  if (!leader_ && (!(own_state || may_answer(read.consistency)) || lacks_ca())) {
+    const bool waits_to_catch_up = read.consistency == Consistency::kStale && !may_answer(read.consistency);
+    return route_.query(std::move(query), std::move(read),
+                        waits_to_catch_up ? stale_hold() : options_.hold_timeout);
+  }
   if (is_about_mesh(query) && !options_.connect_enabled) return no_mesh();
   if (auto* chain = std::get_if<model::CompileChain>(&query); chain && chain->datacenter.empty())
     chain->datacenter = options_.datacenter;
@@ -138,8 +165,7 @@ Async<model::Answer> Server::query_here(model::Query&& query, model::Read&& read
 
 /// Evaluates a query here, as fresh as its consistency mode requires.
 Async<model::Answer> Server::query_state(model::Query&& query, model::Read&& read, const Meta& meta) {
-  if (read.consistency == Consistency::kStale ||
-      (read.consistency == Consistency::kDefault && !lacks_lease()))
+  if (read.consistency == Consistency::kStale || may_answer(read.consistency))
     return engine_.query(std::move(query), std::move(read), meta);
   Async<Unit> barrier = log_->read_barrier();
   if (!barrier.ready()) return query_behind(std::move(barrier), std::move(query), std::move(read));
@@ -193,7 +219,7 @@ Async<model::Answer> Server::query_with_authority(model::Query query, model::Rea
     if (!leader_) return done(model::no_leader());
     leader_->authority().await([this, held = std::move(held), done = std::move(done)](Status made) mutable {
       if (!made.ok()) return done(std::move(made));
-      engine_.query(std::move(held->query), std::move(held->read), current_meta()).then(std::move(done));
+      query_state(std::move(held->query), std::move(held->read), current_meta()).then(std::move(done));
     });
   });
 }

@@ -1,6 +1,7 @@
 // Restoring a server's state from a snapshot archive.
 
 #include <memory>
+#include <new>
 #include <utility>
 
 #include "lib/cluster/raft/snapshot.h"
@@ -12,17 +13,6 @@
 
 namespace discovery::server {
 namespace {
-
-/// Raft replaces the state before it writes the snapshot, so a lack of space has to show earlier. Blocks.
-Status check_disk_space(env::Files& files, const std::string& path, std::uint64_t bytes) {
-  if (path.empty()) return {};
-  const auto probe = files.open(path, env::Files::Access::kWrite);
-  Status status = probe.ok() ? files.remove(path) : probe.status();
-  if (status.ok()) status = (*probe)->preallocate(bytes, env::File::Zeros::kPromised);
-  if (status.ok()) return {};
-  return {Code::kUnavailable,
-          "nothing was changed, since the leader cannot store the snapshot: " + status.message()};
-}
 
 /// A command that needs the same extension as some record of `state`, if any record needs one.
 model::Command extension_sample(const state::Snapshot& state) {
@@ -58,22 +48,25 @@ Async<state::LeftOut> Server::restore_state(model::IncomingArchive archive, cons
 /// A state that cannot be read must not come into the log: it is tried beside the running one first.
 Async<state::LeftOut> Server::restore_archive(base::Blob archive) {
   const auto sample = std::make_shared<model::Command>();
-  auto unpack = [this, sample, path = temporary_path(),
-                 archive = std::move(archive)]() -> Result<raft::StoredSnapshot> {
-    Result<raft::StoredSnapshot> read = raft::open_archive(archive);
+  auto unpack = [this, sample, archive = std::move(archive)]() -> Result<raft::StoredSnapshot> {
+    Result<raft::StoredSnapshot> read = raft::open_archive(until_stopped(archive));
     if (!read.ok()) return read;
-    StateMachine trial([](Index, const state::Touched&, const state::Aftermath&) {});
-    if (const auto tried = trial.restore(read->meta.index, read->state); !tried.ok()) return tried.status();
-    if (Status status = check_disk_space(env_.files(), path, archive.size()); !status.ok()) return status;
-    *sample = extension_sample(trial.store().snapshot());
+    try {
+      StateMachine trial([](Index, const state::Touched&, const state::Aftermath&) {});
+      if (const auto tried = trial.restore(read->meta.index, read->state); !tried.ok()) return tried.status();
+      *sample = extension_sample(trial.store().snapshot());
+    } catch (const std::bad_alloc&) {
+      return Status(Code::kResourceExhausted,
+                    "the leader lacks the memory to load the snapshot beside its state; nothing was changed");
+    }
     return read;
   };
-  return base::and_then<state::LeftOut>(env::computed_by<raft::StoredSnapshot>(*archivist_, std::move(unpack)),
-                                        [this, sample](raft::StoredSnapshot good) -> Async<state::LeftOut> {
-                                          if (Status status = check_feature_level(*sample); !status.ok())
-                                            return status;
-                                          return log_->replace_state(std::move(good.state), good.meta.index);
-                                        });
+  return base::and_then<state::LeftOut>(
+      env::computed_by<raft::StoredSnapshot>(*archivist_, std::move(unpack)),
+      [this, sample](raft::StoredSnapshot good) -> Async<state::LeftOut> {
+        if (Status status = check_feature_level(*sample); !status.ok()) return status;
+        return log_->replace_state(std::move(good.state), good.meta.index);
+      });
 }
 
 }  // namespace discovery::server

@@ -7,6 +7,7 @@
 #include <variant>
 #include <vector>
 
+#include "lib/cluster/server/apply_cost.h"
 #include "lib/cluster/state/acl.h"
 #include "lib/cluster/state/ca.h"
 #include "lib/cluster/state/catalog.h"
@@ -130,39 +131,93 @@ Applied change(state::Transaction& tx, const model::TxnCommand& command) {
                               .details = std::make_shared<const model::SharedAnswer>(std::move(results))};
 }
 
+/// The result of an entry that is no command. kNotFound means that its writer allows it to be skipped.
+Applied undecodable(const Status& why) { return why.code() == Code::kNotFound ? Applied(kDone) : why; }
+
+/// What lost a comparison has changed nothing, but a transaction may have until then.
+bool is_to_commit(const Applied& result) { return result.ok() && result->won; }
+
+std::unique_ptr<state::Transaction> begin_on_heap(state::Store& store, Index index) {
+  // NOLINTNEXTLINE(modernize-make-unique): a Transaction cannot be moved
+  return std::unique_ptr<state::Transaction>(new state::Transaction(store.begin(index)));
+}
+
 }  // namespace
 
 Applied StateMachine::apply(Index index, std::string_view entry) {
+  return commit_entry(draft_entry(index, entry));
+}
+
+std::optional<Applied> StateMachine::apply_if_quick(Index index, std::string_view entry) {
+  if (is_slow_to_decode(entry)) return std::nullopt;
   std::vector<std::string> ignored;
   Result<model::Command> command = model::decode_command(entry, &ignored);
+  if (command.ok() && is_slow_to_apply(*command, store_)) return std::nullopt;
   unknown_fields_.insert(ignored.begin(), ignored.end());
-  if (command.ok()) return apply(index, std::move(*command));
-  if (command.status().code() == Code::kNotFound) return kDone;  // whoever wrote it allows that
-  return command.status();
+  return command.ok() ? apply(index, std::move(*command)) : undecodable(command.status());
 }
 
 Applied StateMachine::apply(Index index, model::Command&& command) {
   state::Transaction tx = store_.begin(index);
-  if (alone_) tx.aftermath().keys_to_let_go = kKeysAtOnce;
-  Applied result = std::visit([&](auto& kind) { return change(tx, kind); }, command);
-  // What lost a comparison has changed nothing, but a transaction may have until then.
-  if (!result.ok() || !result->won) return result;
-  state::record_lapses(tx, store_);
-  const state::Touched touched = tx.commit();
-  if (!touched.empty()) observer_(index, touched, std::move(tx.aftermath()));
+  Applied result = execute(tx, command);
+  if (is_to_commit(result)) commit(tx);
   return result;
 }
 
+StateMachine::Draft StateMachine::draft_entry(Index index, std::string_view entry) {
+  Draft draft;
+  Result<model::Command> command = model::decode_command(entry, &draft.ignored);
+  if (!command.ok()) {
+    draft.result = undecodable(command.status());
+    return draft;
+  }
+  draft.transaction = begin_on_heap(store_, index);
+  draft.result = execute(*draft.transaction, *command);
+  if (!is_to_commit(draft.result)) draft.transaction.reset();
+  return draft;
+}
+
+Applied StateMachine::commit_entry(Draft draft) {
+  unknown_fields_.insert(draft.ignored.begin(), draft.ignored.end());
+  if (draft.transaction) commit(*draft.transaction);
+  return std::move(draft.result);
+}
+
+Applied StateMachine::execute(state::Transaction& tx, model::Command& command) {
+  if (alone_) tx.aftermath().keys_to_let_go = kKeysAtOnce;
+  Applied result = std::visit([&](auto& kind) { return change(tx, kind); }, command);
+  if (is_to_commit(result)) state::record_lapses(tx, store_);
+  return result;
+}
+
+void StateMachine::commit(state::Transaction& tx) {
+  const state::Touched touched = tx.commit();
+  if (!touched.empty()) observer_(tx.index(), touched, std::move(tx.aftermath()));
+}
+
 Result<state::LeftOut> StateMachine::restore(Index last_index, const base::Blob& image) {
+  return commit_image(draft_image(last_index, image));
+}
+
+StateMachine::Draft StateMachine::draft_image(Index last_index, const base::Blob& image) {
   constexpr std::size_t kHeaderBytes = 4096;
   base::ByteWindow header = image.open();
-  if (Status status = header.fill(kHeaderBytes); !status.ok()) return status;
+  if (Status status = header.fill(kHeaderBytes); !status.ok()) return {.result = status};
   // States are equal whether the entries behind their last change were applied here or not.
   const Index changed = state::last_change(header.bytes());
-  state::Transaction tx = store_.begin(changed == 0 ? last_index : std::min(changed, last_index));
-  Result<state::LeftOut> left_out = state::read_image(tx, image);
-  if (left_out.ok()) tx.commit();
-  return left_out;
+  auto tx = begin_on_heap(store_, changed == 0 ? last_index : std::min(changed, last_index));
+  Result<state::LeftOut> left_out = state::read_image(*tx, image);
+  if (!left_out.ok()) return {.result = left_out.status()};
+  // Nobody is told what an image touches, and the lists would be freed on the loop.
+  tx->touched() = {};
+  tx->aftermath() = {};
+  return {.transaction = std::move(tx), .left_out = *std::move(left_out)};
+}
+
+Result<state::LeftOut> StateMachine::commit_image(Draft draft) {
+  if (!draft.transaction) return draft.result.status();
+  draft.transaction->commit();
+  return std::move(draft.left_out);
 }
 
 }  // namespace discovery::server

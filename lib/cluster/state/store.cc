@@ -41,6 +41,7 @@ constexpr auto kAllTables = std::make_index_sequence<kTableCount>();
 
 /// How many branches and leaves are freed at once; each takes up to 400 ns, most of it for getting to it.
 constexpr std::size_t kFreedAtOnce = 400;
+constexpr std::size_t kMostFreedByCommit = 16384;
 
 }  // namespace
 
@@ -129,7 +130,8 @@ void Store::publish(std::unique_ptr<const Version> next, Garbage garbage) {
   const Version* previous = current_.exchange(next.release(), std::memory_order_acq_rel);
   retired_.push_back({epochs_.current(), std::move(garbage), std::unique_ptr<const Version>(previous)});
   epochs_.advance();
-  free(made + kFreedAtOnce);  // more than was made, so that no load of commits lets it grow
+  // More than was made, so that no load of commits lets it grow. A bulk commit leaves the rest to tidy().
+  free(std::min(made, kMostFreedByCommit) + kFreedAtOnce);
 }
 
 bool Store::tidy() { return free(kFreedAtOnce); }

@@ -372,7 +372,7 @@ TEST_CASE("a snapshot has a node once, and its services come back with what they
   CHECK(summary.tags[1].second == 1);
 }
 
-TEST_CASE("a restore that fails after replacing the state says so", "[server][durable]") {
+TEST_CASE("a restore that is visible survives a full disk and a crash", "[server][durable]") {
   DurableWorld world(3);
   REQUIRE(world.start().ok());
   REQUIRE(world.put("a", "old").ok());
@@ -385,7 +385,11 @@ TEST_CASE("a restore that fails after replacing the state says so", "[server][du
   REQUIRE(world.simulation.run_until([&] { return world.get("a") == "old"; }, 60s));
   world.machine.sim_files().set_faults({.capacity = 0});
   world.simulation.run_for(60s);
-  CHECK(outcome == Code::kUnknownOutcome);
+  CHECK(outcome == Code::kOk);
+  world.crash();
+  world.machine.sim_files().set_faults({});
+  REQUIRE(world.start().ok());
+  CHECK(world.get("a") == "old");
 }
 
 TEST_CASE("a full disk refuses changes with a clear word until it has space", "[server][durable]") {

@@ -134,7 +134,7 @@ class Group {
     return leader;
   }
   std::string image(std::size_t at) {
-    const auto saved = wait_for(server(at).save_state({}));
+    const auto saved = wait_for(server(at).save_state({}, /*stale=*/true));
     REQUIRE(saved.ok());
     return raft::read_archive(saved->archive)->state;
   }
@@ -282,6 +282,33 @@ TEST_CASE("an archive takes the place of the state on all servers", "[server][ra
   (void)group.await_leader();
   CHECK(group.get(0, "a") == "old");
   CHECK(group.get(0, "b") == "later");
+  CHECK(group.come_to_agree());
+}
+
+TEST_CASE("a slow entry is applied beside the loop, in order, and in one step", "[server][raft]") {
+  Group group(3);
+  const std::size_t leader = group.await_leader();
+  model::TxnCommand bulk;
+  for (int i = 0; i < 5000; ++i)
+    bulk.operations.emplace_back(KvOperation{.key = "k" + std::to_string(i), .value = std::string(100, 'v')});
+  const auto first = Group::begin(group.server(leader).apply(std::move(bulk), {}));
+  const auto second = Group::begin(group.server(leader).apply(KvOperation{.key = "k0", .value = "last"}, {}));
+  const raft::Node& node = group.log(leader).node();
+  const Index index = node.core().last().index - 1;
+  REQUIRE(group.world.run_until([&] { return node.core().commit() >= index; }, 1min));
+  bool loop_was_free = false;
+  const Duration committed = group.world.now();
+  REQUIRE(group.world.run_until(
+      [&] {
+        loop_was_free |= node.applied() < index && group.world.now() > committed;
+        return first->has_value();
+      },
+      1s));
+  CHECK(loop_was_free);
+  REQUIRE(group.world.run_until([&] { return second->has_value(); }, 1s));
+  CHECK((**first)->index == index);
+  CHECK(group.get(leader, "k0") == "last");
+  CHECK(group.get(leader, "k4999") == std::string(100, 'v'));
   CHECK(group.come_to_agree());
 }
 
