@@ -7,8 +7,7 @@
 #include <cstddef>
 #include <span>
 
-#include "lib/model/agent/local_agent.h"
-#include "lib/model/query.h"
+#include "lib/model/encoded_size.h"
 
 namespace discovery::http {
 
@@ -17,8 +16,14 @@ inline constexpr std::size_t kLongJson = 192U << 10;
 
 /// About how many bytes of JSON an answer is, its large strings and lists included. Counts no further once it
 /// is more than `enough`. Pure; any thread.
-std::size_t json_size(const model::Value& value, std::size_t enough);
-std::size_t json_size(std::span<const model::AgentService> services, std::size_t enough);
-std::size_t json_size(std::span<const model::CheckPtr> checks, std::size_t enough);
+inline std::size_t json_size(const model::Value& value, std::size_t enough) {
+  return model::encoded_size(value, model::Encoding::kJson, enough);
+}
+inline std::size_t json_size(std::span<const model::AgentService> services, std::size_t enough) {
+  return model::encoded_size(services, model::Encoding::kJson, enough);
+}
+inline std::size_t json_size(std::span<const model::CheckPtr> checks, std::size_t enough) {
+  return model::encoded_size(checks, model::Encoding::kJson, enough);
+}
 
 }  // namespace discovery::http

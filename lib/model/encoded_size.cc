@@ -1,4 +1,4 @@
-#include "lib/frontend/http/json_size.h"
+#include "lib/model/encoded_size.h"
 
 #include <memory>
 #include <string_view>
@@ -6,15 +6,21 @@
 #include <utility>
 #include <variant>
 
+#include "lib/model/acl/acl.h"
 #include "lib/model/catalog/prepared_query.h"
+#include "lib/model/cluster/federation.h"
+#include "lib/model/config/config_entry.h"
 #include "lib/model/mesh/authority.h"
+#include "lib/model/mesh/intention.h"
 #include "lib/model/mesh/topology.h"
 
-namespace discovery::http {
+namespace discovery::model {
+namespace size_estimate {
 namespace {
 
 /// The usual lengths of records: names of fields, punctuation, short values.
-constexpr std::size_t kKey = 160;
+constexpr std::size_t kJsonKey = 160;
+constexpr std::size_t kMsgpackKey = 72;
 constexpr std::size_t kSmallRecord = 250;
 constexpr std::size_t kService = 450;
 constexpr std::size_t kText = 8;  // in a list or a map, without what it says
@@ -27,7 +33,7 @@ concept List = !std::is_convertible_v<const T&, std::string_view> && requires(co
 /// Adds up, until it is enough. Large may be what has no bound of its own: texts and lists.
 class Counter {
  public:
-  explicit Counter(std::size_t enough) : enough_(enough) {}
+  Counter(Encoding encoding, std::size_t enough) : encoding_(encoding), enough_(enough) {}
 
   std::size_t size() const noexcept { return size_; }
 
@@ -68,7 +74,26 @@ class Counter {
     for_each(authority->roots, [&](const auto& root) { size_ += kSmallRecord + root.root_cert.size(); });
   }
   void add(const model::QueryExecutionPtr& found) { add(found->nodes); }
-  void add(const model::AclRecord&) { size_ += kSmallRecord; }
+  void add(const model::AclRecord& record) {
+    size_ += kSmallRecord;
+    if (const auto* policy = std::get_if<AclPolicyPtr>(&record)) size_ += (*policy)->rules.size();
+  }
+  void add(const ConfigEntryPtr& entry) {
+    size_ += kSmallRecord;
+    add_tree(entry->content);
+  }
+  void add(const FederationStatePtr& state) {
+    size_ += kSmallRecord;
+    add(state->mesh_gateways);
+  }
+  void add(const IntentionPtr& intention) {
+    size_ += kSmallRecord + intention->description.size() + intention->permissions.json.size();
+  }
+  void add(const KvRollbackResult& result) {
+    size_ += kSmallRecord;
+    add(result.set);
+    add(result.deleted);
+  }
   void add(const model::ServedService& service) { add(service.instances); }
   void add(const model::TopologyPtr& topology) {
     add(topology->upstreams.instances);
@@ -99,9 +124,7 @@ class Counter {
   }
   void add(const model::PeeredService&) { size_ += kSmallRecord; }
   void add(const model::KeyVersion& version) { add(version.entry); }
-  void add(const model::OneOf<KvHistoryUsage, KvRollbackResult, ProtectionStatus> auto&) {
-    size_ += kSmallRecord;
-  }
+  void add(const model::OneOf<KvHistoryUsage, ProtectionStatus> auto&) { size_ += kSmallRecord; }
   void add(const model::Count&) { size_ += kText; }
   void add(const model::AgentService& own) { add(own.service); }
   void add(const model::ServiceAddress& address) { add(address.address); }
@@ -129,30 +152,45 @@ class Counter {
     }
   }
   void add_key(const model::KvEntry& entry, bool shows_value) {
-    size_ += kKey + entry.key().size() + (shows_value ? entry.value().size() / 3 * 4 : 0);
+    const std::size_t value = shows_value ? entry.value().size() : 0;
+    size_ +=
+        entry.key().size() + (encoding_ == Encoding::kJson ? kJsonKey + value / 3 * 4 : kMsgpackKey + value);
+  }
+  /// The recursion is bounded by the depth that the tree was parsed with.
+  void add_tree(const hcl::Value& value) {
+    size_ += kText + (value.as_string() != nullptr ? value.as_string()->size() : 0);
+    if (value.as_list() != nullptr)
+      for_each(*value.as_list(), [&](const hcl::Value& item) { add_tree(item); });
+    if (value.as_object() == nullptr) return;
+    for_each(*value.as_object(), [&](const hcl::Member& member) {
+      size_ += member.key.size();
+      add_tree(member.value);
+    });
   }
 
   std::size_t size_ = 0;
+  const Encoding encoding_;
   const std::size_t enough_;
 };
 
 template <class What>
-std::size_t count(const What& what, std::size_t enough) {
-  Counter counter(enough);
+std::size_t count(const What& what, Encoding encoding, std::size_t enough) {
+  Counter counter(encoding, enough);
   counter.add(what);
   return counter.size();
 }
 
 }  // namespace
+}  // namespace size_estimate
 
-std::size_t json_size(const model::Value& value, std::size_t enough) {
-  return std::visit([enough](const auto& rows) { return count(rows, enough); }, value);
+std::size_t encoded_size(const Value& value, Encoding encoding, std::size_t enough) {
+  return std::visit([=](const auto& rows) { return size_estimate::count(rows, encoding, enough); }, value);
 }
-std::size_t json_size(std::span<const model::AgentService> services, std::size_t enough) {
-  return count(services, enough);
+std::size_t encoded_size(std::span<const AgentService> services, Encoding encoding, std::size_t enough) {
+  return size_estimate::count(services, encoding, enough);
 }
-std::size_t json_size(std::span<const model::CheckPtr> checks, std::size_t enough) {
-  return count(checks, enough);
+std::size_t encoded_size(std::span<const CheckPtr> checks, Encoding encoding, std::size_t enough) {
+  return size_estimate::count(checks, encoding, enough);
 }
 
-}  // namespace discovery::http
+}  // namespace discovery::model
