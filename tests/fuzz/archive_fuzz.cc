@@ -27,6 +27,8 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   const std::string_view input(reinterpret_cast<const char*>(data), size);
   for (const std::string& archive : {std::string(input), base::gzip(input, base::Packing::kStored)}) {
     if (raft::read_archive(archive).ok() != raft::open_archive(archive).ok()) std::abort();
+    if (raft::read_archive(archive).ok() != raft::ArchiveVerifier().add(archive, /*last=*/true).ok())
+      std::abort();
     const auto read = raft::read_archive(archive, /*check_sums=*/false);
     if (read.ok()) write_and_read(read->meta, read->state);
   }

@@ -444,6 +444,28 @@ Result<StoredSnapshot> open_archive(const base::Blob& archive) {
   return stored_in(archive, *std::move(meta));
 }
 
+struct ArchiveVerifier::State {
+  base::GunzipStream gzip;
+  TarReader tar{0, /*checks_sums=*/true};
+  std::string drained;
+};
+
+ArchiveVerifier::ArchiveVerifier() : state_(std::make_unique<State>()) {}
+ArchiveVerifier::~ArchiveVerifier() = default;
+
+Status ArchiveVerifier::add(std::string_view piece, bool last) try {
+  Status status = state_->gzip.add(piece, [this](std::string_view bytes) {
+    Status added = state_->tar.add(bytes);
+    state_->tar.drain_state(state_->drained);
+    return added;
+  });
+  if (status.ok() && last) status = state_->gzip.finish();
+  if (status.code() == Code::kDataLoss) return unreadable(status.message());
+  return status.ok() && last ? state_->tar.finish().status() : status;
+} catch (const std::bad_alloc&) {
+  return {Code::kResourceExhausted, "not enough memory to verify the snapshot"};
+}
+
 Status check_archive_head(std::string_view head) {
   head = head.substr(0, std::size_t{64} << 10);
   Status status;

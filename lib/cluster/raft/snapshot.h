@@ -8,6 +8,7 @@
 #include <atomic>
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -70,6 +71,23 @@ Status write_archive(env::File& file, SnapshotMeta meta, std::chrono::system_clo
 Result<Snapshot> read_archive(std::string_view archive, bool check_sums = true);
 /// The same in constant memory: verifies the archive, and unpacks it again for each reader of the state.
 Result<StoredSnapshot> open_archive(const base::Blob& archive);
+
+/// Verifies an archive that arrives in pieces, in constant memory. Errors: as read_archive().
+/// Threads: one at a time.
+class ArchiveVerifier {
+ public:
+  ArchiveVerifier();
+  ~ArchiveVerifier();
+  ArchiveVerifier(const ArchiveVerifier&) = delete;
+  ArchiveVerifier& operator=(const ArchiveVerifier&) = delete;
+
+  /// Only the `last` piece proves the archive intact. Nothing may follow it, or an error.
+  Status add(std::string_view piece, bool last);
+
+ private:
+  struct State;
+  const std::unique_ptr<State> state_;
+};
 
 /// Whether an archive can start with `head`, of which at most 64 KiB are inspected. Errors: as
 /// read_archive().
