@@ -94,6 +94,10 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
   /// Asks this server's own state for the agent's own figures: nobody's rights are looked at, and no other
   /// server is asked. Threads: the loop's.
   Async<model::Answer> ask_itself(model::Query query, model::Read read = {});
+  /// An entry of this server's own state, whoever asks; null if there is none. Threads: any.
+  model::KvEntryRef find_key(std::string_view key) const {
+    return model::KvEntryRef::share(machine_.store().snapshot().table<state::KvTable>().find(key));
+  }
   /// Valid as long as the server.
   model::ServerView view();
 
