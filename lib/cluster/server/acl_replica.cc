@@ -109,6 +109,8 @@ class AclReplica final : public Replica {
     round.follow(all, [this, &round, table, all](const model::Answer& answer) {
       const auto& records = std::get<model::AclRecords>(answer.value());
       if (!check_secrets(round, records)) return;
+      if (answer.shared->filtered())
+        return round.fail("records are hidden from acl.tokens.replication: it needs acl = \"write\"");
       AclDifference due = difference(state::list_acl_records(round.snapshot(), all), records);
       while (!due.doomed.empty())
         deletions_.push_back(

@@ -62,9 +62,12 @@ void Replication::probe(model::Query query, UniqueFunction<void(const Result<mod
 }
 
 void Replication::ask(model::Query query, OnAnswer next) {
-  probe(std::move(query), [this, next = std::move(next)](const Result<model::Answer>& answer) mutable {
+  model::Read read;
+  read.consistency = Consistency::kConsistent;
+  auto answered = [this, next = std::move(next)](const Result<model::Answer>& answer) mutable {
     answer.ok() ? next(*answer) : fail(answer.status().message());
-  });
+  };
+  probe(std::move(query), std::move(answered), std::move(read));
 }
 
 void Replication::follow(const model::Query& query, OnAnswer next) {

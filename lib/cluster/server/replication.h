@@ -81,11 +81,12 @@ class Replication {
   env::Env& environment() const noexcept { return env_; }
   state::Snapshot snapshot() const { return state_.snapshot(); }
   const Source& source() const noexcept { return source_; }
-  /// Queries the primary's leader: a follower that lags would bring back what was deleted.
+  /// A consistent read in the primary. A follower that lags, or a Consul leader that is still replaying its
+  /// log, would answer other reads with records missing, and they would be deleted here.
   void ask(model::Query query, OnAnswer next);
   /// The same for a table; a change of its answer starts the next round.
   void follow(const model::Query& query, OnAnswer next);
-  /// Like ask(), but passes errors on.
+  /// Like ask(), but in the mode of `read`, and passes errors on. Its answer must not decide a deletion.
   void probe(model::Query query, UniqueFunction<void(const Result<model::Answer>&)> next,
              model::Read read = {});
   /// Writes in the primary.
