@@ -1,9 +1,12 @@
 #include "lib/api/remote_stack.h"
 
+#include <string_view>
 #include <utility>
 
 #include "lib/agent/remote/answers.h"
 #include "lib/api/option_checks.h"
+#include "lib/cluster/raft/snapshot.h"
+#include "lib/foundation/env/computed_by.h"
 #include "lib/frontend/proxy/remote_watch.h"
 
 namespace discovery::api {
@@ -28,6 +31,19 @@ Result<remote::Options> to_remote(const AgentOptions& options) {
   remote.tls = *tls;
   remote.tls_server_name = options.tls.server_name;
   return remote;
+}
+
+constexpr std::size_t kMaxVerifiedArchives = 64;
+
+/// Consul and versions before 0.3 relay a truncated snapshot as a complete response.
+Async<http1::ClientResponse> verify_archive(env::Workers& workers, http1::ClientResponse response) {
+  return env::computed_by<http1::ClientResponse>(
+      workers, [response = std::move(response)]() mutable -> Result<http1::ClientResponse> {
+        const Status status = raft::ArchiveVerifier().add(response.body, /*last=*/true);
+        if (status.ok()) return std::move(response);
+        return Status(Code::kUnavailable,
+                      "the snapshot from the agent is incomplete or damaged: " + status.message());
+      });
 }
 
 }  // namespace
@@ -56,6 +72,14 @@ Status RemoteStack::set_credentials(AgentOptions options) {
 
 void RemoteStack::request(http1::ClientRequest request, const Call& call, Responded done) {
   const bool writes = request.method != "GET";
+  const std::string_view target = request.target;
+  if (!writes && target.substr(0, target.find('?')) == "/v1/snapshot") {
+    done = [this, next = std::move(done)](Result<http1::ClientResponse> response) mutable {
+      if (!response.ok() || response->status != 200) return next(std::move(response));
+      if (!verifying_) verifying_ = env_.make_waiting_workers(kMaxVerifiedArchives);
+      verify_archive(*verifying_, *std::move(response)).then(std::move(next));
+    };
+  }
   backend_->link().call({.message = std::move(request), .repeatable = !writes}, call,
                         [writes, done = std::move(done)](remote::Ending ending) mutable {
                           if (ending.response.ok()) return done(std::move(ending.response));

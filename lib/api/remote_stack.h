@@ -43,6 +43,7 @@ class RemoteStack final : public ModeStack {
   env::Env& env_;
   AgentOptions options_;
   metrics::Registry metrics_;
+  std::unique_ptr<env::Workers> verifying_;  ///< saved snapshots; null until needed
   std::unique_ptr<remote::RemoteBackend> backend_;
   // These ask the backend, so they go first.
   std::optional<node::ProgramBackend> program_;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <functional>
 #include <utility>
 
 #include "lib/cluster/gossip/consul_pool.h"
@@ -253,6 +254,7 @@ std::unique_ptr<rpc::Client> ClusterMember::make_client(const std::string& addre
   options.datacenter = parts_.config.datacenter;
   options.dial = parts_.tls.dial(options.datacenter);
   options.hold = {};  // whoever asks knows when to ask again, and whom
+  if (server_ != nullptr) options.find_key = std::bind_front(&server::Server::find_key, server_);
   auto client = std::make_unique<rpc::Client>(parts_.env, std::move(options));
   client->set_servers({address});
   return client;

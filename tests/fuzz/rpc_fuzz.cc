@@ -5,11 +5,13 @@
 #include <cstdlib>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <variant>
 #include <vector>
 
 #include "lib/cluster/rpc/message.h"
 #include "lib/cluster/rpc/methods.h"
+#include "lib/cluster/rpc/reply_decoder.h"
 #include "lib/cluster/rpc/yamux.h"
 
 namespace {
@@ -50,6 +52,22 @@ bool goes_unread(const model::Command& command) {
          std::holds_alternative<model::RegisterCommand>(command);
 }
 
+/// The rows of `reply` if it is a complete one, decoded in parts of `step` bytes; else -1.
+std::ptrdiff_t decoded_rows(const QueryMethod& method, const model::Query& query, std::string_view reply,
+                            std::size_t step) {
+  const auto read = [&](std::string_view bytes) -> Result<DecodedReply> {
+    Result<model::Answer> answer = method.read_reply(bytes, query);
+    if (!answer.ok()) return answer.status();
+    return DecodedReply(*std::move(answer));
+  };
+  ReplyDecoder decoder({.read = read, .list = method.list});
+  Result<bool> complete = decoder.add("\x80");  // the head
+  for (std::size_t at = 0; at < reply.size() && complete.ok() && !*complete; at += step)
+    complete = decoder.add(reply.substr(at, step));
+  if (!complete.ok() || !*complete) return -1;
+  return static_cast<std::ptrdiff_t>(model::value_rows(std::get<model::Answer>(decoder.reply()).value()));
+}
+
 void call(std::string_view bytes) {
   RequestHead head;
   if (!take(bytes, head).ok()) return;
@@ -62,6 +80,8 @@ void call(std::string_view bytes) {
     asked->write_arguments(again, question->query, question->read);
     require(asked->read_arguments(again).ok());
     (void)method->read_reply(bytes, question->query);
+    require(decoded_rows(*method, question->query, bytes, 1) ==
+            decoded_rows(*method, question->query, bytes, bytes.size()));
   }
   if (const ChangeMethod* method = find_change_method(head.method)) {
     const Result<Change> change = method->read_arguments(bytes);

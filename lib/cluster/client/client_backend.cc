@@ -113,7 +113,7 @@ void ClientBackend::take(Asking& asking, Result<model::Answer> answer) {
   } else if (code != Code::kCancelled) {
     forget(asking.key);  // also what the caller may not see any more
   }
-  if (code == Code::kOk) {
+  if (code == Code::kOk && answer->reply_bytes <= kMaxKnownAnswerBytes) {
     known_.push_front({asking.key, *answer, env_.clock().monotonic(), env_.clock().wall()});
     by_key_.emplace(known_.front().key, known_.begin());
     known_rows_ += rows_of(*answer);

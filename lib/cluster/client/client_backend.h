@@ -28,6 +28,8 @@ class ClientBackend final : public model::Backend {
   static constexpr std::size_t kMostKnownRows = 16'384;
   /// The same limit in bytes of RPC replies.
   static constexpr std::size_t kMaxKnownBytes = std::size_t{16} << 20;
+  /// The latest answer is kept beyond both limits, up to this size.
+  static constexpr std::size_t kMaxKnownAnswerBytes = std::size_t{64} << 20;
 
   /// `node` is the agent's.
   ClientBackend(env::Env& env, std::string node, rpc::Client::Options servers, auth::Tokens::Options tokens);

@@ -33,6 +33,7 @@ constexpr Duration kLastWord = std::chrono::seconds(2);
 /// So long it is believed who leads, and so long he may take before he is asked through another server.
 constexpr Duration kLeaderKnown = std::chrono::minutes(1);
 constexpr Duration kLeaderPatience = std::chrono::seconds(1);
+constexpr std::size_t kMaxVerifiedSnapshots = 64;
 
 bool says(const std::string& text, std::string_view phrase) { return text.find(phrase) != std::string::npos; }
 
@@ -47,6 +48,12 @@ bool was_not_begun(const Ending& ending) {
 
 Status gone() { return {Code::kCancelled, "the instance is stopping"}; }
 Ending unanswered() { return {Status(Code::kUnavailable, "EOF"), true}; }
+
+template <class T>
+Result<DecodedReply> as_decoded(Result<T> reply) {
+  if (!reply.ok()) return reply.status();
+  return DecodedReply(*std::move(reply));
+}
 
 /// The part of the reply to Status.RaftStats that Consul's servers lack.
 struct ServerFeatures {
@@ -87,6 +94,7 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
     bool for_leader = false;  ///< see Options::asks_leader
     /// The options of a gRPC call, whose `method` is a path; null for other calls.
     std::unique_ptr<model::Read> grpc{};
+    ReplyDecoder::Format format{};  ///< `read` and `list`, for a large reply
   };
 
   Impl(env::Env& env, Options options) : env_(env), options_(std::move(options)) {
@@ -189,10 +197,16 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
     complete(call_as);
     Request request{.method = std::string(method->name), .writes = true};
     method->write_arguments(request.arguments, command, call_as);
+    request.format.list = method->list;
+    request.format.read = [method, losing = losing_of(command)](std::string_view bytes) {
+      return as_decoded(method->read_reply(bytes, losing));
+    };
     call(std::move(request), call_as,
          [method, losing = losing_of(command), done = std::move(done)](Ending ending) mutable {
            if (!ending.reply.ok()) return done(failure_of(ending, true));
-           Result<model::Outcome> outcome = method->read_reply(*ending.reply, losing);
+           Result<model::Outcome> outcome =
+               ending.decoded ? Result<model::Outcome>(std::get<model::Outcome>(*std::move(ending.decoded)))
+                              : method->read_reply(*ending.reply, losing);
            if (!outcome.ok()) return done(Status(Code::kUnknownOutcome, outcome.status().message()));
            if (ending.index != 0) outcome->index = ending.index;  // only ours say it
            done(std::move(outcome));
@@ -269,14 +283,21 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
       };
       request.repeats = repeats && !has_second_part && read.consistency != Consistency::kConsistent;
     }
+    auto asked = std::make_shared<const model::Query>(std::move(query));
+    request.format.list = method->list;
+    request.format.read = [method, asked](std::string_view bytes) {
+      return as_decoded(method->read_reply(bytes, *asked));
+    };
     call(std::move(request), read.call,
-         [this, method, query = std::move(query), call_as = read.call, has_second_part,
+         [this, method, asked = std::move(asked), call_as = read.call, has_second_part,
           done = std::move(done)](Ending ending) mutable {
-           if (!ending.reply.ok()) return done(nothing_or_failure(*method, query, ending), false);
-           Result<model::Answer> answer = method->read_reply(*ending.reply, query);
+           if (!ending.reply.ok()) return done(nothing_or_failure(*method, *asked, ending), false);
+           Result<model::Answer> answer =
+               ending.decoded ? Result<model::Answer>(std::get<model::Answer>(*std::move(ending.decoded)))
+                              : method->read_reply(*ending.reply, *asked);
            if (!answer.ok()) return done(std::move(answer), ending.again != 0);
            answer->meta.epoch = 1;
-           answer->reply_bytes = ending.reply->size();
+           if (!ending.decoded) answer->reply_bytes = ending.reply->size();
            answer->shared->supersede();  // nobody will say when it is
            if (!has_second_part) return done(std::move(answer), ending.again != 0);
            add_configuration(*std::move(answer), call_as, std::move(done));
@@ -411,9 +432,19 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
     }
     const Duration timeout =
         calling.shortcut ? kLeaderPatience : std::max(calling.until - now, Duration::zero());
-    calling.ticket =
-        connection->call(head, calling.request.arguments, timeout,
-                         [this, number](Ending ending) { on_ending(number, std::move(ending)); });
+    calling.ticket = connection->call(
+        head, calling.request.arguments, timeout, [this, number] { return large_reply(calls_.at(number)); },
+        [this, number](Ending ending) { on_ending(number, std::move(ending)); });
+  }
+
+  /// A server that has begun to answer gets more time than kLeaderPatience, or than the kGrace after a wait.
+  ServerConnection::LargeReply large_reply(const Calling& calling) {
+    ReplyDecoder::Format format = calling.request.format;
+    format.max_bytes = options_.connection.max_reply_bytes;
+    format.find_key = options_.find_key;
+    const Duration left = std::max(calling.until - env_.clock().monotonic(), Duration::zero());
+    const bool blocks = calling.request.waits > Duration::zero();
+    return {large_replies_, std::move(format), blocks ? std::min(options_.timeout, calling.timeout) : left};
   }
 
   void begin_grpc(std::uint64_t number, Calling& calling) {
@@ -488,6 +519,7 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
   std::vector<std::string> servers_;  ///< the first is asked
   std::string leader_;                ///< one of them, or empty
   Duration leader_until_{};
+  LargeReplies large_replies_{env_};
   std::map<std::string, std::unique_ptr<ServerConnection>> connections_;
   std::map<std::string, std::unique_ptr<GrpcConnection>> grpc_connections_;
   std::uint64_t last_number_ = 0;
@@ -496,7 +528,9 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
   std::optional<SharedWatches> watches_{std::in_place, env_, std::bind_front(&Impl::share, this)};
 };
 
-Client::Client(env::Env& env, Options options) : impl_(std::make_shared<Impl>(env, std::move(options))) {}
+Client::Client(env::Env& env, Options options)
+    : impl_(std::make_shared<Impl>(env, std::move(options))),
+      verifiers_(env.make_waiting_workers(kMaxVerifiedSnapshots)) {}
 
 Client::~Client() { impl_->end(); }
 

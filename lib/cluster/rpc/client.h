@@ -24,6 +24,8 @@ namespace discovery::rpc {
 /// kUnknownOutcome. Failures of servers come with kRelayedFailure before their text. Watches and waits of the
 /// same question share one blocking query.
 ///
+/// A reply over Limits::max_reply_bytes gives kResourceExhausted and is not requested elsewhere.
+///
 /// What no method is there for gives kInvalidArgument. Outcome::index is 0 where Consul's servers answer.
 ///
 /// Threads: apply(), query(), renew_session() and watch() any, as model::Backend says; the rest the loop's.
@@ -50,6 +52,8 @@ class Client final : public model::Backend {
     std::function<Status()> admit{};
     /// Called for each admitted call that fails, unless its caller cancelled it.
     std::function<void()> on_failure{};
+    /// Set by a server that forwards, so that a large reply does not duplicate the keys in its own state.
+    FindKey find_key{};
   };
 
   Client(env::Env& env, Options options);
@@ -64,6 +68,8 @@ class Client final : public model::Backend {
   std::string server() const;
   /// Its options, with a way to dial.
   const Options& options() const;
+  /// Workers for fetch_snapshot() that end with this client.
+  std::weak_ptr<env::Workers> snapshot_verifiers() const { return verifiers_; }
 
   Async<model::Outcome> apply(model::Command command, Call call) override;
   Async<model::Answer> query(model::Query query, model::Read read) override;
@@ -78,6 +84,7 @@ class Client final : public model::Backend {
   template <class T, class Work>
   Async<T> on_loop(Work work);
   std::shared_ptr<Impl> impl_;
+  const std::shared_ptr<env::Workers> verifiers_;
 };
 
 }  // namespace discovery::rpc

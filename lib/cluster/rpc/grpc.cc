@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "lib/cluster/rpc/grpc_metadata.h"
+#include "lib/cluster/rpc/health_events.h"
 #include "lib/cluster/rpc/peering_calls.h"
 #include "lib/cluster/rpc/port.h"
 #include "lib/foundation/base/encoding.h"
@@ -15,8 +16,6 @@
 #include "lib/foundation/codec/protobuf.h"
 #include "lib/model/agent/public_grpc.h"
 #include "lib/model/backend.h"
-#include "lib/model/catalog/describe_records.h"
-#include "lib/model/catalog/protobuf_records.h"
 #include "lib/model/errors.h"
 #include "lib/net/grpc/framing.h"
 #include "lib/net/grpc/status.h"
@@ -57,40 +56,6 @@ void describe_wire(Archive& archive, R& request) {
   archive.field(5, request.datacenter);
   archive.field(10, request.subject);
 }
-
-/// \name Events, each with the index at which it is true
-/// @{
-std::string mark(Index index, unsigned what) {
-  std::string event;
-  codec::ProtobufWriter writer(event);
-  writer.field(1, index);
-  writer.number(what, 1);
-  return event;
-}
-std::string end_of_snapshot(Index index) { return mark(index, 2); }
-std::string new_snapshot(Index index) { return mark(index, 3); }
-
-std::string health_event(Index index, const model::CheckServiceNode& row, bool gone) {
-  std::string change, event;
-  codec::ProtobufWriter health(change), writer(event);
-  health.field(1, gone);
-  health.bytes(2, codec::to_protobuf(row));
-  writer.field(1, index);
-  writer.bytes(10, change);
-  return event;
-}
-
-/// Several of the same index are seen together.
-std::string batch(Index index, const std::vector<std::string>& events) {
-  if (events.size() == 1) return events.front();
-  std::string list, event;
-  codec::ProtobufWriter members(list), writer(event);
-  for (const std::string& one : events) members.bytes(1, one);
-  writer.field(1, index);
-  writer.bytes(4, list);
-  return event;
-}
-/// @}
 
 void refuse(Reply reply, grpc::StatusCode code, std::string_view message) {
   reply.refuse(grpc::trailers_only(code, message));
@@ -194,7 +159,7 @@ struct GrpcCall : std::enable_shared_from_this<GrpcCall> {
 
 }  // namespace
 
-/// One subscription. Records of the state are shared and never change, so that what is new is another record.
+/// One subscription.
 class GrpcService::Subscriber final : private model::Sink {
  public:
   Subscriber(GrpcService& owner, std::uint64_t number, const SubscribeRequest& request, Reply reply)
@@ -213,11 +178,9 @@ class GrpcService::Subscriber final : private model::Sink {
   }
 
  private:
-  using Rows = std::map<std::pair<std::string_view, std::string_view>, const model::CheckServiceNode*>;
-
   void on_answer(const model::Answer& answer) override {
     latest_ = answer;
-    if (reply_.unsent() < kMostUnsent) show();
+    show();
   }
   void on_error(const Status& status) override {
     const bool forbidden =
@@ -226,49 +189,48 @@ class GrpcService::Subscriber final : private model::Sink {
   }
 
   void end(grpc::StatusCode code, const std::string& why) {
+    if (std::exchange(ended_, true)) return;
     reply_.end(grpc::trailers(code, why));
     owner_.env_.post([&owner = owner_, number = number_, life = lifetime_.token()] {
       if (!life.expired()) owner.drop(number);
     });
   }
 
-  static Rows by_name(const model::Answer& answer) {
-    Rows rows;
-    for (const model::CheckServiceNode& row : std::get<model::CheckServiceNodes>(answer.value()))
-      rows.emplace(std::pair(row.node->name.view(), row.service->id.view()), &row);
-    return rows;
-  }
-
-  /// Sends what the subscriber does not know yet.
+  /// Sends what the subscriber does not know yet, as fast as it reads.
   void show() {
-    if (!latest_ || (shown_ && shown_->shared == latest_->shared)) return;
-    if (shown_ && shown_->meta.epoch != latest_->meta.epoch)
-      return end(grpc::StatusCode::kAborted, "the state was replaced, subscribe again");
-    const Index index = std::max<Index>(latest_->meta.index, 1);
-    if (!shown_) {
-      if (resumes_) reply_.send(grpc::frame(new_snapshot(index)));
-      for (const model::CheckServiceNode& row : std::get<model::CheckServiceNodes>(latest_->value()))
-        reply_.send(grpc::frame(health_event(index, row, false)));
-      reply_.send(grpc::frame(end_of_snapshot(index)));
-    } else if (const std::vector<std::string> events = changes(index); !events.empty()) {
-      reply_.send(grpc::frame(batch(index, events)));
+    while (!ended_ && !encoding_ && reply_.unsent() < kMostUnsent && (events_ || begin_events())) {
+      if (events_->is_large()) return encode_on_worker();
+      send(events_->next());
     }
-    shown_ = latest_;
   }
 
-  std::vector<std::string> changes(Index index) const {
-    std::vector<std::string> events;
-    const Rows before = by_name(*shown_);
-    const Rows now = by_name(*latest_);
-    for (const auto& [name, row] : before)
-      if (!now.contains(name)) events.push_back(health_event(index, *row, true));
-    for (const auto& [name, row] : now) {
-      const auto old = before.find(name);
-      const bool same = old != before.end() && old->second->node == row->node &&
-                        old->second->service == row->service && old->second->checks == row->checks;
-      if (!same) events.push_back(health_event(index, *row, false));
+  /// False: there is nothing to send.
+  bool begin_events() {
+    if (!latest_ || (shown_ && shown_->shared == latest_->shared)) return false;
+    if (shown_ && shown_->meta.epoch != latest_->meta.epoch) {
+      end(grpc::StatusCode::kAborted, "the state was replaced, subscribe again");
+      return false;
     }
-    return events;
+    events_ = std::make_shared<HealthEvents>(std::exchange(shown_, latest_), *latest_, resumes_);
+    return true;
+  }
+
+  void encode_on_worker() {
+    const auto piece = std::make_shared<Result<std::string>>(std::string());
+    const Status begun = owner_.workers_->run([piece, events = events_] { *piece = events->next(); },
+                                              lifetime_.guard([this, piece] {
+                                                encoding_ = false;
+                                                if (!ended_) send(*piece);
+                                                show();
+                                              }));
+    encoding_ = begun.ok();
+    if (!begun.ok()) end(grpc::StatusCode::kUnavailable, begun.message());
+  }
+
+  void send(const Result<std::string>& piece) {
+    if (!piece.ok()) return end(grpc::StatusCode::kAborted, piece.status().message() + ", subscribe again");
+    if (!piece->empty()) reply_.send(*piece);
+    if (events_->done()) events_.reset();
   }
 
   GrpcService& owner_;
@@ -276,13 +238,15 @@ class GrpcService::Subscriber final : private model::Sink {
   const bool resumes_;
   base::Lifetime lifetime_;
   std::optional<model::Answer> latest_;
-  std::optional<model::Answer> shown_;
+  std::optional<model::Answer> shown_;  ///< once `events_` are sent
+  std::shared_ptr<HealthEvents> events_;
+  bool encoding_ = false, ended_ = false;
   Reply reply_;
   std::unique_ptr<model::WatchHandle> watch_;
 };
 
 GrpcService::GrpcService(env::Env& env, model::Backend& backend, ClusterCalls& cluster)
-    : env_(env), backend_(backend), cluster_(cluster) {}
+    : env_(env), backend_(backend), cluster_(cluster), workers_(env.make_workers(std::size_t{1} << 20)) {}
 
 GrpcService::~GrpcService() = default;
 

@@ -41,6 +41,7 @@ class GrpcService {
   env::Env& env_;
   model::Backend& backend_;
   ClusterCalls& cluster_;
+  const std::unique_ptr<env::Workers> workers_;  ///< encode the events of large services
   std::uint64_t last_number_ = 0;
   std::map<std::uint64_t, std::unique_ptr<Subscriber>> subscribers_;
   std::map<std::uint64_t, std::unique_ptr<http2::ServerConnection>> connections_;

@@ -100,7 +100,7 @@ void GrpcConnection::dial() {
 
 void GrpcConnection::on_greeted() {
   grpc::CallOptions options;
-  options.max_message_bytes = limits_.max_reply_bytes;
+  options.max_message_bytes = std::min(limits_.max_reply_bytes, kMaxWholeReplyBytes);
   auto opened = http2::ClientConnection::open(env_, std::move(stream_), grpc::limits_for(options));
   if (!opened.ok()) return close(opened.status());
   dialing_ = false;

@@ -17,6 +17,7 @@ constexpr std::size_t kMostRoom = std::size_t{64} << 10;
 
 template <class Archive, codec::Described<RequestHead> R>
 void describe(Archive& archive, R& head) {
+  archive.field("MaxReply", head.max_reply_bytes, {.omit_empty = true});
   archive.field("Repeats", head.repeats, {.omit_empty = true});
   archive.field("Seq", head.number);
   archive.field("ServiceMethod", head.method);
@@ -39,6 +40,14 @@ void describe(Archive& archive, R& head) {
   }
 }
 
+Status reply_too_large(std::size_t limit) {
+  return {Code::kResourceExhausted, "the result exceeds the RPC response limit of " +
+                                        std::to_string(limit >> 20) +
+                                        " MiB: request less at a time, or use the leader's HTTP API"};
+}
+
+Status no_memory_for_reply() { return {Code::kResourceExhausted, "not enough memory for the RPC response"}; }
+
 void append(std::string& out, const RequestHead& head) { codec::append_msgpack(out, head); }
 void append(std::string& out, const ResponseHead& head) { codec::append_msgpack(out, head); }
 
@@ -55,6 +64,13 @@ std::span<char> MessageReader::room() {
 void MessageReader::filled(std::size_t bytes) {
   end_ += bytes;
   bytes_.resize(end_);
+}
+
+std::string MessageReader::take_all() {
+  std::string rest = std::exchange(bytes_, {}).substr(begin_, size());
+  begin_ = end_ = missing_ = 0;
+  scanner_ = raft::ValueScanner(kValues);
+  return rest;
 }
 
 Result<std::optional<std::string>> MessageReader::next() {

@@ -18,6 +18,15 @@
 
 namespace discovery::rpc {
 
+/// The limit of a reply that is encoded and decoded whole, and of any reply to version 0.2 or older.
+inline constexpr std::size_t kMaxWholeReplyBytes = raft::kMaxMessageBytes;
+/// Larger replies are encoded and decoded on worker threads, in pieces of about this size.
+inline constexpr std::size_t kReplyPieceBytes = std::size_t{256} << 10;
+
+/// kResourceExhausted. Callers do not retry these on another server.
+Status reply_too_large(std::size_t limit);
+Status no_memory_for_reply();
+
 /// Who calls what.
 struct RequestHead {
   std::string method{};
@@ -26,7 +35,8 @@ struct RequestHead {
   /// Ours, of a blocking query: the caller will most likely ask it again beyond the index of its answer. The
   /// server may then do so for him, and answers once more for each time that it does.
   bool repeats = false;
-  bool wants_leader = false;  ///< ours, of a query: see ResponseHead::leader
+  bool wants_leader = false;          ///< ours, of a query: see ResponseHead::leader
+  std::uint64_t max_reply_bytes = 0;  ///< ours, since 0.3: the caller's limit for a list of rows
 };
 
 struct ResponseHead {
@@ -63,6 +73,8 @@ class MessageReader {
   Result<std::optional<std::string>> next();
   /// What is there and was not taken.
   std::size_t size() const noexcept { return end_ - begin_; }
+  /// Takes all of that, although it is no whole message. Invalidates room().
+  std::string take_all();
 
  private:
   static constexpr std::uint64_t kValues = 2;

@@ -9,6 +9,7 @@
 #include <concepts>
 #include <cstddef>
 #include <cstdint>
+#include <iterator>
 #include <map>
 #include <memory>
 #include <optional>
@@ -119,16 +120,18 @@ void describe(Archive& archive, const KeyView& view) {
 }
 
 template <class Row>
+void write_row(MsgpackWriter& writer, const Row& row) {
+  if constexpr (std::same_as<Row, model::KvEntryRef>) {
+    writer.value(KeyView{*row});
+  } else {
+    writer.value(row);
+  }
+}
+template <class Row>
 void write_rows(MsgpackWriter& writer, const std::vector<Row>& rows) {
   if (rows.empty()) return writer.null();
   writer.array(rows.size());
-  for (const Row& row : rows) {
-    if constexpr (std::same_as<Row, model::KvEntryRef>) {
-      writer.value(KeyView{*row});
-    } else {
-      writer.value(row);
-    }
-  }
+  for (const Row& row : rows) write_row(writer, row);
 }
 inline void write_rows(MsgpackWriter& writer, const model::ServiceTags& services) {
   writer.map(services.size());
@@ -243,9 +246,49 @@ struct Name {
   constexpr std::string_view view() const { return {text, N - 1}; }
 };
 
+template <class Row>
+void move_rows(std::vector<Row>& all, std::vector<Row>& more) {
+  all.insert(all.end(), std::make_move_iterator(more.begin()), std::make_move_iterator(more.end()));
+}
+
+/// The ListReply of Rows.
+template <Name kName, class List>
+inline constexpr ListReply kRowList{
+    kName.view(),
+    [](std::string& before, std::string& after, const model::Answer& answer, bool filtered) {
+      writer_of(before).map(1 + kMetaMembers);
+      writer_of(before).raw(kName.view());
+      MsgpackWriter writer = writer_of(after);
+      write_meta(writer, answer.meta, filtered);
+      return true;
+    },
+    [](std::string& out, const model::Value& value, std::size_t row) {
+      MsgpackWriter writer = writer_of(out);
+      write_row(writer, std::get<List>(value)[row]);
+    },
+    [](model::Value& all, model::Value& more) { move_rows(std::get<List>(all), std::get<List>(more)); }};
+
+/// Null if `Reply` has no list().
+template <class Reply>
+constexpr const ListReply* list_of() {
+  if constexpr (requires { Reply::list(); }) {
+    return Reply::list();
+  } else {
+    return nullptr;
+  }
+}
+
 /// {kName: rows, and how the answer came about}
 template <Name kName, class List, class Form>
 struct Rows {
+  static constexpr const ListReply* list() {
+    if constexpr (std::same_as<List, model::ServiceTags>) {
+      return nullptr;  // sent as a map
+    } else {
+      return &kRowList<kName, List>;
+    }
+  }
+
   static void write(std::string& out, const model::Answer& answer, const Showing&) {
     writer_of(out).map(1 + kMetaMembers);
     writer_of(out).raw(kName.view());
@@ -327,19 +370,17 @@ void describe(Archive& archive, R& name) {
 template <class Q, class Reply>
 constexpr QueryMethod question(std::string_view name, bool (*fits)(const model::Query&) = nullptr,
                                std::string_view missing = {}) {
-  return {name,
-          kIndexOf<Q, model::Query>,
-          fits,
-          read_question<Q>,
-          write_question<Q>,
-          &Reply::write,
-          &Reply::read,
-          missing};
+  return {name, kIndexOf<Q, model::Query>, fits, read_question<Q>, write_question<Q>, &Reply::write,
+          &Reply::read, missing, list_of<Reply>(), requires {Reply::kSummarises;
+}
+};  // namespace discovery::rpc
 }
 
 /// For what is shown and not read: agents of our own ask for what it is made of, or see it themselves.
 template <class Answering>
 struct ShownOnly {
+  static constexpr bool kSummarises = true;
+
   static void write(std::string& out, const model::Answer& answer, const Showing& showing) {
     Answering::write(out, answer, showing);
   }
@@ -397,7 +438,8 @@ constexpr ChangeMethod change(std::string_view name, std::string_view refusal = 
           read_entry<kType>,
           write_entry,
           &Reply::write,
-          &Reply::read};
+          &Reply::read,
+          list_of<Reply>()};
 }
 
 /// @}

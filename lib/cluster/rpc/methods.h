@@ -47,6 +47,16 @@ struct Question {
   Showing showing{};
 };
 
+/// Describes a reply that is a map with one list of rows, so that it can be encoded and decoded in pieces.
+struct ListReply {
+  std::string_view member;  ///< the name of the list
+  /// Appends what precedes the list and what follows it. False: this value needs the method's write_reply.
+  bool (*write_frame)(std::string& before, std::string& after, const model::Answer& answer, bool filtered);
+  void (*write_row)(std::string& out, const model::Value& value, std::size_t row);
+  /// Moves the rows of `more` to the end of `all`.
+  void (*append)(model::Value& all, model::Value& more);
+};
+
 /// A method that asks.
 struct QueryMethod {
   std::string_view name;
@@ -59,7 +69,9 @@ struct QueryMethod {
   void (*write_reply)(std::string& out, const model::Answer& answer, const Showing& showing) = nullptr;
   /// The epoch of the answer is not filled in. kUnavailable: it makes no sense.
   Result<model::Answer> (*read_reply)(std::string_view bytes, const model::Query& query) = nullptr;
-  std::string_view missing{};  ///< the failure that it is when nothing is found; empty: it is none
+  std::string_view missing{};       ///< the failure that it is when nothing is found; empty: it is none
+  const ListReply* list = nullptr;  ///< null: the reply is always encoded and decoded whole
+  bool summarises = false;          ///< the reply may be far smaller than the answer
 };
 
 /// Whether a change of a key can lose: else nothing is said of what it came to.
@@ -79,6 +91,7 @@ struct ChangeMethod {
   void (*write_arguments)(std::string& out, const model::Command& command, const Call& call) = nullptr;
   void (*write_reply)(std::string& out, const model::Outcome& outcome, Losing losing) = nullptr;
   Result<model::Outcome> (*read_reply)(std::string_view bytes, Losing losing) = nullptr;
+  const ListReply* list = nullptr;  ///< of Outcome::details; see QueryMethod::list
 };
 
 /// \name Null: there is none

@@ -10,16 +10,17 @@ namespace discovery::rpc {
 
 class ServerConnection::Call final : public Ticket {
  public:
-  Call(ServerConnection& owner, std::uint64_t place, std::string request, Duration timeout, Done done)
+  Call(ServerConnection& owner, std::uint64_t place, std::string request, Duration timeout,
+       OnLargeReply on_large, Done done)
       : number(place),
         owner_(owner),
         at_(owner.calls_.insert(owner.calls_.end(), this)),
         request_(std::move(request)),
-        reader_(owner.limits_.max_reply_bytes),
         timeout_(timeout),
+        on_large_(std::move(on_large)),
         done_(std::move(done)),
         timer_(owner.env_.make_timer()) {
-    await();
+    await(timeout_);
   }
   ~Call() override {
     if (!done_) return;
@@ -51,33 +52,59 @@ class ServerConnection::Call final : public Ticket {
 
   bool sent() const noexcept { return stream_ != nullptr; }
 
-  void await() {
-    timer_->start(timeout_, [this] { fail({Code::kDeadlineExceeded, "i/o timeout"}); });
+  void await(Duration timeout) {
+    timer_->start(timeout, [this] { fail({Code::kDeadlineExceeded, "i/o timeout"}); });
   }
 
   void read() {
-    stream_->read_some(reader_.room(), [this](const Result<std::size_t>& size) {
+    stream_->read_some(large_ ? large_->room() : reader_.room(), [this](const Result<std::size_t>& size) {
       if (!size.ok()) return fail(size.status());
       if (*size == 0) return fail({Code::kUnavailable, "EOF"});
+      if (large_) return decode(*size);
       reader_.filled(*size);
       Result<std::optional<std::string>> message = reader_.next();
-      if (!message.ok()) return fail({Code::kUnavailable, message.status().message()});
-      if (!*message) return read();
-      take_answer(**std::move(message));
+      if (message.ok() && *message) return take_message(**std::move(message));
+      // The decoder tells a malformed message from one that is too long.
+      message.ok() && reader_.size() < kReplyPieceBytes ? read() : begin_large();
     });
   }
 
-  void take_answer(std::string message) {
+  void begin_large() {
+    LargeReply how = on_large_();
+    await(how.timeout);
+    large_.emplace(how.replies, std::move(how.format), reader_.take_all());
+    decode(0);
+  }
+
+  void decode(std::size_t size) {
+    large_->add(size, [this](const Result<bool>& complete) {
+      if (!complete.ok()) return fail(complete.status());
+      if (!*complete) return read();
+      ResponseHead head = std::move(large_->decoder().head());
+      const bool has_trailing_bytes = large_->decoder().has_trailing_bytes();
+      DecodedReply reply = large_->take_reply();
+      large_.reset();
+      take_answer(std::move(head), std::move(reply), has_trailing_bytes);
+    });
+  }
+
+  void take_message(std::string message) {
     ResponseHead head;
     std::string_view reply = message;
     if (Status status = take(reply, head); !status.ok()) return fail({Code::kUnavailable, status.message()});
+    message.erase(0, message.size() - reply.size());
+    take_answer(std::move(head), std::move(message), reader_.size() > 0);
+  }
+
+  void take_answer(ResponseHead head, DecodedReply reply, bool has_trailing_bytes) {
     Ending ending{std::string(), true, true, head.index};
     ending.leader = std::move(head.leader);
     // After a failure the server may have closed the stream.
-    const bool is_clean = head.error.empty() && reader_.size() == 0 && connection_ == owner_.connections_;
-    if (head.error.empty()) {
-      message.erase(0, message.size() - reply.size());
-      ending.reply = std::move(message);
+    const bool is_clean = head.error.empty() && !has_trailing_bytes && connection_ == owner_.connections_;
+    if (!std::holds_alternative<std::string>(reply)) {
+      ending.decoded = std::move(reply);
+    } else if (head.error.empty()) {
+      ending.reply = std::get<std::string>(std::move(reply));
     } else {
       // Of others than ours the text alone says what it is about; see code_of_failure().
       ending.reply = Status(head.code == Code::kOk ? Code::kInternal : head.code, std::move(head.error));
@@ -85,7 +112,7 @@ class ServerConnection::Call final : public Ticket {
     }
     if (is_clean && head.again != 0) {
       ending.again = head.again;
-      await();
+      await(timeout_);
       read();
       return Done(done_)(std::move(ending));  // a copy, as it may destroy this
     }
@@ -112,8 +139,10 @@ class ServerConnection::Call final : public Ticket {
   ServerConnection& owner_;
   const std::list<Call*>::iterator at_;
   const std::string request_;
-  MessageReader reader_;
+  MessageReader reader_{kMaxWholeReplyBytes};
+  std::optional<LargeReplies::Reception> large_;
   const Duration timeout_;
+  const OnLargeReply on_large_;
   Done done_;
   const std::unique_ptr<env::Timer> timer_;
   std::unique_ptr<env::Stream> stream_;  ///< null: there is no connection yet
@@ -127,13 +156,16 @@ ServerConnection::~ServerConnection() = default;
 
 std::unique_ptr<ServerConnection::Ticket> ServerConnection::call(RequestHead head,
                                                                  const std::string& arguments,
-                                                                 Duration timeout, Done done) {
+                                                                 Duration timeout, OnLargeReply on_large,
+                                                                 Done done) {
   head.number = ++last_number_;
   head.wants_details = true;
+  head.max_reply_bytes = limits_.max_reply_bytes;
   std::string request;
   append(request, head);
   request += arguments;
-  auto call = std::make_unique<Call>(*this, last_number_, std::move(request), timeout, std::move(done));
+  auto call = std::make_unique<Call>(*this, last_number_, std::move(request), timeout, std::move(on_large),
+                                     std::move(done));
   idle_->cancel();
   if (mux_ && !call->begin(*mux_)) mux_.reset();
   if (!mux_ && !dialing_) dial();

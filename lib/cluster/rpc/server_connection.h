@@ -6,6 +6,7 @@
 #include <functional>
 #include <list>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -13,6 +14,7 @@
 #include <discovery/status.h>
 #include <discovery/types.h>
 
+#include "lib/cluster/rpc/large_replies.h"
 #include "lib/cluster/rpc/message.h"
 #include "lib/cluster/rpc/mux.h"
 #include "lib/foundation/base/lifetime.h"
@@ -22,14 +24,15 @@ namespace discovery::rpc {
 
 /// How a call ended.
 struct Ending {
-  Result<std::string> reply;  ///< as it came; or why there is none
-  bool sent = false;          ///< the server may have got it
-  bool answered = false;      ///< the server has answered, if only that it failed
-  Index index = 0;            ///< ResponseHead::index
-  bool has_code = false;      ///< the failure's code is the server's; else it has sent but a text
-  Index again = 0;            ///< ResponseHead::again: the call goes on, and will end once more
-  std::string leader{};       ///< ResponseHead::leader
-  Meta meta{};                ///< of a gRPC response
+  Result<std::string> reply;              ///< as it came; or why there is none
+  bool sent = false;                      ///< the server may have got it
+  bool answered = false;                  ///< the server has answered, if only that it failed
+  Index index = 0;                        ///< ResponseHead::index
+  bool has_code = false;                  ///< the failure's code is the server's; else it has sent but a text
+  Index again = 0;                        ///< ResponseHead::again: the call goes on, and will end once more
+  std::string leader{};                   ///< ResponseHead::leader
+  Meta meta{};                            ///< of a gRPC response
+  std::optional<DecodedReply> decoded{};  ///< a large reply, in place of the bytes in `reply`
 };
 
 /// Calls to one server, each on a stream that it has to itself meanwhile, of one connection, which is opened
@@ -43,8 +46,17 @@ class ServerConnection {
   using Dial = std::function<void(const std::string& address, Opened done)>;
   using Done = std::function<void(Ending)>;
 
+  /// How to go on with a response that has outgrown kReplyPieceBytes.
+  struct LargeReply {
+    LargeReplies& replies;
+    ReplyDecoder::Format format;
+    Duration timeout;  ///< from now on, in place of the call's
+  };
+  using OnLargeReply = std::function<LargeReply()>;
+
   struct Limits {
-    std::size_t max_reply_bytes = std::size_t{64} << 20;
+    /// Of a list of rows. Other replies are also limited to kMaxWholeReplyBytes.
+    std::size_t max_reply_bytes = std::size_t{256} << 20;
     Duration idle = std::chrono::seconds(127);
   };
 
@@ -60,10 +72,10 @@ class ServerConnection {
   ServerConnection& operator=(const ServerConnection&) = delete;
 
   /// Calls a method, under a number of its own. `done` comes from the loop, never inside this call. Failures
-  /// are kUnavailable and kDeadlineExceeded, or what the server says. `timeout` is for each answer; see
-  /// RequestHead::repeats.
+  /// are kUnavailable, kDeadlineExceeded, kResourceExhausted (reply too large), or what the server says.
+  /// `timeout` is for each answer; see RequestHead::repeats.
   [[nodiscard]] std::unique_ptr<Ticket> call(RequestHead head, const std::string& arguments, Duration timeout,
-                                             Done done);
+                                             OnLargeReply on_large, Done done);
   /// How many calls are under way.
   std::size_t calls() const noexcept { return calls_.size(); }
 

@@ -519,7 +519,8 @@ Async<acl::Uses> RemoteCalls::learn(Duration duration, bool alone, Call call) {
 
 Async<model::SavedState> RemoteCalls::save_state(Call call, bool stale) {
   if (client_.server().empty()) return nobody();
-  return fetch_snapshot(env_, client_.options().dial, client_.server(), complete(std::move(call)), stale);
+  return fetch_snapshot(env_, client_.options().dial, client_.server(), complete(std::move(call)), stale,
+                        client_.snapshot_verifiers());
 }
 
 Async<Unit> RemoteCalls::restore_state(model::IncomingArchive archive, Call call) {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <new>
 #include <optional>
 #include <stop_token>
 #include <string>
@@ -9,6 +10,7 @@
 #include <utility>
 
 #include "lib/cluster/rpc/methods.h"
+#include "lib/cluster/rpc/reply_encoder.h"
 #include "lib/cluster/rpc/server_methods.h"
 #include "lib/foundation/codec/msgpack.h"
 
@@ -17,9 +19,10 @@ namespace {
 
 /// What may come ahead of its turn; then the caller has to wait.
 constexpr std::size_t kMostAhead = std::size_t{64} << 10;
-/// Longer answers are written by a worker.
-constexpr std::size_t kLongAnswer = 512;
-constexpr std::size_t kMaxWriters = 64;
+/// Each stream has at most one piece in the making.
+constexpr std::size_t kMaxWriters = std::size_t{1} << 20;
+/// A reply that holds more memory is refused if it would fill over half of Options::max_outgoing_bytes.
+constexpr std::size_t kMaxHeldUnchecked = std::size_t{16} << 20;
 
 /// Longer than that of callers, whose own pings then do for both.
 constexpr Duration kPingInterval = std::chrono::seconds(45);
@@ -39,6 +42,16 @@ Status unknown_method(std::string_view name) {
   const bool known = knows_service(service);
   return {Code::kNotFound,
           std::string(known ? "rpc: can't find method " : "rpc: can't find service ") + std::string(name)};
+}
+
+/// Many arguments are parsed as log entries, whose errors are worded for a damaged log.
+Status bad_arguments(const Status& failure) {
+  constexpr std::string_view kLogPrefix = "damaged log entry: ";
+  std::string why = failure.message();
+  if (why.starts_with(kLogPrefix)) why.replace(0, kLogPrefix.size(), "invalid RPC request: ");
+  if (why.find("a list that is too long") != std::string::npos)
+    why += " (an RPC request is limited to " + std::to_string(kMostElements) + " elements per list)";
+  return {failure.code(), why};
 }
 
 /// The arguments of Session.Renew.
@@ -84,6 +97,7 @@ class Service::Caller : public std::enable_shared_from_this<Caller> {
     stop_.request_stop();
     service_.incoming_->remove(std::exchange(incoming_, 0));
     service_.outgoing_.remove(std::exchange(outgoing_, 0));
+    drop_encoder();
     service_.callers_.erase(number_);
   }
 
@@ -124,7 +138,7 @@ class Service::Caller : public std::enable_shared_from_this<Caller> {
 
   void ask(const QueryMethod& method, std::string_view arguments) {
     Result<Question> question = method.read_arguments(arguments);
-    if (!question.ok()) return fail(question.status(), Then::kClose);
+    if (!question.ok()) return fail(bad_arguments(question.status()), Then::kClose);
     model::Read& read = question->read;
     read.wait = std::min(read.wait, service_.options_.max_wait);
     Showing showing = std::move(question->showing);
@@ -157,28 +171,25 @@ class Service::Caller : public std::enable_shared_from_this<Caller> {
           if (!answered.ok()) return self->fail(answered.status());
           if (!method->missing.empty() && model::value_rows(answered->value()) == 0)
             return self->fail({Code::kNotFound, std::string(method->missing)});
-          if (has_token || !answered->shared->filtered()) return self->show(*method, *answered, showing);
           // Strangers are not told that there is more, and Consul's agents pass on what they are told.
-          model::Answer masked = *answered;
-          masked.shared = std::make_shared<const model::SharedAnswer>(answered->value());
-          self->show(*method, masked, showing);
+          self->show(*method, *answered, showing, /*reports_filtering=*/has_token);
         });
   }
 
-  void show(const QueryMethod& method, const model::Answer& answered, const Showing& showing) {
+  void show(const QueryMethod& method, model::Answer answered, const Showing& showing,
+            bool reports_filtering) {
     const Index index = answered.meta.index;
     const bool goes_on = again_ != 0 && index > again_ && service_.env_.clock().monotonic() - asked_ >= kCalm;
     const Index again = goes_on ? index : 0;
-    if (model::value_rows(answered.value()) > kLongAnswer) {
-      const auto reply = std::make_shared<std::string>();
-      const Status begun = service_.workers_->run(
-          [reply, method = &method, answered, showing] { method->write_reply(*reply, answered, showing); },
-          [weak = weak_from_this(), reply, again] {
-            const auto self = weak.lock();
-            if (self && !self->ended_) self->answer({.again = again}, std::move(*reply));
-          });
-      if (begun.ok()) return;
+    if (is_large_reply(*answered.shared)) {
+      const auto write = [method = &method, showing](std::string& out, const model::Answer& shown) {
+        method->write_reply(out, shown, showing);
+      };
+      return answer_large({.again = again},
+                          {std::move(answered), write, method.list, method.summarises, reports_filtering});
     }
+    if (!reports_filtering && answered.shared->filtered())
+      answered.shared = std::make_shared<const model::SharedAnswer>(answered.value());
     std::string reply;
     method.write_reply(reply, answered, showing);
     answer({.again = again}, std::move(reply));
@@ -186,7 +197,7 @@ class Service::Caller : public std::enable_shared_from_this<Caller> {
 
   void change(const ChangeMethod& method, std::string_view arguments) {
     Result<Change> wanted = method.read_arguments(arguments);
-    if (!wanted.ok()) return fail(wanted.status(), Then::kClose);
+    if (!wanted.ok()) return fail(bad_arguments(wanted.status()), Then::kClose);
     std::string().swap(message_);
     const Losing losing = losing_of(wanted->command);
     service_.backend_.apply(std::move(wanted->command), std::move(wanted->call))
@@ -199,10 +210,71 @@ class Service::Caller : public std::enable_shared_from_this<Caller> {
             if (!refused) return self->fail(failure);
             return self->fail({failure.code(), std::string(method->refusal) + failure.message()});
           }
-          std::string reply;
-          method->write_reply(reply, *outcome, losing);
-          self->answer({.index = outcome->index}, std::move(reply));
+          self->show(*method, *outcome, losing);
         });
+  }
+
+  void show(const ChangeMethod& method, const model::Outcome& outcome, Losing losing) {
+    if (outcome.details && is_large_reply(*outcome.details)) {
+      const auto write = [method = &method, outcome, losing](std::string& out, const model::Answer&) {
+        method->write_reply(out, outcome, losing);
+      };
+      return answer_large({.index = outcome.index}, {{{}, outcome.details}, write, method.list},
+                          /*wrote=*/true);
+    }
+    std::string reply;
+    method.write_reply(reply, outcome, losing);
+    answer({.index = outcome.index}, std::move(reply));
+  }
+
+  /// The head is sent with the first piece, so that a refusal can take its place.
+  void answer_large(ResponseHead head, ReplyEncoder::Source source, bool wrote = false) {
+    // Consul's agents have no limit, and ours before 0.3 do not state theirs.
+    source.max_list_bytes = head_.max_reply_bytes > 0 ? head_.max_reply_bytes
+                            : head_.wants_details     ? kMaxWholeReplyBytes
+                                                      : 0;
+    encoder_ = std::make_shared<ReplyEncoder>(std::move(source));
+    encode([this, head = std::move(head), wrote](Result<std::string> piece) mutable {
+      const Status refusal = piece.ok() ? hold(encoder_->held_bytes()) : piece.status();
+      if (refusal.ok()) return answer(std::move(head), *std::move(piece));
+      drop_encoder();
+      if (!wrote) return fail(refusal);
+      fail({Code::kUnknownOutcome, "the write was committed, but " + refusal.message()});
+    });
+  }
+
+  /// `next` is not called once the stream has ended.
+  void encode(UniqueFunction<void(Result<std::string>)> next) {
+    struct Job {
+      Result<std::string> piece;
+      UniqueFunction<void(Result<std::string>)> next;
+    };
+    const auto job = std::make_shared<Job>(Job{std::string(), std::move(next)});
+    const Status begun =
+        service_.workers_->run([&piece = job->piece, encoder = encoder_] { piece = encoder->next(); },
+                               [job, weak = weak_from_this()] {
+                                 const auto self = weak.lock();
+                                 if (self && !self->ended_) job->next(std::move(job->piece));
+                               });
+    if (!begun.ok()) job->next(begun);
+  }
+
+  /// Counts the memory that a large reply holds until its last piece.
+  Status hold(std::size_t bytes) {
+    const std::size_t limit = service_.options_.max_outgoing_bytes / 2;
+    if (bytes > kMaxHeldUnchecked && service_.outgoing_.bytes() + bytes > limit) {
+      return {Code::kResourceExhausted, "the large RPC responses in progress exceed the server's limit of " +
+                                            std::to_string(limit >> 20) + " MiB: try again later"};
+    }
+    held_ = bytes;
+    (void)service_.outgoing_.add(held_);  // send() checks the sum
+    return {};
+  }
+
+  /// A worker frees what an unfinished reply holds.
+  void drop_encoder() {
+    service_.outgoing_.remove(std::exchange(held_, 0));
+    if (encoder_) (void)service_.workers_->run([freed = std::move(encoder_)] {}, nullptr);
   }
 
   void renew_session(std::string_view arguments) {
@@ -250,6 +322,11 @@ class Service::Caller : public std::enable_shared_from_this<Caller> {
     }
     message_.clear();
     append(message_, head);
+    send(std::move(reply), then);
+  }
+
+  /// Sends `message_` and a reply, or a piece of one.
+  void send(std::string reply, Then then) try {
     reply_ = std::move(reply);
     outgoing_ = reply_.size();
     if (!service_.outgoing_.add(outgoing_)) return end();
@@ -260,6 +337,12 @@ class Service::Caller : public std::enable_shared_from_this<Caller> {
       service_.outgoing_.remove(std::exchange(outgoing_, 0));
       std::string().swap(message_);
       std::string().swap(reply_);
+      if (encoder_ && !encoder_->done()) {
+        return encode(
+            [this](Result<std::string> piece) { piece.ok() ? send(*std::move(piece), Then::kGoOn) : end(); });
+      }
+      encoder_.reset();
+      service_.outgoing_.remove(std::exchange(held_, 0));
       if (again_ != 0) return dispatch(arguments_);
       busy_ = false;
       if (then == Then::kClose) {
@@ -271,6 +354,8 @@ class Service::Caller : public std::enable_shared_from_this<Caller> {
       waits_ = busy_ && reader_.size() > kMostAhead;
       if (!waits_) read();
     });
+  } catch (const std::bad_alloc&) {  // a multiplexed stream copies what it sends
+    end();
   }
 
   Service& service_;
@@ -279,6 +364,7 @@ class Service::Caller : public std::enable_shared_from_this<Caller> {
   RequestHead head_;
   std::string message_;  ///< the call, then the head of its answer
   std::string reply_;
+  std::shared_ptr<ReplyEncoder> encoder_;  ///< of a large reply in progress
   /// \name Of a query that repeats
   /// @{
   std::string arguments_;
@@ -287,6 +373,7 @@ class Service::Caller : public std::enable_shared_from_this<Caller> {
   /// @}
   std::size_t incoming_ = 0;  ///< what counts in the ledgers
   std::size_t outgoing_ = 0;
+  std::size_t held_ = 0;
   std::stop_source stop_{std::nostopstate};
   bool busy_ = false;     ///< a call is under way
   bool waits_ = false;    ///< nothing is read until it is done

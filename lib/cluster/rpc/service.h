@@ -17,6 +17,8 @@ namespace discovery::rpc {
 /// Answers calls of Consul's RPC methods (methods.h) from a Backend: the server's side. On each stream one
 /// call follows the other; who goes away stops what it waits for.
 ///
+/// Large replies are encoded on worker threads, a piece at a time as their callers take them.
+///
 /// Threads: the loop's. Blocks: never.
 class Service {
  public:

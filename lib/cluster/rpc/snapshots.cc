@@ -6,6 +6,7 @@
 #include <string_view>
 #include <utility>
 
+#include "lib/cluster/raft/snapshot.h"
 #include "lib/cluster/raft/wire.h"
 #include "lib/cluster/rpc/port.h"
 #include "lib/foundation/codec/msgpack.h"
@@ -263,6 +264,12 @@ class Transfer : public std::enable_shared_from_this<Transfer> {
         timer_(env.make_timer()),
         timeout_(timeout) {}
 
+  /// For a save. Without `workers` it makes its own.
+  void verify_on(env::Env& env, std::weak_ptr<env::Workers> workers) {
+    if (workers.expired()) workers = own_verifiers_ = env.make_waiting_workers(1);
+    verifiers_ = std::move(workers);
+  }
+
   void begin(const ServerConnection::Dial& dial, const std::string& address) {
     const auto self = shared_from_this();
     limit_time();
@@ -330,7 +337,32 @@ class Transfer : public std::enable_shared_from_this<Transfer> {
 
   void hand_over(bool last) {
     if (Status status = answer_ ? Status() : take_head(); !status.ok()) return end(std::move(status));
-    model::SavedState saved{std::exchange(in_, {}), answer_->index, nullptr, answer_->known_leader};
+    order_ == Order::kSave ? verify(last) : deliver(std::exchange(in_, {}), last);
+  }
+
+  /// The protocol ends an archive by closing the connection, as a server that stops does too.
+  void verify(bool last) {
+    struct Job {
+      std::string piece;
+      Status status{};
+    };
+    const auto workers = verifiers_.lock();
+    if (!workers) return end(Status(Code::kCancelled, "the agent is stopping"));
+    const auto job = std::make_shared<Job>(Job{std::exchange(in_, {})});
+    const Status begun =
+        workers->run([job, last, verifier = verifier_] { job->status = verifier->add(job->piece, last); },
+                     [job, last, weak = weak_from_this()] {
+                       const auto self = weak.lock();  // held by the timer
+                       if (!self || !self->done_) return;
+                       if (job->status.ok()) return self->deliver(std::move(job->piece), last);
+                       self->end(self->lost("the snapshot from the server is incomplete or damaged: " +
+                                            job->status.message()));
+                     });
+    if (!begun.ok()) end(begun);
+  }
+
+  void deliver(std::string piece, bool last) {
+    model::SavedState saved{std::move(piece), answer_->index, nullptr, answer_->known_leader};
     if (last) return end(std::move(saved));
     saved.more = [self = shared_from_this()] { return self->next(); };
     timer_->cancel();
@@ -338,6 +370,7 @@ class Transfer : public std::enable_shared_from_this<Transfer> {
   }
 
   Async<std::string> next() {
+    if (!failure_.ok()) return failure_;
     if (!stream_) return std::string();
     return Async<std::string>::pending([self = shared_from_this()](Async<std::string>::Callback done) {
       self->done_ = [done = std::move(done)](Result<model::SavedState> piece) mutable {
@@ -353,6 +386,7 @@ class Transfer : public std::enable_shared_from_this<Transfer> {
     const auto self = shared_from_this();
     timer_->cancel();
     stream_.reset();
+    failure_ = result.status();
     std::exchange(done_, nullptr)(std::move(result));
   }
 
@@ -364,25 +398,34 @@ class Transfer : public std::enable_shared_from_this<Transfer> {
   Done done_;
   const std::unique_ptr<env::Timer> timer_;
   const Duration timeout_;
+  Status failure_;
+  const std::shared_ptr<raft::ArchiveVerifier> verifier_ = std::make_shared<raft::ArchiveVerifier>();
+  std::shared_ptr<env::Workers> own_verifiers_;
+  std::weak_ptr<env::Workers> verifiers_;
   std::unique_ptr<env::Stream> stream_;
 };
 
 void transfer(env::Env& env, const ServerConnection::Dial& dial, const std::string& address,
-              SnapshotHead head, model::IncomingArchive archive, const Call& call, Transfer::Done done) {
+              SnapshotHead head, model::IncomingArchive archive, const Call& call, Transfer::Done done,
+              std::weak_ptr<env::Workers> verifiers = {}) {
   head.datacenter = call.datacenter;
   head.token = call.token;
   const Duration timeout = call.timeout > Duration::zero() ? call.timeout : kSnapshotTimeout;
-  std::make_shared<Transfer>(env, head, std::move(archive), timeout, std::move(done))->begin(dial, address);
+  const auto begun = std::make_shared<Transfer>(env, head, std::move(archive), timeout, std::move(done));
+  if (head.order == Order::kSave) begun->verify_on(env, std::move(verifiers));
+  begun->begin(dial, address);
 }
 
 }  // namespace
 
 Async<model::SavedState> fetch_snapshot(env::Env& env, const ServerConnection::Dial& dial,
-                                        std::string address, const Call& call, bool stale) {
-  return Async<model::SavedState>::pending(
-      [&env, dial, address = std::move(address), call, stale](auto done) mutable {
-        transfer(env, dial, address, {.stale = stale, .order = Order::kSave}, {}, call, std::move(done));
-      });
+                                        std::string address, const Call& call, bool stale,
+                                        std::weak_ptr<env::Workers> verifiers) {
+  return Async<model::SavedState>::pending([&env, dial, address = std::move(address), call, stale,
+                                            verifiers = std::move(verifiers)](auto done) mutable {
+    transfer(env, dial, address, {.stale = stale, .order = Order::kSave}, {}, call, std::move(done),
+             verifiers);
+  });
 }
 
 Async<Unit> send_snapshot(env::Env& env, const ServerConnection::Dial& dial, std::string address,

@@ -47,10 +47,13 @@ class Snapshots {
   std::map<std::uint64_t, std::shared_ptr<Session>> sessions_;
 };
 
-/// Asks the server at an address for its state, which may be `stale`. Errors: kUnavailable,
+/// Asks the server at an address for its state, which may be `stale`. The archive is verified on its way: an
+/// incomplete or damaged one ends with kUnavailable in place of its last piece. Errors: kUnavailable,
 /// kDeadlineExceeded, and what the server says. `env` outlives the operation.
+/// A transfer that may be abandoned when the agent stops needs `verifiers` that end before `env`.
 Async<model::SavedState> fetch_snapshot(env::Env& env, const ServerConnection::Dial& dial,
-                                        std::string address, const Call& call, bool stale = false);
+                                        std::string address, const Call& call, bool stale = false,
+                                        std::weak_ptr<env::Workers> verifiers = {});
 /// Gives it another state. kUnknownOutcome: it may have taken it.
 Async<Unit> send_snapshot(env::Env& env, const ServerConnection::Dial& dial, std::string address,
                           model::IncomingArchive archive, const Call& call);

@@ -5,6 +5,8 @@
 #include <catch2/catch.hpp>
 
 #include "lib/cluster/rpc/grpc.h"
+#include "lib/cluster/rpc/health_events.h"
+#include "lib/cluster/rpc/reply_encoder.h"
 #include "lib/foundation/codec/protobuf.h"
 #include "lib/model/catalog/protobuf_records.h"
 #include "lib/net/http2/client.h"
@@ -134,6 +136,39 @@ TEST_CASE("A subscription of a real agent sees instances come, change and go", "
   REQUIRE(seen().size() == before + 2);
   CHECK(seen().back().health.gone == 1);
   CHECK(calls.subscriptions.subscribers() == 1);
+}
+
+TEST_CASE("A large service is sent in pieces, and too many changes need a new snapshot",
+          "[rpc][subscriptions]") {
+  Calls calls;
+  const model::Answer none = *calls.world.ask(server::health("web"));
+  for (int i = 0; i < 50; ++i)
+    REQUIRE(calls.world.add("n" + std::to_string(i), "web", {std::string(100'000, 't')}).ok());
+  const model::Answer all = *calls.world.ask(server::health("web"));
+  HealthEvents snapshot(std::nullopt, all, /*resumes=*/false);
+  CHECK(snapshot.is_large());
+  std::string sent;
+  while (!snapshot.done()) {
+    const std::string piece = *snapshot.next();
+    CHECK(piece.size() < 2 * kReplyPieceBytes);
+    sent += piece;
+  }
+  REQUIRE(events_in(sent).size() == 51);
+  CHECK(events_in(sent).back().end_of_snapshot == 1);
+  CHECK(HealthEvents(none, all, false).next().status().code() == Code::kResourceExhausted);
+  CHECK(HealthEvents(all, all, false).next()->empty());
+}
+
+TEST_CASE("A subscriber sees a change that follows a large instance", "[rpc][subscriptions]") {
+  Calls calls;
+  REQUIRE(calls.world.add("n1", "consul", model::Tags(20'000, "t")).ok());
+  REQUIRE(is_large_reply(*calls.world.ask(server::health("consul"))->shared));
+  const Raw agent(calls, capture("grpc/subscribe/client", "frame"));
+  const std::size_t before = events_in(data_of(agent.received)).size();
+  REQUIRE(before >= 3);
+  REQUIRE(calls.world.add("n2", "consul").ok());
+  calls.world.simulation.run_for(1s);
+  CHECK(events_in(data_of(agent.received)).size() == before + 1);
 }
 
 TEST_CASE("What a real server sends its subscribers is read by the same lists", "[rpc][subscriptions]") {

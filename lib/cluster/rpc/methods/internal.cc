@@ -121,6 +121,16 @@ Result<Question> read_node_dump(std::string_view bytes) {
 /// A reply with separate lists of local and imported rows.
 template <Name kLocal, Name kImported, class Query, class List, class Form>
 struct SplitRows {
+  /// Imported rows come last.
+  static bool write_frame(std::string& before, std::string& after, const model::Answer& answer,
+                          bool filtered) {
+    const auto& rows = std::get<List>(answer.value());
+    return (rows.empty() || rows.back().node->peer.empty()) &&
+           kRowList<kLocal, List>.write_frame(before, after, answer, filtered);
+  }
+  static constexpr ListReply kList{kLocal.view(), write_frame, kRowList<kLocal, List>.write_row,
+                                   kRowList<kLocal, List>.append};
+
   static void write(std::string& out, const model::Answer& answer, const Showing& showing) {
     const auto& rows = std::get<List>(answer.value());
     const auto imported = std::partition_point(rows.begin(), rows.end(),
@@ -498,13 +508,34 @@ constexpr QueryMethod upstreams(std::string_view name) {
 }
 
 constexpr QueryMethod kInternalQueries[] = {
-    {"Internal.NodeDump", kIndexOf<model::ListNodeDetails, model::Query>, names_no_node, read_node_dump,
-     write_node_dump, &NodeDumpRows::write, &NodeDumpRows::read},
+    {"Internal.NodeDump",
+     kIndexOf<model::ListNodeDetails, model::Query>,
+     names_no_node,
+     read_node_dump,
+     write_node_dump,
+     &NodeDumpRows::write,
+     &NodeDumpRows::read,
+     {},
+     &NodeDumpRows::kList},
     question<model::ListNodeDetails, DumpRows>("Internal.NodeInfo"),
-    {"Internal.ServiceDump", kIndexOf<model::ListServiceHealth, model::Query>, asks_for_all, read_dump,
-     write_service_dump, &ServiceDumpRows::write, &ServiceDumpRows::read},
-    {"Internal.ServiceGateways", kIndexOf<model::ListServiceHealth, model::Query>, never, read_gateway_search,
-     write_question<model::ListServiceHealth>, &HealthRows::write, &HealthRows::read},
+    {"Internal.ServiceDump",
+     kIndexOf<model::ListServiceHealth, model::Query>,
+     asks_for_all,
+     read_dump,
+     write_service_dump,
+     &ServiceDumpRows::write,
+     &ServiceDumpRows::read,
+     {},
+     &ServiceDumpRows::kList},
+    {"Internal.ServiceGateways",
+     kIndexOf<model::ListServiceHealth, model::Query>,
+     never,
+     read_gateway_search,
+     write_question<model::ListServiceHealth>,
+     &HealthRows::write,
+     &HealthRows::read,
+     {},
+     HealthRows::list()},
     question<model::ListNodeDetails, ShownOnly<CatalogOverview>>("Internal.CatalogOverview", never),
     question<model::ListGatewayInstances, GatewayDump>("Internal.GatewayServiceDump"),
     {"Internal.ServiceTopology", kIndexOf<model::GetTopology, model::Query>, nullptr, read_topology,

@@ -58,22 +58,45 @@ struct TxnRowWriter {
   void operator()(const model::CheckPtr& check) const { writer.field("Check", *check); }
 };
 
+void write_result(MsgpackWriter& writer, const model::TxnRow& row) {
+  writer.map(1);
+  std::visit(TxnRowWriter{writer}, row);
+}
+
 void write_results(MsgpackWriter& writer, const model::TxnResults& results) {
   writer.raw("Results");
   if (!results.errors.empty()) {
     writer.null();
   } else {
     writer.array(results.rows.size());
-    for (const model::TxnRow& row : results.rows) {
-      writer.map(1);
-      std::visit(TxnRowWriter{writer}, row);
-    }
+    for (const model::TxnRow& row : results.rows) write_result(writer, row);
   }
   writer.raw("Errors");
   if (results.errors.empty()) return writer.null();
   writer.array(results.errors.size());
   for (const model::TxnError& error : results.errors) writer.value(TxnErrorForm{error.operation, error.what});
 }
+
+template <bool kHasMeta>
+constexpr ListReply kResultList{
+    "Results",
+    [](std::string& before, std::string& after, const model::Answer& answer, bool filtered) {
+      writer_of(before).map(2 + (kHasMeta ? kMetaMembers : 0));
+      writer_of(before).raw("Results");
+      MsgpackWriter writer = writer_of(after);
+      writer.raw("Errors");
+      writer.null();
+      if (kHasMeta) write_meta(writer, answer.meta, filtered);
+      return std::get<model::TxnResults>(answer.value()).errors.empty();
+    },
+    [](std::string& out, const model::Value& value, std::size_t row) {
+      MsgpackWriter writer = writer_of(out);
+      write_result(writer, std::get<model::TxnResults>(value).rows[row]);
+    },
+    [](model::Value& all, model::Value& more) {
+      move_rows(std::get<model::TxnResults>(all).rows, std::get<model::TxnResults>(more).rows);
+      move_rows(std::get<model::TxnResults>(all).errors, std::get<model::TxnResults>(more).errors);
+    }};
 
 struct TxnReply {
   static void write(std::string& out, const model::Answer& answer, const Showing&) {
@@ -100,6 +123,8 @@ struct TxnReply {
 
 /// The results of a transaction, or its errors.
 struct TxnDone {
+  static constexpr const ListReply* list() { return &kResultList<false>; }
+
   static void write(std::string& out, const model::Outcome& outcome, Losing) {
     const auto* results =
         outcome.details ? std::get_if<model::TxnResults>(&outcome.details->value()) : nullptr;
@@ -120,8 +145,15 @@ struct TxnDone {
 };
 
 constexpr QueryMethod kTxnQueries[] = {
-    {"Txn.Read", kIndexOf<model::ReadTxn, model::Query>, nullptr, read_txn, write_txn, &TxnReply::write,
-     &TxnReply::read},
+    {"Txn.Read",
+     kIndexOf<model::ReadTxn, model::Query>,
+     nullptr,
+     read_txn,
+     write_txn,
+     &TxnReply::write,
+     &TxnReply::read,
+     {},
+     &kResultList<true>},
 };
 
 constexpr ChangeMethod kTxnCommands[] = {
