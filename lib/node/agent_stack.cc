@@ -201,7 +201,11 @@ class WholeAgent final : public AgentStack {
                      {api_, state_, server_.get(), server_ ? &admission_ : nullptr,
                       limits_ ? &limits_->limiter : nullptr}}),
         gauges_(env, metrics_, server_.get(), [this] { return front_ends_.http_counters(); }),
-        backups_(env, control_, config_.snapshot_dir, config_.datacenter),
+        backups_(env, metrics_,
+                 {config_.snapshot_dir, config_.datacenter, config_.node_name,
+                  [this](bool stale) {
+                    return server_ ? server_->save_state({}, stale) : control_.save_state({}, stale);
+                  }}),
         watches_(env, api_, *events_, agent_options_.checker.tls, agent_options_.checker.tls_unverified,
                  config_.proxies),
         listeners_({env, config_, tls_, metrics_, backend(), front_ends_, host_.dns_over_udp,

@@ -1,5 +1,7 @@
 #pragma once
 
+#include <atomic>
+#include <functional>
 #include <memory>
 #include <string>
 
@@ -8,20 +10,31 @@
 
 #include "lib/foundation/base/lifetime.h"
 #include "lib/foundation/env/env.h"
+#include "lib/foundation/metrics/registry.h"
 #include "lib/model/agent/agent_control.h"
 
 namespace discovery::node {
 
-/// Saves the state to a directory now and then, if it has changed: files that `snapshot restore` takes. Older
-/// ones go. Threads: the loop's.
+/// Saves the state to a directory every hour, if it has changed: files that `snapshot restore` takes. An
+/// older file is deleted only after a new one was read back and verified. Several agents may share the
+/// directory. Threads: the loop's.
 class Backups {
  public:
   static constexpr Duration kInterval = std::chrono::hours(1);
+  static constexpr Duration kRetry = std::chrono::minutes(5);
   static constexpr std::size_t kKept = 30;
 
-  /// Nothing is saved if `directory` is empty. What it is given outlives it.
-  Backups(env::Env& env, model::AgentControl& control, std::string directory, const std::string& datacenter);
-  ~Backups() { lifetime_.end(); }
+  struct Options {
+    std::string directory;  ///< empty: nothing is saved
+    std::string datacenter;
+    std::string node;
+    /// As Server::save_state(). kNotLeader: it cannot confirm that its state is current.
+    std::function<Async<model::SavedState>(bool stale)> save_state;
+  };
+
+  /// The references outlive it.
+  Backups(env::Env& env, metrics::Registry& metrics, Options options);
+  ~Backups();
   Backups(const Backups&) = delete;
   Backups& operator=(const Backups&) = delete;
 
@@ -29,18 +42,24 @@ class Backups {
   Status start();
 
  private:
-  void wait();
-  void save();
   struct Copy;
+
+  void save(bool stale);
   void write(const std::shared_ptr<Copy>& copy);
   Status write_piece(Copy& copy);
+  Status verify(const env::File& file) const;
   void go_on(const std::shared_ptr<Copy>& copy);
+  void succeed();
+  void fail(const Status& why);
 
   env::Env& env_;
-  model::AgentControl& control_;
-  const std::string directory_;
-  const std::string prefix_;
-  Index saved_ = 0;
+  metrics::Registry& metrics_;
+  const Options options_;
+  const std::string prefix_, suffix_;  ///< of file names, around the time
+  Index saved_index_ = 0;
+  std::string saved_path_;
+  metrics::Series* last_success_ = nullptr;
+  std::atomic<bool> stopping_ = false;
   const std::unique_ptr<env::Timer> timer_;
   const std::unique_ptr<env::Workers> disk_;
   base::Lifetime lifetime_;

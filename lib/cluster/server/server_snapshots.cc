@@ -1,6 +1,7 @@
 // Saving a server's state as a snapshot archive.
 
 #include <memory>
+#include <new>
 #include <optional>
 #include <utility>
 
@@ -40,6 +41,7 @@ class Spool {
     std::string piece(most, '\0');
     const Result<std::size_t> size = file_->read(taken_, piece);
     if (!size.ok()) return size.status();
+    if (*size == 0) return Status(Code::kDataLoss, "the snapshot's temporary file ends early");
     piece.resize(*size);
     taken_ += *size;
     return piece;
@@ -73,22 +75,29 @@ Async<model::SavedState> Server::archive_state() {
   for (std::string& address : log_->peer_addresses())
     meta.servers.push_back({0, options_.node.id.str(), std::move(address)});
   const std::string path = temporary_path();
-  const raft::WriteState write = [image = std::make_shared<state::Image>(machine_.store().snapshot())](
-                                     const raft::StateSink& sink) { return image->write(sink); };
+  // The destructor ends the lifetime before it waits for this job, so the job may poll the token.
+  const raft::WriteState write = [image = std::make_shared<state::Image>(machine_.store().snapshot()),
+                                  life = lifetime_.token()](const raft::StateSink& sink) {
+    return image->write([&](std::string_view piece) { return !life.expired() && sink(piece); });
+  };
   struct Made {
     std::string first;
     std::shared_ptr<Spool> rest;  ///< null: there is no more
   };
-  auto make = [this, meta, path, write, now = env_.clock().wall()]() -> Result<Made> {
-    if (!path.empty()) {
-      const auto spool = std::make_shared<Spool>();
-      if (Result<std::string> first = spool->fill(env_.files(), path, meta, now, write); first.ok())
-        return Made{*std::move(first), spool->empty() ? nullptr : spool};
+  auto make = [&files = env_.files(), meta, path, write, now = env_.clock().wall()]() -> Result<Made> {
+    try {
+      if (!path.empty()) {
+        const auto spool = std::make_shared<Spool>();
+        if (Result<std::string> first = spool->fill(files, path, meta, now, write); first.ok())
+          return Made{*std::move(first), spool->empty() ? nullptr : spool};
+      }
+      // Also where the disk is full or broken: then a backup is wanted most.
+      Result<std::string> whole = raft::make_archive(meta, now, write);
+      if (!whole.ok()) return whole.status();
+      return Made{*std::move(whole), nullptr};
+    } catch (const std::bad_alloc&) {
+      return Status(Code::kResourceExhausted, "not enough disk space or memory to save the snapshot");
     }
-    // Also where the disk is full or broken: then a backup is wanted most.
-    Result<std::string> whole = raft::make_archive(meta, now, write);
-    if (!whole.ok()) return whole.status();
-    return Made{*std::move(whole), nullptr};
   };
   return base::and_then<model::SavedState>(
       env::computed_by<Made>(*archivist_, std::move(make)),
@@ -98,7 +107,7 @@ Async<model::SavedState> Server::archive_state() {
           const std::shared_ptr<HeldSpool> held(new HeldSpool{std::move(made.rest), archive_enders_});
           saved.more = [this, held] {
             return env::computed_by<std::string>(*archive_readers_,
-                                            [spool = held->spool] { return spool->next(); });
+                                                 [spool = held->spool] { return spool->next(); });
           };
         }
         return saved;
