@@ -1,0 +1,253 @@
+"""Agents that can be harmed, and the faults of a run. Each fault undoes itself before it returns."""
+
+import contextlib
+import os
+import pathlib
+import shutil
+import signal
+import struct
+import subprocess
+import threading
+import time
+
+from sandbox import SERVERS, call, healthy_leader, wait_for
+from workload import KEYS, Client
+
+E2E = pathlib.Path(__file__).resolve().parent.parent / "e2e"
+CLIENT_AGENT = "127.0.0.21"
+FIRST_USER = 61000
+
+
+class Agent:
+    """Runs as a user of its own, so that routing rules can tell its packets from the others'."""
+
+    def __init__(self, number, address):
+        self.name, self.address, self.user = f"agent{number}", address, FIRST_USER + number
+        self.multiplier = 1
+        self.process = None
+        os.mkdir(self.name)
+        os.chown(self.name, self.user, self.user)
+        self.set_disk("")
+        pathlib.Path(f"{self.name}.clock").write_bytes(bytes(8))
+
+    def start(self):
+        flags = [f"-node={self.name}", f"-data-dir={self.name}", f"-bind={self.address}", f"-client={self.address}",
+                 "-retry-interval=1s", *(f"-retry-join={peer}" for peer in SERVERS)]
+        if self.address in SERVERS:
+            flags += ["-server", "-bootstrap-expect=3", f"-hcl=performance {{ raft_multiplier = {self.multiplier} }}",
+                      '-hcl=autopilot { server_stabilization_time = "1s" }']
+        shims = {"LD_PRELOAD": "./disk_shim.so ./clock_shim.so", "DISK_SHIM": f"{self.name}.disk",
+                 "CLOCK_SHIM": f"{self.name}.clock"}
+        with open(f"{self.name}.log", "ab") as log:
+            self.process = subprocess.Popen(["./discoveryd", "agent", *flags], stdout=log, stderr=log, env=shims,
+                                            user=self.user, group=self.user, extra_groups=[])
+
+    def require_running(self):
+        assert self.process.poll() is None, f"{self.name} exited by itself with status {self.process.returncode}"
+
+    def stop(self, how=signal.SIGKILL):
+        self.require_running()
+        self.process.send_signal(how)
+        self.process.wait(60)
+
+    def set_disk(self, behaviour):
+        pathlib.Path(f"{self.name}.disk").write_text(behaviour, encoding="ascii")
+
+    def set_clock(self, offset_seconds):
+        with open(f"{self.name}.clock", "r+b") as file:
+            file.write(struct.pack("q", offset_seconds))
+
+
+class Cluster:
+    """Three servers and a client agent in the current directory. Call it only inside the sandbox."""
+
+    def __init__(self, program, history, chance):
+        self.history, self.chance = history, chance
+        os.umask(0o022)
+        os.chmod(".", 0o755)
+        shutil.copy(program, "discoveryd")
+        for source in (E2E / "disk_shim.c", E2E / "clock_shim.c"):
+            subprocess.check_call(["cc", "-shared", "-fPIC", "-O1", "-o", f"{source.stem}.so", source, "-ldl"])
+        # The rule for local addresses comes first by default, and would bypass those of partitioned().
+        subprocess.check_call(["ip", "rule", "add", "priority", "100", "lookup", "local"])
+        subprocess.check_call(["ip", "rule", "delete", "priority", "0"])
+        self.agents = [Agent(number, address) for number, address in enumerate((*SERVERS, CLIENT_AGENT))]
+        self.servers = self.agents[:3]
+        self.backups = []
+        for agent in self.agents:
+            agent.start()
+
+    def leader(self):
+        """Waits for a healthy cluster."""
+        for agent in self.agents:
+            agent.require_running()
+        address = healthy_leader()
+        return self.servers[SERVERS.index(address)]
+
+    def any_client(self):
+        return Client(self.history, self.chance.choice(self.agents).address)
+
+    def save(self):
+        self.backups.append(wait_for("a backup", lambda: self.any_client().save(), 60))
+
+    def await_writes(self, count, timeout=60):
+        since = self.history.now()
+        wait_for(f"{count} acknowledged writes", lambda: self.history.writes_since(since) >= count, timeout)
+
+    def overwrite_without(self, absent):
+        """Changes every register through another server, as soon as the others have a leader."""
+        client = Client(self.history, self.chance.choice([each for each in self.servers if each is not absent]).address)
+        wait_for("another leader", lambda: (call(client.address, "status/leader") or absent.address + ":").split(":")[0]
+                 != absent.address, 60)
+        for key in KEYS[:-1]:
+            wait_for("a write", lambda key=key: client.put(key), 60)
+
+    def linger(self, most=2.0):
+        time.sleep(self.chance.uniform(0, most))
+
+    @contextlib.contextmanager
+    def partitioned(self, alone):
+        pairs = [pair for other in self.agents if other is not alone for pair in ((alone, other), (other, alone))]
+
+        def rules(verb):
+            lines = (f"rule {verb} priority 10 uidrange {a.user}-{a.user} to {b.address} blackhole\n" for a, b in pairs)
+            subprocess.run(["ip", "-batch", "-"], input="".join(lines), text=True, check=True)
+
+        rules("add")
+        yield
+        rules("delete")
+
+
+@contextlib.contextmanager
+def paused(agent):
+    agent.process.send_signal(signal.SIGSTOP)
+    yield
+    agent.process.send_signal(signal.SIGCONT)
+
+
+@contextlib.contextmanager
+def killed(*agents):
+    for agent in agents:
+        agent.stop()
+    yield
+    for agent in agents:
+        agent.start()
+
+
+def in_background(function, *arguments):
+    thread = threading.Thread(target=function, args=arguments, daemon=True)
+    thread.start()
+    return thread
+
+
+def kill_leader(cluster):
+    leader = cluster.leader()
+    with killed(leader):
+        cluster.overwrite_without(leader)
+        cluster.linger()
+
+
+def kill_several(cluster):
+    with killed(*cluster.chance.sample(cluster.agents, cluster.chance.randint(2, 4))):
+        cluster.linger()
+
+
+def pause_leader(cluster):
+    """Requests wait on open connections while it is paused, and race with the news of its successor."""
+    leader = cluster.leader()
+    *readers, saver = [Client(cluster.history, leader.address) for _ in range(4)]
+    for client in (*readers, saver):
+        client.get("a")
+    with paused(leader):
+        cluster.overwrite_without(leader)
+        waiting = [in_background(client.get, key) for client, key in zip(readers, KEYS, strict=False)]
+        waiting.append(in_background(saver.save))
+        time.sleep(0.05)
+    for thread in waiting:
+        thread.join()
+
+
+def partition_leader(cluster):
+    leader = cluster.leader()
+    with cluster.partitioned(leader):
+        cluster.overwrite_without(leader)
+        cluster.linger()
+
+
+def partition_follower(cluster):
+    leader = cluster.leader()
+    with cluster.partitioned(cluster.chance.choice([each for each in cluster.servers if each is not leader])):
+        time.sleep(1)
+        cluster.linger()
+
+
+def restore(cluster):
+    backup, ahead = cluster.chance.choice(cluster.backups), cluster.chance.choice((0, 100_000))
+    attempts = range(3)  # each failure has an unknown outcome, which doubles the checker's search
+    assert any(cluster.leader() and cluster.any_client().restore(backup, ahead) for _ in attempts), "no restore succeeded"
+
+
+def interrupted_restore(cluster):
+    """The leader is killed or paused during a restore that it may or may not have been able to replicate."""
+    leader, chance = cluster.leader(), cluster.chance
+    client = Client(cluster.history, leader.address)
+    backup, ahead = chance.choice(cluster.backups), chance.choice((0, 1_000_000))
+    interruption = chance.choice((killed, paused))(leader)
+    with cluster.partitioned(leader) if chance.random() < 0.5 else contextlib.nullcontext():
+        restoring = in_background(client.restore, backup, ahead, 3)
+        time.sleep(chance.choice((0.002, 0.01, 0.03, 0.2)))
+        with interruption:
+            cluster.overwrite_without(leader)
+        cluster.linger(1)
+    restoring.join()
+
+
+def full_disk(cluster):
+    leader = cluster.leader()
+    full = cluster.chance.choice(([leader], cluster.chance.sample(cluster.servers, 2)))
+    for server in full:
+        server.set_disk("full")
+    time.sleep(1)
+    cluster.linger(3)
+    for server in full:
+        server.set_disk("")
+
+
+def clock_jump(cluster):
+    """The leader's clock stays wrong through the following faults."""
+    leader = cluster.leader()
+    for server in (cluster.chance.choice(cluster.servers), leader):
+        server.set_clock(cluster.chance.choice((-1, 1)) * cluster.chance.choice((5, 3600, 60 * 86400)))
+        cluster.linger(1)
+
+
+def restart_in_turn(cluster, multipliers):
+    for server, multiplier in zip(cluster.servers, multipliers, strict=True):
+        server.stop(signal.SIGTERM)
+        cluster.linger(1)
+        server.multiplier = multiplier
+        server.start()
+        cluster.leader()
+
+
+def unequal_timeouts(cluster):
+    """A rolling restart makes one server patient. It leads and is cut off; another rolling restart follows."""
+    patient = cluster.chance.choice(cluster.servers)
+    restart_in_turn(cluster, [5 if server is patient else 1 for server in cluster.servers])
+    node_id = call(patient.address, "agent/self")["Config"]["NodeID"]
+
+    def leads():
+        if cluster.leader() is patient:
+            return True
+        Client(cluster.history, patient.address).request("POST", f"operator/raft/transfer-leader?id={node_id}")
+        return False
+
+    wait_for("a leadership transfer", leads, 60)
+    cluster.await_writes(10)
+    partition_leader(cluster)
+    cluster.leader()
+    restart_in_turn(cluster, [cluster.chance.choice((1, 1, 2)) for _ in cluster.servers])
+
+
+FAULTS = (kill_leader, kill_several, pause_leader, pause_leader, partition_leader, partition_follower, restore,
+          interrupted_restore, interrupted_restore, full_disk, clock_jump, unequal_timeouts)

@@ -1,0 +1,227 @@
+"""Clients that record what they ask and see, in the format of model.go."""
+
+import base64
+import gzip
+import hashlib
+import http.client
+import io
+import itertools
+import json
+import random
+import re
+import tarfile
+import threading
+import time
+
+REGISTERS = ("a", "b", "c")
+KEYS = (*REGISTERS, "lock")
+WRITE_TIMEOUT, READ_TIMEOUT = 8, 0.7
+
+
+class History:
+    def __init__(self):
+        self.operations = []
+        self.sessions = {}  # IDs by name
+        self._origin = time.monotonic_ns()
+        self._numbers = itertools.count(1)
+
+    def now(self):
+        return time.monotonic_ns() - self._origin
+
+    def number(self):
+        return next(self._numbers)
+
+    def writes_since(self, moment):
+        recent = itertools.takewhile(lambda op: op["return"] >= moment, reversed(self.operations[:]))
+        return sum(op["call"] >= moment and op["outcome"] == "ok" and "write" in op for op in recent)
+
+
+class Client:
+    """Sends one request at a time to one agent. A stored value is `<KEY=VALUE>`, so it can be found in an archive."""
+
+    def __init__(self, history, address):
+        self.history, self.address = history, address
+        self.number = history.number()
+        self.connection = http.client.HTTPConnection(address, 8500)
+
+    def connect(self):
+        """Returns whether there is a connection. Without one nothing is sent, and nothing recorded."""
+        try:
+            if self.connection.sock is None:
+                self.connection.timeout = READ_TIMEOUT
+                self.connection.connect()
+        except OSError:
+            self.connection.close()
+            return False
+        return True
+
+    def request(self, method, path, body=None, timeout=WRITE_TIMEOUT):
+        """The status and body; the status is 0 without a complete response."""
+        if not self.connect():
+            return 0, b""
+        try:
+            self.connection.sock.settimeout(timeout)
+            self.connection.request(method, f"/v1/{path}", body)
+            response = self.connection.getresponse()
+            return response.status, response.read()
+        except (OSError, http.client.HTTPException):
+            self.connection.close()
+            return 0, b""
+
+    def _record(self, kind, call, outcome, **fields):
+        times = {"call": call, "return": self.history.now()}
+        self.history.operations.append(
+            {"kind": kind, "client": self.number, "agent": self.address, **times, "outcome": outcome, **fields})
+
+    def _seen(self, entry):
+        """An entry's value in the model. One that contradicts its key or its session matches no write."""
+        stored = base64.b64decode(entry["Value"] or "").decode()
+        value = stored.removeprefix(f"<{entry['Key']}=").removesuffix(">")
+        holder = self.history.sessions.get(value.partition("@")[2], "")
+        return value if holder == entry.get("Session", "") else f"{value} held by {entry.get('Session')}"
+
+    def _fresh(self):
+        return str(self.history.number())
+
+    def get(self, key, mode="", kind=None, since=None, timeout=READ_TIMEOUT):
+        """Returns the value and its index, or None. `since` moves the recorded call back."""
+        call = self.history.now() if since is None else since
+        status, body = self.request("GET", f"kv/{key}?{mode}", timeout=timeout)
+        if status not in (200, 404):
+            return None
+        entry = json.loads(body)[0] if status == 200 else None
+        value = self._seen(entry) if entry else ""
+        self._record(kind or mode or "default", call, "ok", read={key: value})
+        return value, entry["ModifyIndex"] if entry else 0
+
+    def watch(self, key, consistent):
+        """A default blocking query may share an answer that is already on its way, but never goes back in time."""
+        began = self.history.now()
+        if first := self.get(key):
+            mode = f"index={first[1]}&wait=500ms" + ("&consistent" if consistent else "")
+            self.get(key, mode, "watch", since=None if consistent else began, timeout=1.5)
+
+    def put(self, key, expected=None):
+        """A check-and-set if `expected` is what get() returned. Returns whether it succeeded."""
+        if not self.connect():
+            return False
+        value, call = self._fresh(), self.history.now()
+        status, body = self.request("PUT", f"kv/{key}" + (f"?cas={expected[1]}" if expected else ""), f"<{key}={value}>")
+        outcome = "unknown" if status != 200 else "ok" if json.loads(body) else "rejected"
+        condition = {"expect": {key: expected[0]}} if expected else {}
+        self._record("cas" if expected else "put", call, outcome, write={key: value}, **condition)
+        return outcome == "ok"
+
+    def cas(self, key):
+        if expected := self.get(key):
+            self.put(key, expected)
+
+    def _txn(self, kind, reads, writes, verb, **fields):
+        if not self.connect():
+            return
+        operations = [{"Verb": "get", "Key": key} for key in reads]
+        for key, value in writes.items():
+            operations.append({**verb, "Key": key, "Value": base64.b64encode(f"<{key}={value}>".encode()).decode()})
+        call = self.history.now()
+        status, body = self.request("PUT", "txn", json.dumps([{"KV": each} for each in operations]),
+                                     WRITE_TIMEOUT if writes else READ_TIMEOUT)
+        if writes:
+            fields["write"] = writes
+        if status == 200:
+            results = json.loads(body)["Results"][:len(reads)]
+            self._record(kind, call, "ok", read={row["KV"]["Key"]: self._seen(row["KV"]) for row in results}, **fields)
+        elif status == 409:
+            self._record(kind, call, "rejected", **fields)
+        elif writes:
+            self._record(kind, call, "unknown", **fields)
+
+    def txn(self, reads, written=()):
+        self._txn("txn" if written else "read-txn", reads, {key: self._fresh() for key in written}, {"Verb": "set"})
+
+    def lock(self, session, acquire):
+        """In a transaction that reads the previous value, which tells the checker who held the lock."""
+        verb = {"Verb": "lock" if acquire else "unlock", "Session": self.history.sessions[session]}
+        kind, value = ("acquire", f"{self._fresh()}@{session}") if acquire else ("release", self._fresh())
+        self._txn(kind, ["lock"], {"lock": value}, verb, **{kind: session})
+
+    def save(self):
+        """A backup is a read of all keys. Returns its files and its values, or None."""
+        call = self.history.now()
+        status, body = self.request("GET", "snapshot")
+        if status != 200:
+            return None
+        with tarfile.open(fileobj=io.BytesIO(body)) as archive:
+            files = {member.name: archive.extractfile(member).read() for member in archive}
+        found = re.findall(rb"<(a|b|c|lock)=([0-9]+(?:@\w+)?)>", files["state.bin"])
+        values = dict.fromkeys(KEYS, "") | {key.decode(): value.decode() for key, value in found}
+        self._record("save", call, "ok", read=values)
+        return files, values
+
+    def restore(self, backup, index_ahead=0, timeout=WRITE_TIMEOUT):
+        """With `index_ahead` the archive is like one from an older cluster. Returns whether it succeeded."""
+        if not self.connect():
+            return False
+        archive = _archive(backup[0], index_ahead)
+        call = self.history.now()
+        status, _ = self.request("PUT", "snapshot", archive, timeout)
+        self._record("restore", call, "ok" if status == 200 else "unknown", write=backup[1])
+        return status == 200
+
+
+def _archive(files, index_ahead):
+    meta = json.loads(files["meta.json"])
+    meta["Index"] += index_ahead
+    contents = {"meta.json": json.dumps(meta).encode(), "state.bin": files["state.bin"]}
+    sums = "".join(f"{hashlib.sha256(content).hexdigest()}  {name}\n" for name, content in contents.items())
+    tar = b""  # without tarfile's padding at the end, which a restore refuses
+    for name, content in {**contents, "SHA256SUMS": sums.encode()}.items():
+        member = tarfile.TarInfo(name)
+        member.size = len(content)
+        tar += member.tobuf(tarfile.USTAR_FORMAT) + content + bytes(-len(content) % tarfile.BLOCKSIZE)
+    return gzip.compress(tar + bytes(2 * tarfile.BLOCKSIZE))
+
+
+def _write(client, chance):
+    key, session = chance.choice(REGISTERS), chance.choice(sorted(client.history.sessions))
+    chance.choice([
+        lambda: client.put(key),
+        lambda: client.cas(key),
+        lambda: client.txn(chance.sample(KEYS, 2), chance.sample(REGISTERS, 2)),
+        lambda: client.lock(session, acquire=True),
+        lambda: client.lock(session, acquire=False),
+    ])()
+
+
+def _read(client, chance):
+    key = chance.choice(KEYS)
+    chance.choice([lambda: client.get(key), lambda: client.get(key, "consistent"), lambda: client.txn(KEYS)])()
+
+
+def _watch(client, chance):
+    client.watch(chance.choice(KEYS), consistent=chance.random() < 0.5)
+
+
+class Workload:
+    """A writer, a reader and a watcher at each address, until stop()."""
+
+    def __init__(self, history, addresses, seed):
+        self.errors = []
+        self._stopping = threading.Event()
+        self._threads = []
+        for number, (address, act) in enumerate(itertools.product(addresses, (_write, _read, _watch))):
+            arguments = (act, Client(history, address), random.Random(f"{seed}/{number}"))
+            self._threads.append(threading.Thread(target=self._work, args=arguments, daemon=True))
+            self._threads[-1].start()
+
+    def _work(self, act, client, chance):
+        try:
+            while not self._stopping.wait(chance.uniform(0, 0.3 if act is _watch else 0.12)):
+                act(client, chance)
+        except Exception as error:
+            self.errors.append(error)
+            raise
+
+    def stop(self):
+        self._stopping.set()
+        for thread in self._threads:
+            thread.join()
