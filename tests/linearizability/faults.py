@@ -10,7 +10,7 @@ import subprocess
 import threading
 import time
 
-from sandbox import SERVERS, call, healthy_leader, wait_for
+from sandbox import SERVERS, call, wait_for
 from workload import KEYS, Client
 
 E2E = pathlib.Path(__file__).resolve().parent.parent / "e2e"
@@ -78,11 +78,19 @@ class Cluster:
             agent.start()
 
     def leader(self):
-        """Waits for a healthy cluster."""
-        for agent in self.agents:
-            agent.require_running()
-        address = healthy_leader()
-        return self.servers[SERVERS.index(address)]
+        """Waits until every server sees all of them as healthy voters."""
+
+        def probe():
+            for agent in self.agents:
+                agent.require_running()
+            for address in SERVERS:
+                members = (call(address, "operator/autopilot/health", timeout=2) or {}).get("Servers", [])
+                if sum(member["Voter"] for member in members) < len(SERVERS):
+                    return None
+            leaders = [member["Address"] for member in members if member["Leader"]]
+            return next((server for server in self.servers if [f"{server.address}:8300"] == leaders), None)
+
+        return wait_for("a healthy cluster", probe, 60)
 
     def any_client(self):
         return Client(self.history, self.chance.choice(self.agents).address)

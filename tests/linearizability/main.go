@@ -102,13 +102,14 @@ func firstStuck(operations []porcupine.Operation, info porcupine.LinearizationIn
 
 func check(history []Operation, timeout time.Duration, htmlPath string) error {
 	operations := prepare(history)
-	result, info := porcupine.CheckOperationsVerbose(model, operations, timeout)
-	switch result {
+	switch porcupine.CheckOperationsTimeout(model, operations, timeout) {
 	case porcupine.Ok:
 		return nil
 	case porcupine.Unknown:
 		return errTimeout
 	}
+	// Far slower, but it reaches the violation early and its partial result is enough.
+	_, info := porcupine.CheckOperationsVerbose(model, operations, timeout/4)
 	err := fmt.Errorf("%w: %s", errViolation, firstStuck(operations, info))
 	if htmlPath != "" {
 		err = errors.Join(err, porcupine.VisualizePath(model, info, htmlPath))
