@@ -20,6 +20,7 @@ from sandbox import SERVERS, call, healthy_leader, run, start_agent, start_serve
 
 CLIENT = "127.0.0.1"
 KEYS, VALUE_BYTES, DATA_LIMIT = 300, 500_000, 512 << 20
+REQUEST_GRACE = 1  # seconds that a stopping agent gives to any request in progress
 
 
 def send(address, path, body=None):
@@ -60,10 +61,10 @@ def stop_during_backup(address, process):
         time.sleep(saving / 20)
     began = time.monotonic()
     process.send_signal(signal.SIGTERM)
-    assert process.wait(60) == 0
+    assert process.wait(60) == 1  # as documented for a server
     stopping = time.monotonic() - began
     print(f"saving took {saving:.2f} s, stopping {stopping:.2f} s")
-    assert not JUDGE_TIMING or stopping < max(saving / 2, 1)
+    assert not JUDGE_TIMING or stopping < REQUEST_GRACE + 0.5 + saving / 4
 
 
 def scenario():

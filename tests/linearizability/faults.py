@@ -21,9 +21,9 @@ FIRST_USER = 61000
 class Agent:
     """Runs as a user of its own, so that routing rules can tell its packets from the others'."""
 
-    def __init__(self, number, address):
+    def __init__(self, number, address, event_loops):
         self.name, self.address, self.user = f"agent{number}", address, FIRST_USER + number
-        self.multiplier = 1
+        self.multiplier, self.event_loops = 1, event_loops
         self.process = None
         os.mkdir(self.name)
         os.chown(self.name, self.user, self.user)
@@ -34,7 +34,8 @@ class Agent:
         flags = [f"-node={self.name}", f"-data-dir={self.name}", f"-bind={self.address}", f"-client={self.address}",
                  "-retry-interval=1s", *(f"-retry-join={peer}" for peer in SERVERS)]
         if self.address in SERVERS:
-            flags += ["-server", "-bootstrap-expect=3", f"-hcl=performance {{ raft_multiplier = {self.multiplier} }}",
+            flags += ["-server", "-bootstrap-expect=3",
+                      f"-hcl=performance {{ raft_multiplier = {self.multiplier} event_loops = {self.event_loops} }}",
                       '-hcl=autopilot { server_stabilization_time = "1s" }']
         shims = {"LD_PRELOAD": "./disk_shim.so ./clock_shim.so", "DISK_SHIM": f"{self.name}.disk",
                  "CLOCK_SHIM": f"{self.name}.clock"}
@@ -71,7 +72,8 @@ class Cluster:
         # The rule for local addresses comes first by default, and would bypass those of partitioned().
         subprocess.check_call(["ip", "rule", "add", "priority", "100", "lookup", "local"])
         subprocess.check_call(["ip", "rule", "delete", "priority", "0"])
-        self.agents = [Agent(number, address) for number, address in enumerate((*SERVERS, CLIENT_AGENT))]
+        self.agents = [Agent(number, address, chance.choice((1, 2)))
+                       for number, address in enumerate((*SERVERS, CLIENT_AGENT))]
         self.servers = self.agents[:3]
         self.backups = []
         for agent in self.agents:
@@ -179,6 +181,7 @@ def partition_leader(cluster):
     leader = cluster.leader()
     with cluster.partitioned(leader):
         cluster.overwrite_without(leader)
+        Client(cluster.history, leader.address).get("a")  # its lease must have ended
         cluster.linger()
 
 
@@ -196,18 +199,27 @@ def restore(cluster):
 
 
 def interrupted_restore(cluster):
-    """The leader is killed or paused during a restore that it may or may not have been able to replicate."""
+    """The leader is killed or paused at some step of a restore."""
     leader, chance = cluster.leader(), cluster.chance
     client = Client(cluster.history, leader.address)
-    backup, ahead = chance.choice(cluster.backups), chance.choice((0, 1_000_000))
-    interruption = chance.choice((killed, paused))(leader)
-    with cluster.partitioned(leader) if chance.random() < 0.5 else contextlib.nullcontext():
-        restoring = in_background(client.restore, backup, ahead, 3)
-        time.sleep(chance.choice((0.002, 0.01, 0.03, 0.2)))
-        with interruption:
-            cluster.overwrite_without(leader)
-        cluster.linger(1)
+    restoring = in_background(client.restore, chance.choice(cluster.backups), chance.choice((0, 1_000_000)), 3)
+    time.sleep(chance.choice((0.002, 0.005, 0.01, 0.03)))
+    with chance.choice((killed, paused))(leader):
+        cluster.overwrite_without(leader)
     restoring.join()
+
+
+def isolated_restore(cluster):
+    """The leader begins a restore that it cannot replicate, and then meets its successor."""
+    leader, chance = cluster.leader(), cluster.chance
+    client = Client(cluster.history, leader.address)
+    with cluster.partitioned(leader):
+        restoring = in_background(client.restore, chance.choice(cluster.backups), 10_000_000, 3)
+        time.sleep(0.3)
+        with chance.choice((killed, paused, contextlib.nullcontext))(leader):
+            cluster.overwrite_without(leader)
+    restoring.join()
+    cluster.linger()
 
 
 def full_disk(cluster):
@@ -258,4 +270,4 @@ def unequal_timeouts(cluster):
 
 
 FAULTS = (kill_leader, kill_several, pause_leader, pause_leader, partition_leader, partition_follower, restore,
-          interrupted_restore, interrupted_restore, full_disk, clock_jump, unequal_timeouts)
+          interrupted_restore, isolated_restore, full_disk, clock_jump, unequal_timeouts)

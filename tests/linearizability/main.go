@@ -97,7 +97,7 @@ func firstStuck(operations []porcupine.Operation, info porcupine.LinearizationIn
 			stuck = at
 		}
 	}
-	return fmt.Sprintf("in state %q, no place for %s", reached.values, model.DescribeOperation(operations[stuck].Input, nil))
+	return fmt.Sprintf("the longest linearization ends in state %q, before %s", reached.values, model.DescribeOperation(operations[stuck].Input, nil))
 }
 
 func check(history []Operation, timeout time.Duration, htmlPath string) error {
