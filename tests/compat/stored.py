@@ -22,7 +22,9 @@ TOKEN = "00000000-0000-4000-8000-00000000c0de"  # of these test data only
 BACKENDS = ["wal", "leveldb"]
 READS = ["kv/?recurse", "session/list", "catalog/service/db", "health/service/db", "catalog/service/web", "agent/service/web",
          "acl/policies", "acl/roles", "acl/tokens", "query", "config/service-defaults", "config/service-resolver",
-         "connect/intentions", "connect/ca/roots", "operator/keyring", "operator/autopilot/configuration"]
+         "connect/intentions", "connect/ca/roots", "operator/keyring", "operator/autopilot/configuration",
+         "kv-history/policies", "kv-history/versions/conf/?recurse", "protection", "peerings", "config/exported-services",
+         "catalog/service/multi"]
 MOVING = {"NumNodes", "Messages"}
 
 
@@ -37,7 +39,7 @@ def call(method, path, body=None):
 def start(program, folder, backend):
     settings = {"acl": {"enabled": True, "default_policy": "deny", "tokens": {"initial_management": TOKEN, "agent": TOKEN}},
                 "encrypt": base64.b64encode(b"k" * 32).decode(), "raft_logstore": {"backend": backend},
-                "disable_update_check": True}
+                "disable_update_check": True, "ports": {"grpc_tls": 8503}}
     config = folder.parent / "config.json"
     config.write_text(json.dumps(settings))
     agent = subprocess.Popen([program, "agent", "-server", "-bootstrap", "-node=n1", "-bind=127.0.0.1", "-log-level=err",
@@ -65,10 +67,21 @@ def fill():
     call("PUT", "acl/role", {"Name": "reader", "Policies": [{"Name": "read-app"}]})
     call("PUT", "acl/token", {"Description": "t", "Roles": [{"Name": "reader"}], "ServiceIdentities": [{"ServiceName": "web"}]})
     call("GET", "connect/ca/roots")
+    call("PUT", "acl/role", {"Name": "templated", "TemplatedPolicies": [{"TemplateName": "builtin/dns"}]})
+    ports = [{"Name": "http", "Port": 81, "Default": True}, {"Name": "admin", "Port": 82}]
+    call("PUT", "agent/service/register", {"Name": "multi", "Ports": ports})
+    call("PUT", "kv-history/policy/conf/", {"MaxVersions": 5, "MaxAge": "200000h"})
+    call("PUT", "protection/db", {"Threshold": 0.5, "MaxDuration": "15m"})
+    for i in range(7):
+        call("PUT", f"kv/conf/{i % 2}", b"v%d" % i)
+    call("POST", "peering/token", {"PeerName": "east"})
+    exported = [{"Name": "db", "Consumers": [{"Peer": "east"}]}]
+    call("PUT", "config", {"Kind": "exported-services", "Name": "default", "Services": exported})
     call("PUT", "snapshot", call("GET", "snapshot"))  # leaves a snapshot on the disk; what follows is in the log alone
     session = call("PUT", "session/create", {"Name": "holder", "NodeChecks": []})["ID"]
     call("PUT", f"kv/lock?acquire={session}", b"mine")
     call("DELETE", "kv/app/3/?recurse")
+    call("DELETE", "kv/conf/1")
     call("POST", "query", {"Name": "near-db", "Service": {"Service": "db", "Failover": {"NearestN": 2}}})
     call("PUT", "config", {"Kind": "service-defaults", "Name": "db", "Protocol": "http"})
     call("PUT", "config", {"Kind": "service-resolver", "Name": "db", "Subsets": {"new": {"Filter": "Service.Meta.v == 15"}}})
