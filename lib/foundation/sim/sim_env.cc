@@ -103,7 +103,8 @@ class SimTimer final : public Timer {
 /// What runs later on a machine, in virtual time. It holds what is under way; the events name it only.
 class SimWorkers final : public Workers {
  public:
-  SimWorkers(SimEnv& machine, std::size_t limit) : machine_(machine), limit_(limit) {}
+  SimWorkers(SimEnv& machine, std::size_t limit, bool computes)
+      : machine_(machine), limit_(limit), computes_(computes) {}
   SimWorkers(const SimWorkers&) = delete;
   SimWorkers& operator=(const SimWorkers&) = delete;
   ~SimWorkers() override {
@@ -143,6 +144,8 @@ class SimWorkers final : public Workers {
     Simulation& world = machine_.world_;
     end += machine_.files_.take_stall();
     machine_.workers_busy_until_ = std::max(machine_.workers_busy_until_, end);
+    if (computes_ && machine_.computation_delay_ > Duration::zero())
+      end += world.random_.below(machine_.computation_delay_);
     job.event = world.schedule(machine_, end - world.now(), [this, number] {
       UniqueFunction<void()> done = take(number);
       if (done) done();
@@ -157,6 +160,7 @@ class SimWorkers final : public Workers {
 
   SimEnv& machine_;
   const std::size_t limit_;
+  const bool computes_;
   std::uint64_t last_number_ = 0;
   std::map<std::uint64_t, Job> jobs_;
 };
@@ -315,7 +319,11 @@ void SimEnv::post(UniqueFunction<void()> task) { world_.schedule(*this, Duration
 std::unique_ptr<Timer> SimEnv::make_timer() { return std::make_unique<SimTimer>(*this); }
 
 std::unique_ptr<Workers> SimEnv::make_workers(std::size_t limit) {
-  return std::make_unique<SimWorkers>(*this, limit);
+  return std::make_unique<SimWorkers>(*this, limit, /*computes=*/true);
+}
+
+std::unique_ptr<Workers> SimEnv::make_waiting_workers(std::size_t limit) {
+  return std::make_unique<SimWorkers>(*this, limit, /*computes=*/false);
 }
 
 void SimEnv::set_clock_drift(double millionths) {

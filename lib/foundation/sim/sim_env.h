@@ -237,6 +237,9 @@ class SimEnv final : public Env, private Clock, private LogSink {
   /// Lets its monotonic clock, and so its timers, run too fast by so many millionths from now on; too slow if
   /// they are negative.
   void set_clock_drift(double millionths);
+  /// Delays each computation on a worker by up to `longest`. Workers for waiting, such as the disk's, are not
+  /// affected.
+  void set_computation_delay(Duration longest) { computation_delay_ = longest; }
   SimFiles& sim_files() noexcept { return files_; }
   /// What it has logged, the last kLogLines of it.
   const std::deque<SimLogLine>& log_lines() const noexcept { return log_lines_; }
@@ -256,6 +259,7 @@ class SimEnv final : public Env, private Clock, private LogSink {
   /// One computation at a time runs on a machine: it begins a little later, sees the world as it is then, and
   /// is done some time after that.
   std::unique_ptr<Workers> make_workers(std::size_t limit) override;
+  std::unique_ptr<Workers> make_waiting_workers(std::size_t limit) override;
   Result<std::unique_ptr<Listener>> listen(const Endpoint& at, const ListenOptions& options) override;
   void connect(const Endpoint& to, Duration timeout,
                UniqueFunction<void(Result<std::unique_ptr<Stream>>)> done) override;
@@ -304,7 +308,7 @@ class SimEnv final : public Env, private Clock, private LogSink {
   Duration pause_end_{};
   std::uint64_t life_ = 1;  // goes up with each crash
   std::uint16_t last_port_ = 0;
-  Duration workers_busy_until_{};
+  Duration workers_busy_until_{}, computation_delay_{};
   std::vector<SimListening*> listeners_;
   std::vector<SimDatagrams*> datagram_sockets_;
   std::deque<SimLogLine> log_lines_;
