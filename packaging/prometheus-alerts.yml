@@ -21,6 +21,11 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The next server failure stops writes."
+      - alert: DiscoverydDiskFull
+        expr: consul_raft_disk_full == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "A server cannot write its Raft log. Free space in its data directory."
       - alert: DiscoverydLeadershipFlapping
         expr: sum by (job) (increase(consul_raft_state_leader[15m])) > 3
         for: 1m

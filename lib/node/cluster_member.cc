@@ -232,6 +232,12 @@ void ClusterMember::on_member(gossip::PoolKind pool, const gossip::Member& membe
     const bool gone =
         member.status == gossip::Member::Status::kFailed || member.status == gossip::Member::Status::kLeft;
     transport_.set_address(peer->id, gone ? std::string() : at.to_string());
+    const bool leaves =
+        member.status == gossip::Member::Status::kLeaving || member.status == gossip::Member::Status::kLeft;
+    if (leaves) left_.insert(peer->id);
+    std::erase_if(left_, [&](const std::string& id) {
+      return (id == peer->id && !leaves) || log_ == nullptr || core().configuration().find(id) == nullptr;
+    });
   }
   if (server_ != nullptr) server_->on_member(member.name);
   begin_cluster();
@@ -246,6 +252,13 @@ const std::map<base::Text, gossip::Member, std::less<>>& ClusterMember::members(
 
 void ClusterMember::force_leave(const std::string& name) {
   if (pools_ != nullptr) (void)pools_->force_leave(name, false, false);
+}
+
+void ClusterMember::request_leadership(UniqueFunction<void(Status)> done) {
+  if (server_ == nullptr) return done(model::no_leader());
+  transfer_leadership(core().options().id,
+                      {.token = server_->access().server_token(), .timeout = kCallTimeout})
+      .then([done = std::move(done)](const Result<Unit>& moved) mutable { done(moved.status()); });
 }
 
 std::unique_ptr<rpc::Client> ClusterMember::make_client(const std::string& address) const {

@@ -3,6 +3,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -116,6 +117,8 @@ class ClusterMember final : public server::Neighbours, public rpc::ServerCalls {
     if (pools_ != nullptr) parts_.announce_leader();
   }
   void force_leave(const std::string& name) override;
+  bool has_left(const std::string& id) const override { return left_.contains(id); }
+  void request_leadership(UniqueFunction<void(Status)> done) override;
   void ask_standing(const std::string& address,
                     UniqueFunction<void(Result<model::LogStanding>)> done) override;
   void ask_peers(const std::string& address,
@@ -159,6 +162,7 @@ class ClusterMember final : public server::Neighbours, public rpc::ServerCalls {
   std::unique_ptr<Answering> answering_;
   std::unique_ptr<Admissions> admissions_;  ///< null: client agents bring their certificates
   std::map<std::string, std::unique_ptr<rpc::Client>> clients_;  ///< of other servers, by address
+  std::set<std::string> left_;  ///< IDs of Raft members that gossip last reported as leaving or left
   unsigned expect_;      ///< servers that begin a cluster together; 0: it is not for this one to begin one
   bool asking_ = false;  ///< whether others know of a cluster
   bool leaves_ = false;

@@ -8,6 +8,7 @@
 #include "lib/node/agent_tokens.h"
 #include "lib/node/host_facts.h"
 #include "lib/node/runtime_config.h"
+#include "lib/node/server_metrics.h"
 
 namespace discovery::node {
 namespace {
@@ -97,7 +98,8 @@ Async<model::ClusterState> Control::cluster(Call call) {
   server.version = self.version;
   server.raft_version = "3";
   server.status = static_cast<int>(gossip::Member::Status::kAlive);
-  server.leads = server.votes = server.healthy = true;
+  server.leads = server.votes = true;
+  server.healthy = !has_full_disk(*parts_.server);
   server.log = {Duration{}, log.term(), log.last_index()};
   server.meta = self.node_meta;
   if (const auto since = parts_.server->chronicle()->changed_at(self.node_name, model::kSerfHealth))

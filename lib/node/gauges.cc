@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "lib/node/host_facts.h"
+#include "lib/node/server_metrics.h"
 
 namespace discovery::node {
 namespace {
@@ -117,7 +118,7 @@ void Gauges::collect_server() {
       static_cast<double>(server_->leader() != nullptr ? server_->leader()->sessions_with_ttl() : 0));
   const model::ClusterState* const cluster = server_->cluster();  // null: this server is alone
   set("members.servers", cluster == nullptr ? 1.0 : static_cast<double>(cluster->servers.size()));
-  set("autopilot.healthy", cluster == nullptr || cluster->healthy() ? 1 : 0);
+  set("autopilot.healthy", (cluster == nullptr ? !has_full_disk(*server_) : cluster->healthy()) ? 1 : 0);
   set("autopilot.failure_tolerance",
       cluster == nullptr ? 0.0 : static_cast<double>(cluster->failure_tolerance()));
   set("raft.applied_index", static_cast<double>(server_->log().last_index()));

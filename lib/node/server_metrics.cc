@@ -8,6 +8,11 @@
 
 namespace discovery::node {
 
+bool has_full_disk(const server::Server& server) {
+  const auto* const log = dynamic_cast<const server::RaftLog*>(&server.log());
+  return log != nullptr && log->node().core().disk_full();
+}
+
 ServerMetrics::ServerMetrics(env::Env& env, metrics::Registry& registry, const server::Server& server)
     : clock_(env.clock()), registry_(registry), server_(server) {
   registry_.on_collect([this] { collect(); });
@@ -17,6 +22,7 @@ ServerMetrics::ServerMetrics(env::Env& env, metrics::Registry& registry, const s
 void ServerMetrics::collect() {
   registry_.set(is_leader_, server_.leader() != nullptr ? 1 : 0);
   if (const auto* const log = dynamic_cast<const server::RaftLog*>(&server_.log())) collect_raft(log->node());
+  registry_.set(disk_full_, has_full_disk(server_) ? 1 : 0);
   collect_ca();
   collect_replication();
   collect_peerings();

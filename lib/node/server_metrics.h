@@ -11,6 +11,9 @@
 
 namespace discovery::node {
 
+/// Whether the server's latest write to its Raft log failed for lack of space.
+bool has_full_disk(const server::Server& server);
+
 /// Samples a server's leadership, Raft and CA state into Consul's key metrics (docs/metrics.md).
 /// Threads: the loop's. Its arguments outlive every use of it.
 class ServerMetrics {
@@ -44,6 +47,7 @@ class ServerMetrics {
   metrics::Series* const is_leader_ = gauge("server.isLeader");
   metrics::Series* const protected_services_ = gauge("protection.active");
   metrics::Series* const history_bytes_ = gauge("kv.history.bytes");
+  metrics::Series* const disk_full_ = gauge("raft.disk_full");
   metrics::Series* const leaderships_ = counter("raft.state.leader");
   metrics::Series* const elections_ = counter("raft.state.candidate");
   metrics::Series* const last_contact_ = sample("raft.leader.lastContact");

@@ -3,14 +3,18 @@
 
     tests/e2e/history_and_protection.py [OLD...]
 
-Each OLD is Consul or an earlier discoveryd. It joins as a server and must read the log and a snapshot.
+Each OLD is Consul or discoveryd 0.1, which lack both features. It joins as a server and must read the log and a snapshot,
+but gets no vote while they are in use, and does not remain the leader if it has one.
 """
 
 import base64
 import json
 import os
+import pathlib
+import shutil
 import subprocess
 import sys
+import time
 
 from agent import DAEMON
 from sandbox import SERVERS, call, healthy_leader, run, start_agent, start_server, wait_for
@@ -77,9 +81,58 @@ def check_checks():
     assert call(CLIENT, "agent/check/ttl/history")["Flapping"]
 
 
-def check_old_server(program, name, address):
-    process = start_agent(name, address, "-server", "-hcl=disable_update_check = true", program=program)
+def logged(text):
+    return any(text in log.read_text() for log in pathlib.Path().glob("s?.log"))
+
+
+def start_old_server(program, name, address):
+    return start_agent(name, address, "-server", "-hcl=disable_update_check = true", program=program)
+
+
+def check_old_leader(program, name, address):
+    """A voter is downgraded and then leads, so that nobody logs the time."""
+    process = start_agent(name, address, "-server")
     healthy_leader((*SERVERS, address))
+    node_id = call(address, "agent/self")["Config"]["NodeID"]
+    cli("operator autopilot set-config -cleanup-dead-servers=false")
+    cli("protection set -threshold=1 -max-duration=3s brief")
+    process.terminate()
+    process.wait()
+    for folder in ("raft", "serf"):
+        shutil.rmtree(f"{name}/{folder}", ignore_errors=True)
+    process = start_old_server(program, name, address)
+    healthy_leader((*SERVERS, address))
+    for status in ("passing", "critical"):
+        assert call(SERVERS[0], "catalog/register", {
+            "Node": name, "Address": "192.0.2.99", "Service": {"Service": "brief"},
+            "Check": {"Name": "up", "ServiceID": "brief", "Status": status}})
+    cli(f"operator raft transfer-leader -http-addr={SERVERS[0]}:8500 -id={node_id}")
+    wait_for("the warning", lambda: logged(f"{address}:8300 leads with feature level"))
+    wait_for("a current leader", lambda: healthy_leader((*SERVERS, address)) in SERVERS)
+    wait_for("the end of protection", lambda: call(SERVERS[0], "health/service/brief?passing&stale") == [])
+    cli(f"leave -http-addr={address}:8500")
+    process.wait()
+    healthy_leader()
+
+
+def check_promotion(program, name, address):
+    process = start_old_server(program, name, address)
+    healthy_leader((*SERVERS, address))
+    cli(f"leave -http-addr={address}:8500")
+    process.wait()
+    healthy_leader()
+
+
+def check_old_server(program, name, address):
+    def own_health():
+        servers = (call(SERVERS[0], "operator/autopilot/health") or {}).get("Servers", [])
+        return next((server for server in servers if server["Name"] == name), None)
+
+    process = start_old_server(program, name, address)
+    wait_for("the old server", own_health)
+    time.sleep(15)  # longer than server_stabilization_time
+    assert not wait_for("the old server", own_health)["Voter"]
+    wait_for("the warning", lambda: logged(f"{address}:8300 has feature level"))
     for command in ("kv history-policy set other/", "protection set -threshold=1 db"):
         assert "needs feature level 3" in cli(command, code=1)
     cli("kv delete -recurse app/tree/")
@@ -138,10 +191,16 @@ def scenario():
     check_protected()
     for number, program in enumerate(OLD_PROGRAMS):
         check_old_server(program, f"by-snapshot{number}", f"127.0.2.{number + 1}")
+    for number, program in enumerate(OLD_PROGRAMS):
+        check_old_leader(program, f"downgraded{number}", f"127.0.3.{number + 1}")
     for number in range(len(OLD_PROGRAMS)):
         cli(f"snapshot restore by-snapshot{number}.snap")
         assert [(row["MaxVersions"], row["Versions"]) for row in call(CLIENT, "kv-history/policies")] == [(50, 0)]
         assert cli("kv export app/tree/") == exported
+    cli("kv history-policy delete app/")
+    cli("protection delete web")
+    for number, program in enumerate(OLD_PROGRAMS):
+        check_promotion(program, f"promoted{number}", f"127.0.4.{number + 1}")
 
 
 if __name__ == "__main__":

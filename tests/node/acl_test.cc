@@ -187,9 +187,7 @@ TEST_CASE("Nothing is logged that a server has not said that it understands", "[
   };
   const char* const newer =
       R"({"Kind": "mesh", "HTTP": {"Incoming": {"RequestNormalization": {"MergeSlashes": true}}}})";
-  fleet.await_leader();
-  fleet.world.run_for(5s);
-  for (std::size_t at = 0; at < 3; ++at) fleet.crash(at);
+  fleet.crash_before_election();
   fleet.restart(0);
   fleet.restart(1);
   fleet.world.run_for(10s);

@@ -111,6 +111,12 @@ class Fleet {
     world.restart(hosts_[number].machine);
     start(number);
   }
+  /// All servers lose power between the bootstrap and the first election, so that nothing is replicated.
+  void crash_before_election() {
+    REQUIRE(
+        world.run_until([&] { return agent(0).control().stats()["raft"]["last_log_index"] != "0"; }, 1min));
+    for (std::size_t at = 0; at < servers_; ++at) crash(at);
+  }
   /// The configuration for an agent's next start.
   agent::Config& config_of(std::size_t number) { return hosts_[number].config; }
   /// Gives a crashed agent another IP address.

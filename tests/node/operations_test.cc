@@ -163,8 +163,7 @@ TEST_CASE("a snapshot with multi-port services is restored only if all servers c
   const std::string archive = source.wait_for(source.agent(0).control().save_state({}, false))->archive;
 
   Fleet fleet(7);
-  (void)fleet.await_leader();
-  for (std::size_t at = 0; at < 3; ++at) fleet.crash(at);
+  fleet.crash_before_election();
   fleet.restart(0);
   fleet.restart(1);  // nobody knows the third server's feature level
   fleet.world.run_for(5s);

@@ -28,6 +28,10 @@ class Neighbours {
   virtual void announce_leader() = 0;
   /// Says of a failed member that it has left.
   virtual void force_leave(const std::string& name) = 0;
+  /// Whether a member of the Raft configuration has left or was forced to, even if gossip has pruned it.
+  virtual bool has_left(const std::string& id) const = 0;
+  /// Asks the leader to transfer leadership to this server.
+  virtual void request_leadership(UniqueFunction<void(Status)> done) = 0;
   /// Asks the server at an RPC address how its log stands.
   virtual void ask_standing(const std::string& address,
                             UniqueFunction<void(Result<model::LogStanding>)> done) = 0;

@@ -73,6 +73,33 @@ model::Command removal(std::string_view node, const std::string& datacenter) {
   return command;
 }
 
+/// Removing a node ends its sessions. The holder of a session with a TTL trusts its locks until that has
+/// passed, even if it is cut off, so no automatic removal may end such a session early.
+bool has_ttl_session(const state::Snapshot& state, std::string_view node) {
+  bool found = false;
+  state.table<state::SessionCheckTable>().scan(state::table_key({node, ""}), [&](const auto& leaf) {
+    found = model::ttl_of(*leaf.value()) > Duration::zero();
+    return !found;
+  });
+  return found;
+}
+
+std::optional<model::Command> settle_forgotten(const state::Snapshot& state, std::string_view name,
+                                               const std::string& datacenter) {
+  const Row row(state, name);
+  if (!row.node || !row.serf) return std::nullopt;  // external nodes have no such check
+  if (!has_ttl_session(state, name)) return removal(name, datacenter);
+  if (row.has_status(model::kCritical)) return std::nullopt;
+  model::RegisterCommand command;
+  command.datacenter = datacenter;
+  command.node = name;
+  command.id = row.node->id;
+  command.address = row.node->address;
+  command.check = serf_check(name, false);
+  command.skip_node_update = true;
+  return command;
+}
+
 /// A member of the Raft configuration, the leader included, that gossip knows at another address.
 std::optional<raft::Change> next_move(const raft::Configuration& cluster,
                                       const std::vector<KnownServer>& known) {
@@ -94,9 +121,8 @@ std::optional<raft::Change> next_move(const raft::Configuration& cluster,
 
 std::optional<model::Command> settle_member(const state::Snapshot& state, std::string_view name,
                                             const Member* member, const std::string& datacenter) {
+  if (member == nullptr) return settle_forgotten(state, name, datacenter);
   const Row row(state, name);
-  if (member == nullptr)  // nodes that somebody else has registered have no such check
-    return row.node && row.serf ? std::optional(removal(name, datacenter)) : std::nullopt;
   const base::Labels tags = member->tags();
   const auto tag = [&](std::string_view key) {
     const base::Text* const value = tags.find(key);
@@ -185,7 +211,10 @@ Membership::Membership(env::Env& env, const state::Store& state, Parts parts, st
       all_(env.make_timer()),
       timer_(env.make_timer()),
       servers_(env.make_timer()) {
-  parts_.autopilot.on_refresh([this] { settle_servers(); });
+  parts_.autopilot.on_refresh([this] {
+    record_servers();
+    settle_servers();
+  });
 }
 
 Membership::~Membership() { parts_.autopilot.on_refresh(nullptr); }
@@ -194,6 +223,7 @@ Membership::~Membership() { parts_.autopilot.on_refresh(nullptr); }
 
 void Membership::begin() {
   parts_.neighbours.announce_leader();
+  record_servers();
   look_at_all();
 }
 
@@ -240,8 +270,9 @@ void Membership::look() {
   };
   for (auto& [name, command] : commands) {
     const auto* const entry = std::get_if<model::RegisterCommand>(&command);
-    const bool releases_name = entry != nullptr && entry->skip_node_update &&
-                               members.find(name)->second.status == Member::Status::kAlive;
+    const auto member = members.find(name);
+    const bool releases_name = entry != nullptr && entry->skip_node_update && member != members.end() &&
+                               member->second.status == Member::Status::kAlive;
     propose_(std::move(command))
         .then([this, end_one, releases_name, name = name](const Result<model::Outcome>& outcome) {
           if (outcome.ok() && releases_name) due_.insert(name);
@@ -266,11 +297,34 @@ void Membership::settle_servers() {
   const std::vector<KnownServer> known = known_servers(parts_.neighbours, datacenter_);
   const std::string& self = parts_.log.node().core().options().id;
   if (const auto step = next_change(cluster, known, self)) return change(*step);
+  if (const auto step = pruned_server(known)) return change(*step);
   if (const auto step = promotion()) return change(*step);
   const Duration now = env_.clock().monotonic();
-  if (now - looked_at_servers_ < kServerInterval) return;
+  if (now - looked_at_servers_ < kServerInterval || !parts_.autopilot.config().cleanup_dead_servers) return;
+  if (const auto step = clean_up()) return change(*step);
   looked_at_servers_ = now;
-  if (const auto step = clean_up()) change(*step);
+  dismiss_removed(known);
+}
+
+void Membership::record_servers() {
+  if (recording_ > 0) return;
+  std::vector<model::SystemMetadataCommand> commands = parts_.autopilot.record_updates();
+  recording_ = commands.size();
+  // A failed write is repeated after the next poll.
+  for (model::SystemMetadataCommand& command : commands)
+    propose_(std::move(command)).then([this](const Result<model::Outcome>&) { --recording_; });
+}
+
+/// A server that `force-leave -prune` has erased from gossip.
+std::optional<raft::Change> Membership::pruned_server(const std::vector<KnownServer>& known) const {
+  const raft::Core& core = parts_.log.node().core();
+  for (const raft::Server& server : core.configuration().servers) {
+    if (server.id == core.options().id || !parts_.neighbours.has_left(server.id)) continue;
+    if (std::none_of(known.begin(), known.end(),
+                     [&](const auto& each) { return each.agent.id == server.id; }))
+      return raft::Change{raft::Change::Kind::kRemove, server.id, {}};
+  }
+  return std::nullopt;
 }
 
 void Membership::change(const raft::Change& change) {
@@ -297,7 +351,7 @@ std::optional<raft::Change> Membership::promotion() {
   const Duration wanted = parts_.autopilot.config().server_stabilization_time;
   const bool is_new = parts_.autopilot.running_for() < wanted;
   for (const model::ClusterServer& server : parts_.autopilot.cluster().servers) {
-    if (server.votes || server.read_replica) continue;
+    if (server.votes || server.read_replica || !parts_.autopilot.supports_state(server.id)) continue;
     const auto stable = parts_.autopilot.stable_for(server.id);
     if (stable && (is_new || *stable >= wanted))
       return raft::Change{raft::Change::Kind::kAddVoter, server.id, server.address};
@@ -305,37 +359,33 @@ std::optional<raft::Change> Membership::promotion() {
   return std::nullopt;
 }
 
-/// Servers that have failed are told to have left, so that all hear of it; those that nobody knows go at
-/// once. Never so many of the voters that the others would not be a majority of those that were.
+/// The next dead server to remove. Those that gossip has forgotten go first, since failed ones may return.
+/// A voter stays if too few would remain, or if the healthy ones are not a majority.
 std::optional<raft::Change> Membership::clean_up() {
-  const model::AutopilotConfig config = parts_.autopilot.config();
-  if (!config.cleanup_dead_servers) return std::nullopt;
-  const raft::Configuration& cluster = parts_.log.node().core().configuration();
-  const std::vector<KnownServer> known = known_servers(parts_.neighbours, datacenter_);
-  std::size_t voters = cluster.voters();
-  std::size_t removable = voters == 0 ? 0 : (voters - 1) / 2;
-  std::optional<raft::Change> step;
-  for (const bool votes : {false, true}) {
-    for (const raft::Server& server : cluster.servers) {
-      if (server.votes() != votes || server.id == parts_.log.node().core().options().id) continue;
-      const auto there = std::find_if(known.begin(), known.end(),
-                                      [&](const KnownServer& each) { return each.agent.id == server.id; });
-      const bool stale = there == known.end();
-      if (stale && !knows_all_) continue;
-      if (!stale && there->status != Member::Status::kFailed) continue;
-      if (votes && (removable == 0 || voters - 1 < config.min_quorum)) continue;
-      if (votes) {
-        --removable;
-        --voters;
-      }
-      if (!stale) {
-        parts_.neighbours.force_leave(there->agent.name);
-      } else if (!step) {
-        step = raft::Change{raft::Change::Kind::kRemove, server.id, {}};
-      }
+  const model::ClusterState& cluster = parts_.autopilot.cluster();
+  const auto healthy = static_cast<std::size_t>(
+      std::count_if(cluster.servers.begin(), cluster.servers.end(),
+                    [](const model::ClusterServer& each) { return each.votes && each.healthy; }));
+  const std::size_t voters = cluster.voters.size();
+  const bool has_spare_voter = voters > parts_.autopilot.min_voters() && healthy > voters / 2;
+  for (const Member::Status dead : {Member::Status::kNone, Member::Status::kFailed}) {
+    if (dead == Member::Status::kNone && !knows_all_) continue;
+    for (const model::ClusterServer& server : cluster.servers) {
+      if (server.status == static_cast<int>(dead) && !server.leads && (!server.votes || has_spare_voter))
+        return raft::Change{raft::Change::Kind::kRemove, server.id, {}};
     }
   }
-  return step;
+  return std::nullopt;
+}
+
+/// Tells all agents that failed servers outside the Raft configuration have left, which deregisters them.
+void Membership::dismiss_removed(const std::vector<KnownServer>& known) {
+  const state::Snapshot state = state_.snapshot();
+  for (const KnownServer& server : known) {
+    const bool removed = parts_.log.node().core().configuration().find(server.agent.id) == nullptr;
+    if (removed && server.status == Member::Status::kFailed && !has_ttl_session(state, server.agent.name))
+      parts_.neighbours.force_leave(server.agent.name);
+  }
 }
 
 }  // namespace discovery::server

@@ -26,7 +26,7 @@
 namespace discovery::server {
 
 /// What is to be written so that the catalog says of an agent what gossip does: nothing if it says that
-/// already. `member` is null if gossip has forgotten it.
+/// already. `member` is null if gossip has forgotten it; its node then stays until its TTL sessions end.
 std::optional<model::Command> settle_member(const state::Snapshot& state, std::string_view name,
                                             const gossip::Member* member, const std::string& datacenter);
 
@@ -71,8 +71,11 @@ class Membership {
   void look();
   void settle_servers();
   void change(const raft::Change& change);
+  void record_servers();
+  std::optional<raft::Change> pruned_server(const std::vector<KnownServer>& known) const;
   std::optional<raft::Change> promotion();
   std::optional<raft::Change> clean_up();
+  void dismiss_removed(const std::vector<KnownServer>& known);
 
   env::Env& env_;
   const state::Store& state_;
@@ -82,8 +85,9 @@ class Membership {
   std::set<std::string> due_;  ///< names that are to be looked at
   /// Whether it had the time to hear of all members: else those who are missing may yet come.
   bool knows_all_ = false;
-  std::size_t pending_ = 0;  ///< commands on their way
-  bool changing_ = false;    ///< a change of the servers is
+  std::size_t pending_ = 0;    ///< commands on their way
+  bool changing_ = false;      ///< a change of the servers is
+  std::size_t recording_ = 0;  ///< pending writes of server records
   Duration looked_at_servers_{};
   base::Lifetime lifetime_;
   const std::unique_ptr<env::Timer> all_, timer_, servers_;

@@ -128,6 +128,19 @@ TEST_CASE("the catalog follows what gossip says", "[server][members]") {
   catalog.member.status = Member::Status::kLeft;
   CHECK(catalog.settle(&catalog.member) == "gone");
 
+  SECTION("a forgotten node stays until its TTL session has ended") {
+    catalog.member.status = Member::Status::kAlive;
+    CHECK(catalog.settle(&catalog.member) == "passing");
+    model::SessionCommand session;
+    session.session.id = "00000000-0000-4000-8000-000000000001";
+    session.session.node = "n";
+    session.session.ttl = "1h";
+    REQUIRE(catalog.machine.apply(++catalog.index, model::encode(session)).ok());
+    CHECK(catalog.settle(nullptr) == "critical");
+    session.verb = model::SessionVerb::kDestroy;
+    REQUIRE(catalog.machine.apply(++catalog.index, model::encode(session)).ok());
+    CHECK(catalog.settle(nullptr) == "gone");
+  }
   SECTION("but not what strangers are to Consul's agents") {
     catalog.member.status = Member::Status::kAlive;
     catalog.member.meta = gossip::encode_tags({{"role", "database"}});

@@ -1,0 +1,51 @@
+#include "lib/cluster/server/feature_use.h"
+
+#include <memory>
+#include <string_view>
+#include <utility>
+
+#include "lib/cluster/state/acl.h"
+#include "lib/model/acl/acl.h"
+#include "lib/model/command.h"
+#include "lib/model/extensions.h"
+
+namespace discovery::server {
+
+FeatureUse features_in_use(const state::Snapshot& state) {
+  FeatureUse use;
+  // Each record counts as the command that would write it.
+  const auto note = [&](const model::Command& command, std::string_view otherwise = {}) {
+    const unsigned level = model::feature_level_of(command);
+    if (level <= use.level) return;
+    const std::string_view feature = model::extension_used(command);
+    use = {level, std::string(feature.empty() ? otherwise : feature)};
+  };
+  if (!state.table<state::HistoryPolicyTable>().empty()) note(model::HistoryCommand{});
+  if (!state.table<state::ProtectionTable>().empty()) note(model::ProtectionCommand{});
+  if (use.level > 0) return use;  // no other record needs more
+
+  using model::AclKind;
+  for (const auto kind : {AclKind::kToken, AclKind::kRole, AclKind::kBindingRule, AclKind::kAuthMethod}) {
+    auto change = std::make_shared<model::AclChange>();
+    change->records = state::list_acl_records(state, {.kind = kind});
+    note(model::AclCommand{std::move(change)}, "OIDC auth methods");
+  }
+  state.table<state::ConfigEntryTable>().scan("", [&](const state::ConfigEntryTable::Leaf& leaf) {
+    note(model::ConfigEntryCommand{model::ConfigVerb::kSet, leaf.value()},
+         "config entry fields of later Consul releases");
+  });
+  model::RegisterCommand entry;
+  state.table<state::ServiceTable>().scan("", [&](const state::ServiceTable::Leaf& leaf) {
+    if (!leaf.value()->ports.empty()) entry.service = *leaf.value();
+    return !entry.service;
+  });
+  state.table<state::CheckTable>().scan("", [&](const state::CheckTable::Leaf& leaf) {
+    const model::HealthCheck& check = *leaf.value();
+    if (check.definition && !check.definition->session_name.empty()) entry.check = check;
+    return !entry.check;
+  });
+  note(entry);
+  return use;
+}
+
+}  // namespace discovery::server
