@@ -105,6 +105,8 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
   const Leader* leader() const noexcept { return leader_.get(); }
   /// The servers that agree with each other; null: it is alone. Threads: the loop's.
   const model::ClusterState* cluster() { return autopilot_ ? &autopilot_->cluster() : nullptr; }
+  /// See Autopilot::voting_status(); always ok for a server that is alone. Threads: the loop's.
+  Status voting_status() const { return autopilot_ ? autopilot_->voting_status() : Status(); }
   /// Something has happened to a member of the datacenter's pool. Threads: the loop's.
   void on_member(std::string_view name) {
     if (leader_) leader_->on_member(name);
