@@ -192,7 +192,7 @@ class WholeAgent final : public AgentStack {
              &metrics_, host_.log, server_ ? server_->chronicle() : nullptr, host_.site, leaves_.get(),
              [this](const std::string& id) { return mesh_->proxies().status(id); },
              std::make_shared<http::SharedContext>(), &timings_, nullptr,
-             [this] { return admission_.writes().admit(); }}),
+             [this] { return admission_.writes().admit(); }, [this] { return cluster_status(); }}),
         front_ends_({env,
                      loops_,
                      config_,
@@ -339,7 +339,10 @@ class WholeAgent final : public AgentStack {
     if (leaves()) return {Code::kFailedPrecondition, "this agent has left the cluster"};
     if (const Status issued = certificate_ ? certificate_->failure() : Status(); !issued.ok())
       return {issued.code(), "auto_encrypt: " + issued.message()};
-    if (!lacks_servers()) return agent_->sync_status();
+    if (!lacks_servers()) {
+      const Status voting = cluster_status();
+      return voting.ok() ? agent_->sync_status() : voting;
+    }
     if (Status joined = pools_->join_failure(); !joined.ok()) return joined;
     std::string cause = client_ ? "No known Consul servers" : "No cluster leader";
     if (server_) cause += "; servers alive: " + std::to_string(pools_->members_alive("consul"));
@@ -358,6 +361,12 @@ class WholeAgent final : public AgentStack {
   }
   bool lacks_servers() {
     return client_ ? client_->backend.servers().alive() == 0 : server_->log().leader_address().empty();
+  }
+  /// The part of readiness that needs no token.
+  Status cluster_status() {
+    if (pools_ && leaves()) return {Code::kFailedPrecondition, "this agent has left the cluster"};
+    if (server_) return server_->voting_status();
+    return lacks_servers() ? Status(Code::kUnavailable, "No known Consul servers") : Status();
   }
   /// Who hears of members; null if the server is alone.
   std::function<void(gossip::PoolKind, const gossip::Member&)> on_member() {

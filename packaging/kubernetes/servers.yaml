@@ -38,7 +38,7 @@ spec:
   serviceName: discoveryd-server
   replicas: 3
   podManagementPolicy: Parallel
-  # Lets autopilot promote a replaced server before an update stops the next one.
+  # Lets client agents reconnect before an update stops the next server.
   minReadySeconds: 30
   selector:
     matchLabels: {app: discoveryd-server}
@@ -75,8 +75,6 @@ spec:
             - -ui
             - -retry-join=$(JOIN)
             - -retry-interval=5s
-            # Autopilot must not remove a server whose pod is being rescheduled.
-            - -hcl=autopilot { min_quorum = 3 }
           env:
             - name: POD_IP
               valueFrom:
@@ -100,9 +98,9 @@ spec:
             httpGet: {path: /v1/status/leader, port: http}
             timeoutSeconds: 5
             failureThreshold: 6
+          # This route needs no token either. It returns 200 once the server has caught up and votes.
           readinessProbe:
-            exec:
-              command: [sh, -c, "curl -fsS http://127.0.0.1:8500/v1/status/leader | grep -q :"]
+            httpGet: {path: /v1/status/ready, port: http}
             periodSeconds: 5
             timeoutSeconds: 5
           resources:

@@ -1,11 +1,14 @@
 // Servers inside the program, in the simulator.
 
 #include <chrono>
+#include <memory>
 #include <string>
+#include <vector>
 
 #include <catch2/catch.hpp>
 
 #include <discovery/agent.h>
+#include <discovery/lock.h>
 
 #include "tests/api/secure_cluster.h"
 
@@ -50,6 +53,56 @@ TEST_CASE("a destroyed server stays a voter, and one that leaves does not", "[se
   CHECK_THAT(peers(), !Catch::Contains(address));
   CHECK(test.world.run_until(
       [&] { return cluster.latest().value->members.at(2).status == MemberStatus::kLeft; }));
+}
+
+TEST_CASE("a joining server is ready once it votes, and tells a probe without a token", "[server]") {
+  SecureCluster test;
+  const auto joiner = test.start(test.options(Mode::kServer, SecureCluster::kRoot), "s3");
+  const auto probe = [&] {
+    return test.await(joiner->request({.path = "/v1/status/ready"}, {.token = "none"}));
+  };
+  CHECK(probe().status == 503);
+  test.world.run_for(6s);
+  CHECK_THAT(test.status_of(joiner->ready()).message(), Catch::Contains("vote"));
+  CHECK_THAT(probe().body, Catch::Contains("vote"));
+  CHECK(test.status_of(joiner->ready({.timeout = 30s})).ok());
+  CHECK(probe().status == 200);
+  CHECK_THAT(test.administer({.path = "/v1/operator/raft/configuration"}),
+             !Catch::Contains(R"("Voter":false)"));
+}
+
+TEST_CASE("an isolated server's lock is not taken while it is alive", "[server]") {
+  const auto [count, expect] = GENERATE(table<int, int>({{3, 3}, {5, 5}, {5, 3}, {4, 3}}));
+  const Duration ttl = GENERATE(15s, 2min);
+  const std::uint64_t seed = GENERATE(1U, 2U);
+  CAPTURE(count, expect, ttl.count(), seed);
+  Simulation world(seed);
+  std::vector<std::unique_ptr<Agent>> servers;
+  for (int i = 0; i < count; ++i) {
+    auto started =
+        world.start({.mode = Mode::kServer, .data_dir = "/d", .join = {"s0"}, .bootstrap_expect = expect},
+                    "s" + std::to_string(i));
+    REQUIRE(started.ok());
+    servers.push_back(*std::move(started));
+  }
+  for (const auto& server : servers) REQUIRE(world.wait(server->ready({.timeout = 50s})).ok());
+  const auto first_session = world.wait(servers[0]->open_session({.ttl = ttl}));
+  const auto second_session = world.wait(servers[1]->open_session());
+  REQUIRE((first_session.ok() && second_session.ok()));
+  Lock first_lock(*first_session, "job");
+  Lock second_lock(*second_session, "job");
+  const auto first = world.wait(first_lock.acquire());
+  REQUIRE(first.ok());
+  world.run_for(5s + 700ms * static_cast<int>(seed));
+  for (int i = 1; i < count; ++i) world.cut("s0", "s" + std::to_string(i));
+  REQUIRE(world.wait(second_lock.acquire(), 3 * ttl).ok());
+  CHECK_FALSE(first->alive());
+
+  // A spare server is still removed, and then deregistered.
+  world.run_for(30s);
+  const auto node = world.wait(servers[1]->request({.path = "/v1/catalog/node/s0"}));
+  REQUIRE(node.ok());
+  CHECK(node->body.starts_with("null") == (count > expect));
 }
 
 TEST_CASE("a server does not lend the program's token to callers without one", "[server]") {

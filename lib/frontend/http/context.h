@@ -70,6 +70,7 @@ struct Surroundings {
   metrics::Buffer* timings = nullptr;          ///< this loop's way into `metrics`
   const std::string* default_token = nullptr;  ///< replaces that of `control`
   std::function<Status()> admit_write{};       ///< fails while the server sheds writes
+  std::function<Status()> readiness{};         ///< for GET /v1/status/ready; only on the main loop
 };
 
 /// What all endpoints of one API work with. Threads: the loop's.

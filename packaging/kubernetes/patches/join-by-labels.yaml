@@ -8,9 +8,8 @@ spec:
           env:
             - name: JOIN
               value: provider=k8s namespace=discovery label_selector="app=discoveryd-server"
-          # The provider skips pods that are not ready, so readiness cannot wait for a leader.
+          # The provider skips pods that are not ready, so readiness cannot wait for a vote.
           # The delay gives a server time to rejoin before the disruption budget counts it.
           readinessProbe:
-            exec: null
             httpGet: {path: /v1/status/leader, port: http}
             initialDelaySeconds: 20

@@ -1,4 +1,4 @@
-// /v1/status: the Raft leader and peers.
+// /v1/status: the Raft leader and peers, and readiness.
 
 #include <string>
 #include <utility>
@@ -41,9 +41,19 @@ void status_peers(Request& request, Reply reply) {
   show_status(request, std::move(reply), model::ListPeers{}, kPeers);
 }
 
+/// GET /v1/status/ready: 200 if this server votes or this client knows a server, else 503 with the cause.
+void status_ready(Request& request, Reply reply) {
+  const auto& readiness = request.context.around.readiness;
+  if (!readiness)
+    return std::move(reply).text(501, "/v1/status/ready is not available: nothing controls this agent");
+  if (const Status status = readiness(); !status.ok()) return std::move(reply).text(503, status.message());
+  std::move(reply).json(R"("ready")");
+}
+
 constexpr Route kStatusRoutes[] = {
     {"/v1/status/leader", kGet, status_leader},
     {"/v1/status/peers", kGet, status_peers},
+    {"/v1/status/ready", kGet, status_ready},
 };
 
 }  // namespace
