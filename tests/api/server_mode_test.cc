@@ -57,6 +57,7 @@ TEST_CASE("a destroyed server stays a voter, and one that leaves does not", "[se
 
 TEST_CASE("a joining server is ready once it votes, and tells a probe without a token", "[server]") {
   SecureCluster test;
+  test.world.run_for(15s);  // a leader that has just started promotes at once
   const auto joiner = test.start(test.options(Mode::kServer, SecureCluster::kRoot), "s3");
   const auto probe = [&] {
     return test.await(joiner->request({.path = "/v1/status/ready"}, {.token = "none"}));

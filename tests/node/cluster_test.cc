@@ -70,7 +70,7 @@ TEST_CASE("an idle server writes nothing to its disk", "[node][durable]") {
 }
 
 TEST_CASE("the catalog says of each server how it is", "[node][cluster]") {
-  Fleet fleet(4);
+  Fleet fleet(4, 4, [](agent::Config& config) { config.bootstrap_expect = 3; });
   const std::size_t leader = fleet.await_leader();
   const std::size_t lost = (leader + 1) % 3;
   const auto health = [&](std::size_t number) -> std::string {
@@ -87,7 +87,7 @@ TEST_CASE("the catalog says of each server how it is", "[node][cluster]") {
   // Then it is taken out of the cluster, so that another one may fail.
   CHECK(fleet.world.run_until([&] { return health(lost) == "gone"; }, 60s));
   const auto peers = fleet.wait_for(fleet.backend(leader).query(model::ListPeers{}, {}));
-  CHECK(std::get<model::Names>(peers->value()).size() == 2);
+  CHECK(std::get<model::Names>(peers->value()).size() == 3);
   // It comes back as one who has to catch up, and gets its vote.
   fleet.restart(lost);
   CHECK(fleet.world.run_until([&] { return health(lost) == "passing"; }, 60s));

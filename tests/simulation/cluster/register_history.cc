@@ -36,7 +36,7 @@ std::string find_violation(const std::vector<Operation>& history) {
   const auto precedes = [](const Zone& a, const Zone& b) { return a.first_end->ended < b.last_begin->began; };
   for (const auto& [value, a] : zones) {
     for (const auto& [other, b] : zones) {
-      if (value == other || a.last_begin->began < b.last_begin->began || !precedes(a, b) || !precedes(b, a))
+      if (value == other || b.first_end->ended < a.first_end->ended || !precedes(a, b) || !precedes(b, a))
         continue;
       return describe_operation(*a.last_begin) + ", but " + describe_operation(*b.first_end) + ", after " +
              describe_operation(*a.first_end);

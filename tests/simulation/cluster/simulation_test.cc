@@ -69,7 +69,7 @@ TEST_CASE("Whatever goes wrong, a cluster keeps its promises and recovers", "[cl
 #ifdef DISCOVERY_SANITIZED
   constexpr std::uint64_t kSeeds = 1;
 #else
-  constexpr std::uint64_t kSeeds = 12;
+  constexpr std::uint64_t kSeeds = 20;
 #endif
   const std::uint64_t first = setting("CLUSTER_SEED", 1);
   const std::uint64_t seeds = setting("CLUSTER_SEEDS", std::getenv("CLUSTER_SEED") != nullptr ? 1 : kSeeds);

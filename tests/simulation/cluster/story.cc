@@ -25,9 +25,9 @@ Story::Story(Options options)
 
 std::string Story::run() {
   if (!set_up()) return "no cluster begins";
-  for (const Duration end = fleet_.world.now() + 2min; fleet_.world.now() < end && broken_.empty();) {
-    if (draw(25) == 0) go_wrong();
-    if (draw(20) == 0) heal(draw(2) == 0 ? draw(kServers) : draw(fleet_.size()));
+  for (const Duration end = fleet_.world.now() + 70s; fleet_.world.now() < end && broken_.empty();) {
+    if (draw(15) == 0) go_wrong();
+    if (draw(12) == 0) heal(draw(2) == 0 ? draw(kServers) : draw(fleet_.size()));
     work_for(1ms);
   }
   check_histories();

@@ -231,7 +231,7 @@ void Story::fill_leaders_disk(std::size_t via) {
 
 void Story::restore_snapshot(std::size_t at) {
   const auto saved = fleet_.wait_for(fleet_.agent(fleet_.await_leader()).control().save_state({}, false));
-  if (saved.ok() && !saved->more) backup_ = saved->archive;
+  if (saved.ok() && !saved->more && draw(2) == 0) backup_ = saved->archive;
   for (int i = 0; i < 20; ++i) work(draw(fleet_.size()));
   const auto restored = fleet_.wait_for(restore(at));
   if (!restored.ok()) fail("a restore failed: " + restored.status().message());
