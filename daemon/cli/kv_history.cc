@@ -1,5 +1,6 @@
 // `kv history`, `kv rollback`, `kv purge-history` and `kv history-policy`.
 
+#include <algorithm>
 #include <optional>
 #include <string>
 #include <vector>
@@ -120,7 +121,8 @@ class KvRollbackCommand final : public RequestCommand {
            "\n"
            "  Restores a key, or all keys with a prefix, to their state at an earlier index, in\n"
            "  one transaction. Keys that did not exist then are deleted. Without -to it undoes the\n"
-           "  latest change, so a second run undoes the first.\n"
+           "  latest change, so a second run undoes the first. Keys that a session has locked\n"
+           "  are changed only with -force.\n"
            "\n"
            "      $ discoveryd kv rollback -to=844 config/port\n"
            "      $ discoveryd kv rollback -recurse -dry-run config/\n";
@@ -128,10 +130,11 @@ class KvRollbackCommand final : public RequestCommand {
 
   void declare(FlagSet& flags) override {
     flags.add({"dry-run", "", "Only print what would change. Default: false."}, dry_run_);
+    flags.add({"force", "", "Also change keys that a session has locked. Default: false."}, force_);
     add_optional_number(
         flags, {"modify-index", "index", "Fail if any of the keys has changed after this index."}, cas_);
     flags.add(
-        {"partial", "", "Skip keys whose history does not reach back, instead of failing. Default: false."},
+        {"partial", "", "Skip and list keys that are locked or whose history is too short. Default: false."},
         partial_);
     flags.add({"recurse", "", "Roll back all keys with this prefix. Default: false."}, recurse_);
     add_optional_number(flags, {"to", "index", "The index to restore, as listed by \"kv history\"."}, to_);
@@ -145,18 +148,47 @@ class KvRollbackCommand final : public RequestCommand {
     if (cas_) request.query.emplace_back("cas", std::to_string(*cas_));
     if (partial_) request.query.emplace_back("partial", "");
     if (dry_run_) request.query.emplace_back("dry-run", "");
+    if (force_) request.query.emplace_back("force", "");
     const auto result = fetch<KvRollbackResult>(client, request);
     if (!result.ok()) return result.status();
-    for (const std::string& name : result->set) context.out << "set     " << name << '\n';
-    for (const std::string& name : result->deleted) context.out << "delete  " << name << '\n';
-    context.out << (dry_run_ ? "Dry run: would roll back " : "Success! Rolled back ") << key << " to index "
-                << result->to << ": " << result->set.size() << " set, " << result->deleted.size()
-                << " deleted\n";
+    print_keys(context, *result);
+    print_summary(context, *result, key);
     return {};
   }
 
+  static void print_keys(Context& context, const KvRollbackResult& result) {
+    const auto print = [&](const char* action, const std::vector<std::string>& names) {
+      for (const std::string& name : names) {
+        const bool locked = std::binary_search(result.locked.begin(), result.locked.end(), name);
+        context.out << action << name << (locked ? " (locked)\n" : "\n");
+      }
+    };
+    print("set     ", result.set);
+    print("delete  ", result.deleted);
+    print("skip    ", result.skipped);
+  }
+
+  void print_summary(Context& context, const KvRollbackResult& result, const std::string& key) const {
+    const bool complete = result.skipped.empty() && result.oldest_index == 0;
+    const char* const done = complete ? "Success! Rolled back " : "Partially rolled back ";
+    context.out << (dry_run_ ? "Dry run: would roll back " : done) << key << " to index " << result.to << ": "
+                << result.set.size() << " set, " << result.deleted.size() << " deleted";
+    if (!result.skipped.empty()) context.out << ", " << result.skipped.size() << " skipped";
+    context.out << '\n';
+    if (result.oldest_index != 0) {
+      context.out << "Warning: the history is complete only from index " << result.oldest_index
+                  << ". Keys deleted up to then are skipped, and their names are no longer known.";
+      if (result.dropped > 0)
+        context.out << " The policy dropped " << result.dropped
+                    << " values that were replaced at that index.";
+      context.out << '\n';
+    }
+    if (!result.locked.empty() && !force_ && !partial_)
+      context.out << "Locked keys would make this rollback fail: -partial skips them, -force changes them.\n";
+  }
+
   std::optional<Index> to_, cas_;
-  bool dry_run_ = false, partial_ = false, recurse_ = false;
+  bool dry_run_ = false, force_ = false, partial_ = false, recurse_ = false;
 };
 
 class KvPurgeHistory final : public RequestCommand {

@@ -56,8 +56,10 @@ struct KvRollback {
   Index to = 0;         ///< 0: just before the latest change
   /// Only if no key was changed after this index; 0: only if none exists.
   std::optional<Index> if_unchanged_since{};
-  bool partial = false;  ///< skip the keys whose history does not reach back, instead of failing
+  bool partial =
+      false;  ///< skip keys that are locked or whose history does not reach back, instead of failing
   bool dry_run = false;  ///< only report what would change
+  bool force = false;    ///< also change keys that a session holds; deleting one releases its lock
 };
 
 /// What a rollback changed.
@@ -66,6 +68,12 @@ struct KvRollbackResult {
   Index index = 0;  ///< of the write; 0: nothing was written
   std::vector<std::string> set{};
   std::vector<std::string> deleted{};
+  std::vector<std::string> skipped{};  ///< left unchanged by a partial rollback
+  std::vector<std::string> locked{};   ///< the keys in the other lists that a session holds
+  /// Nonzero if a partial rollback went back beyond the complete history, which starts at this index. Keys
+  /// that were deleted up to then may be missing, and their names are no longer known.
+  Index oldest_index = 0;
+  std::uint64_t dropped = 0;  ///< how many of the values replaced at `oldest_index` the policy has dropped
 };
 
 /// The changed lines between two versions in unified format; empty if the values are equal. Pure.

@@ -117,8 +117,8 @@ class DISCOVERY_EXPORT KVStore {
   Async<View<std::vector<KvVersion>>> history(KeyRange keys, Read read = {});
   /// Drops earlier versions; current values stay. kInvalidArgument: the keys have no history.
   Async<Unit> purge_history(KeyRange keys, const Call& call = {});
-  /// Restores an earlier state in one transaction. kConflict: a key has changed in the meantime.
-  /// kInvalidArgument: the history does not reach back.
+  /// Restores an earlier state in one transaction. kConflict: a key has changed in the meantime, or is
+  /// locked. kInvalidArgument: the history does not reach back.
   Async<KvRollbackResult> rollback(KvRollback rollback, const Call& call = {});
 
  private:

@@ -76,9 +76,18 @@ struct UpdateCoordinatesCommand {
   std::vector<NodeCoordinate> updates;
 };
 
+/// The keys from which a rollback was planned. They must be unchanged when it is applied.
+struct RollbackRange {
+  std::string key{};
+  bool prefix = false;
+  Index index = 0;         ///< of the state that was read
+  std::uint64_t keys = 0;  ///< how many existed in it
+};
+
 /// Does several things, or none of them.
 struct TxnCommand {
   TxnOperations operations;
+  std::optional<RollbackRange> rollback{};  ///< only the leader may set it; the writes then keep LockIndex
 };
 
 /// Changes whom the mesh trusts, and how.
@@ -126,6 +135,7 @@ struct FederationStateCommand {
 struct SystemMetadataCommand {
   std::string key;
   std::string value;
+  bool leaves_markers = false;  ///< see HistoryCommand
 };
 
 /// Gives a service further addresses to be reached at through the mesh, and takes them from others.
@@ -149,7 +159,8 @@ enum class HistoryVerb : std::uint8_t { kEnable, kDisable, kPurgeKey, kPurgePref
 /// Changes a history policy, or purges history.
 struct HistoryCommand {
   HistoryVerb verb = HistoryVerb::kEnable;
-  KvHistoryPolicy policy{};  ///< verbs other than kEnable use only `prefix`, which may be a key
+  KvHistoryPolicy policy{};     ///< verbs other than kEnable use only `prefix`, which may be a key
+  bool leaves_markers = false;  ///< a purge keeps the index at which each deleted key went; set by the leader
 };
 
 /// The leader turns it into a transaction. The outcome's details are Rollbacks with one element.
@@ -187,9 +198,10 @@ std::string datacenter_of(const Command& command);
 /// \name Feature levels
 /// A leader logs no command above the level of any server of its cluster, which would lose a part of it.
 /// Level 0 is what Consul 1.16 understands; 1 adds later fields of configuration entries, and auth methods of
-/// OpenID Connect; 2 adds the fields that extension_used() names; 3 adds key history and protection.
+/// OpenID Connect; 2 adds the fields that extension_used() names; 3 adds key history and protection; 4 adds
+/// purge markers and the range check of rollbacks.
 /// @{
-inline constexpr unsigned kFeatureLevel = 3;  ///< of this version
+inline constexpr unsigned kFeatureLevel = 4;  ///< of this version
 unsigned feature_level_of(const Command& command);
 /// The refusal of a command that the server at `address` would not store in full.
 Status feature_level_missing(const Command& command, const std::string& address);

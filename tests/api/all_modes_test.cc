@@ -65,6 +65,8 @@ void check_history(InMode& test) {
   CHECK(test.await(kv.history_policies()).value->at(0).versions == 3);
   test.await(kv.purge_history({"app/h"}));
   CHECK(test.await(kv.history({"app/h"})).value->size() == 1);
+  const KvRollback beyond{.key = "app/h", .to = first, .partial = true, .force = true};
+  CHECK(test.await(kv.rollback(beyond)).skipped == std::vector<std::string>{"app/h"});
   test.await(kv.disable_history("app/"));
   CHECK(test.await(kv.history_policies()).value->empty());
 }

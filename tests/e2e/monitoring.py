@@ -31,6 +31,8 @@ def scenario():
         entity = {"Node": "n", "Address": ADDRESS, "Service": {"Service": "web"}, "Check": {"Name": "c", "Status": status}}
         assert call(ADDRESS, "catalog/register", entity)
     assert call(ADDRESS, "kv/a", 1)
+    assert call(ADDRESS, "kv-history/policy/b", {"MaxBytes": 1024})
+    assert call(ADDRESS, "txn", [{"KV": {"Verb": "set", "Key": f"b{number}"}} for number in range(10)])
     subprocess.check_output([DAEMON, "peering", "generate-token", "-name=other", f"-token={ROOT_TOKEN}"])
     for question in (["consul.service.consul"], ["+tcp", "consul.service.consul"], ["-x", ADDRESS]):
         subprocess.check_output(["dig", f"@{ADDRESS}", "-p8600", "+tries=1", "+time=20", *question])
@@ -48,6 +50,7 @@ def scenario():
     assert {name: values[name] for name in expected} == expected, text
     assert values["protection_active"] == values["protection_instances"] == 1
     assert values["kv_history_bytes"] > 0
+    assert values["kv_history_evicted"] == 7  # three versions fit
     assert values["acl_ResolveToken_count"] > 0
     assert 9 * DAY < values["agent_tls_cert_expiry"] <= 10 * DAY
     assert values["mesh_active_root_ca_expiry"] > 3600 * DAY

@@ -44,6 +44,8 @@ std::string patched(std::string_view before, std::string_view diff) {
 void read_as_state(const model::SystemMetadataCommand& entry) {
   if (const auto command = to_history_command(entry)) require(to_metadata(*command).key == entry.key);
   if (const auto command = to_protection_command(entry)) require(to_metadata(*command).key == entry.key);
+  const std::string clock = model::ClockEntry::parse(entry.value).to_string();
+  require(model::ClockEntry::parse(clock).to_string() == clock);
   state::Store store;
   state::Transaction tx = store.begin(9);
   require(change_history(tx, {.policy = {"a"}}).ok());

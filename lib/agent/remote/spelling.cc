@@ -378,6 +378,7 @@ class CommandSpeller {
     if (command.if_unchanged_since) target.add("cas", std::to_string(*command.if_unchanged_since));
     if (command.partial) target.add("partial");
     if (command.dry_run) target.add("dry-run");
+    if (command.force) target.add("force");
     return once("PUT", std::move(target));
   }
   Spelled operator()(const model::ProtectionCommand& command) const {

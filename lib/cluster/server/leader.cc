@@ -6,12 +6,9 @@
 
 #include "lib/cluster/server/replicas.h"
 #include "lib/cluster/state/protection.h"
-#include "lib/cluster/state/rollback.h"
 #include "lib/cluster/state/sessions.h"
-#include "lib/foundation/base/and_then.h"
 #include "lib/foundation/base/go_time.h"
 #include "lib/model/config/config_entry.h"
-#include "lib/model/kv/history.h"
 
 namespace discovery::server {
 
@@ -84,20 +81,6 @@ model::ReplicationStatus Leader::replication() const {
   return status;
 }
 
-Async<model::Outcome> Leader::roll_back(const model::RollbackCommand& command) {
-  Result<state::RollbackPlan> plan = state::plan_rollback(state_.snapshot(), command);
-  if (!plan.ok()) return plan.status();
-  if (command.dry_run || plan->transaction.operations.empty())
-    return model::rollback_outcome(std::move(plan->result));
-  return base::and_then<model::Outcome>(propose_(std::move(plan->transaction)),
-                                        [key = command.key, result = std::move(plan->result)](
-                                            const model::Outcome& outcome) mutable -> Result<model::Outcome> {
-                                          if (!outcome.result) return model::rollback_conflict(key);
-                                          result.index = outcome.index;
-                                          return model::rollback_outcome(std::move(result));
-                                        });
-}
-
 model::Protections Leader::active_protections() const { return state::active_protections(state_.snapshot()); }
 
 std::uint64_t Leader::history_bytes() const {
@@ -125,6 +108,7 @@ void Leader::begin() {
 void Leader::on_commit(Index index, const state::Touched& touched, const state::Aftermath& aftermath) {
   upkeep_.on_commit(touched);
   clock_.on_commit(touched);
+  for (const state::Aftermath::Eviction& eviction : aftermath.evictions) evictions_.report(index, eviction);
   if (peerings_) peerings_->on_commit(touched);
   if (options_.primary) {
     for (const state::Subject& subject : touched) {

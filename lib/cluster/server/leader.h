@@ -18,6 +18,7 @@
 #include "lib/cluster/peering/manager.h"
 #include "lib/cluster/server/access_control.h"
 #include "lib/cluster/server/coordinate_batch.h"
+#include "lib/cluster/server/eviction_reporter.h"
 #include "lib/cluster/server/federation_pruner.h"
 #include "lib/cluster/server/lock_delays.h"
 #include "lib/cluster/server/log_clock.h"
@@ -53,6 +54,7 @@ class Leader {
     std::string data_dir{};                        ///< likewise
     std::optional<peering::Context> peering{};     ///< nothing: peering is disabled
     std::function<model::Backend&()> wan{};        ///< see ServerOptions
+    metrics::Registry* metrics = nullptr;          ///< likewise
   };
   /// Puts a command into the log. What must happen is proposed again if it fails.
   using Propose = std::function<Async<model::Outcome>(model::Command)>;
@@ -86,8 +88,6 @@ class Leader {
   /// Null: peering is disabled.
   peering::Manager* peerings() const noexcept { return peerings_.get(); }
   LogClock& clock() noexcept { return clock_; }
-  /// Plans a rollback and proposes it as a transaction. Errors: those of state::plan_rollback().
-  Async<model::Outcome> roll_back(const model::RollbackCommand& command);
   /// \name For metrics
   /// @{
   model::Protections active_protections() const;
@@ -135,6 +135,7 @@ class Leader {
   mesh::CertificateAuthority authority_;
   Upkeep upkeep_;
   LogClock clock_{env_, state_, std::bind_front(&Leader::propose, this)};
+  EvictionReporter evictions_{env_, options_.metrics};
   std::optional<Membership> membership_;
   std::optional<CoordinateBatch> coordinates_;
   std::optional<FederationPruner> pruner_;

@@ -6,18 +6,22 @@
 #include "lib/cluster/state/store.h"
 #include "lib/foundation/env/env.h"
 #include "lib/model/backend.h"
+#include "lib/model/log/clock_entry.h"
 
 namespace discovery::server {
 
 /// Writes the leader's time to the log for key history and protection: before a command whose time is
-/// recorded, and when something has expired. It writes at most once a second, and never while both features
-/// are off. Threads: the loop's.
+/// recorded, when something has expired, and periodically while something waits to expire. It never writes
+/// while both features are off.
+///
+/// The log time continues from the previous leader's and advances with the monotonic clock, so the wall clock
+/// neither hastens nor delays expiry. Threads: the loop's.
 class LogClock {
  public:
   /// Must drop its result once this object is destroyed.
   using Propose = std::function<Async<model::Outcome>(model::Command)>;
 
-  /// `state` outlives it.
+  /// `state` outlives it. REQUIRES: all earlier entries are applied.
   LogClock(env::Env& env, const state::Store& state, Propose propose);
 
   /// Call just before `command` is appended.
@@ -25,17 +29,27 @@ class LogClock {
   void on_commit(const state::Touched& touched);
 
  private:
+  void restart();
+  void resume(Duration tick_interval);
   model::LogTime now() const;
+  Duration wall_offset() const;
+  bool wall_jumped() const;
+  bool outdated() const { return now() != written_ || wall_jumped(); }
   bool needs_time(const model::Command& command) const;
+  void record_jump();
   void write();
   void schedule();
+  void tick();
 
   Clock& clock_;
+  LogSink& log_;
   const state::Store& state_;
   const Propose propose_;
   const std::unique_ptr<env::Timer> timer_;
   bool enabled_ = false;  ///< some policy exists, and the timer runs
-  model::LogTime written_{};
+  Duration origin_{};     ///< log time minus monotonic time
+  model::ClockEntry entry_;
+  model::LogTime written_{};  ///< 0: no write is known to have succeeded
 };
 
 }  // namespace discovery::server

@@ -68,12 +68,12 @@ Async<state::LeftOut> Server::restore_archive(base::Blob archive) {
     *sample = extension_sample(trial.store().snapshot());
     return read;
   };
-  return base::and_then<state::LeftOut>(env::computed_by<raft::StoredSnapshot>(*archivist_, std::move(unpack)),
-                                        [this, sample](raft::StoredSnapshot good) -> Async<state::LeftOut> {
-                                          if (Status status = check_feature_level(*sample); !status.ok())
-                                            return status;
-                                          return log_->replace_state(std::move(good.state), good.meta.index);
-                                        });
+  return base::and_then<state::LeftOut>(
+      env::computed_by<raft::StoredSnapshot>(*archivist_, std::move(unpack)),
+      [this, sample](raft::StoredSnapshot good) -> Async<state::LeftOut> {
+        if (Status status = check_feature_level(*sample); !status.ok()) return status;
+        return log_->replace_state(std::move(good.state), good.meta.index);
+      });
 }
 
 }  // namespace discovery::server

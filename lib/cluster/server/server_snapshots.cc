@@ -98,7 +98,7 @@ Async<model::SavedState> Server::archive_state() {
           const std::shared_ptr<HeldSpool> held(new HeldSpool{std::move(made.rest), archive_enders_});
           saved.more = [this, held] {
             return env::computed_by<std::string>(*archive_readers_,
-                                            [spool = held->spool] { return spool->next(); });
+                                                 [spool = held->spool] { return spool->next(); });
           };
         }
         return saved;

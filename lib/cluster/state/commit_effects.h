@@ -87,11 +87,19 @@ struct Aftermath {
     bool held;
   };
 
+  /// Versions that a history policy's `max_bytes` had no room for.
+  struct Eviction {
+    std::string prefix;
+    std::uint64_t versions = 0;
+    bool overflowed = false;  ///< some of them were replaced by this commit, so it cannot be undone in full
+  };
+
   std::vector<CheckMove> moved;          ///< checks; new ones that are passing are none
   std::vector<model::SessionPtr> made;   ///< sessions that began
   std::vector<model::SessionPtr> ended;  ///< sessions that ended
   std::vector<LockMove> locks;
   std::vector<LockDelay> delays;
+  std::vector<Eviction> evictions;
   std::size_t keys_to_let_go = SIZE_MAX;  ///< how many more the sessions that end may let go of
   bool keys_left = false;                 ///< there are more than one command lets go: see destroy_session()
   bool buried = false;                    ///< there is a new tombstone

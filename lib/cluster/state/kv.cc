@@ -121,6 +121,11 @@ const KvEntry& set_key(Transaction& tx, const model::KvOperation& write) {
   return set(tx, write, tx.table<KvTable>().find(write.key));
 }
 
+void restore_key(Transaction& tx, const model::KvOperation& write) {
+  const KvEntry* before = tx.table<KvTable>().find(write.key);
+  put(tx, write, before, before == nullptr ? Lock() : Lock{before->session(), before->lock_index()});
+}
+
 Result<bool> write_key(Transaction& tx, const model::KvOperation& write) {
   const KvEntry* before = tx.table<KvTable>().find(write.key);
   switch (write.verb) {

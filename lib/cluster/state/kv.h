@@ -21,6 +21,8 @@ namespace discovery::state {
 Result<bool> write_key(Transaction& transaction, const model::KvOperation& write);
 /// The same for Verb::kSet, which cannot fail. Gives what is under the key now.
 const model::KvEntry& set_key(Transaction& transaction, const model::KvOperation& write);
+/// Sets a key's value and flags, and keeps its holder and LockIndex.
+void restore_key(Transaction& transaction, const model::KvOperation& write);
 
 /// Puts back a key of an image, as it was.
 void put_back(Transaction& transaction, model::KvEntryRef entry);

@@ -43,7 +43,7 @@ class VersionRow {
 };
 
 template <class State>
-const KeyVersion& stored_version(const State& state, const KvHistoryUsage& usage, Index replaced,
+const KeyVersion& stored_version(const State& state, const PolicyUsage& usage, Index replaced,
                                  std::string_view key) {
   return state.template table<VersionTable>()
       .find(VersionRow(usage.policy.prefix, replaced, key).view())
@@ -51,7 +51,7 @@ const KeyVersion& stored_version(const State& state, const KvHistoryUsage& usage
 }
 
 template <class State>
-const KeyVersion* oldest_version(const State& state, const KvHistoryUsage& usage) {
+const KeyVersion* oldest_version(const State& state, const PolicyUsage& usage) {
   const KeyVersion* oldest = nullptr;
   state.template table<VersionTable>().scan(usage.policy.prefix, [&](const VersionTable::Leaf& leaf) {
     oldest = &leaf.value();
@@ -61,7 +61,7 @@ const KeyVersion* oldest_version(const State& state, const KvHistoryUsage& usage
 }
 
 template <class State>
-bool oldest_has_expired(const State& state, const KvHistoryUsage& usage, model::LogTime now) {
+bool oldest_has_expired(const State& state, const PolicyUsage& usage, model::LogTime now) {
   const KeyVersion* oldest = oldest_version(state, usage);
   return oldest != nullptr &&
          now - oldest->replaced_time > std::chrono::floor<model::LogTime>(usage.policy.max_age);
@@ -83,6 +83,19 @@ KeyVersion current_version(std::string_view key, const model::KvEntry* entry, co
   return version;
 }
 
+/// A purge marker takes the place of a deleted key's last version and says only when the key was deleted.
+/// Without it, the key would seem never to have existed.
+bool is_purge_marker(const KeyVersion& version) { return version.index() == version.replaced_index; }
+
+/// An error, or a mistyped key would suggest that an old secret is gone.
+template <class State>
+Status require_versions(const State& state, std::string_view key, bool prefix) {
+  const auto changes = state.template table<KeyChangeTable>();
+  if (prefix ? changes.any(key) : changes.find(key) != nullptr) return {};
+  return invalid_argument(base::go_quote(key) + " has no history to purge" +
+                          (prefix ? "" : "; for the keys below it, purge recursively"));
+}
+
 template <class Table>
 std::vector<std::string> row_keys(const Transaction& tx, std::string_view prefix) {
   std::vector<std::string> keys;
@@ -98,13 +111,18 @@ void touch_history(Transaction& tx) {
 /// Changes the versions under one policy. save() stores the resulting usage.
 class HistoryEditor {
  public:
-  HistoryEditor(Transaction& tx, KvHistoryUsage usage) : tx_(tx), usage_(std::move(usage)) {}
+  HistoryEditor(Transaction& tx, PolicyUsage usage) : tx_(tx), usage_(std::move(usage)) {}
 
   void keep(std::string_view key, const model::KvEntry* before) {
     KeyChanges changes = changes_of(tx_, key);
     // States within a transaction were never visible.
     if (latest_index(changes) >= tx_.index()) return;
-    if (usage_.oldest_index == tx_.index()) return;  // this change alone exceeds max_bytes
+    if (usage_.oldest_index == tx_.index()) {  // this change alone exceeds max_bytes
+      if (before != nullptr && before->modify_index() == tx_.index()) return;
+      ++evicted_;
+      if (before != nullptr) ++usage_.dropped;
+      return;
+    }
     KeyVersion version = current_version(key, before, changes);
     version.replaced_index = tx_.index();
     version.replaced_time = log_time(tx_);
@@ -146,13 +164,28 @@ class HistoryEditor {
       trim(key, changes_of(tx_, key), count);
   }
 
+  /// REQUIRES: the key has versions.
+  void purge(std::string_view key, bool leaves_marker) {
+    const KeyChanges changes = changes_of(tx_, key);
+    trim(key, changes, 0);
+    if (!leaves_marker || tx_.table<KvTable>().find(key) != nullptr) return;
+    KeyVersion marker = current_version(key, nullptr, changes);
+    marker.replaced_index = marker.index();
+    marker.replaced_time = marker.time;
+    add(std::move(marker), {});
+  }
+
   /// REQUIRES: there is a version.
   void drop_oldest() {
     const KeyVersion oldest = *oldest_version(tx_, usage_);
     KeyChanges changes = changes_of(tx_, oldest.entry->key());
     const std::size_t remaining = changes.indexes.size() - 1;
     trim(oldest.entry->key(), std::move(changes), remaining);
-    usage_.oldest_index = std::max(usage_.oldest_index, oldest.replaced_index);
+    if (oldest.replaced_index > usage_.oldest_index) {
+      usage_.oldest_index = oldest.replaced_index;
+      usage_.dropped = 0;
+    }
+    if (!oldest.deleted) ++usage_.dropped;
     dropped_ = true;
   }
 
@@ -161,31 +194,42 @@ class HistoryEditor {
     if (usage_.bytes <= limit) return;
     // Dropping several versions in one transaction copies their common branches once.
     const std::uint64_t slack = std::min(limit / 256, kMaxEvictionSlack);
-    while (usage_.bytes > limit - slack) drop_oldest();
+    for (; usage_.bytes > limit - slack; ++evicted_) drop_oldest();
   }
 
   void save() {
     tx_.put<HistoryPolicyTable>(usage_.policy.prefix, usage_);
     if (dropped_) touch_history(tx_);
+    if (evicted_ > 0) report_eviction();
   }
 
  private:
+  void report_eviction() {
+    std::vector<Aftermath::Eviction>& evictions = tx_.aftermath().evictions;
+    auto eviction = std::find_if(evictions.begin(), evictions.end(),
+                                 [this](const auto& one) { return one.prefix == usage_.policy.prefix; });
+    if (eviction == evictions.end()) eviction = evictions.insert(eviction, {usage_.policy.prefix});
+    eviction->versions += evicted_;
+    eviction->overflowed = usage_.oldest_index == tx_.index();
+  }
+
   Transaction& tx_;
-  KvHistoryUsage usage_;
+  PolicyUsage usage_;
   bool dropped_ = false;
+  std::uint64_t evicted_ = 0;
 };
 
 /// The policies that cover any key which starts with `prefix`.
-std::vector<KvHistoryUsage> overlapping_policies(const Transaction& tx, std::string_view prefix) {
-  if (const KvHistoryUsage* usage = history_policy_of(tx, prefix)) return {*usage};
-  std::vector<KvHistoryUsage> below;
+std::vector<PolicyUsage> overlapping_policies(const Transaction& tx, std::string_view prefix) {
+  if (const PolicyUsage* usage = history_policy_of(tx, prefix)) return {*usage};
+  std::vector<PolicyUsage> below;
   tx.table<HistoryPolicyTable>().scan(
       prefix, [&](const HistoryPolicyTable::Leaf& leaf) { below.push_back(leaf.value()); });
   return below;
 }
 
 Status enable_history(Transaction& tx, const KvHistoryPolicy& policy) {
-  KvHistoryUsage usage{.oldest_index = tx.index()};
+  PolicyUsage usage{{.oldest_index = tx.index()}};
   if (const auto others = overlapping_policies(tx, policy.prefix); !others.empty()) {
     usage = others.front();
     if (usage.policy.prefix != policy.prefix) {
@@ -210,20 +254,20 @@ void erase_history(Transaction& tx, std::string_view policy_prefix) {
   tx.erase_prefix<KeyChangeTable>(policy_prefix);
 }
 
-Status purge_history(Transaction& tx, std::string_view key, bool prefix) {
+Status purge_history(Transaction& tx, const model::HistoryCommand& command) {
+  const std::string& key = command.policy.prefix;
+  const bool prefix = command.verb == model::HistoryVerb::kPurgePrefix;
   if (Status status = require_history(tx, key, prefix); !status.ok()) return status;
-  for (KvHistoryUsage& usage : overlapping_policies(tx, key)) {
+  for (PolicyUsage& usage : overlapping_policies(tx, key)) {
     if (prefix && usage.policy.prefix.starts_with(key)) {
       erase_history(tx, usage.policy.prefix);
-      HistoryEditor(tx, {.policy = usage.policy, .oldest_index = tx.index()}).save();
+      HistoryEditor(tx, PolicyUsage{{.policy = usage.policy, .oldest_index = tx.index()}}).save();
       continue;
     }
-    // An error, or a mistyped key would suggest that an old secret is gone.
-    if (prefix ? !tx.table<KeyChangeTable>().any(key) : tx.table<KeyChangeTable>().find(key) == nullptr)
-      return invalid_argument(base::go_quote(key) + " has no history to purge" +
-                              (prefix ? "" : "; for the keys below it, purge recursively"));
+    if (Status status = require_versions(tx, key, prefix); !status.ok()) return status;
     HistoryEditor editor(tx, std::move(usage));
-    prefix ? editor.trim_below(key, 0) : editor.trim(key, changes_of(tx, key), 0);
+    for (const std::string& name : prefix ? row_keys<KeyChangeTable>(tx, key) : std::vector{key})
+      editor.purge(name, command.leaves_markers);
     editor.save();
   }
   return {};
@@ -237,7 +281,7 @@ Status history_disabled(std::string_view key) {
 }
 
 void keep_version(Transaction& tx, std::string_view key, const model::KvEntry* before) {
-  const KvHistoryUsage* usage = history_policy_of(tx, key);
+  const PolicyUsage* usage = history_policy_of(tx, key);
   if (usage == nullptr) return;
   HistoryEditor editor(tx, *usage);
   editor.keep(key, before);
@@ -245,7 +289,7 @@ void keep_version(Transaction& tx, std::string_view key, const model::KvEntry* b
 }
 
 void keep_versions_below(Transaction& tx, std::string_view prefix) {
-  for (const KvHistoryUsage& usage : overlapping_policies(tx, prefix)) {
+  for (const PolicyUsage& usage : overlapping_policies(tx, prefix)) {
     HistoryEditor editor(tx, usage);
     tx.table<KvTable>().scan(std::max<std::string_view>(prefix, usage.policy.prefix),
                              [&](const model::KvEntry& entry) { editor.keep(entry.key(), &entry); });
@@ -257,12 +301,15 @@ Status change_history(Transaction& tx, const model::HistoryCommand& command) {
   const std::string& name = command.policy.prefix;
   touch_history(tx);
   if (command.verb == model::HistoryVerb::kEnable) return enable_history(tx, command.policy);
-  if (command.verb != model::HistoryVerb::kDisable)
-    return purge_history(tx, name, command.verb == model::HistoryVerb::kPurgePrefix);
+  if (command.verb != model::HistoryVerb::kDisable) return purge_history(tx, command);
   if (!tx.erase<HistoryPolicyTable>(name))
     return invalid_argument("there is no history policy with the prefix " + base::go_quote(name));
   erase_history(tx, name);
   return {};
+}
+
+Status check_purge(const Snapshot& snapshot, std::string_view key, bool prefix) {
+  return require_versions(snapshot, key, prefix);
 }
 
 bool has_expired_versions(const Snapshot& snapshot, model::LogTime now) {
@@ -275,7 +322,7 @@ bool has_expired_versions(const Snapshot& snapshot, model::LogTime now) {
 
 void expire_versions(Transaction& tx, model::LogTime now) {
   std::size_t left = kMaxExpiredAtOnce;
-  for (const KvHistoryUsage& usage : overlapping_policies(tx, "")) {
+  for (const PolicyUsage& usage : overlapping_policies(tx, "")) {
     if (!oldest_has_expired(tx, usage, now)) continue;
     HistoryEditor editor(tx, usage);
     for (; left > 0 && oldest_has_expired(tx, usage, now); --left) editor.drop_oldest();
@@ -284,7 +331,7 @@ void expire_versions(Transaction& tx, model::LogTime now) {
 }
 
 bool put_back(Transaction& tx, KeyVersion version) {
-  const KvHistoryUsage* usage = history_policy_of(tx, version.entry->key());
+  const PolicyUsage* usage = history_policy_of(tx, version.entry->key());
   KeyChanges changes = changes_of(tx, version.entry->key());
   if (usage == nullptr || version.replaced_index <= latest_index(changes)) return false;
   HistoryEditor editor(tx, *usage);
@@ -294,16 +341,18 @@ bool put_back(Transaction& tx, KeyVersion version) {
 }
 
 model::KeyVersions versions_of(const Snapshot& snapshot, std::string_view key) {
-  const KvHistoryUsage* usage = history_policy_of(snapshot, key);
+  const PolicyUsage* usage = history_policy_of(snapshot, key);
   const KeyChanges changes = changes_of(snapshot, key);
   model::KeyVersions versions{current_version(key, snapshot.table<KvTable>().find(key), changes)};
-  for (std::size_t at = changes.indexes.size(); usage != nullptr && at > 0; --at)
-    versions.push_back(stored_version(snapshot, *usage, changes.indexes[at - 1], key));
+  for (std::size_t at = changes.indexes.size(); usage != nullptr && at > 0; --at) {
+    const KeyVersion& version = stored_version(snapshot, *usage, changes.indexes[at - 1], key);
+    if (!is_purge_marker(version)) versions.push_back(version);
+  }
   return versions;
 }
 
 KeyVersion version_at(const Snapshot& snapshot, std::string_view key, Index index) {
-  const KvHistoryUsage* usage = history_policy_of(snapshot, key);
+  const PolicyUsage* usage = history_policy_of(snapshot, key);
   const KeyChanges changes = changes_of(snapshot, key);
   const auto* const next = std::upper_bound(changes.indexes.begin(), changes.indexes.end(), index);
   if (usage != nullptr && next != changes.indexes.end()) return stored_version(snapshot, *usage, *next, key);
@@ -313,10 +362,13 @@ KeyVersion version_at(const Snapshot& snapshot, std::string_view key, Index inde
 Evaluation read_versions(const model::ListKeyVersions& query, const Snapshot& snapshot) {
   Evaluation result{model::KeyVersions{}, {snapshot.index(kHistoryRow)}, {}};
   auto& rows = std::get<model::KeyVersions>(result.value);
+  const model::ClockEntry clock = clock_entry(snapshot);
   const auto take = [&](std::string_view key) {
     for (KeyVersion& version : versions_of(snapshot, key)) {
       if (version.index() == 0) continue;
       result.index.fixed = std::max(result.index.fixed, version.index());
+      version.time = clock.wall_time(version.time, version.index());
+      version.replaced_time = clock.wall_time(version.replaced_time, version.replaced_index);
       if (query.keys_only) {
         version.entry =
             model::KvEntry::make(key, {}, {.flags = version.entry->flags(), .modify_index = version.index()});
@@ -339,7 +391,8 @@ Evaluation read_versions(const model::ListKeyVersions& query, const Snapshot& sn
 Evaluation read_history_policies(const Snapshot& snapshot) {
   Evaluation result{model::HistoryPolicies{}, {snapshot.index(kHistoryRow), IndexRule::kKv}, {}};
   snapshot.table<HistoryPolicyTable>().scan("", [&](const HistoryPolicyTable::Leaf& leaf) {
-    std::get<model::HistoryPolicies>(result.value).push_back(leaf.value());
+    const KvHistoryUsage& usage = leaf.value();
+    std::get<model::HistoryPolicies>(result.value).push_back(usage);
   });
   result.touched.add(Topic::kKeyPrefix);
   result.touched.add(Topic::kKeyHistory);

@@ -14,8 +14,8 @@ namespace discovery::state {
 
 /// The policy that covers `key`, or null. `state` is a Snapshot or a Transaction.
 template <class State>
-const KvHistoryUsage* history_policy_of(const State& state, std::string_view key) {
-  const KvHistoryUsage* found = nullptr;
+const PolicyUsage* history_policy_of(const State& state, std::string_view key) {
+  const PolicyUsage* found = nullptr;
   if (state.template table<HistoryPolicyTable>().empty()) return found;
   state.template table<HistoryPolicyTable>().scan("", [&](const HistoryPolicyTable::Leaf& leaf) {
     if (key.starts_with(leaf.key())) found = &leaf.value();
@@ -40,6 +40,9 @@ void keep_versions_below(Transaction& tx, std::string_view prefix);
 
 /// kInvalidArgument: the prefix overlaps another, there are too many policies, or there is none to act on.
 Status change_history(Transaction& tx, const model::HistoryCommand& command);
+
+/// kInvalidArgument: a purge of this key or prefix would find nothing.
+Status check_purge(const Snapshot& snapshot, std::string_view key, bool prefix);
 
 /// Whether expire_versions() would drop anything at `now`.
 bool has_expired_versions(const Snapshot& snapshot, model::LogTime now);

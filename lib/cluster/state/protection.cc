@@ -107,6 +107,7 @@ ProtectionStatus assess_protection(const Snapshot& snapshot, const ProtectionPol
     status.until = std::max(status.until.value_or(until), until);
     if (chosen != nullptr) chosen->insert(candidate.instance);
   }
+  if (status.until && chosen == nullptr) *status.until += clock_entry(snapshot).offset_at();
   return status;
 }
 

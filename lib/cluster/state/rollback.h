@@ -1,5 +1,8 @@
 #pragma once
 
+/// \file
+/// Rollback of keys: planned by the leader from its history, and applied by every server without it.
+
 #include <discovery/kv_history.h>
 #include <discovery/status.h>
 
@@ -8,14 +11,22 @@
 
 namespace discovery::state {
 
-/// A rollback as an ordinary transaction, so that a server without history applies it too.
+/// A rollback as a transaction. Without its `rollback` member it is an ordinary one, which servers of any
+/// feature level apply.
 struct RollbackPlan {
-  model::TxnCommand transaction;  ///< one check-and-set per key that differs
+  model::TxnCommand
+      transaction;  ///< one check-and-set per key that differs; borrows values from the snapshot
   KvRollbackResult result;
 };
 
 /// kInvalidArgument: history is off or does not reach back, or the rollback is too large. kConflict: a key
-/// changed after `if_unchanged_since`. Pure.
+/// changed after `if_unchanged_since`, or is locked. Threads: any.
 Result<RollbackPlan> plan_rollback(const Snapshot& snapshot, const KvRollback& request);
+
+/// Whether no key in the range was written or deleted since it was read. Threads: any.
+bool is_unchanged(const Snapshot& snapshot, const model::RollbackRange& range);
+
+/// apply_txn() for a transaction that has a `rollback` member. The results have no rows.
+model::TxnResults apply_rollback(Transaction& tx, const model::TxnCommand& command);
 
 }  // namespace discovery::state

@@ -21,12 +21,14 @@ struct SavedMoment {
   std::string row;
   Index index = 0;
   std::uint32_t time = 0;
+  std::uint64_t dropped = 0;
 };
 template <class Archive, codec::Described<SavedMoment> R>
 void describe(Archive& archive, R& saved) {
   archive.field("Row", saved.row);
   archive.field("Index", saved.index);
   archive.field("Time", saved.time);
+  archive.field("Dropped", saved.dropped, {.omit_empty = true});
 }
 
 /// Versions outnumber all other records, so they are saved in batches and without field names.
@@ -96,8 +98,9 @@ bool put_back_derived(Transaction& tx, std::string_view kind, std::string_view d
   }
   const auto* policy = tx.table<HistoryPolicyTable>().find(saved.row);
   if (kind != kSavedOldestIndex || policy == nullptr) return false;
-  KvHistoryUsage usage = policy->value();
+  PolicyUsage usage = policy->value();
   usage.oldest_index = saved.index;
+  usage.dropped = saved.dropped;
   tx.put<HistoryPolicyTable>(saved.row, std::move(usage));
   return true;
 }
@@ -111,6 +114,11 @@ model::LogTime log_time(const Transaction& tx) {
     std::from_chars(text.data(), text.data() + text.size(), seconds);
   }
   return model::LogTime(seconds);
+}
+
+model::ClockEntry clock_entry(const Snapshot& snapshot) {
+  const auto* leaf = snapshot.table<SystemMetadataTable>().find(model::kClockKey);
+  return leaf != nullptr ? model::ClockEntry::parse(leaf->value().value) : model::ClockEntry();
 }
 
 Status apply_setting(Transaction& tx, const model::SystemMetadataCommand& entry) {
@@ -135,7 +143,8 @@ void save_derived_rows(const Snapshot& snapshot, const DerivedRowSink& write) {
     return write(kind, std::move(data));
   };
   snapshot.table<HistoryPolicyTable>().scan("", [&](const HistoryPolicyTable::Leaf& leaf) {
-    return save(kSavedOldestIndex, SavedMoment{std::string(leaf.key()), leaf.value().oldest_index});
+    return save(kSavedOldestIndex,
+                SavedMoment{std::string(leaf.key()), leaf.value().oldest_index, 0, leaf.value().dropped});
   });
   save_versions(snapshot, write);
   snapshot.table<LapseTable>().scan("", [&](const LapseTable::Leaf& leaf) {

@@ -10,11 +10,14 @@
 
 #include "lib/cluster/state/store.h"
 #include "lib/model/command.h"
+#include "lib/model/log/clock_entry.h"
 
 namespace discovery::state {
 
 /// The time of the leader's latest clock entry.
 model::LogTime log_time(const Transaction& tx);
+/// The whole entry; its time is 0 if there is none.
+model::ClockEntry clock_entry(const Snapshot& snapshot);
 
 /// Acts on a metadata entry that was just stored. Errors: those of change_history() and change_protection().
 Status apply_setting(Transaction& tx, const model::SystemMetadataCommand& entry);

@@ -98,6 +98,11 @@ struct VirtualAddress {
   std::string peer{};  ///< the cluster that the service is imported from
 };
 
+/// A history policy as it is stored.
+struct PolicyUsage : KvHistoryUsage {
+  std::uint64_t dropped = 0;  ///< values that were replaced at `oldest_index`; used only in reports
+};
+
 /// When the stored versions of a key were replaced.
 struct KeyChanges {
   absl::InlinedVector<Index, 11>
@@ -195,7 +200,7 @@ struct ImportedAddressTable : Table<34, Box<VirtualAddress>> {};
 /// @}
 
 /// prefix
-struct HistoryPolicyTable : Table<35, Box<KvHistoryUsage>> {};
+struct HistoryPolicyTable : Table<35, Box<PolicyUsage>> {};
 /// policy's prefix, index at which it was replaced, rest of the key: earlier versions, oldest first
 struct VersionTable : Table<36, Box<model::KeyVersion>> {};
 /// key

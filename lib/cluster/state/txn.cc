@@ -6,6 +6,7 @@
 #include "lib/cluster/state/catalog.h"
 #include "lib/cluster/state/gateways.h"
 #include "lib/cluster/state/kv.h"
+#include "lib/cluster/state/rollback.h"
 #include "lib/cluster/state/sessions.h"
 #include "lib/cluster/state/txn_reader.h"
 
@@ -239,6 +240,7 @@ struct Interest {
 }  // namespace
 
 model::TxnResults apply_txn(Transaction& tx, const model::TxnCommand& command) {
+  if (command.rollback) return apply_rollback(tx, command);
   model::TxnResults results;
   results.rows.reserve(command.operations.size());
   run(command.operations, results, Writer(tx, results.rows));

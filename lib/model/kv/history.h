@@ -39,6 +39,10 @@ void describe(Archive& archive, R& result) {
   archive.field("Index", result.index);
   archive.field("Set", result.set);
   archive.field("Deleted", result.deleted);
+  archive.field("Skipped", result.skipped);
+  archive.field("Locked", result.locked);
+  archive.field("OldestIndex", result.oldest_index, {.omit_empty = true});
+  archive.field("Dropped", result.dropped, {.omit_empty = true});
 }
 
 }  // namespace discovery::inline v0

@@ -24,11 +24,13 @@ void describe(Archive& archive, R& entry) {
 struct LoggedMetadata {
   std::string op;
   MetadataEntry entry;
+  bool leaves_markers = false;
 };
 template <class Archive, codec::Described<LoggedMetadata> R>
 void describe(Archive& archive, R& logged) {
   archive.field("Op", logged.op);
   archive.field("Entry", logged.entry);
+  archive.field("LeavesMarkers", logged.leaves_markers, {.omit_empty = true});
 }
 
 /// {CAS, Config}
@@ -65,8 +67,10 @@ void append_command(std::string& out, const FederationStateCommand& command) {
 }
 
 void append_command(std::string& out, const SystemMetadataCommand& command) {
-  append_entry(out, kSystemMetadata,
-               LoggedMetadata{command.value.empty() ? "delete" : "upsert", {command.key, command.value}});
+  append_entry(
+      out, kSystemMetadata,
+      LoggedMetadata{
+          command.value.empty() ? "delete" : "upsert", {command.key, command.value}, command.leaves_markers});
 }
 
 Result<Command> decode_autopilot(const LogEntry& entry) {
@@ -89,7 +93,8 @@ Result<Command> decode_metadata(const LogEntry& entry) {
   LoggedMetadata logged;
   if (Status status = entry.read(logged); !status.ok()) return status;
   if (logged.op == "delete") logged.entry.value.clear();
-  return Command(SystemMetadataCommand{std::move(logged.entry.key), std::move(logged.entry.value)});
+  return Command(SystemMetadataCommand{std::move(logged.entry.key), std::move(logged.entry.value),
+                                       logged.leaves_markers});
 }
 
 }  // namespace discovery::model

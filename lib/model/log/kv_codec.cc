@@ -12,6 +12,15 @@
 #include "lib/model/log/log_entry.h"
 
 namespace discovery::model {
+
+template <class Archive, codec::Described<RollbackRange> R>
+void describe(Archive& archive, R& range) {
+  archive.field("Key", range.key);
+  archive.field("Recurse", range.prefix);
+  archive.field("Index", range.index);
+  archive.field("Keys", range.keys);
+}
+
 namespace {
 
 /// What the names and small fields of a command take at most, beside a key and a value.
@@ -115,14 +124,16 @@ void describe(Archive& archive, R& request) {
   archive.field("ReapIndex", request.up_to);
 }
 
-/// A whole transaction: {Ops}.
+/// A whole transaction: {Ops, Rollback}.
 struct TxnToLog {
   std::vector<OperationToLog> operations;
+  const RollbackRange* rollback = nullptr;
 };
 
 template <class Archive>
 void describe(Archive& archive, const TxnToLog& request) {
   archive.field("Ops", request.operations);
+  if (request.rollback != nullptr) archive.field("Rollback", *request.rollback);
 }
 
 /// Reads an operation of this kind.
@@ -192,7 +203,7 @@ void append_command(std::string& out, const ReapTombstonesCommand& command) {
 }
 
 void append_command(std::string& out, const TxnCommand& command) {
-  TxnToLog request;
+  TxnToLog request{{}, command.rollback ? &*command.rollback : nullptr};
   request.operations.reserve(command.operations.size());
   for (const TxnOperation& operation : command.operations) request.operations.push_back({operation});
   const auto is_key = [](const TxnOperation& one) { return std::holds_alternative<KvOperation>(one); };
@@ -241,6 +252,7 @@ Result<Command> decode_txn(const LogEntry& entry) {
   command.operations.reserve(std::min(entry.bytes.size() / kKvOverhead, kUsualOperations));
   const Status status = entry.read_by([&](codec::MsgpackReader& reader) {
     reader.each_member([&](std::string_view name) {
+      if (name == "Rollback") return reader.read(command.rollback.emplace());
       if (name != "Ops") return reader.skip();
       return reader.skip_nil() ||
              reader.each_element([&] { return read_operation(reader, command.operations); });

@@ -46,8 +46,10 @@ std::optional<std::string> setting_name(std::string_view family, std::string_vie
 
 SystemMetadataCommand to_metadata(const HistoryCommand& command) {
   return {setting_key(kHistoryKeys.at(static_cast<std::size_t>(command.verb)), command.policy.prefix),
-          command.verb == HistoryVerb::kEnable ? codec::to_json(command.policy) : ""};
+          command.verb == HistoryVerb::kEnable ? codec::to_json(command.policy) : "", command.leaves_markers};
 }
+
+std::string unmarked_purge_key(std::string_view prefix) { return setting_key("discovery/purged/", prefix); }
 
 SystemMetadataCommand to_metadata(const ProtectionCommand& command) {
   return {setting_key(kProtectionKeys, base::to_lower(command.policy.service)),
@@ -56,7 +58,7 @@ SystemMetadataCommand to_metadata(const ProtectionCommand& command) {
 
 std::optional<HistoryCommand> to_history_command(const SystemMetadataCommand& entry) {
   for (std::size_t verb = 0; verb < kHistoryKeys.size(); ++verb) {
-    HistoryCommand command{static_cast<HistoryVerb>(verb)};
+    HistoryCommand command{static_cast<HistoryVerb>(verb), {}, entry.leaves_markers};
     const bool enables = command.verb == HistoryVerb::kEnable;
     std::optional<std::string> name = setting_name(kHistoryKeys.at(verb), entry.key);
     if (!name || enables == entry.value.empty()) continue;

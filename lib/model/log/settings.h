@@ -13,8 +13,12 @@
 
 namespace discovery::model {
 
-/// Holds the leader's time in seconds. The state machine has no other clock.
+/// Holds a ClockEntry. The state machine has no other clock.
 inline constexpr std::string_view kClockKey = "discovery/clock";
+
+/// Written before each purge below feature level 4, which leaves no markers. The history of the policy with
+/// this prefix is complete only from the index of that entry.
+std::string unmarked_purge_key(std::string_view prefix);
 
 SystemMetadataCommand to_metadata(const HistoryCommand& command);
 SystemMetadataCommand to_metadata(const ProtectionCommand& command);

@@ -1,16 +1,22 @@
+#include <algorithm>
 #include <array>
 #include <map>
+#include <optional>
 #include <random>
 #include <string>
+#include <vector>
 
 #include <catch2/catch.hpp>
 
+#include "lib/cluster/state/rollback.h"
 #include "lib/cluster/state/txn.h"
 #include "lib/model/kv/history.h"
 #include "tests/cluster/server/server_world.h"
 
 namespace discovery::server {
 namespace {
+
+using Keys = std::vector<std::string>;
 
 struct HistoryWorld : World {
   using Contents = std::map<std::string, std::string>;
@@ -22,6 +28,27 @@ struct HistoryWorld : World {
   }
   Result<model::Outcome> roll_back(const KvRollback& request) {
     return apply(model::RollbackCommand{request});
+  }
+  /// REQUIRES: the rollback succeeds.
+  KvRollbackResult result_of(const KvRollback& request) {
+    const Result<model::Outcome> outcome = roll_back(request);
+    REQUIRE(outcome.status().message().empty());
+    return std::get<model::Rollbacks>(outcome->details->value()).front();
+  }
+  Status purge(const std::string& key, bool prefix = false) {
+    const auto verb = prefix ? model::HistoryVerb::kPurgePrefix : model::HistoryVerb::kPurgeKey;
+    return apply(model::HistoryCommand{verb, {key}}).status();
+  }
+  void lock(const std::string& key, const std::string& value) {
+    model::SessionCommand session;
+    session.session.node = "one";
+    REQUIRE(apply(model::KvOperation{Verb::kLock, key, value, 0, 0, apply(session)->id.str()})->result);
+  }
+  model::KvEntryRef entry(const std::string& key) { return rows<model::KvEntries>(model::GetKey{key}).at(0); }
+  std::ptrdiff_t warnings(const std::string& text) const {
+    return std::count_if(machine.log_lines().begin(), machine.log_lines().end(), [&](const auto& line) {
+      return line.level == Level::kWarn && line.message.find(text) != std::string::npos;
+    });
   }
   void remove_tree(const std::string& prefix) {
     REQUIRE(apply(model::KvOperation{Verb::kDeleteTree, prefix, ""}).ok());
@@ -85,8 +112,132 @@ TEST_CASE("history is bounded by count, age and bytes", "[history]") {
   CHECK(world.usage().bytes <= 4096);
   CHECK_THAT(world.roll_back({"a/", true}).status().message(), Catch::Contains("starts at index"));
   const std::uint64_t kept = world.usage().versions;
-  REQUIRE(world.roll_back({.key = "a/", .prefix = true, .partial = true}).ok());
+  const KvRollbackResult result = world.result_of({.key = "a/", .prefix = true, .partial = true});
   CHECK(world.contents().size() == kept);
+  CHECK(result.oldest_index == result.to + 1);
+  CHECK(result.dropped == 51 - kept);
+}
+
+TEST_CASE("evictions are logged without flooding the log", "[history]") {
+  HistoryWorld world({"a/", 10, 1h, 4096});
+  for (int i = 0; i < 200; ++i) REQUIRE(world.put("a/" + std::to_string(i)).ok());
+  CHECK(world.warnings("at its MaxBytes") > 0);
+  CHECK(world.warnings("at its MaxBytes") < 5);
+  CHECK(world.warnings("cannot be rolled back") == 0);
+  const std::uint64_t before = world.usage().versions;
+  world.remove_tree("a/");
+  const std::uint64_t evicted = before + 200 - world.usage().versions;
+  CHECK(world.warnings("evicted " + std::to_string(evicted) + " versions; all earlier history is gone") == 1);
+}
+
+TEST_CASE("a rollback does not take a purged key for one that never existed", "[history]") {
+  const bool prefix = GENERATE(false, true);
+  const bool rewritten = GENERATE(false, true);
+  HistoryWorld world;
+  REQUIRE(world.put("a/secret", "leaked").ok());
+  const Index good = world.put("a/port", "1")->index;
+  const Index deleted = world.remove("a/secret")->index;
+  REQUIRE(world.purge("a/secret", prefix).ok());
+  REQUIRE(world.purge("a/secret", prefix).ok());
+  CHECK(world.values("a/secret") == "-");
+  if (rewritten) REQUIRE(world.put("a/secret", "new").ok());
+  REQUIRE(world.put("a/port", "2").ok());
+
+  CHECK_THAT(world.roll_back({"a/", true, good}).status().message(),
+             Catch::Contains("\"a/secret\" starts at"));
+  CHECK_FALSE(world.roll_back({"a/secret", false, good}).ok());
+  const KvRollbackResult result = world.result_of({.key = "a/", .prefix = true, .to = good, .partial = true});
+  CHECK(result.set == Keys{"a/port"});
+  CHECK(result.skipped == Keys{"a/secret"});
+  CHECK(world.contents().contains("a/secret") == rewritten);
+  REQUIRE(world.roll_back({"a/", true, deleted}).ok());
+  CHECK_FALSE(world.contents().contains("a/secret"));
+}
+
+TEST_CASE("a purge in the format of version 0.2 leaves no marker", "[history]") {
+  HistoryWorld world;
+  REQUIRE(world.put("a/k").ok());
+  REQUIRE(world.remove("a/k").ok());
+  REQUIRE(
+      world.apply(model::to_metadata(model::HistoryCommand{model::HistoryVerb::kPurgeKey, {"a/k"}})).ok());
+  CHECK(world.usage().versions == 0);
+}
+
+TEST_CASE("a rollback changes a locked key only if it is forced", "[history]") {
+  HistoryWorld world;
+  REQUIRE(world.put("a/held", "old").ok());
+  const Index to = world.put("a/plain", "old")->index;
+  REQUIRE(world.put("a/plain", "new").ok());
+  world.lock("a/held", "new");
+  world.lock("a/new", "new");
+  const HistoryWorld::Contents before = world.contents();
+  const Keys locked{"a/held", "a/new"};
+
+  const Status refusal = world.roll_back({"a/", true, to}).status();
+  CHECK(refusal.code() == Code::kConflict);
+  CHECK_THAT(refusal.message(), Catch::Contains("\"a/held\" is locked"));
+  CHECK(world.result_of({.key = "a/", .prefix = true, .to = to, .dry_run = true}).locked == locked);
+  CHECK(world.contents() == before);
+
+  const KvRollbackResult partial = world.result_of({.key = "a/", .prefix = true, .to = to, .partial = true});
+  CHECK(partial.set == Keys{"a/plain"});
+  CHECK(partial.skipped == locked);
+  CHECK(world.entry("a/held")->value() == "new");
+
+  CHECK(world.result_of({.key = "a/", .prefix = true, .to = to, .force = true}).deleted == Keys{"a/new"});
+  CHECK(world.entry("a/held")->value() == "old");
+  CHECK(world.entry("a/held")->lock_index() == 1);
+  CHECK_FALSE(world.entry("a/held")->session().empty());
+}
+
+TEST_CASE("a rollback fails if any key in its range changes before it is applied", "[history]") {
+  using Writes = std::vector<model::KvOperation>;
+  const model::KvOperation create{Verb::kSet, "a/new", "x"};
+  const auto [writes, wins] = GENERATE_COPY(table<Writes, bool>({
+      {Writes{{Verb::kSet, "b", "x"}}, true},
+      {Writes{{Verb::kSet, "a/same", "x"}}, false},
+      {Writes{{Verb::kDelete, "a/same", ""}}, false},
+      {Writes{{Verb::kDeleteTree, "", ""}}, false},
+      {Writes{create}, false},
+      {Writes{create, {Verb::kDelete, "a/new", ""}}, false},
+  }));
+  StateMachine machine([](Index, const state::Touched&, const state::Aftermath&) {});
+  Index index = 0;
+  const auto log = [&](const model::Command& command) {
+    return machine.apply(++index, model::encode(command))->won;
+  };
+  log(model::HistoryCommand{.policy = {"a/"}});
+  log(model::KvOperation{Verb::kSet, "a/same", "1"});
+  log(model::KvOperation{Verb::kSet, "a/k", "1"});
+  log(model::KvOperation{Verb::kDelete, "a/k", ""});
+  const state::Snapshot planned = machine.store().snapshot();
+  const Result<state::RollbackPlan> plan = state::plan_rollback(planned, {"a/", true});
+  REQUIRE(model::feature_level_of(plan->transaction) == 4);
+  for (const model::KvOperation& write : writes) log(write);
+  CHECK(log(plan->transaction) == wins);
+  CHECK((machine.store().snapshot().table<state::KvTable>().find("a/k") != nullptr) == wins);
+}
+
+TEST_CASE("a rollback is planned off the loop and never overlooks a concurrent write", "[history]") {
+  const int turns = GENERATE(range(0, 6));
+  HistoryWorld world;
+  const Index to = world.put("a/k", "1")->index;
+  const Index seen = world.put("a/k", "2")->index;
+  std::optional<Result<model::Outcome>> outcome;
+  world.server->apply(model::RollbackCommand{{"a/", true, to, seen}}, {})
+      .then([&](Result<model::Outcome> result) { outcome = std::move(result); });
+  REQUIRE_FALSE(outcome.has_value());
+  int left = turns;
+  world.simulation.run_until([&] { return outcome.has_value() || left-- == 0; }, 1s);
+  const Index written = world.put("a/other")->index;
+  REQUIRE(world.simulation.run_until([&] { return outcome.has_value(); }, 1s));
+  CHECK((outcome->ok() ? (*outcome)->index < written : outcome->status().code() == Code::kConflict));
+}
+
+TEST_CASE("a caller cannot pass a transaction off as a rollback", "[history]") {
+  HistoryWorld world;
+  const model::KvOperation stale{Verb::kCas, "b", "x", 0, 99};
+  CHECK_FALSE(world.apply(model::TxnCommand{{stale}, model::RollbackRange{"c"}})->result);
 }
 
 TEST_CASE("purging drops earlier values and keeps the current ones", "[history]") {
@@ -137,32 +288,57 @@ TEST_CASE("a rollback works up to its limits and names the one that it exceeds",
   CHECK(world.contents().size() == state::kMaxWriteTxnRows);
 }
 
-TEST_CASE("a rollback restores an earlier state exactly or changes nothing", "[history]") {
+/// After a partial rollback, each key is as it was `then`, or is unchanged and reported.
+void check_partial(HistoryWorld& world, Index to, const HistoryWorld::Contents& then) {
+  const HistoryWorld::Contents before = world.contents();
+  const KvRollbackResult result = world.result_of({.key = "a/", .prefix = true, .to = to, .partial = true});
+  HistoryWorld::Contents expected = then;
+  const HistoryWorld::Contents after = world.contents();
+  if (result.oldest_index != 0) {
+    std::erase_if(expected,
+                  [&](const auto& row) { return !before.contains(row.first) && !after.contains(row.first); });
+  }
+  for (const std::string& key : result.skipped) {
+    expected.erase(key);
+    if (before.contains(key)) expected[key] = before.at(key);
+  }
+  REQUIRE(after == expected);
+  REQUIRE((result.oldest_index != 0 || !result.skipped.empty()));
+}
+
+TEST_CASE("a rollback restores an earlier state exactly, changes nothing, or names what it skips",
+          "[history]") {
   const int limit = GENERATE(range(0, 4));
+  const bool purges = GENERATE(false, true);
   const unsigned seed = GENERATE(range(0U, 5U));
-  CAPTURE(limit, seed);
+  CAPTURE(limit, purges, seed);
   HistoryWorld world(
       {"a/", limit == 1 ? 2U : 1000U, limit == 2 ? 5s : 3600s, limit == 3 ? 1500U : 1U << 20U});
   std::mt19937 random(seed);
+  const auto any_key = [&] { return std::array{"a/", "a/1", "a/1/x", "a/2", "a/3"}.at(random() % 5); };
   REQUIRE(world.put("a/1").ok());
   std::vector<std::pair<Index, HistoryWorld::Contents>> past;
   int restored = 0, refused = 0;
   for (int step = 0; step < 300; ++step) {
     const Verb verb =
         std::array{Verb::kSet, Verb::kSet, Verb::kSet, Verb::kDelete, Verb::kDeleteTree}.at(random() % 5);
-    const char* key = std::array{"a/", "a/1", "a/1/x", "a/2", "a/3"}.at(random() % 5);
     const Index index =
-        world.apply(model::KvOperation{verb, key, std::to_string(random() % 3), random() % 2})->index;
+        world.apply(model::KvOperation{verb, any_key(), std::to_string(random() % 3), random() % 2})->index;
     past.emplace_back(index, world.contents());
     world.simulation.run_for(1s);
+    if (purges && random() % 8 == 0) {
+      const char* key = any_key();
+      (void)world.purge(key, random() % 2 == 0);  // the key may have no history
+    }
     if (random() % 3 != 0) continue;
     const auto& [to, then] = past[past.size() - 1 - random() % std::min<std::size_t>(past.size(), 12)];
     const bool done = world.roll_back({"a/", true, to}).ok();
     ++(done ? restored : refused);
     REQUIRE(world.contents() == (done ? then : past.back().second));
+    if (!done) check_partial(world, to, then);
   }
   CHECK(restored > 10);
-  CHECK((refused == 0) == (limit == 0));
+  CHECK((refused == 0) == (limit == 0 && !purges));
 }
 
 }  // namespace

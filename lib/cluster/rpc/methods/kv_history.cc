@@ -28,6 +28,7 @@ struct CommandFields<model::RollbackCommand> {
     archive.field("CAS", command.if_unchanged_since);
     archive.field("Partial", command.partial);
     archive.field("DryRun", command.dry_run);
+    archive.field("Force", command.force);
   }
 };
 

@@ -2,6 +2,7 @@
 // would ignore them and write or delete the key.
 
 #include <algorithm>
+#include <memory>
 #include <optional>
 #include <string>
 #include <utility>
@@ -71,6 +72,16 @@ Result<std::string> diff_between(const model::KeyVersions& versions, std::option
   return diff_versions(before == versions.end() ? model::absent_version({}, 0) : *before, *after);
 }
 
+void send_diff(Reply reply, const Meta& meta, Result<std::string> diff) {
+  if (!diff.ok()) return fail_strictly(std::move(reply), diff.status());
+  http1::Response response = reply.response();
+  add_meta(response.headers, meta);
+  response.headers.add("X-Content-Type-Options", "nosniff");
+  response.headers.add("Content-Security-Policy", "sandbox");
+  set_text(response, *std::move(diff));
+  std::move(reply).send(std::move(response));
+}
+
 /// GET /v1/kv-history/diff/:key
 void history_diff(Request& request, Reply reply) {
   ReadParams params;
@@ -78,16 +89,18 @@ void history_diff(Request& request, Reply reply) {
   std::optional<Index> to;
   if (!parse_strictly(request, reply, {{"from", &from}, {"to", &to}}, &params)) return;
   ask(request.context, std::move(reply), model::ListKeyVersions{std::string(request.tail)},
-      std::move(params.read), [from, to](Reply held, const Result<model::Answer>& answer) {
+      std::move(params.read),
+      [&context = request.context, from, to](Reply held, const Result<model::Answer>& answer) {
         if (!answer.ok()) return fail_strictly(std::move(held), answer.status());
-        Result<std::string> diff = diff_between(std::get<model::KeyVersions>(answer->value()), from, to);
-        if (!diff.ok()) return fail_strictly(std::move(held), diff.status());
-        http1::Response response = held.response();
-        add_meta(response.headers, answer->meta);
-        response.headers.add("X-Content-Type-Options", "nosniff");
-        response.headers.add("Content-Security-Policy", "sandbox");
-        set_text(response, *std::move(diff));
-        std::move(held).send(std::move(response));
+        const auto diff = std::make_shared<Result<std::string>>(std::string());
+        context.renderings->run(
+            [diff, versions = *answer, from, to] {
+              *diff = diff_between(std::get<model::KeyVersions>(versions.value()), from, to);
+            },
+            [diff, held = std::move(held), meta = answer->meta](const Status& done) mutable {
+              if (!done.ok()) return std::move(held).fail(done);
+              send_diff(std::move(held), meta, std::move(*diff));
+            });
       });
 }
 
@@ -100,6 +113,7 @@ void history_rollback(Request& request, Reply reply) {
                        {"cas", &command.if_unchanged_since},
                        {"recurse", &command.prefix},
                        {"partial", &command.partial},
+                       {"force", &command.force},
                        {"dry-run", &command.dry_run}}))
     return;
   if (to == Index{0}) return std::move(reply).text(400, "Invalid value for ?to: an index is at least 1");

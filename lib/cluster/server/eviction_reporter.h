@@ -1,0 +1,30 @@
+#pragma once
+
+#include <chrono>
+
+#include "lib/cluster/state/commit_effects.h"
+#include "lib/foundation/base/throttle.h"
+#include "lib/foundation/env/env.h"
+#include "lib/foundation/metrics/registry.h"
+
+namespace discovery::server {
+
+/// Counts and logs the versions that a history policy's byte limit evicts. Threads: the loop's.
+class EvictionReporter {
+ public:
+  /// `registry` outlives this; null: nothing is counted.
+  EvictionReporter(env::Env& env, metrics::Registry* registry);
+
+  /// `index` is that of the commit.
+  void report(Index index, const state::Aftermath::Eviction& eviction);
+
+ private:
+  env::Env& env_;
+  metrics::Registry* const registry_;
+  metrics::Series* const evicted_;
+  /// A full history evicts with most writes. That must neither flood the log nor hide an overflow.
+  base::Throttle routine_{std::chrono::minutes(10), std::chrono::minutes(30)};
+  base::Throttle overflows_{std::chrono::seconds(1), std::chrono::seconds(10)};
+};
+
+}  // namespace discovery::server

@@ -1,0 +1,88 @@
+#!/usr/bin/env python3
+"""Purges and rollbacks beside a server of version 0.2, and after its upgrade.
+
+    tests/e2e/history_mixed.py OLD
+"""
+
+import os
+import subprocess
+import sys
+
+from agent import DAEMON
+from sandbox import SERVERS, call, healthy_leader, run, start_server, wait_for
+
+OLD_PROGRAM = os.path.abspath(sys.argv[1])
+OLD, FIRST, SECOND = SERVERS
+
+
+def cli(arguments, address=FIRST, code=0):
+    environment = {**os.environ, "CONSUL_HTTP_ADDR": f"{address}:8500"}
+    done = subprocess.run([DAEMON, *arguments.split()], env=environment, capture_output=True, text=True, check=False)
+    assert done.returncode == code, done
+    return done.stdout + done.stderr
+
+
+def current_follower():
+    """Moves leadership off the old server, and returns a follower of this version."""
+    while (leader := healthy_leader()) == OLD:
+        cli("operator raft transfer-leader", OLD)
+    return SECOND if leader == FIRST else FIRST
+
+
+def check_equal_states():
+    for path in ("kv/?recurse&stale", "kv-history/versions/?recurse&stale", "kv-history/policies?stale"):
+        wait_for(f"equal results of {path}", lambda path=path: call(OLD, path) == call(FIRST, path) == call(SECOND, path))
+
+
+def check_purge(prefix):
+    """Returns whether the purge has left a marker."""
+    follower = current_follower()
+    cli(f"kv history-policy set {prefix}")
+    for arguments in (f"put {prefix}secret leaked", f"put {prefix}port 1"):
+        cli(f"kv {arguments}")
+    good = call(FIRST, f"kv/{prefix}port")[0]["ModifyIndex"]
+    cli(f"kv delete {prefix}secret")
+    cli(f"kv purge-history {prefix}secret", follower)
+    marked = f"{prefix}secret" in cli(f"kv history -recurse {prefix}")
+    for arguments in (f"put {prefix}secret new", f"put {prefix}port 2"):
+        cli(f"kv {arguments}")
+    assert "starts at index" in cli(f"kv rollback -recurse -to={good} {prefix}", follower, code=1)
+    output = cli(f"kv rollback -recurse -partial -to={good} {prefix}", follower)
+    assert f"skip    {prefix}secret\n" in output and "1 set, 0 deleted, 1 skipped" in output and "Success" not in output, output
+    assert cli(f"kv get {prefix}secret") == "new\n"
+    check_equal_states()
+    return marked
+
+
+def check_lock(prefix):
+    """Returns the LockIndex after a forced rollback."""
+    follower, key = current_follower(), f"{prefix}port"
+    session = call(FIRST, "session/create", {"NodeChecks": []})["ID"]
+    assert call(FIRST, f"kv/{key}?acquire={session}", 3)
+    assert "409" in cli(f"kv rollback {key}", follower, code=1)
+    assert f"set     {key} (locked)\n" in cli(f"kv rollback -dry-run {key}", follower)
+    cli(f"kv rollback -force {key}", follower)
+    check_equal_states()
+    entry = call(FIRST, f"kv/{key}")[0]
+    assert (entry["Session"], cli(f"kv get {key}")) == (session, "1\n")
+    return entry["LockIndex"]
+
+
+def scenario():
+    old = start_server(OLD, program=OLD_PROGRAM)
+    for address in (FIRST, SECOND):
+        start_server(address)
+    assert not check_purge("mixed/")
+    check_lock("mixed/")
+
+    old.terminate()
+    old.wait()
+    start_server(OLD)
+    attempts = iter(range(20))  # the leader learns of the new feature level within seconds
+    wait_for("a purge marker", lambda: check_purge(f"upgraded{next(attempts)}/"))
+    assert check_purge("last/")
+    assert check_lock("last/") == 1
+
+
+if __name__ == "__main__":
+    run(scenario)
