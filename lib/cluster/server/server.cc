@@ -140,6 +140,7 @@ void note_delayed(const model::TxnCommand& txn, LockDelays& delays, std::vector<
 /// Fills in what a transaction leaves open. What is wrong with it is an outcome too; the log never sees it.
 std::optional<model::Outcome> complete(model::TxnCommand& txn, const std::string& datacenter,
                                        LockDelays& delays) {
+  txn.rollback.reset();  // not for callers
   for (model::TxnOperation& operation : txn.operations) {
     auto* node = std::get_if<model::NodeOperation>(&operation);
     if (node != nullptr && node->node.datacenter.empty()) node->node.datacenter = datacenter;
@@ -269,7 +270,8 @@ void Server::lead(bool leads) {
       env_, machine_.store(),
       Leader::Options{options_.config_entries, own_entry(options_), options_.ca_cluster_id,
                       options_.ca_config, options_.acl, log_->last_index(), cluster, options_.autopilot,
-                      primary, options_.connect_enabled, options_.data_dir, peering_context(), options_.wan},
+                      primary, options_.connect_enabled, options_.data_dir, peering_context(), options_.wan,
+                      options_.metrics},
       [this](model::Command command) { return apply_here(std::move(command), {}); });
   leader_->begin();
   if (options_.raft_log == nullptr) set_lease(Duration::max());
@@ -353,8 +355,10 @@ Async<model::Outcome> Server::apply_here(model::Command&& command, const Call& c
   }
   if (!leader_->settled() && wants_lock(command)) return apply_behind_barrier(std::move(command), call);
   if (Status status = prepare(command); !status.ok()) return status;
-  if (const auto* rollback = std::get_if<model::RollbackCommand>(&command))
-    return leader_->roll_back(*rollback);
+  if (const auto* rollback = std::get_if<model::RollbackCommand>(&command)) return roll_back(*rollback, call);
+  if (const auto* history = std::get_if<model::HistoryCommand>(&command);
+      history != nullptr && history->verb >= model::HistoryVerb::kPurgeKey)
+    return purge_history(*history, call);
   Decision early = decide(command);
   if (!early.ok()) return early.status();
   if (*early) return **std::move(early);
@@ -362,9 +366,9 @@ Async<model::Outcome> Server::apply_here(model::Command&& command, const Call& c
 }
 
 /// REQUIRES: this server leads.
-Async<model::Outcome> Server::append(const model::Command& command, const Call& call) {
+Async<model::Outcome> Server::append(const model::Command& command, const Call& call, std::string entry) {
   if (Status status = check_feature_level(command); !status.ok()) return status;
-  std::string entry = model::encode(command);
+  if (entry.empty()) entry = model::encode(command);
   // No server could read it, and each would stop there.
   if (entry.size() > codec::kMaxTreeBytes)
     return Status(Code::kResourceExhausted, "the change is too large: " + std::to_string(entry.size()) +

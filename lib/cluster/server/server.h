@@ -135,7 +135,11 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
   Async<model::Answer> read_txn_as(acl::IdentityPtr who, model::ReadTxn txn, model::Read read);
   Async<model::Answer> query_as(acl::IdentityPtr who, model::Query&& query, model::Read&& read);
   Async<model::Outcome> apply_here(model::Command&& command, const Call& call);
-  Async<model::Outcome> append(const model::Command& command, const Call& call);
+  /// `entry`: the command's encoding, if it is at hand.
+  Async<model::Outcome> append(const model::Command& command, const Call& call, std::string entry = {});
+  Async<model::Outcome> roll_back(const model::RollbackCommand& command, const Call& call);
+  Async<model::Outcome> plan_and_append(const model::RollbackCommand& command, const Call& call);
+  Async<model::Outcome> purge_history(model::HistoryCommand command, const Call& call);
   std::optional<peering::Context> peering_context();
   Async<model::Outcome> append_for_peering(const model::Command& command);
   Async<model::Answer> query_peerings(model::Query&& query, model::Read&& read);
@@ -196,6 +200,8 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
   const std::unique_ptr<env::Workers> archive_readers_;
   const std::shared_ptr<env::Workers> archive_enders_;  ///< shared: a download may outlive this
   ArchiveReceiver uploads_{env_};
+  static constexpr std::size_t kMaxPlannedRollbacks = 1024;
+  const std::unique_ptr<env::Workers> planners_ = env_.make_workers(kMaxPlannedRollbacks);
   Index replayed_until_ = ~Index{0};  ///< entries up to here were in the log before this start
   std::uint64_t epoch_ = 1;           ///< changes when the state is replaced
   /// Whether it has heard from a leader since its start and replayed its log. Until then its state may be
