@@ -169,10 +169,16 @@ export class Dialog extends Component<{ title: string; onClose: () => void; chil
   }
 }
 
+export interface Action {
+  label: string;
+  run: () => void;
+  keepsNote?: boolean;
+}
+
 interface Note {
   number: number;
   text: string;
-  action?: { label: string; run: () => void };
+  actions: Action[];
 }
 
 /** What has been done, for some seconds; with the way back, if there is one. */
@@ -184,10 +190,11 @@ export class Notes extends Component<{}, { notes: Note[] }> {
   componentDidMount() {
     Notes.shown = this;
   }
-  add(text: string, action?: Note["action"]) {
-    const note = { number: ++Notes.numbers, text, action };
-    this.setState({ notes: [...this.state.notes.slice(-3), note] });
-    setTimeout(() => this.drop(note), action ? 15_000 : 6_000);
+  /** Without `lifetime` (in milliseconds) it stays until it is dismissed. New notes displace only those without actions. */
+  add(text: string, actions: Action[], lifetime?: number) {
+    const note = { number: ++Notes.numbers, text, actions };
+    this.setState({ notes: [...this.state.notes.filter((other, at, all) => other.actions.length > 0 || at >= all.length - 3), note] });
+    if (lifetime) setTimeout(() => this.drop(note), lifetime);
   }
   private drop(note: Note) {
     this.setState({ notes: this.state.notes.filter((other) => other !== note) });
@@ -198,16 +205,16 @@ export class Notes extends Component<{}, { notes: Note[] }> {
         {this.state.notes.map((note) => (
           <div class="note" key={note.number}>
             <span>{note.text}</span>
-            {note.action && (
+            {note.actions.map((action) => (
               <button
                 onClick={() => {
-                  note.action?.run();
-                  this.drop(note);
+                  action.run();
+                  if (!action.keepsNote) this.drop(note);
                 }}
               >
-                {note.action.label}
+                {action.label}
               </button>
-            )}
+            ))}
             <button class="quiet" aria-label="Dismiss" onClick={() => this.drop(note)}>
               <Icon of="close" />
             </button>
@@ -218,8 +225,13 @@ export class Notes extends Component<{}, { notes: Note[] }> {
   }
 }
 
-export function say(text: string, action?: Note["action"]) {
-  Notes.shown?.add(text, action);
+export function say(text: string, action?: Action) {
+  Notes.shown?.add(text, action ? [action] : [], action ? 15_000 : 6_000);
+}
+
+/** A note that stays until it is dismissed. */
+export function warn(text: string, actions: Action[] = []) {
+  Notes.shown?.add(text, actions);
 }
 
 /** Does something that the agent may refuse, and says so then. */

@@ -1,6 +1,6 @@
 // Changes of keys. Each says which version it is meant for, so that nothing is overwritten that nobody has seen.
 
-import { encodePath, get, put, remove } from "./api";
+import { Refusal, encodePath, get, put, remove } from "./api";
 import { parseWithFlags, stringifyWithFlags } from "./json";
 import type { Flags } from "./json";
 
@@ -29,11 +29,13 @@ export async function list(prefix: string): Promise<Entry[]> {
   }
 }
 
-type Operation = { Verb: string; Key: string; Value?: string | null; Flags?: Flags; Index?: number };
+export type Operation = { Verb: "cas" | "delete-cas"; Key: string; Index: number; Value?: string; Flags?: Flags };
 
-const AT_ONCE = 120; // a transaction takes 128
+/** A transaction takes 128 operations. */
+export const MAX_OPERATIONS = 120;
+export const MAX_MOVED = MAX_OPERATIONS / 2;
 
-async function transact(operations: Operation[]) {
+export async function transact(operations: Operation[]) {
   await put("txn", stringifyWithFlags(operations.map((KV) => ({ KV }))));
 }
 
@@ -43,21 +45,12 @@ export async function move(entries: Entry[], rename: (key: string) => string) {
     { Verb: "delete-cas", Key: entry.Key, Index: entry.ModifyIndex },
     { Verb: "cas", Key: rename(entry.Key), Index: 0, Value: entry.Value ?? "", Flags: entry.Flags },
   ]);
-  if (operations.length > AT_ONCE) throw new Error(`At most ${AT_ONCE / 2} keys can be moved in one step; these are ${entries.length}.`);
-  await transact(operations);
-}
-
-/** Puts entries back that were deleted, where nobody has written anything new. */
-export async function restore(entries: Entry[]) {
-  for (let at = 0; at < entries.length; at += AT_ONCE) {
-    await transact(entries.slice(at, at + AT_ONCE).map((entry) => ({ Verb: "cas", Key: entry.Key, Index: 0, Value: entry.Value ?? "", Flags: entry.Flags })));
-  }
-}
-
-/** Deletes entries as they were seen. */
-export async function eraseAll(entries: Entry[]) {
-  for (let at = 0; at < entries.length; at += AT_ONCE) {
-    await transact(entries.slice(at, at + AT_ONCE).map((entry) => ({ Verb: "delete-cas", Key: entry.Key, Index: entry.ModifyIndex })));
+  if (entries.length > MAX_MOVED) throw new Error(`At most ${MAX_MOVED} keys can be moved in one step; these are ${entries.length}.`);
+  try {
+    await transact(operations);
+  } catch (error) {
+    if (error instanceof Refusal && error.status === 413) throw new Error(`Nothing was moved: the values do not fit in one transaction. ${error.message}`);
+    throw error;
   }
 }
 
@@ -75,14 +68,6 @@ export function readExport(text: string): Exported[] {
   const sound = Array.isArray(rows) && rows.every((row) => typeof row?.key === "string" && typeof row.value === "string");
   if (!sound) throw new Error("This is no list of keys, as “kv export” writes it.");
   return rows;
-}
-/** Writes exported keys over what was there when `before` was read. */
-export async function importAll(rows: Exported[], before: Map<string, Entry>) {
-  for (let at = 0; at < rows.length; at += AT_ONCE) {
-    await transact(
-      rows.slice(at, at + AT_ONCE).map((row) => ({ Verb: "cas", Key: row.key, Index: before.get(row.key)?.ModifyIndex ?? 0, Value: row.value, Flags: row.flags ?? 0 })),
-    );
-  }
 }
 
 export function download(name: string, content: string) {

@@ -4,6 +4,7 @@ import { Cluster } from "../cluster.mjs";
 import { loaded, navigate, runTests, shows, visit } from "../harness.mjs";
 import { fillShop, flap, register } from "../shop.mjs";
 import access from "./access.mjs";
+import bulk from "./bulk.mjs";
 import health from "./health.mjs";
 import history from "./history.mjs";
 import mesh from "./mesh.mjs";
@@ -22,7 +23,7 @@ async function withShop(work) {
 }
 
 /** These tests provoke refusals and outages, and Chromium logs each failed request. */
-export const runSecuredTests = () => withShop((cluster) => runTests({ ...health, ...access, ...mesh, ...history, ...pages, ...outage }, cluster, /Failed to load resource/));
+export const runSecuredTests = () => withShop((cluster) => runTests({ ...health, ...access, ...mesh, ...history, ...bulk, ...pages, ...outage }, cluster, /Failed to load resource/));
 
 async function photograph(page, folder, name) {
   await loaded(page);

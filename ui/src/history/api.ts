@@ -25,6 +25,9 @@ export interface Version {
 export interface Rollback {
   Set: string[] | null;
   Deleted: string[] | null;
+  Skipped?: string[] | null;
+  Locked?: string[] | null;
+  OldestIndex?: number;
 }
 
 export const POLICIES = "kv-history/policies?stale";

@@ -2,7 +2,7 @@
 
 import { h, Component } from "preact";
 import { call, message, put } from "../api";
-import { Problem, Waiting, Words, say } from "../parts";
+import { Problem, Waiting, Words, say, warn } from "../parts";
 import { Checkbox, FormDialog, Select } from "../widgets/form";
 import { plural } from "../words";
 import { historyPath, timeOf } from "./api";
@@ -16,13 +16,25 @@ interface Choice {
   /** The index of the first change to undo. */
   before: number;
   partial: boolean;
+  force: boolean;
 }
 
 /** `index` was read before the dry run, so any change that the plan does not show fails the check-and-set. */
 type Plan = Rollback & { index: string | null };
 
-function affected(verb: string, keys: string[]) {
-  return <Words title={`${plural(keys.length, "key")} to ${verb}`} words={keys.length > MAX_KEYS_SHOWN ? [...keys.slice(0, MAX_KEYS_SHOWN), "…"] : keys} />;
+const shortened = (keys: string[]) => (keys.length > MAX_KEYS_SHOWN ? [...keys.slice(0, MAX_KEYS_SHOWN), "…"] : keys);
+const affected = (fate: string, keys?: string[] | null) => <Words title={`${plural(keys?.length ?? 0, "key")} ${fate}`} words={shortened(keys ?? [])} />;
+const untraced = ({ OldestIndex }: Rollback) => (OldestIndex ? `Keys deleted up to index ${OldestIndex} are skipped, and their names are no longer known.` : "");
+
+function effects(plan: Plan) {
+  const lists = [affected("to restore", plan.Set), affected("to delete", plan.Deleted), affected("to skip", plan.Skipped), affected("locked by a session", plan.Locked)];
+  return [...lists, untraced(plan) && <p class="soft">{untraced(plan)}</p>];
+}
+
+function report(result: Rollback) {
+  const skipped = result.Skipped?.length ? `${plural(result.Skipped.length, "key")} skipped: ${shortened(result.Skipped).join(", ")}. ` : "";
+  if (skipped || untraced(result)) warn(`Folder rolled back in part. ${skipped}${untraced(result)}`);
+  else say("Folder rolled back");
 }
 
 /** A large folder is deleted in several transactions, which count as one change here. */
@@ -34,11 +46,11 @@ function startOfLatestChange(changes: Version[]) {
 /** `changes` holds the latest change of each key, newest first. */
 export class FolderRollback extends Component<{ folder: string; changes: Version[]; onClose: () => void }, { choice?: Choice; plan?: Plan; error?: string }> {
   componentDidMount() {
-    this.preview({ before: startOfLatestChange(this.props.changes), partial: false });
+    this.preview({ before: startOfLatestChange(this.props.changes), partial: false, force: false });
   }
 
-  private request({ before, partial }: Choice, parameter: string) {
-    return put<Rollback>(`${historyPath("rollback", this.props.folder)}?recurse&to=${before - 1}${partial ? "&partial" : ""}&${parameter}`);
+  private request({ before, partial, force }: Choice, parameter: string) {
+    return put<Rollback>(`${historyPath("rollback", this.props.folder)}?recurse&to=${before - 1}${partial ? "&partial" : ""}${force ? "&force" : ""}&${parameter}`);
   }
 
   private async plan(choice: Choice): Promise<Plan> {
@@ -55,8 +67,7 @@ export class FolderRollback extends Component<{ folder: string; changes: Version
 
   private async apply(choice: Choice, plan: Plan) {
     try {
-      await this.request(choice, "cas=" + plan.index);
-      say("Folder rolled back");
+      report(await this.request(choice, "cas=" + plan.index));
     } catch (error) {
       await this.preview(choice);
       throw error;
@@ -70,8 +81,9 @@ export class FolderRollback extends Component<{ folder: string; changes: Version
     return (
       <FormDialog title={`Roll back ${folder || "all keys"}`} verb="Roll back" onClose={onClose} onSubmit={choice && plan && (() => this.apply(choice, plan))}>
         {choice && <Select label="To the state before" value={String(choice.before)} options={points} onText={(index) => this.preview({ ...choice, before: Number(index) })} />}
-        {choice && <Checkbox label="Skip keys whose history is too short" checked={choice.partial} onToggle={(partial) => this.preview({ ...choice, partial })} />}
-        <div>{error ? <Problem text={error} /> : plan ? [affected("restore", plan.Set ?? []), affected("delete", plan.Deleted ?? [])] : <Waiting />}</div>
+        {choice && <Checkbox label="Skip keys that are locked or whose history is too short" checked={choice.partial} onToggle={(partial) => this.preview({ ...choice, partial })} />}
+        {choice && (choice.force || !!plan?.Locked?.length) && <Checkbox label="Change locked keys too" checked={choice.force} onToggle={(force) => this.preview({ ...choice, force })} />}
+        <div>{error ? <Problem text={error} /> : plan ? effects(plan) : <Waiting />}</div>
       </FormDialog>
     );
   }

@@ -1,10 +1,11 @@
 import { h } from "preact";
+import { undoAction } from "../bulk";
 import { KeyHistory } from "../history/key";
 import { Mark } from "../icons";
 import { formatJson } from "../json";
 import { Copy, Dialog, Problem, Waiting, attempt, say } from "../parts";
 import { folderAddress, go, here, keyAddress, to } from "../place";
-import { erase, move, restore, write } from "../store";
+import { erase, move, write } from "../store";
 import type { Entry } from "../store";
 import { fromHex, kindOf, problemOf, toBase64, toBytes, toHex, toText } from "../value";
 import type { Kind } from "../value";
@@ -89,7 +90,7 @@ export class Editor extends View<{ name: string }, State> {
     attempt(async () => {
       if (!(await erase(entry.Key, entry.ModifyIndex))) return say("Not deleted: somebody has just changed it.");
       go(folderAddress(entry.Key.slice(0, entry.Key.lastIndexOf("/") + 1)));
-      say(`${entry.Key} deleted`, { label: "Undo", run: () => attempt(async () => { await restore([entry]); go(keyAddress(entry.Key)); }) });
+      say(`${entry.Key} deleted`, undoAction([entry], () => go(keyAddress(entry.Key))));
     });
   }
 

@@ -1,6 +1,7 @@
 import { h } from "preact";
 import type { Child } from "preact";
 import { loggedIn } from "../api";
+import { deleteFolder, importAll } from "../bulk";
 import { FolderHistory } from "../history/folder";
 import { Icon } from "../icons";
 import { stringifyWithFlags } from "../json";
@@ -8,7 +9,7 @@ import { List } from "../list";
 import { Command, Copy, Dialog, Problem, attempt, say } from "../parts";
 import { folderAddress, go, here, keyAddress, to } from "../place";
 import { quotedUrl } from "../shell";
-import { download, eraseAll, importAll, list, move, readExport, restore, toExport } from "../store";
+import { MAX_MOVED, download, list, move, readExport, toExport } from "../store";
 import type { Entry, Exported } from "../store";
 import { View } from "../view";
 import { Filtered } from "../widgets/page";
@@ -80,9 +81,7 @@ export class Keys extends View<{}, { open: string[]; at: string; asked: Asked; f
     const { found } = this.state;
     this.close();
     attempt(async () => {
-      await eraseAll(found);
-      go(folderAddress(folder.slice(0, folder.lastIndexOf("/", folder.length - 2) + 1)));
-      say(`${plural(found.length, "key")} deleted below ${folder}`, { label: "Undo", run: () => attempt(() => restore(found)) });
+      if (await deleteFolder(folder, found)) go(folderAddress(folder.slice(0, folder.lastIndexOf("/", folder.length - 2) + 1)));
     });
   }
 
@@ -105,11 +104,8 @@ export class Keys extends View<{}, { open: string[]; at: string; asked: Asked; f
 
   private bring() {
     const { rows, found } = this.state;
-    attempt(async () => {
-      await importAll(rows, new Map(found.map((entry) => [entry.Key, entry])));
-      this.close();
-      say(`${plural(rows.length, "key")} imported`);
-    });
+    this.close();
+    attempt(() => importAll(rows, found));
   }
 
   private dialog(folder: string): Child {
@@ -135,10 +131,10 @@ export class Keys extends View<{}, { open: string[]; at: string; asked: Asked; f
               New name
               <input type="text" value={name} onInput={(event: Event) => this.setState({ name: (event.target as HTMLInputElement).value })} />
             </label>
-            <p class="soft">{plural(found.length, "key")} will be moved in one transaction.</p>
+            <p class="soft">{found.length > MAX_MOVED ? `One transaction can move ${MAX_MOVED} keys, and this folder has ${found.length}.` : `${plural(found.length, "key")} will be moved in one transaction.`}</p>
             <div class="buttons">
               <button type="button" onClick={this.close}>Cancel</button>
-              <button class="primary" disabled={!name || name === folder}>Move</button>
+              <button class="primary" disabled={!name || name === folder || found.length > MAX_MOVED}>Move</button>
             </div>
           </form>
         </Dialog>
