@@ -3,9 +3,8 @@
 #include <atomic>
 #include <cstdint>
 
+#include <discovery/env.h>
 #include <discovery/types.h>
-
-#include "lib/foundation/env/env.h"
 
 namespace discovery::server {
 
@@ -13,11 +12,11 @@ namespace discovery::server {
 struct alignas(64) PublishedState {
   /// The one decision whether the local state may answer a read at once. Otherwise the read needs a barrier,
   /// or goes to the leader.
-  bool may_answer(Consistency consistency, env::Clock& clock) const {
+  bool may_answer(Consistency consistency, Clock& clock) const {
     return consistency == Consistency::kStale ? caught_up.load()
                                               : consistency == Consistency::kDefault && has_lease(clock);
   }
-  bool has_lease(env::Clock& clock) const {
+  bool has_lease(Clock& clock) const {
     const Duration until = lease_until;
     return until == Duration::max() || clock.monotonic() < until;
   }

@@ -1,6 +1,5 @@
 #pragma once
 
-#include <atomic>
 #include <exception>
 #include <functional>
 #include <memory>
@@ -174,7 +173,7 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
   Result<state::LeftOut> commit_image(Index last_index, StateMachine::Draft draft);
   bool begin_draft(const std::function<StateMachine::Draft()>& make);
   StateMachine::Draft take_draft();
-  /// The same bytes, but reading them fails once the server stops. Threads: any.
+  /// The same bytes, but reading them fails once the server stops.
   base::Blob until_stopped(const base::Blob& blob) const;
   bool stages_snapshots(const std::string& id) const override;
   state::Snapshot snapshot() const override { return machine_.store().snapshot(); }
@@ -182,7 +181,7 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
   Async<model::SavedState> archive_state();
   /// Empty if the server has no data directory.
   std::string temporary_path();
-  Async<state::LeftOut> restore_archive(base::Blob archive);
+  Async<state::LeftOut> restore_archive(const base::Blob& archive);
   void lead(bool leads) override;
   void changed() override;
   void set_lease(Duration until) override;
@@ -225,7 +224,6 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
   AccessControl access_;
   Logins logins_;
   const std::shared_ptr<Chronicle> chronicle_ = std::make_shared<Chronicle>();
-  std::atomic<bool> stopping_ = false;  ///< ends the work of the workers below
   std::optional<Drafting> drafting_;
   const std::unique_ptr<env::Timer> tidying_;
   bool tidying_due_ = false;

@@ -16,6 +16,8 @@ namespace {
 
 /// Retry interval for freeing memory that readers still hold.
 constexpr Duration kReaderPause = std::chrono::milliseconds(50);
+/// How much of an image is read between two checks whether the server has stopped.
+constexpr std::size_t kChunkBytes = std::size_t{64} << 10;
 
 }  // namespace
 
@@ -84,8 +86,8 @@ Result<state::LeftOut> Server::restore(Index last_index, const base::Blob& image
 }
 
 std::optional<Result<state::LeftOut>> Server::try_restore(Index last_index, const base::Blob& image) {
-  const auto load = [this, last_index, image] {
-    return machine_.draft_image(last_index, until_stopped(image));
+  const auto load = [this, last_index, stoppable = until_stopped(image)] {
+    return machine_.draft_image(last_index, stoppable);
   };
   if (!drafting_ && begin_draft(load)) return std::nullopt;
   return commit_image(last_index, take_draft());
@@ -106,17 +108,17 @@ Result<state::LeftOut> Server::commit_image(Index last_index, StateMachine::Draf
 }
 
 base::Blob Server::until_stopped(const base::Blob& blob) const {
-  constexpr std::size_t kChunkBytes = std::size_t{64} << 10;
-  return {blob.size(), [this, blob] {
-            return base::ByteWindow([this, window = std::make_shared<base::ByteWindow>(
-                                               blob.open())]() -> Result<std::string_view> {
-              if (stopping_) return stopped();
-              if (Status status = window->fill(1); !status.ok()) return status;
-              const std::string_view chunk = window->bytes().substr(0, kChunkBytes);
-              window->consume(chunk.size());
-              return chunk;
-            });
-          }};
+  const auto open = [blob, life = lifetime_.token()] {
+    const auto window = std::make_shared<base::ByteWindow>(blob.open());
+    return base::ByteWindow([life, window]() -> Result<std::string_view> {
+      if (life.expired()) return stopped();
+      if (Status status = window->fill(1); !status.ok()) return status;
+      const std::string_view chunk = window->bytes().substr(0, kChunkBytes);
+      window->consume(chunk.size());
+      return chunk;
+    });
+  };
+  return {blob.size(), open};
 }
 
 /// False if no thread is available: then the draft was made on the loop.

@@ -40,16 +40,15 @@ model::Command extension_sample(const state::Snapshot& state) {
 Async<state::LeftOut> Server::restore_state(model::IncomingArchive archive, const Call& call) {
   if (!is_local(call.datacenter)) return model::no_path();
   if (!leader_) return model::no_leader();
-  return base::and_then<state::LeftOut>(
-      uploads_.receive(std::move(archive), temporary_path()),
-      [this](base::Blob stored) { return restore_archive(std::move(stored)); });
+  return base::and_then<state::LeftOut>(uploads_.receive(std::move(archive), temporary_path()),
+                                        [this](const base::Blob& stored) { return restore_archive(stored); });
 }
 
 /// A state that cannot be read must not come into the log: it is tried beside the running one first.
-Async<state::LeftOut> Server::restore_archive(base::Blob archive) {
+Async<state::LeftOut> Server::restore_archive(const base::Blob& archive) {
   const auto sample = std::make_shared<model::Command>();
-  auto unpack = [this, sample, archive = std::move(archive)]() -> Result<raft::StoredSnapshot> {
-    Result<raft::StoredSnapshot> read = raft::open_archive(until_stopped(archive));
+  auto unpack = [sample, archive = until_stopped(archive)]() -> Result<raft::StoredSnapshot> {
+    Result<raft::StoredSnapshot> read = raft::open_archive(archive);
     if (!read.ok()) return read;
     try {
       StateMachine trial([](Index, const state::Touched&, const state::Aftermath&) {});

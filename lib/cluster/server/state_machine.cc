@@ -145,7 +145,10 @@ std::unique_ptr<state::Transaction> begin_on_heap(state::Store& store, Index ind
 }  // namespace
 
 Applied StateMachine::apply(Index index, std::string_view entry) {
-  return commit_entry(draft_entry(index, entry));
+  std::vector<std::string> ignored;
+  Result<model::Command> command = model::decode_command(entry, &ignored);
+  unknown_fields_.insert(ignored.begin(), ignored.end());
+  return command.ok() ? apply(index, std::move(*command)) : undecodable(command.status());
 }
 
 std::optional<Applied> StateMachine::apply_if_quick(Index index, std::string_view entry) {
