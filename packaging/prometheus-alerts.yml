@@ -85,6 +85,12 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Too few instances of {{ $labels.service }} pass their checks; failing ones are served for a limited time."
+      - alert: DiscoverydBackupOverdue
+        expr: time() - consul_snapshot_last_success > 2 * 3600
+        for: 90m # the value is 0 for the first hour after a start
+        labels: {severity: warning}
+        annotations:
+          summary: "The server has stopped saving verified backups to snapshot_dir."
       - alert: DiscoverydFileDescriptorsLow
         expr: consul_runtime_open_files / consul_runtime_max_files > 0.9
         for: 5m

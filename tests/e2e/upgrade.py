@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
-"""upgrade.py OLD_DISCOVERYD: a rolling upgrade from release 245e1eb loses no acknowledged write."""
+"""upgrade.py OLD_DISCOVERYD: a rolling upgrade from an earlier release loses no acknowledged write."""
 
 import functools
 import os
+import subprocess
 import sys
 
 from sandbox import SERVERS, Load, call, healthy_leader, run, start_agent, start_server, wait_for
@@ -19,10 +20,11 @@ def scenario(old):
     servers = {address: start_server(address, program=old) for address in SERVERS}
     client = start_agent("client", CLIENT, program=old)
     healthy_leader()
+    lacks_ports = " 0.1." in subprocess.check_output([old, "version"], text=True).replace(" v", " ")
     load = Load([*SERVERS, CLIENT])
     for address, server in servers.items():
         load.await_progress()
-        if address != SERVERS[0]:
+        if lacks_ports and address != SERVERS[0]:
             assert call(SERVERS[0], "catalog/register", MULTI_PORT) is None, "old servers would lose the ports"
         server.terminate()
         server.wait()
