@@ -117,6 +117,7 @@ TEST_CASE("A restarted server serves stale reads only after it has caught up", "
   if (isolated) {
     CHECK_THAT(stale(), Catch::Contains("No cluster leader"));
     fleet.isolate(fleet.follower, false);
+    REQUIRE(fleet.eventually([&] { return !stale().starts_with("No cluster leader"); }));
   }
   CHECK(stale() == "first");
 

@@ -93,6 +93,7 @@ TEST_CASE_METHOD(ModesFleet, "A restarted server without a leader refuses stale 
   CHECK(world.now() - asked < 10ms);
   restart(leader);
   (void)await_leader();
+  world.run_for(100ms);
   CHECK(has_text(wait_for(agent(follower).control().save_state({}, true)), "old"));
 }
 

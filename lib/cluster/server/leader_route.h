@@ -8,6 +8,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <type_traits>
 #include <utility>
 #include <vector>
 
@@ -91,7 +92,8 @@ class LeaderRoute {
                                (elsewhere && replaced && code == Code::kCancelled);
           const Duration now = env_.clock().monotonic();
           // The time for which a blocking query was with a leader is no time without one.
-          if (now - question->asked > std::max<Duration>(hold_timeout_ / 2, kMinBlockedTime))
+          if (std::is_same_v<T, model::Answer> &&
+              now - question->asked > std::max<Duration>(hold_timeout_ / 2, kMinBlockedTime))
             question->due = now + hold_timeout_;
           if (!refused || now >= question->due) return question->done(std::move(result));
           wait(std::move(question), result.status());

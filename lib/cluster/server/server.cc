@@ -388,13 +388,18 @@ Decision Server::decide(model::Command& command) {
   return std::optional<model::Outcome>();
 }
 
-Status Server::check_feature_level(const model::Command& command) {
-  const unsigned needed = model::feature_level_of(command);
-  if (needed == 0 || !autopilot_) return {};
+/// A member that is not known to have a feature level, or null.
+const model::ClusterServer* Server::server_below(unsigned level) {
+  if (level == 0 || !autopilot_) return nullptr;
   for (const model::ClusterServer& server : autopilot_->cluster().servers) {
-    if (server.log.feature_level < needed) return model::feature_level_missing(command, server.address);
+    if (server.log.feature_level < level) return &server;
   }
-  return {};
+  return nullptr;
+}
+
+Status Server::check_feature_level(const model::Command& command) {
+  const model::ClusterServer* const old = server_below(model::feature_level_of(command));
+  return old == nullptr ? Status() : model::feature_level_missing(command, old->address);
 }
 
 model::Text Server::new_session_id() {

@@ -162,6 +162,7 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
   Async<model::Outcome> apply_behind_barrier(model::Command command, const Call& call);
   Status prepare(model::Command& command);
   Result<std::optional<model::Outcome>> decide(model::Command& command);
+  const model::ClusterServer* server_below(unsigned level);
   Status check_feature_level(const model::Command& command);
   model::Text new_session_id();
   Async<model::SessionPtr> renew_here(const std::string& id, const Call& call, bool confirmed = false);
