@@ -86,7 +86,8 @@ class DISCOVERY_EXPORT Agent {
   Async<Mesh> join_mesh(std::string service, const Call& call = {});
 
   /// Succeeds if the cluster has a leader and, for a client or server, the node and its services are in the
-  /// catalog. With Call::timeout it waits for that; without, it checks once. The error names the cause.
+  /// catalog. A server must also have caught up and have its vote. With Call::timeout it waits for that;
+  /// without, it checks once. The error names the cause.
   Async<Unit> ready(const Call& call = {}) const;
   /// Leaves the cluster for good: a server hands over leadership and gives up its vote. Destroy the agent
   /// afterwards. A server that is only destroyed stays a voter. Does nothing in embedded and remote mode.
