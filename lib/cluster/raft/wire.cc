@@ -68,6 +68,12 @@ struct RequestWriter {
   void begin(Rpc kind) const { out += static_cast<char>(kind); }
 
   void operator()(const AppendRequest& request) const {
+    // Growing would copy a large entry a second time, on the loop.
+    constexpr std::size_t kFieldBytes = 128;
+    std::size_t size = 2 * (kFieldBytes + address.size()) + message.from.size();
+    for (const Entry& entry : request.entries)
+      size += kFieldBytes + entry.data.size() + entry.extensions.size();
+    out.reserve(size);
     begin(Rpc::kAppendEntries);
     MapWriter map(out, 9);
     map.bytes("Addr", address);

@@ -28,10 +28,11 @@ constexpr std::size_t kLargeEntry = std::size_t{256} << 10;
 /// is not.
 constexpr std::size_t kMostBatched = 1024;
 
-bool has_memory_for(std::size_t entry_size) {
-  constexpr std::size_t kTimesItsSize = 16;  // as records of the state, and while it is read
+bool has_memory_for(const model::Command& command, std::size_t entry_size) {
+  // As records of the state, and while it is read. A transaction is decoded without a tree.
+  const std::size_t factor = std::holds_alternative<model::TxnCommand>(command) ? 6 : 16;
   // Volatile, or the compiler removes the allocation and assumes that it succeeded.
-  void* const volatile probe = ::operator new(kTimesItsSize* entry_size, std::nothrow);
+  void* const volatile probe = ::operator new(factor* entry_size, std::nothrow);
   const bool available = probe != nullptr;
   ::operator delete(probe);
   return available;
@@ -326,7 +327,7 @@ Async<model::Outcome> Server::append(const model::Command& command, const Call& 
     return Status(Code::kResourceExhausted, "the change is too large: " + std::to_string(entry.size()) +
                                                 " bytes (limit " + std::to_string(codec::kMaxTreeBytes) +
                                                 ")");
-  if (entry.size() >= kLargeEntry && !has_memory_for(entry.size())) {
+  if (entry.size() >= kLargeEntry && !has_memory_for(command, entry.size())) {
     ++refused_for_memory_;
     return Status(Code::kResourceExhausted, "there is no memory for such a large change");
   }
