@@ -93,6 +93,8 @@ class Counter {
     size_ += kSmallRecord;
     add(result.set);
     add(result.deleted);
+    add(result.skipped);
+    add(result.locked);
   }
   void add(const model::ServedService& service) { add(service.instances); }
   void add(const model::TopologyPtr& topology) {

@@ -44,14 +44,17 @@ std::vector<BackupFile> list_backups(env::Files& files, const std::string& direc
   return found;
 }
 
-std::int64_t backup_time(env::Env& env) {
-  return std::chrono::duration_cast<std::chrono::seconds>(env.clock().wall().time_since_epoch()).count();
+std::uint64_t backup_time(env::Env& env) {
+  const auto since_epoch =
+      std::chrono::duration_cast<std::chrono::seconds>(env.clock().wall().time_since_epoch());
+  return static_cast<std::uint64_t>(std::max<std::int64_t>(since_epoch.count(), 0));
 }
 
 }  // namespace
 
 struct Backups::Copy {
   model::SavedState saved;  ///< with the piece that is written next
+  std::uint64_t unix_seconds = 0;
   std::string path;
   std::string identical;  ///< the path of a backup at the same index, if one was saved
   bool skipped = false;   ///< because that is still intact
@@ -79,7 +82,7 @@ Status Backups::start() {
     return {made.code(), "snapshot_dir: " + std::string(made.message())};
   std::uint64_t latest = 0;
   for (const BackupFile& file : list_backups(env_.files(), options_.directory, prefix_, suffix_)) {
-    if (file.names_node) latest = file.unix_seconds;
+    if (file.names_node && file.unix_seconds <= backup_time(env_)) latest = file.unix_seconds;
   }
   last_success_ = metrics_.series(metrics::Kind::kGauge, "snapshot.last_success");
   metrics_.set(last_success_, static_cast<double>(latest));
@@ -94,10 +97,11 @@ void Backups::save(bool stale) {
     if (saved.status().code() == Code::kNotLeader && !stale) return save(/*stale=*/true);
     if (!saved.ok()) return fail(saved.status());
     if (stale && !saved->known_leader) return fail({Code::kUnavailable, "No cluster leader"});
-    std::string path = options_.directory + "/" + prefix_ + std::to_string(backup_time(env_)) + suffix_;
+    const std::uint64_t now = backup_time(env_);
+    std::string path = options_.directory + "/" + prefix_ + std::to_string(now) + suffix_;
     path += kBackupExtension;
     std::string identical = saved->index == saved_index_ ? saved_path_ : std::string();
-    write(std::make_shared<Copy>(Copy{*std::move(saved), std::move(path), std::move(identical)}));
+    write(std::make_shared<Copy>(Copy{*std::move(saved), now, std::move(path), std::move(identical)}));
   }));
 }
 
@@ -136,9 +140,11 @@ Status Backups::write_piece(Copy& copy) {
     (void)files.remove(unfinished);
     return status;
   }
-  // After the clock was set back, the new file has the oldest name.
+  // Files with a future date are from a time when the clock was different, and so older than the rest.
   std::vector<BackupFile> others = list_backups(files, options_.directory, prefix_, suffix_);
   std::erase_if(others, [&](const BackupFile& file) { return file.path == copy.path; });
+  std::stable_partition(others.begin(), others.end(),
+                        [&](const BackupFile& file) { return file.unix_seconds > copy.unix_seconds; });
   for (std::size_t at = 0; at + kKept <= others.size(); ++at) (void)files.remove(others[at].path);
   return {};
 }

@@ -65,6 +65,17 @@ TEST_CASE("bootstrap_expect holds after the only server that had it is forgotten
   CHECK(fleet.fewest_voters(1, 3min) == 3);
 }
 
+TEST_CASE("a lower bootstrap_expect of the running servers overrides that of dead ones",
+          "[node][autopilot]") {
+  Piloted fleet(2, 5);
+  for (std::size_t at = 0; at < 5; ++at) fleet.crash(at);
+  for (std::size_t at = 0; at < 3; ++at) {
+    fleet.config_of(at).bootstrap_expect = 3;
+    fleet.restart(at);
+  }
+  CHECK(fleet.fewest_voters(0, 3min) == 3);
+}
+
 TEST_CASE("operators can go below bootstrap_expect", "[node][autopilot]") {
   const auto how = GENERATE(as<std::string>(), "leave", "force-leave", "force-leave -prune", "remove-peer");
   CAPTURE(how);

@@ -56,16 +56,19 @@ TEST_CASE("servers that share a directory rotate their own backups and those wit
   CHECK(site.names().size() == 2 * Backups::kKept + 2);
 }
 
-TEST_CASE("a backup is kept even if all others are dated later", "[node][backups]") {
+TEST_CASE("backups with a future date are rotated out first, and count as no success", "[node][backups]") {
   BackupSite site;
   const auto backups = site.start("a");
   for (std::size_t i = 0; i < Backups::kKept; ++i)
     REQUIRE(site.machine.files()
                 .replace("/b/discovery-dc1-" + std::to_string(9'000'000'000 + i) + ".snap", "")
                 .ok());
-  site.world.run_for(61min);
-  CHECK(site.count("-a.snap") == 1);
+  site.world.run_for(3h + 1min);
+  CHECK(site.count("-a.snap") == 3);
   CHECK(site.names().size() == Backups::kKept);
+  REQUIRE(site.machine.files().replace("/b/discovery-dc1-9000000000-b.snap", "").ok());
+  site.start("b");
+  CHECK(site.last_success() == 0);
 }
 
 TEST_CASE("an incomplete archive replaces no backup and is no success", "[node][backups]") {

@@ -3,6 +3,7 @@
 #include <catch2/catch.hpp>
 
 #include "lib/cluster/raft/snapshot.h"
+#include "lib/model/acl/acl.h"
 #include "tests/node/fleet.h"
 
 namespace discovery::node {
@@ -58,6 +59,83 @@ TEST_CASE_METHOD(ModesFleet, "A deposed leader renews no session that its succes
       [&] { REQUIRE(wait_for(backend(follower).apply(command, {})).ok()); },
       [&] { return backend(leader).renew_session(command.session.id.str(), {}); });
   CHECK(renewed.status().code() == Code::kNotFound);
+}
+
+TEST_CASE("A deposed leader accepts a token that its successor created", "[node][read-modes]") {
+  const Call root{.token = "11111111-1111-1111-1111-111111111111"};
+  ModesFleet fleet(1, [&](agent::Config& config) {
+    config.acl.enabled = true;
+    config.acl.tokens.initial_management = root.token;
+  });
+  model::AclToken token;
+  token.secret = "22222222-2222-2222-2222-222222222222";
+  const auto change = std::make_shared<model::AclChange>();
+  change->kind = model::AclKind::kToken;
+  change->creates = true;
+  change->records = {std::make_shared<const model::AclToken>(token)};
+  model::Read read;
+  read.call.token = token.secret;
+  const auto answer = fleet.at_resumption<model::Answer>(
+      [&] {
+        REQUIRE(fleet.wait_for(fleet.backend(fleet.follower).apply(model::AclCommand{change}, root)).ok());
+      },
+      [&] { return fleet.backend(fleet.leader).query(model::GetKey{"a"}, read); });
+  CHECK(answer.status().message().empty());
+}
+
+TEST_CASE_METHOD(ModesFleet, "A conditional rollback sees a write that is not yet committed",
+                 "[node][read-modes]") {
+  REQUIRE(wait_for(backend(leader).apply(model::HistoryCommand{.policy = {"p/"}}, {})).ok());
+  const Index to = put(leader, "p/a", "1")->index, seen = put(leader, "p/a", "2")->index;
+  const std::string key = GENERATE("p/b", "elsewhere");
+  world.set_link({.min_delay = 20ms, .max_delay = 20ms});
+  const auto rolled = begin(backend(leader).apply(model::RollbackCommand{{"p/", true, to, seen}}, {}));
+  world.run_for(30ms);
+  REQUIRE(put(leader, key, "x").ok());
+  REQUIRE(world.run_until([&] { return rolled->has_value(); }, 5s));
+  CHECK(rolled->value().status().code() == (key == "p/b" ? Code::kConflict : Code::kOk));
+  CHECK(put(leader, "later", "x").ok());
+}
+
+TEST_CASE_METHOD(ModesFleet, "A leader that cannot commit an inherited restore says so",
+                 "[node][read-modes]") {
+  const std::string archive = wait_for(agent(leader).control().save_state({}, false))->archive;
+  crash((leader + 2) % 3);
+  machine(follower).sim_files().set_faults({.fail_write = 1, .only = ".staged"});
+  begin(agent(leader).control().restore_state({archive}, {}));
+  world.run_for(1s);
+  crash(leader);
+  restart(leader);
+  world.run_for(5s);
+  for (const std::size_t at : {leader, follower}) {
+    const Duration asked = world.now();
+    CHECK_THAT(get(at, "a"), Catch::Contains("a restored snapshot is staged"));
+    CHECK(world.now() - asked < 15s);
+  }
+  CHECK(machine(leader).files().read("/data/raft/term", 4096)->find("staging") != std::string::npos);
+  machine(follower).sim_files().set_faults({});
+  CHECK(eventually([&] { return get(follower, "a") == "old"; }));
+  world.run_for(1s);
+  CHECK(machine(leader).files().read("/data/raft/term", 4096)->find("staging") == std::string::npos);
+}
+
+TEST_CASE_METHOD(ModesFleet, "A server that cannot take part is not ready, and names the cause",
+                 "[node][read-modes]") {
+  const auto cause = [&] { return get(follower, "a") + "; " + agent(follower).readiness().message(); };
+  SECTION("a full disk") {
+    machine(follower).sim_files().set_faults({.capacity = 0});
+    REQUIRE(put(leader, "large", std::string(400'000, 'x')).ok());
+    REQUIRE(put(leader, "larger", std::string(500'000, 'x')).ok());
+    CHECK_THAT(cause(), Catch::Contains("disk is full"));
+  }
+  SECTION("an empty disk without a leader") {
+    crash(leader);
+    crash(follower);
+    wipe(follower);
+    restart(follower);
+    world.run_for(20s);
+    CHECK_THAT(cause(), Catch::Contains("started with an empty disk"));
+  }
 }
 
 TEST_CASE("A lease does not outlast the promise of followers with shorter timeouts", "[node][read-modes]") {

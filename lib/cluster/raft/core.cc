@@ -42,7 +42,8 @@ Core::Core(CoreOptions options, HardState hard, SnapshotMark snapshot, Log log, 
     staged_->durable = log_.last().index;
     restages_ = false;
   }
-  if (log_.last().term > hard_.term) hard_ = {log_.last().term, {}, hard_.recovering};
+  if (log_.last().term > hard_.term) hard_ = {log_.last().term, {}, hard_.recovering, hard_.staging};
+  note_staging();
   const Duration timeout = options_.election_timeout;
   // Before it stopped it may have let a leader count on it.
   if (hard_.term > 0) promised_until_ = now_ + timeout;
@@ -102,7 +103,7 @@ void Core::begin_write() {
   Write& write = output_.write.emplace();
   write.snapshot = std::exchange(install_, std::nullopt);
   write.cut_behind = std::exchange(cut_, std::nullopt);
-  if (!is_promise_safe()) write.hard_state = hard_;
+  if (!is_promise_safe() || restages_) write.hard_state = hard_;
   write.restages = std::exchange(restages_, false);
   if (write.restages && staged_)
     write.staged = {staged_->snapshot, log_.copy(log_.base().index + 1, log_.last().index, kNoLimit)};
@@ -130,6 +131,7 @@ void Core::written(Time now) {
   if (done.snapshot) snapshot_ = done.snapshot->mark;
   if (staged_) staged_->durable = std::max(staged_->durable, done.staged_last);
   finish_recovery();
+  note_staging();
   std::erase_if(waiting_, [&](Waiting& each) {
     if (!is_safe(each.entries) || each.promises > safe_promises_) return false;
     output_.messages.push_back(std::move(each.message));
@@ -427,7 +429,11 @@ void Core::handle(Message& message, VoteRequest& request) {
   const bool new_here = members.servers.empty();  // and so it knows nobody
   if (!new_here && members.find(message.from) == nullptr) return answer(message, reply);
   if (has_promised(message.from) && !request.transfer) return answer(message, reply);
-  if (message.term < hard_.term || abstains(request.last)) return answer(message, reply);
+  if (message.term < hard_.term) return answer(message, reply);
+  if (abstains(request.last)) {
+    output_.changed |= !std::exchange(abstained_, true);
+    return answer(message, reply);
+  }
   if (!request.pre_vote && message.term > hard_.term) follow(message.term, {});
   reply.granted = (new_here || members.votes(message.from)) && is_complete(request.last) &&
                   (request.pre_vote || may_vote_for(message.from));

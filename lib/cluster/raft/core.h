@@ -190,6 +190,8 @@ class Core {
   bool disk_full() const noexcept { return full_until_ != Time{}; }
   /// See HardState::recovering.
   bool recovering() const noexcept { return hard_.recovering; }
+  /// Whether it has refused a vote because it is recovering, and no leader is known.
+  bool abstaining() const noexcept { return abstained_ && hard_.recovering && leader_.empty(); }
   /// The snapshot at the base of log() that is not known to be committed, or null.
   const SnapshotRequest* staged() const noexcept { return staged_ ? &staged_->snapshot : nullptr; }
   /// Whether receive() would stage this snapshot.
@@ -336,6 +338,7 @@ class Core {
   void stage(SnapshotRequest snapshot);
   void discard_staged();
   void install_staged();
+  void note_staging();
   void restage(Index unchanged);
 
   // Leading.
@@ -372,6 +375,7 @@ class Core {
   std::optional<Staged> staged_;
   bool restages_ = false;  ///< the staged log has changed since the disk was given it
   Origin origin_ = Origin::kUnknown;
+  bool abstained_ = false;
   Index recovered_at_ = 0;  ///< recovery ends when the log is on disk up to here; 0: not known yet
   Role role_ = Role::kFollower;
   std::string leader_;

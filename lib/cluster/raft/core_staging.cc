@@ -83,7 +83,14 @@ void Core::stage(SnapshotRequest snapshot) {
   staged_->snapshot = std::move(snapshot);
   refuse_waiting(0);
   restage(0);
+  note_staging();
   output_.changed = true;
+}
+
+/// The mark is written before a staged log, and removed after it. No message waits for it.
+void Core::note_staging() {
+  const bool staging = staged_ || !staging_written();
+  if (std::exchange(hard_.staging, staging) != staging) restages_ = true;
 }
 
 void Core::discard_staged() {

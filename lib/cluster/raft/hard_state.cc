@@ -17,6 +17,7 @@ constexpr std::string_view kFormatName = "format ";
 constexpr std::string_view kTermName = "term ";
 constexpr std::string_view kVoteName = "vote ";
 constexpr std::string_view kRecoveringLine = "recovering";
+constexpr std::string_view kStagingLine = "staging";
 constexpr std::string_view kSumName = "checksum ";
 
 std::string sum_of(std::string_view text) {
@@ -60,6 +61,7 @@ Result<HardState> load_hard_state(env::Files& files, const std::string& path) {
   const auto term = to_number(take_line(rest, kTermName));
   const auto vote = take_line(rest, kVoteName);
   const bool recovering = take_line(rest, kRecoveringLine).has_value();
+  const bool staging = take_line(rest, kStagingLine).has_value();
   const std::string_view summed(text->data(), text->size() - rest.size());
   const auto sum = take_line(rest, kSumName);
   if (!format || !term || !vote || !sum || !rest.empty() || *sum != sum_of(summed)) {
@@ -68,7 +70,7 @@ Result<HardState> load_hard_state(env::Files& files, const std::string& path) {
                       "is alone may go on without it, so remove it then; one of several must " +
                       "be given an empty data_dir and join anew");
   }
-  return HardState{*term, std::string(*vote), recovering};
+  return HardState{*term, std::string(*vote), recovering, staging};
 }
 
 Status save_hard_state(env::Files& files, const std::string& path, const HardState& state) {
@@ -77,6 +79,7 @@ Status save_hard_state(env::Files& files, const std::string& path, const HardSta
   text.append(kTermName).append(std::to_string(state.term) + '\n');
   text.append(kVoteName).append(state.voted_for + '\n');
   if (state.recovering) text.append(kRecoveringLine).push_back('\n');
+  if (state.staging) text.append(kStagingLine).push_back('\n');
   const std::string sum = sum_of(text);
   text.append(kSumName).append(sum + '\n');
   return files.replace(path, text);

@@ -15,6 +15,8 @@ struct HardState {
   std::string voted_for{};  ///< in that term; empty: for nobody
   /// The server started with an empty disk and has not caught up, so it may have forgotten entries and votes.
   bool recovering = false;
+  /// A staged snapshot may be on disk. Versions that would overlook it refuse a file that says so.
+  bool staging = false;
 
   friend bool operator==(const HardState&, const HardState&) = default;
 };

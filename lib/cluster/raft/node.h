@@ -194,6 +194,8 @@ class Node {
   bool idle() const noexcept { return waiting_.empty() && !replacement_; }
   /// Whether a restore that was requested here is in progress.
   bool replacing() const noexcept { return replacement_.has_value(); }
+  /// Why the cluster has no working leader, if this server knows more than that; otherwise empty. A literal.
+  std::string_view obstacle() const noexcept;
   /// Why it takes no part any more; ok if it does.
   const Status& broken() const noexcept { return broken_; }
   /// The leader as the configuration has it; null if none is known.
@@ -390,6 +392,7 @@ class Node {
   std::atomic<bool> ending_ = false;  ///< a snapshot that is being written is of no use any more
 
   NodeStats stats_;
+  bool reported_abstaining_ = false;
   Role reported_role_ = Role::kFollower;
   std::uint64_t reported_term_ = 0;
   std::string reported_leader_;

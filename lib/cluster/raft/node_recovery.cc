@@ -56,6 +56,8 @@ Result<std::optional<StagedRecord>> Node::load_staged_record() {
   Result<std::optional<StagedRecord>> record = staged_files_->load_record();
   if (record.ok() && *record && !options_.recover.empty()) {
     if (Status status = staged_files_->install((*record)->snapshot); !status.ok()) return status;
+    note(Level::kWarn, "the recovery commits the staged snapshot at index " +
+                           std::to_string((*record)->snapshot.index) + ", which replaces the previous state");
   }
   return record;
 }

@@ -6,7 +6,21 @@
 
 namespace discovery::raft {
 
+std::string_view Node::obstacle() const noexcept {
+  if (core_->abstaining()) {
+    return "this server started with an empty disk, and does not vote until it has caught up. Start a "
+           "majority of "
+           "the servers that have data, or recover from the lost quorum";
+  }
+  if (core_->staged() != nullptr && core_->role() == Role::kLeader && !leads_)
+    return "a restored snapshot is staged here, and too few servers have stored it; start them or free their "
+           "disks";
+  return {};
+}
+
 void Node::report_role() {
+  if (core_->abstaining() && !std::exchange(reported_abstaining_, true))
+    note(Level::kWarn, std::string(obstacle()));
   const Role role = core_->role();
   if (role == reported_role_ && core_->term() == reported_term_ && core_->leader() == reported_leader_)
     return;

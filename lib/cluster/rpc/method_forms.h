@@ -367,13 +367,22 @@ void describe(Archive& archive, R& name) {
   archive.field("ServiceName", name.service);
 }
 
+template <class Reply>
+concept Summarising = Reply::kSummarises;
+
 template <class Q, class Reply>
 constexpr QueryMethod question(std::string_view name, bool (*fits)(const model::Query&) = nullptr,
                                std::string_view missing = {}) {
-  return {name, kIndexOf<Q, model::Query>, fits, read_question<Q>, write_question<Q>, &Reply::write,
-          &Reply::read, missing, list_of<Reply>(), requires {Reply::kSummarises;
-}
-};  // namespace discovery::rpc
+  return {name,
+          kIndexOf<Q, model::Query>,
+          fits,
+          read_question<Q>,
+          write_question<Q>,
+          &Reply::write,
+          &Reply::read,
+          missing,
+          list_of<Reply>(),
+          Summarising<Reply>};
 }
 
 /// For what is shown and not read: agents of our own ask for what it is made of, or see it themselves.

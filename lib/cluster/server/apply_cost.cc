@@ -38,7 +38,6 @@ class FanOut {
     return locks_of(operation.session) >= kSlowRows;
   }
   bool operator()(const model::TxnCommand& txn) const {
-    if (txn.rollback && txn.rollback->prefix) return true;  // its whole range is checked
     return std::any_of(
         txn.operations.begin(), txn.operations.end(),
         [&](const model::TxnOperationVariant& operation) { return std::visit(*this, operation); });

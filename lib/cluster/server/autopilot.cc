@@ -51,16 +51,25 @@ std::optional<Duration> Autopilot::stable_for(const std::string& id) const {
   return env_.clock().monotonic() - seen->second.since;
 }
 
+/// Running servers have the operator's latest setting, so the records of dead ones count only in their
+/// absence.
 std::size_t Autopilot::min_voters() const {
-  std::size_t fewest = config().min_quorum;
-  for (const raft::Server& server : core().configuration().servers)
-    fewest = std::max<std::size_t>(fewest, expects_.find(server.id).value_or(0));
-  return fewest;
+  std::size_t running = 0, recorded = 0;
+  for (const model::ClusterServer& server : cluster_.servers) {
+    std::size_t& most = server.status == static_cast<int>(Member::Status::kAlive) ? running : recorded;
+    most = std::max<std::size_t>(most, expects_.find(server.id).value_or(0));
+  }
+  return std::max<std::size_t>(config().min_quorum, running > 0 ? running : recorded);
 }
 
 /// A server that was removed while it was away still has its old vote in its log, so it must catch up first.
 Status Autopilot::voting_status() const {
+  if (const std::string_view obstacle = log_.node().obstacle(); !obstacle.empty())
+    return {Code::kUnavailable, std::string(obstacle)};
   if (core().leader().empty() || !log_.node().broken().ok()) return model::no_leader();
+  // A leader keeps its role only if no quorum has room, and then it still serves reads.
+  if (core().disk_full() && core().role() != raft::Role::kLeader)
+    return {Code::kUnavailable, "this server's disk is full"};
   const Index known = std::min(core().commit(), core().durable());
   const bool current = core().role() == raft::Role::kLeader || (index_to_join_ && known >= *index_to_join_);
   if (!current) return {Code::kUnavailable, "this server has not caught up with the leader yet"};

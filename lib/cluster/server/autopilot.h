@@ -53,7 +53,8 @@ class Autopilot {
   unsigned feature_level_of(const std::string& id) const { return levels_.find(id).value_or(0); }
   /// Whether a server is known to support every feature that the state uses.
   bool supports_state(const std::string& id) const;
-  /// The fewest voters that cleanup may leave: `min_quorum`, or the largest `bootstrap_expect` of any server.
+  /// The fewest voters that cleanup may leave: `min_quorum`, or the largest `bootstrap_expect` among the
+  /// servers.
   std::size_t min_voters() const;
   /// The writes that bring the replicated records of the servers up to date. REQUIRES: this server leads.
   std::vector<model::SystemMetadataCommand> record_updates();

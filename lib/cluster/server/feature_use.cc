@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "lib/cluster/state/acl.h"
+#include "lib/cluster/state/kv_history.h"
 #include "lib/model/acl/acl.h"
 #include "lib/model/command.h"
 #include "lib/model/extensions.h"
@@ -20,6 +21,9 @@ FeatureUse features_in_use(const state::Snapshot& state) {
     const std::string_view feature = model::extension_used(command);
     use = {level, std::string(feature.empty() ? otherwise : feature)};
   };
+  if (state::has_purge_markers(state))
+    return {model::feature_level_of(model::HistoryCommand{.leaves_markers = true}),
+            "purge markers of key history"};
   if (!state.table<state::HistoryPolicyTable>().empty()) note(model::HistoryCommand{});
   if (!state.table<state::ProtectionTable>().empty()) note(model::ProtectionCommand{});
   if (use.level > 0) return use;  // no other record needs more

@@ -47,6 +47,7 @@ void LeaderRoute::lead_to(bool here, const std::string& address) {
 
 Async<model::Answer> LeaderRoute::query(model::Query query, model::Read read, std::optional<Duration> hold) {
   const Duration until = env_.clock().monotonic() + read.wait;
+  const bool blocks = read.min_index > 0;
   return ask<model::Answer>(
       [this, until, query = std::move(query), read = std::move(read)](model::Backend& leader) {
         model::Read sent = read;
@@ -62,7 +63,12 @@ Async<model::Answer> LeaderRoute::query(model::Query query, model::Read read, st
               return answer;
             });
       },
-      hold);
+      hold, blocks);
+}
+
+Status LeaderRoute::no_leader() const {
+  if (obstacle_.empty()) return model::no_leader();
+  return {Code::kUnavailable, model::no_leader().message() + ": " + std::string(obstacle_)};
 }
 
 void LeaderRoute::hold(Duration due, bool refused, UniqueFunction<void(bool in_vain)> go) {

@@ -8,7 +8,7 @@
 #include <memory>
 #include <optional>
 #include <string>
-#include <type_traits>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -39,16 +39,20 @@ class LeaderRoute {
   /// This server leads (`here`), or the one at `address`, or nobody who is known.
   void lead_to(bool here, const std::string& address);
 
+  /// `obstacle`, a literal or empty, is added to the error of requests that find no leader.
+  void explain(std::string_view obstacle) noexcept { obstacle_ = obstacle; }
+
   /// Asks whoever leads. `question` may be called several times, always with somebody else or after a while.
-  /// `hold` replaces the usual time to wait for a leader.
+  /// `hold` replaces the usual time to wait for a leader. `blocks`: it may stay with a leader for long.
   template <class T>
-  Async<T> ask(std::function<Async<T>(model::Backend& leader)> question, std::optional<Duration> hold = {}) {
+  Async<T> ask(std::function<Async<T>(model::Backend& leader)> question, std::optional<Duration> hold = {},
+               bool blocks = false) {
     if (!dial_) return model::no_leader();
-    return Async<T>::pending(
-        [this, hold, question = std::move(question)](typename Async<T>::Callback done) mutable {
-          const Duration due = env_.clock().monotonic() + hold.value_or(hold_timeout_);
-          attempt(std::make_shared<Question<T>>(Question<T>{std::move(question), std::move(done), due}));
-        });
+    return Async<T>::pending([this, hold, blocks,
+                              question = std::move(question)](typename Async<T>::Callback done) mutable {
+      const Duration due = env_.clock().monotonic() + hold.value_or(hold_timeout_);
+      attempt(std::make_shared<Question<T>>(Question<T>{std::move(question), std::move(done), due, blocks}));
+    });
   }
 
   /// Forwards a read. It is sent as a consistent read until the current leader has answered one: a newly
@@ -67,6 +71,7 @@ class LeaderRoute {
     std::function<Async<T>(model::Backend&)> ask;
     typename Async<T>::Callback done;
     Duration due;
+    bool blocks = false;
     // Of the current attempt; kept here so that its callback needs no allocation.
     Duration asked{};
     std::uint64_t reign = 0;
@@ -83,21 +88,20 @@ class LeaderRoute {
     const bool elsewhere = leader_ != &self_;
     question->asked = env_.clock().monotonic();
     question->reign = reign_;
-    question->ask(*leader_).then(
-        [this, elsewhere, question, life = lifetime_.token()](Result<T> result) mutable {
-          if (result.ok() || life.expired()) return question->done(std::move(result));
-          const Code code = result.status().code();
-          const bool replaced = question->reign != reign_;
-          const bool refused = code == Code::kNotLeader || (elsewhere && code == Code::kUnavailable) ||
-                               (elsewhere && replaced && code == Code::kCancelled);
-          const Duration now = env_.clock().monotonic();
-          // The time for which a blocking query was with a leader is no time without one.
-          if (std::is_same_v<T, model::Answer> &&
-              now - question->asked > std::max<Duration>(hold_timeout_ / 2, kMinBlockedTime))
-            question->due = now + hold_timeout_;
-          if (!refused || now >= question->due) return question->done(std::move(result));
-          wait(std::move(question), result.status());
-        });
+    question->ask(*leader_).then([this, elsewhere, question,
+                                  life = lifetime_.token()](Result<T> result) mutable {
+      if (result.ok() || life.expired()) return question->done(std::move(result));
+      const Code code = result.status().code();
+      const bool replaced = question->reign != reign_;
+      const bool refused = code == Code::kNotLeader || (elsewhere && code == Code::kUnavailable) ||
+                           (elsewhere && replaced && code == Code::kCancelled);
+      const Duration now = env_.clock().monotonic();
+      // The time for which a blocking query was with a leader is no time without one.
+      if (question->blocks && now - question->asked > std::max<Duration>(hold_timeout_ / 2, kMinBlockedTime))
+        question->due = now + hold_timeout_;
+      if (!refused || now >= question->due) return question->done(std::move(result));
+      wait(std::move(question), result.status());
+    });
   }
   /// If time runs out under the leader that refused, the caller learns that leader's reason.
   template <class T>
@@ -106,10 +110,11 @@ class LeaderRoute {
     hold(due, !refusal.ok(), [this, refusal, question = std::move(question)](bool in_vain) mutable {
       if (!in_vain) return attempt(std::move(question));
       const bool stands = !refusal.ok() && leader_ != nullptr && question->reign == reign_;
-      question->done(stands ? Status(Code::kUnavailable, refusal.message()) : model::no_leader());
+      question->done(stands ? Status(Code::kUnavailable, refusal.message()) : no_leader());
     });
   }
   void hold(Duration due, bool refused, UniqueFunction<void(bool in_vain)> go);
+  Status no_leader() const;
   void go_on(bool all);
   void arm(Duration next);
 
@@ -118,6 +123,7 @@ class LeaderRoute {
   const Dial dial_;
   const Duration hold_timeout_;  ///< how long a request waits for a leader
   base::Lifetime lifetime_;
+  std::string_view obstacle_;
   std::string address_;  ///< of the leader, if it is another server
   std::unique_ptr<model::Backend> remote_;
   std::uint64_t reign_ = 0;            ///< counts who has led

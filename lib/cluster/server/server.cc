@@ -230,6 +230,7 @@ void Server::set_lease(Duration until) {
   published_.lease_until = leader_ && unreadable_.ok() ? until : Duration::zero();
   if (options_.raft_log == nullptr) return;
   const raft::Node& node = options_.raft_log->node();
+  route_.explain(node.obstacle());
   const bool follows =
       node.core().role() == raft::Role::kFollower && node.broken().ok() && node.leader() != nullptr;
   if (follows) published_.contact_at = node.core().last_contact();
@@ -275,6 +276,8 @@ Status Server::defers_writes() const {
   if (options_.raft_log == nullptr) return {};
   const raft::Node& node = options_.raft_log->node();
   if (leader_ && node.replacing()) return raft::restore_in_progress();
+  if (leader_ && !write_hold_.expired())
+    return {Code::kUnavailable, "a rollback waits for earlier writes to commit; nothing was changed"};
   return node.core().transferring() ? model::no_leader() : Status();
 }
 

@@ -91,7 +91,7 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
   Logins& logins() noexcept { return logins_; }
   /// Who has a token, as AccessControl::resolve() says. Threads: the loop's.
   Async<acl::IdentityPtr> identify(const std::string& secret) {
-    return metrics_.time_token([&] { return access_.resolve(secret, !leader_); });
+    return metrics_.time_token([&] { return access_.resolve(secret, !may_answer(Consistency::kDefault)); });
   }
 
   /// Asks this server's own state for the agent's own figures: nobody's rights are looked at, and no other
@@ -154,6 +154,8 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
   Async<model::Outcome> append(const model::Command& command, const Call& call, std::string entry = {});
   Async<model::Outcome> roll_back(const model::RollbackCommand& command, const Call& call);
   Async<model::Outcome> plan_and_append(const model::RollbackCommand& command, const Call& call);
+  Async<model::Outcome> append_if_unchanged(model::RollbackRange range, const model::Command& kind,
+                                            const Call& call, std::string entry);
   Async<model::Outcome> purge_history(model::HistoryCommand command, const Call& call);
   std::optional<peering::Context> peering_context();
   Async<model::Outcome> append_for_peering(const model::Command& command);
@@ -226,6 +228,7 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
   Logins logins_;
   const std::shared_ptr<Chronicle> chronicle_ = std::make_shared<Chronicle>();
   std::optional<Drafting> drafting_;
+  std::weak_ptr<const void> write_hold_;  ///< callers' writes wait while it is alive
   const std::unique_ptr<env::Timer> tidying_;
   bool tidying_due_ = false;
   const std::unique_ptr<env::Workers> archivist_;

@@ -23,14 +23,14 @@ struct EncodedRollback {
   KvRollbackResult result;
 };
 
-/// `checks_range`: all servers have feature level 4. Threads: any.
+/// `keeps_lock_index`: all servers have feature level 4. Threads: any.
 Result<EncodedRollback> encode_rollback(const state::Snapshot& snapshot, const KvRollback& request,
-                                        bool checks_range) {
+                                        bool keeps_lock_index) {
   try {
     Result<state::RollbackPlan> plan = state::plan_rollback(snapshot, request);
     if (!plan.ok()) return plan.status();
     EncodedRollback encoded{{}, *plan->transaction.rollback, std::move(plan->result)};
-    if (!checks_range) plan->transaction.rollback.reset();
+    if (!keeps_lock_index) plan->transaction.rollback.reset();
     if (!plan->transaction.operations.empty()) encoded.entry = model::encode(std::move(plan->transaction));
     return encoded;
   } catch (const std::bad_alloc&) {
@@ -56,18 +56,21 @@ Async<model::Outcome> Server::plan_and_append(const model::RollbackCommand& comm
   // Stands for the transaction in append(), which needs only its kind and its feature level.
   model::TxnCommand kind{{}, model::RollbackRange()};
   if (!check_feature_level(kind).ok()) kind.rollback.reset();
-  auto plan = [&store = machine_.store(), command, checks_range = kind.rollback.has_value()] {
-    return encode_rollback(store.snapshot(), command, checks_range);
+  auto plan = [&store = machine_.store(), command, keeps_lock_index = kind.rollback.has_value()] {
+    return encode_rollback(store.snapshot(), command, keeps_lock_index);
   };
   return base::and_then<model::Outcome>(
       env::computed_by<EncodedRollback>(*planners_, std::move(plan)),
       [this, command, call, kind, epoch = epoch_](EncodedRollback planned) -> Async<model::Outcome> {
         if (planned.entry.empty()) return model::rollback_outcome(std::move(planned.result));
         if (!leader_) return apply_here(command, call);
-        if (epoch != epoch_ || (!kind.rollback && !state::is_unchanged(snapshot(), planned.range)))
-          return model::rollback_conflict(command.key);
+        if (epoch != epoch_) return model::rollback_conflict(command.key);
+        Async<model::Outcome> appended =
+            command.if_unchanged_since
+                ? append_if_unchanged(std::move(planned.range), kind, call, std::move(planned.entry))
+                : append(kind, call, std::move(planned.entry));
         return base::and_then<model::Outcome>(
-            append(kind, call, std::move(planned.entry)),
+            std::move(appended),
             [key = command.key, result = std::move(planned.result)](
                 const model::Outcome& outcome) mutable -> Result<model::Outcome> {
               if (!outcome.result) return model::rollback_conflict(key);
@@ -75,6 +78,25 @@ Async<model::Outcome> Server::plan_and_append(const model::RollbackCommand& comm
               return model::rollback_outcome(std::move(result));
             });
       });
+}
+
+/// The range is checked here and not when the entry is applied, because older servers that read the log would
+/// come to another result. To be exact, the check needs all earlier entries applied, so new writes wait.
+Async<model::Outcome> Server::append_if_unchanged(model::RollbackRange range, const model::Command& kind,
+                                                  const Call& call, std::string entry) {
+  std::shared_ptr<const void> hold = write_hold_.lock();
+  if (!hold) write_hold_ = hold = std::make_shared<const bool>();
+  auto attempt = [this, hold, range = std::move(range), kind, call, epoch = epoch_,
+                  entry = std::move(entry)](model::Backend& /*leader*/) mutable -> Async<model::Outcome> {
+    if (!leader_ || !hold) return Status(Code::kUnavailable, "leadership changed; nothing was rolled back");
+    if (options_.raft_log != nullptr && !options_.raft_log->node().idle())
+      return Status(Code::kNotLeader, "earlier writes are not yet committed; nothing was rolled back");
+    hold.reset();
+    if (epoch != epoch_ || !state::is_unchanged(snapshot(), range)) return model::Outcome{.result = false};
+    return append(kind, call, std::move(entry));
+  };
+  const bool idle = options_.raft_log == nullptr || options_.raft_log->node().idle();
+  return idle ? attempt(*this) : route_.ask<model::Outcome>(std::move(attempt));
 }
 
 /// Below feature level 4 a purge leaves no markers. An entry just before it then records that the policy's

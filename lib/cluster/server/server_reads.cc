@@ -53,7 +53,7 @@ Async<model::Answer> Server::query(model::Query query, model::Read read) {
 /// an election; after that callers are better served by another server.
 Duration Server::stale_hold() const {
   constexpr int kElectionTimeouts = 4;
-  if (options_.raft_log == nullptr || !log_->leader_address().empty()) return options_.hold_timeout;
+  if (options_.raft_log == nullptr || leader_ || !leader_address().empty()) return options_.hold_timeout;
   const Duration grace = kElectionTimeouts * options_.raft_log->node().core().options().election_timeout;
   return std::min(grace, options_.hold_timeout) - (env_.clock().monotonic() - started_);
 }
@@ -70,6 +70,13 @@ Async<model::Answer> Server::query_on_loop(model::Query&& query, model::Read&& r
   if (read.consistency == Consistency::kStale && !may_answer(Consistency::kStale) && !is_public(query) &&
       !std::holds_alternative<model::GetIdentity>(query) && is_local(read.call.datacenter)) {
     if (Status status = check_catching_up(); !status.ok()) return status;
+  }
+  // Permissions are read from the state too.
+  if (leader_ && access_.options().enabled && read.consistency != Consistency::kStale && !is_public(query) &&
+      !may_answer(Consistency::kDefault)) {
+    return after_barrier<model::Answer>([this, query = std::move(query), read = std::move(read)]() mutable {
+      return query_for_caller(std::move(query), std::move(read));
+    });
   }
   if (!leader_ && follower_reads_ && suits_read_index(query, read) && follower_reads_->available())
     return query_as_follower(std::move(query), std::move(read));

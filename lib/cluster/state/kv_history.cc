@@ -308,6 +308,15 @@ Status change_history(Transaction& tx, const model::HistoryCommand& command) {
   return {};
 }
 
+bool has_purge_markers(const Snapshot& snapshot) {
+  bool found = false;
+  snapshot.table<VersionTable>().scan("", [&](const VersionTable::Leaf& leaf) {
+    found = is_purge_marker(leaf.value());
+    return !found;
+  });
+  return found;
+}
+
 Status check_purge(const Snapshot& snapshot, std::string_view key, bool prefix) {
   return require_versions(snapshot, key, prefix);
 }

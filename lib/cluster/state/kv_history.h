@@ -61,4 +61,7 @@ model::KeyVersion version_at(const Snapshot& snapshot, std::string_view key, Ind
 Evaluation read_versions(const model::ListKeyVersions& query, const Snapshot& snapshot);
 Evaluation read_history_policies(const Snapshot& snapshot);
 
+/// Its time is linear in the number of versions.
+bool has_purge_markers(const Snapshot& snapshot);
+
 }  // namespace discovery::state

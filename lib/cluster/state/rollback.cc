@@ -146,27 +146,11 @@ class RollbackPlanner {
   std::size_t skipped_bytes_ = 0;
 };
 
-/// Reads no history, which a server lacks if its snapshot came from Consul.
-template <class State>
-bool range_is_unchanged(const State& state, const model::RollbackRange& range) {
-  std::uint64_t keys = 0;
-  bool changed = false;
-  // An exact key is the first with its prefix.
-  const auto covers = [&](std::string_view key) { return range.prefix || key == range.key; };
-  state.template table<KvTable>().scan(range.key, [&](const model::KvEntry& entry) {
-    if (!covers(entry.key())) return false;
-    ++keys;
-    changed = entry.modify_index() > range.index;
-    return !changed;
-  });
-  if (changed || keys != range.keys) return false;
-  // A key may have been created and deleted again.
-  state.template table<TombstoneTable>().scan(range.key, [&](const TombstoneTable::Leaf& leaf) {
-    if (!covers(leaf.key())) return false;
-    changed = leaf.value() > range.index;
-    return !changed;
-  });
-  return !changed;
+/// The condition of an ordinary check-and-set.
+bool still_holds(const Transaction& tx, const model::KvOperation& write) {
+  const model::KvEntry* const entry = tx.table<KvTable>().find(write.key);
+  if (entry == nullptr) return write.index == 0 || write.verb == model::Verb::kDeleteCas;
+  return entry->modify_index() == write.index;
 }
 
 }  // namespace
@@ -201,14 +185,32 @@ Result<RollbackPlan> plan_rollback(const Snapshot& snapshot, const KvRollback& r
 }
 
 bool is_unchanged(const Snapshot& snapshot, const model::RollbackRange& range) {
-  return range_is_unchanged(snapshot, range);
+  std::uint64_t keys = 0;
+  bool changed = false;
+  // An exact key is the first with its prefix.
+  const auto covers = [&](std::string_view key) { return range.prefix || key == range.key; };
+  snapshot.table<KvTable>().scan(range.key, [&](const model::KvEntry& entry) {
+    if (!covers(entry.key())) return false;
+    ++keys;
+    changed = entry.modify_index() > range.index;
+    return !changed;
+  });
+  if (changed || keys != range.keys) return false;
+  // A key may have been created and deleted again.
+  snapshot.table<TombstoneTable>().scan(range.key, [&](const TombstoneTable::Leaf& leaf) {
+    if (!covers(leaf.key())) return false;
+    changed = leaf.value() > range.index;
+    return !changed;
+  });
+  return !changed;
 }
 
+/// It must succeed exactly when an older server, which sees an ordinary transaction, lets it.
 model::TxnResults apply_rollback(Transaction& tx, const model::TxnCommand& command) {
-  if (!range_is_unchanged(tx, *command.rollback)) return {{}, {{0, "a key in the range has changed"}}};
   for (const model::TxnOperation& operation : command.operations) {
     const auto* write = std::get_if<model::KvOperation>(&operation);
     if (write == nullptr) return {{}, {{0, "a rollback changes only keys"}}};
+    if (!still_holds(tx, *write)) return {{}, {{0, "a key of the rollback has changed"}}};
     write->verb == model::Verb::kDeleteCas ? delete_key(tx, write->key) : restore_key(tx, *write);
   }
   return {};

@@ -190,17 +190,20 @@ TEST_CASE("a rollback changes a locked key only if it is forced", "[history]") {
   CHECK_FALSE(world.entry("a/held")->session().empty());
 }
 
-TEST_CASE("a rollback fails if any key in its range changes before it is applied", "[history]") {
+TEST_CASE("a rollback's range shows any change, and its entry has the same result at older servers",
+          "[history]") {
   using Writes = std::vector<model::KvOperation>;
   const model::KvOperation create{Verb::kSet, "a/new", "x"};
-  const auto [writes, wins] = GENERATE_COPY(table<Writes, bool>({
-      {Writes{{Verb::kSet, "b", "x"}}, true},
-      {Writes{{Verb::kSet, "a/same", "x"}}, false},
-      {Writes{{Verb::kDelete, "a/same", ""}}, false},
-      {Writes{{Verb::kDeleteTree, "", ""}}, false},
-      {Writes{create}, false},
-      {Writes{create, {Verb::kDelete, "a/new", ""}}, false},
+  const auto [writes, unchanged, wins] = GENERATE_COPY(table<Writes, bool, bool>({
+      {Writes{{Verb::kSet, "b", "x"}}, true, true},
+      {Writes{{Verb::kSet, "a/same", "x"}}, false, true},
+      {Writes{{Verb::kDelete, "a/same", ""}}, false, true},
+      {Writes{{Verb::kDeleteTree, "", ""}}, false, true},
+      {Writes{create}, false, true},
+      {Writes{create, {Verb::kDelete, "a/new", ""}}, false, true},
+      {Writes{{Verb::kSet, "a/k", "x"}}, false, false},
   }));
+  const bool older_server = GENERATE(false, true);
   StateMachine machine([](Index, const state::Touched&, const state::Aftermath&) {});
   Index index = 0;
   const auto log = [&](const model::Command& command) {
@@ -214,8 +217,9 @@ TEST_CASE("a rollback fails if any key in its range changes before it is applied
   const Result<state::RollbackPlan> plan = state::plan_rollback(planned, {"a/", true});
   REQUIRE(model::feature_level_of(plan->transaction) == 4);
   for (const model::KvOperation& write : writes) log(write);
-  CHECK(log(plan->transaction) == wins);
-  CHECK((machine.store().snapshot().table<state::KvTable>().find("a/k") != nullptr) == wins);
+  CHECK(state::is_unchanged(machine.store().snapshot(), *plan->transaction.rollback) == unchanged);
+  CHECK(log(older_server ? model::TxnCommand{plan->transaction.operations} : plan->transaction) == wins);
+  CHECK(machine.store().snapshot().table<state::KvTable>().find("a/k")->value() == (wins ? "1" : "x"));
 }
 
 TEST_CASE("a rollback is planned off the loop and never overlooks a concurrent write", "[history]") {
