@@ -11,6 +11,7 @@ from sandbox import DEFAULT_DENY, ROOT_TOKEN, call, healthy_leader, run, start_s
 ADDRESS = "127.0.0.1"
 CONFIG = """-hcl=
 telemetry { prometheus_retention_time = "10m" disable_hostname = true }
+snapshot_dir = "backups"
 tls { defaults {
   ca_file = "consul-agent-ca.pem"
   cert_file = "dc1-server-consul-0.pem"
