@@ -79,7 +79,7 @@ bool Core::staging_written() const noexcept {
 
 void Core::stage(SnapshotRequest snapshot) {
   Log replaced = std::exchange(log_, Log(snapshot.mark));
-  if (!staged_) staged_.emplace().previous = std::move(replaced);
+  if (!staged_) staged_ = Staged{.previous = std::move(replaced)};
   staged_->snapshot = std::move(snapshot);
   refuse_waiting(0);
   restage(0);
