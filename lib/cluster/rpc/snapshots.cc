@@ -405,15 +405,12 @@ class Transfer : public std::enable_shared_from_this<Transfer> {
   std::unique_ptr<env::Stream> stream_;
 };
 
-void transfer(env::Env& env, const ServerConnection::Dial& dial, const std::string& address,
-              SnapshotHead head, model::IncomingArchive archive, const Call& call, Transfer::Done done,
-              std::weak_ptr<env::Workers> verifiers = {}) {
+std::shared_ptr<Transfer> make_transfer(env::Env& env, SnapshotHead head, model::IncomingArchive archive,
+                                        const Call& call, Transfer::Done done) {
   head.datacenter = call.datacenter;
   head.token = call.token;
   const Duration timeout = call.timeout > Duration::zero() ? call.timeout : kSnapshotTimeout;
-  const auto begun = std::make_shared<Transfer>(env, head, std::move(archive), timeout, std::move(done));
-  if (head.order == Order::kSave) begun->verify_on(env, std::move(verifiers));
-  begun->begin(dial, address);
+  return std::make_shared<Transfer>(env, head, std::move(archive), timeout, std::move(done));
 }
 
 }  // namespace
@@ -423,8 +420,10 @@ Async<model::SavedState> fetch_snapshot(env::Env& env, const ServerConnection::D
                                         std::weak_ptr<env::Workers> verifiers) {
   return Async<model::SavedState>::pending([&env, dial, address = std::move(address), call, stale,
                                             verifiers = std::move(verifiers)](auto done) mutable {
-    transfer(env, dial, address, {.stale = stale, .order = Order::kSave}, {}, call, std::move(done),
-             verifiers);
+    const auto transfer =
+        make_transfer(env, {.stale = stale, .order = Order::kSave}, {}, call, std::move(done));
+    transfer->verify_on(env, verifiers);
+    transfer->begin(dial, address);
   });
 }
 
@@ -432,10 +431,11 @@ Async<Unit> send_snapshot(env::Env& env, const ServerConnection::Dial& dial, std
                           model::IncomingArchive archive, const Call& call) {
   return Async<Unit>::pending(
       [&env, dial, address = std::move(address), archive = std::move(archive), call](auto done) mutable {
-        transfer(env, dial, address, {.order = Order::kRestore}, std::move(archive), call,
-                 [done = std::move(done)](const Result<model::SavedState>& result) mutable {
-                   done(result.ok() ? Result<Unit>(Unit()) : result.status());
-                 });
+        make_transfer(env, {.order = Order::kRestore}, std::move(archive), call,
+                      [done = std::move(done)](const Result<model::SavedState>& result) mutable {
+                        done(result.ok() ? Result<Unit>(Unit()) : result.status());
+                      })
+            ->begin(dial, address);
       });
 }
 
