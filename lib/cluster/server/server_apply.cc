@@ -123,7 +123,7 @@ base::Blob Server::until_stopped(const base::Blob& blob) const {
 
 /// False if no thread is available: then the draft was made on the loop.
 bool Server::begin_draft(const std::function<StateMachine::Draft()>& make) {
-  Drafting& drafting = drafting_.emplace();
+  Drafting& drafting = drafting_.emplace(Drafting{});
   const auto work = [&drafting, make] {
     try {
       drafting.draft = make();
