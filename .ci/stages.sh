@@ -47,6 +47,7 @@ report() {
 # required NAME COMMAND...: a stage without which the later ones cannot run.
 required() {
   stage "$@" && return
+  wait
   report
   exit 1
 }
