@@ -170,7 +170,7 @@ TEST_CASE("Only the oldest of several large replies advances", "[rpc][large]") {
   // A string of 60 MiB.
   const std::string start = response_with(std::string("\xdb\x03\xc0\0\0", 5)) + std::string(kMiB, 'x');
   const auto advances = [&](LargeReplies::Reception& reception, std::size_t size) {
-    const auto done = std::make_shared<bool>(false);
+    auto done = std::make_shared<bool>(false);
     reception.add(size, [done](const Result<bool>& complete) { *done = complete.ok(); });
     world.run_for(1s);
     return done;
