@@ -128,7 +128,7 @@ bool brings_query(const model::Query& query) {
 constexpr std::string_view kNoQuery = "Query not found";
 
 constexpr QueryMethod kPreparedQueryQueries[] = {
-    question<model::ExecutePreparedQuery, Executed>("PreparedQuery.ExecuteRemote", brings_query),
+    question<model::ExecutePreparedQuery, Executed>("PreparedQuery.ExecuteRemote", brings_query, kNoQuery),
     question<model::ExecutePreparedQuery, Executed>("PreparedQuery.Execute", nullptr, kNoQuery),
     question<model::ExplainPreparedQuery, Explained>("PreparedQuery.Explain", nullptr, kNoQuery),
     question<model::GetPreparedQuery, QueryRows>("PreparedQuery.Get", nullptr, kNoQuery),
