@@ -35,7 +35,7 @@ set(CPACK_DEBIAN_PACKAGE_GENERATE_SHLIBS ON)
 set(CPACK_DEBIAN_PACKAGE_GENERATE_SHLIBS_POLICY ">=")
 
 # OpenSSL is loaded at run time, so dpkg-shlibdeps misses it; the others are here for their minimum versions.
-set(required_libraries "libssl3 (>= 3.0.0), libnghttp2-14 (>= 1.50.0), libnettle8 (>= 3.7)")
+set(required_libraries "libssl3 (>= 3.0.0), libnghttp2-14 (>= 1.52.0-1+deb12u2), libnettle8 (>= 3.7)")
 
 set(CPACK_DEBIAN_RUNTIME_PACKAGE_NAME "${runtime_package}")
 set(CPACK_DEBIAN_RUNTIME_PACKAGE_SECTION libs)

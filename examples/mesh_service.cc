@@ -3,7 +3,8 @@
 //     mesh_service NAME ADDRESS PORT UPSTREAM
 //
 // It registers NAME and serves HTTP over the mesh's mutual TLS. GET / greets the caller; GET /call returns
-// what UPSTREAM answers to GET /. CONSUL_HTTP_ADDR and CONSUL_HTTP_TOKEN name the agent and the token.
+// what UPSTREAM answers to GET /, and GET /call/PEER what that cluster peer's UPSTREAM does.
+// CONSUL_HTTP_ADDR and CONSUL_HTTP_TOKEN name the agent and the token.
 #ifndef CPPHTTPLIB_OPENSSL_SUPPORT
 #define CPPHTTPLIB_OPENSSL_SUPPORT
 #endif
@@ -41,6 +42,22 @@ void call(const discovery::Mesh& mesh, const std::string& service, const discove
   }
 }
 
+void call_peer(const discovery::Mesh& mesh, const discovery::Watch<discovery::MeshPeerService>& service,
+               httplib::Response& response) {
+  response.status = 502;
+  const auto view = service.first().get();
+  if (!view.ok()) return;
+  for (const discovery::Instance& gateway : view->value->gateways) {
+    httplib::SSLClient client(gateway.address, gateway.port);
+    client.enable_server_certificate_verification(false);
+    if (!discovery::openssl::configure_client(client.ssl_context(), mesh, service).ok()) return;
+    if (const auto reply = client.Get("/")) {
+      response.status = reply->status;
+      return response.set_content(reply->body, "text/plain");
+    }
+  }
+}
+
 }  // namespace
 
 int main(int argc, char** argv) {
@@ -63,6 +80,9 @@ int main(int argc, char** argv) {
   });
   server.Get("/call", [&, latest = instances.source()](const httplib::Request&, httplib::Response& response) {
     call(mesh, upstream, *latest().value, response);
+  });
+  server.Get("/call/(.+)", [&](const httplib::Request& request, httplib::Response& response) {
+    call_peer(mesh, mesh.watch_peer_service(upstream, request.matches[1]), response);
   });
   if (!server.bind_to_port(address, port)) {
     std::fprintf(stderr, "cannot listen on %s:%u\n", address.c_str(), port);

@@ -27,7 +27,7 @@ discovery_module(cluster/ca BACKEND DEPENDS base env hcl model state tls)
 discovery_module(cluster/query BACKEND DEPENDS base codec env filter model state)
 discovery_module(cluster/peering BACKEND DEPENDS base codec dial env grpc model state tls)
 discovery_module(cluster/server BACKEND DEPENDS auth base ca codec env gossip http1 metrics model peering query raft state tls)
-discovery_module(cluster/client BACKEND DEPENDS auth base env gossip metrics model rpc)
+discovery_module(cluster/client BACKEND DEPENDS auth base codec env gossip metrics model rpc)
 
 discovery_module(agent/health DEPENDS base codec dial env filter http1 http2 model tls grpc)
 discovery_module(agent/remote BACKEND DEPENDS base codec dial env http1 model tls)

@@ -8,6 +8,7 @@
 #include "daemon/cli/data_source.h"
 #include "daemon/cli/http_options.h"
 #include "daemon/cli/reply.h"
+#include "daemon/cli/review.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/foundation/codec/json_reader.h"
 #include "lib/foundation/hcl/diagnostics.h"
@@ -22,7 +23,7 @@ struct EntryText {
   std::string json;
   std::string kind;
   std::string name;
-
+  model::Review review{};
   std::string label() const { return kind + "/" + name; }
 };
 
@@ -65,6 +66,7 @@ Result<EntryText> load_entry(const std::string& path, Context& context) {
   if (!entry.ok()) return failed(entry.status());
   text.kind = entry->kind->name;
   text.name = entry->name;
+  text.review = model::review(*entry);
   return text;
 }
 
@@ -209,6 +211,7 @@ class ConfigWrite final : public Command {
       return fail(context, "Error writing config entry " + entry->label() + ": ", body.status());
     if (base::trim(*body) != "true") return fail(context, "Config entry not updated: " + entry->label());
     context.out << "Config entry written: " << entry->label() << '\n';
+    print_review(context, *client, entry->review);
     return kExitSuccess;
   }
 

@@ -9,6 +9,7 @@
 #include "daemon/cli/format.h"
 #include "daemon/cli/http_options.h"
 #include "daemon/cli/reply.h"
+#include "daemon/cli/review.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/foundation/codec/json_writer.h"
 
@@ -68,6 +69,11 @@ class IntentionCreate final : public Command {
       if (!intention.ok()) return fail(context, "Error: ", intention.status());
       respell_members(*intention, {"SourceName", "DestinationName", "Action", "Permissions"});
       if (const int exit = create(context, *client, json, *intention); exit != kExitSuccess) return exit;
+      model::Review review{
+          .services = {text_of(*intention, "SourceName"), text_of(*intention, "DestinationName")}};
+      std::erase_if(review.services,
+                    [](const std::string& name) { return name.find_first_of("*/") != std::string::npos; });
+      print_review(context, *client, review);
     }
     return kExitSuccess;
   }

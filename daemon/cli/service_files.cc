@@ -49,6 +49,11 @@ Result<ServiceFiles> read_service_files(std::span<const std::string> paths) {
   }
   std::map<std::string, std::size_t> by_id;
   for (const agent::Definition& service : loaded->config.services) {
+    for (const char* key : {"partition", "namespace"}) {
+      if (const std::string value = text_member(service.value, key); !value.empty() && value != "default")
+        return invalid_argument(service.where + ": " + base::go_quote(key) +
+                                " is a Consul Enterprise feature");
+    }
     const std::string id = service_id_of(files.services.emplace_back(node::to_api_form(service.value)));
     if (!by_id.insert_or_assign(id, files.services.size() - 1).second)
       files.warnings.push_back(service.where + ": replaces an earlier service with the ID " +

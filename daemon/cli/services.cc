@@ -3,6 +3,7 @@
 
 #include "daemon/cli/commands.h"
 #include "daemon/cli/http_options.h"
+#include "daemon/cli/review.h"
 #include "daemon/cli/service_definition.h"
 #include "daemon/cli/service_files.h"
 #include "lib/foundation/base/strings.h"
@@ -111,6 +112,7 @@ class ServicesRegister final : public Command {
         return fail(context, "Error registering service " + base::go_quote(name) + ": ", reply.status());
       }
       context.out << "Registered service: " << name << '\n';
+      print_review(context, *client, model::review_registration(service));
     }
     return kExitSuccess;
   }

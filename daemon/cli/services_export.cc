@@ -5,6 +5,7 @@
 #include "daemon/cli/commands.h"
 #include "daemon/cli/http_options.h"
 #include "daemon/cli/reply.h"
+#include "daemon/cli/review.h"
 #include "lib/foundation/base/go_number.h"
 #include "lib/foundation/base/strings.h"
 
@@ -76,6 +77,11 @@ class ServicesExport final : public Command {
       return fail(context, "Config entry was changed during update. Please try again");
     context.out << "Successfully exported service " << base::go_quote(name_) << " to cluster peers "
                 << base::go_quote(peers_) << '\n';
+    model::Review review;
+    if (name_ == "consul") review.warnings.emplace_back("the service \"consul\" is never exported");
+    if (name_ != "*") review.services.insert(name_);
+    for (const std::string_view peer : base::split(peers_, ',')) review.peers.emplace(peer);
+    print_review(context, *client, review);
     return kExitSuccess;
   }
 

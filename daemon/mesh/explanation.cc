@@ -38,6 +38,17 @@ std::string failing_check(const JsonValue& instance, bool only_passing) {
   return {};
 }
 
+/// Empty if Envoy can dial the instance.
+std::string unusable_address(const JsonValue& instance) {
+  const JsonValue& service = child(instance, "Service");
+  std::string host = text_of(service, "Address");
+  if (host.empty()) host = text_of(child(instance, "Node"), "Address");
+  if (host.find_first_not_of("0123456789.") == std::string::npos || host.find(':') != std::string::npos)
+    return {};
+  return text_of(service, "ID") + ": its address " + base::go_quote(host) +
+         " is a host name, which Envoy does not dial";
+}
+
 class Explainer {
  public:
   Explainer(const GetJson& get, std::string source, std::string destination, std::string now)
@@ -86,7 +97,7 @@ class Explainer {
     if (child(child(service, "Connect"), "Native").IsTrue()) return "connects without a proxy";
     const JsonValue& proxy = child(service, "Proxy");
     for (const JsonValue& upstream : elements(child(proxy, "Upstreams"))) {
-      if (text_of(upstream, "DestinationName") != destination_ ||
+      if (!base::equal_ignoring_case(text_of(upstream, "DestinationName"), destination_) ||
           child(upstream, "CentrallyConfigured").IsTrue())
         continue;
       datacenter_ = text_of(upstream, "Datacenter");
@@ -108,6 +119,8 @@ class Explainer {
       const JsonValue& service = child(instance, "Service");
       const std::string way = way_out(service), failure = failing_check(instance, false);
       any_works = any_works || !way.empty();
+      home_ = text_of(child(instance, "Node"), "Datacenter");
+      calls_with_envoy_ = calls_with_envoy_ || !child(child(service, "Connect"), "Native").IsTrue();
       add(way.empty() ? Grade::kFail : Grade::kGood, "upstream",
           text_of(service, "ID") + " on " + text_of(child(instance, "Node"), "Node") + " " +
               (way.empty() ? "has no upstream " + destination_ : way));
@@ -203,8 +216,9 @@ class Explainer {
     std::size_t failing = 0;
     for (const JsonValue& instance : elements(*instances)) {
       receivers_.insert(text_of(child(instance, "Service"), "Service"));
-      const std::string failure =
-          failing_check(instance, child(child(target, "Subset"), "OnlyPassing").IsTrue());
+      std::string failure = failing_check(instance, child(child(target, "Subset"), "OnlyPassing").IsTrue());
+      if (failure.empty() && calls_with_envoy_ && text_of(target, "Datacenter") == home_)
+        failure = unusable_address(instance);
       if (!failure.empty() && ++failing <= kMaxShown) add(Grade::kNote, "health", failure);
     }
     add(failing < total ? Grade::kGood : Grade::kFail, "health",
@@ -219,8 +233,7 @@ class Explainer {
     for (const JsonValue& gateway : elements(*gateways)) {
       if (!failing_check(gateway, false).empty()) continue;
       add(Grade::kGood, "health", "peer " + peer + " exports " + service + " through a healthy mesh gateway");
-      add(Grade::kPartial, "intention",
-          "peer " + peer + " decides by its own intentions; the source needs Envoy");
+      add(Grade::kPartial, "intention", "peer " + peer + " decides by its own intentions");
       return true;
     }
     add(Grade::kFail, "health",
@@ -237,7 +250,9 @@ class Explainer {
     const std::string fix = "; to allow: discoveryd intention create -replace " + source_ + " " + service;
     for (const JsonValue& intention : elements(child(*matches, service))) {
       const std::string from = text_of(intention, "SourceName"), action = text_of(intention, "Action");
-      if ((from != source_ && from != "*") || !text_of(intention, "SourcePeer").empty()) continue;
+      if ((!base::equal_ignoring_case(from, source_) && from != "*") ||
+          !text_of(intention, "SourcePeer").empty())
+        continue;
       const std::string name = from + " => " + text_of(intention, "DestinationName");
       if (action == "deny") {
         add(Grade::kFail, "intention", (name + " denies").append(fix));
@@ -264,14 +279,29 @@ class Explainer {
     if (!services || !services->IsObject()) return;
     for (const auto& member : services->GetObject()) {
       const std::string name = text_of(member.value, "Service");
-      const bool on_path = name == source_ || receivers_.contains(name) ||
-                           text_of(child(member.value, "Proxy"), "DestinationServiceName") == source_;
+      const bool on_path =
+          base::equal_ignoring_case(name, source_) || receivers_.contains(name) ||
+          base::equal_ignoring_case(text_of(child(member.value, "Proxy"), "DestinationServiceName"), source_);
       const std::string kind = text_of(member.value, "Kind");
-      if (on_path && !kind.empty()) check_proxy(text_of(member.value, "ID"), kind != "connect-proxy");
+      if (on_path && !kind.empty())
+        check_proxy(text_of(member.value, "ID"), kind != "connect-proxy", !receivers_.contains(name));
     }
   }
 
-  void check_proxy(const std::string& id, bool is_gateway) {
+  /// Whether a problem is with a whole part that this connection needs.
+  bool blocks_path(std::string_view problem, bool is_source) const {
+    const std::string text = base::to_lower(problem), name = base::to_lower(destination_);
+    const std::vector<std::string> parts =
+        is_source ? std::vector<std::string>{"upstream \"" + name + "\":", "listener \"" + name + ":",
+                                             "cluster \"" + name + "."}
+                  : std::vector<std::string>{"the public listener:", "the local service:",
+                                             "listener \"public_listener:", "cluster \"local_app\""};
+    return text.starts_with("the whole proxy:") ||
+           std::any_of(parts.begin(), parts.end(),
+                       [&](const std::string& part) { return text.starts_with(part); });
+  }
+
+  void check_proxy(const std::string& id, bool is_gateway, bool is_source) {
     const auto status = read("proxy", "/v1/agent/connect/status/" + id);
     if (!status) return;
     if (is_gateway && number_of(*status, "Streams") == 0)
@@ -280,13 +310,17 @@ class Explainer {
     if (number_of(*status, "Streams") == 0)
       return add(Grade::kNote, "proxy",
                  id + " has no Envoy connected; a built-in proxy reports to its own log");
-    const std::string rejection = text_of(*status, "Rejection"), error = text_of(*status, "ReadError");
+    const std::string error = text_of(*status, "ReadError");
+    const std::vector<std::string> problems = texts_in(child(*status, "Problems"));
     if (!child(*status, "Configured").IsTrue())
       return add(Grade::kFail, "proxy", id + " is waiting for its configuration. " + error);
-    if (!rejection.empty())
-      add(Grade::kPartial, "proxy", id + " does not have the latest configuration: " + rejection);
+    for (const std::string& problem : problems)
+      add(blocks_path(problem, is_source) ? Grade::kFail : Grade::kPartial, "proxy",
+          (id + " is degraded: ").append(problem));
+    for (const std::string& warning : texts_in(child(*status, "Warnings")))
+      add(Grade::kNote, "proxy", (id + ": ").append(warning));
     if (!error.empty()) add(Grade::kPartial, "proxy", id + " has stale or missing data: " + error);
-    if (rejection.empty() && error.empty())
+    if (problems.empty() && error.empty())
       add(Grade::kGood, "proxy", id + " is connected and has rejected nothing");
     if (const std::string expiry = text_of(*status, "CertificateExpiry"); !expiry.empty())
       check_expiry("the leaf of " + id, expiry);
@@ -296,6 +330,8 @@ class Explainer {
   const std::string source_, destination_, now_;
   std::string datacenter_;  ///< that the source's upstream names
   std::string peer_;
+  std::string home_;                 ///< the source's datacenter
+  bool calls_with_envoy_ = false;    ///< the source has a sidecar
   std::set<std::string> visited_;    ///< nodes of the chain
   std::set<std::string> receivers_;  ///< service names of the destination's proxies
   std::vector<Finding> findings_;

@@ -8,8 +8,10 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include <discovery/export.h>
+#include <discovery/instance.h>
 #include <discovery/watch.h>
 
 namespace discovery::api {
@@ -50,6 +52,16 @@ struct MeshUpstream {
   std::string server_name{};  ///< the SNI to send; gateways route by it
 };
 
+/// What a TLS client needs to know about a service that a cluster peer exports. All is empty while the peer
+/// does not export it.
+struct MeshPeerService {
+  std::vector<std::string> uris{};  ///< the server's certificate must have one of these SPIFFE IDs
+  std::string server_name{};
+  std::string roots_pem{};           ///< the peer's, which that certificate is verified against
+  std::vector<Instance> gateways{};  ///< the healthy ones; connect to any
+  friend bool operator==(const MeshPeerService&, const MeshPeerService&) = default;
+};
+
 /// A service's membership in the mesh, from Agent::join_mesh(). Certificates and intentions stay current
 /// while a copy of it or one of its watches exists. While no server can be reached, the last known ones
 /// apply.
@@ -78,6 +90,10 @@ class DISCOVERY_EXPORT Mesh {
 
   /// The identity of a service to call. An empty `datacenter` is this one.
   MeshUpstream upstream(std::string_view service, std::string_view datacenter = {}) const;
+
+  /// How to call a service of a cluster peer, now and after each change. The watch ends with kInvalidArgument
+  /// if a name is empty.
+  Watch<MeshPeerService> watch_peer_service(std::string service, std::string peer) const;
 
  private:
   friend class api::MeshMember;

@@ -7,10 +7,12 @@
 /// A configured context keeps its Mesh alive, follows rotations, and may be used by any threads. Leave its
 /// verification, certificate, info and session settings as these functions set them.
 
+#include <algorithm>
 #include <cstddef>
 #include <functional>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -72,6 +74,13 @@ inline std::string only_uri(const X509* certificate) {
           static_cast<std::size_t>(ASN1_STRING_length(uri))};
 }
 
+/// Service names ignore the case of ASCII letters.
+inline bool same_uri(std::string_view a, std::string_view b) {
+  const auto lower = [](char c) { return c >= 'A' && c <= 'Z' ? c - 'A' + 'a' : c; };
+  return std::equal(a.begin(), a.end(), b.begin(), b.end(),
+                    [&](char x, char y) { return lower(x) == lower(y); });
+}
+
 /// One version of the leaf and the roots, parsed.
 struct Credentials {
   std::shared_ptr<const MeshLeaf> leaf;
@@ -92,13 +101,18 @@ class Binding {
         datacenter_(std::move(datacenter)),
         refused_(std::move(refused)) {}
 
+  /// For a client of a peer's service.
+  Binding(Mesh mesh, Watch<MeshPeerService>::Source peer, OnRefused refused)
+      : mesh_(std::move(mesh)), peer_(std::move(peer)), refused_(std::move(refused)) {}
+
   static Status install(SSL_CTX* context, std::unique_ptr<Binding> binding) {
     if (context == nullptr) return {Code::kInvalidArgument, "the SSL_CTX is null"};
     if (SSL_CTX_get_ex_data(context, slot()) != nullptr)
       return {Code::kFailedPrecondition, "the SSL_CTX is already configured for the mesh"};
     // OpenSSL refuses to resume a session of another scope, such as one with another upstream.
-    const std::string name =
-        binding->mesh_.leaf()->uri + '/' + binding->service_ + '/' + binding->datacenter_;
+    const std::string name = binding->mesh_.leaf()->uri + '/' + binding->service_ + '/' +
+                             binding->datacenter_ +
+                             (binding->peer_ ? (*binding->peer_)().value->server_name : "");
     unsigned char scope[SSL_MAX_SID_CTX_LENGTH];
     if (EVP_Digest(name.data(), name.size(), scope, nullptr, EVP_sha256(), nullptr) != 1 ||
         SSL_CTX_set_session_id_context(context, scope, sizeof scope) != 1 ||
@@ -112,7 +126,7 @@ class Binding {
     SSL_CTX_set_info_callback(context, on_progress);
     SSL_CTX_set_cert_cb(context, present, self);
     SSL_CTX_set_cert_verify_callback(context, verify, self);
-    if (self->service_.empty()) {
+    if (self->serves()) {
       // A cached session would resume without any callback; a ticket does not.
       SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF | SSL_SESS_CACHE_NO_INTERNAL);
       SSL_CTX_set_session_ticket_cb(context, nullptr, resume, self);
@@ -137,8 +151,9 @@ class Binding {
     SSL* const ssl = const_cast<SSL*>(connection);
     SSL_set_verify(ssl, kVerify, nullptr);
     const auto* self = static_cast<const Binding*>(SSL_CTX_get_ex_data(SSL_get_SSL_CTX(ssl), slot()));
-    if (self != nullptr && !self->service_.empty())
-      SSL_set_tlsext_host_name(ssl, self->upstream().server_name.c_str());
+    if (self == nullptr || self->serves()) return;
+    const std::string name = self->peer_ ? (*self->peer_)().value->server_name : self->upstream().server_name;
+    SSL_set_tlsext_host_name(ssl, name.c_str());
   }
 
   static int present(SSL* ssl, void* self) {
@@ -176,16 +191,21 @@ class Binding {
   }
 
   MeshDecision decide(X509_STORE_CTX* chain, const Credentials& own) const {
-    X509_STORE_CTX_set0_trusted_stack(chain, own.trusted.get());
+    const std::shared_ptr<const MeshPeerService> imported = peer_ ? (*peer_)().value : nullptr;
+    const Owned<STACK_OF(X509)> foreign = imported ? read_certificates(imported->roots_pem) : nullptr;
+    X509_STORE_CTX_set0_trusted_stack(chain, imported ? foreign.get() : own.trusted.get());
     X509_STORE_CTX_set_flags(chain, X509_V_FLAG_PARTIAL_CHAIN);  // a mesh's root need not be self-signed
     if (X509_verify_cert(chain) != 1)
       return {false, X509_verify_cert_error_string(X509_STORE_CTX_get_error(chain))};
-    const std::string peer = only_uri(X509_STORE_CTX_get0_cert(chain));
-    if (service_.empty()) return mesh_.authorize(peer);
-    const std::string expected = upstream().uri;
-    return {peer == expected, "expected " + expected};
+    const std::string uri = only_uri(X509_STORE_CTX_get0_cert(chain));
+    if (serves()) return mesh_.authorize(uri);
+    const std::vector<std::string> expected = imported ? imported->uris : std::vector{upstream().uri};
+    return {
+        std::any_of(expected.begin(), expected.end(), [&](const auto& one) { return same_uri(one, uri); }),
+        "expected " + (expected.empty() ? "no server" : expected.front())};
   }
 
+  bool serves() const { return service_.empty() && !peer_; }
   MeshUpstream upstream() const { return mesh_.upstream(service_, datacenter_); }
 
   std::shared_ptr<const Credentials> credentials() {
@@ -197,6 +217,7 @@ class Binding {
 
   const Mesh mesh_;
   const std::string service_, datacenter_;
+  const std::optional<Watch<MeshPeerService>::Source> peer_;
   const OnRefused refused_;
   std::mutex mutex_;  // guards `parsed_`
   std::shared_ptr<const Credentials> parsed_;
@@ -220,6 +241,14 @@ inline Status configure_client(SSL_CTX* context, Mesh mesh, std::string service,
   return detail::Binding::install(
       context, std::make_unique<detail::Binding>(std::move(mesh), std::move(service), std::move(datacenter),
                                                  std::move(refused)));
+}
+
+/// The same for a service of a cluster peer, whose roots apply. `service` must be kept while the context is
+/// used, and should have its first view.
+inline Status configure_client(SSL_CTX* context, Mesh mesh, const Watch<MeshPeerService>& service,
+                               OnRefused refused = {}) {
+  return detail::Binding::install(
+      context, std::make_unique<detail::Binding>(std::move(mesh), service.source(), std::move(refused)));
 }
 
 /// The SPIFFE ID of the other end, after a successful handshake.

@@ -5,6 +5,7 @@
 
 #include "lib/agent/local/local_agent.h"
 #include "lib/api/cluster_views.h"
+#include "lib/api/mode_stack.h"
 
 namespace discovery::api {
 namespace {
@@ -75,8 +76,9 @@ ClusterViews* AgentCore::cluster_views() {
   if (cluster_views_) return cluster_views_.get();
   const agent::NodeAgent* const own = node_agent();
   if (own == nullptr || !own->in_cluster()) return nullptr;
-  cluster_views_ =
-      std::make_unique<ClusterViews>(*parts_.env, *parts_.backend, own->self().datacenter, own->data_dir());
+  cluster_views_ = std::make_unique<ClusterViews>(
+      *parts_.env, *parts_.backend, own->self().datacenter, own->data_dir(),
+      [this] { return parts_.stack != nullptr ? ModeStack::of(parts_).default_token() : std::string(); });
   return cluster_views_.get();
 }
 

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "lib/model/errors.h"
+#include "lib/model/permission_watch.h"
 
 namespace discovery::api {
 namespace {
@@ -21,9 +22,9 @@ class ClusterViews::Watched final : public model::WatchHandle, private model::Si
         place_(views.watches_.insert(views.watches_.end(), this)),
         sink_(sink),
         query_(std::move(query)),
+        read_(read),
         is_local_(read.call.datacenter.empty() || read.call.datacenter == views.datacenter_) {
     if (views_.saved_) {
-      key_ = SavedViews::key_of(query_, read);
       grace_ = views_.env_.make_timer();
       grace_->start(kGrace, [this] { load(); });
     }
@@ -58,14 +59,14 @@ class ClusterViews::Watched final : public model::WatchHandle, private model::Si
     failure_ = {};
     confirmed_at_ = views_.env_.clock().wall() -
                     std::chrono::duration_cast<std::chrono::system_clock::duration>(answer.meta.last_contact);
-    if (views_.saved_ && answer.meta.live && answer.meta.known_leader)
-      views_.saved_->save(key_, query_, answer);
+    views_.record(query_, read_, answer);
     // Either the outage is over or the result comes from a cache. The probe decides, and delivers it.
     lacks_leader() ? views_.probe_in(Duration::zero()) : refresh();
   }
 
   void on_error(const Status& status) override {
     failure_ = status;
+    views_.record(query_, read_, status);
     if (is_outage(status) && grace_) load();
     grace_.reset();
     if (loading_) return;
@@ -75,24 +76,25 @@ class ClusterViews::Watched final : public model::WatchHandle, private model::Si
 
   void load() {
     if (std::exchange(loading_, true)) return;
-    views_.saved_->load(key_, query_, lifetime_.guard([this](std::optional<model::Answer> saved) {
-      loading_ = false;
-      grace_.reset();
-      if (!last_ && (failure_.ok() || is_outage(failure_))) {
-        last_ = std::move(saved);
-        undelivered_ = true;
-      }
-      refresh();
-      if (!failure_.ok()) sink_.on_error(failure_);
-    }));
+    views_.saved_->load(views_.key_of(query_, read_), query_,
+                        lifetime_.guard([this](std::optional<model::Answer> saved) {
+                          loading_ = false;
+                          grace_.reset();
+                          if (!last_ && (failure_.ok() || is_outage(failure_))) {
+                            last_ = std::move(saved);
+                            undelivered_ = true;
+                          }
+                          refresh();
+                          if (!failure_.ok()) sink_.on_error(failure_);
+                        }));
   }
 
   ClusterViews& views_;
   const std::list<Watched*>::iterator place_;
   model::Sink& sink_;
   const model::Query query_;
+  const model::Read read_;
   const bool is_local_;
-  std::string key_;
   std::optional<model::Answer> last_;
   std::chrono::system_clock::time_point confirmed_at_{};
   Status failure_;  ///< of the backend's watch, since its last result
@@ -107,6 +109,7 @@ class ClusterViews::Watched final : public model::WatchHandle, private model::Si
 struct ClusterViews::PendingQuery {
   std::string key;
   model::Query query;
+  model::Read read;
   Async<model::Answer>::Callback done;
   std::unique_ptr<env::Timer> grace;
 
@@ -116,8 +119,12 @@ struct ClusterViews::PendingQuery {
 };
 
 ClusterViews::ClusterViews(env::Env& env, model::Backend& backend, std::string datacenter,
-                           const std::string& data_dir)
-    : env_(env), backend_(backend), datacenter_(std::move(datacenter)), timer_(env.make_timer()) {
+                           const std::string& data_dir, std::function<std::string()> default_token)
+    : env_(env),
+      backend_(backend),
+      datacenter_(std::move(datacenter)),
+      default_token_(std::move(default_token)),
+      timer_(env.make_timer()) {
   if (!data_dir.empty()) saved_.emplace(env, data_dir + "/views");
 }
 
@@ -131,7 +138,7 @@ void ClusterViews::query(model::Query query, model::Read read, Async<model::Answ
   if (!saved_ || !read.accept_last_known || read.consistency == Consistency::kConsistent)
     return backend_.query(std::move(query), std::move(read)).then(std::move(done));
   const auto pending = std::make_shared<PendingQuery>(
-      PendingQuery{SavedViews::key_of(query, read), query, std::move(done), env_.make_timer()});
+      PendingQuery{key_of(query, read), query, read, std::move(done), env_.make_timer()});
   const Duration grace =
       read.call.timeout > Duration::zero() ? std::min(kGrace, read.call.timeout / 2) : kGrace;
   pending->grace->start(grace, lifetime_.guard([this, weak = std::weak_ptr(pending)] {
@@ -142,10 +149,40 @@ void ClusterViews::query(model::Query query, model::Read read, Async<model::Answ
         pending->grace.reset();
         if (life.expired()) return pending->finish(std::move(answer));
         if (is_outage(answer.status())) return fall_back(pending, answer.status());
-        if (answer.ok() && answer->meta.live && answer->meta.known_leader)
-          saved_->save(pending->key, pending->query, *answer);
+        if (pending->key == key_of(pending->query, pending->read))  // unless the token has changed
+          record(pending->query, pending->read, answer);
         pending->finish(std::move(answer));
       });
+}
+
+std::string ClusterViews::key_of(const model::Query& query, model::Read read) const {
+  if (read.call.token.empty()) read.call.token = default_token_();
+  return SavedViews::key_of(query, read);
+}
+
+void ClusterViews::record(const model::Query& query, const model::Read& read,
+                          const Result<model::Answer>& result) {
+  if (!saved_) return;
+  if (acl::is_denial(result.status())) {
+    ++denials_;
+    const bool has_others =
+        read.call.token.empty() || read.call.token == default_token_() || saved_->has_token(read.call.token);
+    return result.status().code() == Code::kUnauthenticated && has_others
+               ? saved_->clear()
+               : saved_->remove(key_of(query, read));
+  }
+  if (!result.ok() || !result->meta.live || !result->meta.known_leader) return;
+  saved_->note_token(read.call.token);
+  model::Read caller;
+  caller.call.token = read.call.token;
+  Async<model::Answer> identity = backend_.query(model::GetIdentity{}, std::move(caller));
+  identity.then(lifetime_.guard([this, query, key = key_of(query, read), answer = *result,
+                                 denials = denials_](const Result<model::Answer>& who) {
+    if (!who.ok() || denials != denials_) return;
+    const acl::IdentityPtr known = model::identity_in(*who);
+    if (known && known->accessor == acl::kDownPolicyAccessor) return;  // the expiry is not known
+    saved_->save(key, query, answer, known ? known->expires : Duration());
+  }));
 }
 
 /// Without a saved view the result is `failure`; if that is ok, the caller goes on waiting.

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <chrono>
+#include <functional>
 #include <list>
 #include <memory>
 #include <optional>
@@ -29,8 +30,10 @@ class ClusterViews {
   /// How long the servers have to respond before a saved view is used.
   static constexpr Duration kGrace = std::chrono::seconds(1);
 
-  /// `env` and `backend` must outlive it. With an empty `data_dir` nothing is saved.
-  ClusterViews(env::Env& env, model::Backend& backend, std::string datacenter, const std::string& data_dir);
+  /// `env` and `backend` must outlive it. With an empty `data_dir` nothing is saved. `default_token` returns
+  /// the token that `backend` gives calls without one.
+  ClusterViews(env::Env& env, model::Backend& backend, std::string datacenter, const std::string& data_dir,
+               std::function<std::string()> default_token);
 
   /// As Backend::watch(). A stale view is delivered before the error that explains it. The sink must not
   /// destroy a watch from within a call.
@@ -42,6 +45,9 @@ class ClusterViews {
   class Watched;
   struct PendingQuery;
 
+  std::string key_of(const model::Query& query, model::Read read) const;
+  /// Saves a live result, or deletes what a denial no longer permits.
+  void record(const model::Query& query, const model::Read& read, const Result<model::Answer>& result);
   void fall_back(const std::shared_ptr<PendingQuery>& pending, const Status& failure);
   void probe_in(Duration delay);
   void on_probe(const Result<model::Answer>& leader);
@@ -49,7 +55,9 @@ class ClusterViews {
   env::Env& env_;
   model::Backend& backend_;
   const std::string datacenter_;
+  const std::function<std::string()> default_token_;
   std::optional<SavedViews> saved_;
+  std::uint64_t denials_ = 0;
   std::list<Watched*> watches_;
   const std::unique_ptr<env::Timer> timer_;
   bool probing_ = false;

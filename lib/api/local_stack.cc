@@ -96,17 +96,6 @@ Status LocalStack::reload() {
   return config.ok() ? agent_->reconfigure(*std::move(config)) : config.status();
 }
 
-/// A client works in a cluster with ACLs without enabling them itself, but would then allow all connections.
-Status LocalStack::check_mesh_default(const std::string& token) const {
-  const agent::Config& config = agent_->config();
-  if (options_.mode != Mode::kClient || token.empty() || config.acl.enabled ||
-      !config.default_intention_policy.empty())
-    return {};
-  return {Code::kFailedPrecondition,
-          "this client uses a token but does not know the cluster's default policy: set AgentOptions::acl as "
-          "on the servers, or default_intention_policy in AgentOptions::config"};
-}
-
 void LocalStack::leave(UniqueFunction<void()> done) {
   if (has_left_) return done();
   awaiting_leave_.push_back(std::move(done));

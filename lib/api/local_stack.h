@@ -31,7 +31,6 @@ class LocalStack final : public ModeStack {
   void leave(UniqueFunction<void()> done) override;
   void request(http1::ClientRequest request, const Call& call, Responded done) override;
   std::string default_token() const override { return program_token(agent_->config().acl.tokens); }
-  Status check_mesh_default(const std::string& token) const override;
   std::unique_ptr<proxycfg::ProxyWatch> watch_mesh(proxycfg::Registration registration,
                                                    proxycfg::Observer& observer) override {
     return parts().mesh->watch(std::move(registration), observer);

@@ -13,21 +13,30 @@
 namespace discovery::inline v0 {
 namespace {
 
-template <class T>
-Watch<T> watch_mesh_topic(const std::shared_ptr<api::MeshMember>& member, api::MeshMember::Topic topic,
-                          const View<T>& current) {
+template <class T, class Subscribe>
+Watch<T> watch_member(const std::shared_ptr<api::MeshMember>& member, const View<T>& current,
+                      Subscribe subscribe) {
   auto channel = std::make_shared<detail::Channel>(member->core().executor(),
                                                    std::make_shared<detail::PublishedView<T>>(current));
   member->core()
       .ask<Unit>({}, api::CallKind::kRead,
-                 [member, topic, channel](const node::Parts&, api::Completion<Unit> done) {
-                   member->subscribe(topic, channel);
-                   done(Unit{});
+                 [member, subscribe, channel](const node::Parts&, api::Completion<Unit> done) {
+                   const Status status = subscribe(*member, channel);
+                   status.ok() ? done(Unit{}) : done(status);
                  })
       .then([channel](const Result<Unit>& subscribed) {
         if (!subscribed.ok()) channel->close(subscribed.status());
       });
   return detail::WatchAccess::make<T>(std::move(channel), member);
+}
+
+template <class T>
+Watch<T> watch_mesh_topic(const std::shared_ptr<api::MeshMember>& member, api::MeshMember::Topic topic,
+                          const View<T>& current) {
+  return watch_member(member, current, [topic](api::MeshMember& self, const auto& channel) {
+    self.subscribe(topic, channel);
+    return Status();
+  });
 }
 
 }  // namespace
@@ -59,6 +68,18 @@ Watch<MeshLeaf> Mesh::watch_leaf() const {
 
 Watch<MeshRoots> Mesh::watch_roots() const {
   return watch_mesh_topic(member_, api::MeshMember::Topic::kRoots, member_->state()->roots);
+}
+
+Watch<MeshPeerService> Mesh::watch_peer_service(std::string service, std::string peer) const {
+  View<MeshPeerService> unknown{{}, std::make_shared<const MeshPeerService>()};
+  unknown.meta.live = false;
+  return watch_member(
+      member_, unknown,
+      [service = std::move(service), peer = std::move(peer)](api::MeshMember& self, const auto& channel) {
+        if (service.empty() || peer.empty()) return invalid_argument("the service or the peer has no name");
+        self.subscribe(service, peer, channel);
+        return Status();
+      });
 }
 
 MeshDecision Mesh::authorize(std::string_view peer_uri) const {

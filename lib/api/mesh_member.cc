@@ -6,6 +6,7 @@
 #include "lib/api/mode_stack.h"
 #include "lib/api/watch_source.h"
 #include "lib/foundation/base/go_time.h"
+#include "lib/frontend/proxy/routes.h"
 #include "lib/model/mesh/authority.h"
 
 namespace discovery::api {
@@ -25,6 +26,25 @@ bool advance_view(View<T>& view, T value) {
   view.value = std::make_shared<const T>(std::move(value));
   ++view.meta.index;
   return true;
+}
+
+/// Nothing if the snapshot predates the upstream.
+std::optional<MeshPeerService> find_peer_service(const proxycfg::Snapshot& snapshot,
+                                                 const model::Upstream& wanted) {
+  for (const proxycfg::Upstream& upstream : snapshot.config->upstreams) {
+    if (upstream.definition.destination_name != wanted.destination_name ||
+        upstream.definition.destination_peer != wanted.destination_peer)
+      continue;
+    proxy::Warnings ignored;
+    const proxy::Target target =
+        proxy::resolve_routes(snapshot, upstream, {}, {}, ignored)->front().targets.front();
+    if (target.uris.empty()) return MeshPeerService();
+    MeshPeerService found{
+        {target.uris.begin(), target.uris.end()}, target.sni, snapshot.config->peers.at(target.peer).pem()};
+    for (const auto& gateway : *target.endpoints) found.gateways.push_back(*gateway);
+    return found;
+  }
+  return std::nullopt;
 }
 
 }  // namespace
@@ -54,16 +74,47 @@ void MeshMember::join(const std::shared_ptr<MeshMember>& member, Completion<Mesh
                   : self.failure_);
   });
   self.on_settings_changed();
-  ModeStack& stack = ModeStack::of(parts);
-  if (const Status known = stack.check_mesh_default(self.registration_.token); !known.ok())
-    return self.stop(known);
-  self.watch_ = stack.watch_mesh(self.registration_, self);
+  self.watch_ = ModeStack::of(parts).watch_mesh(self.registration_, self);
 }
 
 void MeshMember::subscribe(Topic topic, const std::shared_ptr<detail::Channel>& channel) {
   std::erase_if(subscribers_, [](const Subscriber& each) { return each.channel.expired(); });
   subscribers_.push_back({topic, channel});
   channel->publish(view_of(topic));
+}
+
+void MeshMember::subscribe(std::string service, std::string peer,
+                           const std::shared_ptr<detail::Channel>& channel) {
+  if (!watch_) return channel->close(agent_stopped());
+  std::erase_if(peer_subscribers_, [](const PeerSubscriber& each) { return each.channel.expired(); });
+  PeerSubscriber& added = peer_subscribers_.emplace_back();
+  added.upstream.destination_type = "service";
+  added.upstream.destination_name = std::move(service);
+  added.upstream.destination_peer = std::move(peer);
+  added.channel = channel;
+  auto proxy = std::make_shared<model::ConnectProxy>();
+  for (const PeerSubscriber& each : peer_subscribers_) {
+    if (std::find(proxy->upstreams.begin(), proxy->upstreams.end(), each.upstream) == proxy->upstreams.end())
+      proxy->upstreams.push_back(each.upstream);
+  }
+  auto instance = std::make_shared<model::ServiceInstance>(*registration_.service);
+  instance->proxy = std::move(proxy);
+  registration_.service = std::move(instance);
+  watch_->update(registration_);
+  notify_peer_subscribers();
+}
+
+void MeshMember::notify_peer_subscribers() {
+  for (PeerSubscriber& each : peer_subscribers_) {
+    const auto channel = each.channel.lock();
+    if (!channel) continue;
+    if (std::optional<MeshPeerService> found = find_peer_service(*snapshot_, each.upstream)) {
+      const bool live_changed = std::exchange(each.view.meta.live, failure_.ok()) != failure_.ok();
+      if (advance_view(each.view, *std::move(found)) || live_changed)
+        channel->publish(std::make_shared<detail::PublishedView<MeshPeerService>>(each.view));
+    }
+    if (!failure_.ok()) channel->fail(failure_);
+  }
 }
 
 std::shared_ptr<const MeshMember::State> MeshMember::state() const {
@@ -82,6 +133,8 @@ void MeshMember::on_snapshot(const proxycfg::SnapshotPtr& snapshot) {
   set_state(std::move(next));
   if (new_roots) notify(Topic::kRoots);
   if (new_leaf) notify(Topic::kLeaf);
+  snapshot_ = snapshot;
+  notify_peer_subscribers();
   if (!joining_) return;
   deadline_.reset();
   Completion<Mesh> done = *std::move(joining_);
@@ -102,6 +155,7 @@ void MeshMember::on_status(const Status& status) {
   set_state(std::move(next));
   notify(Topic::kRoots);
   notify(Topic::kLeaf);
+  notify_peer_subscribers();
 }
 
 void MeshMember::on_settings_changed() {
@@ -124,6 +178,9 @@ void MeshMember::stop(const Status& why) {
   set_state(std::move(last));
   for (const Subscriber& each : std::exchange(subscribers_, {})) {
     if (const auto channel = each.channel.lock()) channel->close(why, view_of(each.topic));
+  }
+  for (const PeerSubscriber& each : std::exchange(peer_subscribers_, {})) {
+    if (const auto channel = each.channel.lock()) channel->close(why);
   }
   if (joining_) (*joining_)(why);
 }

@@ -31,6 +31,9 @@ class MeshMember final : public Attached, private proxycfg::Observer {
   /// Feeds `channel` for as long as it exists.
   void subscribe(Topic topic, const std::shared_ptr<detail::Channel>& channel);
 
+  /// The same for a peer's service, which is read from now on.
+  void subscribe(std::string service, std::string peer, const std::shared_ptr<detail::Channel>& channel);
+
   /// \name Threads: any
   /// @{
   std::shared_ptr<const State> state() const;
@@ -43,6 +46,13 @@ class MeshMember final : public Attached, private proxycfg::Observer {
     std::weak_ptr<detail::Channel> channel;
   };
 
+  struct PeerSubscriber {
+    model::Upstream upstream{};
+    std::weak_ptr<detail::Channel> channel{};
+    View<MeshPeerService> view{};
+  };
+
+  void notify_peer_subscribers();
   void on_snapshot(const proxycfg::SnapshotPtr& snapshot) override;
   void on_status(const Status& status) override;
   void on_settings_changed() override;
@@ -63,6 +73,8 @@ class MeshMember final : public Attached, private proxycfg::Observer {
   std::unique_ptr<env::Timer> deadline_;
   std::unique_ptr<proxycfg::ProxyWatch> watch_;
   std::vector<Subscriber> subscribers_;
+  std::vector<PeerSubscriber> peer_subscribers_;
+  proxycfg::SnapshotPtr snapshot_;
   Status failure_;
 };
 

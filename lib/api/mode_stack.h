@@ -28,8 +28,6 @@ class ModeStack : public node::Stack {
   virtual void request(http1::ClientRequest request, const Call& call, Responded done) = 0;
   /// The token of calls that have none.
   virtual std::string default_token() const = 0;
-  /// Whether a caller with this token can rely on the default intention decision. kFailedPrecondition.
-  virtual Status check_mesh_default(const std::string& /*token*/) const { return {}; }
   /// As proxycfg::Manager::watch().
   virtual std::unique_ptr<proxycfg::ProxyWatch> watch_mesh(proxycfg::Registration registration,
                                                            proxycfg::Observer& observer) = 0;

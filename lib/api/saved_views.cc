@@ -17,18 +17,30 @@ std::string SavedViews::key_of(const model::Query& query, const model::Read& rea
   return base::sha256_hex(rpc::sharing_key(query, read));
 }
 
-void SavedViews::save(const std::string& key, const model::Query& query, model::Answer answer) {
+void SavedViews::save(const std::string& key, const model::Query& query, model::Answer answer,
+                      Duration expires) {
   if (unsaved_.size() >= limits_.max_cached_answers && !unsaved_.contains(key)) return;
   if (unsaved_.empty()) timer_->start(remote::AnswerFiles::kDelay, [this] { flush(); });
   answer.meta.as_of = env_.clock().wall();
-  unsaved_.insert_or_assign(key, Unsaved{query, std::move(answer)});
+  unsaved_.insert_or_assign(key, Unsaved{query, std::move(answer), expires});
+}
+
+void SavedViews::remove(const std::string& key) {
+  unsaved_.erase(key);
+  files_.remove(key);
+}
+
+void SavedViews::clear() {
+  unsaved_.clear();
+  files_.clear();
 }
 
 void SavedViews::flush() {
   for (const auto& [key, view] : std::exchange(unsaved_, {})) {
     const rpc::QueryMethod* const method = rpc::method_of(view.query);
     if (method == nullptr) continue;
-    remote::KeptAnswer kept{.at = view.answer.meta.as_of, .index = view.answer.meta.index};
+    remote::KeptAnswer kept{
+        .at = view.answer.meta.as_of, .index = view.answer.meta.index, .expires = view.expires};
     const auto reply = std::make_shared<std::string>();
     // A prepared query that does not exist has no reply.
     const auto* executions = std::get_if<model::QueryExecutions>(&view.answer.value());

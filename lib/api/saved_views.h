@@ -25,8 +25,13 @@ class SavedViews {
   /// Identifies a query without revealing its token.
   static std::string key_of(const model::Query& query, const model::Read& read);
 
-  /// Saves a result soon. Of several for one key, only the latest is encoded.
-  void save(const std::string& key, const model::Query& query, model::Answer answer);
+  /// Saves a result soon. Of several for one key, only the latest is encoded. It is not loaded
+  /// after `expires`, unless that is 0.
+  void save(const std::string& key, const model::Query& query, model::Answer answer, Duration expires);
+  void remove(const std::string& key);
+  void clear();
+  void note_token(const std::string& token) { files_.note_token(token); }
+  bool has_token(const std::string& token) const { return files_.has_token(token); }
   /// Calls `done` later with the saved result, as not live and in epoch 0; not at all once this is destroyed.
   void load(const std::string& key, model::Query query,
             UniqueFunction<void(std::optional<model::Answer>)> done);
@@ -35,6 +40,7 @@ class SavedViews {
   struct Unsaved {
     model::Query query;
     model::Answer answer;
+    Duration expires;
   };
   void flush();
 

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <stop_token>
 #include <string>
 
 #include "lib/model/query.h"
@@ -71,6 +72,8 @@ struct Answer {
   Meta meta;
   std::shared_ptr<const SharedAnswer> shared;
   std::size_t reply_bytes = 0;  ///< size of the RPC reply that it was decoded from, if any
+  /// acl::Identity::revoked of the caller. An answer that is not superseded may be reused until then.
+  std::stop_token revoked{};
 
   const Value& value() const noexcept { return shared->value(); }
 };

@@ -86,7 +86,8 @@ class Backend {
   /// earlier. kNotFound ("Session id '...' not found"), kInvalidArgument (no id), kUnavailable.
   virtual Async<SessionPtr> renew_session(std::string id, Call call) = 0;
 
-  /// Shows `sink`, which must outlive the handle, the answer now and after each change of it.
+  /// Shows `sink`, which must outlive the handle, the answer now and after each change of it, also if only
+  /// the caller's permissions have changed. A watch of GetIdentity begins and ends on the backend's executor.
   virtual std::unique_ptr<WatchHandle> watch(Query query, Read read, Sink& sink) = 0;
 };
 

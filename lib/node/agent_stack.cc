@@ -12,6 +12,7 @@
 #include "lib/agent/local/guarded_agent.h"
 #include "lib/agent/local/local_agent.h"
 #include "lib/agent/local/node_events.h"
+#include "lib/cluster/ca/guarded_leaves.h"
 #include "lib/cluster/ca/leaves.h"
 #include "lib/cluster/client/client_backend.h"
 #include "lib/cluster/client/rpc_accounting.h"
@@ -34,7 +35,6 @@
 #include "lib/node/grpc_parts.h"
 #include "lib/node/listeners.h"
 #include "lib/node/node_id.h"
-#include "lib/node/own_backend.h"
 #include "lib/node/peering_certificate.h"
 #include "lib/node/pools.h"
 #include "lib/node/program_backend.h"
@@ -103,13 +103,18 @@ std::unique_ptr<server::ReplicatedLog> make_log(env::Env& env, const Config& con
 
 /// What a client agent has in the place of a server.
 struct ClientParts {
-  ClientParts(env::Env& env, const Config& config, AgentTls& tls, client::RpcAccounting& accounting)
+  ClientParts(env::Env& env, const Config& config, AgentTls& tls, client::RpcAccounting& accounting,
+              std::function<void(const acl::DefaultPolicies&)> on_defaults)
       : backend(env, config.node_name,
                 accounting.attach({.datacenter = config.datacenter,
                                    .dial = tls.dial(config.datacenter),
                                    .timeout = timeout_or_none(config.limits.rpc_client_timeout),
                                    .hold = config.rpc_hold_timeout}),
-                token_options(config)),
+                token_options(config),
+                {.local = {config.acl.enabled, config.acl.default_policy != "deny",
+                           config.default_intention_policy},
+                 .agent_token = [&config] { return agent_token(config.acl.tokens).secret(); },
+                 .on_change = std::move(on_defaults)}),
         calls(env, backend.servers().rpc()) {}
   client::ClientBackend backend;
   rpc::RemoteCalls calls;
@@ -152,47 +157,53 @@ class WholeAgent final : public AgentStack {
                       env, config_, identity_, tls_, host_.broken, [this] { events_->announce_leader(); }})
                 : nullptr),
         server_(config_.server ? make_server() : nullptr),
-        client_(config_.server ? nullptr
-                               : std::make_unique<ClientParts>(env, config_, tls_, rpc_accounting_)),
+        client_(config_.server
+                    ? nullptr
+                    : std::make_unique<ClientParts>(env, config_, tls_, rpc_accounting_,
+                                                    std::bind_front(&WholeAgent::use_defaults, this))),
         state_(client_    ? client_->backend
                : cluster_ ? cluster_->attach(*server_)
                           : *server_),
         limits_(request_limits(config_) ? std::make_unique<Limits>(*this, *request_limits(config_))
                                         : nullptr),
         agent_options_(agent_options(config_)),
-        own_(state_, config_.acl.tokens),
         program_(client_ ? state_ : backend(), program_token(config_.acl.tokens)),
-        agent_(std::make_unique<agent::NodeAgent>(env, own_, identity_, agent_options_)),
-        guarded_(*agent_, state_, config_.node_name, config_.acl.conceal),
+        agent_(std::make_unique<agent::NodeAgent>(env, state_, identity_, agent_options_)),
+        guarded_(*agent_, callers(), config_.node_name, config_.acl.conceal),
         events_(std::make_unique<agent::NodeEvents>(agent::NodeEvents::Parts{
             env, config_.node_name, config_.datacenter,
             [this](const auto& fits) { return agent_->any_service(fits); }, send_event(),
             [this] { return limits_ ? limits_->limiter.admit_write() : Status(); }, forward_event()})),
-        guarded_events_(*events_, state_),
+        guarded_events_(*events_, callers()),
         comparing_(env.make_timer()),
         parting_(env.make_timer()),
-        pools_(config_.gossip ? std::make_unique<Pools>(Pools::Parts{
-                                    env, config_, identity_, own_, metrics_,
-                                    [this](const auto& message) { hear(message); }, host_.join_failed,
-                                    on_member(), [this] { return lacks_servers(); }})
-                              : nullptr),
-        leaves_(std::make_unique<mesh::Leaves>(env, own_, config_.datacenter)),
-        mesh_(std::make_unique<AgentMesh>(env, config_, state_, *leaves_, *agent_)),
+        pools_(config_.gossip
+                   ? std::make_unique<Pools>(Pools::Parts{env,
+                                                          config_,
+                                                          identity_,
+                                                          {state_, &config_.acl.tokens},
+                                                          metrics_,
+                                                          [this](const auto& message) { hear(message); },
+                                                          host_.join_failed,
+                                                          on_member(),
+                                                          [this] { return lacks_servers(); }})
+                   : nullptr),
+        leaves_(std::make_unique<mesh::Leaves>(env, state_, config_.datacenter)),
+        guarded_leaves_(*leaves_, state_),
+        mesh_(std::make_unique<AgentMesh>(env, config_, state_, guarded_leaves_, *agent_)),
         registrar_(env, *agent_),
         control_({env, identity_, config_, host_,
                   [this](Config fresh) { return take_over(std::move(fresh)); },
                   [this](agent::AclTokensConfig fresh) { return take_over_tokens(std::move(fresh)); },
                   [this] { return stats(); }, server_.get(), servers(), pools_.get(), cluster_.get(),
                   server_ ? server_->access().identities() : client_->backend.identities()}),
-        api_(
-            server_ ? shedding_ : backend(),
-            config_.acl.enabled ? static_cast<model::LocalAgent&>(guarded_) : *agent_, env,
-            http_options(config_),
-            {&control_, config_.acl.enabled ? static_cast<model::EventBus*>(&guarded_events_) : events_.get(),
-             &metrics_, host_.log, server_ ? server_->chronicle() : nullptr, host_.site, leaves_.get(),
-             [this](const std::string& id) { return mesh_->proxies().status(id); },
-             std::make_shared<http::SharedContext>(), &timings_, nullptr,
-             [this] { return admission_.writes().admit(); }, [this] { return cluster_status(); }}),
+        api_(server_ ? shedding_ : backend(),
+             may_have_acls() ? static_cast<model::LocalAgent&>(guarded_) : *agent_, env, api_options(),
+             {&control_, may_have_acls() ? static_cast<model::EventBus*>(&guarded_events_) : events_.get(),
+              &metrics_, host_.log, server_ ? server_->chronicle() : nullptr, host_.site, &guarded_leaves_,
+              [this](const std::string& id) { return mesh_->proxies().status(id); },
+              std::make_shared<http::SharedContext>(), &timings_, nullptr,
+              [this] { return admission_.writes().admit(); }, [this] { return cluster_status(); }}),
         front_ends_({env,
                      loops_,
                      config_,
@@ -363,6 +374,31 @@ class WholeAgent final : public AgentStack {
     if (cluster_) cluster_->introduce(options);
     return std::make_unique<server::Server>(env_, std::move(options), std::move(log));
   }
+  bool may_have_acls() const { return config_.acl.enabled || client_; }
+
+  /// A client without ACLs of its own still applies the cluster's to writes, which it passes on with stored
+  /// tokens. Until it knows them, it assumes that there are some if it has a token to protect.
+  agent::Callers callers() {
+    return {state_, [this](bool writes) {
+              if (config_.acl.enabled || !writes) return config_.acl.enabled;
+              const auto& defaults = client_->backend.defaults().current();
+              return defaults ? defaults->acls_enabled
+                              : !config_.acl.tokens.agent.empty() || agent_->holds_tokens();
+            }};
+  }
+
+  http::Options api_options() const {
+    http::Options options = http_options(config_);
+    if (client_) options.learned = learned_;
+    return options;
+  }
+
+  void use_defaults(const acl::DefaultPolicies& policies) {
+    learned_->acl_allow = policies.acl_allow;
+    learned_->intention_allow = policies.intention_allow;
+    if (mesh_) mesh_->manager().set_default_allow(policies.intention_allow);
+  }
+
   bool lacks_servers() {
     return client_ ? client_->backend.servers().alive() == 0 : server_->log().leader_address().empty();
   }
@@ -380,6 +416,7 @@ class WholeAgent final : public AgentStack {
       client::ServerList& list = client_->backend.servers();
       const bool had_none = list.alive() == 0;
       list.on_member(member);
+      if (list.alive() > 0 && gossip::read_server(member)) client_->backend.defaults().refresh();
       if (!had_none || list.alive() == 0) return;
       if (certificate_) certificate_->hurry();
       agent_->sync_after_start();
@@ -404,6 +441,7 @@ class WholeAgent final : public AgentStack {
       env::log_event(env_.log(), Level::kInfo, server_ ? "agent.server" : "agent.client",
                      "New leader elected", {{"payload", message.payload}});
       comparing_->start(env_.random().below(kComparePause), [this] {
+        if (client_) client_->backend.defaults().refresh();
         if (!leaves()) agent_->sync_after_start();
       });
     }
@@ -511,6 +549,7 @@ class WholeAgent final : public AgentStack {
   server::Admission admission_{metrics_, config_.datacenter};
   env::Loops loops_;
   AgentTls tls_;
+  const std::shared_ptr<http::LearnedDefaults> learned_ = std::make_shared<http::LearnedDefaults>();
   std::unique_ptr<ClusterMember> cluster_;  // null: the server is alone, or there is none
   std::unique_ptr<server::Server> server_;  // either this
   std::unique_ptr<ClientParts> client_;     // or that
@@ -518,7 +557,6 @@ class WholeAgent final : public AgentStack {
   std::unique_ptr<Limits> limits_;                           // null: callers are not limited
   server::SheddingBackend shedding_{backend(), admission_};  // for a server's HTTP callers
   const agent::NodeAgent::Options agent_options_;
-  OwnBackend own_;
   ProgramBackend program_;
   std::unique_ptr<agent::NodeAgent> agent_;
   agent::GuardedAgent guarded_;
@@ -527,6 +565,7 @@ class WholeAgent final : public AgentStack {
   const std::unique_ptr<env::Timer> comparing_, parting_;
   std::unique_ptr<Pools> pools_;  // null: it is in none
   std::unique_ptr<mesh::Leaves> leaves_;
+  mesh::GuardedLeaves guarded_leaves_;
   std::unique_ptr<AgentMesh> mesh_;
   std::optional<IssuedCertificate> certificate_;
   std::optional<PeeringCertificate> peering_certificate_;

@@ -156,9 +156,7 @@ ClusterMember::Answering::Answering(env::Env& env, server::Server& server, Clust
       shedding(*member.datacenters_, admission),
       calls(env, shedding, guarded,
             {.datacenter = member.parts_.config.datacenter,
-             .default_allow = member.parts_.config.default_intention_policy.empty()
-                                  ? member.parts_.config.acl.default_policy != "deny"
-                                  : member.parts_.config.default_intention_policy == "allow"}),
+             .default_allow = default_policies(member.parts_.config).intention_allow}),
       snapshots(env, guarded, {.max_archive_bytes = agent::snapshot_limit(member.parts_.config)}),
       subscriptions(env, *member.datacenters_, guarded) {}
 
@@ -303,7 +301,9 @@ void ClusterMember::ask_peers(const std::string& address,
 }
 
 model::LogStanding ClusterMember::standing() {
-  return log_ == nullptr ? model::LogStanding() : log_->standing();
+  model::LogStanding result = log_ == nullptr ? model::LogStanding() : log_->standing();
+  result.defaults = default_policies(parts_.config);
+  return result;
 }
 
 }  // namespace discovery::node

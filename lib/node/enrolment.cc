@@ -240,7 +240,7 @@ void IssuedCertificate::renew() {
   const agent::Config& config = parts_.config;
   const Result<tls::SigningRequest> made = own_request(config);
   if (!made.ok()) return take(made.status());
-  const std::string& token = agent_token(config.acl.tokens);
+  const std::string token = agent_token(config.acl.tokens).secret();
   if (config.auto_encrypt.tls) {  // which works with one that has expired, too
     return calls_.ask(
         parts_.tls.dial(config.datacenter, AgentTls::kHandshakeTimeout, rpc::Protocol::kEnrolment),

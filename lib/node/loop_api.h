@@ -27,6 +27,7 @@ class LoopApi final : public http1::Handler {
   LoopApi(env::Loop& loop, const Parts& parts);
 
   std::uint64_t body_limit(const http1::Request& head) override { return api_.body_limit(head); }
+  bool is_anonymous(http1::Request& request) override { return api_.is_anonymous(request); }
   bool streams_body(const http1::Request& head) override { return api_.streams_body(head); }
   void handle(http1::Request& request, http1::Responder responder) override;
 

@@ -468,7 +468,7 @@ void Pools::tell_place() {
   if (told_place_ == place) return;
   model::UpdateCoordinatesCommand command;
   command.updates.push_back({parts_.config.node_name, "", place});
-  parts_.backend.apply(std::move(command), {})
+  parts_.backend.apply(std::move(command))
       .then([this, place, life = lifetime_.token()](const Result<model::Outcome>& outcome) {
         if (life.expired()) return;
         if (outcome.ok()) {

@@ -15,6 +15,7 @@
 
 #include "lib/agent/cloud/joiner.h"
 #include "lib/agent/local/config.h"
+#include "lib/agent/local/own_requests.h"
 #include "lib/cluster/gossip/consul_pool.h"
 #include "lib/cluster/gossip/pool.h"
 #include "lib/cluster/gossip/retry_join.h"
@@ -41,7 +42,7 @@ class Pools {
     env::Env& env;
     const agent::Config& config;  ///< the running one
     const agent::AgentIdentity& identity;
-    model::Backend& backend;  ///< is told where this node is in the network
+    agent::OwnRequests backend;  ///< is told where this node is in the network
     metrics::Registry& metrics;
     /// A user event has come, from this node or another: each comes once.
     std::function<void(const gossip::UserEventMessage&)> hear;

@@ -1,5 +1,6 @@
 #include "lib/node/registrar.h"
 
+#include <algorithm>
 #include <cctype>
 #include <map>
 #include <utility>
@@ -75,6 +76,15 @@ void Registrar::register_all(Definitions definitions) {
       env_.log().write(Level::kError, "agent", what + ": " + std::string(done.status().message()));
     };
   };
+  // Ports are assigned last, so that none is one that a later definition names. Definitions with the same ID
+  // keep their order, since the last one wins.
+  std::set<std::string> needs_port;
+  for (const ServiceSpec& service : definitions.services) {
+    if (service.sidecar && service.sidecar->service.port < 1) needs_port.emplace(service.service.id);
+  }
+  std::stable_partition(
+      definitions.services.begin(), definitions.services.end(),
+      [&](const ServiceSpec& service) { return !needs_port.contains(service.service.id.str()); });
   for (ServiceSpec& service : definitions.services) {
     for (std::size_t i = 0; i < service.checks.size(); ++i) keep_state(id_of(service, i), service.checks[i]);
     const std::string what = "cannot register the service " + std::string(service.service.id);

@@ -158,6 +158,7 @@ std::optional<server::RequestLimits> request_limits(const Config& config) {
 agent::NodeAgent::Options agent_options(const Config& config) {
   agent::NodeAgent::Options options;
   options.token_of_files = &config.acl.tokens.config_file_service_registration;
+  options.sync.tokens = &config.acl.tokens;
   options.check_update_interval = config.check_update_interval;
   options.max_check_output = static_cast<std::size_t>(config.check_output_max_size);
   options.discard_check_output = config.discard_check_output;
@@ -261,6 +262,14 @@ auth::Tokens::Options token_options(const Config& config) {
           .agent_recovery = config.acl.tokens.agent_recovery,
           .datacenter = config.datacenter,
           .node = config.node_name};
+}
+
+acl::DefaultPolicies default_policies(const Config& config) {
+  const bool acl_allow = config.acl.default_policy != "deny";
+  const std::string& intentions = config.default_intention_policy;
+  return {.acls_enabled = config.acl.enabled,
+          .acl_allow = acl_allow || !config.acl.enabled,
+          .intention_allow = intentions.empty() ? acl_allow : intentions == "allow"};
 }
 
 http::Options http_options(const Config& config) {

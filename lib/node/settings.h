@@ -19,6 +19,7 @@
 #include "lib/foundation/metrics/registry.h"
 #include "lib/frontend/dns/zone.h"
 #include "lib/frontend/http/options.h"
+#include "lib/model/acl/default_policies.h"
 #include "lib/net/http1/server.h"
 
 namespace discovery::node {
@@ -53,5 +54,8 @@ auth::Tokens::Options token_options(const agent::Config& config);
 constexpr Duration timeout_or_none(Duration configured) {
   return configured > Duration::zero() ? configured : std::chrono::years(1);
 }
+
+/// The default policies in an agent's own configuration, which are the cluster's if it is a server.
+acl::DefaultPolicies default_policies(const agent::Config& config);
 
 }  // namespace discovery::node

@@ -13,13 +13,7 @@ TEST_CASE_METHOD(SecureCluster, "a service joins the mesh in every mode") {
   const Mode mode = GENERATE(Mode::kEmbedded, Mode::kRemote, Mode::kClient, Mode::kServer);
   CAPTURE(mode);
   const bool has_acls = mode != Mode::kEmbedded;
-  AgentOptions settings = options(mode, create_token('1'));
-  if (mode == Mode::kClient) {
-    const auto unaware = start(settings, "unaware");
-    CHECK(status_of(unaware->join_mesh("web")).code() == Code::kFailedPrecondition);
-    settings.acl.enabled = true;
-  }
-  std::unique_ptr<Agent> agent = start(settings);
+  std::unique_ptr<Agent> agent = start(options(mode, create_token('1')));
   await_ready(*agent);
   const auto put = [&](const std::string& path, const std::string& body) {
     REQUIRE(await(agent->request({"PUT", path, body}, {.token = kRoot})).status == 200);

@@ -16,7 +16,7 @@ TEST_CASE("services export extends the entry by check-and-set", "[cli][peering]"
   agent.on_each("PUT /v1/config", {{.body = "true"}, {.body = "false"}});
   const std::vector<std::string> args{"services", "export", "-name=web", "-consumer-peers=a,b"};
   CHECK(run_cli(agent, args).out == "Successfully exported service \"web\" to cluster peers \"a,b\"\n");
-  CHECK(agent.seen().back().line == "PUT /v1/config?cas=0");
+  CHECK(agent.seen().at(1).line == "PUT /v1/config?cas=0");
   CHECK(run_cli(agent, args).code == 1);
   CHECK(agent.seen().back().line == "PUT /v1/config?cas=7");
   CHECK(agent.seen().back().body.ends_with(R"([{"Name":"web","Consumers":[{"Peer":"b"},{"Peer":"a"}]}]})"));

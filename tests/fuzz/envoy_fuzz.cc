@@ -1,30 +1,42 @@
-// Any bytes as a proxy's config, as its overrides and as a key server's URL give valid JSON or a refusal.
+// Any bytes as a proxy's config, as its overrides and as a key server's URL give valid JSON,
+// also with its parts off. Escaping a format string twice changes nothing.
 
 #include <cstddef>
 #include <cstdint>
 #include <cstdlib>
 #include <string>
 
+#include "lib/frontend/envoy/parts.h"
 #include "lib/frontend/envoy/resources.h"
+#include "lib/model/config/entry_review.h"
+#include "lib/model/config/envoy_checks.h"
+#include "lib/model/config/envoy_format.h"
 #include "tests/frontend/envoy/fixtures.h"
 
 namespace discovery::test {
 namespace {
 
 void check_output(const SnapshotBuilder& builder) {
-  const auto result = envoy::generate(builder.build());
-  if (!result) {
-    if (result.status().code() != Code::kInvalidArgument) std::abort();
-    return;
-  }
-  for (const auto* resources : {&result->clusters, &result->listeners, &result->routes}) {
+  const envoy::Resources result = envoy::generate(builder.build());
+  for (const auto* resources : {&result.clusters, &result.listeners, &result.routes}) {
     for (const envoy::Resource& resource : *resources) {
-      if (hcl::parse_json(resource.json).status().code() == Code::kInvalidArgument) std::abort();
+      const envoy::Rendering whole = envoy::render_parts(resource.with_parts);
+      const std::string reduced =
+          envoy::render_parts(resource.with_parts, {whole.included.begin(), whole.included.end()}).json;
+      for (const std::string& json : {resource.json, reduced.empty() ? "{}" : reduced}) {
+        if (hcl::parse_json(json).status().code() == Code::kInvalidArgument) std::abort();
+      }
     }
   }
 }
 
 void check_input(const std::string& text) {
+  const std::string format = model::to_envoy_format(text).text;
+  if (model::to_envoy_format(format).text != format) std::abort();
+  if (const auto entry = model::parse_config_entry(text); entry.ok()) {
+    (void)model::check_for_envoy(**entry);
+    (void)model::review(**entry);
+  }
   SnapshotBuilder gateway = mesh_gateway(), sidecar = http_sidecar();
   const envoy::Json provider{
       {"Kind", "jwt-provider"}, {"Name", "remote"}, {"JSONWebKeySet", {{"Remote", {{"URI", text}}}}}};

@@ -124,7 +124,9 @@ TEST_CASE("a cached certificate is not in the snapshot of a token without permis
   const SnapshotRecorder anonymous(fleet, kWebProxy);
   REQUIRE(allowed.latest);
   CHECK_FALSE(allowed.latest->config->default_allow);
-  CHECK_FALSE(anonymous.latest);
+  REQUIRE(anonymous.latest);
+  CHECK(anonymous.latest->config->identities.empty());
+  CHECK_FALSE(anonymous.latest->config->denial.empty());
   CHECK(anonymous.status.code() == Code::kPermissionDenied);
   CHECK(anonymous.status.message().starts_with(R"(certificate of "web": )"));
 }

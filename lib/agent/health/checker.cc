@@ -17,11 +17,11 @@ Checker::Checker(env::Env& env, const Options& options, Reported reported)
 
 Checker::~Checker() = default;
 
-void Checker::add(const model::CheckSpec& spec, std::size_t max_output) {
+void Checker::add(const model::CheckSpec& spec, std::size_t max_output, Duration first_within) {
   auto probe = make_probe(world_, spec, max_output);
   if (!probe) return remove(spec.id);
-  insert(spec.id, std::move(probe), spec.interval, Thresholds(spec),
-         spec.kind() == model::CheckKind::kScript);
+  insert(spec.id, std::move(probe), spec.interval, Thresholds(spec), spec.kind() == model::CheckKind::kScript,
+         first_within);
 }
 
 void Checker::add(CallSpec spec, std::size_t max_output) {
@@ -37,7 +37,7 @@ void Checker::set_tls(std::shared_ptr<const tls::Context> verified,
 }
 
 void Checker::insert(const std::string& id, std::unique_ptr<Probe> probe, Duration interval,
-                     const Thresholds& counts, bool is_heavy) {
+                     const Thresholds& counts, bool is_heavy, Duration first_within) {
   remove(id);
   const auto added = checks_.try_emplace(id).first;
   Entry& entry = added->second;
@@ -46,7 +46,7 @@ void Checker::insert(const std::string& id, std::unique_ptr<Probe> probe, Durati
   entry.interval = std::max(std::min(interval, kCentury), min_interval_);
   entry.counts = counts;
   entry.is_heavy = is_heavy;
-  const Duration first = now() + env_.random().below(entry.interval);
+  const Duration first = now() + env_.random().below(std::min(entry.interval, first_within));
   schedule(entry, first - first % kSlot);
   arm();
 }

@@ -65,8 +65,8 @@ class Checker {
   Checker& operator=(const Checker&) = delete;
 
   /// Runs a check, instead of the one that had its id. `spec.id` must be set. Nothing runs for kinds without
-  /// a probe.
-  void add(const model::CheckSpec& spec, std::size_t max_output);
+  /// a probe. The first run comes within one interval, or within `first_within` if that is shorter.
+  void add(const model::CheckSpec& spec, std::size_t max_output, Duration first_within = Duration::max());
   /// The same for a function.
   void add(CallSpec spec, std::size_t max_output);
   /// Stops a check; fine if there is none.
@@ -98,7 +98,7 @@ class Checker {
   using Checks = std::map<std::string, Entry, std::less<>>;
 
   void insert(const std::string& id, std::unique_ptr<Probe> probe, Duration interval,
-              const Thresholds& counts, bool is_heavy);
+              const Thresholds& counts, bool is_heavy, Duration first_within = Duration::max());
   void schedule(Entry& entry, Duration at);
   void arm();
   void run_due();

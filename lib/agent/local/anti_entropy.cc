@@ -174,8 +174,12 @@ void AntiEntropy::start_push(SyncUnit& unit, Push&& push) {
   unit.pushing = true;
   unit.pushing_whole = push.whole;
   const std::uint64_t number = begin_push();
-  Call call{.token = push.token};
-  auto operation = backend_.apply(std::move(push.command), std::move(call));
+  // The agent registers its node, and removes and updates what it has accepted. It registers no service.
+  const auto* const entity = std::get_if<model::RegisterCommand>(&push.command);
+  const bool own = push.token.empty() && (entity == nullptr || !entity->service);
+  auto operation = own ? own_.apply(std::move(push.command))
+                       : backend_.apply(std::move(push.command),
+                                        {.token = registration_token(push.token, options_.tokens)});
   await(std::move(operation),
         [this, &unit, number, push = std::move(push)](const Result<model::Outcome>& outcome) mutable {
           settle(unit, push, outcome_of(outcome, push.removal));
@@ -232,7 +236,7 @@ void AntiEntropy::start_transaction(const std::vector<SyncUnit*>& units) {
   }
   if (parts.empty()) return;
   const std::uint64_t number = begin_push();
-  Call call{.token = parts.front().push.token};
+  Call call{.token = registration_token(parts.front().push.token, options_.tokens)};
   await(backend_.apply(std::move(together), std::move(call)),
         [this, number, parts = std::move(parts)](const Result<model::Outcome>& outcome) mutable {
           const Status status = transaction_status(outcome);
@@ -332,14 +336,13 @@ void AntiEntropy::compare() {
   scheduled_.reset();
   timer_->cancel();
   const std::uint64_t since = state_.version();
-  await(backend_.query(model::GetNodeServices{node_name_}, {}),
-        [this, since](const Result<model::Answer>& services) {
-          services ? compare_checks(*services, since) : fail_compare(services.status());
-        });
+  await(own_.query(model::GetNodeServices{node_name_}), [this, since](const Result<model::Answer>& services) {
+    services ? compare_checks(*services, since) : fail_compare(services.status());
+  });
 }
 
 void AntiEntropy::compare_checks(const model::Answer& services, std::uint64_t since) {
-  await(backend_.query(model::ListNodeChecks{node_name_}, {}),
+  await(own_.query(model::ListNodeChecks{node_name_}),
         [this, since, services](const Result<model::Answer>& checks) {
           checks ? finish_compare(services, *checks, since) : fail_compare(checks.status());
         });

@@ -15,6 +15,7 @@
 #include <discovery/types.h>
 
 #include "lib/agent/local/local_state.h"
+#include "lib/agent/local/own_requests.h"
 #include "lib/foundation/base/lifetime.h"
 #include "lib/foundation/env/env.h"
 #include "lib/model/answer.h"
@@ -39,6 +40,7 @@ class AntiEntropy {
   struct Options {
     Duration sync_interval = std::chrono::seconds(60);
     Duration retry_interval = std::chrono::seconds(15);
+    const AclTokensConfig* tokens = nullptr;  ///< outlives it, and may change on the loop
   };
   static constexpr std::size_t kMaxPushes = 256;
   static constexpr Duration kPatience = std::chrono::seconds(2);
@@ -119,6 +121,7 @@ class AntiEntropy {
   LocalState& state_;
   const std::string node_name_;
   const Options options_;
+  const OwnRequests own_{backend_, options_.tokens};
   std::unique_ptr<env::Timer> timer_;
   std::optional<Duration> scheduled_;  // when the timer fires
   std::deque<SyncUnit*> queue_;

@@ -12,6 +12,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include <discovery/status.h>
@@ -145,9 +146,20 @@ struct AclTokensConfig {
 inline const std::string& program_token(const AclTokensConfig& tokens) {
   return tokens.program.empty() ? tokens.default_token : tokens.program;
 }
-/// The token for the agent's own work, such as registering its node.
-inline const std::string& agent_token(const AclTokensConfig& tokens) {
-  return tokens.agent.empty() ? program_token(tokens) : tokens.agent;
+
+/// The token for the agent's own work, such as registering its node. It does not convert to the string that
+/// a Call takes, so it cannot stand in for a caller's token by accident.
+class AgentToken {
+ public:
+  explicit AgentToken(std::string secret) : secret_(std::move(secret)) {}
+  const std::string& secret() const { return secret_; }
+
+ private:
+  std::string secret_;
+};
+
+inline AgentToken agent_token(const AclTokensConfig& tokens) {
+  return AgentToken(tokens.agent.empty() ? program_token(tokens) : tokens.agent);
 }
 
 struct AclConfig {

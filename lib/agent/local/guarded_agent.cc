@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <memory>
 #include <optional>
+#include <type_traits>
 #include <utility>
 #include <variant>
 
@@ -10,6 +11,7 @@
 #include "lib/agent/local/local_state.h"
 #include "lib/agent/local/sidecar.h"
 #include "lib/foundation/base/and_then.h"
+#include "lib/model/permission_watch.h"
 
 namespace discovery::agent {
 namespace {
@@ -47,41 +49,30 @@ Status may_miss_service(const Identity& who, Access wanted, std::string_view id)
                                                             : who.denied(Resource::kService, wanted, id);
 }
 
+const Identity& unrestricted() {
+  static const Identity identity{
+      .rights = std::make_shared<const acl::Authorizer>(acl::Rules(), acl::Authorizer::Default::kAllow)};
+  return identity;
+}
+
 /// Calls `next` with who asks, which returns an Async<T>, or a Status that it does not come to.
 template <class T, class Next>
-Async<T> as_caller(model::Backend& backend, const Call& call, Next next) {
+Async<T> as_caller(const Callers& callers, const Call& call, Next next) {
+  constexpr bool kWrites = std::is_same_v<T, Unit> || std::is_same_v<T, model::UserEvent>;
+  if (!callers.enforced(kWrites)) return next(unrestricted());
   model::Read read;
   read.call.token = call.token;
-  Async<model::Answer> asked = backend.query(model::GetIdentity{}, std::move(read));
-  const auto go_on = [](const Result<model::Answer>& answer, Next& then) -> Async<T> {
-    if (!answer.ok()) return answer.status();
-    const auto* identities = std::get_if<model::Identities>(&answer->value());
-    if (identities == nullptr || identities->empty()) return Status(Code::kInternal, "nobody knows who asks");
-    return then(*identities->front());
-  };
-  if (asked.ready()) {
-    std::optional<Async<T>> result;
-    asked.then([&](const Result<model::Answer>& answer) { result.emplace(go_on(answer, next)); });
-    return std::move(*result);
-  }
-  struct Held {
-    Async<model::Answer> asked;
-    Next next;
-  };
-  return Async<T>::pending(
-      [go_on, held = std::make_unique<Held>(Held{std::move(asked), std::move(next)})](auto done) mutable {
-        Async<model::Answer> waits = std::move(held->asked);
-        waits.then([go_on, held = std::move(held),
-                    done = std::move(done)](const Result<model::Answer>& answer) mutable {
-          go_on(answer, held->next).then(std::move(done));
-        });
-      });
+  return base::and_then_at_once<T>(callers.backend.query(model::GetIdentity{}, std::move(read)),
+                                   [next = std::move(next)](const model::Answer& answer) mutable -> Async<T> {
+                                     const acl::IdentityPtr who = model::identity_in(answer);
+                                     return next(who ? *who : unrestricted());
+                                   });
 }
 
 }  // namespace
 
-GuardedAgent::GuardedAgent(NodeAgent& agent, model::Backend& backend, std::string node, bool conceal)
-    : agent_(agent), backend_(backend), node_(std::move(node)), conceal_(conceal) {}
+GuardedAgent::GuardedAgent(NodeAgent& agent, Callers callers, std::string node, bool conceal)
+    : agent_(agent), callers_(std::move(callers)), node_(std::move(node)), conceal_(conceal) {}
 
 model::AgentSelf GuardedAgent::self() const { return agent_.self(); }
 
@@ -133,7 +124,7 @@ Status GuardedAgent::may_use_check(const Identity& who, Access wanted, const std
 Async<Unit> GuardedAgent::may_register_sidecar(model::ServiceSpec parent, Call call) {
   if (parent.service.id.empty()) parent.service.id = parent.service.name;
   if (!parent.sidecar->token.empty()) call.token = parent.sidecar->token;
-  return as_caller<Unit>(backend_, call,
+  return as_caller<Unit>(callers_, call,
                          [this, sidecar = expand_sidecar(parent)](const Identity& who) -> Async<Unit> {
                            const Status status = may_register(who, sidecar);
                            return status.ok() ? Result<Unit>(Unit{}) : Result<Unit>(status);
@@ -142,7 +133,7 @@ Async<Unit> GuardedAgent::may_register_sidecar(model::ServiceSpec parent, Call c
 
 Async<Unit> GuardedAgent::register_service(model::ServiceSpec spec, Call call) {
   if (spec.token.empty()) spec.token = call.token;  // the catalog is told in the caller's name
-  return as_caller<Unit>(backend_, call,
+  return as_caller<Unit>(callers_, call,
                          [this, spec = std::move(spec), call](const Identity& who) mutable -> Async<Unit> {
                            if (Status status = may_register(who, spec); !status.ok()) return status;
                            if (!spec.sidecar) return agent_.register_service(std::move(spec), call);
@@ -155,7 +146,7 @@ Async<Unit> GuardedAgent::register_service(model::ServiceSpec spec, Call call) {
 }
 
 Async<Unit> GuardedAgent::deregister_service(std::string id, Call call) {
-  return as_caller<Unit>(backend_, call, [this, id, call](const Identity& who) -> Async<Unit> {
+  return as_caller<Unit>(callers_, call, [this, id, call](const Identity& who) -> Async<Unit> {
     const Status status = may_use_service(who, Access::kWrite, id, unknown_service);
     return status.ok() ? agent_.deregister_service(id, call) : Async<Unit>(status);
   });
@@ -164,7 +155,7 @@ Async<Unit> GuardedAgent::deregister_service(std::string id, Call call) {
 Async<Unit> GuardedAgent::register_check(model::CheckSpec spec, Call call) {
   if (spec.token.empty()) spec.token = call.token;
   return as_caller<Unit>(
-      backend_, call, [this, spec = std::move(spec), call](const Identity& who) mutable -> Async<Unit> {
+      callers_, call, [this, spec = std::move(spec), call](const Identity& who) mutable -> Async<Unit> {
         Status status = spec.service_id.empty()
                             ? who.require(Resource::kNode, Access::kWrite, node_)
                             : may_use_service(who, Access::kWrite, spec.service_id, unknown_service_of_check);
@@ -175,14 +166,14 @@ Async<Unit> GuardedAgent::register_check(model::CheckSpec spec, Call call) {
 }
 
 Async<Unit> GuardedAgent::deregister_check(std::string id, Call call) {
-  return as_caller<Unit>(backend_, call, [this, id, call](const Identity& who) -> Async<Unit> {
+  return as_caller<Unit>(callers_, call, [this, id, call](const Identity& who) -> Async<Unit> {
     const Status status = may_use_check(who, Access::kWrite, id);
     return status.ok() ? agent_.deregister_check(id, call) : Async<Unit>(status);
   });
 }
 
 Async<Unit> GuardedAgent::update_check(std::string id, std::string status, std::string output, Call call) {
-  return as_caller<Unit>(backend_, call,
+  return as_caller<Unit>(callers_, call,
                          [this, id, status, output, call](const Identity& who) -> Async<Unit> {
                            const Status may = may_use_check(who, Access::kWrite, id);
                            return may.ok() ? agent_.update_check(id, status, output, call) : Async<Unit>(may);
@@ -191,50 +182,49 @@ Async<Unit> GuardedAgent::update_check(std::string id, std::string status, std::
 
 Async<std::vector<model::AgentService>> GuardedAgent::services(std::string filter, Call call) {
   using Services = std::vector<model::AgentService>;
-  return as_caller<Services>(backend_, call, [this, filter, call](const Identity& who) -> Async<Services> {
-    Result<Services> all = now(agent_.services(filter, call));
-    if (all.ok()) std::erase_if(*all, [&](const auto& one) { return !sees_service(who, one.service->name); });
-    return all;
+  return as_caller<Services>(callers_, call, [this, filter](const Identity& who) -> Async<Services> {
+    return agent_.list_services(filter, [&](const auto& service) { return sees_service(who, service.name); });
   });
 }
 
 Async<model::AgentService> GuardedAgent::service(std::string id, std::string hash, Duration wait, Call call) {
   return as_caller<model::AgentService>(
-      backend_, call, [this, id, hash, wait, call](const Identity& who) -> Async<model::AgentService> {
+      callers_, call, [this, id, hash, wait, call](const Identity& who) -> Async<model::AgentService> {
         if (Status status = may_use_service(who, Access::kRead, id, no_service_to_show); !status.ok())
           return status;
-        // While he waits, another service may take the ID.
+        // During the wait, another service may take the ID, and the token may be revoked.
         return base::and_then_at_once<model::AgentService>(
-            agent_.service(id, hash, wait, call),
-            [this, id, who](model::AgentService found) -> Result<model::AgentService> {
-              if (conceals(who, found.service->name)) return no_service_to_show(id);
-              Status shown = who.require(Resource::kService, Access::kRead, found.service->name);
-              if (!shown.ok()) return shown;
-              return found;
+            agent_.service(id, hash, wait, call), [this, id, call](model::AgentService found) {
+              return as_caller<model::AgentService>(
+                  callers_, call,
+                  [this, id, found = std::move(found)](const Identity& later) -> Async<model::AgentService> {
+                    if (conceals(later, found.service->name)) return no_service_to_show(id);
+                    Status shown = later.require(Resource::kService, Access::kRead, found.service->name);
+                    if (!shown.ok()) return shown;
+                    return Result<model::AgentService>(found);
+                  });
             });
       });
 }
 
 Async<std::vector<model::CheckPtr>> GuardedAgent::checks(std::string filter, Call call) {
   using Checks = std::vector<model::CheckPtr>;
-  return as_caller<Checks>(backend_, call, [this, filter, call](const Identity& who) -> Async<Checks> {
-    Result<Checks> all = now(agent_.checks(filter, call));
-    if (all.ok()) std::erase_if(*all, [&](const auto& one) { return !sees_check(who, node_, *one); });
-    return all;
+  return as_caller<Checks>(callers_, call, [this, filter](const Identity& who) -> Async<Checks> {
+    return agent_.list_checks(filter, [&](const auto& check) { return sees_check(who, node_, check); });
   });
 }
 
 Async<Unit> GuardedAgent::set_service_maintenance(std::string id, bool enable, std::string reason,
                                                   Call call) {
   return as_caller<Unit>(
-      backend_, call, [this, id, enable, reason, call](const Identity& who) -> Async<Unit> {
+      callers_, call, [this, id, enable, reason, call](const Identity& who) -> Async<Unit> {
         const Status status = may_use_service(who, Access::kWrite, id, unknown_service);
         return status.ok() ? agent_.set_service_maintenance(id, enable, reason, call) : Async<Unit>(status);
       });
 }
 
 Async<Unit> GuardedAgent::set_node_maintenance(bool enable, std::string reason, Call call) {
-  return as_caller<Unit>(backend_, call, [this, enable, reason, call](const Identity& who) -> Async<Unit> {
+  return as_caller<Unit>(callers_, call, [this, enable, reason, call](const Identity& who) -> Async<Unit> {
     const Status status = who.require(Resource::kNode, Access::kWrite, node_);
     return status.ok() ? agent_.set_node_maintenance(enable, reason, call) : Async<Unit>(status);
   });
@@ -242,7 +232,7 @@ Async<Unit> GuardedAgent::set_node_maintenance(bool enable, std::string reason, 
 
 Async<model::CheckHistory> GuardedAgent::check_history(std::string id, Call call) {
   return as_caller<model::CheckHistory>(
-      backend_, call, [this, id, call](const Identity& who) -> Async<model::CheckHistory> {
+      callers_, call, [this, id, call](const Identity& who) -> Async<model::CheckHistory> {
         const Status status = may_use_check(who, Access::kRead, id);
         return status.ok() ? agent_.check_history(id, call) : Async<model::CheckHistory>(status);
       });
@@ -250,7 +240,7 @@ Async<model::CheckHistory> GuardedAgent::check_history(std::string id, Call call
 
 Async<std::vector<model::ServiceHealth>> GuardedAgent::service_health_by_id(std::string id, Call call) {
   using Health = std::vector<model::ServiceHealth>;
-  return as_caller<Health>(backend_, call, [this, id, call](const Identity& who) -> Async<Health> {
+  return as_caller<Health>(callers_, call, [this, id, call](const Identity& who) -> Async<Health> {
     Result<Health> found = now(agent_.service_health_by_id(id, call));
     if (!found.ok()) return found;
     if (!found->empty() && conceals(who, found->front().service->name)) found->clear();
@@ -263,7 +253,7 @@ Async<std::vector<model::ServiceHealth>> GuardedAgent::service_health_by_id(std:
 
 Async<std::vector<model::ServiceHealth>> GuardedAgent::service_health_by_name(std::string name, Call call) {
   using Health = std::vector<model::ServiceHealth>;
-  return as_caller<Health>(backend_, call, [this, name, call](const Identity& who) -> Async<Health> {
+  return as_caller<Health>(callers_, call, [this, name, call](const Identity& who) -> Async<Health> {
     const Status status = who.require(Resource::kService, Access::kRead, name);
     return status.ok() ? agent_.service_health_by_name(name, call) : Async<Health>(status);
   });
@@ -271,37 +261,33 @@ Async<std::vector<model::ServiceHealth>> GuardedAgent::service_health_by_name(st
 
 Async<std::vector<model::Member>> GuardedAgent::members(bool wan, std::string filter, Call call) {
   using Members = std::vector<model::Member>;
-  return as_caller<Members>(backend_, call, [this, wan, filter, call](const Identity& who) -> Async<Members> {
-    Result<Members> all = now(agent_.members(wan, filter, call));
-    if (all.ok())
-      std::erase_if(*all,
-                    [&](const auto& one) { return !who.allows(Resource::kNode, Access::kRead, one.name); });
-    return all;
+  return as_caller<Members>(callers_, call, [this, wan, filter](const Identity& who) -> Async<Members> {
+    return agent_.list_members(wan, filter, [&](const auto& member) {
+      return who.allows(Resource::kNode, Access::kRead, member.name);
+    });
   });
 }
 
-Async<bool> GuardedAgent::hides_some(Listing listing, const std::string& filter, const Call& call) {
-  return as_caller<bool>(backend_, call, [this, listing, filter](const Identity& who) -> Async<bool> {
-    const auto any = [](const auto& all, auto sees) {
-      return Result<bool>(all.ok() && !std::all_of(all->begin(), all->end(), sees));
-    };
+Async<bool> GuardedAgent::hides_some(Listing listing, const Call& call) {
+  return as_caller<bool>(callers_, call, [this, listing](const Identity& who) -> Async<bool> {
+    const auto any = [](const auto& hidden) { return Result<bool>(hidden.ok() && !hidden->empty()); };
     if (who.rights->allows_all(Resource::kService, Access::kRead) &&
         who.rights->allows_all(Resource::kNode, Access::kRead))
       return Result<bool>(false);
     if (listing == Listing::kServices)
-      return any(now(agent_.services(filter, {})),
-                 [&](const auto& one) { return sees_service(who, one.service->name); });
+      return any(
+          agent_.list_services({}, [&](const auto& service) { return !sees_service(who, service.name); }));
     if (listing == Listing::kChecks)
-      return any(now(agent_.checks(filter, {})),
-                 [&](const auto& one) { return sees_check(who, node_, *one); });
-    return any(now(agent_.members(listing == Listing::kWanMembers, filter, {})),
-               [&](const auto& one) { return who.allows(Resource::kNode, Access::kRead, one.name); });
+      return any(agent_.list_checks({}, [&](const auto& check) { return !sees_check(who, node_, check); }));
+    return any(agent_.list_members(listing == Listing::kWanMembers, {}, [&](const auto& member) {
+      return !who.allows(Resource::kNode, Access::kRead, member.name);
+    }));
   });
 }
 
 Async<model::UserEvent> GuardedEvents::fire(model::UserEvent event, Call call) {
   return as_caller<model::UserEvent>(
-      backend_, call,
+      callers_, call,
       [this, event = std::move(event), call](const Identity& who) mutable -> Async<model::UserEvent> {
         if (!who.allows(Resource::kEvent, Access::kWrite, event.name)) return acl::permission_denied();
         return events_.fire(std::move(event), std::move(call));
@@ -310,22 +296,20 @@ Async<model::UserEvent> GuardedEvents::fire(model::UserEvent event, Call call) {
 
 /// Who waits may be woken by an event that he does not see, and then has the same list at another index.
 Async<model::UserEvents> GuardedEvents::list(model::EventRead read, Call call) {
-  return as_caller<model::UserEvents>(
-      backend_, call, [this, read = std::move(read), call](const Identity& who) mutable {
-        return Async<model::UserEvents>::pending(
-            [who, list = std::make_unique<Async<model::UserEvents>>(
-                      events_.list(std::move(read), std::move(call)))](auto done) mutable {
-              list->then([who, done = std::move(done)](Result<model::UserEvents> found) mutable {
-                if (found.ok()) {
-                  const auto hidden = std::erase_if(found->events, [&](const model::UserEventPtr& event) {
-                    return !who.allows(Resource::kEvent, Access::kRead, event->name);
-                  });
-                  found->filtered = hidden != 0;
-                }
-                done(std::move(found));
+  using model::UserEvents;
+  // The token is resolved before the wait, to refuse at once, and again after it.
+  return as_caller<UserEvents>(callers_, call, [this, read = std::move(read), call](const Identity&) mutable {
+    return base::and_then_at_once<UserEvents>(
+        events_.list(std::move(read), call), [this, call](UserEvents found) {
+          return as_caller<UserEvents>(
+              callers_, call, [found = std::move(found)](const Identity& who) mutable -> Async<UserEvents> {
+                found.filtered = std::erase_if(found.events, [&](const model::UserEventPtr& event) {
+                                   return !who.allows(Resource::kEvent, Access::kRead, event->name);
+                                 }) != 0;
+                return std::move(found);
               });
-            });
-      });
+        });
+  });
 }
 
 }  // namespace discovery::agent

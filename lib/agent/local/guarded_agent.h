@@ -17,6 +17,13 @@ namespace discovery::agent {
 
 class NodeAgent;
 
+/// Resolves the tokens of an agent's callers. Threads: the loop's.
+struct Callers {
+  model::Backend& backend;
+  /// Whether ACLs apply to a request that reads, or writes. If not, the caller may do everything.
+  std::function<bool(bool writes)> enforced = [](bool) { return true; };
+};
+
 /// An agent as callers from outside may use it: who has the right to register a service may register it, and
 /// see it (https://developer.hashicorp.com/consul/docs/security/acl/acl-rules). Who they are is asked of a
 /// Backend. Threads and errors: as model::LocalAgent, and kPermissionDenied.
@@ -24,7 +31,7 @@ class GuardedAgent final : public model::LocalAgent {
  public:
   /// Both outlive it. `node` is the agent's. With `conceal`, services and checks that a caller may not read
   /// are answered for as if they were absent.
-  GuardedAgent(NodeAgent& agent, model::Backend& backend, std::string node, bool conceal);
+  GuardedAgent(NodeAgent& agent, Callers callers, std::string node, bool conceal);
 
   Async<Unit> register_service(model::ServiceSpec spec, Call call) override;
   Async<Unit> deregister_service(std::string id, Call call) override;
@@ -41,7 +48,7 @@ class GuardedAgent final : public model::LocalAgent {
   Async<std::vector<model::ServiceHealth>> service_health_by_name(std::string name, Call call) override;
   model::AgentSelf self() const override;
   Async<std::vector<model::Member>> members(bool wan, std::string filter, Call call) override;
-  Async<bool> hides_some(Listing listing, const std::string& filter, const Call& call) override;
+  Async<bool> hides_some(Listing listing, const Call& call) override;
 
  private:
   /// The right to a service or a check that is there; of others the agent mostly says that they are not.
@@ -55,7 +62,7 @@ class GuardedAgent final : public model::LocalAgent {
   Async<Unit> may_register_sidecar(model::ServiceSpec parent, Call call);
 
   NodeAgent& agent_;
-  model::Backend& backend_;
+  const Callers callers_;
   const std::string node_;
   const bool conceal_;
 };
@@ -64,7 +71,7 @@ class GuardedAgent final : public model::LocalAgent {
 class GuardedEvents final : public model::EventBus {
  public:
   /// Both outlive it.
-  GuardedEvents(model::EventBus& events, model::Backend& backend) : events_(events), backend_(backend) {}
+  GuardedEvents(model::EventBus& events, Callers callers) : events_(events), callers_(std::move(callers)) {}
 
   Async<model::UserEvent> fire(model::UserEvent event, Call call) override;
   Async<model::UserEvents> list(model::EventRead read, Call call) override;
@@ -75,7 +82,7 @@ class GuardedEvents final : public model::EventBus {
 
  private:
   model::EventBus& events_;
-  model::Backend& backend_;
+  const Callers callers_;
 };
 
 }  // namespace discovery::agent

@@ -1,6 +1,7 @@
 #include "lib/agent/local/local_agent.h"
 
 #include <algorithm>
+#include <functional>
 #include <iterator>
 #include <string_view>
 #include <type_traits>
@@ -11,6 +12,7 @@
 #include "lib/foundation/env/loop_tasks.h"
 #include "lib/foundation/filter/filter.h"
 #include "lib/model/agent/local_agent.h"
+#include "lib/model/config/envoy_checks.h"
 
 namespace discovery::agent {
 
@@ -38,6 +40,23 @@ Result<filter::Filter> compile(const std::string& text, const filter::Schema& sc
   return Status(status.code(), std::string(message));
 }
 
+constexpr auto kEveryRow = [](const auto&) { return true; };
+
+/// The rows whose `record` matches a filter.
+template <class Row, class Record>
+Result<std::vector<Row>> filter_rows(std::vector<Row> rows, const std::string& text,
+                                     const filter::Schema& schema, bool introduce, Record record) {
+  const auto compiled = compile(text, schema, rows.size(), introduce);
+  if (!compiled) return compiled.status();
+  std::vector<Row> kept;
+  for (Row& row : rows) {
+    const auto fits = compiled->matches(record(row));
+    if (!fits) return fits.status();
+    if (*fits) kept.push_back(std::move(row));
+  }
+  return kept;
+}
+
 /// The ID of the proxy or gateway that a definition registers; empty if there is none.
 std::string proxy_id_in(const model::ServiceSpec& spec) {
   const base::Text& id = spec.service.id.empty() ? spec.service.name : spec.service.id;
@@ -61,9 +80,13 @@ NodeAgent::NodeAgent(env::Env& env, model::Backend& backend, AgentIdentity ident
                        env, options_.data_dir,
                        [this](DefinitionStore::Reverted kept) { revert(std::move(kept)); })),
       checker_(env, options_.checker, [this](const health::Report& report) { on_report(report); }),
-      aliases_(backend,
+      aliases_(backend, options_.sync.tokens,
                [this](const std::string& id, const health::ProbeResult& seen) { on_alias(id, seen); }),
-      timer_(env.make_timer()) {}
+      timer_(env.make_timer()) {
+  if (!store_) return;
+  restart_file_ = std::make_unique<RestartStateFile>(env, options_.data_dir + "/restart-state.json",
+                                                     [this] { return restart_state(); });
+}
 
 NodeAgent::~NodeAgent() {
   lifetime_.end();
@@ -81,7 +104,12 @@ LocalState::Options NodeAgent::state_options() {
   options.registering = [this](model::ServiceSpec& spec) {
     if (proxies_ != nullptr) proxies_->on_registering(spec);
   };
-  options.service_changed = [this](const std::string& id) { wake(id); };
+  options.service_changed = [this](const std::string& id) {
+    if (!parent_of_sidecar(id).empty()) note_restart_change();
+    wake(id);
+  };
+  options.status_changed = [this] { note_restart_change(); };
+  options.before_restart = &before_restart_;
   options.check_added = [this](const model::CheckSpec& spec, std::size_t max_output) {
     on_check_added(spec, max_output);
   };
@@ -165,10 +193,23 @@ Result<std::optional<model::ServiceSpec>> NodeAgent::check_and_complete(model::S
   auto sidecar = state_.sidecar_of(spec);
   if (!sidecar.ok() || !*sidecar) return sidecar;
   if (Status status = refusal(**sidecar); !status.ok()) return status;
+  const model::ServiceInstance& own = (*sidecar)->service;
+  for (const auto& [id, unit] : state_.units()) {
+    if (unit.sidecar && unit.service && own.id != id && unit.service->port == own.port &&
+        unit.service->address == own.address)
+      env_.log().write(
+          Level::kWarn, "agent",
+          "the sidecars " + own.id.str() + " and " + id + " have the same port " + std::to_string(own.port));
+  }
   return sidecar;
 }
 
 Status NodeAgent::refusal(const model::ServiceSpec& service) const {
+  // A definition in a file must not keep the agent from starting; its proxy reports the setting.
+  if (service.service.proxy && service.origin != model::Origin::kConfig) {
+    if (const Status status = model::check_for_envoy(*service.service.proxy); !status.ok())
+      return invalid_argument("Validation failed: " + status.message());
+  }
   for (const auto& check : service.checks) {
     if (Status status = refusal(check); !status.ok()) return status;
   }
@@ -281,34 +322,35 @@ Async<std::vector<model::ServiceHealth>> NodeAgent::service_health_by_name(std::
       [this, name = std::move(name)](auto done) { done(state_.health_by_name(name)); });
 }
 
+Result<std::vector<AgentService>> NodeAgent::list_services(const std::string& filter,
+                                                           const Visible<model::ServiceInstance>& visible) {
+  std::vector<AgentService> rows;
+  for (const auto& [id, unit] : state_.units()) {
+    if (unit.service && visible(*unit.service)) rows.push_back(*state_.service(id));
+  }
+  return filter_rows(
+      std::move(rows), filter, service_schema_, true,
+      [](const AgentService& row) -> const auto& { return *row.service; });
+}
+
+Result<std::vector<CheckPtr>> NodeAgent::list_checks(const std::string& filter,
+                                                     const Visible<model::HealthCheck>& visible) {
+  std::vector<CheckPtr> rows;
+  for (const auto& [id, check] : state_.checks()) {
+    if (check.record && visible(*check.record)) rows.push_back(check.record);
+  }
+  return filter_rows(
+      std::move(rows), filter, check_schema_, false, [](const CheckPtr& row) -> const auto& { return *row; });
+}
+
 Async<std::vector<AgentService>> NodeAgent::services(std::string filter, Call) {
-  return on_loop<std::vector<AgentService>>([this, filter = std::move(filter)](auto done) {
-    const auto compiled = compile(filter, service_schema_, state_.units().size(), true);
-    if (!compiled) return done(compiled.status());
-    std::vector<AgentService> services;
-    for (const auto& [id, unit] : state_.units()) {
-      if (!unit.service) continue;
-      const auto fits = compiled->matches(*unit.service);
-      if (!fits) return done(fits.status());
-      if (*fits) services.push_back(*state_.service(id));
-    }
-    done(std::move(services));
-  });
+  return on_loop<std::vector<AgentService>>(
+      [this, filter = std::move(filter)](auto done) { done(list_services(filter, kEveryRow)); });
 }
 
 Async<std::vector<CheckPtr>> NodeAgent::checks(std::string filter, Call) {
-  return on_loop<std::vector<CheckPtr>>([this, filter = std::move(filter)](auto done) {
-    const auto compiled = compile(filter, check_schema_, state_.checks().size(), false);
-    if (!compiled) return done(compiled.status());
-    std::vector<CheckPtr> checks;
-    for (const auto& [id, check] : state_.checks()) {
-      if (!check.record) continue;
-      const auto fits = compiled->matches(*check.record);
-      if (!fits) return done(fits.status());
-      if (*fits) checks.push_back(check.record);
-    }
-    done(std::move(checks));
-  });
+  return on_loop<std::vector<CheckPtr>>(
+      [this, filter = std::move(filter)](auto done) { done(list_checks(filter, kEveryRow)); });
 }
 
 Async<CheckPtr> NodeAgent::find_check(std::string id) {
@@ -334,22 +376,24 @@ bool NodeAgent::any_service(const std::function<bool(const model::ServiceInstanc
 
 model::AgentSelf NodeAgent::self() const { return identity_.self; }
 
+Result<std::vector<Member>> NodeAgent::list_members(bool wan, const std::string& filter,
+                                                    const Visible<Member>& visible) {
+  std::vector<Member> rows;
+  if (pools_) {
+    rows = pools_(wan);
+  } else if (!wan) {
+    rows.push_back(identity_.self.member);
+  } else if (identity_.wan_member) {
+    rows.push_back(*identity_.wan_member);
+  }
+  std::erase_if(rows, std::not_fn(visible));
+  if (filter.empty()) return rows;
+  return filter_rows(std::move(rows), filter, filter::schema_of<Member>(), true, std::identity());
+}
+
 Async<std::vector<Member>> NodeAgent::members(bool wan, std::string filter, Call) {
-  return on_loop<std::vector<Member>>([this, wan, filter = std::move(filter)](auto done) {
-    std::vector<Member> members;
-    if (pools_) {
-      members = pools_(wan);
-    } else if (!wan) {
-      members.push_back(identity_.self.member);
-    } else if (identity_.wan_member) {
-      members.push_back(*identity_.wan_member);
-    }
-    if (filter.empty()) return done(std::move(members));
-    const auto compiled = compile(filter, filter::schema_of<Member>(), members.size(), true);
-    if (!compiled) return done(compiled.status());
-    std::erase_if(members, [&](const Member& member) { return !*compiled->matches(member); });
-    done(std::move(members));
-  });
+  return on_loop<std::vector<Member>>(
+      [this, wan, filter = std::move(filter)](auto done) { done(list_members(wan, filter, kEveryRow)); });
 }
 
 void NodeAgent::after_change(SyncUnit* unit) {

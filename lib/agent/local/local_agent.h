@@ -91,6 +91,8 @@ class NodeAgent final : public model::LocalAgent {
   /// Registers again what was read; what came from configuration files meanwhile is left as it is. Once,
   /// before sync_after_start(). Threads: the loop.
   void restore();
+  /// Whether a service or check was registered with a token. Linear in their number.
+  bool holds_tokens() const;
   /// Compares all with the catalog, and then now and then. To be called once the backend can be asked, and
   /// again when it can after a time when it could not. Threads: the loop.
   void sync_after_start();
@@ -141,6 +143,19 @@ class NodeAgent final : public model::LocalAgent {
 
   /// Whether one of its own services fits. Threads: the loop.
   bool any_service(const std::function<bool(const model::ServiceInstance&)>& fits);
+  /// \name As services(), checks() and members(), but the filter sees only the rows that are `visible`
+  /// Threads: the loop.
+  /// @{
+  template <class Row>
+  using Visible = std::function<bool(const Row&)>;
+  Result<std::vector<model::AgentService>> list_services(const std::string& filter,
+                                                         const Visible<model::ServiceInstance>& visible);
+  Result<std::vector<model::CheckPtr>> list_checks(const std::string& filter,
+                                                   const Visible<model::HealthCheck>& visible);
+  Result<std::vector<model::Member>> list_members(bool wan, const std::string& filter,
+                                                  const Visible<model::Member>& visible);
+  /// @}
+
   /// Its own check with this ID, or null.
   Async<model::CheckPtr> find_check(std::string id);
 
@@ -231,6 +246,8 @@ class NodeAgent final : public model::LocalAgent {
   void add_counts(model::CheckHistory& history) const;
   /// Pushes the unit, if there is one, and looks after the deadlines.
   void after_change(SyncUnit* unit);
+  RestartState restart_state() const;
+  void note_restart_change();
   void arm_timer();
   void expire();
   void wait_for_service(std::string id, std::string hash, Duration wait, std::stop_token stop,
@@ -245,6 +262,8 @@ class NodeAgent final : public model::LocalAgent {
   const Options options_;
   const filter::Schema service_schema_;
   const filter::Schema check_schema_;
+  std::map<std::string, std::int64_t, std::less<>> initial_until_;  // see RestartState::Check::expires
+  RestartState before_restart_;                                     // between load() and restore()
   LocalState state_;
   AntiEntropy sync_;
   Confirmations confirmations_{env_, sync_};
@@ -253,7 +272,8 @@ class NodeAgent final : public model::LocalAgent {
   DefinitionStore::Content kept_;                                // between load() and restore()
   std::map<std::string, StoredState, std::less<>> kept_states_;  // from before the start
   std::map<std::string, std::chrono::system_clock::time_point, std::less<>> kept_until_;  // of TTL checks
-  bool restoring_ = false;  // what changes is on the disk already
+  bool restoring_ = false;                          // what changes is on the disk already
+  std::unique_ptr<RestartStateFile> restart_file_;  // null: nothing is kept
   health::Checker checker_;
   RemoteAliases aliases_;
   PoolMembers pools_;

@@ -37,9 +37,24 @@ void NodeAgent::on_check_added(const model::CheckSpec& spec, std::size_t max_out
                        "check " + spec.id + " has an interval of " + base::format_go_duration(spec.interval) +
                            "; it runs every " + base::format_go_duration(health::Checker::kMinInterval));
     }
-    checker_.add(spec, max_output);
+    // A status from before the restart is confirmed at once. Many checks are spread over a longer time.
+    constexpr Duration kPerCheck = std::chrono::milliseconds(2), kShortest = std::chrono::milliseconds(500);
+    const auto& resumed = before_restart_.check_statuses;
+    checker_.add(spec, max_output,
+                 resumed.contains(spec.id)
+                     ? std::max(kShortest, kPerCheck * static_cast<std::int64_t>(resumed.size()))
+                     : Duration::max());
   }
   if (proxies_ != nullptr) proxies_->on_check_added(spec);
+  if (const auto saved = before_restart_.check_statuses.find(spec.id);
+      saved != before_restart_.check_statuses.end()) {
+    if (saved->second.expires != 0) initial_until_[spec.id] = saved->second.expires;
+  } else if (store_ && !spec.status.empty()) {
+    const auto now = std::chrono::floor<std::chrono::seconds>(env_.clock().wall().time_since_epoch());
+    if (spec.ttl > Duration::zero())
+      initial_until_[spec.id] = (now + std::chrono::floor<std::chrono::seconds>(spec.ttl)).count();
+    note_restart_change();
+  }
   keep_check(spec);
 }
 
@@ -48,6 +63,8 @@ void NodeAgent::on_check_removed(const std::string& id) {
   aliases_.remove(id);
   kept_until_.erase(id);
   kept_states_.erase(id);
+  if (initial_until_.erase(id) > 0 || state_.checks().at(id).kind != model::CheckKind::kTtl)
+    note_restart_change();
   if (proxies_ != nullptr) proxies_->on_check_removed(id, state_.checks().at(id).service_id.str());
   if (!store_ || restoring_) return;
   store_->erase_check(id, state_.checks().find(id)->second.service_id);

@@ -1,5 +1,6 @@
 #include "lib/agent/local/local_proxies.h"
 
+#include <algorithm>
 #include <optional>
 #include <utility>
 #include <vector>
@@ -12,6 +13,16 @@
 
 namespace discovery::agent {
 
+namespace {
+
+void add_distinct(std::vector<std::string>& all, const std::vector<std::string>& more) {
+  all.insert(all.end(), more.begin(), more.end());
+  std::sort(all.begin(), all.end());
+  all.erase(std::unique(all.begin(), all.end()), all.end());
+}
+
+}  // namespace
+
 /// One subscription. It may come before its proxy is registered, and outlive it.
 class LocalProxies::Stream final : public Subscription {
  public:
@@ -21,8 +32,8 @@ class LocalProxies::Stream final : public Subscription {
   Stream(const Stream&) = delete;
   Stream& operator=(const Stream&) = delete;
 
-  void report(Status outcome) override { outcome_ = std::move(outcome); }
-  const Status& outcome() const { return outcome_; }
+  void report(proxycfg::Outcome outcome) override { outcome_ = std::move(outcome); }
+  const proxycfg::Outcome& outcome() const { return outcome_; }
   void wake() {
     if (!std::exchange(scheduled_, true)) owner_.env_.post(lifetime_.guard([this] { deliver(); }));
   }
@@ -35,7 +46,7 @@ class LocalProxies::Stream final : public Subscription {
   const std::multimap<std::string, Stream*>::iterator entry_;
   std::string announced_;
   proxycfg::SnapshotPtr delivered_;
-  Status outcome_;
+  proxycfg::Outcome outcome_;
   bool scheduled_ = false;
   base::Lifetime lifetime_;
 };
@@ -105,6 +116,7 @@ class LocalProxies::Proxy final : private proxycfg::Observer {
           });
       if (differs) result = merged;
       record(central_error_, reader.status());
+      denial_ = reader.denial().message();
       return merged_ = reader.complete();
     });
     return result;
@@ -112,9 +124,10 @@ class LocalProxies::Proxy final : private proxycfg::Observer {
 
   void refresh() {
     const model::ServicePtr merged = merge();
-    if (merged_) {
-      owner_.agent_.set_proxy(id_, merged->proxy);
-      proxycfg::Registration registration{with_exposed_checks(merged), token()};
+    if (merged_) owner_.agent_.set_proxy(id_, merged->proxy);
+    if (merged_ || !denial_.empty()) {
+      proxycfg::Registration registration{
+          .service = merged_ ? with_exposed_checks(merged) : merged, .token = token(), .denial = denial_};
       if (watch_) {
         watch_->update(std::move(registration));
       } else if (owner_.streams_.contains(id_)) {
@@ -182,6 +195,7 @@ class LocalProxies::Proxy final : private proxycfg::Observer {
   model::Origin origin_ = model::Origin::kApi;
   proxycfg::Computation central_;
   bool merged_ = false;
+  std::string denial_;
   std::vector<UniqueFunction<void()>> waiters_;
   std::unique_ptr<env::Timer> timeout_;
   std::optional<std::multimap<std::string, Proxy*>::iterator> exposing_;
@@ -237,12 +251,14 @@ model::ProxyStatus LocalProxies::status(const std::string& proxy_id) const {
   model::ProxyStatus status;
   for (auto [at, end] = streams_.equal_range(proxy_id); at != end; ++at) {
     ++status.streams;
-    if (!at->second->outcome().ok()) status.rejection = at->second->outcome().message();
+    add_distinct(status.problems, at->second->outcome().problems);
+    add_distinct(status.warnings, at->second->outcome().warnings);
   }
+  if (!status.problems.empty()) status.rejection = status.problems.front();
   const Proxy* const proxy = find(proxy_id);
   if (proxy == nullptr) return status;
   status.read_error = proxy->read_error().message();
-  status.configured = proxy->snapshot() != nullptr;
+  status.configured = proxy->snapshot() && proxy->snapshot()->config->denial.empty();
   if (!status.configured) return status;
   for (const auto& [service, identity] : proxy->snapshot()->config->identities) {
     if (status.certificate_expiry.empty() || identity.leaf->valid_before < status.certificate_expiry)

@@ -67,6 +67,7 @@ void NodeAgent::keep_state(const std::string& id, bool changed, Async<Unit>::Cal
 std::optional<LocalState::LastWord> NodeAgent::recall(const std::string& id) {
   auto kept = kept_states_.extract(id);
   if (kept.empty()) return std::nullopt;
+  before_restart_.check_statuses.erase(id);  // the report counts, also if it has expired
   StoredState& state = kept.mapped();
   if (state.expires <= env_.clock().wall() || !model::is_check_status(state.status)) return std::nullopt;
   return LocalState::LastWord{std::move(state.status), std::move(state.output)};
@@ -94,6 +95,15 @@ Status NodeAgent::load() {
   if (!content.ok()) return content.status();
   kept_ = *std::move(content);
   for (const auto& problem : kept_.problems) env_.log().write(Level::kError, "agent", problem);
+  before_restart_ = restart_file_->load();
+  // Files are applied first, and must not take the port of a service that is yet to be restored.
+  for (const StoredService& stored : kept_.services)
+    before_restart_.stored_ports[stored.service.id.str()] = stored.service.port;
+  std::erase_if(before_restart_.check_statuses,
+                [now = env_.clock().wall().time_since_epoch()](const auto& saved) {
+                  return saved.second.expires != 0 &&
+                         saved.second.expires <= std::chrono::ceil<std::chrono::seconds>(now).count();
+                });
   for (auto& state : kept_.states) {
     std::string id = state.check_id;
     kept_states_.insert_or_assign(std::move(id), std::move(state));
@@ -108,6 +118,8 @@ void NodeAgent::restore() {
   for (const auto& stored : kept.services) restore_service(stored);
   for (const auto& stored : kept.checks) restore_check(stored);
   restoring_ = false;
+  before_restart_ = {};
+  note_restart_change();
   drop_orphans();
   // What is left is of checks that have gone; another one with the same id must not begin with it.
   for (const auto& [id, state] : std::exchange(kept_states_, {})) {
@@ -117,6 +129,32 @@ void NodeAgent::restore() {
     if (!in_use) store_->erase_state(id);
   }
   store_->commit(nullptr);
+}
+
+RestartState NodeAgent::restart_state() const {
+  RestartState state;
+  for (const auto& [id, check] : state_.checks()) {
+    const auto initial = initial_until_.find(id);
+    if (!check.record || check.kind == CheckKind::kMaintenance ||
+        (check.kind == CheckKind::kTtl && initial == initial_until_.end()))
+      continue;
+    state.check_statuses[id] = {check.record->status.str(), static_cast<std::int64_t>(check.kind),
+                                check.kind == CheckKind::kTtl ? initial->second : 0};
+  }
+  for (const auto& [id, unit] : state_.units()) {
+    if (unit.service && unit.sidecar) state.sidecar_ports.emplace(id, unit.service->port);
+  }
+  return state;
+}
+
+bool NodeAgent::holds_tokens() const {
+  const auto has_token = [](const auto& one) { return !one.second.token.empty(); };
+  return std::any_of(state_.units().begin(), state_.units().end(), has_token) ||
+         std::any_of(state_.checks().begin(), state_.checks().end(), has_token);
+}
+
+void NodeAgent::note_restart_change() {
+  if (restart_file_) restart_file_->note_change();
 }
 
 void NodeAgent::drop_orphans() {
@@ -191,7 +229,7 @@ void NodeAgent::take_up(StoredCheck stored) {
   spec.notes = stored.record.notes.str();
   spec.service_id = service;
   spec.token = std::move(stored.token);
-  spec.status.clear();  // nobody knows how it is now
+  spec.status.clear();  // the initial status does not apply again
   if (const Status refused = refusal(spec); !refused.ok()) return warn(refused);
   // Checks that came in a service's definition are shown without their interval.
   const auto shape = stored.record.interval.empty() ? LocalState::Shape::kEmbedded : LocalState::Shape::kOwn;

@@ -202,14 +202,30 @@ Result<std::optional<ServiceSpec>> LocalState::sidecar_of(const ServiceSpec& par
   ServiceInstance& service = sidecar.service;
   if (service.port < 1) {
     std::optional<int> former;
-    std::set<std::int64_t> used;
-    for (const auto& [id, unit] : units_) {
-      if (!unit.service) continue;
-      if (service.id == id) former = static_cast<int>(unit.service->port);
-      used.insert(unit.service->port);
+    std::set<std::int64_t> used{parent.service.port};
+    const auto note = [&](const std::string& id, std::int64_t port) {
+      if (service.id == id) {
+        former = static_cast<int>(port);
+      } else {
+        used.insert(port);
+      }
+    };
+    std::set<std::int64_t> reserved;  // for sidecars of files, which may no longer be defined
+    if (options_.before_restart != nullptr) {
+      for (const auto& [id, port] : options_.before_restart->sidecar_ports)
+        service.id == id ? note(id, port) : void(reserved.insert(port));
+      for (const auto& [id, port] : options_.before_restart->stored_ports) note(id, port);
     }
-    const auto port = choose_sidecar_port(options_.sidecar_ports, former,
-                                          [&](int candidate) { return used.contains(candidate); });
+    for (const auto& [id, unit] : units_) {
+      if (unit.service) note(id, unit.service->port);
+    }
+    if (former && used.contains(*former)) former.reset();
+    const auto is_taken = [&](int candidate) {
+      return used.contains(candidate) || reserved.contains(candidate);
+    };
+    auto port = choose_sidecar_port(options_.sidecar_ports, former, is_taken);
+    reserved.clear();
+    if (!port.ok()) port = choose_sidecar_port(options_.sidecar_ports, former, is_taken);
     if (!port.ok()) return Status(Code::kFailedPrecondition, std::string(port.status().message()));
     service.port = *port;
   }
@@ -398,12 +414,16 @@ void LocalState::add_check(SyncUnit& unit, const CheckSpec& spec, Shape shape, D
     check.max_output = std::min(check.max_output, static_cast<std::size_t>(spec.output_max_size));
   }
   check.last_report.clear();
-  if (check.ttl > Duration::zero() && !known) {
-    if (const auto last = options_.recall(id)) {
-      record.status = last->status;
-      record.output = last->output;
-      check.last_report = last->output;
-    }
+  if (const auto report = check.ttl > Duration::zero() && !known ? options_.recall(id) : std::nullopt) {
+    record.status = report->status;
+    record.output = report->output;
+    check.last_report = report->output;
+  } else if (!known && shape != Shape::kMaintenance && options_.before_restart != nullptr) {
+    const auto& statuses = options_.before_restart->check_statuses;
+    if (const auto last = statuses.find(id); last != statuses.end() &&
+                                             last->second.kind == static_cast<std::int64_t>(check.kind) &&
+                                             model::is_check_status(last->second.status))
+      record.status = last->second.status;
   }
   if (!known) {
     check.history = {};
@@ -456,6 +476,7 @@ SyncUnit* LocalState::set_state(OwnCheck& check, std::string_view status, std::s
   if (check.record->status == status && check.record->output == output) return nullptr;
   const bool output_only = check.record->status == status;
   if (!output_only) {
+    if (check.kind != model::CheckKind::kTtl) options_.status_changed();
     check.history.add({.at = now,
                        .latency = evidence.latency,
                        .code = evidence.code,

@@ -25,6 +25,7 @@
 #include "lib/agent/health/passive_checks.h"
 #include "lib/agent/health/probe.h"
 #include "lib/agent/local/config.h"
+#include "lib/agent/local/restart_state.h"
 #include "lib/agent/local/sidecar.h"
 #include "lib/foundation/base/text.h"
 #include "lib/model/agent/check_spec.h"
@@ -130,6 +131,10 @@ class LocalState {
     UniqueFunction<void(const std::string&)> check_removed = [](const std::string&) {};
     /// Told the id of each own service that is gone.
     UniqueFunction<void(const std::string&)> service_removed = [](const std::string&) {};
+    /// The status of a check that is not a TTL check has changed.
+    UniqueFunction<void()> status_changed = [] {};
+    /// What the agent knew before it was started. It outlives the state, and is empty after the start.
+    const RestartState* before_restart = nullptr;
     /// What a TTL check said before this program was started.
     UniqueFunction<std::optional<LastWord>(const std::string&)> recall = [](const std::string&) {
       return std::optional<LastWord>();
@@ -205,6 +210,7 @@ class LocalState {
   Result<model::AgentService> service(std::string_view id);
   /// Units in order of their ids, and checks in order of theirs.
   std::map<std::string, SyncUnit, std::less<>>& units() noexcept { return units_; }
+  const std::map<std::string, SyncUnit, std::less<>>& units() const noexcept { return units_; }
   const std::map<std::string, OwnCheck, std::less<>>& checks() const noexcept { return checks_; }
 
   /// When take_due() has something to do next.

@@ -14,11 +14,16 @@ class RemoteAliases::Follower {
  public:
   Follower(RemoteAliases& owner, const model::CheckSpec& spec)
       : owner_(owner), id_(spec.id), node_(spec.alias_node), service_(spec.alias_service) {
-    model::Read read;
-    read.call.token = spec.token;
-    checks_.watch = owner_.backend_.watch(model::ListNodeChecks{node_}, read, checks_);
-    if (service_.empty()) return;
-    services_.watch = owner_.backend_.watch(model::GetNodeServices{node_}, read, services_);
+    // The check's output shows what was read, so only the operator's own files may use the agent token.
+    const auto watch = [&](model::Query query, model::Sink& sink) {
+      if (spec.token.empty() && spec.origin == model::Origin::kConfig)
+        return OwnRequests(owner_.backend_, owner_.tokens_).watch(std::move(query), sink);
+      model::Read read;
+      read.call.token = registration_token(spec.token, owner_.tokens_);
+      return owner_.backend_.watch(std::move(query), std::move(read), sink);
+    };
+    checks_.watch = watch(model::ListNodeChecks{node_}, checks_);
+    if (!service_.empty()) services_.watch = watch(model::GetNodeServices{node_}, services_);
   }
 
  private:
@@ -69,8 +74,8 @@ class RemoteAliases::Follower {
   Watched services_{*this};
 };
 
-RemoteAliases::RemoteAliases(model::Backend& backend, Reported reported)
-    : backend_(backend), reported_(std::move(reported)) {}
+RemoteAliases::RemoteAliases(model::Backend& backend, const AclTokensConfig* tokens, Reported reported)
+    : backend_(backend), tokens_(tokens), reported_(std::move(reported)) {}
 
 RemoteAliases::~RemoteAliases() = default;
 

@@ -9,6 +9,7 @@
 #include <discovery/async.h>
 
 #include "lib/agent/health/probe.h"
+#include "lib/agent/local/own_requests.h"
 #include "lib/model/agent/check_spec.h"
 #include "lib/model/backend.h"
 
@@ -22,8 +23,8 @@ class RemoteAliases {
  public:
   using Reported = UniqueFunction<void(const std::string& check_id, health::ProbeResult)>;
 
-  /// `backend` must outlive it.
-  RemoteAliases(model::Backend& backend, Reported reported);
+  /// `backend` and `tokens`, which may be null, must outlive it.
+  RemoteAliases(model::Backend& backend, const AclTokensConfig* tokens, Reported reported);
   ~RemoteAliases();
   RemoteAliases(const RemoteAliases&) = delete;
   RemoteAliases& operator=(const RemoteAliases&) = delete;
@@ -37,6 +38,7 @@ class RemoteAliases {
   class Follower;
 
   model::Backend& backend_;
+  const AclTokensConfig* const tokens_;
   Reported reported_;
   std::map<std::string, std::unique_ptr<Follower>, std::less<>> followers_;
 };

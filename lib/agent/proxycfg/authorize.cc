@@ -16,17 +16,10 @@ std::optional<model::SpiffeId> parse_service_id(std::string_view uri) {
   return is_service ? id : std::nullopt;
 }
 
-bool requires_jwt(const model::Intention& intention) {
-  if (intention.jwt.empty()) return false;
-  const Result<hcl::Value> jwt = hcl::parse_json(intention.jwt.json);
-  if (!jwt.ok()) return true;
-  const hcl::Value* const providers = jwt->find("Providers");
-  return providers != nullptr && providers->as_list() != nullptr && !providers->as_list()->empty();
-}
-
 }  // namespace
 
 Decision authorize(const ProxyConfig& config, std::string_view peer_uri) {
+  if (!config.denial.empty()) return {false, "the intentions cannot be read: " + config.denial};
   const std::optional<model::SpiffeId> peer = parse_service_id(peer_uri);
   if (const auto other = peer ? std::nullopt : model::parse_spiffe_id(peer_uri);
       other && other->kind == model::SpiffeId::Kind::kMeshGateway)
@@ -43,13 +36,14 @@ Decision authorize(const ProxyConfig& config, std::string_view peer_uri) {
   const std::string name = "the intention " + match->source + " => " + match->destination;
   if (match->action == model::kDeny) return {false, name + " denies it"};
   if (match->action != model::kAllow) return {false, name + " has HTTP permissions, which need Envoy"};
-  if (requires_jwt(*match)) return {false, name + " requires a JWT, which needs Envoy"};
+  if (!model::allows_connections(*match)) return {false, name + " requires a JWT, which needs Envoy"};
   return {true, name + " allows it"};
 }
 
 bool same_service(std::string_view a, std::string_view b) {
   const std::optional<model::SpiffeId> first = parse_service_id(a), second = parse_service_id(b);
-  return first && second && first->name == second->name && first->datacenter == second->datacenter &&
+  return first && second && base::equal_ignoring_case(first->name, second->name) &&
+         first->datacenter == second->datacenter &&
          base::equal_ignoring_case(first->trust_domain, second->trust_domain);
 }
 

@@ -91,7 +91,7 @@ class Builder {
                 .service = registration.service,
                 .datacenter = settings.datacenter,
                 .node_address = settings.node_address,
-                .default_allow = settings.default_allow},
+                .default_allow = settings.default_allow.value_or(false)},
         name_(config_.name()) {}
 
   Snapshot build() && {
@@ -136,13 +136,22 @@ class Builder {
     if (!matches->empty()) identity.intentions = matches->front().second;
     if (!for_envoy()) return true;
     for (const std::string& provider : jwt_providers(identity.intentions))
-      add_entry(model::kJwtProvider, provider, Need::kRequired);
+      add_entry(model::kJwtProvider, provider, Need::kOptional);
     return true;
   }
 
   InstancesPtr read_instances(const InstanceKey& key) {
     if (key.source == KeySource::kNone) return nullptr;
-    if (!key.peer.empty()) return for_envoy() ? peers_.add_import(key) : nullptr;
+    if (!key.peer.empty())
+      return config_.consumer != Consumer::kGrpcClient ? peers_.add_import(key) : nullptr;
+    InstancesPtr list = read_local_instances(key);
+    const Reader::State state = reader_.last_state();
+    if (state == Reader::State::kStale || state == Reader::State::kUnknown) unreachable_.insert(key);
+    return state == Reader::State::kUnknown ? unknown_instances() : list;
+  }
+
+  /// Those of this cluster, in any of its datacenters.
+  InstancesPtr read_local_instances(const InstanceKey& key) {
     const std::string datacenter = key.datacenter == settings_.datacenter ? std::string() : key.datacenter;
     if (key.source == KeySource::kPreparedQuery) {
       const auto results = reader_.rows<model::QueryExecutions>(
@@ -176,7 +185,7 @@ class Builder {
   /// A peer's instances are its mesh gateways, so every mode but "local" means "remote".
   void add_peer_target(Upstream& upstream, const std::string& id, InstanceKey key, std::string_view mode) {
     upstream.targets[id] = add_instances(std::move(key));
-    if (for_envoy() && mode == "local")
+    if (config_.consumer != Consumer::kGrpcClient && mode == "local")
       upstream.gateways[id] = add_instances({KeySource::kMeshGateways, {}, settings_.datacenter});
   }
 
@@ -198,6 +207,46 @@ class Builder {
     }
   }
 
+  bool is_usable(const Upstream& upstream, const std::string& id) const {
+    const InstanceKey& key = upstream.targets.at(id);
+    const bool only_passing = upstream.chain->targets.at(id).only_passing;
+    const auto is_healthy = [&](const model::CheckServiceNode& instance) {
+      return std::none_of(instance.checks.begin(), instance.checks.end(), [&](const model::CheckPtr& check) {
+        return only_passing ? check->status != model::kPassing : model::is_failing(check->status);
+      });
+    };
+    const model::CheckServiceNodes& list = *instances_.at(key);
+    return !unreachable_.contains(key) && std::any_of(list.begin(), list.end(), is_healthy);
+  }
+
+  /// The last known instances of a datacenter that cannot be reached count only while there are no others.
+  void drop_lost_targets(Upstream& upstream) {
+    std::map<std::string, bool> replaceable;
+    for (const auto& [name, node] : upstream.chain->nodes) {
+      if (node.type != "resolver") continue;
+      std::vector<std::string> ids = node.failover;
+      ids.push_back(node.target);
+      const bool has_other =
+          std::any_of(ids.begin(), ids.end(), [&](const std::string& id) { return is_usable(upstream, id); });
+      for (const std::string& id : ids) replaceable.try_emplace(id, true).first->second &= has_other;
+    }
+    for (const auto& [id, has_other] : replaceable) {
+      InstanceKey& key = upstream.targets.at(id);
+      if (!has_other || !unreachable_.contains(key) || key.datacenter == settings_.datacenter) continue;
+      config_.warnings.insert("datacenter " + base::go_quote(key.datacenter) + " cannot be reached, so " +
+                              base::go_quote(upstream.chain->service) + " has failed over");
+      key = add_instances({KeySource::kNone});
+      upstream.gateways.erase(id);
+    }
+  }
+
+  void drop_malformed_chain(Upstream& upstream) {
+    if (upstream.is_well_formed()) return;
+    config_.warnings.insert("the discovery chain of " + base::go_quote(upstream.chain->service) +
+                            " is malformed");
+    upstream = Upstream{upstream.definition};
+  }
+
   void add_upstream(const model::Upstream& definition) {
     Upstream& upstream = config_.upstreams.emplace_back(Upstream{definition});
     const std::string& name = definition.destination_name;
@@ -215,6 +264,8 @@ class Builder {
     upstream.chain = reader_.first<model::DiscoveryChains>(chain_query(definition), Need::kOptional,
                                                            {"discovery chain of", name});
     if (upstream.chain) add_targets(upstream);
+    drop_malformed_chain(upstream);
+    if (upstream.chain && !unreachable_.empty()) drop_lost_targets(upstream);
   }
 
   void add_upstreams(const std::set<std::string>& services) {
@@ -240,7 +291,7 @@ class Builder {
   }
 
   model::Names allowed_upstreams(model::ListUpstreams::Among among) {
-    const auto names = reader_.rows<model::Names>(model::ListUpstreams{name_, among, settings_.default_allow},
+    const auto names = reader_.rows<model::Names>(model::ListUpstreams{name_, among, config_.default_allow},
                                                   Need::kOptional, {"allowed upstreams of", name_});
     return names ? *names : model::Names();
   }
@@ -310,7 +361,7 @@ class Builder {
   /// `owner` is a record with a `JWT` field.
   void add_providers(const model::Part& owner) {
     for (const model::Part& provider : owner.record("JWT").records("Providers"))
-      add_entry(model::kJwtProvider, provider.text("Name"), Need::kRequired);
+      add_entry(model::kJwtProvider, provider.text("Name"), Need::kOptional);
   }
 
   void add_api_gateway() {
@@ -360,9 +411,10 @@ class Builder {
     add_entry(model::kTerminatingGateway, name_, Need::kOptional);
     for (const model::GatewayServicePtr& row : gateway_services()) {
       if (!add_identity(row->service, Need::kOptional)) continue;
-      config_.linked_services[row->service].link = row;
       const model::ConfigEntryPtr defaults =
-          add_entry(model::kServiceDefaults, row->service, Need::kRequired);
+          add_entry(model::kServiceDefaults, row->service, Need::kOptional);
+      if (reader_.last_state() >= Reader::State::kUnknown) continue;  // its protocol is not known
+      config_.linked_services[row->service].link = row;
       if (!defaults || !defaults->root().has("Destination")) add_subsets(row->service, KeySource::kPlain);
     }
   }
@@ -380,7 +432,8 @@ class Builder {
           local ? InstanceKey{KeySource::kMesh, target.service, target.datacenter, target.filter}
                 : InstanceKey{KeySource::kNone});
     }
-    if (!model::is_http_like(upstream.chain->protocol)) return;
+    drop_malformed_chain(upstream);
+    if (!upstream.chain || !model::is_http_like(upstream.chain->protocol)) return;
     if (model::LeafPtr leaf = reader_.mesh_gateway_leaf(name_))
       config_.identities[name_].leaf = std::move(leaf);
   }
@@ -408,6 +461,7 @@ class Builder {
   ProxyConfig config_;
   const std::string name_;
   std::map<InstanceKey, InstancesPtr> instances_;
+  std::set<InstanceKey> unreachable_;  ///< lists that cannot be read now
   PeerBuilder peers_{reader_, config_, instances_};
 };
 

@@ -27,7 +27,7 @@ class CatalogProxy final : public Directory::Subscription, private Observer {
   CatalogProxy(const CatalogProxy&) = delete;
   CatalogProxy& operator=(const CatalogProxy&) = delete;
 
-  void report(Status /*outcome*/) override {}  // the stream logs it, and no agent shows it
+  void report(Outcome /*outcome*/) override {}  // the stream logs it, and no agent shows it
 
  private:
   void read_after(Duration delay, Index index);

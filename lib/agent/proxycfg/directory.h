@@ -2,10 +2,19 @@
 
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "lib/agent/proxycfg/snapshot.h"
 
 namespace discovery::proxycfg {
+
+/// How much of the latest snapshot is in effect at a proxy.
+struct Outcome {
+  std::vector<std::string> problems{};  ///< parts that are not in effect, with the cause
+  std::vector<std::string> warnings{};  ///< settings that have no effect
+
+  bool operator==(const Outcome&) const = default;
+};
 
 /// The proxies that are registered with an agent, by service ID. Threads: the loop's.
 class Directory {
@@ -22,8 +31,8 @@ class Directory {
   class Subscription {
    public:
     virtual ~Subscription() = default;
-    /// Records, for diagnosis, why the latest snapshot is not in effect. Ok: it is.
-    virtual void report(Status outcome) = 0;
+    /// Records it for diagnosis.
+    virtual void report(Outcome outcome) = 0;
   };
 
   virtual ~Directory() = default;

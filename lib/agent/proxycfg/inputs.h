@@ -10,11 +10,13 @@
 
 namespace discovery::proxycfg {
 
-/// The latest result of a watch. All is empty until the first one; a later error keeps the value.
+/// The latest result of a watch. All is empty until the first one; a later error keeps the value, unless it
+/// is a lasting denial.
 struct Input {
   std::shared_ptr<const model::SharedAnswer> answer{};
   model::LeafPtr leaf{};
   Status error{};
+  bool overdue = false;                    ///< `error` has lasted too long to be waited out
   std::vector<Result<PeerTrust>> peers{};  ///< the trust bundles in `answer`, validated once for all readers
 };
 

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -17,6 +18,7 @@ struct Registration {
   model::ServicePtr service{};
   std::string token{};  ///< used for all reads
   Consumer consumer = Consumer::kEnvoy;
+  std::string denial{};  ///< if not empty, why the token may not read the central configuration
 };
 
 /// Facts about the agent that snapshots depend on.
@@ -24,9 +26,8 @@ struct AgentSettings {
   std::string datacenter{};
   std::string node_name{};
   std::string node_address{};
-  bool default_allow = true;
-  std::vector<std::string> dns_domains{};  ///< without the final dot; for the names of ingress gateways
-  bool leaves_check_permission = false;    ///< whether the LeafSource itself checks service:write
+  std::optional<bool> default_allow = true;  ///< empty: not known yet, so there are no snapshots
+  std::vector<std::string> dns_domains{};    ///< without the final dot; for the names of ingress gateways
   bool central_config = true;  ///< whether service-defaults and proxy-defaults apply to registrations
 };
 
@@ -35,7 +36,7 @@ struct AgentSettings {
 class Observer {
  public:
   virtual ~Observer() = default;
-  /// The first complete snapshot, then one after each change.
+  /// The first complete snapshot, then one after each change. One for Envoy also comes for a denial.
   virtual void on_snapshot(const SnapshotPtr& snapshot) = 0;
   /// A read failed and is retried. The last snapshot stays valid. Ok: all reads succeed again.
   virtual void on_status(const Status& status) = 0;
@@ -61,11 +62,12 @@ class Manager {
 
   std::unique_ptr<ProxyWatch> watch(Registration registration, Observer& observer);
 
+  void set_default_allow(bool allow);
   const AgentSettings& settings() const { return settings_; }
   SharedWatches& shared_watches() { return *watches_; }
 
  private:
-  const AgentSettings settings_;
+  AgentSettings settings_;
   const std::unique_ptr<SharedWatches> watches_;
 };
 

@@ -5,9 +5,20 @@
 namespace discovery::proxycfg {
 namespace {
 
-bool is_transient(Code code) {
+bool is_transient(const Status& error) {
+  const Code code = error.code();
+  if (code == Code::kPermissionDenied || code == Code::kUnauthenticated) return !acl::is_denial(error);
   return code == Code::kUnavailable || code == Code::kDeadlineExceeded || code == Code::kResourceExhausted ||
          code == Code::kCancelled || code == Code::kUnknownOutcome;
+}
+
+Reader::State state_of(const Input& input) {
+  using State = Reader::State;
+  if (input.answer || input.leaf) return input.error.ok() ? State::kCurrent : State::kStale;
+  // A denial may yet turn out to be a server's start.
+  const bool refused =
+      acl::is_denial(input.error) ? input.overdue : input.error.code() == Code::kInvalidArgument;
+  return refused ? State::kRefused : State::kUnknown;
 }
 
 /// Servers that have peering disabled, or that predate its gRPC service.
@@ -44,15 +55,19 @@ const std::vector<Result<PeerTrust>>& Reader::peers(const model::ListTrustBundle
 }
 
 void Reader::note(const Input& input, Need need, Subject subject, bool other_datacenter) {
+  last_state_ = state_of(input);
   const bool failed = !input.error.ok();
   if (failed && need == Need::kBestEffort && lacks_peering(input.error)) return;
-  const bool tolerated = failed && need != Need::kRequired &&
-                         (need == Need::kBestEffort || other_datacenter || !is_transient(input.error.code()));
+  const bool tolerated =
+      failed && need != Need::kRequired &&
+      (other_datacenter || !is_transient(input.error) || (need == Need::kBestEffort && input.overdue));
   const bool missing = !input.answer && !input.leaf && !tolerated;
-  if (failed && (status_.ok() || (missing && complete_))) {
+  const bool denied = missing && input.overdue && acl::is_denial(input.error);
+  if (failed && (status_.ok() || (missing && complete_) || (denied && denial_.ok()))) {
     std::string message(subject.what);
     if (!subject.name.empty()) message += " " + base::go_quote(subject.name);
     status_ = {input.error.code(), message + ": " + input.error.message()};
+    if (denied) denial_ = status_;
   }
   if (missing) complete_ = false;
 }

@@ -19,7 +19,15 @@ class Reader {
   enum class Need : std::uint8_t {
     kRequired,    ///< the result is incomplete
     kOptional,    ///< the input counts as empty, unless the local servers are merely unreachable
-    kBestEffort,  ///< the input counts as empty; servers without peering are not even an error
+    kBestEffort,  ///< the same, but it is waited for only briefly; servers without peering are no error
+  };
+
+  /// How an input stands.
+  enum class State : std::uint8_t {
+    kCurrent,
+    kStale,    ///< its last value, since it cannot be read now
+    kUnknown,  ///< it could not be read yet
+    kRefused,  ///< it has no value because of the token or the query
   };
   /// Names an input in error messages.
   struct Subject {
@@ -55,13 +63,18 @@ class Reader {
   bool complete() const { return complete_; }
   /// The failure that keeps the result incomplete, or else any other.
   const Status& status() const { return status_; }
+  /// Why the token may not read a required input; ok if it may.
+  const Status& denial() const { return denial_; }
+  /// Of the input that was read last.
+  State last_state() const { return last_state_; }
 
  private:
   void note(const Input& input, Need need, Subject subject, bool other_datacenter);
 
   Inputs& inputs_;
   bool complete_ = true;
-  Status status_;
+  Status status_, denial_;
+  State last_state_ = State::kUnknown;
 };
 
 }  // namespace discovery::proxycfg

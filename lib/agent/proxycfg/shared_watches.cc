@@ -30,23 +30,17 @@ class SharedWatches::Source final : private model::Sink {
     handle_ = owner_.backend_.watch(std::move(query), std::move(read), *this);
   }
 
-  /// The agent caches certificates for all callers, so the permission is checked before each request.
-  void watch_leaf(const model::LeafQuery& query) {
-    if (!owner_.check_permission_) return request_leaf(query);
-    model::Read read;
-    read.call.token = query.call.token;
-    owner_.backend_.query(model::GetIdentity{}, std::move(read))
-        .then(lifetime_.guard([this, query](const Result<model::Answer>& answer) {
-          if (!answer.ok()) return retry_leaf(query, answer.status());
-          for (const acl::IdentityPtr& caller : std::get<model::Identities>(answer->value())) {
-            const Status allowed =
-                query.mesh_gateway
-                    ? caller->require(acl::Resource::kMesh, acl::Access::kWrite)
-                    : caller->require(acl::Resource::kService, acl::Access::kWrite, query.service);
-            if (!allowed.ok()) return retry_leaf(query, allowed);
-          }
-          request_leaf(query);
-        }));
+  void watch_leaf(model::LeafQuery query) {
+    query.min_index = input.leaf && input.error.ok() ? input.leaf->index.modify : 0;
+    query.call.stop = stop_.get_token();
+    owner_.leaves_.leaf(query).then(lifetime_.guard([this, query](const Result<model::LeafAnswer>& answer) {
+      if (!answer.ok()) return retry_leaf(query, answer.status());
+      const bool renewed = !input.leaf || input.leaf->certificate != answer->leaf->certificate;
+      if (renewed || !input.error.ok()) notify();
+      input = {.leaf = renewed ? answer->leaf : input.leaf};
+      grace_.reset();
+      timer_->start(renewed ? Duration() : kRetryInterval, [this, query] { watch_leaf(query); });
+    }));
   }
 
   const std::string& key;
@@ -63,19 +57,6 @@ class SharedWatches::Source final : private model::Sink {
         }));
   }
 
-  void request_leaf(model::LeafQuery query) {
-    query.min_index = input.leaf && input.error.ok() ? input.leaf->index.modify : 0;
-    query.call.stop = stop_.get_token();
-    owner_.leaves_.leaf(query).then(lifetime_.guard([this, query](const Result<model::LeafAnswer>& answer) {
-      if (!answer.ok()) return retry_leaf(query, answer.status());
-      const bool renewed = !input.leaf || input.leaf->certificate != answer->leaf->certificate;
-      if (renewed || !input.error.ok()) notify();
-      if (renewed) input.leaf = answer->leaf;
-      input.error = {};
-      timer_->start(renewed ? Duration() : kRetryInterval, [this, query] { watch_leaf(query); });
-    }));
-  }
-
   /// With jitter, because the CA limits the rate of signing.
   void retry_leaf(const model::LeafQuery& query, const Status& failure) {
     on_error(failure);
@@ -84,7 +65,10 @@ class SharedWatches::Source final : private model::Sink {
   }
 
   void on_answer(const model::Answer& answer) override {
+    if (!answer.meta.live && !input.error.ok() && (input.answer || acl::is_denial(input.error)))
+      return;  // the last answer again, as a remote agent's watch repeats it after an error
     timer_->cancel();
+    grace_.reset();
     if (input.answer != answer.shared || !input.error.ok()) notify();
     input = {.answer = answer.shared};
     if (const auto* bundles = std::get_if<model::TrustBundles>(&answer.value()))
@@ -94,7 +78,17 @@ class SharedWatches::Source final : private model::Sink {
   void on_error(const Status& status) override {
     timer_->cancel();
     if (input.error.ok() || input.error.message() != status.message()) notify();
+    const bool denied = acl::is_denial(status);
+    const bool goes_on = !input.error.ok() && acl::is_denial(input.error) == denied;
     input.error = status;
+    if (goes_on) return;
+    input.overdue = false;
+    grace_ = owner_.env_.make_timer();
+    grace_->start(denied ? kDenialGrace : kOutageGrace, [this, denied] {
+      if (denied) input = {.error = input.error};
+      input.overdue = true;
+      notify();
+    });
   }
 
   void notify() {
@@ -103,16 +97,22 @@ class SharedWatches::Source final : private model::Sink {
 
   SharedWatches& owner_;
   const std::unique_ptr<env::Timer> timer_;
+  std::unique_ptr<env::Timer> grace_;  ///< while there is an error
   std::unique_ptr<model::WatchHandle> handle_;
   std::stop_source stop_;
   base::Lifetime lifetime_;
 };
 
-SharedWatches::SharedWatches(env::Env& env, model::Backend& backend, model::LeafSource& leaves,
-                             bool check_permission)
-    : env_(env), backend_(backend), leaves_(leaves), check_permission_(check_permission) {}
+SharedWatches::SharedWatches(env::Env& env, model::Backend& backend, model::LeafSource& leaves)
+    : env_(env), backend_(backend), leaves_(leaves) {}
 
 SharedWatches::~SharedWatches() = default;
+
+void SharedWatches::invalidate_all() {
+  for (const auto& [key, source] : sources_) {
+    for (const auto& [id, reader] : source->readers) reader->invalidate();
+  }
+}
 
 Computation::Computation(SharedWatches& watches, std::function<void()> changed)
     : watches_(watches), changed_(std::move(changed)), id_(++watches.computations_) {}

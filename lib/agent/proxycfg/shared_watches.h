@@ -26,12 +26,19 @@ class SharedWatches {
   /// A watch without a first result reports a timeout after this, and keeps waiting.
   static constexpr Duration kFirstResultTimeout = std::chrono::seconds(5);
 
-  /// With `check_permission`, a leaf is only requested for a token with service:write.
-  SharedWatches(env::Env& env, model::Backend& backend, model::LeafSource& leaves, bool check_permission);
+  /// A denial ends a value after this. A server that is starting can deny a valid token for a moment.
+  static constexpr Duration kDenialGrace = std::chrono::seconds(2);
+  /// How long a snapshot waits for a best-effort input that fails.
+  static constexpr Duration kOutageGrace = std::chrono::seconds(15);
+
+  /// `leaves` checks the caller's permission.
+  SharedWatches(env::Env& env, model::Backend& backend, model::LeafSource& leaves);
   ~SharedWatches();
   SharedWatches(const SharedWatches&) = delete;
   SharedWatches& operator=(const SharedWatches&) = delete;
 
+  /// Runs all computations again.
+  void invalidate_all();
   std::size_t size() const { return sources_.size(); }
 
  private:
@@ -41,7 +48,6 @@ class SharedWatches {
   env::Env& env_;
   model::Backend& backend_;
   model::LeafSource& leaves_;
-  const bool check_permission_;
   std::map<std::string, std::unique_ptr<Source>> sources_;
   std::uint64_t computations_ = 0;
 };

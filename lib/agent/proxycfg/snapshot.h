@@ -47,6 +47,9 @@ struct InstanceKey {
 /// Instances of any health. Proxies with the same token share one list, so the pointer can be a cache key.
 using InstancesPtr = std::shared_ptr<const model::CheckServiceNodes>;
 
+/// The empty list that stands for one that could not be read yet. A proxy keeps what it has instead.
+const InstancesPtr& unknown_instances();
+
 /// A service that the proxy connects to.
 struct Upstream {
   /// With central configuration merged. Only upstreams that a sidecar names have a local address.
@@ -58,6 +61,8 @@ struct Upstream {
   std::map<std::string, InstanceKey> targets{};
   /// By target ID, the mesh gateways to dial instead of the instances, if any.
   std::map<std::string, InstanceKey> gateways{};
+  /// Whether all references in the chain, which may come from another server, can be followed.
+  bool is_well_formed() const;
   bool operator==(const Upstream&) const = default;
 };
 
@@ -67,6 +72,7 @@ struct PeerTrust {
   std::string trust_domain{};
   std::string partition{};           ///< in its SPIFFE IDs; empty: the default one
   std::vector<std::string> roots{};  ///< PEM; not empty
+  std::string pem() const;           ///< all of them
   bool operator==(const PeerTrust&) const = default;
 };
 
@@ -112,7 +118,10 @@ struct ProxyConfig {
   std::string node_address{};  ///< the agent's advertised address
   bool default_allow = true;   ///< the decision where no intention matches
   bool permissive_mtls = false;
-  model::AuthorityPtr authority{};  ///< never null
+  /// If not empty, why the token may no longer read the configuration. The proxy then carries no traffic, and
+  /// for Envoy the members below are empty.
+  std::string denial{};
+  model::AuthorityPtr authority{};  ///< null only with a denial
   /// By service name: the sidecar's destination, an ingress or API gateway itself, or each service behind a
   /// terminating gateway. With TLS, an ingress gateway's leaf also has its DNS names. A mesh gateway has one
   /// while it exports an HTTP service.

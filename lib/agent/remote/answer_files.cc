@@ -1,5 +1,6 @@
 #include "lib/agent/remote/answer_files.h"
 
+#include <algorithm>
 #include <string_view>
 #include <utility>
 #include <vector>
@@ -23,6 +24,7 @@ struct Header {
   Index index = 0;
   std::int64_t status = 200;
   bool filtered = false;
+  std::int64_t expires_ms = 0;
 };
 
 template <class Archive, codec::Described<Header> R>
@@ -32,6 +34,7 @@ void describe(Archive& archive, R& header) {
   archive.field("Index", header.index);
   archive.field("Status", header.status);
   archive.field("Filtered", header.filtered, {.omit_empty = true});
+  archive.field("ExpiresMs", header.expires_ms, {.omit_empty = true});
 }
 
 std::string name_of(std::string_view question) {
@@ -47,7 +50,8 @@ Status damaged(std::string_view why) {
 std::string encode_kept(std::string_view question, const KeptAnswer& answer) {
   const auto at = std::chrono::duration_cast<std::chrono::milliseconds>(answer.at.time_since_epoch());
   std::string rest = codec::to_json(
-      Header{std::string(question), at.count(), answer.index, answer.status, answer.filtered_by_acls});
+      Header{std::string(question), at.count(), answer.index, answer.status, answer.filtered_by_acls,
+             std::chrono::floor<std::chrono::milliseconds>(answer.expires).count()});
   rest += '\n';
   rest += *answer.body;
   return std::string(kMagic) + base::sha256_hex(rest) + '\n' + rest;
@@ -73,6 +77,8 @@ Result<KeptAnswer> decode_kept(std::string_view question, std::string_view text)
           std::chrono::milliseconds(header.at_ms)));
   answer.index = header.index;
   answer.filtered_by_acls = header.filtered;
+  constexpr std::int64_t kLatestMs = INT64_MAX / 1'000'000;
+  answer.expires = std::chrono::milliseconds(std::clamp<std::int64_t>(header.expires_ms, 0, kLatestMs));
   answer.status = static_cast<int>(header.status);
   answer.body = std::make_shared<const std::string>(text.substr(line + 1));
   return answer;
@@ -121,6 +127,8 @@ AnswerFiles::~AnswerFiles() {
   workers_.reset();  // what was being written may not have been
   dirty_.merge(being_written_);
   Job job{env_.files()};
+  for (const std::string& name : doomed_) job.removals.push_back(path_of(name));
+  for (const std::string& name : being_removed_) job.removals.push_back(path_of(name));
   for (const auto& [question, answer] : dirty_) {
     if (job.contents.size() == kLastWrites) break;
     job.contents.emplace_back(path_of(name_of(question)), encode_kept(question, answer));
@@ -153,15 +161,34 @@ void AnswerFiles::remember(const std::string& name) {
 
 void AnswerFiles::keep(const std::string& question, KeptAnswer answer) {
   if (!usable_) return;
-  const std::string name = name_of(question);
-  if (answer.body->size() > limits_.max_cached_bytes) {
-    dirty_.erase(question);
-    if (names_.erase(name) > 0) doomed_.insert(name);
-    used_.erase(name);
-  } else {
-    remember(name);
-    dirty_.insert_or_assign(question, std::move(answer));
-  }
+  if (answer.body->size() > limits_.max_cached_bytes) return remove(question);
+  remember(name_of(question));
+  dirty_.insert_or_assign(question, std::move(answer));
+  arm();
+}
+
+void AnswerFiles::remove(const std::string& question) {
+  dirty_.erase(question);
+  being_written_.erase(question);
+  doom(name_of(question));
+}
+
+void AnswerFiles::note_token(const std::string& token) {
+  many_tokens_ = tokens_.size() >= limits_.max_cached_answers;
+  if (!many_tokens_) tokens_.insert(token);
+}
+
+void AnswerFiles::clear() {
+  tokens_.clear();
+  many_tokens_ = false;
+  dirty_.clear();
+  being_written_.clear();
+  while (!names_.empty()) doom(std::string(*names_.begin()));
+}
+
+void AnswerFiles::doom(const std::string& name) {
+  if (names_.erase(name) > 0) doomed_.insert(name);
+  used_.erase(name);
   arm();
 }
 
@@ -174,11 +201,13 @@ void AnswerFiles::arm() {
 void AnswerFiles::write() {
   being_written_ = std::exchange(dirty_, {});
   auto job = std::make_shared<Job>(Job{env_.files()});
-  for (const std::string& name : std::exchange(doomed_, {})) job->removals.push_back(path_of(name));
+  being_removed_ = std::exchange(doomed_, {});
+  for (const std::string& name : being_removed_) job->removals.push_back(path_of(name));
   auto answers = std::make_shared<const std::map<std::string, KeptAnswer>>(being_written_);
   const auto done = [this, job] {
     writing_ = false;
     being_written_.clear();
+    being_removed_.clear();
     if (!job->failure.ok() && !std::exchange(complained_, true)) {
       log(Level::kWarn, "an answer cannot be kept: " + std::string(job->failure.message()));
     }
@@ -193,6 +222,7 @@ void AnswerFiles::write() {
   };
   if (workers_->run(work, done).ok()) return;
   dirty_.merge(being_written_);  // later then; what has come since is newer
+  doomed_.merge(being_removed_);
   being_written_.clear();
   writing_ = false;
   arm();
@@ -206,7 +236,12 @@ void AnswerFiles::load(const std::string& question, Loaded done) {
   auto loading = std::make_shared<Loading>(
       Loading{Status(Code::kNotFound, "nothing was kept of this question"), std::move(done)});
   const std::string name = name_of(question);
-  const auto later = [this, loading] {
+  const auto later = [this, loading, question] {
+    const bool expired = loading->answer.ok() && loading->answer->expires.count() != 0 &&
+                         loading->answer->expires <= env_.clock().wall().time_since_epoch();
+    if (expired) remove(question);
+    if (loading->answer.ok() && !names_.contains(name_of(question)))
+      loading->answer = Status(Code::kNotFound, "the kept answer may no longer be read");
     const Status status = loading->answer.status();
     if (status.code() == Code::kDataLoss) log(Level::kWarn, std::string(status.message()));
     loading->done(std::move(loading->answer));

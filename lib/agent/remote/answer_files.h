@@ -25,6 +25,7 @@ struct KeptAnswer {
   int status = 200;
   std::shared_ptr<const std::string> body{};
   bool filtered_by_acls = false;
+  std::chrono::nanoseconds expires{};  ///< of the token that it was read with; 0: never, or not known
 };
 
 /// \name The text of a file
@@ -56,6 +57,15 @@ class AnswerFiles {
 
   /// Keeps the answer instead of the one before. One that is too long is not kept, and none then.
   void keep(const std::string& question, KeptAnswer answer);
+  /// Deletes an answer that its caller may no longer read.
+  void remove(const std::string& question);
+  /// Deletes all answers.
+  void clear();
+  /// \name The tokens that answers were kept for since the start. Files do not say whose they are.
+  /// @{
+  void note_token(const std::string& token);
+  bool has_token(const std::string& token) const { return many_tokens_ || tokens_.contains(token); }
+  /// @}
   /// Calls `done`, never inside this call, with what was kept. kNotFound, kDataLoss. Not called any more once
   /// this is gone.
   void load(const std::string& question, Loaded done);
@@ -65,6 +75,7 @@ class AnswerFiles {
 
   std::string path_of(const std::string& name) const { return directory_ + "/" + name; }
   void remember(const std::string& name);
+  void doom(const std::string& name);
   void arm();
   void write();
   void log(Level level, const std::string& text) { env_.log().write(level, "remote", text); }
@@ -76,9 +87,12 @@ class AnswerFiles {
   std::set<std::string> names_;                // of the files that are there
   std::map<std::string, std::uint64_t> used_;  // those of this process, by when they were used last
   std::uint64_t uses_ = 0;
+  std::set<std::string> tokens_;
+  bool many_tokens_ = false;                 // more than `tokens_` holds
   std::map<std::string, KeptAnswer> dirty_;  // by question
   std::map<std::string, KeptAnswer> being_written_;
   std::set<std::string> doomed_;  // names of files to be removed
+  std::set<std::string> being_removed_;
   bool writing_ = false;
   bool complained_ = false;
   std::unique_ptr<env::Timer> timer_;

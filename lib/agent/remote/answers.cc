@@ -141,6 +141,7 @@ class Decoder {
   Decoded operator()(const model::GetAuthority&) const { return as_value(decode_roots(body_)); }
   Decoded operator()(const model::MatchIntentions&) const { return as_value(decode_intention_match(body_)); }
   Decoded operator()(const model::CompileChain&) const { return as_value(decode_chain(body_)); }
+  Decoded operator()(const model::ListTrustBundles&) const { return as_value(decode_trust_bundles(body_)); }
   Decoded operator()(const model::GetConfigEntry& query) const {
     return missing_ ? Decoded(model::Value(model::ConfigEntries()))
                     : as_value(decode_config_entry(query.kind, body_));

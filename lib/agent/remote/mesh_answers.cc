@@ -11,6 +11,7 @@
 #include "lib/model/mesh/authority.h"
 #include "lib/model/mesh/discovery_chain.h"
 #include "lib/model/mesh/intention.h"
+#include "lib/model/mesh/peering.h"
 #include "lib/model/mesh/spiffe.h"
 
 namespace discovery::remote {
@@ -184,6 +185,15 @@ Result<model::Authorities> decode_roots(std::string_view body) {
   authority->config.cluster_id = form.trust_domain.substr(0, form.trust_domain.rfind('.'));
   authority->roots = std::move(form.roots);
   return model::Authorities{std::move(authority)};
+}
+
+Result<model::TrustBundles> decode_trust_bundles(std::string_view body) {
+  std::vector<model::TrustBundleForm> forms;
+  if (Status status = read(body, forms); !status.ok()) return status;
+  model::TrustBundles bundles;
+  for (model::TrustBundleForm& form : forms)
+    bundles.push_back(std::make_shared<const model::TrustBundle>(std::move(form.bundle)));
+  return bundles;
 }
 
 Result<model::IntentionLists> decode_intention_match(std::string_view body) {

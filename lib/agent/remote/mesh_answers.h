@@ -14,6 +14,7 @@
 namespace discovery::remote {
 
 Result<model::Authorities> decode_roots(std::string_view body);
+Result<model::TrustBundles> decode_trust_bundles(std::string_view body);
 /// The match for exactly one name.
 Result<model::IntentionLists> decode_intention_match(std::string_view body);
 /// Every node and target that the chain refers to exists.

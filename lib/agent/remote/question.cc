@@ -31,6 +31,14 @@ std::size_t digest_of(const std::string& body, const model::Value& value) {
 
 }  // namespace
 
+void Question::World::forget_if_denied(const Status& failure, const std::string& name,
+                                       const std::string& token) const {
+  if (files == nullptr || !acl::is_denial(failure)) return;
+  const bool has_others = token.empty() || token == link.options().token || files->has_token(token);
+  if (failure.code() == Code::kUnauthenticated && has_others) return files->clear();
+  files->remove(name);
+}
+
 Question::Question(World world, std::string name, model::Query query, model::Read read)
     : world_(world),
       name_(std::move(name)),
@@ -141,12 +149,17 @@ void Question::on_decoded(const AnswerHead& head, KeptAnswer raw,
   losses_ = 0;
   const bool recovers = !std::exchange(trouble_, {}).ok();
   const std::uint64_t epoch_before = epoch_;
+  const std::size_t digest_before = digest_;
   const Meta meta = place(head, digest_of(*raw.body, (*decoded)->value()));
   const bool fell = epoch_ != epoch_before;
-  const bool moved = !latest_ || fell || meta.index > latest_->meta.index;
+  // With the same index, the rows differ if the caller's permissions have changed.
+  const bool moved = !latest_ || fell || meta.index > latest_->meta.index || digest_ != digest_before;
   const bool was_live = latest_ && latest_->meta.live;
   heard_at_ = raw.at;
-  if (world_.files != nullptr) world_.files->keep(name_, std::move(raw));
+  if (world_.files != nullptr) {
+    world_.files->note_token(read_.call.token);
+    world_.files->keep(name_, std::move(raw));
+  }
   if (moved && latest_) latest_->shared->supersede();
   // Asked first: who is shown the answer may take its time.
   if (head.has_index) {
@@ -174,7 +187,9 @@ void Question::go_on(bool fell, bool progress) {
 void Question::fail(const Status& why) {
   wait_index_ = 0;
   pause(world_.link.retry_delay(failures_++));
+  world_.forget_if_denied(why, name_, read_.call.token);
   trouble(why);
+  if (acl::is_denial(why)) latest_.reset();
 }
 
 void Question::on_up() {

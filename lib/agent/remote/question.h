@@ -44,6 +44,9 @@ class Question final : private Link::Observer {
     Link& link;
     Decoding& decoding;
     AnswerFiles* files;  ///< null: nothing is kept
+
+    /// Deletes the saved answers that `failure`, of a request with `token`, no longer permits.
+    void forget_if_denied(const Status& failure, const std::string& name, const std::string& token) const;
   };
 
   /// `name` is what its answer is kept under. `read` says how it is asked, but for the index.

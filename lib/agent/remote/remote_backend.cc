@@ -340,6 +340,10 @@ class RemoteBackend::Impl : public std::enable_shared_from_this<Impl> {
   void fall_back(const AskingPtr& asking, const Status& failure) {
     const Code code = failure.code();
     const bool in_vain = failure.ok() || code == Code::kUnavailable || code == Code::kDeadlineExceeded;
+    if (link_ && decoding_ && acl::is_denial(failure)) {
+      Question::World{*link_, *decoding_, files_.get()}.forget_if_denied(
+          failure, name_of(*asking->query, asking->read), asking->read.call.token);
+    }
     if (!in_vain || !asking->read.accept_last_known) return asking->answer(failure);
     if (const auto found = questions_.find(key_of(*asking->query, asking->read)); found != questions_.end()) {
       if (auto latest = found->second->latest()) {

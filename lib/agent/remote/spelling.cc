@@ -140,6 +140,11 @@ class QuestionSpeller {
                       .add("name", query.names.front()));
   }
   Spelled operator()(const model::CompileChain& query) const;
+  Spelled operator()(const model::ListTrustBundles& query) const {
+    if (query.peer.empty())
+      return invalid_argument("over HTTP, trust bundles are read by the name of the peer");
+    return finish(Target(path("/v1/connect/trust-bundle/", query.peer)));
+  }
   Spelled operator()(const model::ListKeyVersions& query) const {
     return key(
         query.key,
@@ -453,7 +458,8 @@ Result<http1::ClientRequest> spell(const model::Query& query, const model::Read&
                                    std::string_view datacenter) {
   // The other endpoints ignore the parameter and would answer with local records.
   const auto needs_peer = []<class Query>(const Query& asked) {
-    if constexpr (requires { asked.peer; } && !std::is_same_v<Query, model::ListServiceHealth>)
+    if constexpr (requires { asked.peer; } && !std::is_same_v<Query, model::ListServiceHealth> &&
+                  !std::is_same_v<Query, model::ListTrustBundles>)
       return !asked.peer.empty();
     return false;
   };

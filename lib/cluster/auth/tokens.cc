@@ -4,6 +4,8 @@
 #include <mutex>
 #include <set>
 
+#include "lib/foundation/base/digest.h"
+#include "lib/foundation/base/go_time.h"
 #include "lib/model/acl/acl.h"
 
 namespace discovery::auth {
@@ -29,7 +31,7 @@ class Identities::Lesson final : public acl::Witness {
   std::set<acl::Use> uses_;
 };
 
-acl::IdentityPtr Identities::make(std::string accessor, const acl::Rules& rules, bool default_allow) {
+acl::Identity Identities::make(std::string accessor, const acl::Rules& rules, bool default_allow) {
   using Default = acl::Authorizer::Default;
   auto authorizer =
       std::make_shared<const acl::Authorizer>(rules, default_allow ? Default::kAllow : Default::kDeny);
@@ -43,16 +45,17 @@ acl::IdentityPtr Identities::make(std::string accessor, const acl::Rules& rules,
   } else {
     shared = {++last_number_, authorizer};
   }
-  return std::make_shared<const acl::Identity>(
-      acl::Identity{std::move(accessor), std::move(authorizer), shared.number});
+  return {std::move(accessor), std::move(authorizer), shared.number};
 }
 
 acl::IdentityPtr Identities::witnessed(const acl::Identity& who) {
   if (witnessed_.size() >= kMostUses) witnessed_.clear();
   acl::IdentityPtr& own = witnessed_[{who.accessor, who.visibility}];
-  if (!own)
-    own = std::make_shared<const acl::Identity>(
-        acl::Identity{who.accessor, who.rights, ++last_number_, lesson_});
+  if (!own || own->revoked != who.revoked) {
+    own = std::make_shared<const acl::Identity>(acl::Identity{who.accessor, who.rights,
+                                                              own ? own->visibility : ++last_number_, lesson_,
+                                                              who.revoked, who.expires, who.version});
+  }
   return own;
 }
 
@@ -75,44 +78,73 @@ void Identities::end_lesson(const Status& why) {
   std::exchange(learnt_, nullptr)(why.ok() ? std::move(uses) : why);
 }
 
+Tokens::Lease::Lease(env::Env& env, Duration life) : timer_(env.make_timer()) {
+  timer_->start(life, [this] { source_.request_stop(); });
+}
+
+acl::IdentityPtr Tokens::Lease::bind(acl::Identity identity) const {
+  identity.revoked = source_.get_token();
+  return std::make_shared<const acl::Identity>(std::move(identity));
+}
+
+void Tokens::set_defaults(bool enabled, bool default_allow) {
+  options_.enabled = enabled;
+  options_.default_allow = default_allow;
+  known_.clear();
+  uncached_.reset();
+}
+
+bool Tokens::is_recovery_token(const std::string& secret) const {
+  return !options_.agent_recovery.empty() && base::equal_secrets(secret, options_.agent_recovery);
+}
+
 Async<acl::IdentityPtr> Tokens::identify(const std::string& secret) {
   if (!options_.enabled) return acl::IdentityPtr();
-  if (!secret.empty() && secret == options_.agent_recovery)
-    return identities_.make("agent-recovery:" + options_.node, model::recovery_rules(options_.node), false);
+  if (is_recovery_token(secret))
+    return uncached(
+        identities_.make("agent-recovery:" + options_.node, model::recovery_rules(options_.node), false));
   Known* const known = find(secret);
-  if (known != nullptr && env_.clock().monotonic() < known->until) return identities_.asking(known->identity);
-  auto asking = Async<acl::IdentityPtr>::pending([this, secret](Async<acl::IdentityPtr>::Callback done) {
-    const model::GetAclRecord query{.kind = model::AclKind::kToken,
-                                    .secret = secret.empty() ? std::string(model::kAnonymousSecret) : secret,
-                                    .expanded = true};
-    model::Read read;
-    read.call.token = secret;
-    read.call.timeout = options_.patience;
-    keepers_.query(query, read)
-        .then([this, secret, done = std::move(done)](const Result<model::Answer>& records) mutable {
-          done(take(secret, records));
-        });
-  });
-  if (known == nullptr || options_.down_policy != "async-cache") return asking;
-  acl::IdentityPtr identity = identities_.asking(known->identity);
-  known->until = env_.clock().monotonic() + options_.ttl;
-  asking.then([](const Result<acl::IdentityPtr>&) {});
+  if (known != nullptr && env_.clock().monotonic() < known->until && !known->lease->ended())
+    return identities_.asking(known->identity);
+  if (known == nullptr || options_.down_policy != "async-cache") {
+    return Async<acl::IdentityPtr>::pending(
+        [this, secret](Async<acl::IdentityPtr>::Callback done) { look_up(secret, std::move(done)); });
+  }
+  acl::IdentityPtr identity = renew(*known, *known->identity);
+  look_up(secret, [](const Result<acl::IdentityPtr>&) {});
   return identity;
 }
 
+/// Callers share a lookup that is under way, unless nothing may be cached.
+void Tokens::look_up(const std::string& secret, Async<acl::IdentityPtr>::Callback done) {
+  if (options_.ttl > Duration::zero()) {
+    auto& waiting = waiting_[secret];
+    waiting.push_back(std::move(done));
+    if (waiting.size() > 1) return;
+    done = [this, secret](const Result<acl::IdentityPtr>& who) {
+      auto all = waiting_.extract(secret);
+      for (auto& waiter : all.mapped()) waiter(who);
+    };
+  }
+  const model::GetAclRecord query{.kind = model::AclKind::kToken,
+                                  .secret = secret.empty() ? std::string(model::kAnonymousSecret) : secret,
+                                  .expanded = true};
+  model::Read read;
+  read.call.token = secret;
+  read.call.timeout = options_.patience;
+  keepers_.query(query, read)
+      .then([this, secret, done = std::move(done)](const Result<model::Answer>& records) mutable {
+        done(take(secret, records));
+      });
+}
+
 Result<acl::IdentityPtr> Tokens::take(const std::string& secret, const Result<model::Answer>& records) {
-  const Duration until = env_.clock().monotonic() + options_.ttl;
   const Code code = records.status().code();
   if (code == Code::kUnavailable || code == Code::kDeadlineExceeded) {
-    const bool extends = options_.down_policy.ends_with("-cache");
-    Known* const extended = extends ? find(secret) : nullptr;
-    if (extended == nullptr)
-      return identities_.make("primary-dc-down", {},
-                              extends ? options_.default_allow : options_.down_policy == "allow");
-    extended->until = until;
-    return identities_.asking(extended->identity);
+    Known* const extended = options_.down_policy.ends_with("-cache") ? find(secret) : nullptr;
+    return extended == nullptr ? while_down() : renew(*extended, *extended->identity);
   }
-  const auto before = known_.extract(secret);  // holds its rights, which may be the same again
+  auto before = known_.extract(secret);  // holds its rights, which may be the same again
   if (!records.ok()) return records.status();
   const auto& found = std::get<model::AclRecords>(records->value());
   const auto* const token = found.empty() ? nullptr : std::get_if<model::AclTokenPtr>(&found.front());
@@ -120,17 +152,49 @@ Result<acl::IdentityPtr> Tokens::take(const std::string& secret, const Result<mo
     return Status(Code::kUnauthenticated, "ACL not found");
   const Result<acl::Rules> rules = model::rules_of(model::policies_in(found, options_.datacenter));
   if (!rules.ok()) return rules.status();
-  if (known_.size() >= kMostKnown) known_.erase(known_.begin());
-  const acl::IdentityPtr identity = identities_.make((*token)->accessor, *rules, options_.default_allow);
-  known_.emplace(secret, Known{identity, *token, until});
-  return identities_.asking(identity);
+  if (known_.size() >= kMostKnown) {
+    // Evicting an identity that is in use makes its holders resolve it again at once.
+    const auto unused = std::find_if(known_.begin(), known_.end(),
+                                     [](const auto& one) { return one.second.identity.use_count() == 1; });
+    if (unused != known_.end()) known_.erase(unused);
+  }
+  acl::Identity identity = identities_.make((*token)->accessor, *rules, options_.default_allow);
+  identity.expires = base::parse_timestamp((*token)->expires_at).value_or(Duration());
+  for (const model::AclRecord& record : found)
+    identity.version += std::visit([](const auto& one) { return one->index.modify; }, record);
+  Known& known = known_[secret];
+  // Otherwise, without a TTL, each holder's lookup would revoke the identity of the others.
+  if (before && before.mapped().identity->rights == identity.rights) known = std::move(before.mapped());
+  return renew(known, std::move(identity));
+}
+
+acl::IdentityPtr Tokens::renew(Known& known, acl::Identity identity) {
+  Duration life = std::max(options_.ttl, kShortestLife);
+  if (identity.expires.count() != 0)
+    life = std::clamp<Duration>(identity.expires - env_.clock().wall().time_since_epoch(), {}, life);
+  known.until = env_.clock().monotonic() + options_.ttl;
+  if (options_.ttl > Duration::zero() || !known.lease || known.lease->ended())
+    known.lease = std::make_unique<Lease>(env_, life);
+  known.identity = known.lease->bind(std::move(identity));
+  return identities_.asking(known.identity);
+}
+
+acl::IdentityPtr Tokens::uncached(acl::Identity identity) {
+  if (!uncached_ || uncached_->ended()) uncached_ = std::make_unique<Lease>(env_, kShortestLife);
+  return uncached_->bind(std::move(identity));
+}
+
+acl::IdentityPtr Tokens::while_down() {
+  const bool allow =
+      options_.down_policy.ends_with("-cache") ? options_.default_allow : options_.down_policy == "allow";
+  return uncached(identities_.make(std::string(acl::kDownPolicyAccessor), {}, allow));
 }
 
 Tokens::Known* Tokens::find(const std::string& secret) {
   const auto found = known_.find(secret);
-  const bool counts =
-      found != known_.end() && !found->second.token->expired(env_.clock().wall().time_since_epoch());
-  return counts ? &found->second : nullptr;
+  if (found == known_.end()) return nullptr;
+  const auto expires = found->second.identity->expires;
+  return expires.count() == 0 || env_.clock().wall().time_since_epoch() < expires ? &found->second : nullptr;
 }
 
 model::Answer as_answer(acl::IdentityPtr who) {

@@ -4,8 +4,10 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <stop_token>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "lib/foundation/env/env.h"
 #include "lib/model/acl/authorizer.h"
@@ -27,7 +29,7 @@ class Identities {
 
   explicit Identities(env::Env& env) : timer_(env.make_timer()) {}
 
-  acl::IdentityPtr make(std::string accessor, const acl::Rules& rules, bool default_allow);
+  acl::Identity make(std::string accessor, const acl::Rules& rules, bool default_allow);
   /// Whom a request is decided for. While uses are learnt he has a witness, and answers of his own.
   acl::IdentityPtr asking(const acl::IdentityPtr& who) { return lesson_ ? witnessed(*who) : who; }
   /// As model::AgentControl says, of this agent alone.
@@ -82,16 +84,43 @@ class Tokens {
   /// Null if everybody may do everything. kUnauthenticated, kPermissionDenied.
   Async<acl::IdentityPtr> identify(const std::string& secret);
 
+  /// The identity that `acl.down_policy` gives a token that is not cached.
+  acl::IdentityPtr while_down();
+  bool is_recovery_token(const std::string& secret) const;
   void set_recovery_token(std::string secret) { options_.agent_recovery = std::move(secret); }
+  /// Replaces these options, and revokes all identities.
+  void set_defaults(bool enabled, bool default_allow);
 
  private:
-  struct Known {
-    acl::IdentityPtr identity;
-    model::AclTokenPtr token;
-    Duration until{};
+  /// An identity lasts at least this long, so that its holders do not resolve it in a loop.
+  static constexpr Duration kShortestLife = std::chrono::seconds(1);
+
+  /// Revokes its identities after a delay, or when it is destroyed.
+  class Lease {
+   public:
+    Lease(env::Env& env, Duration life);
+    ~Lease() { source_.request_stop(); }
+    Lease(const Lease&) = delete;
+    Lease& operator=(const Lease&) = delete;
+
+    acl::IdentityPtr bind(acl::Identity identity) const;
+    bool ended() const { return source_.stop_requested(); }
+
+   private:
+    std::stop_source source_;
+    const std::unique_ptr<env::Timer> timer_;
   };
 
+  struct Known {
+    acl::IdentityPtr identity{};
+    Duration until{};
+    std::unique_ptr<Lease> lease{};
+  };
+
+  void look_up(const std::string& secret, Async<acl::IdentityPtr>::Callback done);
   Result<acl::IdentityPtr> take(const std::string& secret, const Result<model::Answer>& records);
+  acl::IdentityPtr renew(Known& known, acl::Identity identity);
+  acl::IdentityPtr uncached(acl::Identity identity);
   Known* find(const std::string& secret);
 
   env::Env& env_;
@@ -99,6 +128,9 @@ class Tokens {
   Identities& identities_;
   Options options_;
   std::map<std::string, Known> known_;
+  std::map<std::string, std::vector<Async<acl::IdentityPtr>::Callback>>
+      waiting_;  ///< for a lookup, by secret
+  std::unique_ptr<Lease> uncached_;
 };
 
 /// The answer to model::GetIdentity.

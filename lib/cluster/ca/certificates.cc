@@ -101,6 +101,10 @@ Status check_names(const LeafOrder& order, tls::RequestedNames& names) {
   if (order.caller) {
     if (Status status = permit(*order.caller, *id); !status.ok()) return status;
   }
+  // Proxies match the text of the URI, so another spelling would escape the intentions for it.
+  if (const std::string canonical = model::canonical_uri(*id); canonical != names.uris[0])
+    return invalid_argument("SPIFFE ID in CSR is not canonical: " + names.uris[0] + ", expected " +
+                            canonical);
   if (id->kind == Kind::kAgent) {
     // An agent may ask before it knows whose mesh it is in.
     names.uris[0].replace(names.uris[0].find("://") + 3, id->trust_domain.size(), order.trust_domain);

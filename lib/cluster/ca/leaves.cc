@@ -206,7 +206,10 @@ void Leaves::fetch(Entry& entry, std::string datacenter, const std::string& trus
   if (entry.mesh_gateway) fetch->leaf.uri = "spiffe://" + trust_domain + "/gateway/mesh/dc/" + datacenter_;
   fetch->datacenter = std::move(datacenter);
   const std::vector<Waiter>& waiters = entry.askers.empty() ? entry.parked : entry.askers;
-  if (!waiters.empty()) fetch->call.token = waiters.back().call.token;
+  for (const Waiter& waiter : waiters) {  // one that has gone may have lost its permission
+    if (&waiter == &waiters.front() || !waiter.call.stop.stop_requested())
+      fetch->call.token = waiter.call.token;
+  }
   run(
       fetch,
       [](Fetch& made) {

@@ -2,6 +2,7 @@
 
 #include <chrono>
 #include <cstddef>
+#include <functional>
 #include <list>
 #include <map>
 #include <memory>
@@ -9,6 +10,7 @@
 #include <string>
 
 #include "lib/cluster/auth/tokens.h"
+#include "lib/cluster/client/cluster_defaults.h"
 #include "lib/cluster/client/server_list.h"
 #include "lib/foundation/base/lifetime.h"
 #include "lib/model/answer.h"
@@ -31,8 +33,12 @@ class ClientBackend final : public model::Backend {
   /// The latest answer is kept beyond both limits, up to this size.
   static constexpr std::size_t kMaxKnownAnswerBytes = std::size_t{64} << 20;
 
-  /// `node` is the agent's.
-  ClientBackend(env::Env& env, std::string node, rpc::Client::Options servers, auth::Tokens::Options tokens);
+  /// Last known answers are kept for so many tokens, since each is resolved again after `acl.token_ttl`.
+  static constexpr std::size_t kMaxKnownTokens = 256;
+
+  /// `node` is the agent's. The servers' default policies replace those in `tokens`.
+  ClientBackend(env::Env& env, std::string node, rpc::Client::Options servers, auth::Tokens::Options tokens,
+                ClusterDefaults::Options defaults);
   ~ClientBackend() override;
   ClientBackend(const ClientBackend&) = delete;
   ClientBackend& operator=(const ClientBackend&) = delete;
@@ -42,19 +48,33 @@ class ClientBackend final : public model::Backend {
   Async<model::SessionPtr> renew_session(std::string id, Call call) override;
   std::unique_ptr<model::WatchHandle> watch(model::Query query, model::Read read, model::Sink& sink) override;
 
-  ServerList& servers() noexcept { return servers_; }
+  ServerList& servers() noexcept { return *servers_; }
+  ClusterDefaults& defaults() noexcept { return defaults_; }
   auth::Tokens& tokens() noexcept { return tokens_; }
   auth::Identities& identities() noexcept { return identities_; }
 
  private:
   struct Known {
-    std::string key;
+    std::string key, token;
     model::Answer answer;
     Duration at{};
     std::chrono::system_clock::time_point as_of{};
     std::size_t overdue = 0;  ///< calls that others need not wait for as well
   };
+  /// A token that has last known answers. They are dropped when its permissions change.
+  struct Holder {
+    std::size_t answers = 0;
+    std::unique_ptr<model::WatchHandle> permissions{};
+  };
   struct Asking;
+
+  rpc::Client::Options with_permissions(rpc::Client::Options options);
+  ClusterDefaults::Options with_tokens(ClusterDefaults::Options options);
+  Async<acl::IdentityPtr> identify(const std::string& secret);
+  std::unique_ptr<model::WatchHandle> watch_permissions(const std::string& token,
+                                                        std::function<void()> changed);
+  void query_on_loop(model::Query query, model::Read read, Async<model::Answer>::Callback done);
+  void remember(const Asking& asking, const model::Answer& answer);
 
   void complete(model::Query& query, model::Read& read) const;
   void ask_or_recall(model::Query query, model::Read read, Async<model::Answer>::Callback done);
@@ -70,8 +90,11 @@ class ClientBackend final : public model::Backend {
   std::map<std::string_view, std::list<Known>::iterator> by_key_;
   std::size_t known_rows_ = 0, known_bytes_ = 0;
   auth::Identities identities_{env_};
+  const bool acls_enabled_here_;
   auth::Tokens tokens_;
-  ServerList servers_;  // answers those who wait when it goes, which is first
+  std::map<std::string, Holder> holders_;
+  std::optional<ServerList> servers_;  // answers those who wait when it goes, which is first
+  ClusterDefaults defaults_;
 };
 
 }  // namespace discovery::client

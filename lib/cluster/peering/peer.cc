@@ -14,6 +14,7 @@ namespace {
 
 /// Leaves room in the log for this cluster's own callers.
 constexpr std::size_t kWritesPerBatch = 128;
+constexpr std::size_t kQuickRetries = 15;
 constexpr Duration kWriteRetry = std::chrono::seconds(1);
 
 std::string timestamp_or_empty(Duration time) {
@@ -86,6 +87,7 @@ void Peer::observe_stream() {
   const Duration now = context_.env.clock().monotonic();
   if (connected() && !connected_at_) {
     connected_at_ = now;
+    followers_met_ = 0;
     log(Level::kInfo, "the stream is established");
   }
   if (!stream_->ending()) return;
@@ -103,7 +105,10 @@ void Peer::observe_stream() {
   if (connected_at_ && now - *connected_at_ > kMaxBackoff) failures_ = 0;
   const std::size_t addresses =
       dial_addresses(context_.store.snapshot(), context_.place.datacenter, *record_).size();
+  // A load balancer may lead to any server.
+  if (ending.not_leader && ++followers_met_ <= kQuickRetries) return hold(kMinBackoff / 20);
   if (++failures_ % addresses != 0) return hold(kMinBackoff / 10);
+  followers_met_ = 0;
   const Duration backoff =
       std::min(kMaxBackoff, kMinBackoff * (1 << std::min<std::size_t>(failures_ / addresses - 1, 16)));
   hold(backoff - context_.env.random().below(backoff / 4));

@@ -66,7 +66,8 @@ class Peer {
 
   std::size_t attempts_ = 0;  ///< selects the next address
   std::size_t failures_ = 0;
-  bool held_ = false;  ///< dialing and upkeep wait for `hold_`
+  std::size_t followers_met_ = 0;  ///< since the last pause
+  bool held_ = false;              ///< dialing and upkeep wait for `hold_`
   const std::unique_ptr<env::Timer> hold_;
 
   Commands writes_;

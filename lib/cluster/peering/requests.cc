@@ -35,7 +35,7 @@ Status leadership_lost() { return {Code::kCancelled, "leadership was lost during
 }  // namespace
 
 bool matches_secret(std::string_view stored, std::string_view presented) {
-  return !stored.empty() && base::sha256(stored) == base::sha256(presented);
+  return !stored.empty() && base::equal_secrets(stored, presented);
 }
 
 template <class T>

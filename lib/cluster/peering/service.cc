@@ -34,6 +34,10 @@ class AcceptedChannel final : public Channel {
     if (call_ != nullptr) call_->finish(code, reason);
   }
 
+  void set_authorized() {
+    if (call_ != nullptr) call_->set_authorized();
+  }
+
   void on_call_ended() {
     call_ = nullptr;
     if (handler() != nullptr) handler()->on_end(StatusCode::kUnavailable, "the dialer has disconnected");
@@ -71,6 +75,7 @@ class StreamHandler final : public grpc::CallHandler {
     if (open == nullptr)
       return channel_->close(StatusCode::kInvalidArgument, "the first message must be Open");
     manager->accept(*open, channel_);
+    channel_->set_authorized();  // without effect if the manager has closed it
   }
   void on_half_close() override { channel_->close(StatusCode::kOk, {}); }
   void on_writable() override {

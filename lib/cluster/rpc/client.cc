@@ -525,7 +525,8 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
   std::uint64_t last_number_ = 0;
   std::map<std::uint64_t, Calling> calls_;
   SharedWaits waits_{env_, std::bind_front(&Impl::query, this, true)};
-  std::optional<SharedWatches> watches_{std::in_place, env_, std::bind_front(&Impl::share, this)};
+  std::optional<SharedWatches> watches_{std::in_place, env_, std::bind_front(&Impl::share, this),
+                                        options_.watch_permissions};
 };
 
 Client::Client(env::Env& env, Options options)

@@ -10,6 +10,7 @@
 #include <discovery/status.h>
 
 #include "lib/cluster/rpc/server_connection.h"
+#include "lib/cluster/rpc/sharing.h"
 #include "lib/foundation/env/env.h"
 #include "lib/model/answer.h"
 #include "lib/model/backend.h"
@@ -54,6 +55,7 @@ class Client final : public model::Backend {
     std::function<void()> on_failure{};
     /// Set by a server that forwards, so that a large reply does not duplicate the keys in its own state.
     FindKey find_key{};
+    WatchPermissions watch_permissions{};  ///< see SharedWatches
   };
 
   Client(env::Env& env, Options options);

@@ -69,7 +69,12 @@ void raft_stats(ServerCalls& server, std::string_view /*arguments*/, Replied don
   const model::LogStanding log = server.standing();
   std::string reply;
   MsgpackWriter writer = writer_of(reply);
-  writer.map(log.feature_level > 0 ? 4 : 3);
+  writer.map(3 + (log.feature_level > 0 ? 1U : 0U) + (log.defaults ? 3U : 0U));
+  if (log.defaults) {  // ours
+    writer.field("ACLsEnabled", log.defaults->acls_enabled);
+    writer.field("ACLDefaultAllow", log.defaults->acl_allow);
+    writer.field("IntentionDefaultAllow", log.defaults->intention_allow);
+  }
   if (log.feature_level > 0) writer.field("FeatureLevel", log.feature_level);  // ours
   writer.field("LastContact", log.last_contact ? base::format_go_duration(*log.last_contact) : "never");
   writer.field("LastIndex", log.index);

@@ -162,7 +162,7 @@ class Service::Caller : public std::enable_shared_from_this<Caller> {
       asked_ = service_.env_.clock().monotonic();
     }
     std::string().swap(message_);
-    const bool has_token = !read.call.token.empty();
+    const bool has_token = !acl::is_anonymous(read.call.token);
     service_.backend_.query(std::move(question->query), std::move(read))
         .then([weak = weak_from_this(), method = &method, has_token,
                showing = std::move(showing)](const Result<model::Answer>& answered) {

@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "lib/cluster/rpc/methods.h"
 #include "lib/foundation/base/lifetime.h"
 #include "lib/model/catalog/prepared_query.h"
 
@@ -17,6 +18,8 @@ constexpr Duration kFirstRetry = std::chrono::milliseconds(100);
 constexpr Duration kLongestRetry = std::chrono::seconds(10);
 /// When an answer comes at once and says nothing new, the next one is asked for only after this.
 constexpr Duration kNothingNew = std::chrono::milliseconds(100);
+/// An answer that took this long ended by its timeout of five minutes, not by a change of permissions.
+constexpr Duration kLongWait = std::chrono::minutes(5);
 constexpr Duration kPolling = std::chrono::seconds(1);
 
 /// By so much the other side may have begun a wait before its word of that is here.
@@ -40,6 +43,17 @@ std::set<std::string> findings(const model::Answer& answer) {
   return rows;
 }
 
+/// Whether two answers with the same index have the same rows. They differ if permissions have changed.
+bool same_rows(const model::Query& query, const model::Answer& a, const model::Answer& b) {
+  if (model::value_rows(a.value()) != model::value_rows(b.value())) return false;
+  const QueryMethod* const method = method_of(query);
+  if (method == nullptr) return true;
+  std::string first, second;
+  method->write_reply(first, {{}, a.shared}, {});
+  method->write_reply(second, {{}, b.shared}, {});
+  return first == second;
+}
+
 /// Who sees the answers of a question. Threads: `sink` is guarded by `mutex`, which is held while it is
 /// called.
 struct Watcher {
@@ -56,7 +70,8 @@ using WatcherPtr = std::shared_ptr<Watcher>;
 /// Threads: the loop's. Blocks: never.
 class WatchedQuestion {
  public:
-  WatchedQuestion(env::Env& env, Ask ask, model::Query query, model::Read read);
+  WatchedQuestion(env::Env& env, Ask ask, const WatchPermissions& permissions, model::Query query,
+                  model::Read read);
   ~WatchedQuestion();
   WatchedQuestion(const WatchedQuestion&) = delete;
   WatchedQuestion& operator=(const WatchedQuestion&) = delete;
@@ -69,6 +84,7 @@ class WatchedQuestion {
  private:
   void ask();
   void ask_in(Duration delay);
+  void restart();
   void on_answer(Result<model::Answer> answer);
   template <class Tell>
   void tell(Tell tell);
@@ -84,16 +100,25 @@ class WatchedQuestion {
   Duration pause_{};  ///< after a failure
   Status failure_;    ///< of the last query
   std::chrono::system_clock::time_point answered_at_{};
+  Duration asked_at_{};
   const std::unique_ptr<env::Timer> timer_;
+  std::unique_ptr<model::WatchHandle> permissions_;
   base::Lifetime lifetime_;
 };
 
-WatchedQuestion::WatchedQuestion(env::Env& env, Ask ask, model::Query query, model::Read read)
+WatchedQuestion::WatchedQuestion(env::Env& env, Ask ask, const WatchPermissions& permissions,
+                                 model::Query query, model::Read read)
     : env_(env),
       ask_(std::move(ask)),
       query_(std::move(query)),
       read_(std::move(read)),
       timer_(env.make_timer()) {
+  if (permissions) permissions_ = permissions(read_.call.token, [this] { restart(); });
+  restart();
+}
+
+void WatchedQuestion::restart() {
+  std::exchange(stop_, std::stop_source()).request_stop();
   read_.min_index = 0;
   read_.call.stop = stop_.get_token();
   ask_in(Duration::zero());
@@ -118,15 +143,19 @@ void WatchedQuestion::ask_in(Duration delay) {
 }
 
 void WatchedQuestion::ask() {
-  ask_(query_, read_,
-       lifetime_.guard([this](Result<model::Answer> answer) { on_answer(std::move(answer)); }));
+  asked_at_ = env_.clock().monotonic();
+  ask_(query_, read_, lifetime_.guard([this, stop = read_.call.stop](Result<model::Answer> answer) {
+    if (!stop.stop_requested()) on_answer(std::move(answer));
+  }));
 }
 
 void WatchedQuestion::on_answer(Result<model::Answer> answer) {
-  failure_ = answer.status();
+  const bool was_denied = acl::is_denial(std::exchange(failure_, answer.status()));
   if (!answer.ok()) {
+    const bool denied = acl::is_denial(failure_);
+    if (denied) latest_.reset();
     if (latest_ && std::exchange(latest_->meta.live, false)) latest_->meta.as_of = answered_at_;
-    const bool is_news = pause_ == Duration::zero();
+    const bool is_news = pause_ == Duration::zero() || denied != was_denied;
     pause_ = std::clamp(2 * pause_, kFirstRetry, kLongestRetry);
     read_.min_index = 0;  // the end of an outage is news, whatever has changed
     ask_in(pause_ / 2 + env_.random().below(pause_ / 2));
@@ -142,7 +171,9 @@ void WatchedQuestion::on_answer(Result<model::Answer> answer) {
   if (!polls) read_.min_index = index;
   const bool fell = index < before;
   if (fell) ++epoch_;  // the state was replaced
-  const bool is_new = !latest_ || index != before || recovered;
+  const bool timed_out = env_.clock().monotonic() - asked_at_ >= kLongWait;
+  const bool is_new = !latest_ || index != before || recovered ||
+                      (!polls && !timed_out && !same_rows(query_, *latest_, *answer));
   Duration delay = polls ? std::max(read_.pace, kPolling) : read_.pace;
   if (is_new) {
     answer->meta.epoch = epoch_;
@@ -177,6 +208,7 @@ std::string sharing_key(const model::Query& query, const model::Read& read) {
 struct SharedWatches::Questions {
   env::Env& env;
   const Ask ask;
+  const WatchPermissions permissions;
   std::map<std::string, std::unique_ptr<WatchedQuestion>> by_key{};
 };
 
@@ -193,7 +225,8 @@ class SharedWatches::Handle final : public model::WatchHandle {
       const auto all = weak.lock();
       if (!all) return;
       auto& question = all->by_key[key];
-      if (!question) question = std::make_unique<WatchedQuestion>(all->env, all->ask, query, read);
+      if (!question)
+        question = std::make_unique<WatchedQuestion>(all->env, all->ask, all->permissions, query, read);
       question->add(watcher);
     });
   }
@@ -218,8 +251,8 @@ class SharedWatches::Handle final : public model::WatchHandle {
   WatcherPtr watcher_;
 };
 
-SharedWatches::SharedWatches(env::Env& env, Ask ask)
-    : questions_(std::make_shared<Questions>(Questions{env, std::move(ask)})) {}
+SharedWatches::SharedWatches(env::Env& env, Ask ask, WatchPermissions permissions)
+    : questions_(std::make_shared<Questions>(Questions{env, std::move(ask), std::move(permissions)})) {}
 
 std::unique_ptr<model::WatchHandle> SharedWatches::watch(model::Query query, model::Read read,
                                                          model::Sink& sink) {

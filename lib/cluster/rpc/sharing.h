@@ -23,6 +23,10 @@ namespace discovery::rpc {
 /// Asks somebody else once.
 using Ask = std::function<void(model::Query query, model::Read read, Async<model::Answer>::Callback done)>;
 
+/// Calls `changed` whenever the permissions of a token change, until the result is destroyed.
+using WatchPermissions = std::function<std::unique_ptr<model::WatchHandle>(const std::string& token,
+                                                                           std::function<void()> changed)>;
+
 /// Equal for questions that a server would answer alike. Pure.
 std::string sharing_key(const model::Query& query, const model::Read& read);
 
@@ -32,7 +36,8 @@ std::string sharing_key(const model::Query& query, const model::Read& read);
 /// Threads: watch() any, as model::Backend says; the rest the loop's. Blocks: never.
 class SharedWatches {
  public:
-  SharedWatches(env::Env& env, Ask ask);
+  /// `permissions` covers servers that do not end a blocking query when the caller's permissions change.
+  SharedWatches(env::Env& env, Ask ask, WatchPermissions permissions = {});
   std::unique_ptr<model::WatchHandle> watch(model::Query query, model::Read read, model::Sink& sink);
 
  private:

@@ -1,11 +1,14 @@
 #include "lib/cluster/server/access_control.h"
 
+#include <algorithm>
+#include <set>
 #include <utility>
 #include <variant>
 
 #include "lib/cluster/query/permissions.h"
 #include "lib/cluster/server/acl_maintenance.h"
 #include "lib/cluster/state/acl.h"
+#include "lib/foundation/base/digest.h"
 
 namespace discovery::server {
 namespace {
@@ -48,10 +51,6 @@ AccessControl::AccessControl(env::Env& env, const state::Store& state, model::Ba
 
 std::chrono::nanoseconds AccessControl::now() const { return env_.clock().wall().time_since_epoch(); }
 
-acl::IdentityPtr AccessControl::make(std::string accessor, const acl::Rules& rules) {
-  return identities_.make(std::move(accessor), rules, options_.default_allow);
-}
-
 std::string AccessControl::server_token() const {
   const Snapshot state = state_.snapshot();
   const auto* const row = state.table<state::SystemMetadataTable>().find(kServerToken);
@@ -92,21 +91,23 @@ Result<bool> AccessControl::is_for_primary(const model::AclChange& change, const
   return !token || !token->local;
 }
 
-Result<AccessControl::Known> AccessControl::look_up(const std::string& secret) {
-  if (!options_.agent_recovery.empty() && secret == options_.agent_recovery) {
+Result<acl::Identity> AccessControl::look_up(const std::string& secret, std::vector<std::string>& records) {
+  if (!options_.agent_recovery.empty() && base::equal_secrets(secret, options_.agent_recovery)) {
     // It works while the servers cannot be asked, and never beyond this agent.
-    return Known{identities_.make("agent-recovery:" + node_, model::recovery_rules(node_), false)};
+    return identities_.make("agent-recovery:" + node_, model::recovery_rules(node_), false);
   }
-  if (!secret.empty() && secret == server_token()) {
+  if (!secret.empty() && base::equal_secrets(secret, server_token())) {
     const auto everything = std::make_shared<const model::AclPolicy>(model::global_management());
-    return Known{make(std::string(kServerToken), *model::rules_of(std::vector{everything}))};
+    return identities_.make(std::string(kServerToken), *model::rules_of(std::vector{everything}),
+                            options_.default_allow);
   }
   if (!has_tokens()) return not_found();
   const std::string asked = secret.empty() ? std::string(model::kAnonymousSecret) : secret;
   const Snapshot state = state_.snapshot();
   const model::AclTokenPtr token = state::find_token_by_secret(state, asked);
   if (!token) {
-    if (secret.empty()) return Known{make(std::string(acl::kAnonymous), {})};  // it is not written yet
+    if (secret.empty())  // it is not written yet
+      return identities_.make(std::string(acl::kAnonymous), {}, options_.default_allow);
     if (state::acl_bootstrap_index(state) != 0 || !options_.primary.empty()) return not_found();
     return Status(Code::kUnauthenticated,
                   "ACL system must be bootstrapped before making any requests that require authorization: "
@@ -115,26 +116,72 @@ Result<AccessControl::Known> AccessControl::look_up(const std::string& secret) {
   if (token->expired(now())) return not_found();
   const Result<acl::Rules> rules = model::rules_of(state::policies_of(state, *token, datacenter_));
   if (!rules.ok()) return rules.status();
-  Known known{make(token->accessor, *rules)};
-  if (const auto end = base::parse_timestamp(token->expires_at)) known.until = *end;
-  return known;
+  records = state::records_behind(state, *token);
+  acl::Identity identity = identities_.make(token->accessor, *rules, options_.default_allow);
+  identity.expires = base::parse_timestamp(token->expires_at).value_or(Duration());
+  return identity;
 }
 
 Result<acl::IdentityPtr> AccessControl::identify(const std::string& secret) {
   if (!options_.enabled) return acl::IdentityPtr();
   if (const auto found = known_.find(secret); found != known_.end()) {
-    if (found->second.until.count() == 0 || now() < found->second.until)
-      return identities_.asking(found->second.identity);
+    const acl::IdentityPtr& cached = found->second.identity;
+    if (cached->expires.count() == 0 || now() < cached->expires) return identities_.asking(cached);
+    found->second.revocation.request_stop();
     known_.erase(found);
   }
   if (secret == "allow" || secret == "deny" || secret == "manage")
     return Status(Code::kInternal, "Cannot resolve root ACL");
-  Result<Known> known = look_up(secret);
-  if (!known.ok()) return known.status();
-  if (known_.size() >= kMostKnown) known_.clear();
-  acl::IdentityPtr identity = identities_.asking(known->identity);
-  known_.emplace(secret, *std::move(known));
-  return identity;
+  Known known;
+  Result<acl::Identity> identity = look_up(secret, known.records);
+  if (!identity.ok()) return identity.status();
+  if (known_.size() >= sweep_at_) {
+    revoke_if([](const Known& other) { return other.identity.use_count() == 1; });
+    sweep_at_ = known_.size() + kMostKnown;
+  }
+  identity->revoked = known.revocation.get_token();
+  await_expiry(identity->expires);
+  known.identity = std::make_shared<const acl::Identity>(*std::move(identity));
+  return identities_.asking(known_.emplace(secret, std::move(known)).first->second.identity);
+}
+
+void AccessControl::revoke_if(const std::function<bool(const Known&)>& ended) {
+  for (auto next = known_.begin(); next != known_.end();) {
+    const auto at = next++;
+    if (!ended(at->second)) continue;
+    at->second.revocation.request_stop();
+    known_.erase(at);
+  }
+}
+
+void AccessControl::forget() {
+  revoke_if([](const Known&) { return true; });
+}
+
+void AccessControl::on_commit(const state::Touched& touched) {
+  std::set<std::string_view> changed;
+  for (const state::Subject& subject : touched) {
+    if (subject.topic == state::Topic::kAclRecord) changed.insert(subject.name);
+  }
+  if (changed.empty()) return;
+  revoke_if([&](const Known& known) {
+    return known.records.empty() || std::any_of(known.records.begin(), known.records.end(),
+                                                [&](const std::string& id) { return changed.contains(id); });
+  });
+}
+
+void AccessControl::await_expiry(std::chrono::nanoseconds expires) {
+  if (expires.count() == 0 || (next_expiry_.count() != 0 && next_expiry_ <= expires)) return;
+  // The timer follows the monotonic clock, and the wall clock may jump.
+  constexpr Duration kLongestWait = std::chrono::seconds(30);
+  next_expiry_ = std::min(expires, now() + kLongestWait);
+  expiry_->start(std::max(next_expiry_ - now(), Duration::zero()), [this] {
+    next_expiry_ = {};
+    revoke_if([time = now()](const Known& known) {
+      return known.identity->expires.count() != 0 && known.identity->expires <= time;
+    });
+    for (const auto& [secret, known] : known_) await_expiry(known.identity->expires);
+  });
 }
 
 Async<acl::IdentityPtr> AccessControl::resolve(const std::string& secret, bool follows) {

@@ -4,7 +4,9 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
+#include <stop_token>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -14,6 +16,7 @@
 #include <discovery/status.h>
 
 #include "lib/cluster/auth/tokens.h"
+#include "lib/cluster/state/commit_effects.h"
 #include "lib/cluster/state/store.h"
 #include "lib/foundation/env/env.h"
 #include "lib/foundation/env/random.h"
@@ -69,11 +72,6 @@ class HiddenGets {
 /// the loop's.
 class AccessControl {
  public:
-  struct Known {
-    acl::IdentityPtr identity;
-    std::chrono::nanoseconds until{};  ///< when the token expires; 0: never
-  };
-
   /// `state` outlives it. `server` is asked about tokens that are not in it.
   AccessControl(env::Env& env, const state::Store& state, model::Backend& server, AclOptions options,
                 std::string datacenter, std::string node);
@@ -101,18 +99,15 @@ class AccessControl {
     options_.replication_token = std::move(replication);
     forget();
   }
-  /// Something has changed of who may do what.
-  void forget() {
-    known_.clear();
-    ++generation_;
-  }
-  /// What identify() remembers of a token, or null. It holds while generation() is unchanged.
-  const Known* find_known(const std::string& secret) const {
+  /// Revokes all identities.
+  void forget();
+  /// Revokes the identities that depend on an ACL record that a commit has changed.
+  void on_commit(const state::Touched& touched);
+  /// What identify() has cached for a token, or null.
+  acl::IdentityPtr find_known(const std::string& secret) const {
     const auto found = known_.find(secret);
-    return found == known_.end() ? nullptr : &found->second;
+    return found == known_.end() ? nullptr : found->second.identity;
   }
-  /// Threads: any, as for permit() of a query.
-  std::uint64_t generation() const { return generation_; }
 
   /// Whether somebody may have a command carried out. kPermissionDenied, with Consul's text. Of a transaction
   /// each operation is looked at by itself: see refuse().
@@ -128,12 +123,19 @@ class AccessControl {
   /// `conceal`.
   const std::string& absent_name() const noexcept { return absent_name_; }
 
-  /// So many tokens are remembered.
+  /// So many tokens are remembered, besides those in use.
   static constexpr std::size_t kMostKnown = 16'384;
 
  private:
-  acl::IdentityPtr make(std::string accessor, const acl::Rules& rules);
-  Result<Known> look_up(const std::string& secret);
+  struct Known {
+    acl::IdentityPtr identity{};
+    std::vector<std::string> records{};  ///< IDs of the token, its roles and its policies, in lower case
+    std::stop_source revocation{};
+  };
+
+  Result<acl::Identity> look_up(const std::string& secret, std::vector<std::string>& records);
+  void revoke_if(const std::function<bool(const Known&)>& ended);
+  void await_expiry(std::chrono::nanoseconds expires);
   std::chrono::nanoseconds now() const;
 
   env::Env& env_;
@@ -143,7 +145,9 @@ class AccessControl {
   const std::string node_;
   const std::string absent_name_ = options_.conceal ? "absent-" + env::random_uuid(env_.random()) : "";
   absl::flat_hash_map<std::string, Known> known_;
-  std::atomic<std::uint64_t> generation_ = 0;
+  std::size_t sweep_at_ = kMostKnown;
+  const std::unique_ptr<env::Timer> expiry_ = env_.make_timer();
+  std::chrono::nanoseconds next_expiry_{};  ///< 0: the timer is not running
   auth::Identities identities_{env_};
   auth::Tokens leaders_, primarys_;
 };

@@ -58,9 +58,10 @@ std::optional<Meta> ReadCache::meta_if_fresh(Consistency consistency) const {
 const acl::IdentityPtr* ReadCache::permitted_caller(model::Query& query, const std::string& token) const {
   AccessControl& access = server_.access_;
   const auto found = callers_.find(token);
-  if (found == callers_.end() || acl_generation_ != access.generation() || access.identities().learning())
+  if (found == callers_.end() || found->second->revoked.stop_requested() || access.identities().learning())
     return nullptr;
-  const auto& [identity, expiry] = found->second;
+  const acl::IdentityPtr& identity = found->second;
+  const auto expiry = identity->expires;
   if (expiry.count() != 0 && server_.env_.clock().wall().time_since_epoch() >= expiry) return nullptr;
   if (!access.permit(*identity, query).ok()) return nullptr;
   if (server_.options_.acl.conceal &&
@@ -89,6 +90,7 @@ std::optional<model::Answer> ReadCache::find(model::Query& query, model::Read& r
   model::Answer answer{*meta, kept->second.answer.lock()};
   if (!answer.shared || answer.shared->superseded()) return std::nullopt;
   answer.meta.index = kept->second.index.resolve(snapshot);
+  if (*caller) answer.revoked = (*caller)->revoked;
   return answer;
 }
 
@@ -96,10 +98,9 @@ ReadCache::Fill ReadCache::make_fill(const model::Query& query, model::Read read
                                      const model::Answer& answer) const {
   Fill fill;
   if (server_.options_.acl.enabled) {
-    const AccessControl::Known* const caller = server_.access_.find_known(read.call.token);
-    if (caller == nullptr) return fill;
-    fill = {server_.access_.generation(), std::move(read.call.token), *caller};
-    read.viewer = caller->identity;
+    read.viewer = fill.caller = server_.access_.find_known(read.call.token);
+    if (!fill.caller) return fill;
+    fill.token = std::move(read.call.token);
   }
   std::string key = model::canonical(query, read);
   const state::IndexRule* const index = server_.engine_.index_of_kept(key, *answer.shared);
@@ -110,9 +111,8 @@ ReadCache::Fill ReadCache::make_fill(const model::Query& query, model::Read read
 }
 
 void ReadCache::add(Fill fill) {
-  if (fill.caller.identity) {
-    if (fill.acl_generation != acl_generation_ || callers_.size() >= kMaxEntries) callers_.clear();
-    acl_generation_ = fill.acl_generation;
+  if (fill.caller) {
+    if (callers_.size() >= kMaxEntries) callers_.clear();
     callers_[std::move(fill.token)] = std::move(fill.caller);
   }
   if (fill.key.empty()) return;

@@ -29,9 +29,8 @@ class ReadCache {
   };
   /// What the main loop knows about a read that has missed.
   struct Fill {
-    std::uint64_t acl_generation = 0;
     std::string token{};
-    AccessControl::Known caller{};
+    acl::IdentityPtr caller{};
     std::string key{};  ///< empty: there is no kept answer
     KeptAnswer kept{};
   };
@@ -58,8 +57,7 @@ class ReadCache {
   const acl::IdentityPtr* permitted_caller(model::Query& query, const std::string& token) const;
 
   Server& server_;
-  std::uint64_t acl_generation_ = 0;  // of all callers_
-  absl::flat_hash_map<std::string, AccessControl::Known> callers_;
+  absl::flat_hash_map<std::string, acl::IdentityPtr> callers_;
   absl::flat_hash_map<std::string, KeptAnswer> answers_;
 };
 

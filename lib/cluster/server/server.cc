@@ -190,7 +190,10 @@ Server::Server(env::Env& env, ServerOptions options, std::unique_ptr<ReplicatedL
   });
 }
 
-Server::~Server() { follower_reads_.reset(); }
+Server::~Server() {
+  stopping_ = true;
+  follower_reads_.reset();
+}
 
 Status Server::start() {
   if (!options_.acl.primary.empty() && !options_.wan)

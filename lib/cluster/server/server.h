@@ -131,6 +131,7 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
   friend class ReadCache;
   class Watch;
   class Applying;
+  struct BlockedQuery;
   /// What a worker has made of a slow entry or an image.
   struct Drafting {
     StateMachine::Draft draft{};
@@ -149,6 +150,7 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
   Async<model::Answer> query_if_permitted(acl::IdentityPtr who, model::Query&& query, model::Read&& read);
   Async<model::Answer> read_txn_as(acl::IdentityPtr who, model::ReadTxn txn, model::Read read);
   Async<model::Answer> query_as(acl::IdentityPtr who, model::Query&& query, model::Read&& read);
+  void await_while_permitted(std::unique_ptr<BlockedQuery> blocked, Async<model::Answer>::Callback done);
   Async<model::Outcome> apply_here(model::Command&& command, const Call& call);
   /// `entry`: the command's encoding, if it is at hand.
   Async<model::Outcome> append(const model::Command& command, const Call& call, std::string entry = {});
@@ -222,6 +224,7 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
   StateMachine machine_;
   Index applied_ = 0;
   int applying_ = 0;  ///< nesting depth
+  bool stopping_ = false;
   PublishedState published_;
   query::Engine engine_;
   AccessControl access_;

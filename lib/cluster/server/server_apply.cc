@@ -144,9 +144,7 @@ StateMachine::Draft Server::take_draft() {
 }
 
 void Server::on_commit(Index index, const state::Touched& touched, const state::Aftermath& aftermath) {
-  for (const state::Subject& subject : touched) {
-    if (subject.topic == state::Topic::kAcl) access_.forget();
-  }
+  access_.on_commit(touched);
   if (leader_) leader_->on_commit(index, touched, aftermath);
   // First: who is woken may want to know since when.
   if (index > replayed_until_) chronicle_->note(aftermath, env_.clock().wall());

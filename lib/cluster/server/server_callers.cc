@@ -2,13 +2,17 @@
 // kept.
 
 #include <algorithm>
+#include <functional>
+#include <stop_token>
 #include <utility>
 
+#include "lib/cluster/auth/identity_watch.h"
 #include "lib/cluster/query/evaluation.h"
 #include "lib/cluster/query/permissions.h"
 #include "lib/cluster/server/decisions.h"
 #include "lib/cluster/server/server.h"
 #include "lib/cluster/state/acl.h"
+#include "lib/cluster/state/intentions.h"
 #include "lib/cluster/state/prepared_queries.h"
 #include "lib/cluster/state/reads.h"
 #include "lib/foundation/base/and_then.h"
@@ -19,6 +23,8 @@
 #include "lib/model/acl/acl.h"
 #include "lib/model/catalog/prepared_query.h"
 #include "lib/model/config/config_entry.h"
+#include "lib/model/config/envoy_checks.h"
+#include "lib/model/mesh/intention.h"
 
 namespace discovery::server {
 namespace {
@@ -98,6 +104,23 @@ Result<bool> is_replicated(const model::Command& command) {
   return invalid_argument("exported-services writes must not target secondary datacenters.");
 }
 
+/// Only callers' writes are checked: replicated and stored entries are taken as they are.
+Status check_proxy_settings(const model::Command& command) {
+  if (const auto* intention = std::get_if<model::IntentionCommand>(&command)) {
+    const hcl::Value& source = intention->change->value;
+    return model::check_for_envoy(model::Part(model::source_shape(), source.is_null() ? nullptr : &source));
+  }
+  const auto* config = std::get_if<model::ConfigEntryCommand>(&command);
+  if (config == nullptr || config->verb == model::ConfigVerb::kDelete ||
+      config->verb == model::ConfigVerb::kDeleteIfIndex)
+    return {};
+  Status status = model::check_for_envoy(*config->entry);
+  if (status.ok()) return status;
+  // Consul's own message comes first. Its checks also complete the entry.
+  model::ConfigEntry completed = *config->entry;
+  return completed.kind->check(completed).ok() ? model::check_for_envoy(completed) : Status();
+}
+
 /// Whether a leader may answer a command from its state without logging it, as when it changes nothing.
 bool may_skip_log(const model::Command& command) {
   return !std::holds_alternative<model::KvOperation>(command) &&
@@ -110,8 +133,24 @@ bool may_skip_log(const model::Command& command) {
 
 }  // namespace
 
+struct Server::BlockedQuery {
+  BlockedQuery(model::Query asked, model::Read how)
+      : query(std::move(asked)),
+        read(std::move(how)),
+        link(read.call.stop, [this] { stop.request_stop(); }) {}
+
+  model::Query query;
+  model::Read read;
+  std::stop_source stop;  ///< ends the wait, for the caller or for `permissions`
+  std::stop_callback<std::function<void()>> link;
+  std::optional<Async<model::Answer>> answer;
+  std::optional<auth::IdentityWatch> permissions;
+  bool interrupted = false;
+};
+
 /// Asks first whether the caller may.
 Async<model::Outcome> Server::apply_for_caller(model::Command&& command, const Call& call, bool confirmed) {
+  if (Status status = check_proxy_settings(command); !status.ok()) return status;
   if (is_secondary() && is_local(call.datacenter)) {
     const Result<bool> forwarded = is_replicated(command);
     if (!forwarded.ok()) return forwarded.status();
@@ -133,6 +172,8 @@ Async<model::Outcome> Server::apply_for_caller(model::Command&& command, const C
       return apply_for_caller(std::move(command), call, true);
     });
   }
+  if (auto* intention = std::get_if<model::IntentionCommand>(&command); intention != nullptr && leader_)
+    state::use_stored_spelling(machine_.store().snapshot(), *intention);
   if (!access_.options().enabled) {
     if (std::holds_alternative<model::AclCommand>(command)) return acls_disabled();
     return apply_here(std::move(command), call);
@@ -287,7 +328,11 @@ Async<model::Answer> Server::query_if_permitted(acl::IdentityPtr who, model::Que
       !who->allows(acl::Resource::kService, acl::Access::kRead, instances->service))
     return model::Answer{{}, std::make_shared<const model::SharedAnswer>(model::ServiceNodes())};
   if (options_.acl.conceal) conceal_template(*who, machine_.store(), query);
-  if (Status status = access_.permit(*who, query); !status.ok()) return status;
+  if (Status status = access_.permit(*who, query); !status.ok()) {
+    // The state of a server that has not caught up may lack a permission, and callers act on a denial.
+    if (leader_ || may_answer(Consistency::kStale) || !is_local(read.call.datacenter)) return status;
+    return route_.query(std::move(query), std::move(read), stale_hold());
+  }
   if (auto* txn = std::get_if<model::ReadTxn>(&query))
     return read_txn_as(std::move(who), std::move(*txn), std::move(read));
   if (const auto* prepared = std::get_if<model::ExecutePreparedQuery>(&query)) {
@@ -331,30 +376,52 @@ Async<model::Answer> Server::read_txn_as(acl::IdentityPtr who, model::ReadTxn tx
       });
 }
 
-/// Who waits for long may not see the same any more when there is something to see.
 Async<model::Answer> Server::query_as(acl::IdentityPtr who, model::Query&& query, model::Read&& read) {
-  const std::uint64_t visibility = who->visibility;
+  std::stop_token revoked = who->revoked;
   read.viewer = std::move(who);
   const bool waits = read.min_index != 0 && read.wait != kNoWait;
-  auto again = waits ? std::make_unique<std::pair<model::Query, model::Read>>(query, read) : nullptr;
+  auto blocked = waits ? std::make_unique<BlockedQuery>(query, read) : nullptr;
+  if (blocked) read.call.stop = blocked->stop.get_token();
   if (options_.acl.conceal) {
     // What is not looked at shows neither in the time, nor in the index, nor in when he is woken.
     if (std::string* name = query::concealed_name(query, *read.viewer, machine_.store()))
       *name = access_.absent_name();
   }
-  if (!waits) return query_here(std::move(query), std::move(read));
-  auto answer = std::make_unique<Async<model::Answer>>(query_here(std::move(query), std::move(read)));
-  if (answer->ready()) return std::move(*answer);
-  return Async<model::Answer>::pending(
-      [this, visibility, again = std::move(again), answer = std::move(answer)](auto done) mutable {
-        answer->then([this, visibility, again = std::move(again),
-                      done = std::move(done)](Result<model::Answer> result) mutable {
-          if (!result.ok()) return done(std::move(result));
-          const Result<acl::IdentityPtr> now = access_.identify(again->second.call.token);
-          if (now.ok() && *now && (*now)->visibility == visibility) return done(std::move(result));
-          again->second.wait = kNoWait;  // he has waited
-          query_for_caller(std::move(again->first), std::move(again->second)).then(std::move(done));
-        });
+  Async<model::Answer> answer =
+      base::and_then_at_once<model::Answer>(query_here(std::move(query), std::move(read)),
+                                            [revoked = std::move(revoked)](model::Answer given) mutable {
+                                              given.revoked = std::move(revoked);
+                                              return given;
+                                            });
+  if (!blocked || answer.ready()) return answer;
+  blocked->answer.emplace(std::move(answer));
+  return Async<model::Answer>::pending([this, blocked = std::move(blocked)](auto done) mutable {
+    await_while_permitted(std::move(blocked), std::move(done));
+  });
+}
+
+/// A blocking query ends early if the caller's permissions change, with what the caller may see now.
+void Server::await_while_permitted(std::unique_ptr<BlockedQuery> blocked,
+                                   Async<model::Answer>::Callback done) {
+  BlockedQuery& held = *blocked;
+  held.permissions.emplace(
+      env_, [this, &held] { return identify(held.read.call.token); },
+      [&held](const Result<acl::IdentityPtr>&) {
+        held.interrupted = true;
+        held.stop.request_stop();
+      },
+      held.read.viewer);
+  Async<model::Answer> answer = *std::move(held.answer);
+  answer.then(
+      [this, blocked = std::move(blocked), done = std::move(done)](Result<model::Answer> result) mutable {
+        blocked->permissions.reset();
+        // The viewer of a prepared query may be its own token instead of the caller's.
+        const bool current = !blocked->read.viewer->revoked.stop_requested() &&
+                             !std::holds_alternative<model::ExecutePreparedQuery>(blocked->query);
+        const bool repeats = result.ok() ? !current : blocked->interrupted && !stopping_;
+        if (!repeats) return done(std::move(result));
+        blocked->read.wait = kNoWait;
+        query_for_caller(std::move(blocked->query), std::move(blocked->read)).then(std::move(done));
       });
 }
 

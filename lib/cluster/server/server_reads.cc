@@ -7,6 +7,7 @@
 #include <utility>
 #include <variant>
 
+#include "lib/cluster/auth/identity_watch.h"
 #include "lib/cluster/server/follower_reads.h"
 #include "lib/cluster/server/server.h"
 #include "lib/cluster/state/ca.h"
@@ -265,6 +266,7 @@ class Server::Watch final : public model::WatchHandle {
     model::Read read;
     model::Sink* sink;
     std::uint64_t epoch = 0;  ///< of the latest answer
+    std::stop_token revoked;  ///< likewise
     std::stop_source stop;
     std::recursive_mutex mutex;
     std::unique_ptr<env::Timer> pause;
@@ -272,6 +274,7 @@ class Server::Watch final : public model::WatchHandle {
 
   static void ask(const std::shared_ptr<State>& state) {
     if (state->stop.stop_requested() || state->life.expired()) return;
+    if (state->revoked.stop_requested()) state->read.min_index = 0;
     state->server.query_for_caller(model::Query(state->query), model::Read(state->read))
         .then([state](const Result<model::Answer>& answer) { show(state, answer); });
   }
@@ -284,7 +287,8 @@ class Server::Watch final : public model::WatchHandle {
         state->read.min_index = 0;  // recovery is reported even if nothing has changed
         state->sink->on_error(answer.status());
       } else if (state->read.min_index == 0 || answer->meta.index > state->read.min_index ||
-                 answer->meta.epoch != state->epoch) {
+                 answer->meta.epoch != state->epoch || state->revoked.stop_requested()) {
+        state->revoked = answer->revoked;
         state->epoch = answer->meta.epoch;
         state->read.min_index = std::max<Index>(answer->meta.index, 1);
         state->sink->on_answer(*answer);
@@ -302,6 +306,10 @@ class Server::Watch final : public model::WatchHandle {
 };
 
 std::unique_ptr<model::WatchHandle> Server::watch(model::Query query, model::Read read, model::Sink& sink) {
+  if (std::holds_alternative<model::GetIdentity>(query)) {
+    return auth::IdentityWatch::for_sink(
+        env_, [this, token = std::move(read.call.token)] { return identify(token); }, sink);
+  }
   return std::make_unique<Watch>(*this, std::move(query), std::move(read), sink);
 }
 

@@ -90,6 +90,7 @@ void touch(Transaction& tx, AclKind kind) {
 void erase(Transaction& tx, const AclRecord& record) {
   for (const std::string& name : names_of(record)) tx.erase<AclNameTable>(name);
   tx.erase<AclTable>(row_key(kind_of(record), id_of(record)));
+  tx.touched().add(Topic::kAclRecord, base::to_lower(id_of(record)));
 }
 
 /// Takes the place of `before`, if that is there.
@@ -100,6 +101,7 @@ AclRecord store(Transaction& tx, Record record, const std::shared_ptr<const Reco
   AclRecord stored = std::make_shared<const Record>(std::move(record));
   put_back(tx, stored);
   touch(tx, kind_of(stored));
+  if (!before) tx.touched().add(Topic::kAclRecord, base::to_lower(id_of(stored)));
   return stored;
 }
 
@@ -304,6 +306,19 @@ template AclRolePtr find_acl_by_name<AclRole>(const Snapshot&, std::string_view)
 
 AclTokenPtr find_token_by_secret(const Snapshot& snapshot, std::string_view secret) {
   return refreshed(snapshot, find_named<AclToken>(snapshot, secret_key(secret)));
+}
+
+std::vector<std::string> records_behind(const Snapshot& snapshot, const AclToken& token) {
+  std::vector<std::string> ids{base::to_lower(token.accessor)};
+  const auto add = [&](const std::vector<AclLink>& links) {
+    for (const AclLink& link : links) ids.push_back(base::to_lower(link.id));
+  };
+  add(token.policies);
+  add(token.roles);
+  for (const AclLink& link : token.roles) {
+    if (const AclRolePtr role = find_stored<AclRole>(snapshot, link.id)) add(role->policies);
+  }
+  return ids;
 }
 
 std::vector<AclPolicyPtr> policies_of(const Snapshot& snapshot, const AclToken& token,

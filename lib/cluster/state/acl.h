@@ -62,4 +62,7 @@ std::string_view acl_row(model::AclKind kind);
 /// Puts back a record of an image, as it was.
 void put_back(Transaction& transaction, const model::AclRecord& record);
 
+/// The IDs, in lower case, of the records that a token's permissions depend on, whether they exist or not.
+std::vector<std::string> records_behind(const Snapshot& snapshot, const model::AclToken& token);
+
 }  // namespace discovery::state

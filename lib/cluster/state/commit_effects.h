@@ -39,6 +39,7 @@ enum class Topic : std::uint8_t {
   kPeerings,        ///< what is known of other clusters
   kImported,        ///< the imported catalog, by peer and subject
   kAcl,             ///< anything of who may do what
+  kAclRecord,       ///< one of them, by its ID in lower case
   kKeyHistory,      ///< history policies, and versions dropped without a write to their key
   kProtection,      ///< protection policies
   kKey,             ///< one key of the KV store

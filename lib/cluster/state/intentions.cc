@@ -92,8 +92,25 @@ model::IntentionPtr find_intention(const Snapshot& snapshot, std::string_view id
 
 model::IntentionPtr find_intention(const Snapshot& snapshot, std::string_view source,
                                    std::string_view destination) {
-  return find_in(find_config_entry(snapshot, model::kServiceIntentions, destination),
-                 [&](const auto& one) { return one->source == source && one->source_peer.empty(); });
+  const ConfigEntryPtr entry = find_config_entry(snapshot, model::kServiceIntentions, destination);
+  model::IntentionPtr exact =
+      find_in(entry, [&](const auto& one) { return one->source == source && one->source_peer.empty(); });
+  if (exact) return exact;
+  return find_in(entry, [&](const auto& one) {
+    return base::equal_ignoring_case(one->source, source) && one->source_peer.empty();
+  });
+}
+
+void use_stored_spelling(const Snapshot& snapshot, model::IntentionCommand& command) {
+  const model::IntentionChange& change = *command.change;
+  if (!change.id.empty() && change.verb != IntentionVerb::kCreate) return;
+  const model::IntentionPtr stored = find_intention(snapshot, change.source, change.destination);
+  if (!stored || stored->source == change.source) return;
+  auto respelled = std::make_shared<model::IntentionChange>(change);
+  respelled->source = stored->source;
+  if (!respelled->value.is_null())
+    model::Editor(model::source_shape(), respelled->value).set("Name", stored->source);
+  command.change = std::move(respelled);
 }
 
 Status change_intention(Transaction& tx, const model::IntentionChange& change) {

@@ -18,6 +18,7 @@
 #include "lib/cluster/state/peerings.h"
 #include "lib/cluster/state/reads.h"
 #include "lib/cluster/state/virtual_ips.h"
+#include "lib/foundation/base/strings.h"
 #include "lib/model/config/central_config.h"
 #include "lib/model/config/config_entry.h"
 #include "lib/model/config/field_checks.h"
@@ -29,7 +30,6 @@ namespace discovery::state {
 namespace {
 
 using model::ConfigEntryPtr;
-using model::Part;
 using model::checks::kAnyName;
 
 /// Some answers have little to do with the entries that moved, but all of them are told at this index.
@@ -41,7 +41,9 @@ Evaluation about_config(model::Value value) {
 model::Intentions intentions_about(const Snapshot& snapshot, bool by_source, const std::string& name) {
   model::Intentions found;
   for (const ConfigEntryPtr& entry : config_entries_of(snapshot, model::kServiceIntentions)) {
-    const auto speaks_of = [&](std::string_view own) { return own == name || own == kAnyName; };
+    const auto speaks_of = [&](std::string_view own) {
+      return base::equal_ignoring_case(own, name) || own == kAnyName;
+    };
     if (!by_source && !speaks_of(entry->name)) continue;
     for (model::IntentionPtr& intention : intentions_of(*entry)) {
       if (!by_source || (speaks_of(intention->source) && intention->source_peer.empty()))

@@ -64,4 +64,6 @@ std::string sha512_hex(std::string_view text) {
   return digest_to_hex(digest);
 }
 
+bool equal_secrets(std::string_view a, std::string_view b) { return sha256(a) == sha256(b); }
+
 }  // namespace discovery::base

@@ -20,7 +20,10 @@ std::string sha256(std::string_view text);
 /// The SHA-256 digest of `text` as 64 hexadecimal digits. Pure and thread-safe.
 std::string sha256_hex(std::string_view text);
 
-/// The same of a text that comes in pieces. Threads: one at a time.
+/// Compares two secrets in a time that does not depend on how much of them is equal.
+bool equal_secrets(std::string_view a, std::string_view b);
+
+/// The SHA-256 digest of a text that comes in pieces. Threads: one at a time.
 class Sha256 {
  public:
   Sha256();

@@ -308,7 +308,8 @@ Status Lexer::scan_heredoc(Token& token) {
     const std::size_t indent = line.find_first_not_of(" \t\r\v\f");
     if (indent != std::string_view::npos && line.substr(indent) == anchor) {
       const std::string_view body = text_.substr(body_begin, line_begin - body_begin);
-      token.text = indented ? unindent(body, line.substr(0, indent)) : std::string(body);
+      const std::string_view spaces = line.substr(0, indent);
+      token.text = indented ? unindent(body, spaces) : std::string(body).append(spaces);
       return {};
     }
     if (!at_end()) advance();

@@ -72,11 +72,12 @@ Async<std::string> bootstrap_parameters(const Context& context, const Request& r
         const auto& found = std::get<model::NodeServices>(answer.value());
         for (const model::ServicePtr& service : found.services) {
           if (!base::equal_ignoring_case(service->id, id)) continue;
-          if (caller && !caller->allows(acl::Resource::kService, acl::Access::kRead, service->name))
-            return caller->denied(acl::Resource::kService, acl::Access::kRead,
-                                  id);  // the name is not the caller's to know
-          return encode_bootstrap(*found.node, *service, datacenter);
+          if (!caller || caller->allows(acl::Resource::kService, acl::Access::kRead, service->name))
+            return encode_bootstrap(*found.node, *service, datacenter);
         }
+        // The same for a hidden service as for an absent one.
+        if (caller && !caller->allows(acl::Resource::kService, acl::Access::kRead, id))
+          return caller->denied(acl::Resource::kService, acl::Access::kRead, id);
         return Status(Code::kNotFound, "the node has no service " + base::go_quote(id));
       });
 }

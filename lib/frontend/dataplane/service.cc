@@ -35,6 +35,7 @@ class Service::Handler final : public grpc::RequestHandler {
               request_.caller->accessor == acl::kAnonymous)
             return respond(Status(Code::kUnauthenticated,
                                   "this method needs an ACL token in the metadata x-consul-token"));
+          if (!request_.caller || request_.caller->accessor != acl::kAnonymous) call().set_authorized();
           evaluate();
         }));
   }

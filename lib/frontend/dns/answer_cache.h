@@ -3,6 +3,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <stop_token>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -30,12 +31,13 @@ class AnswerCache {
     std::string key;
     EncodedAnswer answer;
     std::vector<std::shared_ptr<const model::SharedAnswer>> sources;
+    std::stop_token revoked{};  ///< of the permissions that they were read with
 
     bool is_superseded() const noexcept {
       for (const auto& source : sources) {
         if (source->superseded()) return true;
       }
-      return false;
+      return revoked.stop_requested();
     }
   };
 

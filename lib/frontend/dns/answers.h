@@ -45,6 +45,7 @@ struct Fact {
   Status status;
   std::shared_ptr<const model::SharedAnswer> answer{};  ///< the catalog's; null where `status` is a failure
   std::vector<Record> records{};                        ///< the recursors'
+  std::stop_token revoked{};                            ///< see model::Answer
 };
 using Facts = std::vector<Fact>;
 

@@ -381,6 +381,7 @@ void Responder::Impl::learn(Lookup& lookup, FactResult result) {
         return;
       }
       fact.answer = answer.shared;
+      fact.revoked = answer.revoked;
     }
   }
   lookup.facts.push_back(std::move(fact));
@@ -395,6 +396,8 @@ std::unique_ptr<AnswerCache::Entry> Responder::Impl::encode_reply(const Reply& r
                                     {}});
   for (const Fact& fact : lookup.facts) {
     if (fact.answer != nullptr) entry->sources.push_back(fact.answer);
+    // All facts are read with one token, so the first identity is also the first to be revoked.
+    if (!entry->revoked.stop_possible()) entry->revoked = fact.revoked;
   }
   return entry;
 }

@@ -4,6 +4,7 @@
 
 #include "lib/foundation/base/strings.h"
 #include "lib/frontend/envoy/transport.h"
+#include "lib/model/config/envoy_format.h"
 
 namespace discovery::envoy {
 namespace {
@@ -26,13 +27,34 @@ Json default_log_fields() {
   return fields;
 }
 
+std::string valid_format(std::string_view text, Diagnostics& diagnostics) {
+  model::EnvoyFormat format = model::to_envoy_format(text);
+  for (const std::string& name : format.unknown)
+    diagnostics.warn(
+        concat({"AccessLogs: ", base::go_quote(name), " is no variable of Envoy, and is logged as text"}));
+  return std::move(format.text);
+}
+
+/// The parser bounds the depth.
+void make_formats_valid(hcl::Value& value, Diagnostics& diagnostics) {
+  if (const std::string* text = value.as_string()) {
+    value = hcl::Value(valid_format(*text, diagnostics));
+  } else if (hcl::Value::List* list = value.as_list()) {
+    for (hcl::Value& element : *list) make_formats_valid(element, diagnostics);
+  } else if (hcl::Value::Object* members = value.as_object()) {
+    for (hcl::Member& member : *members) make_formats_valid(member.value, diagnostics);
+  }
+}
+
 Json log_format(const model::AccessLogs& logs, Diagnostics& diagnostics) {
   if (!logs.json_format.empty()) {
-    const Result<hcl::Value> format = hcl::parse_json(logs.json_format);
+    Result<hcl::Value> format = hcl::parse_json(logs.json_format);
+    if (format) make_formats_valid(*format, diagnostics);
     if (format && format->as_object() != nullptr) return {{"json_format", Json(*format)}};
     diagnostics.fail("AccessLogs.JSONFormat must be a JSON object");
   }
-  if (!logs.text_format.empty()) return {{"text_format_source", inline_lines(logs.text_format)}};
+  if (!logs.text_format.empty())
+    return {{"text_format_source", inline_lines(valid_format(logs.text_format, diagnostics))}};
   return {{"json_format", default_log_fields()}};
 }
 
@@ -46,11 +68,22 @@ Json access_logger(const model::AccessLogs& logs, Diagnostics& diagnostics, std:
   return extension(name, "access_loggers.stream.v3.StdoutAccessLog", fields);
 }
 
+/// Traffic flows without logs if they cannot be written.
+Json proxy_logs(Context& context, std::string_view name, const Json& filter) {
+  const model::AccessLogs& logs = context.proxy.access_logs;
+  const PartName part("the access log",
+                      concat({logs.type, " ", logs.path, " ", logs.json_format, logs.text_format}));
+  Json logger;
+  if (!context.attempt(part.label,
+                       [&] { logger = access_logger(logs, context, name).set("filter", filter); }))
+    return {};
+  return Json::list({switchable(part, logger)});
+}
+
 }  // namespace
 
 Json traffic_logs(Context& context) {
-  if (!context.proxy.access_logs.enabled) return {};
-  return Json::list({access_logger(context.proxy.access_logs, context, "Consul Listener Filter Log")});
+  return context.proxy.access_logs.enabled ? proxy_logs(context, "Consul Listener Filter Log", {}) : Json();
 }
 
 Json admin_logger(const model::AccessLogs& logs, Diagnostics& diagnostics) {
@@ -60,8 +93,7 @@ Json admin_logger(const model::AccessLogs& logs, Diagnostics& diagnostics) {
 Json listener_logs(Context& context) {
   if (!context.proxy.access_logs.enabled || context.proxy.access_logs.disable_listener_logs) return {};
   const Json no_route{{"response_flag_filter", {{"flags", Json::list({"NR"})}}}};
-  return Json::list(
-      {access_logger(context.proxy.access_logs, context, "Consul Listener Log").set("filter", no_route)});
+  return proxy_logs(context, "Consul Listener Log", no_route);
 }
 
 }  // namespace discovery::envoy

@@ -68,9 +68,11 @@ class ApiGatewayPort {
       tcp_upstream_ = &upstreams.at(name);
     }
     for (const std::string& host : gateway_hosts(context_)) {
-      add_tcp_listener(context_, name, host, port_, "OUTBOUND",
-                       {{"listener_filters", when(!certificates_.empty(), Json::list({tls_inspector()}))},
-                        {"filter_chains", chains()}});
+      context_.attempt(concat({"port ", std::to_string(port_), " of ", host}), [&] {
+        add_tcp_listener(context_, name, host, port_, "OUTBOUND",
+                         {{"listener_filters", when(!certificates_.empty(), Json::list({tls_inspector()}))},
+                          {"filter_chains", chains()}});
+      });
     }
   }
 
@@ -124,7 +126,10 @@ class ApiGatewayPort {
             !host.empty() && host.find('*', host.starts_with("*.") ? 1 : 0) == std::string::npos;
         if (valid && taken.insert(base::to_lower(host)).second) names.push(base::to_lower(host));
       }
-      if (!names.absent()) list.push(chain(name, named_certificate(name), {{"server_names", names}}));
+      if (names.absent()) continue;
+      const Json certificate = named_certificate(name);
+      list.push(switchable({"inline-certificate " + base::go_quote(name), certificate.text()},
+                           chain(name, certificate, {{"server_names", names}})));
     }
     return list.push(chain("default", default_certificate()));
   }
@@ -147,7 +152,7 @@ void add_api_gateway(Context& context) {
   std::map<std::string_view, UpstreamResources> upstreams;
   for (const proxycfg::Upstream& upstream : context.config.upstreams) {
     UpstreamResources resources(context, upstream);
-    resources.add_clusters();
+    context.attempt(resources.label(), [&] { resources.add_clusters(); });
     upstreams.emplace(upstream.definition.destination_name, resources);
   }
   std::map<std::string_view, Part> bound;
@@ -160,8 +165,10 @@ void add_api_gateway(Context& context) {
     by_port[listener.integer("Port")].push_back(listener);
   for (const auto& [number, listeners] : by_port) {
     ApiGatewayPort port(context, gateway, number);
-    for (const Part& listener : listeners) port.add(listener, bound[listener.text("Name")]);
-    port.finish(upstreams);
+    context.attempt("port " + std::to_string(number), [&, &on_port = listeners] {
+      for (const Part& listener : on_port) port.add(listener, bound[listener.text("Name")]);
+      port.finish(upstreams);
+    });
   }
 }
 

@@ -30,6 +30,8 @@ Json discovered_endpoints(const Context& context) {
 
 Json fixed_endpoint(Context& context, std::string_view cluster, std::string_view host, std::int64_t port,
                     bool healthy) {
+  if (port < 0 || port > Settings::kMaxPort)
+    context.fail(concat({std::to_string(port), " is not a valid port"}));
   Json fields{{"load_assignment", single_endpoint(cluster, socket_address(host, port), healthy)}};
   if (is_ip(host)) return fields.set("type", "STATIC");
   constexpr std::string_view kKey = "envoy_dns_discovery_type";
@@ -59,6 +61,7 @@ Json balancing(Context& context, const Part& load_balancer) {
     return {{"lb_policy", "LEAST_REQUEST"}, {"least_request_lb_config", {{"choice_count", if_set(choices)}}}};
   }
   if (policy != "ring_hash") context.fail("LoadBalancer.Policy: unknown policy " + base::go_quote(policy));
+  context.check(load_balancer);
   constexpr std::int64_t kDefaultMinimum = 1024;
   const Part ring = load_balancer.record("RingHashConfig");
   const std::int64_t maximum = ring.integer("MaximumRingSize");

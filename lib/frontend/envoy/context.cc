@@ -2,6 +2,7 @@
 
 #include "lib/foundation/base/strings.h"
 #include "lib/frontend/envoy/endpoints.h"
+#include "lib/model/config/envoy_checks.h"
 #include "lib/model/mesh/authority.h"
 
 namespace discovery::envoy {
@@ -55,47 +56,103 @@ std::string Context::destination_sni(std::string_view service, std::string_view 
   return "destination." + service_sni(service, label);
 }
 
+bool Context::attempt(std::string_view part, const std::function<void()>& build) {
+  Status outer = std::exchange(failure, {});
+  const std::size_t mark = changes_.size();
+  std::set<std::string> routes = next_routes_;
+  std::string origin = next_origin_;
+  build();
+  const Status own = std::exchange(failure, std::move(outer));
+  if (own.ok()) return true;
+  failures_.insert(concat({part, ": ", own.message()}));
+  for (; changes_.size() > mark; changes_.pop_back()) undo(std::move(changes_.back()));
+  next_routes_ = std::move(routes);
+  next_origin_ = std::move(origin);
+  return false;
+}
+
+void Context::check(const Part& record) {
+  if (const Status status = model::check_for_envoy(record); !status.ok()) fail(status.message());
+}
+
+/// A cluster stays, because other resources may name it.
+void Context::undo(Change change) {
+  if (change.before) {
+    (*change.table)[change.name] = *std::move(change.before);
+  } else if (change.table == &clusters_ && !for_grpc()) {
+    clusters_[change.name] = {{change.name, closed_cluster(change.name)}, {}, true};
+  } else {
+    change.table->erase(change.name);
+  }
+}
+
+void Context::add(Table& table, const Json& fields, Added added) {
+  Resource& resource = added.resource;
+  resource.json = Json{{"name", resource.name}}.extend(fields).text();
+  if (has_parts(resource.json)) {
+    resource.with_parts = std::move(resource.json);
+    resource.json = render_parts(resource.with_parts).json;
+  }
+  const auto [found, is_new] = table.try_emplace(resource.name);
+  if (!is_new && &table == &listeners_ && found->second.resource.json != resource.json)
+    fail("two listeners are named " + base::go_quote(resource.name));
+  changes_.push_back(
+      {&table, resource.name, is_new ? std::nullopt : std::optional(std::move(found->second))});
+  found->second = std::move(added);
+}
+
+bool Context::has_cluster(const std::string& name) const {
+  const auto found = clusters_.find(name);
+  return found != clusters_.end() && !found->second.closed;
+}
+
 void Context::add_cluster(const std::string& name, const Json& fields, std::optional<Assignment> assignment,
                           std::string origin) {
-  Resource& cluster = clusters_[name];
-  cluster = {name, Json{{"name", name}}.extend(fields).text(), {}, std::move(origin)};
-  if (!assignment) return;
-  cluster.children.push_back(assignment->name);
-  assignments_[cluster.children.front()] = *std::move(assignment);
+  Resource cluster{.name = name, .origin = std::move(origin)};
+  if (assignment) cluster.children.push_back(assignment->name);
+  add(clusters_, fields, {std::move(cluster), std::move(assignment)});
+}
+
+void Context::claim_address(const std::string& listener, std::string_view host, std::int64_t port) {
+  for (auto [at, end] = claims_.equal_range(port); at != end && port != 0; ++at) {
+    const auto& [other, other_host] = at->second;
+    if (other != listener && other_host == host && listeners_.contains(other))
+      return fail(concat({"listener ", listener, " has the address of ", other}));
+  }
+  claims_.emplace(port, std::pair(listener, std::string(host)));
 }
 
 void Context::add_listener(const std::string& name, const Json& fields) {
-  std::string json = Json{{"name", name}}.extend(fields).text();
-  Resource& listener = listeners_[name];
-  if (!listener.json.empty() && listener.json != json)
-    fail("two listeners are named " + base::go_quote(name));
-  listener = {
-      name, std::move(json), {next_routes_.begin(), next_routes_.end()}, std::exchange(next_origin_, {})};
-  next_routes_.clear();
+  const std::set<std::string> routes = std::exchange(next_routes_, {});
+  add(listeners_, fields,
+      {{.name = name,
+        .children = {routes.begin(), routes.end()},
+        .origin = std::exchange(next_origin_, {})}});
 }
 
 void Context::add_routes(const std::string& name, const Json& virtual_hosts) {
-  const Json routes{{"name", name},
-                    {"virtual_hosts", virtual_hosts},
-                    {"validate_clusters", when(mesh.flag("ValidateClusters"), true)}};
-  routes_[name] = {name, routes.text()};
+  add(routes_,
+      {{"virtual_hosts", virtual_hosts}, {"validate_clusters", when(mesh.flag("ValidateClusters"), true)}},
+      {{.name = name}});
 }
 
-Result<Resources> Context::finish() {
-  if (!failure.ok()) return failure;
-  Resources result{.depend_on_instances = read_instances_, .warnings = {warnings.begin(), warnings.end()}};
+Resources Context::finish() {
+  Resources result{.depend_on_instances = read_instances_,
+                   .failures = {failures_.begin(), failures_.end()},
+                   .warnings = {warnings.begin(), warnings.end()}};
+  std::set<std::string> assigned;
   for (auto& [name, cluster] : clusters_) {
-    for (const std::string& child : cluster.children) {
-      if (auto node = assignments_.extract(child)) result.assignments.push_back(std::move(node.mapped()));
-    }
-    result.clusters.push_back(std::move(cluster));
+    if (cluster.assignment && assigned.insert(cluster.assignment->name).second)
+      result.assignments.push_back(*std::move(cluster.assignment));
+    result.clusters.push_back(std::move(cluster.resource));
   }
   for (auto& [name, listener] : listeners_) {
     // An override may get its routes from elsewhere.
-    std::erase_if(listener.children, [this](const std::string& child) { return !routes_.contains(child); });
-    result.listeners.push_back(std::move(listener));
+    std::erase_if(listener.resource.children,
+                  [this](const std::string& child) { return !routes_.contains(child); });
+    result.listeners.push_back(std::move(listener.resource));
   }
-  for (auto& [name, routes] : routes_) result.routes.push_back(std::move(routes));
+  for (auto& [name, routes] : routes_) result.routes.push_back(std::move(routes.resource));
   return result;
 }
 

@@ -8,7 +8,7 @@
 
 namespace discovery::envoy {
 
-/// Collects the problems of one snapshot. Generation goes on after a failure, and its result is discarded.
+/// Collects the problems of one snapshot. Generation goes on after a failure; see Context::attempt().
 struct Diagnostics {
   Status failure{};  ///< the first one
   std::set<std::string> warnings{};

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "lib/agent/proxycfg/peer_checks.h"
+#include "lib/foundation/base/strings.h"
 #include "lib/frontend/dns/ip_address.h"
 #include "lib/model/catalog/best_address.h"
 
@@ -136,6 +137,27 @@ Json socket_address(std::string_view host, std::int64_t port) {
 Json single_endpoint(std::string_view cluster, const Json& address, bool healthy) {
   const Json locality{{"lb_endpoints", Json::list({lb_endpoint(address, healthy, 1)})}};
   return {{"cluster_name", cluster}, {"endpoints", Json::list({locality})}};
+}
+
+std::string assignment_warning(const Assignment& assignment, const proxycfg::Snapshot& snapshot) {
+  const bool through_gateways = assignment.layout == Assignment::Layout::kGateways;
+  for (std::size_t list = through_gateways ? 1 : 0; list < assignment.lists.size(); ++list) {
+    for (const model::CheckServiceNode& instance : instances_of(snapshot, assignment.lists[list])) {
+      const InstanceEndpoint endpoint = endpoint_of(instance, assignment.datacenter, false);
+      if (is_dialable(endpoint)) continue;
+      return concat({"instance ", base::go_quote(instance.service->id), " gets no traffic: ",
+                     base::go_quote(endpoint.address), " is not an IP address with a valid port"});
+    }
+  }
+  return {};
+}
+
+bool is_unknown(const Assignment& assignment, const proxycfg::Snapshot& snapshot) {
+  const std::size_t needed = assignment.layout == Assignment::Layout::kGateways ? 2 : 1;
+  for (std::size_t list = 0; list < std::min(needed, assignment.lists.size()); ++list) {
+    if (&instances_of(snapshot, assignment.lists[list]) == proxycfg::unknown_instances().get()) return true;
+  }
+  return false;
 }
 
 std::string render_assignment(const Assignment& assignment, const proxycfg::Snapshot& snapshot) {

@@ -3,8 +3,10 @@
 #include <cstddef>
 #include <optional>
 
+#include "lib/foundation/base/strings.h"
 #include "lib/frontend/envoy/clusters.h"
 #include "lib/frontend/envoy/endpoints.h"
+#include "lib/frontend/envoy/listeners.h"
 
 namespace discovery::envoy {
 
@@ -34,6 +36,17 @@ std::map<std::string, model::ServiceAddress> gateway_addresses(Context& context)
     return !seen.insert(concat({named.second.address, ":", std::to_string(named.second.port)})).second;
   });
   return addresses;
+}
+
+void add_gateway_listeners(Context& context, std::string_view direction,
+                           const std::function<Json(const std::string& name)>& chains_of) {
+  for (const auto& named : gateway_addresses(context)) {
+    context.attempt("listener " + base::go_quote(named.first), [&] {
+      add_tcp_listener(
+          context, named.first, named.second.address, named.second.port, direction,
+          {{"listener_filters", Json::list({tls_inspector()})}, {"filter_chains", chains_of(named.first)}});
+    });
+  }
 }
 
 std::set<std::string> gateway_hosts(Context& context) {

@@ -3,6 +3,7 @@
 /// \file
 /// What several kinds of gateways share.
 
+#include <functional>
 #include <map>
 #include <set>
 #include <string>
@@ -14,6 +15,10 @@ namespace discovery::envoy {
 
 /// The distinct addresses that a gateway listens on, by name.
 std::map<std::string, model::ServiceAddress> gateway_addresses(Context& context);
+/// Adds a listener on each of them, which selects among the filter chains of `chains_of(name)` by server
+/// name.
+void add_gateway_listeners(Context& context, std::string_view direction,
+                           const std::function<Json(const std::string& name)>& chains_of);
 /// Their distinct hosts, for gateways whose entry gives the ports.
 std::set<std::string> gateway_hosts(Context& context);
 std::map<std::string_view, const proxycfg::Upstream*> upstreams_by_service(const Context& context);

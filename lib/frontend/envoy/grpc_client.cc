@@ -66,7 +66,10 @@ Json add_grpc_clusters(Context& context, const proxycfg::Upstream& upstream) {
 void add_grpc_client(Context& context) {
   for (const proxycfg::Upstream& upstream : context.config.upstreams) {
     const std::string& name = upstream.definition.destination_name;
-    const Json routes = add_grpc_clusters(context, upstream);
+    Json routes;
+    if (!context.attempt(upstream_label(upstream.definition),
+                         [&] { routes = add_grpc_clusters(context, upstream); }))
+      routes = single_route({{"cluster", add_unavailable_cluster(context, upstream.definition)}});
     context.add_routes(name, Json::list({virtual_host(name, routes)}));
     Json manager{{"stat_prefix", name}, {"http_filters", Json::list({router_filter()})}};
     manager.extend(discovered_routes(context, name));

@@ -20,8 +20,7 @@ std::set<std::string> route_hosts(const Part& listener, const Part& route) {
   const std::string own = listener.has("Hostname") ? base::to_lower(listener.text("Hostname")) : "*";
   const std::vector<std::string_view> wanted = route.texts("Hostnames");
   if (wanted.empty()) return {own};
-  // As when the route was bound, "*.example.com" covers every name that ends with "example.com".
-  const std::string suffix = own.substr(own.starts_with("*.") ? 2 : 1);
+  const std::string suffix = own.substr(1);  // with its dot
   std::set<std::string> hosts;
   for (const std::string_view name : wanted) {
     std::string host = base::to_lower(name);
@@ -37,17 +36,39 @@ std::string host_checksum(std::string_view host) {
   return digits;
 }
 
-Json rule_match(const Part& match) {
+/// `without_patterns` leaves out the conditions with regular expressions. A `prefix` replaces the path.
+Json rule_match(const Part& match, bool without_patterns = false, std::string_view prefix = {}) {
+  const auto is_kept = [&](const Part& condition) {
+    return !without_patterns || condition.text("Match") != "regex";
+  };
   const auto conditions = [&](std::string_view field) {
     Json list;
-    for (const Part& one : match.records(field))
-      list.push(named_matcher(one.text("Name"), one.text("Match"), one.text("Value")));
+    for (const Part& one : match.records(field)) {
+      if (is_kept(one)) list.push(named_matcher(one.text("Name"), one.text("Match"), one.text("Value")));
+    }
     return list;
   };
-  const Part path = match.record("Path");
-  return route_match({path.text("Match"), path.text("Value")})
+  const Part path = is_kept(match.record("Path")) ? match.record("Path") : Part();
+  return route_match({path.text("Match"), prefix.empty() ? path.text("Value") : prefix})
       .set("headers", conditions("Headers").push(method_matcher({match.text("Method")})))
       .set("query_parameters", conditions("Query"));
+}
+
+/// The filters of a rule's only service replace those of the rule.
+Part rule_filter(const Part& rule, std::string_view name) {
+  const std::vector<Part> services = rule.records("Services");
+  const bool replaced = services.size() == 1 && services.front().record("Filters").has(name);
+  return (replaced ? services.front() : rule).record("Filters").record(name);
+}
+
+/// Whether a rule authorizes its requests, so that they must not fall through to another one.
+bool is_guarded(const Part& rule) {
+  std::vector<Part> owners = rule.records("Services");
+  owners.push_back(rule);
+  return std::any_of(owners.begin(), owners.end(), [](const Part& owner) {
+    const Part filters = owner.record("Filters");
+    return filters.has("JWT") || filters.has("ExtAuthz") || filters.has("ExtProc");
+  });
 }
 
 /// Of a rule or one of its services.
@@ -56,13 +77,9 @@ HeaderChanges filter_headers(const Part& owner) {
 }
 
 void check_filters(Context& context, const Part& filters, bool one_of_several, const std::string& where) {
-  for (const char* name : {"ExtProc", "ExtAuthz"}) {
-    const hcl::Value* const value = filters.find(name);
-    if (value != nullptr && !value->is_null() && *value != hcl::Value(hcl::Value::List()))
-      context.fail(concat({where, "the filter ", name, " is not supported"}));
-  }
+  context.check(filters);
   if (!one_of_several) return;
-  if (filters.has("JWT")) context.fail(where + "JWT must be set on the rule if that has several services");
+  if (filters.has("JWT")) context.fail("JWT must be set on the rule if that has several services");
   for (const char* name : {"URLRewrite", "RetryFilter", "TimeoutFilter"}) {
     if (filters.has(name))
       context.warn(concat({where, name, " is not applied to one of several services; set it on the rule"}));
@@ -75,38 +92,60 @@ HttpRouteTable::HttpRouteTable(Context& context)
     : context_(context), upstreams_(upstreams_by_service(context)), jwt_(context) {}
 
 void HttpRouteTable::add(const Part& listener, const Part& route) {
-  const std::string where = concat({"http-route ", base::go_quote(route.text("Name")), ": "});
+  const std::string label = "http-route " + base::go_quote(route.text("Name"));
   std::vector<Rule> rules;
-  for (const Part& rule : route.records("Rules")) {
-    const Json fields = rule_fields(listener, rule, where);
-    std::vector<Part> matches = rule.records("Matches");
-    if (matches.empty()) matches.emplace_back();
-    for (const Part& match : matches) {
-      const Part path = match.record("Path");
-      rules.push_back({{std::max<std::size_t>(path.text("Value").size(), 1), match.records("Headers").size(),
-                        match.records("Query").size(), path.text("Match") == "exact", match.has("Method")},
-                       Json{{"match", rule_match(match)}}.extend(fields)});
-    }
-  }
-  for (const std::string& name : route_hosts(listener, route)) {
+  for (const Part& rule : route.records("Rules")) add_rule(rules, listener, rule, label);
+  const std::set<std::string> names = route_hosts(listener, route);
+  if (names.empty())
+    context_.warn(concat(
+        {label, " has no host name that listener ", base::go_quote(listener.text("Name")), " serves"}));
+  for (const std::string& name : names) {
     Host& host = hosts_[name];
     host.name = concat({context_.config.name(), "-", listener.text("Name"), "-", host_checksum(name)});
     host.rules.insert(host.rules.end(), rules.begin(), rules.end());
   }
 }
 
+void HttpRouteTable::add_rule(std::vector<Rule>& rules, const Part& listener, const Part& rule,
+                              const std::string& name) {
+  const std::string label = "a rule of " + name;
+  Json fields;
+  if (!context_.attempt(label, [&] { fields = rule_fields(listener, rule, name + ": "); })) fields = {};
+  if (fields.absent()) fields.set("direct_response", {{"status", 503}});
+  std::vector<Part> matches = rule.records("Matches");
+  if (matches.empty()) matches.emplace_back();
+  for (const Part& match : matches) {
+    const Part path = match.record("Path");
+    const auto add = [&](const Json& route) {
+      rules.push_back({{std::max<std::size_t>(path.text("Value").size(), 1), match.records("Headers").size(),
+                        match.records("Query").size(), path.text("Match") == "exact", match.has("Method")},
+                       route});
+    };
+    const Json unmatched = when(is_guarded(rule), closed_route(rule_match(match, true)));
+    if (!context_.attempt(label, [&] { context_.check(match); })) {
+      add(unmatched);
+      continue;
+    }
+    const std::string longer = slashed_prefix(path.text("Match") == "prefix" ? path.text("Value") : "",
+                                              rule_filter(rule, "URLRewrite").text("Path"));
+    if (!longer.empty()) add(switchable_route(label, rule_match(match, false, longer), fields, unmatched));
+    add(switchable_route(label, rule_match(match), fields, unmatched));
+  }
+}
+
+/// Absent if the rule leads nowhere.
 Json HttpRouteTable::rule_fields(const Part& listener, const Part& rule, const std::string& where) {
   const std::vector<Part> services = rule.records("Services");
   check_filters(context_, rule.record("Filters"), false, where);
-  for (const Part& service : services)
+  context_.check(rule.record("ResponseFilters"));
+  for (const Part& service : services) {
     check_filters(context_, service.record("Filters"), services.size() > 1, where);
-  // The filters of a rule's only service replace those of the rule.
+    context_.check(service.record("ResponseFilters"));
+  }
   const Part only = services.size() == 1 ? services.front() : Part();
-  const auto filter = [&](std::string_view name) {
-    return (only.record("Filters").has(name) ? only : rule).record("Filters").record(name);
-  };
+  const auto filter = [&](std::string_view name) { return rule_filter(rule, name); };
   Json route = action(services);
-  if (route.absent()) return {{"direct_response", {{"status", 503}}}};
+  if (route.absent()) return {};
   route.set("prefix_rewrite", if_set(filter("URLRewrite").text("Path")));
   route.set("retry_policy", retry_policy(filter("RetryFilter")));
   route.set("timeout", if_set(filter("TimeoutFilter").duration("RequestTimeout")));
@@ -147,6 +186,7 @@ Json HttpRouteTable::authorization(const Part& listener, const Part& requirement
   const Json required = Json::list({own, jwt_.require(listener.record("Override").record("JWT"))});
   if (required.absent()) return {};
   authorizes_ = true;
+  // A provider that Envoy rejects records no claims, so that the requirement fails.
   const Json policy{{"permissions", Json::list({all_rules(required)})},
                     {"principals", Json::list({always()})}};
   const Json rules{{"action", "ALLOW"}, {"policies", {{"jwt", policy}}}};

@@ -37,6 +37,7 @@ class HttpRouteTable {
     std::vector<Rule> rules;
   };
 
+  void add_rule(std::vector<Rule>& rules, const Part& listener, const Part& rule, const std::string& name);
   Json rule_fields(const Part& listener, const Part& rule, const std::string& where);
   Json action(const std::vector<Part>& services);
   Json authorization(const Part& listener, const Part& requirement);

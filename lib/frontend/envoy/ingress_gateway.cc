@@ -11,6 +11,7 @@
 #include "lib/frontend/envoy/gateways.h"
 #include "lib/frontend/envoy/kinds.h"
 #include "lib/frontend/envoy/listeners.h"
+#include "lib/frontend/envoy/matchers.h"
 #include "lib/frontend/envoy/routes.h"
 #include "lib/frontend/envoy/transport.h"
 #include "lib/frontend/envoy/upstreams.h"
@@ -28,7 +29,10 @@ class IngressListener {
         port_(listener.integer("Port")),
         protocol_(listener.text("Protocol")),
         name_(protocol_) {
-    for (const Part& service : listener.records("Services")) services_[service.text("Name")] = service;
+    for (const Part& service : listener.records("Services")) {
+      services_[service.text("Name")] = service;
+      for (const std::string& host : hosts_with_port(service)) domains_.insert(host);
+    }
   }
 
   void add_service(const proxycfg::Upstream& upstream) {
@@ -44,7 +48,7 @@ class IngressListener {
       health.overlay(level.find("PassiveHealthCheck"));
     }
     UpstreamResources resources(context_, upstream);
-    resources.add_clusters(limits, health);
+    context_.attempt(resources.label(), [&] { resources.add_clusters(limits, health); });
     if (model::is_http_like(protocol_)) return add_host(name, service, resources.routes());
     name_ = name;
     tcp_filter_ = resources.tcp_filter();
@@ -57,7 +61,13 @@ class IngressListener {
       for (const std::string_view name : service.texts("Hosts"))
         names.insert(base::to_lower(name.substr(0, name.find(':'))));
       const Json match{{"server_names", std::vector<std::string_view>(names.begin(), names.end())}};
-      chains.push(filter_chain(http_filters(routes), match, transport_socket(service)));
+      const PartName part("ingress service " + base::go_quote(service.text("Name")),
+                          hcl::to_json(*service.content()));
+      Json chain;
+      const auto build = [&, &own_routes = routes, &own = service] {
+        chain = filter_chain(http_filters(own_routes), match, transport_socket(own));
+      };
+      if (context_.attempt(part.label, build)) chains.push(switchable(part, chain));
     }
     if (!shared_hosts_.absent()) {
       context_.add_routes(std::to_string(port_), shared_hosts_);
@@ -72,7 +82,20 @@ class IngressListener {
   }
 
  private:
+  /// These are reserved for their service, since a host without a port would also claim them.
+  static std::vector<std::string> hosts_with_port(const Part& service) {
+    std::vector<std::string> hosts;
+    for (const std::string_view host : service.texts("Hosts")) {
+      if (host.find(':') != std::string_view::npos && !host.ends_with(']'))
+        hosts.push_back(base::to_lower(host));
+    }
+    return hosts;
+  }
+
   void add_host(const std::string& name, const Part& service, const Json& routes) {
+    for (const std::string& host : hosts_with_port(service)) {
+      if (released_.insert(host).second) domains_.erase(host);
+    }
     const std::vector<std::string_view> given = service.texts("Hosts");
     std::vector<std::string> hosts(given.begin(), given.end());
     if (hosts.empty()) hosts.push_back(name + ".ingress.*");
@@ -80,7 +103,13 @@ class IngressListener {
     if (domains.absent())
       return context_.warn(
           concat({"all hosts of ingress service ", base::go_quote(name), " belong to other services"}));
-    const Json host = virtual_host(name, routes, domains).extend(HeaderChanges::of(service).fields());
+    const std::string label = "ingress service " + base::go_quote(name);
+    const Json closed = virtual_host(name, Json::list({closed_route(route_match())}), domains);
+    const Json headers = HeaderChanges::of(service).fields();
+    Json host = switchable({label, headers.text() + (has_parts(routes.text()) ? "" : routes.text())},
+                           virtual_host(name, routes, domains).extend(headers), closed);
+    if (!context_.attempt(label, [&] { context_.check(service); })) host = closed;
+    host = switchable({"the hosts of " + label, domains.text()}, host);
     if (service.record("TLS").record("SDS").has("CertResource")) {
       const std::string own = concat({std::to_string(port_), "_", name});
       context_.add_routes(own, Json::list({host}));
@@ -122,7 +151,7 @@ class IngressListener {
   std::string name_;
   std::map<std::string_view, Part> services_;
   std::map<std::string, Part> own_certificates_;  ///< services, by the name of their routes
-  std::set<std::string> domains_;
+  std::set<std::string> domains_, released_;
   Json shared_hosts_, tcp_filter_;
 };
 
@@ -141,7 +170,10 @@ void add_ingress_gateway(Context& context) {
     IngressListener listener(context, gateway, definition);
     for (const proxycfg::Upstream* upstream : by_port[definition.integer("Port")])
       listener.add_service(*upstream);
-    for (const std::string& host : hosts) listener.add_listener(host);
+    for (const std::string& host : hosts) {
+      context.attempt(concat({"port ", std::to_string(definition.integer("Port")), " of ", host}),
+                      [&] { listener.add_listener(host); });
+    }
   }
 }
 

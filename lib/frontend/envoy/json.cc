@@ -1,6 +1,7 @@
 #include "lib/frontend/envoy/json.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "lib/foundation/codec/json_writer.h"
 
@@ -39,6 +40,12 @@ Json::Json(const std::vector<std::string_view>& texts) {
 }
 
 Json Json::object() { return Json(std::initializer_list<JsonField>()); }
+
+Json Json::from_text(std::string text) {
+  Json result;
+  result.text_ = std::move(text);
+  return result;
+}
 
 Json Json::list(std::initializer_list<Json> elements) {
   Json result;

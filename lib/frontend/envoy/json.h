@@ -42,6 +42,8 @@ class Json {
   ~Json();
 
   static Json object();
+  /// REQUIRES: `text` is that of a Json.
+  static Json from_text(std::string text);
   /// Absent if all elements are.
   static Json list(std::initializer_list<Json> elements);
 

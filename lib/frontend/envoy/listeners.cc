@@ -40,6 +40,7 @@ void add_tcp_listener(Context& context, std::string_view name, std::string_view 
   const std::string full_name = concat({name, ":", host, ":", std::to_string(port)});
   if (!is_ip(host.substr(0, host.find('%'))) || port < 0 || port > Settings::kMaxPort)
     context.fail(concat({"listener ", full_name, " needs an IP address and a valid port to bind to"}));
+  context.claim_address(full_name, host, port);
   add_listener_at(context, full_name, socket_address(host, port), direction, fields);
 }
 
@@ -84,9 +85,9 @@ Json http_proxy(Context& context, const HttpProxy& options) {
         extension("envoy.filters.http.grpc_http1_bridge", "filters.http.grpc_http1_bridge.v3.Config"));
   }
   filters.extend(options.filters).push(router_filter());
-  Json tracing = options.traced ? custom_tracing(context) : Json();
   // By default Envoy continues the traces of applications, but starts none.
-  if (tracing.absent()) tracing.set("random_sampling", Json::object());
+  const Json passive_tracing{{"random_sampling", Json::object()}};
+  const Json tracing = options.traced ? custom_tracing(context, passive_tracing) : passive_tracing;
   Json manager{{"stat_prefix", stat_name(options.stat_prefix)},
                {"http_filters", filters},
                {"tracing", tracing},

@@ -25,7 +25,7 @@ Json named_matcher(std::string_view name, std::string_view kind, std::string_vie
   return {{"name", name}, {"string_match", string_matcher(kind, value, ignore_case)}};
 }
 
-Json named_matcher(const model::Part& condition) {
+Json named_matcher(const model::Part& condition, bool apply_invert) {
   const auto has = [&](std::string_view field) {
     return condition.shape()->find(field) != nullptr && condition.has(field);
   };
@@ -34,7 +34,7 @@ Json named_matcher(const model::Part& condition) {
     if (has(field)) kind = field;
   }
   return named_matcher(condition.text("Name"), base::to_lower(kind), condition.text(kind), has("IgnoreCase"))
-      .set("invert_match", when(has("Invert"), true));
+      .set("invert_match", when(apply_invert && has("Invert"), true));
 }
 
 Json method_matcher(const std::vector<std::string_view>& methods) {

@@ -20,7 +20,7 @@ Json string_matcher(std::string_view kind, std::string_view value, bool ignore_c
 Json named_matcher(std::string_view name, std::string_view kind, std::string_view value,
                    bool ignore_case = false);
 /// The same from a header or query parameter of a service-router or an intention.
-Json named_matcher(const model::Part& condition);
+Json named_matcher(const model::Part& condition, bool apply_invert = true);
 /// A HeaderMatcher; absent if there are no methods.
 Json method_matcher(const std::vector<std::string_view>& methods);
 

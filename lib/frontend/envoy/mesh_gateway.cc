@@ -21,17 +21,20 @@ void add_mesh_gateway_clusters(Context& context) {
                           .datacenter = context.config.datacenter},
                          gateway_cluster_options(context, {}, true));
   }
-  for (const auto& [service, linked] : context.config.linked_services) {
-    const Part resolver = context.entry(model::kServiceResolver, service);
-    Json options = gateway_cluster_options(context, resolver, false).extend(gateway_endpoints(context));
-    // There is no request to hash.
-    if (const Part policy = resolver.record("LoadBalancer"); !is_hash_based(policy))
-      options.extend(balancing(context, policy));
-    for (const auto& [subset, key] : linked.subsets) {
-      Assignment instances = subset_assignment(context, service, subset);
-      instances.name = base::to_lower(instances.name);  // as Envoy reports server names
-      context.add_cluster(instances.name, options, instances);
-    }
+  for (const auto& linked : context.config.linked_services) {
+    const std::string& service = linked.first;
+    context.attempt("service " + base::go_quote(service), [&] {
+      const Part resolver = context.entry(model::kServiceResolver, service);
+      Json options = gateway_cluster_options(context, resolver, false).extend(gateway_endpoints(context));
+      // There is no request to hash.
+      if (const Part policy = resolver.record("LoadBalancer"); !is_hash_based(policy))
+        options.extend(balancing(context, policy));
+      for (const auto& [subset, key] : linked.second.subsets) {
+        Assignment instances = subset_assignment(context, service, subset);
+        instances.name = base::to_lower(instances.name);  // as Envoy reports server names
+        context.add_cluster(instances.name, options, instances);
+      }
+    });
   }
 }
 
@@ -46,7 +49,7 @@ void add_mesh_gateway(Context& context) {
       federation != nullptr && *federation == "1")
     context.warn("consul-wan-federation is not applied: the gateway carries no traffic between servers");
   add_mesh_gateway_clusters(context);
-  for (const auto& [name, bind] : gateway_addresses(context)) {
+  add_gateway_listeners(context, "", [&](const std::string& name) {
     Json chains = add_peer_routes(context, name);
     for (const auto& [datacenter, gateways] : context.config.remote_gateways) {
       const Json proxy = tcp_proxy(context, concat({"mesh_gateway_remote.", name, ".", datacenter}),
@@ -57,10 +60,8 @@ void add_mesh_gateway(Context& context) {
     const Json local = tcp_proxy(context, "mesh_gateway_local." + name, "");
     chains.push(filter_chain(Json::list({sni_cluster(), local}),
                              datacenter_match(context, context.config.datacenter)));
-    chains.push(filter_chain(Json::list({local})));
-    add_tcp_listener(context, name, bind.address, bind.port, "",
-                     {{"listener_filters", Json::list({tls_inspector()})}, {"filter_chains", chains}});
-  }
+    return chains.push(filter_chain(Json::list({local})));
+  });
 }
 
 }  // namespace discovery::envoy

@@ -169,13 +169,17 @@ void add_custom_public_listener(Context& context, std::string_view protocol) {
                        listener.rest().set("filter_chains", chains).set("default_filter_chain", fallback));
 }
 
-Json custom_tracing(Context& context) {
+Json custom_tracing(Context& context, const Json& fallback) {
   constexpr std::string_view kKey = "envoy_listener_tracing_json";
-  if (context.settings.text(kKey).empty()) return {};
-  const UserMessage tracing = UserMessage::parse(
-      context, context.settings, kKey, concat({"envoy.extensions.", kConnectionManager, ".Tracing"}));
-  context.use_override(tracing.origin());
-  return tracing.rest();
+  if (!context.settings.has(kKey)) return fallback;
+  Json tracing;
+  const bool ok = context.attempt("tracing", [&] {
+    if (context.settings.text(kKey).empty()) return;
+    const std::string type = concat({"envoy.extensions.", kConnectionManager, ".Tracing"});
+    tracing = UserMessage::parse(context, context.settings, kKey, type).rest();
+  });
+  if (!ok || tracing.absent()) return fallback;
+  return switchable({context.settings.describe(kKey), tracing.text()}, tracing, fallback);
 }
 
 }  // namespace discovery::envoy

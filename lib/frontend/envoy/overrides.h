@@ -19,7 +19,7 @@ std::string add_custom_cluster(Context& context, const Settings& settings, std::
 void add_custom_listener(Context& context, const Settings& settings, const std::string& name);
 /// Adds `envoy_public_listener_json`, with mutual TLS and intentions on every filter chain.
 void add_custom_public_listener(Context& context, std::string_view protocol);
-/// `envoy_listener_tracing_json`, or absent.
-Json custom_tracing(Context& context);
+/// `envoy_listener_tracing_json`, or `fallback` if that is not set or cannot be used.
+Json custom_tracing(Context& context, const Json& fallback);
 
 }  // namespace discovery::envoy

@@ -2,6 +2,7 @@
 
 #include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "lib/agent/proxycfg/peer_checks.h"
@@ -25,7 +26,11 @@ class PeerRoutes {
 
   Json add() {
     for (const proxycfg::Upstream& upstream : config_.upstreams) {
-      if (upstream.chain) add_export(upstream);
+      if (!upstream.chain) continue;
+      Json earlier = std::exchange(chains_, {});
+      const std::string label = "exported service " + base::go_quote(upstream.chain->service);
+      if (context_.attempt(label, [&] { add_export(upstream); })) earlier.extend(chains_);
+      chains_ = std::move(earlier);
     }
     // These clusters present the gateway's certificate, so no caller may select one by its server name.
     add_chain(authenticated_clusters_, Json::list({tcp_proxy(context_, local_prefix(), "")}));

@@ -22,7 +22,10 @@ std::string uri_prefix(std::string_view trust_domain) { return concat({"spiffe:/
 std::string service_pattern(std::string_view service) {
   if (service == "*") return "ns/default/dc/[^/]+/svc/[^/]+";
   const std::string uri = model::service_uri("", "", service);
-  return "ns/default/dc/[^/]+" + escape_regex(std::string_view(uri).substr(uri.find("/svc/")));
+  constexpr std::string_view kBeforeName = "/svc/";
+  const std::string name =
+      escape_regex(std::string_view(uri).substr(uri.find(kBeforeName) + kBeforeName.size()));
+  return concat({"ns/default/dc/[^/]+/svc/(?i:", name, ")"});
 }
 
 /// Only the first URI of the first element counts, because that is the one that the gateway verified. The

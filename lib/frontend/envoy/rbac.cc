@@ -1,7 +1,9 @@
 #include "lib/frontend/envoy/rbac.h"
 
+#include <algorithm>
 #include <cstddef>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <utility>
@@ -21,11 +23,16 @@ namespace {
 /// Bounds the rules of one service, which grow quadratically if allow and deny permissions alternate.
 constexpr std::size_t kMaxRuleBytes = std::size_t{4} << 20;
 
-Json http_permission(const Part& http) {
+Json http_permission(const Part& http, bool denies) {
   Json rules;
   if (const PathCondition path = path_condition(http); !path.value.empty())
     rules.push({{"url_path", {{"path", string_matcher(path.kind, path.value)}}}});
-  for (const Part& header : http.records("Header")) rules.push({{"header", named_matcher(header)}});
+  for (const Part& header : http.records("Header")) {
+    // In Envoy a missing header fails even an inverted match, which would let a caller avoid a denial.
+    const bool negates = denies && header.flag("Invert");
+    const Json rule{{"header", named_matcher(header, !negates)}};
+    rules.push(negates ? negated(rule) : rule);
+  }
   if (const Json methods = method_matcher(http.texts("Methods")); !methods.absent())
     rules.push({{"header", methods}});
   return all_rules(rules);
@@ -77,10 +84,14 @@ class RuleBuilder {
     const Principals principals(context_, identity.peers, jwt_ != nullptr);
     (default_allow_ ? layer4_ : excluded_) = principals.ambiguous();
     std::map<std::string_view, Sources> by_peer;
-    for (const model::IntentionPtr& intention : identity.intentions) {
+    model::Intentions ranked = identity.intentions;
+    std::stable_sort(ranked.begin(), ranked.end(),
+                     [](const auto& a, const auto& b) { return outranks(*a, *b); });
+    for (const model::IntentionPtr& intention : ranked) {
       Sources& earlier = by_peer[intention->source_peer];
       // A wildcard hides all intentions of lower precedence with the same peer.
-      if (earlier.names.contains("*") || !earlier.names.insert(intention->source).second) continue;
+      if (earlier.names.contains("*") || !earlier.names.insert(base::to_lower(intention->source)).second)
+        continue;
       const Json source = principals.source(intention->source_peer, intention->source);
       if (source.absent()) continue;
       add(*intention, intention->source == "*" ? principal_except(source, earlier.principals) : source);
@@ -94,7 +105,7 @@ class RuleBuilder {
 
  private:
   struct Sources {
-    std::set<std::string_view> names;
+    std::set<std::string> names;  ///< in lower case
     Json principals;
   };
 
@@ -105,20 +116,34 @@ class RuleBuilder {
   }
 
   void add(const model::Intention& intention, const Json& source) {
-    const RequestConditions conditions(context_, intention);
+    const std::string label = concat({"the intention from ", base::go_quote(intention.source), " to ",
+                                      base::go_quote(intention.destination)});
     bool allow = intention.action == model::kAllow;
-    if (!conditions.empty() && (allow || !conditions.permissions().empty())) {
-      if (jwt_ != nullptr) return add_layer7(conditions, source);
-      context_.warn(concat({"the intention from ", base::go_quote(intention.source), " to ",
-                            base::go_quote(intention.destination),
-                            " needs an HTTP listener, so it denies all connections"}));
+    std::optional<Json> rules;
+    const bool ok = context_.attempt(label, [&] {
+      const RequestConditions conditions(context_, intention);
+      if (conditions.empty() || (!allow && conditions.permissions().empty())) return;
       allow = false;
+      if (jwt_ == nullptr)
+        return context_.warn(label + " needs an HTTP listener, so it denies all connections");
+      rules = layer7_rules(conditions);
+    });
+    // Policies list the exceptions from the default, so this one denies the source.
+    const Json denial = Json::list({default_allow_ ? always() : negated(always())});
+    if (rules) {
+      const PartName part(label, intention.source_peer + intention.permissions.json + intention.jwt.json);
+      rules = jwt_->depending(switchable(part, *rules, denial), denial);
     }
-    if (allow != default_allow_) layer4_.push(source);
+    if (!ok || !rules) {
+      if ((ok && allow) != default_allow_) layer4_.push(source);
+    } else if (!rules->absent()) {
+      add_policy("consul-intentions-layer7-" + std::to_string(layer7_count_++), *rules, Json::list({source}));
+    }
   }
 
-  void add_layer7(const RequestConditions& conditions, const Json& source) {
+  Json layer7_rules(const RequestConditions& conditions) {
     const std::vector<Part> permissions = conditions.permissions();
+    for (const Part& permission : permissions) context_.check(permission);
     Json rules = exceptions(permissions);
     if (const Json token = jwt_->require(conditions.jwt()); !token.absent()) {
       if (default_allow_) {
@@ -127,8 +152,7 @@ class RuleBuilder {
         rules = Json::list({permissions.empty() ? token : all_rules(Json::list({token, any_rule(rules)}))});
       }
     }
-    if (rules.absent() || !fits(rules)) return;
-    add_policy("consul-intentions-layer7-" + std::to_string(layer7_count_++), rules, Json::list({source}));
+    return fits(rules) ? rules : Json();
   }
 
   /// The first permission whose HTTP conditions match decides. If its JWT requirement is not met, an allow
@@ -138,8 +162,11 @@ class RuleBuilder {
     for (const Part& permission : permissions) {
       const bool allow = permission.text("Action") == model::kAllow;
       const bool differs = allow != default_allow_;
-      const Json match = http_permission(permission.record("HTTP"));
-      const Json token = jwt_->require(permission.record("JWT"));
+      const Json match = http_permission(permission.record("HTTP"), !allow);
+      bool providers_exist = true;
+      Json token = jwt_->require(permission.record("JWT"), &providers_exist);
+      if (!allow && !providers_exist)
+        token = {};  // the denial must not depend on a token that cannot be read
       if (differs || (allow && !token.absent())) {
         rules.push(all_rules(Json::list(
             {match, differs ? token : negated(token), when(!earlier.absent(), negated(any_rule(earlier)))})));
@@ -170,6 +197,11 @@ Json connection_authorization(Context& context, std::string_view service) {
   return extension(
       "envoy.filters.network.rbac", "filters.network.rbac.v3.RBAC",
       {{"stat_prefix", "connect_authz"}, {"rules", RuleBuilder(context, nullptr).build(service)}});
+}
+
+Json deny_connections() {
+  return extension("envoy.filters.network.rbac", "filters.network.rbac.v3.RBAC",
+                   {{"stat_prefix", "connect_authz"}, {"rules", {{"action", "ALLOW"}}}});
 }
 
 Json request_authorization(Context& context, std::string_view service) {

@@ -14,6 +14,9 @@ inline constexpr std::string_view kHttpRbacFilter = "envoy.filters.http.rbac";
 
 /// The network filter for connections to `service`. Intentions with permissions or a JWT requirement deny.
 Json connection_authorization(Context& context, std::string_view service);
+/// The network filter that denies every caller.
+Json deny_connections();
+
 /// The list of HTTP filters for requests to `service`.
 Json request_authorization(Context& context, std::string_view service);
 

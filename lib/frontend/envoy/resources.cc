@@ -1,45 +1,36 @@
 #include "lib/frontend/envoy/resources.h"
 
-#include <algorithm>
-#include <string_view>
-
 #include "lib/foundation/base/strings.h"
+#include "lib/frontend/envoy/context.h"
 #include "lib/frontend/envoy/kinds.h"
-#include "lib/model/mesh/discovery_chain.h"
+#include "lib/frontend/envoy/matchers.h"
+#include "lib/frontend/envoy/routes.h"
+#include "lib/model/config/envoy_checks.h"
 
 namespace discovery::envoy {
 namespace {
 
-void report_extension(Context& context, std::string_view name, bool required, std::string_view service) {
-  const std::string subject =
-      concat({"Envoy extension ", base::go_quote(name), " of service ", base::go_quote(service)});
-  if (required) return context.fail(subject + " is required, but extensions are not supported");
-  context.warn(subject + " is not applied: extensions are not supported");
-}
-
-void report_extensions(Context& context) {
-  for (const model::EnvoyExtension& own : context.proxy.envoy_extensions)
-    report_extension(context, own.name, own.required, context.config.name());
-  // Of another service's extensions, only this one would change the proxies that connect to it.
-  const auto report_remote = [&](const Part& remote, std::string_view service) {
-    if (remote.text("Name") == "builtin/aws/lambda")
-      report_extension(context, remote.text("Name"), remote.flag("Required"), service);
-  };
-  for (const proxycfg::Upstream& upstream : context.config.upstreams) {
-    if (!upstream.chain || context.for_mesh_gateway()) continue;
-    for (const model::EntryPart& remote : upstream.chain->extensions)
-      report_remote(remote.part, upstream.chain->service);
+void report_unsupported_settings(Context& context) {
+  for (const model::EnvoyExtension& extension : context.proxy.envoy_extensions) {
+    const std::string subject = concat({"Envoy extension ", base::go_quote(extension.name), " of service ",
+                                        base::go_quote(context.config.name())});
+    const model::ExtensionEffect effect = model::effect_of(extension, context.config.service->kind.view());
+    const std::string refusal = concat({subject, extension.required ? " is required" : " authorizes requests",
+                                        ", but extensions are not supported"});
+    if (effect.blocks_inbound) context.inbound_refusal = refusal;
+    if (effect.blocks_outbound) context.outbound_refusal = refusal;
+    if (!effect.blocks_inbound && !effect.blocks_outbound)
+      context.warn(subject + " is not applied: extensions are not supported");
   }
-  for (const auto& [service, linked] : context.config.linked_services) {
-    for (const Part& remote : context.entry(model::kServiceDefaults, service).records("EnvoyExtensions"))
-      report_remote(remote, service);
-  }
+  for (const std::string& key : model::unused_config_keys(context.proxy.config.json, false))
+    context.warn(context.settings.describe(base::go_quote(key)) + " has no effect");
 }
 
 void add_proxy(Context& context) {
-  report_extensions(context);
+  report_unsupported_settings(context);
   const std::string_view kind = context.config.service->kind.view();
   if (kind == model::kConnectProxy) return add_sidecar(context);
+  if (!context.inbound_refusal.empty()) return context.fail(context.inbound_refusal);
   if (kind == model::kIngressGateway) return add_ingress_gateway(context);
   if (kind == model::kApiGateway) return add_api_gateway(context);
   if (kind == model::kTerminatingGateway) return add_terminating_gateway(context);
@@ -48,44 +39,27 @@ void add_proxy(Context& context) {
       concat({"service ", base::go_quote(context.config.service->id), " is neither a proxy nor a gateway"}));
 }
 
-/// Whether all references in a chain, which may come from another server, can be followed.
-bool is_well_formed(const proxycfg::Upstream& upstream) {
-  const model::DiscoveryChain& chain = *upstream.chain;
-  const auto is_target = [&](const std::string& id) {
-    return chain.targets.contains(id) && upstream.targets.contains(id);
-  };
-  for (const auto& [key, node] : chain.nodes) {
-    if (node.type == "resolver") {
-      if (!is_target(node.target) || !std::all_of(node.failover.begin(), node.failover.end(), is_target))
-        return false;
-    } else if (node.branches.empty()) {
-      return false;
-    }
-    for (const model::ChainBranch& branch : node.branches) {
-      const auto next = chain.nodes.find(branch.next);
-      if (next == chain.nodes.end()) return false;
-      if (next->second.type != "resolver" && (node.type != "router" || next->second.type != "splitter"))
-        return false;
-    }
-  }
-  return chain.nodes.contains(chain.start);
-}
-
 }  // namespace
 
-Result<Resources> generate(const proxycfg::Snapshot& snapshot) {
-  for (const proxycfg::Upstream& upstream : snapshot.config->upstreams) {
-    if (upstream.chain && !is_well_formed(upstream))
-      return invalid_argument(
-          concat({"the discovery chain of ", base::go_quote(upstream.chain->service), " is malformed"}));
-  }
+Resources generate(const proxycfg::Snapshot& snapshot) {
+  if (!snapshot.config->denial.empty())
+    return {.failures = {"the token of the registration is refused: " + snapshot.config->denial}};
   Context context(snapshot);
-  if (context.for_grpc()) {
-    add_grpc_client(context);
-  } else {
-    add_proxy(context);
-  }
+  const Status unreadable = context.failure;
+  context.attempt("the whole proxy", [&] {
+    if (!unreadable.ok()) return context.fail(unreadable.message());
+    context.for_grpc() ? add_grpc_client(context) : add_proxy(context);
+  });
   return context.finish();
+}
+
+std::string closed_cluster(std::string_view name) { return Json{{"name", name}, {"type", "STATIC"}}.text(); }
+
+std::string closed_assignment(std::string_view name) { return Json{{"cluster_name", name}}.text(); }
+
+std::string closed_routes(std::string_view name) {
+  const Json host = virtual_host("closed", Json::list({closed_route(route_match())}));
+  return Json{{"name", name}, {"virtual_hosts", Json::list({host})}}.text();
 }
 
 }  // namespace discovery::envoy

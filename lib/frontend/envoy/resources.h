@@ -6,6 +6,7 @@
 #include <compare>
 #include <cstdint>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include <discovery/status.h>
@@ -19,7 +20,8 @@ struct Resource {
   std::string json{};  ///< without a top-level "@type"
   /// The assignment that a cluster needs, or the route configurations that a listener needs.
   std::vector<std::string> children{};
-  std::string origin{};  ///< the setting that user-supplied JSON in it came from, for error messages
+  std::string origin{};      ///< the setting that user-supplied JSON in it came from, for error messages
+  std::string with_parts{};  ///< for render_parts(); empty if it has none
 };
 
 /// How to render a ClusterLoadAssignment. Equal values with the same lists give equal text, so that proxies
@@ -46,14 +48,26 @@ struct Resources {
   std::vector<Resource> routes{};
   /// Whether the above depend on instances. If not, they hold while `Snapshot::config` is the same.
   bool depend_on_instances = false;
+  std::vector<std::string> failures{};  ///< parts that deny or were left out, each with the cause
   std::vector<std::string> warnings{};  ///< optional settings that were not applied
 };
 
-/// For a gRPC client, each upstream gives an API listener named after its service. kInvalidArgument, naming
-/// the setting, if one cannot be honoured: nothing of this snapshot may then be sent.
-Result<Resources> generate(const proxycfg::Snapshot& snapshot);
+/// A setting that cannot be applied costs only its own upstream, source, route or linked service. For a gRPC
+/// client, each upstream gives an API listener named after its service.
+Resources generate(const proxycfg::Snapshot& snapshot);
 
 /// The ClusterLoadAssignment. Instances without an IP address are left out.
 std::string render_assignment(const Assignment& assignment, const proxycfg::Snapshot& snapshot);
+/// Names an instance that render_assignment() leaves out; empty if there is none.
+std::string assignment_warning(const Assignment& assignment, const proxycfg::Snapshot& snapshot);
+/// Whether the assignment is empty only because its instances could not be read yet.
+bool is_unknown(const Assignment& assignment, const proxycfg::Snapshot& snapshot);
+
+/// \name Resources that carry no traffic, and that Envoy always accepts
+/// @{
+std::string closed_cluster(std::string_view name);
+std::string closed_assignment(std::string_view name);
+std::string closed_routes(std::string_view name);
+/// @}
 
 }  // namespace discovery::envoy

@@ -8,6 +8,7 @@
 #include "lib/foundation/base/strings.h"
 #include "lib/frontend/envoy/clusters.h"
 #include "lib/frontend/envoy/matchers.h"
+#include "lib/model/config/envoy_format.h"
 
 namespace discovery::envoy {
 namespace {
@@ -16,10 +17,14 @@ Json header_fields(std::string_view direction, const std::vector<Part>& changes)
   std::map<std::string, std::string> added, replaced;
   Json to_add, to_remove;
   for (const Part& change : changes) {
-    for (const auto& [name, value] : change.labels("Add")) added[name.str()] = value.str();
-    for (const auto& [name, value] : change.labels("Set")) replaced[name.str()] = value.str();
-    to_remove.extend(change.texts("Remove"));
+    for (const auto& [name, value] : change.labels("Add"))
+      added[name.str()] = model::to_envoy_format(value).text;
+    for (const auto& [name, value] : change.labels("Set"))
+      replaced[name.str()] = model::to_envoy_format(value).text;
+    for (const std::string_view name : change.texts("Remove")) to_remove.push(if_set(name));
   }
+  added.erase("");  // Consul stores such a name
+  replaced.erase("");
   for (const auto& [name, value] : added) to_add.push({{"header", {{"key", name}, {"value", value}}}});
   for (const auto& [name, value] : replaced) {
     to_add.push(
@@ -70,7 +75,7 @@ Json hash_policy(const Part& policy) {
                      {"path", if_set(cookie.text("Path"))}});
 }
 
-Json router_match(const Context& context, const Part& http) {
+Json router_match(const Context& context, const Part& http, PathCondition path) {
   Json headers, parameters;
   for (const Part& header : http.records("Header")) headers.push(named_matcher(header));
   for (const Part& parameter : http.records("QueryParam")) parameters.push(named_matcher(parameter));
@@ -78,7 +83,7 @@ Json router_match(const Context& context, const Part& http) {
   const std::vector<std::string_view> methods = http.texts("Methods");
   if (!context.for_grpc() || std::count(methods.begin(), methods.end(), "POST") == 0)
     headers.push(method_matcher(methods));
-  return route_match(path_condition(http), http.flag("CaseInsensitive"))
+  return route_match(path, http.flag("CaseInsensitive"))
       .set("headers", headers)
       .set("query_parameters", parameters);
 }
@@ -163,25 +168,71 @@ Json single_route(const Json& action, std::string_view exact_path) {
   return Json::list({Json{{"match", route_match({"exact", exact_path})}, {"route", action}}});
 }
 
-Json chain_routes(Context& context, const model::DiscoveryChain& chain) {
-  const auto action_of = [&](const model::ChainNode& node) {
-    return route_action(shares_of(context, chain, node), node.load_balancer.part);
-  };
-  const model::ChainNode& start = chain.nodes.at(chain.start);
-  if (start.type != "router")
-    return single_route(action_of(start).extend(request_timeout(context, start.request_timeout)));
+Json closed_route(const Json& match) { return {{"match", match}, {"direct_response", {{"status", 503}}}}; }
+
+Json switchable_route(const std::string& label, const Json& match, const Json& fields,
+                      const Json& unmatched) {
+  const Json route = switchable({label, match.text() + fields.text()}, Json{{"match", match}}.extend(fields),
+                                closed_route(match));
+  return switchable({"the match of " + label, match.text()}, route, unmatched);
+}
+
+std::string slashed_prefix(std::string_view prefix, std::string_view rewrite) {
+  const bool doubles = !prefix.empty() && !prefix.ends_with('/') && rewrite.ends_with('/');
+  return doubles ? concat({prefix, "/"}) : std::string();
+}
+
+namespace {
+
+/// Fails for the header changes of a splitter that Envoy would reject.
+Json chain_action(Context& context, const model::DiscoveryChain& chain, const model::ChainNode& node) {
+  for (const model::ChainBranch& split : node.branches) context.check(split.definition.part);
+  for (const Part& policy : node.load_balancer.part.records("HashPolicies")) context.check(policy);
+  return route_action(shares_of(context, chain, node), node.load_balancer.part);
+}
+
+/// The routes for one branch of a router. One whose match is invalid matches nothing.
+Json branch_routes(Context& context, const model::DiscoveryChain& chain, const model::ChainBranch& branch) {
+  const Part& definition = branch.definition.part;
+  const Part http = definition.record("Match").record("HTTP"), destination = definition.record("Destination");
+  const PathCondition path = path_condition(http);
+  const std::string label = concat({"the route ", base::go_quote(path.value.empty() ? "/" : path.value),
+                                    " of service-router ", base::go_quote(chain.service)});
+  if (!context.attempt(label, [&] { context.check(http); })) return {};
+  const Json match = router_match(context, http, path);
+  Json action;
+  const bool ok = context.attempt(label, [&] {
+    context.check(destination);
+    action = chain_action(context, chain, chain.nodes.at(branch.next));
+  });
+  if (!ok) return Json::list({closed_route(match)});
+  action.set("prefix_rewrite", if_set(destination.text("PrefixRewrite")));
+  action.extend(request_timeout(context, destination.duration("RequestTimeout")));
+  action.set("idle_timeout", if_set(destination.duration("IdleTimeout")));
+  action.set("retry_policy", retry_policy(destination));
+  const Json fields = Json{{"route", action}}.extend(HeaderChanges::of(destination).fields());
   Json routes;
-  for (const model::ChainBranch& branch : start.branches) {
-    const Part destination = branch.definition.part.record("Destination");
-    Json action = action_of(chain.nodes.at(branch.next));
-    action.set("prefix_rewrite", if_set(destination.text("PrefixRewrite")));
-    action.extend(request_timeout(context, destination.duration("RequestTimeout")));
-    action.set("idle_timeout", if_set(destination.duration("IdleTimeout")));
-    action.set("retry_policy", retry_policy(destination));
-    const Json match = router_match(context, branch.definition.part.record("Match").record("HTTP"));
-    routes.push(Json{{"match", match}, {"route", action}}.extend(HeaderChanges::of(destination).fields()));
+  const std::string longer = slashed_prefix(http.text("PathPrefix"), destination.text("PrefixRewrite"));
+  if (!longer.empty())
+    routes.push(switchable_route(label, router_match(context, http, {"prefix", longer}), fields));
+  return routes.push(switchable_route(label, match, fields));
+}
+
+}  // namespace
+
+Json chain_routes(Context& context, const model::DiscoveryChain& chain) {
+  const model::ChainNode& start = chain.nodes.at(chain.start);
+  Json routes;
+  if (start.type == "router") {
+    for (const model::ChainBranch& branch : start.branches)
+      routes.extend(branch_routes(context, chain, branch));
+    return routes;
   }
-  return routes;
+  const bool ok = context.attempt("the routes to service " + base::go_quote(chain.service), [&] {
+    routes = single_route(
+        chain_action(context, chain, start).extend(request_timeout(context, start.request_timeout)));
+  });
+  return ok ? routes : Json::list({closed_route(route_match())});
 }
 
 Json virtual_host(std::string_view name, const Json& routes, const Json& domains) {

@@ -49,6 +49,15 @@ Json route_action(const std::vector<RouteShare>& shares, const Part& load_balanc
 Json retry_policy(const Part& retries);
 /// A list of one route.
 Json single_route(const Json& action, std::string_view exact_path = {});
+/// A route that answers 503.
+Json closed_route(const Json& match);
+/// A route from a user's entry: `fields` are all but its match. If Envoy rejects those, the route answers
+/// 503; if it rejects the match, the route becomes `unmatched`.
+Json switchable_route(const std::string& label, const Json& match, const Json& fields,
+                      const Json& unmatched = {});
+/// The further prefix that a route must match first so that its rewrite gives no double slash; or empty.
+std::string slashed_prefix(std::string_view prefix, std::string_view rewrite);
+
 Json chain_routes(Context& context, const model::DiscoveryChain& chain);
 Json virtual_host(std::string_view name, const Json& routes, const Json& domains = Json::list({"*"}));
 /// Each host with and without the port. Leaves out those in `taken`, and adds the others to it.

@@ -54,11 +54,31 @@ class InboundResources {
   }
 
   void add() {
-    if (settings_.text("envoy_local_cluster_json").empty()) {
-      add_local_cluster(cluster_, context_.proxy.local_service_port, protocol_);
-    } else {
-      cluster_ = add_custom_cluster(context_, settings_, "envoy_local_cluster_json", cluster_);
-    }
+    context_.attempt("the local service", [this] {
+      if (settings_.text("envoy_local_cluster_json").empty()) {
+        add_local_cluster(cluster_, context_.proxy.local_service_port, protocol_);
+      } else {
+        cluster_ = add_custom_cluster(context_, settings_, "envoy_local_cluster_json", cluster_);
+      }
+    });
+    if (!context_.has_cluster(cluster_)) context_.add_cluster(cluster_ = "local_app", {{"type", "STATIC"}});
+    if (!context_.attempt("the public listener", [this] { add_inbound_listener(); }))
+      context_.attempt("the public listener", [this] { add_closed_listener(); });
+    for (const model::ExposePath& path : context_.proxy.expose.paths)
+      context_.attempt("the exposed path " + base::go_quote(path.path), [&] { add_exposed_path(path); });
+  }
+
+ private:
+  /// Denies all callers, but keeps the port and the certificate.
+  void add_closed_listener() {
+    const Json filters = Json::list({deny_connections(), tcp_proxy(context_, kPublicListener, cluster_)});
+    const Json chain = filter_chain(filters, {}, mesh_server_tls(context_, context_.config.name(), "tcp"));
+    add_tcp_listener(context_, kPublicListener, host_, public_port(), "INBOUND",
+                     {{"filter_chains", Json::list({chain})}});
+  }
+
+  void add_inbound_listener() {
+    if (!context_.inbound_refusal.empty()) return context_.fail(context_.inbound_refusal);
     const bool custom = !settings_.text("envoy_public_listener_json").empty();
     // Plain connections are recognized by their original port, which must not be that of mutual TLS.
     const std::int64_t local_port = context_.proxy.local_service_port;
@@ -74,10 +94,8 @@ class InboundResources {
     } else {
       add_public_listener(context_.config.permissive_mtls && can_be_permissive);
     }
-    for (const model::ExposePath& path : context_.proxy.expose.paths) add_exposed_path(path);
   }
 
- private:
   std::int64_t public_port() const {
     const std::int64_t port = settings_.number("bind_port", Settings::kMaxPort).value_or(0);
     return port != 0 ? port : context_.config.service->port;
@@ -206,22 +224,28 @@ void add_upstream_listener(Context& context, const model::Upstream& definition,
 }  // namespace
 
 void add_sidecar(Context& context) {
-  InboundResources(context).add();
+  context.attempt("the public listener", [&] { InboundResources(context).add(); });
   std::vector<const proxycfg::Upstream*> unbound;
   for (const proxycfg::Upstream& upstream : context.config.upstreams) {
-    UpstreamResources resources(context, upstream);
-    if (resources.has_override("envoy_listener_json")) {
-      resources.add_clusters();
-      add_custom_listener(context, resources.settings(), resources.id());
-    } else if (upstream.definition.local_bind_port != 0 ||
-               !upstream.definition.local_bind_socket_path.empty()) {
-      resources.add_clusters();
-      add_upstream_listener(context, upstream.definition, resources);
-    } else {
-      unbound.push_back(&upstream);
-    }
+    context.attempt(upstream_label(upstream.definition), [&] {
+      UpstreamResources resources(context, upstream);
+      if (resources.has_override("envoy_listener_json")) {
+        resources.add_clusters();
+        add_custom_listener(context, resources.settings(), resources.id());
+      } else if (upstream.definition.local_bind_port != 0 ||
+                 !upstream.definition.local_bind_socket_path.empty()) {
+        resources.add_clusters();
+        add_upstream_listener(context, upstream.definition, resources);
+      } else {
+        unbound.push_back(&upstream);
+      }
+    });
   }
-  if (context.proxy.mode == "transparent") add_transparent_proxy(context, unbound);
+  if (context.proxy.mode != "transparent") return;
+  context.attempt("the outbound listener", [&] {
+    if (!context.outbound_refusal.empty()) return context.fail(context.outbound_refusal);
+    add_transparent_proxy(context, unbound);
+  });
 }
 
 }  // namespace discovery::envoy

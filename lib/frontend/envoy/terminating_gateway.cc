@@ -13,6 +13,7 @@
 #include "lib/frontend/envoy/rbac.h"
 #include "lib/frontend/envoy/routes.h"
 #include "lib/frontend/envoy/transport.h"
+#include "lib/frontend/envoy/upstreams.h"
 #include "lib/model/mesh/topology.h"
 
 namespace discovery::envoy {
@@ -31,43 +32,60 @@ std::string linked_protocol(const Context& context, const Part& defaults) {
   return global ? model::default_protocol(*global) : "tcp";
 }
 
+/// Adds the clusters and routes of a linked service, and returns the clusters.
+std::vector<TerminatedCluster> add_linked_service(Context& context, const std::string& service,
+                                                  const Part& link) {
+  const proxycfg::LinkedService& linked = context.config.linked_services.at(service);
+  const Part defaults = context.entry(model::kServiceDefaults, service);
+  const Part resolver = context.entry(model::kServiceResolver, service);
+  const Part destination = defaults.record("Destination");
+  const std::string protocol = linked_protocol(context, defaults);
+  context.identity(service);
+  for (const Part& extension : defaults.records("EnvoyExtensions"))
+    check_remote_extension(context, extension, service);
+  Json options = gateway_cluster_options(context, resolver, true);
+  options.extend(protocol_options(protocol)).extend(balancing(context, resolver.record("LoadBalancer")));
+  if (linked.link) options.set("transport_socket", linked_service_tls(*linked.link));
+
+  std::vector<TerminatedCluster> clusters;
+  for (const auto& [subset, key] : linked.subsets) {
+    clusters.push_back({context.service_sni(service, subset), service, protocol});
+    add_external_cluster(context, subset_assignment(context, service, subset), options);
+  }
+  for (const std::string_view address : destination.texts("Addresses")) {
+    const std::string name = context.destination_sni(service, address);
+    clusters.push_back({name, service, protocol});
+    context.add_cluster(name,
+                        fixed_endpoint(context, name, address, destination.integer("Port")).extend(options));
+  }
+  if (!model::is_http_like(protocol)) return clusters;
+  for (const TerminatedCluster& cluster : clusters) {
+    Json action = route_action({RouteShare{cluster.name}}, resolver.record("LoadBalancer"));
+    action.set("auto_host_rewrite", when(!destination && !link.flag("DisableAutoHostRewrite"), true));
+    action.set("timeout", if_set(resolver.duration("RequestTimeout")));
+    Json host = virtual_host(cluster.name, single_route(action));
+    context.add_routes(cluster.name,
+                       Json::list({host.extend(hide_client_certificate(context, service, protocol))}));
+  }
+  return clusters;
+}
+
 /// Adds the clusters and routes of all linked services, and returns the clusters by server name.
 std::map<std::string, TerminatedCluster> add_terminated_clusters(Context& context) {
-  std::map<std::string_view, Part> links;
+  std::map<std::string, Part> links;
   for (const Part& link :
        context.entry(model::kTerminatingGateway, context.config.name()).records("Services"))
-    links[link.text("Name")] = link;
+    links[base::to_lower(link.text("Name"))] = link;
   std::map<std::string, TerminatedCluster> clusters;
-  for (const auto& [service, linked] : context.config.linked_services) {
-    const Part defaults = context.entry(model::kServiceDefaults, service);
-    const Part resolver = context.entry(model::kServiceResolver, service);
-    const Part destination = defaults.record("Destination");
-    const std::string protocol = linked_protocol(context, defaults);
-    Json options = gateway_cluster_options(context, resolver, true);
-    options.extend(protocol_options(protocol)).extend(balancing(context, resolver.record("LoadBalancer")));
-    if (linked.link) options.set("transport_socket", linked_service_tls(*linked.link));
-    std::vector<std::string> names;
-    for (const auto& [subset, key] : linked.subsets) {
-      names.push_back(context.service_sni(service, subset));
-      add_external_cluster(context, subset_assignment(context, service, subset), options);
-    }
-    for (const std::string_view address : destination.texts("Addresses")) {
-      const std::string& name = names.emplace_back(context.destination_sni(service, address));
-      context.add_cluster(
-          name, fixed_endpoint(context, name, address, destination.integer("Port")).extend(options));
-    }
-    const Part link = links.contains(service) ? links[service] : links["*"];
-    for (const std::string& name : names) {
-      // Like its cluster, a name that two services share goes to the last one.
-      clusters[base::to_lower(name)] = {name, service, protocol};
-      if (!model::is_http_like(protocol)) continue;
-      Json action = route_action({RouteShare{name}}, resolver.record("LoadBalancer"));
-      action.set("auto_host_rewrite", when(!destination && !link.flag("DisableAutoHostRewrite"), true));
-      action.set("timeout", if_set(resolver.duration("RequestTimeout")));
-      Json host = virtual_host(name, single_route(action));
-      context.add_routes(name,
-                         Json::list({host.extend(hide_client_certificate(context, service, protocol))}));
-    }
+  for (const auto& linked : context.config.linked_services) {
+    const std::string& service = linked.first;
+    const Part link = links[links.contains(base::to_lower(service)) ? base::to_lower(service) : "*"];
+    std::vector<TerminatedCluster> own;
+    if (!context.attempt("linked service " + base::go_quote(service),
+                         [&] { own = add_linked_service(context, service, link); }))
+      continue;
+    // Like its cluster, a name that two services share goes to the last one.
+    for (TerminatedCluster& cluster : own) clusters[base::to_lower(cluster.name)] = cluster;
   }
   return clusters;
 }
@@ -94,17 +112,17 @@ Json terminating_filters(Context& context, const TerminatedCluster& cluster) {
 
 void add_terminating_gateway(Context& context) {
   const std::map<std::string, TerminatedCluster> clusters = add_terminated_clusters(context);
-  for (const auto& [name, bind] : gateway_addresses(context)) {
+  add_gateway_listeners(context, "INBOUND", [&](const std::string& name) {
     Json chains;
     for (const auto& [sni, cluster] : clusters) {
-      chains.push(filter_chain(terminating_filters(context, cluster), {{"server_names", Json::list({sni})}},
-                               mesh_server_tls(context, cluster.service, "tcp")));
+      const Json chain =
+          filter_chain(terminating_filters(context, cluster), {{"server_names", Json::list({sni})}},
+                       mesh_server_tls(context, cluster.service, "tcp"));
+      chains.push(switchable({"linked service " + base::go_quote(cluster.service), sni}, chain));
     }
     // Counts and closes all other connections, and keeps the port open while no service is linked.
-    chains.push(filter_chain(Json::list({tcp_proxy(context, "terminating_gateway." + name, "")})));
-    add_tcp_listener(context, name, bind.address, bind.port, "INBOUND",
-                     {{"listener_filters", Json::list({tls_inspector()})}, {"filter_chains", chains}});
-  }
+    return chains.push(filter_chain(Json::list({tcp_proxy(context, "terminating_gateway." + name, "")})));
+  });
 }
 
 }  // namespace discovery::envoy

@@ -43,11 +43,18 @@ class OutboundListener {
       for (const std::string& address : upstreams[i]->chain->manual_addresses) ranges[i].push(claim(address));
     }
     for (std::size_t i = 0; i < upstreams.size(); ++i) {
-      UpstreamResources resources(context_, *upstreams[i]);
-      resources.add_clusters();
-      if (upstreams[i]->chain) ranges[i].extend(tagged_ranges(*upstreams[i]));
-      if (const auto* imported = resources.imported()) ranges[i].push(claim(imported->virtual_address));
-      if (!ranges[i].absent()) by_address_.emplace_back(ranges[i], resources.filter());
+      const proxycfg::Upstream& upstream = *upstreams[i];
+      if (upstream.chain) ranges[i].extend(tagged_ranges(upstream));
+      Json filter;
+      const bool ok = context_.attempt(upstream_label(upstream.definition), [&] {
+        UpstreamResources resources(context_, upstream);
+        resources.add_clusters();
+        if (const auto* imported = resources.imported()) ranges[i].push(claim(imported->virtual_address));
+        if (!ranges[i].absent()) filter = resources.filter();
+      });
+      // Without a chain, its connections would be passed through in plain text.
+      if (!ranges[i].absent())
+        by_address_.emplace_back(ranges[i], ok ? filter : tcp_proxy(context_, "upstream.unavailable", ""));
     }
   }
 

@@ -71,8 +71,8 @@ Json caller_validation(Context& context, std::string_view service) {
   return validation_by_domain(peers, Json::list({own}));
 }
 
-Json subject_name(std::string_view type, std::string_view name) {
-  return {{"san_type", type}, {"matcher", {{"exact", name}}}};
+Json subject_name(std::string_view type, std::string_view name, bool ignore_case = false) {
+  return {{"san_type", type}, {"matcher", {{"exact", name}, {"ignore_case", when(ignore_case, true)}}}};
 }
 
 Json server_tls(Context& context, Json common, const TlsParameters& parameters, std::string_view protocol,
@@ -157,7 +157,7 @@ Json mesh_client_tls(Context& context, std::string_view sni, const std::set<std:
   if (needs_tls13 && model::checks::is_one_of(parameters.max_version, {"", "TLS_AUTO"}))
     parameters.max_version = kTls13;
   Json names;
-  for (const std::string& uri : uris) names.push(subject_name("URI", uri));
+  for (const std::string& uri : uris) names.push(subject_name("URI", uri, true));  // as in the catalog
   Json common = leaf_certificate(context, context.config.name());
   common.set("tls_params", tls_params(context, parameters));
   common.set("validation_context", {{"trusted_ca", peer != nullptr ? peer_roots(*peer) : mesh_roots(context)},
@@ -165,13 +165,14 @@ Json mesh_client_tls(Context& context, std::string_view sni, const std::set<std:
   return client_tls(common, sni);
 }
 
+Json host_name_match(std::string_view host) { return subject_name(is_ip(host) ? "IP_ADDRESS" : "DNS", host); }
+
 Json linked_service_tls(const model::GatewayService& link) {
   if (link.ca_file.empty()) return {};
   Json validation{{"trusted_ca", {{"filename", link.ca_file}}}};
   if (!link.sni.empty()) {
     validation.set("match_typed_subject_alt_names",
-                   Json::list({subject_name(is_ip(link.sni) ? "IP_ADDRESS" : "DNS", link.sni),
-                               subject_name("URI", link.sni)}));
+                   Json::list({host_name_match(link.sni), subject_name("URI", link.sni)}));
   }
   Json common{{"validation_context", validation}};
   if (!link.cert_file.empty())

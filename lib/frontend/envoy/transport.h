@@ -44,6 +44,9 @@ Json public_server_tls(Context& context, const Json& certificate, const TlsParam
                        std::string_view protocol);
 /// From a terminating gateway to a service; absent if the link has no CA file.
 Json linked_service_tls(const model::GatewayService& link);
+/// An element of `match_typed_subject_alt_names`, for a host name or an IP address.
+Json host_name_match(std::string_view host);
+
 Json client_tls(const Json& common_context, std::string_view sni);
 
 /// A DataSource of text that ends with a newline.

@@ -10,6 +10,7 @@
 #include "lib/frontend/envoy/overrides.h"
 #include "lib/frontend/envoy/routes.h"
 #include "lib/frontend/envoy/transport.h"
+#include "lib/model/config/envoy_checks.h"
 #include "lib/model/mesh/spiffe.h"
 
 namespace discovery::envoy {
@@ -35,6 +36,18 @@ const proxycfg::ImportedService* find_import(const Context& context, const proxy
 }
 
 }  // namespace
+
+std::string upstream_label(const model::Upstream& upstream) {
+  return "upstream " + base::go_quote(upstream_id(upstream));
+}
+
+void check_remote_extension(Context& context, const Part& extension, std::string_view service) {
+  if (extension.text("Name") != "builtin/aws/lambda") return;
+  const std::string subject = R"(Envoy extension "builtin/aws/lambda" of service )" + base::go_quote(service);
+  if (extension.flag("Required"))
+    return context.fail(subject + " is required, but extensions are not supported");
+  context.warn(subject + " is not applied: extensions are not supported");
+}
 
 void append_target(Context& context, const proxycfg::Upstream& upstream, const std::string& target_id,
                    Assignment& assignment) {
@@ -78,6 +91,8 @@ UpstreamResources::UpstreamResources(Context& context, const proxycfg::Upstream&
       protocol_(imported_ != nullptr ? imported_->protocol
                                      : settings_.protocol(chain_ != nullptr ? chain_->protocol : "")) {}
 
+std::string UpstreamResources::label() const { return upstream_label(upstream_.definition); }
+
 bool UpstreamResources::has_override(std::string_view key) const {
   if (settings_.text(key).empty()) return false;
   if (chain_ != nullptr ? chain_->is_default : !upstream_.targets.empty()) return true;
@@ -90,6 +105,13 @@ void UpstreamResources::add_clusters() {
 }
 
 void UpstreamResources::add_clusters(const Settings& limits, const Settings& passive_health_check) {
+  if (!context_.outbound_refusal.empty()) context_.fail(context_.outbound_refusal);
+  for (const std::string& key : model::unused_config_keys(upstream_.definition.config.json, true))
+    context_.warn(settings_.describe(base::go_quote(key)) + " has no effect");
+  if (chain_ != nullptr) {
+    for (const model::EntryPart& remote : chain_->extensions)
+      check_remote_extension(context_, remote.part, chain_->service);
+  }
   Settings health = passive_health_check;
   if (imported_ != nullptr && !health.has("max_ejection_percent")) {
     // As in Consul: only failed requests tell that the service behind a peer's gateways is down.

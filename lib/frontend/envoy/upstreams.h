@@ -16,11 +16,14 @@ class UpstreamResources {
 
   /// The name of its listener and routes, such as "db?dc=dc2".
   const std::string& id() const { return id_; }
+  /// Names it in messages.
+  std::string label() const;
   const Settings& settings() const { return settings_; }
   /// Whether the override in `key` applies. As in Consul, it does not with a router, splitter or resolver.
   bool has_override(std::string_view key) const;
 
-  /// Call one of these before the functions below. The first takes the limits from the upstream's config.
+  /// Call one of these before the functions below. The first takes the limits from the upstream's config. If
+  /// they fail inside Context::attempt(), the functions below still work, and lead to no endpoints.
   void add_clusters();
   void add_clusters(const Settings& limits, const Settings& passive_health_check);
 
@@ -49,6 +52,13 @@ class UpstreamResources {
   const std::string protocol_;
   std::string cluster_;  ///< for traffic that is neither routed nor split
 };
+
+/// Names an upstream in messages.
+std::string upstream_label(const model::Upstream& upstream);
+
+/// Reports the extensions of another service's service-defaults that would change a proxy which connects to
+/// it.
+void check_remote_extension(Context& context, const Part& extension, std::string_view service);
 
 /// Appends the instances of a chain's target to an assignment. For a gRPC client, a peer's service has none.
 void append_target(Context& context, const proxycfg::Upstream& upstream, const std::string& target_id,

@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "lib/foundation/base/strings.h"
 #include "lib/frontend/http/context.h"
 #include "lib/frontend/http/path.h"
 #include "lib/frontend/http/rendering.h"
@@ -28,11 +29,11 @@ namespace {
 
 constexpr std::size_t kMethods = static_cast<std::size_t>(Method::kOther) + 1;
 
-http1::HeaderBlock common_headers(const Options& options) {
+http1::HeaderBlock common_headers(const Options& options, bool default_allow) {
   http1::HeaderBlock headers;
   for (const auto& [name, value] : options.response_headers) headers.add(name, value);
   if (options.translate_addresses) headers.add("X-Consul-Translate-Addresses", "true");
-  headers.add("X-Consul-Default-Acl-Policy", options.acl_default_allow ? "allow" : "deny");
+  headers.add("X-Consul-Default-Acl-Policy", default_allow ? "allow" : "deny");
   headers.add("Vary", "Accept-Encoding");
   return headers;
 }
@@ -82,6 +83,14 @@ http1::Response moved_permanently(std::string_view method, std::string_view path
   return response;
 }
 
+/// A client that follows the redirect would send its token to another key or endpoint.
+bool leaves_its_key(std::string_view path) {
+  if (!path.starts_with("/v1/kv")) return false;
+  const std::vector<std::string_view> segments = base::split(path, '/');
+  return std::any_of(segments.begin(), segments.end(),
+                     [](std::string_view segment) { return segment == "." || segment == ".."; });
+}
+
 bool is_blocked(std::string_view path, const Options& options) {
   return std::any_of(options.block_endpoints.begin(), options.block_endpoints.end(),
                      [path](const std::string& prefix) { return path.starts_with(prefix); });
@@ -110,7 +119,7 @@ Api::Api(model::Backend& backend, model::LocalAgent& agent, env::Env& env, Optio
                          ? std::optional<BrowserGuard>(context_.options.trusted_origins)
                          : std::nullopt) {
   context_.timings.resize(routes().size() * kMethods);
-  context_.common_headers = common_headers(context_.options);
+  context_.common_headers = {common_headers(context_.options, false), common_headers(context_.options, true)};
   context_.renderings = std::make_unique<Renderings>(env);
 }
 
@@ -124,6 +133,18 @@ std::uint64_t Api::body_limit(const http1::Request& head) {
 
 bool Api::streams_body(const http1::Request& head) {
   return head.method == "PUT" && split_target(head.target).path == "/v1/snapshot";
+}
+
+/// A token that does not exist is refused at once, except by two endpoints that may then wait.
+bool Api::is_anonymous(http1::Request& message) {
+  if (!context_.options.acl_enabled || context_.options.acls_default_allow()) return false;
+  const Target target = split_target(message.target);
+  Request request(context_, message);
+  (void)request.params.parse(target.query);
+  std::string path;
+  return acl::is_anonymous(request.own_token()) ||
+         (!needs_only_backend(target.path) && append_unescaped(path, target.path, false) &&
+          (path.ends_with("/connect/ca/roots") || path == "/v1/acl/token/self"));
 }
 
 void Api::handle(http1::Request& message, http1::Responder responder) {
@@ -149,6 +170,10 @@ void Api::handle(http1::Request& message, http1::Responder responder) {
   // Names in its addresses are nobody's to clean up.
   if (site_.has(request.path)) return site_.answer(message, request.path, std::move(responder));
   const bool clean = is_clean(request.path);
+  if (!clean && leaves_its_key(request.path)) {
+    return std::move(responder).send(
+        http1::text_response(400, R"(Invalid key: it has a "." or ".." segment)"));
+  }
   std::string moved = clean ? std::string() : clean_path(request.path);
   const Router::Match match = router_.find(clean ? request.path : moved);
   if (match.add_slash) {
@@ -209,9 +234,7 @@ void Api::answer_if_permitted(Request& request, const Route& route, Reply reply)
   const acl::Access access = request.method == Method::kGet ? needs.reading : needs.changing;
   if (access == acl::Access::kNone || !context_.options.acl_enabled)
     return route.endpoint(request, std::move(reply));
-  const std::string name = needs.of == Needs::Of::kAgent  ? context_.options.node_name
-                           : needs.of == Needs::Of::kTail ? std::string(request.tail)
-                                                          : std::string();
+  const std::string name = needs.of == Needs::Of::kAgent ? context_.options.node_name : std::string();
   model::Read read;
   read.call.token = request.token();
   Async<model::Answer> who = context_.backend.query(model::GetIdentity{}, std::move(read));

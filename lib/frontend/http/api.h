@@ -41,6 +41,7 @@ class Api final : public http1::Handler {
   const Context& context() const { return context_; }
 
   std::uint64_t body_limit(const http1::Request& head) override;
+  bool is_anonymous(http1::Request& message) override;
   bool streams_body(const http1::Request& head) override;
   void handle(http1::Request& request, http1::Responder responder) override;
 

@@ -80,10 +80,11 @@ struct Context {
   env::Env& env;
   const Options options;
   const Surroundings around{};
-  http1::HeaderBlock common_headers{};  ///< those of every answer of an endpoint
+  /// Those of every answer of an endpoint, if the default ACL policy is deny and if it is allow.
+  std::array<http1::HeaderBlock, 2> common_headers{};
   CacheNotes& cache_notes = around.shared->cache_notes;
   std::unique_ptr<Renderings> renderings{};  ///< never null
-  Feeds feeds{env};
+  Feeds feeds{env, backend, options};
   env::DelayedTasks later{env};
   acl::RuleIndex explained_rules{};
   BoundSessions bound_sessions{backend};

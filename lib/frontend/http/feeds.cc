@@ -4,13 +4,20 @@
 
 namespace discovery::http {
 
-void Feeds::add(http1::ResponseStream stream, Duration interval, Fill fill) {
+void Feeds::add(http1::ResponseStream stream, Duration interval, Fill fill, std::string token) {
   const std::uint64_t id = ++last_id_;
   auto feed = std::make_unique<Feed>(Feed{std::move(stream), interval, std::move(fill), env_.make_timer()});
   Feed& added = *feed;
   feeds_.emplace(id, std::move(feed));
   added.stream.on_disconnect([this, id] { feeds_.erase(id); });
   arm(id, added);
+  if (!options_.acl_enabled) return;
+  added.permissions = std::make_unique<model::PermissionWatch>(
+      backend_, std::move(token), [this, id](const Result<acl::IdentityPtr>& caller) {
+        if (!caller.ok() ||
+            (*caller && !(*caller)->allows(acl::Resource::kAgent, acl::Access::kRead, options_.node_name)))
+          feeds_.erase(id);
+      });
 }
 
 void Feeds::arm(std::uint64_t id, Feed& feed) {

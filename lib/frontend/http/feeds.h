@@ -10,6 +10,8 @@
 #include <discovery/types.h>
 
 #include "lib/foundation/env/env.h"
+#include "lib/frontend/http/options.h"
+#include "lib/model/permission_watch.h"
 #include "lib/net/http1/handler.h"
 
 namespace discovery::http {
@@ -23,15 +25,17 @@ class Feeds {
   /// So many at once.
   static constexpr std::size_t kMaxFeeds = 64;
 
-  explicit Feeds(env::Env& env) : env_(env) {}
+  Feeds(env::Env& env, model::Backend& backend, const Options& options)
+      : env_(env), backend_(backend), options_(options) {}
   ~Feeds() = default;
   Feeds(const Feeds&) = delete;
   Feeds& operator=(const Feeds&) = delete;
 
   bool full() const noexcept { return feeds_.size() >= kMaxFeeds; }
-  /// Sends what `fill` gives, each `interval` from now on, until the client goes; `fill` goes with it.
+  /// Sends what `fill` gives, each `interval` from now on, until the client goes or the caller loses
+  /// the permission agent:read; `fill` goes with it.
   /// REQUIRES: not full().
-  void add(http1::ResponseStream stream, Duration interval, Fill fill);
+  void add(http1::ResponseStream stream, Duration interval, Fill fill, std::string token);
   /// Breaks all of them off.
   void clear() { feeds_.clear(); }
 
@@ -42,11 +46,14 @@ class Feeds {
     Fill fill;
     std::unique_ptr<env::Timer> timer;
     bool writing = false;
+    std::unique_ptr<model::PermissionWatch> permissions{};
   };
   void arm(std::uint64_t id, Feed& feed);
   void send(std::uint64_t id);
 
   env::Env& env_;
+  model::Backend& backend_;
+  const Options& options_;
   std::map<std::uint64_t, std::unique_ptr<Feed>> feeds_;
   std::uint64_t last_id_ = 0;
 };

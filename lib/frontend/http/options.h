@@ -1,9 +1,11 @@
 #pragma once
 
 #include <algorithm>
+#include <atomic>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <utility>
 #include <vector>
@@ -18,6 +20,11 @@ struct UiOptions {
   bool enabled = false;
   std::string path = "/ui/";  ///< where it lies; begins and ends with a slash
   std::string directory{};    ///< of another one; empty: the one that is built in
+};
+
+/// The default policies that a client agent has from its servers. Threads: safe.
+struct LearnedDefaults {
+  std::atomic<bool> acl_allow = false, intention_allow = false;
 };
 
 /// How the HTTP API behaves; the names are those of Consul's configuration
@@ -57,8 +64,12 @@ struct Options {
 
   std::string default_intention_policy{};  ///< "allow" or "deny"; empty: the default ACL policy
 
+  std::shared_ptr<const LearnedDefaults> learned{};  ///< if set, it replaces this agent's default policies
+
+  bool acls_default_allow() const { return learned ? learned->acl_allow.load() : acl_default_allow; }
   /// Whether a connection is allowed if no intention matches it.
   bool intentions_default_allow() const {
+    if (learned) return learned->intention_allow;
     return default_intention_policy.empty() ? acl_default_allow : default_intention_policy == "allow";
   }
   /// The longest body of a transaction: it may always hold one value.

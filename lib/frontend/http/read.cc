@@ -184,7 +184,7 @@ Showing begin_showing(Request& request, const model::Query& query, const ReadPar
                   .consistency = read.consistency,
                   .streaming = view.streams && request.context.options.use_streaming_backend &&
                                read.near.empty() && (params.cached || read.min_index > 0),
-                  .has_token = !read.call.token.empty()};
+                  .has_token = !acl::is_anonymous(read.call.token)};
   showing.rewrite = params.rewrite;
   showing.cache_hit = note_caching(request.context, query, params, view.caching);
   if (params.max_stale > Duration::zero() && read.consistency == Consistency::kStale) {

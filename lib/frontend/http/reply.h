@@ -36,7 +36,8 @@ class Reply {
 
   /// An answer to fill in, with the headers that all endpoints' answers have.
   http1::Response response(int status = 200) const {
-    return {.status = status, .headers = context_->common_headers};
+    return {.status = status,
+            .headers = context_->common_headers[context_->options.acls_default_allow() ? 1 : 0]};
   }
   codec::JsonStyle style() const { return pretty_ ? codec::JsonStyle::kPretty : codec::JsonStyle::kCompact; }
   bool pretty() const { return pretty_; }

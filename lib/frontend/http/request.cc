@@ -63,11 +63,13 @@ Request::Request(Context& for_context, http1::Request& for_message)
       method(parse_method(for_message.method)),
       headers(known_headers(for_message.headers)) {}
 
+std::string_view Request::own_token() const {
+  if (const std::string_view token = params.get("token"); !token.empty()) return token;
+  return headers.token.empty() ? bearer_token(headers.authorization) : headers.token;
+}
+
 std::string Request::token() const {
-  if (const std::string_view token = params.get("token"); !token.empty()) return std::string(token);
-  if (!headers.token.empty()) return std::string(headers.token);
-  if (const std::string_view token = bearer_token(headers.authorization); !token.empty())
-    return std::string(token);
+  if (const std::string_view token = own_token(); !token.empty()) return std::string(token);
   if (!context.options.acl_enabled) return {};
   if (context.around.default_token != nullptr) return *context.around.default_token;
   const model::AgentControl* control = context.around.control;

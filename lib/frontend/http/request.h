@@ -45,6 +45,8 @@ struct Request {
   /// The token: the first of `?token`, X-Consul-Token, `Authorization: Bearer` and the agent's default one
   /// that is there.
   std::string token() const;
+  /// The same without the agent's default token.
+  std::string_view own_token() const;
   /// Who asks, and with `?datacenter` or `?dc` where.
   Call call() const;
 };

@@ -30,7 +30,7 @@ using Endpoint = void(Request& request, Reply reply);
 /// (https://developer.hashicorp.com/consul/docs/security/acl/acl-rules).
 struct Needs {
   /// Whose name the right is for.
-  enum class Of : std::uint8_t { kNobody, kAgent, kTail };
+  enum class Of : std::uint8_t { kNobody, kAgent };
   acl::Resource resource = acl::Resource::kAgent;
   acl::Access reading = acl::Access::kNone;   ///< kNone: nothing
   acl::Access changing = acl::Access::kNone;  ///< by any method but GET

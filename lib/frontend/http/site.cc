@@ -141,7 +141,7 @@ std::string Site::fill_in(std::string_view page) const {
   replace(text, "{{version}}", bundle_.version);
   replace(text, "{{datacenter}}", options_.datacenter);  // of letters, digits, '-' and '_'
   const auto policy = [](bool allow) { return allow ? "allow" : "deny"; };
-  replace(text, "{{acl}}", options_.acl_enabled ? policy(options_.acl_default_allow) : "");
+  replace(text, "{{acl}}", options_.acl_enabled ? policy(options_.acls_default_allow()) : "");
   replace(text, "{{intentions}}", policy(options_.intentions_default_allow()));
   return text;
 }

@@ -34,9 +34,17 @@ void Connection::start(Done done) {
   const ListenerPlan& plan = listener_->plan;
   if (!plan.refusal.empty()) return finish(Level::kWarn, "refused: " + plan.refusal);
   if (!plan.local) {
+    if (!proxy_.config->denial.empty()) return finish(Level::kWarn, "refused: " + proxy_.config->denial);
     choose_route();
-    return dial_upstream("no healthy instance");
+    const std::string& peer = route_->targets.front().peer;
+    return dial_upstream(peer.empty()
+                             ? "no healthy instance"
+                             : "peer " + base::go_quote(peer) +
+                                   (route_->targets.front().uris.empty()
+                                        ? " does not export the service, or its trust bundle cannot be read"
+                                        : " exports no healthy instance"));
   }
+  if (!proxy_.tls.server()) return finish(Level::kWarn, "refused: the TLS configuration cannot be used");
   handshake_ = tls::accept(proxy_.env, std::move(accepted_), proxy_.tls.server(), plan.handshake_timeout,
                            [this](Opened stream) { on_client_secured(std::move(stream)); });
 }
@@ -107,8 +115,9 @@ void Connection::dial_upstream(const std::string& last_failure) {
 
 void Connection::on_upstream_dialed(Opened stream) {
   if (!stream.ok()) return dial_upstream(stream.status().message());
-  handshake_ = tls::connect(proxy_.env, *std::move(stream), proxy_.tls.client(), {target_->sni},
-                            target_->connect_timeout,
+  const std::shared_ptr<const tls::Context> context = proxy_.tls.client(target_->peer);
+  if (!context) return finish(Level::kWarn, "refused: the TLS configuration cannot be used");
+  handshake_ = tls::connect(proxy_.env, *std::move(stream), context, {target_->sni}, target_->connect_timeout,
                             [this](Opened secured) { on_upstream_secured(std::move(secured)); });
 }
 
@@ -119,10 +128,16 @@ void Connection::on_upstream_secured(Opened stream) {
   if (!stream.ok()) return fail(stream.status().message());
   dialed_ = *std::move(stream);
   const std::string peer = spiffe_id_of(*dialed_);
-  const std::string expected =
-      model::service_uri(proxy_.config->authority->trust_domain(), endpoint_->datacenter, endpoint_->name);
-  if (peer != expected && !proxycfg::same_service(peer, expected))
-    return fail("its certificate is for " + base::go_quote(peer) + ", not " + base::go_quote(expected));
+  std::set<std::string> expected = target_->uris;
+  if (target_->peer.empty())
+    expected = {
+        model::service_uri(proxy_.config->authority->trust_domain(), endpoint_->datacenter, endpoint_->name)};
+  const auto matches = [&](const std::string& uri) {
+    return peer == uri || proxycfg::same_service(peer, uri);
+  };
+  if (std::none_of(expected.begin(), expected.end(), matches))
+    return fail("its certificate is for " + base::go_quote(peer) + ", not " +
+                base::go_quote(*expected.begin()));
   relay();
 }
 

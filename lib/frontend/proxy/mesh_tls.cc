@@ -38,20 +38,33 @@ Result<std::shared_ptr<const tls::Context>> make_context(tls::Context::Options o
 
 Status MeshTls::update(const proxycfg::ProxyConfig& config) {
   const model::Leaf& leaf = *config.identities.at(std::string(config.name())).leaf;
-  const tls::Context::Options options{.ca_text = proxycfg::trusted_roots(config),
-                                      .identity_text = leaf.certificate + '\n' + leaf.private_key};
-  // Without any, the context would trust the system's roots.
-  if (options.ca_text.empty()) return invalid_argument("the mesh has no CA roots");
+  std::map<std::string, std::string> roots = {{"", proxycfg::trusted_roots(config)}};
+  for (const auto& [name, peer] : config.peers) roots[name] = peer.pem();
   const model::ConfigEntryPtr mesh = config.entry(model::kMesh, "mesh");
-  std::string inputs = options.ca_text + leaf.certificate + (mesh ? hcl::to_json(mesh->content) : "");
-  if (inputs == inputs_) return {};
-  auto incoming = make_context(options, true, mesh), outgoing = make_context(options, false, mesh);
-  if (!incoming.ok()) return incoming.status();
-  if (!outgoing.ok()) return outgoing.status();
-  server_ = *std::move(incoming);
-  client_ = *std::move(outgoing);
-  inputs_ = std::move(inputs);
-  return {};
+  std::string inputs = leaf.certificate + (mesh ? hcl::to_json(mesh->content) : "");
+  for (const auto& [peer, pem] : roots) inputs.append(peer).append(pem);
+  if (std::exchange(inputs_, inputs) == inputs) return status_;
+
+  status_ = {};
+  const auto make = [&](const std::string& pem, bool serves) -> std::shared_ptr<const tls::Context> {
+    // Without roots, the context would trust the system's.
+    const auto made =
+        pem.empty()
+            ? invalid_argument("the mesh has no CA roots")
+            : make_context({.ca_text = pem, .identity_text = leaf.certificate + '\n' + leaf.private_key},
+                           serves, mesh);
+    if (status_.ok()) status_ = made.status();
+    return made.ok() ? *made : nullptr;
+  };
+  server_ = make(roots[""], true);
+  clients_.clear();
+  for (const auto& [peer, pem] : roots) clients_[peer] = make(pem, false);
+  return status_;
+}
+
+std::shared_ptr<const tls::Context> MeshTls::client(const std::string& peer) const {
+  const auto found = clients_.find(peer);
+  return found == clients_.end() ? nullptr : found->second;
 }
 
 }  // namespace discovery::proxy

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <map>
 #include <memory>
 #include <string>
 
@@ -12,18 +13,18 @@ namespace discovery::proxy {
 class MeshTls {
  public:
   /// Replaces the contexts, and with them the cached sessions, if the certificate, the roots or the `mesh`
-  /// entry have changed. After a failure the previous contexts stay.
+  /// entry have changed. Returns the first failure; a context that cannot be made is null.
   Status update(const proxycfg::ProxyConfig& config);
 
-  /// \name Null until update() has succeeded
-  /// @{
   const std::shared_ptr<const tls::Context>& server() const { return server_; }
-  const std::shared_ptr<const tls::Context>& client() const { return client_; }
-  /// @}
+  /// For the services of a cluster peer, or with "" of this cluster.
+  std::shared_ptr<const tls::Context> client(const std::string& peer) const;
 
  private:
   std::string inputs_;
-  std::shared_ptr<const tls::Context> server_, client_;
+  Status status_;
+  std::shared_ptr<const tls::Context> server_;
+  std::map<std::string, std::shared_ptr<const tls::Context>> clients_;
 };
 
 }  // namespace discovery::proxy

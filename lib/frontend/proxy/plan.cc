@@ -4,6 +4,7 @@
 
 #include "lib/foundation/base/go_number.h"
 #include "lib/foundation/base/strings.h"
+#include "lib/model/config/envoy_checks.h"
 #include "lib/model/mesh/intention.h"
 #include "lib/net/dial/url.h"
 
@@ -96,12 +97,14 @@ void report_envoy_features(Plan& plan, const proxycfg::ProxyConfig& config) {
   if (proxy.expose.checks || !proxy.expose.paths.empty()) report("exposing paths and checks");
   if (proxy.access_logs.enabled) report("the access log");
   for (const model::EnvoyExtension& extension : proxy.envoy_extensions) {
-    if (!extension.required) {
+    const model::ExtensionEffect effect = model::effect_of(extension, model::kConnectProxy);
+    if (!effect.blocks_inbound && !effect.blocks_outbound)
       report("the extension " + base::go_quote(extension.name));
-      continue;
+    for (auto& [address, listener] : plan.listeners) {
+      if (listener.local ? effect.blocks_inbound : effect.blocks_outbound)
+        listener.refusal =
+            "the extension " + base::go_quote(extension.name) + " is not supported, and fails closed";
     }
-    for (auto& [address, listener] : plan.listeners)
-      listener.refusal = "the required extension " + base::go_quote(extension.name) + " needs Envoy";
   }
   for (const auto& [service, identity] : config.identities) {
     for (const model::IntentionPtr& intention : identity.intentions) {
@@ -123,6 +126,7 @@ Plan make_plan(const proxycfg::Snapshot& snapshot) {
   for (const proxycfg::Upstream& upstream : snapshot.config->upstreams)
     add_upstream_listener(plan, snapshot, upstream);
   report_envoy_features(plan, *snapshot.config);
+  plan.warnings.insert(snapshot.config->warnings.begin(), snapshot.config->warnings.end());
   for (const auto& [address, listener] : plan.listeners) {
     if (!listener.refusal.empty())
       plan.warnings.insert(listener.name + ": refuses all connections: " + listener.refusal);

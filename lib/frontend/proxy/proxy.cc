@@ -35,7 +35,8 @@ void Proxy::apply(const proxycfg::Snapshot& snapshot) {
   if (snapshot.config != state_.config) {
     const Status status = state_.tls.update(*snapshot.config);
     if (!status.ok() && first) return failed_(status);
-    if (!status.ok()) log(Level::kError, "keeping the previous certificates: " + status.message());
+    if (!status.ok())
+      log(Level::kError, "refusing the connections that need this TLS configuration: " + status.message());
     state_.config = snapshot.config;
     for (const auto& each : by_loop_) {
       if (each) share_config(*each);

@@ -72,7 +72,6 @@ class RemoteWatch final : public proxycfg::ProxyWatch,
           if (!answer.ok()) return retry_start("certificate", answer.status());
           proxycfg::AgentSettings settings{
               .datacenter = model::parse_spiffe_id(answer->leaf->uri)->datacenter, .default_allow = false};
-          settings.leaves_check_permission = true;
           manager_.emplace(link_.env(), backend_, leaves_, std::move(settings));
           watch_ = manager_->watch(registration_, *this);
           timer_->start(kProbeInterval, [this] { probe(); });

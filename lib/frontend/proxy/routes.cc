@@ -71,10 +71,6 @@ struct RouteResolver {
 
   Instances endpoints_of(const std::string& id, const model::ChainTarget& target) const {
     Instances endpoints;
-    if (!target.peer.empty()) {
-      warn("the target " + id + " is in a peer cluster, which needs Envoy");
-      return endpoints;
-    }
     for (const model::CheckServiceNode& row : *snapshot.instances.at(upstream.targets.at(id)))
       add_endpoint(endpoints, row, target.only_passing, target.service, target.datacenter);
     const auto gateways = upstream.gateways.find(id);
@@ -88,6 +84,25 @@ struct RouteResolver {
     return endpoints;
   }
 
+  /// A peer's instances are its mesh gateways, at the addresses that it exports.
+  Target of_peer(const std::string& id, Duration timeout) const {
+    const proxycfg::InstanceKey& key = upstream.targets.at(id);
+    Target target{
+        .id = id, .connect_timeout = timeout, .endpoints = std::make_shared<Instances>(), .peer = key.peer};
+    const auto imported = snapshot.config->imports.find(key);
+    if (imported == snapshot.config->imports.end()) {
+      warn("peer " + base::go_quote(key.peer) + " does not export " + base::go_quote(key.service) +
+           ", or its trust bundle cannot be read");
+      return target;
+    }
+    model::ChainTarget imported_as;
+    imported_as.service = key.service;
+    target.sni = imported->second.sni;
+    target.uris = imported->second.uris;
+    target.endpoints = std::make_shared<const Instances>(endpoints_of(id, imported_as));
+    return target;
+  }
+
   Route of_resolver(const model::ChainNode& node, double weight) const {
     const std::string policy(node.load_balancer.part ? node.load_balancer.part.text("Policy") : "");
     if (!policy.empty() && policy != "round_robin" && policy != "random" && policy != "least_request")
@@ -98,10 +113,13 @@ struct RouteResolver {
     Route route{weight};
     for (const std::string& id : ids) {
       const model::ChainTarget& target = upstream.chain->targets.at(id);
-      route.targets.push_back(
-          {id, target.sni, policy,
-           node.connect_timeout > Duration::zero() ? node.connect_timeout : kDefaultConnectTimeout,
-           std::make_shared<const Instances>(endpoints_of(id, target))});
+      const Duration timeout =
+          node.connect_timeout > Duration::zero() ? node.connect_timeout : kDefaultConnectTimeout;
+      route.targets.push_back(target.peer.empty()
+                                  ? Target{id, target.sni, policy, timeout,
+                                           std::make_shared<const Instances>(endpoints_of(id, target))}
+                                  : of_peer(id, timeout));
+      route.targets.back().policy = policy;
     }
     return route;
   }
@@ -132,7 +150,7 @@ Result<std::vector<Route>> resolve_routes(const proxycfg::Snapshot& snapshot,
                                           const std::string& owner, Warnings& warnings) {
   const RouteResolver resolver{snapshot, upstream, owner, warnings};
   if (!upstream.definition.destination_peer.empty())
-    return Status(Code::kFailedPrecondition, "peer clusters need Envoy: the HTTP API has no trust bundles");
+    return std::vector{Route{.targets = {resolver.of_peer("", query_timeout)}}};
   if (upstream.definition.destination_type == "prepared_query")
     return std::vector{Route{.targets = {resolver.of_query(query_timeout)}}};
   if (!upstream.chain) return Status(Code::kFailedPrecondition, "its discovery chain cannot be read");

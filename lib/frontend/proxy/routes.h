@@ -4,6 +4,7 @@
 /// Where the connections to an upstream go. Pure.
 
 #include <memory>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -24,6 +25,8 @@ struct Target {
   Duration connect_timeout{};
   /// The usable addresses. `name` and `datacenter` are those that the server's certificate must have.
   std::shared_ptr<const Instances> endpoints{};
+  std::string peer{};            ///< the cluster peer that exports it, whose roots apply
+  std::set<std::string> uris{};  ///< of a peer's service: the identities that may answer
 };
 
 /// A share of an upstream's connections.
@@ -33,7 +36,8 @@ struct Route {
 };
 
 /// Resolves an upstream of `snapshot`. `owner` starts each warning. `query_timeout` is the connect timeout of
-/// a prepared query; a chain has its own. kFailedPrecondition says why no connection is possible.
+/// a prepared query or a peer's service; a chain has its own. kFailedPrecondition says why no connection is
+/// possible.
 Result<std::vector<Route>> resolve_routes(const proxycfg::Snapshot& snapshot,
                                           const proxycfg::Upstream& upstream, Duration query_timeout,
                                           const std::string& owner, Warnings& warnings);

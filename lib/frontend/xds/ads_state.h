@@ -2,7 +2,9 @@
 
 #include <cstddef>
 #include <optional>
+#include <string>
 #include <string_view>
+#include <vector>
 
 #include "lib/frontend/xds/messages.h"
 
@@ -19,10 +21,22 @@ class AdsState {
   virtual void set_resources(const ResourceSet& resources) = 0;
   /// The next response that is due, which counts as sent.
   virtual std::optional<Response> next_response() = 0;
-  /// Offers rejected resources again: the cause, such as a port in use, may have passed.
-  virtual void retry_rejected() {}
-  /// The client's reason for a rejection that still stands; empty if none does.
-  virtual std::string_view rejection(ResourceType type) const = 0;
+  /// Whether the client holds a resource of this type, or has yet to confirm its removal.
+  virtual bool holds(ResourceType type) const = 0;
+
+  /// The client's reason for rejecting an update, if it is not known which resource is at fault.
+  virtual std::string_view rejection(ResourceType /*type*/) const { return {}; }
+  /// The names of the resources whose last version the client has rejected alone.
+  virtual std::vector<std::string> rejected(ResourceType /*type*/) const { return {}; }
+  /// The client's answer to this version, with its reason as an error; nothing while there is none.
+  virtual std::optional<Status> verdict(ResourceType /*type*/, const Resource& /*resource*/) const {
+    return Status();
+  }
+  /// The parts of the version that the client accepted last.
+  virtual std::vector<std::string> accepted_parts(ResourceType /*type*/, std::string_view /*name*/) const {
+    return {};
+  }
+
   /// An estimate of the memory for the client's subscriptions.
   virtual std::size_t bytes() const = 0;
 

@@ -15,16 +15,9 @@ bool refers_to_clusters(ResourceType type) { return type == kListeners || type =
 Status DeltaState::on_request(const Request& request) {
   if (!request.type) return {};
   TypeState& state = types_[*request.type];
-  const bool answers = !request.nonce.empty() && request.nonce == state.pending_nonce;
-  if (answers) acknowledge(state, request);
+  if (!request.nonce.empty() && request.nonce == state.pending_nonce) acknowledge(state, request);
   update_subscriptions(*request.type, request);
-  if (!state.rejection.empty() && (answers ? !request.error : !request.unsubscribe.empty()) &&
-      std::none_of(state.entries.begin(), state.entries.end(),
-                   [](const auto& one) { return one.second.rejected; }))
-    state.rejection.clear();
-  if (answers && request.type == kClusters) {
-    for (TypeState& other : types_) other.dirty = other.dirty || other.held_back;
-  }
+  if (request.type == kEndpoints && types_[kClusters].held_back) types_[kClusters].dirty = true;
   if (state.entries.size() <= kMaxResourceNames) return {};
   return {Code::kResourceExhausted, "the stream subscribes to too many resources"};
 }
@@ -57,14 +50,24 @@ void DeltaState::update_subscriptions(ResourceType type, const Request& request)
 void DeltaState::acknowledge(TypeState& state, const Request& request) {
   state.pending_nonce.clear();
   state.pending_awaited = false;
-  if (request.error) state.rejection = reason_of(request);
-  for (const std::string& name : std::exchange(state.pending_names, {})) {
+  const Names names = std::exchange(state.pending_names, {});
+  if (request.error && names.size() > 1) {
+    const auto middle = names.begin() + std::ssize(names) / 2;
+    state.suspects.emplace_front(middle, names.end());
+    state.suspects.emplace_front(names.begin(), middle);
+    return;
+  }
+  for (const std::string& name : names) {
     const auto found = state.entries.find(name);
     if (found == state.entries.end()) continue;
     Entry& sent = found->second;
-    sent.rejected = request.error.has_value();
-    if (sent.rejected) continue;
+    sent.judged = true;
+    if (request.error && !sent.version.empty()) {
+      state.rejections[name] = reason_of(request);
+      continue;
+    }
     sent.accepted = !sent.version.empty();
+    sent.accepted_with_parts = sent.sent_with_parts;
     if (!sent.accepted && !sent.subscribed) erase(state, found);
   }
 }
@@ -73,13 +76,36 @@ void DeltaState::set_resources(const ResourceSet& resources) {
   for (const ResourceType type : kTypes) {
     if (resources[type] == resources_[type]) continue;
     types_[type].dirty = true;
-    if (type != kEndpoints || !types_[type].rejection.empty()) retry_rejected();
+    if (type == kEndpoints && types_[kClusters].held_back) types_[kClusters].dirty = true;
   }
   resources_ = resources;
 }
 
-void DeltaState::retry_rejected() {
-  for (TypeState& state : types_) state.retry = !state.rejection.empty() || !state.pending_nonce.empty();
+bool DeltaState::holds(ResourceType type) const {
+  const Entries& entries = types_[type].entries;
+  return std::any_of(entries.begin(), entries.end(),
+                     [](const auto& one) { return one.second.accepted || !one.second.judged; });
+}
+
+std::vector<std::string> DeltaState::rejected(ResourceType type) const {
+  Names names;
+  for (const auto& [name, reason] : types_[type].rejections) names.push_back(name);
+  return names;
+}
+
+std::optional<Status> DeltaState::verdict(ResourceType type, const Resource& resource) const {
+  const TypeState& state = types_[type];
+  const auto found = state.entries.find(resource.name);
+  if (found == state.entries.end() || !found->second.judged || found->second.version != resource.version)
+    return std::nullopt;
+  const auto rejection = state.rejections.find(resource.name);
+  return rejection == state.rejections.end() ? Status() : invalid_argument(rejection->second);
+}
+
+std::vector<std::string> DeltaState::accepted_parts(ResourceType type, std::string_view name) const {
+  const auto found = types_[type].entries.find(name);
+  if (found == types_[type].entries.end() || !found->second.accepted_with_parts) return {};
+  return found->second.accepted_with_parts->parts;
 }
 
 std::optional<Response> DeltaState::next_response() {
@@ -95,7 +121,7 @@ std::optional<Response> DeltaState::next_response() {
   if (auto response = updates(kRoutes)) return response;
   for (const ResourceType type : {kListeners, kRoutes}) {
     const TypeState& state = types_[type];
-    if (!state.pending_nonce.empty() || !state.rejection.empty() || state.held_back) return std::nullopt;
+    if (!state.pending_nonce.empty() || !state.rejections.empty()) return std::nullopt;
   }
   if (auto response = removals(kClusters)) return response;
   return removals(kEndpoints);
@@ -108,15 +134,15 @@ std::optional<Response> DeltaState::updates(ResourceType type) {
   const auto empty = [&] { return response.resources.empty() && response.removed.empty(); };
   if (std::exchange(state.dirty, false)) {
     state.held_back = state.awaited = false;
-    response = collect(type, false);
+    response = differences(type);
   }
-  if (empty() && std::exchange(state.retry, false)) response = collect(type, true);
+  while (empty() && !state.suspects.empty()) response = next_suspects(type);
   // Envoy does not become ready before its wildcard subscriptions are answered.
-  if (empty() && (state.answered || !state.wildcard || state.held_back)) return std::nullopt;
+  if (empty() && (state.answered || !state.wildcard)) return std::nullopt;
   return record_sent(std::move(response));
 }
 
-Response DeltaState::collect(ResourceType type, bool rejected) {
+Response DeltaState::differences(ResourceType type) {
   TypeState& state = types_[type];
   const ResourceMap& resources = *resources_[type];
   if (state.wildcard) {
@@ -125,22 +151,42 @@ Response DeltaState::collect(ResourceType type, bool rejected) {
   Response response{.type = type};
   for (auto next = state.entries.begin(); next != state.entries.end();) {
     const auto position = next++;
-    const auto& [name, known] = *position;
+    auto& [name, known] = *position;
     const auto found = resources.find(name);
     const bool exists = found != resources.end();
     const bool differs = exists ? known.version != found->second->version : !known.version.empty();
-    if (!(rejected ? known.rejected : differs || known.awaited)) {
-      if (!exists && !differs && !known.subscribed && !known.rejected) erase(state, position);
+    if (!differs && !known.awaited) {
+      if (!exists && !known.subscribed && known.judged) erase(state, position);
     } else if (!exists) {
       const bool may_be_in_use = !refers_to_clusters(type) && differs && known.accepted && !known.awaited;
       state.has_removal = state.has_removal || may_be_in_use;
       if (!may_be_in_use) response.removed.push_back(name);
-    } else if (refers_to_clusters(type) && needs_rejected_cluster(*found->second)) {
+    } else if (found->second->provisional && known.accepted && differs) {
+      known.awaited = false;
+    } else if (type == kClusters && known.accepted && would_lose_endpoints(*found->second)) {
       state.held_back = true;
     } else if (state.wildcard || known.subscribed) {
       response.resources.push_back(found->second);
     }
   }
+  return response;
+}
+
+/// Those that have changed since were sent as differences.
+Response DeltaState::next_suspects(ResourceType type) {
+  TypeState& state = types_[type];
+  Response response{.type = type};
+  for (const std::string& name : state.suspects.front()) {
+    const auto known = state.entries.find(name);
+    if (known == state.entries.end() || known->second.judged) continue;
+    const auto found = resources_[type]->find(name);
+    if (known->second.version.empty()) {
+      response.removed.push_back(name);
+    } else if (found != resources_[type]->end() && found->second->version == known->second.version) {
+      response.resources.push_back(found->second);
+    }
+  }
+  state.suspects.pop_front();
   return response;
 }
 
@@ -162,12 +208,16 @@ Response DeltaState::record_sent(Response response) {
   const auto record = [&](const std::string& name, std::string_view version) {
     Entry& sent = entry(state, name);
     sent.version = version;
+    sent.judged = false;
+    sent.sent_with_parts = nullptr;
+    state.rejections.erase(name);
     state.pending_awaited = std::exchange(sent.awaited, false) || state.pending_awaited;
     state.pending_names.push_back(name);
   };
   for (const std::string& name : response.removed) record(name, {});
   for (const ResourcePtr& resource : response.resources) {
     record(resource->name, resource->version);
+    if (!resource->parts.empty()) entry(state, resource->name).sent_with_parts = resource;
     if (!is_parent(response.type)) continue;
     // A replaced parent warms until it gets its children again, and does not ask for them.
     TypeState& children = types_[response.type == kClusters ? kEndpoints : kRoutes];
@@ -180,14 +230,16 @@ Response DeltaState::record_sent(Response response) {
   return response;
 }
 
-/// Searching the bytes also finds references inside extensions that the schema does not know.
-bool DeltaState::needs_rejected_cluster(const Resource& resource) const {
-  const TypeState& clusters = types_[kClusters];
-  return !clusters.rejection.empty() &&
-         std::any_of(clusters.entries.begin(), clusters.entries.end(), [&](const auto& cluster) {
-           return cluster.second.rejected && !cluster.second.accepted &&
-                  resource.bytes.find(cluster.first) != std::string::npos;
-         });
+/// Envoy discards the endpoints of a cluster that is replaced.
+bool DeltaState::would_lose_endpoints(const Resource& cluster) const {
+  const TypeState& endpoints = types_[kEndpoints];
+  return std::any_of(cluster.children.begin(), cluster.children.end(), [&](const std::string& name) {
+    const auto wanted = resources_[kEndpoints]->find(name);
+    if (wanted == resources_[kEndpoints]->end() || !wanted->second->provisional) return false;
+    const auto known = endpoints.entries.find(name);
+    if (known == endpoints.entries.end()) return !endpoints.requested;
+    return known->second.accepted && known->second.version != wanted->second->version;
+  });
 }
 
 DeltaState::Entry& DeltaState::entry(TypeState& state, std::string_view name) {
@@ -198,6 +250,7 @@ DeltaState::Entry& DeltaState::entry(TypeState& state, std::string_view name) {
 
 void DeltaState::erase(TypeState& state, Entries::iterator position) {
   bytes_ -= position->first.size() + kBytesPerName;
+  state.rejections.erase(position->first);
   state.entries.erase(position);
 }
 

@@ -2,6 +2,7 @@
 
 #include <array>
 #include <cstdint>
+#include <deque>
 #include <map>
 #include <string>
 #include <vector>
@@ -11,15 +12,17 @@
 namespace discovery::xds {
 
 /// Delta ADS, as Envoy needs it: clusters, endpoints, listeners, routes, and last the removal of clusters.
-/// Each type has at most one unacknowledged response. Rejected resources are retried apart from new changes,
-/// so that one bad resource does not hold up the others.
+/// Each type has at most one unacknowledged response. A NACK does not say what was applied, so a rejected
+/// response is sent again in halves until each resource has its own verdict.
 class DeltaState final : public AdsState {
  public:
   Status on_request(const Request& request) override;
   void set_resources(const ResourceSet& resources) override;
   std::optional<Response> next_response() override;
-  void retry_rejected() override;
-  std::string_view rejection(ResourceType type) const override { return types_[type].rejection; }
+  bool holds(ResourceType type) const override;
+  std::vector<std::string> rejected(ResourceType type) const override;
+  std::optional<Status> verdict(ResourceType type, const Resource& resource) const override;
+  std::vector<std::string> accepted_parts(ResourceType type, std::string_view name) const override;
   std::size_t bytes() const override { return bytes_; }
 
  private:
@@ -29,20 +32,22 @@ class DeltaState final : public AdsState {
     bool subscribed = false;
     bool awaited = false;   ///< the client needs an answer even if nothing has changed
     bool accepted = false;  ///< it holds some version
-    bool rejected = false;
+    bool judged = true;     ///< `version` has a verdict
+    ResourcePtr sent_with_parts{}, accepted_with_parts{};
   };
   using Entries = std::map<std::string, Entry, std::less<>>;
+  using Names = std::vector<std::string>;
   struct TypeState {
     Entries entries;
     bool requested = false, wildcard = false, answered = false;
     bool dirty = false;        ///< may differ from the resources
-    bool retry = false;        ///< rejected entries are due
     bool awaited = false;      ///< some entry may be
-    bool held_back = false;    ///< a resource waits for a rejected cluster
+    bool held_back = false;    ///< a cluster waits for its endpoints to become known
     bool has_removal = false;  ///< an entry waits for the last step
-    std::string rejection;
-    std::string pending_nonce;  ///< empty: no response is unacknowledged
-    std::vector<std::string> pending_names;
+    std::map<std::string, std::string, std::less<>> rejections;  ///< the reasons, by name
+    std::deque<Names> suspects;                                  ///< halves of rejected responses
+    std::string pending_nonce;                                   ///< empty: no response is unacknowledged
+    Names pending_names;
     bool pending_awaited = false;
   };
 
@@ -51,11 +56,11 @@ class DeltaState final : public AdsState {
   void update_subscriptions(ResourceType type, const Request& request);
   void acknowledge(TypeState& state, const Request& request);
   std::optional<Response> updates(ResourceType type);
-  /// The differences, or else the rejected entries.
-  Response collect(ResourceType type, bool rejected);
+  Response differences(ResourceType type);
+  Response next_suspects(ResourceType type);
   std::optional<Response> removals(ResourceType type);
   Response record_sent(Response response);
-  bool needs_rejected_cluster(const Resource& resource) const;
+  bool would_lose_endpoints(const Resource& cluster) const;
 
   ResourceSet resources_;
   std::array<TypeState, kTypeCount> types_;

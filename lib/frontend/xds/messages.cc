@@ -1,5 +1,6 @@
 #include "lib/frontend/xds/messages.h"
 
+#include <algorithm>
 #include <array>
 #include <cinttypes>
 #include <cstdio>
@@ -11,6 +12,13 @@ namespace discovery::xds {
 namespace {
 
 constexpr std::size_t kMaxErrorBytes = 4096;
+
+/// Envoy quotes a resource that violates a constraint, on several lines and with its private keys.
+std::string_view without_resource(std::string_view error) {
+  if (const std::size_t at = error.rfind("Proto constraint validation failed"); at != std::string_view::npos)
+    error.remove_prefix(at);
+  return error.substr(0, std::min({error.find('\n'), error.find("-----BEGIN"), kMaxErrorBytes}));
+}
 
 /// Field numbers; 0 where a protocol has no such field.
 struct RequestLayout {
@@ -75,8 +83,9 @@ Result<Request> decode_request(Protocol protocol, std::string_view message) {
     if (number == layout.unsubscribe) request.unsubscribe.push_back(value);
     if (number == layout.initial_versions)
       request.initial_versions.emplace_back(inner.bytes(value, 1), inner.bytes(value, 2));
+    if (protocol == Protocol::kStateOfTheWorld && number == 1) request.version = value;
     if (number == layout.nonce) request.nonce = value;
-    if (number == layout.error_detail) request.error = inner.bytes(value, 2).substr(0, kMaxErrorBytes);
+    if (number == layout.error_detail) request.error = without_resource(inner.bytes(value, 2));
     if (request.subscribe.size() + request.unsubscribe.size() + request.initial_versions.size() >
         kMaxResourceNames)
       return Status(Code::kResourceExhausted, "the request names too many resources");

@@ -31,6 +31,7 @@ struct Request {
   std::string_view nonce{};
   std::optional<std::string_view> error{};  ///< makes it a NACK; truncated if long
   std::optional<std::string_view> node{};   ///< still encoded, since only the first one counts
+  std::string_view version{};               ///< in state of the world, of the last accepted response
 };
 
 /// How a client describes itself.

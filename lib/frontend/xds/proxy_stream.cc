@@ -40,7 +40,7 @@ class ProxyStream final : public Stream, private proxycfg::Directory::Subscriber
           proxycfg::CatalogProxy::Key{catalog_node_, node_id(), token()}, self);
     }
   }
-  void report(const Status& outcome) override { subscription_->report(outcome); }
+  void report(const proxycfg::Outcome& outcome) override { subscription_->report(outcome); }
 
   void on_registered(const std::string& service) override { require_service(service); }
   void on_snapshot(const proxycfg::SnapshotPtr& snapshot) override { set_snapshot(snapshot); }

@@ -34,11 +34,22 @@ struct Resource {
   std::string version{};  ///< the hex SHA-256 of `bytes`
   std::string bytes{};
   std::vector<std::string> children{};
+  std::string with_parts{};          ///< see envoy::render_parts()
+  std::vector<std::string> parts{};  ///< the keys of those that `bytes` includes
+  std::string error{};               ///< why it could not be encoded; it must then not be sent
+  std::string warning{};
+  /// Endpoints that are empty because they could not be read yet. A client that has others keeps them.
+  bool provisional = false;
 };
 using ResourcePtr = std::shared_ptr<const Resource>;
 
 /// By name; the keys point into the values.
 using ResourceMap = std::map<std::string_view, ResourcePtr>;
+inline void put_resource(ResourceMap& resources, const ResourcePtr& resource) {
+  resources.erase(resource->name);
+  resources.emplace(resource->name, resource);
+}
+
 /// A proxy's configuration. A type keeps its pointer while it is unchanged. All null: none is known yet.
 using ResourceSet = std::array<std::shared_ptr<const ResourceMap>, kTypeCount>;
 

@@ -1,7 +1,7 @@
 #include "lib/frontend/xds/resource_cache.h"
 
 #include "lib/foundation/base/digest.h"
-#include "lib/foundation/base/strings.h"
+#include "lib/frontend/envoy/parts.h"
 
 namespace discovery::xds {
 
@@ -29,29 +29,35 @@ ResourcePtr ResourceCache::remember(Table& table, typename Table::key_type key, 
   return handle;
 }
 
-Result<ResourcePtr> ResourceCache::encode(ResourceType type, const envoy::Resource& source) {
-  std::pair key(type, base::sha256(source.json) + source.name);
+ResourcePtr ResourceCache::encode(ResourceType type, const envoy::Resource& source) {
+  std::pair key(type,
+                base::sha256(source.with_parts.empty() ? source.json : source.with_parts) + source.name);
   if (ResourcePtr known = find(by_text_, key)) return known;
-  Result<std::string> bytes = schema_.encode(kTypeUrls[type], source.json);
-  if (!bytes.ok()) {
-    return invalid_argument((source.origin.empty() ? "" : source.origin + ": ") +
-                            std::string(kTypeNames[type]) + " " + base::go_quote(source.name) + ": " +
-                            bytes.status().message());
+  Resource resource{.name = source.name, .children = source.children, .with_parts = source.with_parts};
+  if (!source.with_parts.empty()) resource.parts = envoy::render_parts(source.with_parts).included;
+  if (Result<std::string> bytes = schema_.encode(kTypeUrls[type], source.json); bytes.ok()) {
+    resource.bytes = *std::move(bytes);
+  } else {
+    resource.error = (source.origin.empty() ? "" : source.origin + ": ") + bytes.status().message();
   }
-  return remember(by_text_, std::move(key),
-                  std::make_shared<const Resource>(
-                      Resource{source.name, base::sha256_hex(*bytes), *bytes, source.children}));
+  resource.version = base::sha256_hex(resource.error.empty() ? resource.bytes : source.json);
+  return remember(by_text_, std::move(key), std::make_shared<const Resource>(std::move(resource)));
 }
 
-Result<ResourcePtr> ResourceCache::encode(const envoy::Assignment& assignment,
-                                          const proxycfg::Snapshot& snapshot) {
+ResourcePtr ResourceCache::encode(const envoy::Assignment& assignment, const proxycfg::Snapshot& snapshot) {
   std::pair key(std::vector<proxycfg::InstancesPtr>(), assignment);
   for (const proxycfg::InstanceKey& list : assignment.lists) key.first.push_back(snapshot.instances.at(list));
   if (ResourcePtr known = find(by_lists_, key)) return known;
-  Result<ResourcePtr> resource =
+  ResourcePtr resource =
       encode(kEndpoints, {assignment.name, envoy::render_assignment(assignment, snapshot)});
-  if (!resource.ok()) return resource;
-  return remember(by_lists_, std::move(key), *std::move(resource));
+  std::string warning = envoy::assignment_warning(assignment, snapshot);
+  if (const bool unknown = envoy::is_unknown(assignment, snapshot); unknown || !warning.empty()) {
+    auto marked = std::make_shared<Resource>(*resource);
+    marked->warning = std::move(warning);
+    marked->provisional = unknown;
+    resource = std::move(marked);
+  }
+  return remember(by_lists_, std::move(key), std::move(resource));
 }
 
 }  // namespace discovery::xds

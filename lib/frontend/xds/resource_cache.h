@@ -18,10 +18,10 @@ namespace discovery::xds {
 /// cache must outlive what it returns. Threads: safe.
 class ResourceCache {
  public:
-  /// kInvalidArgument names the resource, its origin and the field.
-  Result<ResourcePtr> encode(ResourceType type, const envoy::Resource& source);
+  /// A failure gives a resource with an `error` that names the origin and the field.
+  ResourcePtr encode(ResourceType type, const envoy::Resource& source);
   /// The same, but it skips rendering for lists that it has already seen.
-  Result<ResourcePtr> encode(const envoy::Assignment& assignment, const proxycfg::Snapshot& snapshot);
+  ResourcePtr encode(const envoy::Assignment& assignment, const proxycfg::Snapshot& snapshot);
 
   std::size_t size() const {
     const std::lock_guard lock(mutex_);

@@ -37,6 +37,11 @@ void Service::collect_metrics() const {
                context_ ? context_->streams : 0);
   registry.set(registry.series(metrics::Kind::kGauge, "xds.server.streamsUnauthenticated"),
                context_ ? context_->streams - context_->streams_with_token : 0);
+  for (std::size_t cause = 0; cause < kCauseNames.size(); ++cause) {
+    registry.set(registry.series(metrics::Kind::kGauge, "xds.server.degradedProxies",
+                                 {{"cause", std::string(kCauseNames[cause])}}),
+                 context_ ? context_->degraded[cause] : 0);
+  }
 }
 
 }  // namespace discovery::xds

@@ -1,5 +1,6 @@
 #include "lib/frontend/xds/sotw_state.h"
 
+#include <algorithm>
 #include <utility>
 
 namespace discovery::xds {
@@ -11,6 +12,7 @@ Status SotwState::on_request(const Request& request) {
     state.pending_nonce.clear();
     state.rejection = request.error ? reason_of(request) : "";
   }
+  if (request.nonce.empty() && !request.version.empty()) state.resumed = true;
   const auto before = std::exchange(state.sent, {});
   state.bytes = 0;
   for (const std::string_view name : request.subscribe) {
@@ -44,7 +46,8 @@ std::optional<Response> SotwState::updates(ResourceType type) {
   for (auto& [name, sent] : state.sent) {
     const auto found = resources_[type]->find(name);
     ResourcePtr current = type == kListeners ? nullptr : sent;
-    if (found != resources_[type]->end()) current = found->second;
+    if (found != resources_[type]->end() && !(found->second->provisional && (sent || state.resumed)))
+      current = found->second;
     const bool changed = current && sent ? current->version != sent->version : current != sent;
     any_changed = any_changed || changed;
     sent = std::move(current);
@@ -54,6 +57,12 @@ std::optional<Response> SotwState::updates(ResourceType type) {
   if (!any_changed) return std::nullopt;
   state.pending_nonce = response.nonce = format_nonce(++last_nonce_);
   return response;
+}
+
+bool SotwState::holds(ResourceType type) const {
+  const TypeState& state = types_[type];
+  return !state.pending_nonce.empty() || std::any_of(state.sent.begin(), state.sent.end(),
+                                                     [](const auto& one) { return one.second != nullptr; });
 }
 
 std::size_t SotwState::bytes() const {

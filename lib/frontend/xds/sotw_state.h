@@ -16,6 +16,7 @@ class SotwState final : public AdsState {
   Status on_request(const Request& request) override;
   void set_resources(const ResourceSet& resources) override;
   std::optional<Response> next_response() override;
+  bool holds(ResourceType type) const override;
   std::string_view rejection(ResourceType type) const override { return types_[type].rejection; }
   std::size_t bytes() const override;
 
@@ -24,6 +25,7 @@ class SotwState final : public AdsState {
     std::map<std::string, ResourcePtr, std::less<>> sent;  ///< for each subscribed name; null: nothing
     std::size_t bytes = 0;
     bool dirty = false;
+    bool resumed = false;  ///< the client has resources from an earlier stream
     std::string pending_nonce, rejection;
   };
 

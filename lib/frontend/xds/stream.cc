@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "lib/foundation/env/log_tap.h"
+#include "lib/frontend/envoy/json.h"
 #include "lib/frontend/xds/delta_state.h"
 #include "lib/frontend/xds/sotw_state.h"
 #include "lib/model/acl/identity.h"
@@ -14,9 +15,13 @@ namespace {
 
 constexpr Duration kCheckInterval = std::chrono::seconds(30);
 constexpr Duration kCheckRetryDelay = std::chrono::seconds(1);
+constexpr Duration kFirstRequestTimeout = std::chrono::seconds(10);
+constexpr Duration kFirstRetryDelay = std::chrono::seconds(2);
+/// How long a refused caller has to say what it holds.
+constexpr Duration kDenialNotice = std::chrono::milliseconds(250);
+/// How long a denial must last before listeners are withdrawn, and then how long the client has to confirm.
+constexpr Duration kDenialGrace = std::chrono::seconds(2), kWithdrawalTimeout = std::chrono::seconds(5);
 constexpr std::size_t kMaxNodeFieldBytes = 4096;
-/// The accessor of the identity that `acl.down_policy` substitutes for a token that cannot be resolved.
-constexpr std::string_view kDownPolicyAccessor = "primary-dc-down";
 
 std::unique_ptr<AdsState> make_state(Protocol protocol) {
   if (protocol == Protocol::kDelta) return std::make_unique<DeltaState>();
@@ -34,10 +39,11 @@ Stream::Stream(StreamContext& context, grpc::ServerCall& call, Protocol protocol
       timer_(context.env.make_timer()) {
   ++context_.streams;
   offer_token(call.metadata("x-consul-token"));
-  schedule_check(kCheckInterval);
+  schedule_check(kFirstRequestTimeout);
 }
 
 Stream::~Stream() {
+  set_causes({});
   --context_.streams;
   if (!token_.empty()) --context_.streams_with_token;
 }
@@ -51,6 +57,7 @@ void Stream::offer_token(std::string_view token) {
 void Stream::on_message(std::string_view message) {
   const Result<Request> request = decode_request(protocol_, message);
   if (!request.ok()) return fail(request.status());
+  asked_ = true;
   if (!node_id_ && request->node) read_node(*request->node);
   on_request(*request);
   if (closed_) return;
@@ -75,10 +82,8 @@ void Stream::require_service(const std::string& service) {
     snapshot_ = nullptr;
     building_.reset();
     resources_ = {};
-    build_status_ = {};
     state_->set_resources({});
   }
-  reported_.reset();
   check_token();
 }
 
@@ -101,20 +106,47 @@ void Stream::on_identity(const Result<model::Answer>& answer) {
   call_.set_paused(false);
   if (closed_) return;
   Status verdict = answer.status();
-  bool definite = verdict.code() == Code::kUnauthenticated || verdict.code() == Code::kPermissionDenied;
-  if (answer.ok() && service_) {
-    for (const acl::IdentityPtr& caller :
-         std::get<model::Identities>(answer->value())) {  // none without ACLs
-      verdict = caller->require(acl::Resource::kService, acl::Access::kWrite, *service_);
-      definite = caller->accessor != kDownPolicyAccessor;
-    }
+  bool definite = acl::is_denial(verdict);
+  const acl::IdentityPtr caller = answer.ok() ? model::identity_in(*answer) : nullptr;
+  if (caller && service_) {
+    verdict = caller->require(acl::Resource::kService, acl::Access::kWrite, *service_);
+    definite = caller->accessor != acl::kDownPolicyAccessor;
   }
   // While the servers are unreachable, the stream stays open and gets nothing.
-  if (!verdict.ok()) return definite ? fail(verdict) : schedule_check(kCheckRetryDelay);
+  if (!verdict.ok()) return definite ? on_denial(verdict) : schedule_check(kCheckRetryDelay);
+  denied_at_.reset();
   if (!node_id_) return;
+  if (!caller || service_ || caller->accessor != acl::kAnonymous) call_.set_authorized();
+  if (caller && !permissions_)
+    permissions_.emplace(context_.backend, token_,
+                         [this](const Result<acl::IdentityPtr>&) { check_token(); });
   watch();
   if (snapshot_ && !building_ && call_.writable()) build_resources();
+  // A new Envoy would report itself ready with an empty configuration.
+  const bool silent = resources_.denied() && !state_->holds(kListeners) && !state_->holds(kClusters);
+  const ResourceSet& offered = containment_.offer(resources_.current(), *state_, context_.cache);
+  send_due(silent ? ResourceSet() : offered);
+  schedule_retry();
   report_outcome();
+}
+
+void Stream::on_denial(const Status& denial) {
+  const Duration now = context_.env.clock().monotonic();
+  if (!denied_at_) denied_at_ = now;
+  const Duration elapsed = now - *denied_at_;
+  const bool may_hold_listeners = state_->holds(kListeners) || state_->holds(kClusters);
+  if (!asked_ && elapsed < kDenialNotice) return schedule_check(kDenialNotice - elapsed);
+  if (protocol_ != Protocol::kDelta || !may_hold_listeners || elapsed >= kDenialGrace + kWithdrawalTimeout)
+    return fail(denial);
+  schedule_check(kCheckRetryDelay);
+  if (elapsed < kDenialGrace) return;
+  ResourceSet nothing;
+  nothing.fill(std::make_shared<const ResourceMap>());
+  send_due(nothing);
+}
+
+void Stream::send_due(const ResourceSet& resources) {
+  state_->set_resources(resources);
   while (call_.writable()) {
     const std::optional<Response> response = state_->next_response();
     if (!response) break;
@@ -124,62 +156,87 @@ void Stream::on_identity(const Result<model::Answer>& answer) {
 
 void Stream::schedule_check(Duration delay) {
   timer_->start(delay, [this] {
-    schedule_check(kCheckInterval);
-    state_->retry_rejected();
+    if (!node_id_ && !denied_at_ && context_.env.clock().monotonic() - *opened_at_ >= kFirstRequestTimeout)
+      return close(grpc::StatusCode::kDeadlineExceeded, "no request with a node has arrived");
+    schedule_check(node_id_ ? kCheckInterval : kCheckRetryDelay);
     check_token();
+  });
+}
+
+void Stream::schedule_retry() {
+  if (containment_.empty()) {
+    retry_timer_.reset();
+    retry_delay_ = {};
+    retry_due_ = false;
+  }
+  if (containment_.empty() || std::exchange(retry_due_, true)) return;
+  if (!retry_timer_) retry_timer_ = context_.env.make_timer();
+  retry_delay_ = std::clamp(2 * retry_delay_, kFirstRetryDelay, kCheckInterval);
+  retry_timer_->start(retry_delay_, [this] {
+    retry_due_ = false;
+    containment_.retry();
+    context_.env.post(lifetime_.guard([this] { check_token(); }));
   });
 }
 
 /// On the least busy loop. Snapshots that arrive meanwhile coalesce.
 void Stream::build_resources() {
   const env::Dealer::Seat loop = context_.builders.assign();
-  auto finish =
-      building_.emplace().guard([this, later = !loop->is_main()](ProxyResources built, Status status) {
-        building_.reset();
-        use_resources(std::move(built), std::move(status));
-        if (later) check_token();
-      });
+  auto finish = building_.emplace().guard([this, later = !loop->is_main()](ProxyResources built) {
+    building_.reset();
+    resources_ = std::move(built);
+    if (opened_at_ && !resources_.denied()) {
+      context_.metrics.add_since(context_.metrics.series(metrics::Kind::kSample, "xds.server.streamStart"),
+                                 *std::exchange(opened_at_, std::nullopt));
+    }
+    if (later) check_token();
+  });
   loop->send([loop, finish, &cache = context_.cache, built = resources_,
               snapshot = std::exchange(snapshot_, nullptr)]() mutable {
-    Status status = built.update(snapshot, cache);
-    loop->send_to_main([finish, built = std::move(built), status = std::move(status)]() mutable {
-      finish(std::move(built), std::move(status));
-    });
+    built.update(snapshot, cache);
+    loop->send_to_main([finish, built = std::move(built)]() mutable { finish(std::move(built)); });
   });
 }
 
-void Stream::use_resources(ProxyResources built, Status status) {
-  const std::vector<std::string> warned = resources_.warnings();
-  resources_ = std::move(built);
-  state_->set_resources(resources_.current());
-  for (const std::string& warning : resources_.warnings()) {
-    if (std::find(warned.begin(), warned.end(), warning) == warned.end())
-      log(Level::kWarn, "A proxy setting is not applied", warning);
+void Stream::report_outcome() {
+  proxycfg::Outcome outcome{resources_.failures(), resources_.warnings()};
+  std::array<bool, kCauseNames.size()> causes{};
+  causes[resources_.denied() ? kDenied : kBadSetting] = !outcome.problems.empty();
+  const auto add = [&](Cause cause, std::string problem) {
+    causes[cause] = true;
+    outcome.problems.push_back(std::move(problem));
+  };
+  for (std::string& problem : containment_.problems()) add(kRejected, std::move(problem));
+  for (const ResourceType type : kTypes) {
+    if (const std::string_view reason = state_->rejection(type); !reason.empty())
+      add(kRejected, envoy::concat({"the ", kTypeNames[type], " update is rejected: ", reason}));
   }
-  if (!status.ok() && status.message() != build_status_.message())
-    log(Level::kError, "Cannot build the proxy's configuration", status.message());
-  if (status.ok() && opened_at_) {
-    context_.metrics.add_since(context_.metrics.series(metrics::Kind::kSample, "xds.server.streamStart"),
-                               *opened_at_);
-    opened_at_.reset();
+  if (const auto& endpoints = resources_.current()[kEndpoints]) {
+    for (const auto& [name, resource] : *endpoints) {
+      if (resource->provisional)
+        add(kUnreadable, envoy::concat({"the instances of ", name, " cannot be read"}));
+      if (!resource->warning.empty()) outcome.warnings.push_back(resource->warning);
+    }
   }
-  build_status_ = std::move(status);
+  if (outcome == reported_) return;
+  const auto log_new = [this](Level level, std::string_view what, const auto& now, const auto& before) {
+    for (const std::string& line : now) {
+      if (std::find(before.begin(), before.end(), line) == before.end()) log(level, what, line);
+    }
+  };
+  log_new(Level::kError, "A part of the proxy's configuration is not in effect", outcome.problems,
+          reported_.problems);
+  log_new(Level::kWarn, "A proxy setting is not applied", outcome.warnings, reported_.warnings);
+  set_causes(causes);
+  reported_ = std::move(outcome);
+  report(reported_);
 }
 
-void Stream::report_outcome() {
-  Status outcome = build_status_;
-  for (const ResourceType type : kTypes) {
-    const std::string_view reason = state_->rejection(type);
-    const bool is_new = reason != logged_rejections_[type];
-    if (is_new) logged_rejections_[type] = reason;
-    if (reason.empty()) continue;
-    const std::string what = "rejected the " + std::string(kTypeNames[type]) + " update";
-    if (is_new) log(Level::kError, "The proxy " + what, reason);
-    if (outcome.ok()) outcome = {Code::kFailedPrecondition, "the proxy " + what + ": " + std::string(reason)};
+void Stream::set_causes(const std::array<bool, kCauseNames.size()>& causes) {
+  for (std::size_t cause = 0; cause < causes.size(); ++cause) {
+    if (std::exchange(causes_[cause], causes[cause])) --context_.degraded[cause];
+    if (causes[cause]) ++context_.degraded[cause];
   }
-  if ((outcome.ok() && !resources_.current()[kClusters]) || reported_ == outcome.message()) return;
-  reported_ = outcome.message();
-  report(outcome);
 }
 
 void Stream::fail(const Status& status) {

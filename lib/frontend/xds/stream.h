@@ -9,10 +9,17 @@
 
 #include "lib/foundation/base/lifetime.h"
 #include "lib/frontend/xds/ads_state.h"
+#include "lib/frontend/xds/containment.h"
 #include "lib/frontend/xds/proxy_resources.h"
 #include "lib/frontend/xds/service.h"
+#include "lib/model/permission_watch.h"
 
 namespace discovery::xds {
+
+/// Why a part of a proxy's configuration is not in effect.
+enum Cause : std::uint8_t { kBadSetting, kRejected, kDenied, kUnreadable };
+inline constexpr std::array<std::string_view, 4> kCauseNames = {"setting", "rejected", "denied",
+                                                                "unreadable"};
 
 /// What the streams of a service share.
 struct StreamContext : Service::Parts {
@@ -22,10 +29,12 @@ struct StreamContext : Service::Parts {
   env::Dealer builders{loops != nullptr ? *loops : only_main};
   ResourceCache cache;
   std::uint32_t streams = 0, streams_with_token = 0;
+  std::array<std::uint32_t, kCauseNames.size()> degraded{};  ///< streams, by cause
 };
 
 /// Drives an AdsState from a call and from snapshots. The token is checked before anything is sent, and
-/// periodically. A subclass says where the snapshots come from. Threads: the loop's.
+/// whenever its permissions change. A client that loses them loses its listeners too, since it would miss
+/// later intentions. A subclass says where the snapshots come from. Threads: the loop's.
 class Stream : public grpc::CallHandler {
  public:
   ~Stream() override;
@@ -42,8 +51,8 @@ class Stream : public grpc::CallHandler {
   virtual void on_request(const Request& /*request*/) {}
   /// The node is known and the token valid, so snapshots may be requested. Called after every check.
   virtual void watch() = 0;
-  /// Why the latest snapshot is not in effect, whenever that changes.
-  virtual void report(const Status& /*outcome*/) {}
+  /// Called whenever it changes.
+  virtual void report(const proxycfg::Outcome& /*outcome*/) {}
   virtual std::size_t watch_bytes() const { return 0; }
 
   /// Requires service:write from now on, and discards the resources of a previous service.
@@ -64,10 +73,13 @@ class Stream : public grpc::CallHandler {
   void fail(const Status& status);
   void read_node(std::string_view message);
   void on_identity(const Result<model::Answer>& answer);
+  void on_denial(const Status& denial);
   void schedule_check(Duration delay);
+  void schedule_retry();
   void build_resources();
-  void use_resources(ProxyResources built, Status status);
+  void send_due(const ResourceSet& resources);
   void report_outcome();
+  void set_causes(const std::array<bool, kCauseNames.size()>& causes);
 
   StreamContext& context_;
   grpc::ServerCall& call_;
@@ -77,10 +89,16 @@ class Stream : public grpc::CallHandler {
   std::optional<std::string> node_id_, service_;
   proxycfg::SnapshotPtr snapshot_;  ///< not yet applied
   ProxyResources resources_;
-  Status build_status_;
   std::optional<base::Lifetime> building_;  ///< resetting it discards the running build
-  std::array<std::string, kTypeCount> logged_rejections_;
-  std::optional<std::string> reported_;
+  Containment containment_;
+  proxycfg::Outcome reported_;
+  std::array<bool, kCauseNames.size()> causes_{};
+  std::optional<model::PermissionWatch> permissions_;
+  std::optional<Duration> denied_at_;
+  bool asked_ = false;  ///< a request has arrived
+  bool retry_due_ = false;
+  Duration retry_delay_{};
+  std::unique_ptr<env::Timer> retry_timer_;
   std::optional<Duration> opened_at_;  ///< until the first resources are built
   bool checking_ = false, closed_ = false;
   const std::unique_ptr<env::Timer> timer_;

@@ -15,6 +15,10 @@ Access implied_intentions(Access service) {
   return service == Access::kRead || service == Access::kWrite ? Access::kRead : Access::kDeny;
 }
 
+bool has_capitals(std::string_view name) {
+  return std::any_of(name.begin(), name.end(), [](char c) { return c >= 'A' && c <= 'Z'; });
+}
+
 struct Said {
   Access exact = Access::kNone;
   Access prefix = Access::kNone;
@@ -31,6 +35,7 @@ Authorizer::Authorizer(std::span<const Rule> rules, Default otherwise) : otherwi
     Access& access = rule.is_prefix ? name.prefix : name.exact;
     Access& intentions = rule.is_prefix ? name.prefix_intentions : name.exact_intentions;
     access = stronger(access, rule.access);
+    names_capitals_ = names_capitals_ || (rule.resource == Resource::kService && has_capitals(rule.name));
     intentions = stronger(intentions, rule.intentions);
   }
   auto& intentions = said[static_cast<std::size_t>(Resource::kIntention)];
@@ -82,6 +87,7 @@ bool Authorizer::decide(Access rule, Access wanted) const {
 bool Authorizer::allows(Resource resource, Access wanted, std::string_view name) const {
   if (resource == Resource::kIntention && name == "*")
     return wanted == Access::kRead ? allows_any(resource, wanted) : allows_all(resource, wanted);
+  if (withholds_other_spelling(resource, wanted, name)) return false;
   const Access rule = find(table(resource), has_names(resource) ? name : std::string_view(), true);
   if (rule != Access::kNone) return grants(rule, wanted);
   if (resource == Resource::kMesh || resource == Resource::kPeering)
@@ -117,6 +123,19 @@ bool Authorizer::reads_some_spelling(Resource resource, std::string_view name) c
   };
   const Table& rules = table(resource);
   return allows(resource, Access::kRead, name) || std::any_of(rules.begin(), rules.end(), shows);
+}
+
+/// Service names ignore letter case and rules do not, so a rule for any spelling protects the service.
+bool Authorizer::withholds_other_spelling(Resource resource, Access wanted, std::string_view name) const {
+  if ((resource != Resource::kService && resource != Resource::kIntention) ||
+      (!names_capitals_ && !has_capitals(name)))
+    return false;
+  const Table& rules = table(resource);
+  return std::any_of(rules.begin(), rules.end(), [&](const Entry& entry) {
+    if (!base::equal_ignoring_case(entry.name, name.substr(0, entry.name.size()))) return false;
+    const Access rule = find(rules, entry.name + std::string(name.substr(entry.name.size())), true);
+    return rule != Access::kNone && !grants(rule, wanted);
+  });
 }
 
 bool Authorizer::allows_any(Resource resource, Access wanted) const {

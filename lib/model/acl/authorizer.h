@@ -56,7 +56,10 @@ class Authorizer {
   Access find(const Table& table, std::string_view name, bool exact) const;
   bool decide(Access rule, Access wanted) const;
 
+  bool withholds_other_spelling(Resource resource, Access wanted, std::string_view name) const;
+
   Default otherwise_;
+  bool names_capitals_ = false;  ///< some rule for services does
   std::array<Table, kResources> tables_;
   std::string signature_;
 };

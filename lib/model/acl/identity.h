@@ -1,7 +1,9 @@
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <memory>
+#include <stop_token>
 #include <string>
 #include <string_view>
 
@@ -15,6 +17,15 @@ namespace discovery::acl {
 
 /// The accessor ID of the token that counts where a request names none.
 inline constexpr std::string_view kAnonymous = "00000000-0000-0000-0000-000000000002";
+
+/// The accessor of the identity that `acl.down_policy` substitutes for a token that cannot be resolved.
+inline constexpr std::string_view kDownPolicyAccessor = "primary-dc-down";
+
+/// Whether a secret stands for the anonymous token.
+bool is_anonymous(std::string_view secret);
+
+/// Whether an error is a decision about the caller's token, as opposed to an outage.
+bool is_denial(const Status& failure);
 
 /// Is told of each right that somebody makes use of. Threads: safe.
 class Witness {
@@ -30,6 +41,12 @@ struct Identity {
   /// One number for all who may do the same: they may be shown the same answer. Never 0.
   std::uint64_t visibility = 0;
   std::shared_ptr<Witness> witness{};  ///< null: nobody wants to know
+  /// Requested as soon as the token must be resolved again: it has changed or expired, or its cache entry
+  /// has. Whatever is kept on behalf of this identity ends with it.
+  std::stop_token revoked{};
+  std::chrono::nanoseconds expires{};  ///< of the token, since the Unix epoch; 0: never
+  /// At a client agent, which polls: changes with the token's records, even if its permissions are as before.
+  std::uint64_t version = 0;
 
   bool allows(Resource resource, Access wanted, std::string_view name = {}) const {
     const bool allowed = rights->allows(resource, wanted, name);

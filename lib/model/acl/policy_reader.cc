@@ -129,11 +129,11 @@ class PolicyReader {
     warnings.push_back(text.append(head).append(base::go_quote(key.substr(0, kMaxShownKey))).append(tail));
   }
 
-  void warn_if_overridden(std::span<const SyntaxNode> members, std::string_view field,
-                          std::string_view last) {
+  void refuse_if_overridden(std::span<const SyntaxNode> members, std::string_view field,
+                            std::string_view last) {
     for (const SyntaxNode& member : members) {
-      if (is_keyword(member.keys.front(), field) && member.text != last)
-        warn(member, "", field, " is set again; only the last value counts");
+      if (is_keyword(member.keys.front(), field) && member.text != last && tolerated.ok())
+        tolerated = shape_error(member, base::go_quote(field) + " is set twice, with different values");
     }
   }
 
@@ -141,7 +141,7 @@ class PolicyReader {
     const std::string name(to_string(form.resource));
     const Result<std::string_view> level = text_field(syntax_.root.children, "root", name);
     if (!level.ok()) return level.status();
-    warn_if_overridden(syntax_.root.children, name, *level);
+    refuse_if_overridden(syntax_.root.children, name, *level);
     if (level->empty()) return {};
     const Access access = to_access(*level);
     if (!is_valid(access, form.resource))
@@ -210,8 +210,8 @@ class PolicyReader {
       if (!is_keyword(key, "policy") && !(is_service && is_keyword(key, "intentions")))
         warn(field, "unknown field ", key, " has no effect");
     }
-    warn_if_overridden(fields, "policy", *policy);
-    if (is_service) warn_if_overridden(fields, "intentions", *intentions);
+    refuse_if_overridden(fields, "policy", *policy);
+    if (is_service) refuse_if_overridden(fields, "intentions", *intentions);
 
     Rule rule{form.resource, section.is_prefix, std::string(name), to_access(*policy),
               to_access(*intentions)};

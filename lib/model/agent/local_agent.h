@@ -143,10 +143,8 @@ class LocalAgent {
   virtual Async<std::vector<Member>> members(bool wan, std::string filter, Call call) = 0;
 
   enum class Listing : std::uint8_t { kServices, kChecks, kMembers, kWanMembers };
-  /// Whether one of the lists above leaves out, for want of rights, what the filter would keep.
-  virtual Async<bool> hides_some(Listing, const std::string& /*filter*/, const Call&) {
-    return Result<bool>(false);
-  }
+  /// Whether one of the lists above leaves out rows that the caller may not read, whatever its filter.
+  virtual Async<bool> hides_some(Listing, const Call&) { return Result<bool>(false); }
 };
 
 // --- describe agent ----------------------------------------------------------------------------------------

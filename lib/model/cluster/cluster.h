@@ -14,6 +14,7 @@
 #include <discovery/types.h>
 
 #include "lib/foundation/codec/describe.h"
+#include "lib/model/acl/default_policies.h"
 #include "lib/model/catalog/describe_records.h"
 #include "lib/model/catalog/records.h"
 
@@ -25,6 +26,7 @@ struct LogStanding {
   std::uint64_t term = 0;                  ///< of the last entry
   Index index = 0;
   unsigned feature_level = 0;  ///< of the commands that it understands in full; see feature_level_of()
+  std::optional<acl::DefaultPolicies> defaults{};  ///< only in Status.RaftStats, for client agents
 };
 
 /// How far a secondary datacenter has copied the primary's ACLs

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "lib/foundation/base/strings.h"
+#include "lib/model/config/envoy_checks.h"
 #include "lib/model/config/field_checks.h"
 #include "lib/model/mesh/discovery_chain.h"
 
@@ -209,6 +210,9 @@ class Settling {
                                : std::string(chain.status().message())};
       }
     }
+    // It stays bound, so that its other rules apply and no other route gets its requests.
+    if (const Status usable = check_for_envoy(*entry); route.accepted && !usable.ok())
+      accepted = {kNo, "UnsupportedValue", usable.message()};
     route.conditions[{kAccepted, {}}] = std::move(accepted);
     routes_.push_back(std::move(route));
   }

@@ -494,6 +494,9 @@ Status mesh(ConfigEntry& entry) {
 }
 
 Status exported_services(ConfigEntry& entry) {
+  entry.edit().each("Services", [](Editor service) {
+    if (service.view().text("Namespace") == "default") service.set("Namespace", std::string());
+  });
   const Part root = entry.root();
   if (entry.name != "default") return refuse(R"(exported-services Name must be "default")");
   if (Status status = check_meta(root); !status.ok()) return status;

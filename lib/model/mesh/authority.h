@@ -12,6 +12,7 @@
 
 #include <discovery/types.h>
 
+#include "lib/foundation/base/strings.h"
 #include "lib/foundation/codec/describe.h"
 #include "lib/model/acl/identity.h"
 #include "lib/model/catalog/records.h"
@@ -83,7 +84,7 @@ struct Authority {
   }
   /// What all SPIFFE IDs of this cluster begin with
   /// (https://github.com/spiffe/spiffe/blob/main/standards/SPIFFE-ID.md#21-trust-domain).
-  std::string trust_domain() const { return config.cluster_id + ".consul"; }
+  std::string trust_domain() const { return base::to_lower(config.cluster_id) + ".consul"; }
 };
 
 enum class AuthorityVerb : std::uint8_t {

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "lib/foundation/base/digest.h"
+#include "lib/foundation/base/strings.h"
 #include "lib/foundation/codec/json_reader.h"
 #include "lib/foundation/codec/json_writer.h"
 #include "lib/model/config/config_checks.h"
@@ -75,18 +76,47 @@ void sort_by_precedence(Intentions& intentions) {
                    [&](const IntentionPtr& a, const IntentionPtr& b) { return rank(a) < rank(b); });
 }
 
-const Intention* find_decisive(const Intentions& matches, std::string_view source) {
-  const auto found = std::find_if(matches.begin(), matches.end(), [&](const IntentionPtr& one) {
-    return one->source_peer.empty() && (one->source == source || one->source == checks::kAnyName);
+bool outranks(const Intention& a, const Intention& b) {
+  const auto rank = [](const Intention& one) {
+    return std::tuple(one.precedence, one.action == kDeny, one.action != kAllow);
+  };
+  return rank(a) > rank(b);
+}
+
+namespace {
+
+template <class Applies>
+const Intention* highest_ranking(const Intentions& matches, Applies applies) {
+  const Intention* best = nullptr;
+  for (const IntentionPtr& one : matches) {
+    if (applies(*one) && (best == nullptr || outranks(*one, *best))) best = one.get();
+  }
+  return best;
+}
+
+bool names_service(std::string_view pattern, std::string_view service) {
+  return pattern == checks::kAnyName || base::equal_ignoring_case(pattern, service);
+}
+
+}  // namespace
+
+const Intention* find_decisive(const Intentions& matches, std::string_view source, std::string_view peer) {
+  return highest_ranking(matches, [&](const Intention& one) {
+    return one.source_peer == peer && names_service(one.source, source);
   });
-  return found == matches.end() ? nullptr : found->get();
 }
 
 const Intention* find_decisive_towards(const Intentions& matches, std::string_view destination) {
-  const auto found = std::find_if(matches.begin(), matches.end(), [&](const IntentionPtr& one) {
-    return one->destination == destination || one->destination == checks::kAnyName;
-  });
-  return found == matches.end() ? nullptr : found->get();
+  return highest_ranking(matches,
+                         [&](const Intention& one) { return names_service(one.destination, destination); });
+}
+
+bool allows_connections(const Intention& intention) {
+  if (intention.action != kAllow || intention.jwt.empty()) return intention.action == kAllow;
+  const Result<hcl::Value> jwt = hcl::parse_json(intention.jwt.json);
+  if (!jwt.ok()) return false;
+  const hcl::Value* const providers = jwt->find("Providers");
+  return providers == nullptr || providers->as_list() == nullptr || providers->as_list()->empty();
 }
 
 namespace checks {

@@ -50,10 +50,17 @@ Intentions intentions_of(const ConfigEntry& entry);
 void sort_by_precedence(Intentions& intentions);
 
 /// What decides about connections from a source; null: nothing, so that the default counts. `matches` is
-/// sorted, and about the destination.
-const Intention* find_decisive(const Intentions& matches, std::string_view source);
+/// sorted, and about the destination. Names match in any letter case, as in the catalog.
+const Intention* find_decisive(const Intentions& matches, std::string_view source,
+                               std::string_view peer = {});
 /// The same for connections to a destination, where `matches` is about the source.
 const Intention* find_decisive_towards(const Intentions& matches, std::string_view destination);
+
+/// Whether `a` decides instead of `b` if both match. Of two spellings of one source, the stricter wins.
+bool outranks(const Intention& a, const Intention& b);
+
+/// Whether it admits a connection of which no request is known: it allows, and requires no JWT.
+bool allows_connections(const Intention& intention);
 
 enum class IntentionVerb : std::uint8_t {
   kCreate,     ///< one with an ID

@@ -49,6 +49,19 @@ struct TrustBundle {
   RaftIndexes index;
 };
 
+/// In the HTTP API.
+struct TrustBundleForm {
+  TrustBundle bundle{};
+};
+
+template <class Archive, codec::Described<TrustBundleForm> R>
+void describe(Archive& archive, R& form) {
+  archive.field("PeerName", form.bundle.peer);
+  archive.field("TrustDomain", form.bundle.trust_domain);
+  archive.field("RootPEMs", form.bundle.root_pems);
+  archive.field("ExportedPartition", form.bundle.exported_partition);
+}
+
 /// Where the other cluster is.
 struct PeerPlace {
   std::string partition;

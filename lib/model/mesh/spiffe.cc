@@ -92,6 +92,26 @@ std::string service_uri(std::string_view trust_domain, std::string_view datacent
          base::percent_encode(datacenter, kPlain) + "/svc/" + base::percent_encode(service, kPlain);
 }
 
+std::string canonical_uri(const SpiffeId& id) {
+  using Kind = SpiffeId::Kind;
+  const std::string domain = base::to_lower(id.trust_domain);
+  const auto part = [](std::string_view text) { return base::percent_encode(text, "$&+,:;=@"); };
+  std::string root = std::string(kScheme) + domain;
+  switch (id.kind) {
+    case Kind::kService:
+      return service_uri(domain, id.datacenter, id.name);
+    case Kind::kAgent:
+      return root + "/agent/client/dc/" + part(id.datacenter) + "/id/" + part(id.name);
+    case Kind::kServer:
+      return server_uri(domain, id.datacenter);
+    case Kind::kMeshGateway:
+      return root + "/gateway/mesh/dc/" + part(id.datacenter);
+    case Kind::kAuthority:
+      break;
+  }
+  return root;
+}
+
 std::string server_uri(std::string_view trust_domain, std::string_view datacenter) {
   return "spiffe://" + std::string(trust_domain) + "/agent/server/dc/" + std::string(datacenter);
 }

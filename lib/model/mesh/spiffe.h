@@ -33,6 +33,9 @@ std::optional<SpiffeId> parse_spiffe_id(std::string_view uri);
 /// The URI of a service.
 std::string service_uri(std::string_view trust_domain, std::string_view datacenter, std::string_view service);
 
+/// The only spelling of an ID that the CA signs. It has the default partition and namespace.
+std::string canonical_uri(const SpiffeId& id);
+
 /// The URI of a datacenter's servers.
 std::string server_uri(std::string_view trust_domain, std::string_view datacenter);
 

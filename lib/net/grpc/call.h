@@ -27,6 +27,8 @@ class ServerCall {
   virtual void set_paused(bool paused) = 0;
   /// Declares the memory that the handler holds at the client's request, which counts toward the limits.
   virtual void set_retained_bytes(std::size_t bytes) = 0;
+  /// The caller has shown credentials, or needs none. Until then the call gives way to others at any limit.
+  virtual void set_authorized() = 0;
   /// The client's IP address, if it has one.
   virtual std::string_view remote_address() const = 0;
 };

@@ -46,14 +46,14 @@ class Server::Connection final : private http2::ServerSession::Owner {
   void close() { server_.connections_.extract(number_); }
   ActiveCall* find(http2::StreamId id);
   /// The call that holds most memory, among its own and `other`.
-  ActiveCall* largest_call(ActiveCall* other);
+  ActiveCall* largest_call(ActiveCall* other, bool only_unauthorized = false);
 
   Server& server_;
   const std::uint64_t number_;
   const ConnectionPolicy policy_;
   const std::string remote_address_;
-  base::ListLink<Connection> idle_link_{this};
-  std::size_t bytes_ = 0;
+  base::ListLink<Connection> expendable_link_{this};
+  std::size_t bytes_ = 0, authorized_calls_ = 0;
   http2::ServerSession session_;
   std::map<http2::StreamId, std::unique_ptr<ActiveCall>> calls_;
 };
@@ -63,6 +63,7 @@ class Server::ActiveCall final : public ServerCall {
   ActiveCall(Connection& connection, http2::StreamId id, http2::RequestHead head)
       : server_(connection.server_), connection_(connection), id_(id), head_(std::move(head)) {
     ++server_.calls_;
+    server_.unauthorized_.push_back(unauthorized_link_);
   }
   ~ActiveCall() override {
     release();
@@ -102,6 +103,17 @@ class Server::ActiveCall final : public ServerCall {
     account();
   }
 
+  void set_authorized() override {
+    if (ended_ || authorized_) return;
+    server_.unauthorized_bytes_ -= bytes_;
+    authorized_ = true;
+    unauthorized_link_.unlink();
+    ++connection_.authorized_calls_;
+    connection_.expendable_link_.unlink();
+  }
+
+  bool authorized() const { return authorized_; }
+
   void start(const Method& method) {
     handler_ = method(*this);
     account();
@@ -140,6 +152,7 @@ class Server::ActiveCall final : public ServerCall {
   /// Ends the call and takes it out of the budgets.
   void release() {
     ended_ = true;
+    unauthorized_link_.unlink();
     charge(0);
   }
 
@@ -196,6 +209,7 @@ class Server::ActiveCall final : public ServerCall {
   void charge(std::size_t bytes) {
     connection_.bytes_ = connection_.bytes_ - bytes_ + bytes;
     server_.bytes_ = server_.bytes_ - bytes_ + bytes;
+    if (!authorized_) server_.unauthorized_bytes_ = server_.unauthorized_bytes_ - bytes_ + bytes;
     bytes_ = bytes;
   }
 
@@ -222,6 +236,8 @@ class Server::ActiveCall final : public ServerCall {
   bool paused_ = false;
   bool half_close_due_ = false;
   bool ended_ = false;
+  bool authorized_ = false;
+  base::ListLink<ActiveCall> unauthorized_link_{this};
   std::unique_ptr<CallHandler> handler_;
   base::Lifetime lifetime_;
 };
@@ -243,7 +259,7 @@ Server::Connection::Connection(Server& server, std::uint64_t number, std::unique
                 .keepalive_interval = server.options_.keepalive_interval,
                 .keepalive_timeout = server.options_.keepalive_timeout},
                *this) {
-  server_.idle_.push_back(idle_link_);
+  server_.expendable_.push_back(expendable_link_);
 }
 
 Server::Connection::~Connection() {
@@ -269,9 +285,12 @@ void Server::Connection::on_request(http2::StreamId id, http2::RequestHead head)
   const auto method = server_.methods_.find(head.path);
   if (method == server_.methods_.end())
     return refuse(StatusCode::kUnimplemented, "unknown method " + head.path);
-  if (server_.calls_ >= server_.options_.max_calls)
-    return refuse(StatusCode::kResourceExhausted, "this agent has too many open gRPC calls");
-  idle_link_.unlink();
+  if (server_.calls_ >= server_.options_.max_calls) {
+    if (server_.unauthorized_.empty())
+      return refuse(StatusCode::kResourceExhausted, "this agent has too many open gRPC calls");
+    server_.unauthorized_.front()->evict();
+  }
+  if (calls_.empty()) server_.expendable_.push_back(expendable_link_);
   calls_.emplace(id, std::make_unique<ActiveCall>(*this, id, std::move(head)))
       .first->second->start(method->second);
 }
@@ -290,7 +309,8 @@ void Server::Connection::on_drained(http2::StreamId id) {
 
 void Server::Connection::on_stream_closed(http2::StreamId id) {
   const auto closed = calls_.extract(id);
-  if (closed && calls_.empty()) server_.idle_.push_back(idle_link_);
+  if (closed && closed.mapped()->authorized() && --authorized_calls_ == 0)
+    server_.expendable_.push_back(expendable_link_);
 }
 
 Server::ActiveCall* Server::Connection::find(http2::StreamId id) {
@@ -298,8 +318,9 @@ Server::ActiveCall* Server::Connection::find(http2::StreamId id) {
   return found == calls_.end() ? nullptr : found->second.get();
 }
 
-Server::ActiveCall* Server::Connection::largest_call(ActiveCall* other) {
+Server::ActiveCall* Server::Connection::largest_call(ActiveCall* other, bool only_unauthorized) {
   for (const auto& [id, call] : calls_) {
+    if (only_unauthorized && call->authorized()) continue;
     if (other == nullptr || call->bytes() > other->bytes()) other = call.get();
   }
   return other;
@@ -337,8 +358,8 @@ void Server::shutdown() {
 
 void Server::accept(std::unique_ptr<env::Stream> stream, const ConnectionPolicy& policy) {
   if (connections_.size() >= options_.max_connections) {
-    if (idle_.empty()) return;
-    idle_.front()->close();
+    if (expendable_.empty()) return;
+    expendable_.front()->close();
   }
   ++last_connection_;
   connections_.emplace(last_connection_,
@@ -348,7 +369,8 @@ void Server::accept(std::unique_ptr<env::Stream> stream, const ConnectionPolicy&
 void Server::enforce_memory_limit() {
   while (bytes_ > options_.max_server_bytes) {
     ActiveCall* largest = nullptr;
-    for (const auto& [number, connection] : connections_) largest = connection->largest_call(largest);
+    for (const auto& [number, connection] : connections_)
+      largest = connection->largest_call(largest, unauthorized_bytes_ > bytes_ / 4);
     largest->evict();
   }
 }

@@ -17,9 +17,9 @@
 namespace discovery::grpc {
 
 struct ServerOptions {
-  /// For one more, the connection that has been without calls for longest is closed, or else the new one.
+  /// For one more, the connection that has had no authorized call for longest is closed, or else the new one.
   std::size_t max_connections = 16384;
-  std::size_t max_calls = 16384;
+  std::size_t max_calls = 16384;  ///< for one more, the oldest unauthorized call is reset
   std::uint32_t max_calls_per_connection = 2048;
   std::size_t max_metadata_bytes = std::size_t{16} << 10;
   std::size_t max_message_bytes = std::size_t{4} << 20;  ///< of a client's message
@@ -79,9 +79,10 @@ class Server {
   env::Env& env_;
   const ServerOptions options_;
   std::map<std::string, Method, std::less<>> methods_;
-  std::size_t calls_ = 0, bytes_ = 0;
+  std::size_t calls_ = 0, bytes_ = 0, unauthorized_bytes_ = 0;
   std::uint64_t last_connection_ = 0;
-  base::IntrusiveList<Connection> idle_;
+  base::IntrusiveList<Connection> expendable_;  ///< without an authorized call
+  base::IntrusiveList<ActiveCall> unauthorized_;
   std::map<std::uint64_t, std::unique_ptr<Connection>> connections_;
   std::vector<std::unique_ptr<env::Listener>> listeners_;
 };

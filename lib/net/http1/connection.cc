@@ -171,6 +171,7 @@ void Connection::await_request() {
   scanner_ = {};
   if (!in_.empty()) return read_head();
   wait_for(end_listeners_.any() ? Wait::kNothing : Wait::kRequest);
+  end_listeners_.any() ? expendable_link_.unlink() : server_->expendable.push_back(expendable_link_);
   in_.release(server_->buffers);
   note_memory();
   read();
@@ -348,7 +349,13 @@ void Connection::dispatch() {
   http10_ = request.version < 11;
   keep_alive_ = request.keep_alive && !request.body_too_large && !request.body_continues;
   try {
-    server_->handler.handle(request, Responder(*this));
+    Responder responder(*this);
+    if (server_->handler.is_anonymous(request)) {
+      anonymous_ = server_->admit_anonymous(anonymous_link_);
+    } else {
+      expendable_link_.unlink();
+    }
+    server_->handler.handle(request, std::move(responder));
   } catch (const std::bad_alloc&) {  // its Responder has answered as it went
     ++server_->counters.out_of_memory;
     server_->free_reserve();

@@ -17,7 +17,9 @@ bool Connection::end_waiting() {
   on_disconnect_ = nullptr;
   piece_done_ = nullptr;
   if (streamed_) (void)streamed_->upload.take_reader();
+  end_anonymous();
   if (server_ != nullptr) --server_->counters.waiting;
+  if (stream_ && !end_listeners_.any()) server_->expendable.push_back(expendable_link_);
   if (stream_) return true;
   delete this;
   return false;
@@ -27,6 +29,8 @@ void Connection::close() {
   stream_.reset();
   end_listeners_.notify(*server_);
   wait_link_.unlink();
+  expendable_link_.unlink();
+  end_anonymous();
   forget_request();
   forget_body();
   in_.release(server_->buffers);
@@ -63,6 +67,8 @@ void Connection::detach() {
   all_link_.unlink();
   load_link_.unlink();
   out_link_.unlink();
+  expendable_link_.unlink();
+  end_anonymous();
   client_gone_ = true;
   // These may own the Responder, and so delete this when they go out of scope.
   const auto on_disconnect = std::exchange(on_disconnect_, nullptr);

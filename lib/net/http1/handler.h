@@ -147,6 +147,9 @@ class Handler {
   /// Responder::read_body().
   virtual bool streams_body(const Request& /*head*/) { return false; }
 
+  /// Whether the caller lacks the credentials that others have. Such requests count toward
+  /// ServerOptions::max_anonymous_requests, and do not protect their connection.
+  virtual bool is_anonymous(Request& /*request*/) { return false; }
   /// Answers through `responder`, now or later. The request's views end with this call.
   virtual void handle(Request& request, Responder responder) = 0;
 };

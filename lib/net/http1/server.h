@@ -21,8 +21,12 @@ namespace discovery::http1 {
 
 /// The limits of a server. Each has a counter in ServerCounters.
 struct ServerOptions {
-  /// In all. For one more the one goes that has been idle for longest; if none is, the new one.
+  /// In all. For one more, an idle one is closed, or one on which no caller with credentials waits for an
+  /// answer; if there is none, the new one.
   std::size_t max_connections = 65536;
+  /// Unanswered ones; for one more, the oldest on its loop is cut off. Half of the smallest limit on blocking
+  /// queries behind the server.
+  std::size_t max_anonymous_requests = 8192;
   std::size_t max_connections_per_address =
       200;  ///< Consul's limits.http_max_conns_per_client; 0 is no limit
   std::size_t max_header_bytes = (1U << 20) + 4096;  ///< of one request's line and fields; over it 431

@@ -60,6 +60,17 @@ class ServerGroup {
   bool open_connection(std::size_t limit);
   void close_connection() { --connections_; }
 
+  struct Decrement {
+    void operator()(std::atomic<std::size_t>* count) const { --*count; }
+  };
+  using Counted = std::unique_ptr<std::atomic<std::size_t>, Decrement>;
+  /// Counts an anonymous request for as long as the result exists.
+  Counted count_anonymous() {
+    ++anonymous_requests_;
+    return Counted(&anonymous_requests_);
+  }
+  std::size_t anonymous_requests() const { return anonymous_requests_; }
+
   /// Returns the bytes of all uploads.
   std::size_t resize_upload(const Upload& upload, std::size_t from, std::size_t to);
   /// The oldest upload but `spared` if several hold more than `limit` bytes; else an empty one.
@@ -75,7 +86,7 @@ class ServerGroup {
 
  private:
   env::Env& home_;
-  std::atomic<std::size_t> connections_ = 0;
+  std::atomic<std::size_t> connections_ = 0, anonymous_requests_ = 0;
   std::mutex mutex_;  // guards what follows
   std::vector<ServerState*> servers_;
   absl::flat_hash_map<std::string, std::size_t> per_address_;

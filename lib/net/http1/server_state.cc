@@ -88,11 +88,25 @@ void ServerState::refused(base::ListLink<Supervised>& link) {
 }
 
 bool ServerState::push_out_idle() {
-  Supervised* const idle = waits[static_cast<std::size_t>(Wait::kRequest)].front();
+  Supervised* idle = waits[static_cast<std::size_t>(Wait::kRequest)].front();
+  // A new connection needs time for its first request.
+  constexpr Duration kGrace = std::chrono::seconds(1);
+  if (idle == nullptr || idle->deadline() - options.idle_timeout + kGrace > now) idle = expendable.front();
   if (idle == nullptr) return false;
   ++counters.pushed_out;
   idle->cut();
   return true;
+}
+
+ServerGroup::Counted ServerState::admit_anonymous(base::ListLink<Supervised>& link) {
+  if (Supervised* const oldest = anonymous_.front();
+      oldest != nullptr && group.anonymous_requests() >= options.max_anonymous_requests) {
+    ++counters.pushed_out;
+    oldest->end_anonymous();
+    oldest->cut();
+  }
+  anonymous_.push_back(link);
+  return group.count_anonymous();
 }
 
 void ServerState::holds(Supervised& holder, std::size_t& held, std::size_t bytes) {

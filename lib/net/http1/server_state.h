@@ -69,8 +69,11 @@ class ServerState {
   /// A connection waits for a client that is not served: to hear why, but not for long if there are many.
   void refuses(base::ListLink<Supervised>& link);
   void refused(base::ListLink<Supervised>& link);
-  /// Ends the connection that has been idle for longest. False if none is.
+  /// Ends the connection that has been idle for longest, or else an expendable one. False if there is none.
   bool push_out_idle();
+
+  /// Counts an anonymous request, after making room for it.
+  ServerGroup::Counted admit_anonymous(base::ListLink<Supervised>& link);
 
   /// What `holder` holds of a request that comes in: `held` until now, `bytes` from now on. If all
   /// hold too much, some are cut off before another one reads on, or else soon.
@@ -109,6 +112,8 @@ class ServerState {
   std::string date;
   Duration now{};
   base::IntrusiveList<Supervised> connections;
+  /// Connections on which no caller with credentials waits for a handler, the longest first.
+  base::IntrusiveList<Supervised> expendable;
   base::IntrusiveList<Supervised> orphans;                    // closed, but a Responder still leads to them
   std::array<base::IntrusiveList<Supervised>, kWaits> waits;  ///< each in the order of its deadlines
   std::array<char, 65536> discarded;                          ///< where bytes go that nobody wants
@@ -138,7 +143,8 @@ class ServerState {
   std::vector<std::string> outputs_;
   base::IntrusiveList<Supervised> refused_;
   std::size_t refused_count_ = 0;
-  base::IntrusiveList<Supervised> outgoing_;  // in the order in which their present slices began
+  base::IntrusiveList<Supervised> anonymous_;  // the oldest request first
+  base::IntrusiveList<Supervised> outgoing_;   // in the order in which their present slices began
   std::unique_ptr<env::Timer> room_;
   bool room_wanted_ = false;
   std::unique_ptr<char[]> reserve_;

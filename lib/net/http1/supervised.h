@@ -5,6 +5,7 @@
 #include <discovery/types.h>
 
 #include "lib/foundation/base/intrusive_list.h"
+#include "lib/net/http1/server_group.h"
 
 namespace discovery::http1 {
 
@@ -21,6 +22,12 @@ class Supervised {
   /// The server is being destroyed: as cut(), but without callbacks.
   virtual void detach() = 0;
 
+  /// Its request no longer counts as an anonymous one that waits.
+  void end_anonymous() {
+    anonymous_link_.unlink();
+    anonymous_.reset();
+  }
+
   Duration deadline() const noexcept { return deadline_; }
   const base::ListLink<Supervised>& all_link() const noexcept { return all_link_; }
   /// When the current slice of a large response began to be sent.
@@ -31,8 +38,11 @@ class Supervised {
 
   base::ListLink<Supervised> all_link_{this};
   base::ListLink<Supervised> wait_link_{this};
-  base::ListLink<Supervised> load_link_{this};  ///< while it is refused
-  base::ListLink<Supervised> out_link_{this};   ///< while it sends a large response
+  base::ListLink<Supervised> load_link_{this};        ///< while it is refused
+  base::ListLink<Supervised> out_link_{this};         ///< while it sends a large response
+  base::ListLink<Supervised> expendable_link_{this};  ///< see ServerState::expendable
+  base::ListLink<Supervised> anonymous_link_{this};
+  ServerGroup::Counted anonymous_;  ///< while a handler has its request, if that is anonymous
   Duration deadline_{};
   Duration slice_begun_{};
   std::size_t held_ = 0;  ///< its share of ServerCounters::incoming_bytes

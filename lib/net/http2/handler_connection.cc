@@ -112,6 +112,11 @@ class HandlerConnection final : public http1::Supervised, private ServerSession:
     server_.wait_for(Wait::kLinger, wait_link_, deadline_);
   }
   void update_idle_timeout() {
+    if (credentialed_ > 0 || end_listeners_.any()) {
+      expendable_link_.unlink();
+    } else if (!expendable_link_.linked()) {
+      server_.expendable.push_back(expendable_link_);
+    }
     if (closing_) return;
     const bool idle = exchanges_.empty() && !end_listeners_.any();
     server_.wait_for(idle ? Wait::kRequest : Wait::kNothing, wait_link_, deadline_);
@@ -122,6 +127,7 @@ class HandlerConnection final : public http1::Supervised, private ServerSession:
   const bool refused_;
   bool closing_ = false;
   std::size_t allowance_used_ = 0;
+  std::size_t credentialed_ = 0;  // exchanges
   std::map<StreamId, HandlerExchange*> exchanges_;
   http1::EndListeners end_listeners_;
   ServerSession session_;
@@ -192,7 +198,13 @@ class HandlerExchange final : public http1::Exchange, public http1::Supervised {
     ++server.counters.waiting;
     has_responder_ = true;
     try {
-      server.handler.handle(request->message, http1::Responder(*this));
+      http1::Responder responder(*this);
+      if (server.handler.is_anonymous(request->message)) {
+        anonymous_ = server.admit_anonymous(anonymous_link_);
+      } else {
+        set_credentialed(true);
+      }
+      server.handler.handle(request->message, std::move(responder));
     } catch (const std::bad_alloc&) {  // unwinding has answered through abandon()
       note_out_of_memory(server);
     }
@@ -208,6 +220,7 @@ class HandlerExchange final : public http1::Exchange, public http1::Supervised {
   /// May delete this.
   void on_closed() {
     if (!std::exchange(open_, false)) return;
+    end_anonymous();
     take_request();
     release_body();
     if (!has_responder_) return destroy();
@@ -229,6 +242,7 @@ class HandlerExchange final : public http1::Exchange, public http1::Supervised {
   void detach() override {
     server_ = nullptr;
     open_ = false;
+    end_anonymous();
     for (auto* link : {&all_link_, &wait_link_, &load_link_, &out_link_}) link->unlink();
     // These may own the Responder, and so delete this when they go out of scope.
     const auto on_disconnect = std::exchange(on_disconnect_, nullptr);
@@ -295,6 +309,12 @@ class HandlerExchange final : public http1::Exchange, public http1::Supervised {
   /// REQUIRES: open_.
   ServerSession& session() { return connection_->session_; }
   void wait_for(Wait what) { server_->wait_for(what, wait_link_, deadline_); }
+
+  void set_credentialed(bool credentialed) {
+    if (std::exchange(credentialed_, credentialed) == credentialed || connection_ == nullptr) return;
+    credentialed ? ++connection_->credentialed_ : --connection_->credentialed_;
+    connection_->update_idle_timeout();
+  }
 
   static void note_out_of_memory(http1::ServerState& server) {
     ++server.counters.out_of_memory;
@@ -432,6 +452,8 @@ class HandlerExchange final : public http1::Exchange, public http1::Supervised {
   /// Returns false, and deletes this, if the stream is closed.
   bool release_responder() {
     has_responder_ = false;
+    set_credentialed(false);
+    end_anonymous();
     on_disconnect_ = nullptr;
     piece_done_ = nullptr;
     upload_.reset();
@@ -468,6 +490,7 @@ class HandlerExchange final : public http1::Exchange, public http1::Supervised {
   const StreamId id_;
   bool open_ = true;
   bool has_responder_ = false;
+  bool credentialed_ = false;  // while it has a responder
   bool head_only_ = false;
   bool streaming_ = false;
   bool sending_ = false;                      // the session borrows a slice of body_

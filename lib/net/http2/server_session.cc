@@ -21,6 +21,18 @@ constexpr std::size_t kMaxQueuedFrames = 4096;
 constexpr Duration kCloseTimeout = std::chrono::seconds(1);
 constexpr Duration kCheckResolution = std::chrono::milliseconds(100);
 
+/// Raises limits that nghttp2 has had since 1.57 and 1.61, or as backports. Its defaults close a connection
+/// for 150 KB of header fields, or when a client cancels a thousand blocking queries.
+template <class Option>
+void raise_limits(Option* option, std::size_t max_head_bytes) {
+  constexpr std::size_t kFrameBytes = 16384, kSpareFrames = 8;
+  constexpr std::uint64_t kResetBurst = 16384, kResetsPerSecond = 1000;
+  if constexpr (requires { nghttp2_option_set_max_continuations(option, 0); })
+    nghttp2_option_set_max_continuations(option, 2 * max_head_bytes / kFrameBytes + kSpareFrames);
+  if constexpr (requires { nghttp2_option_set_stream_reset_rate_limit(option, 0, 0); })
+    nghttp2_option_set_stream_reset_rate_limit(option, kResetBurst, kResetsPerSecond);
+}
+
 bool ends_stream(const nghttp2_frame& frame) {
   return (frame.hd.type == NGHTTP2_HEADERS || frame.hd.type == NGHTTP2_DATA) &&
          (frame.hd.flags & NGHTTP2_FLAG_END_STREAM) != 0;
@@ -199,6 +211,7 @@ bool ServerSession::start() {
     nghttp2_session_callbacks_set_on_stream_close_callback(callbacks, Callbacks::on_stream_close);
     nghttp2_option_set_no_auto_window_update(option, 1);
     nghttp2_option_set_no_closed_streams(option, 1);
+    raise_limits(option, options_.max_head_bytes);
     nghttp2_option_set_no_http_messaging(option, options_.validate_http ? 0 : 1);
     // Otherwise a token with a trailing space would be dropped, and the request run without it.
     nghttp2_option_set_no_rfc9113_leading_and_trailing_ws_validation(option, 1);
@@ -207,8 +220,9 @@ bool ServerSession::start() {
   }
   nghttp2_option_del(option);
   nghttp2_session_callbacks_del(callbacks);
-  const std::array<nghttp2_settings_entry, 2> settings = {
+  const std::array<nghttp2_settings_entry, 3> settings = {
       {{NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, options_.max_streams},
+       {NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE, static_cast<std::uint32_t>(options_.max_head_bytes)},
        {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, options_.stream_window_bytes}}};
   return session_ &&
          nghttp2_submit_settings(session_.get(), NGHTTP2_FLAG_NONE, settings.data(), settings.size()) == 0 &&

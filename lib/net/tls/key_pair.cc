@@ -45,11 +45,13 @@ Status check_key_pair(const std::string& certificate, const std::string& private
   if (!loaded.ok()) return loaded.status();
   const OpenSsl& api = **loaded;
   const KeyHandle key = read_key(api, private_key);
-  if (label == "RSA PRIVATE KEY") {
-    if (!key) return invalid_argument("x509: failed to parse private key");
-    if (api.EVP_PKEY_get_bits(key.get()) < kMinRsaBits)
-      return invalid_argument("key length must be at least 2048 bits");
-  }
+  if (!key && label == "RSA PRIVATE KEY") return invalid_argument("x509: failed to parse private key");
+  if (key && api.EVP_PKEY_is_a(key.get(), "RSA") == 1 && api.EVP_PKEY_get_bits(key.get()) < kMinRsaBits)
+    return invalid_argument("key length must be at least 2048 bits");
+  if (const int bits =
+          key && api.EVP_PKEY_is_a(key.get(), "EC") == 1 ? api.EVP_PKEY_get_bits(key.get()) : 256;
+      bits != 256 && bits != 384 && bits != 521)
+    return invalid_argument("the key's curve must be P-256, P-384 or P-521");
   if (label_of(certificate).empty()) return invalid_argument("failed to parse certificate PEM");
   const CertificateHandle read = read_certificate(api, certificate);
   if (!read) return invalid_argument("failed to parse certificate: x509: malformed certificate");

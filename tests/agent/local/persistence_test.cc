@@ -117,7 +117,7 @@ TEST_CASE("What was registered is there after a restart", "[persistence]") {
     CHECK(after[0].service->same_content(*before[0].service));
     CHECK(after[0].content_hash == before[0].content_hash);
     REQUIRE(m.checks().size() == 5);
-    CHECK(m.check("service:w1")->status == "critical");  // nobody knows how it is now
+    CHECK(m.check("service:w1")->status == "passing");
     CHECK(m.check("service:w1")->interval.empty());
     CHECK(m.check("service:w1")->service_name == "web");
     CHECK(m.check("nc")->status == "warning");

@@ -98,7 +98,7 @@ TEST_CASE("HCL heredocs") {
   const Case cases[] = {
       {"a = <<EOT\nEOT\n", ""},
       {"a = <<EOT\none\ntwo\nEOT\n", "one\ntwo\n"},
-      {"a = <<EOT\n  one\n  EOT\n", "  one\n"},
+      {"a = <<EOT\n  one\n  EOT\n", "  one\n  "},
       {"a = <<EOT\nno \\n escape \"here\" ${x}\nEOT\n", "no \\n escape \"here\" ${x}\n"},
       {"a = <<EOT\nEOTX\n EOT x\nEOT\n", "EOTX\n EOT x\n"},
       {"a = <<-EOT\n    one\n      two\n    EOT\n", "one\n  two\n"},

@@ -119,6 +119,7 @@ TEST_CASE_METHOD(RunningServer, "a catalog proxy waits for its registration and 
   REQUIRE(register_proxy("web", 20001));
   CHECK(has(ads, ":20001"));
   REQUIRE(register_proxy("db", 20002));
+  run(10);  // its listeners are withdrawn first
   CHECK(status(ads) == StatusCode::kPermissionDenied);
   CHECK_FALSE(has(ads, ":20002"));
 }

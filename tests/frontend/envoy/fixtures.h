@@ -27,7 +27,7 @@ inline void add_jwt_providers(SnapshotBuilder& b) {
       "JSONWebKeySet":{"Remote":{"URI":"https://localhost:8443/keys","RequestTimeoutMs":500,"UseSNI":true,
         "CacheDuration":"1m","FetchAsynchronously":true,
         "RetryPolicy":{"NumRetries":2,"RetryPolicyBackOff":{"BaseInterval":"1s","MaxInterval":"2s"}},
-        "JWKSCluster":{"ConnectTimeout":"1s","TLSCertificates":{"TrustedCA":{"InlineString":"<root>"}}}}}})"});
+        "JWKSCluster":{"ConnectTimeout":"1s","TLSCertificates":{"TrustedCA":{"InlineString":"-----BEGIN CERTIFICATE-----"}}}}}})"});
 }
 
 inline SnapshotBuilder tcp_sidecar() {

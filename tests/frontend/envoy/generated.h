@@ -52,11 +52,11 @@ struct Selection {
 /// The resources of a snapshot, found by a prefix of their names.
 class Generated : public envoy::Resources {
  public:
-  explicit Generated(const SnapshotBuilder& builder) : Generated(builder.build()) {}
-  explicit Generated(const proxycfg::Snapshot& snapshot) {
-    const auto result = envoy::generate(snapshot);
-    REQUIRE(result.status().message().empty());
-    envoy::Resources::operator=(*result);
+  explicit Generated(const SnapshotBuilder& builder, bool may_fail = false)
+      : Generated(builder.build(), may_fail) {}
+  explicit Generated(const proxycfg::Snapshot& snapshot, bool may_fail = false) {
+    envoy::Resources::operator=(envoy::generate(snapshot));
+    if (!may_fail) REQUIRE(envoy::join({failures.begin(), failures.end()}, "\n").empty());
     for (const envoy::Assignment& one : assignments)
       rendered_.push_back({one.name, envoy::render_assignment(one, snapshot)});
   }
@@ -83,9 +83,8 @@ class Generated : public envoy::Resources {
 };
 
 inline void check_refused(const SnapshotBuilder& builder, const std::string& reason) {
-  const Status status = envoy::generate(builder.build()).status();
-  CHECK(status.code() == Code::kInvalidArgument);
-  CHECK_THAT(status.message(), Catch::Contains(reason));
+  const std::vector<std::string> failures = envoy::generate(builder.build()).failures;
+  CHECK_THAT(envoy::join({failures.begin(), failures.end()}, "\n"), Catch::Contains(reason));
 }
 
 }  // namespace discovery::test

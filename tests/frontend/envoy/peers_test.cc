@@ -79,6 +79,7 @@ struct PeeredServers : proxycfg::Inputs {
           found.insert(found.begin(), std::make_shared<model::TrustBundle>(bundle));
       }
       input = {.error = bundle_error, .peers = proxycfg::check_bundles(found)};
+      input.overdue = true;
     } else if (const auto* listed = std::get_if<model::ListPeeredServices>(&query)) {
       value = listed->exported ? exports : imports;
     } else if (std::holds_alternative<model::ListPeerings>(query)) {

@@ -33,9 +33,12 @@ struct MeshRequest {
 bool text_matches(const hcl::Value& matcher, const std::string& text) {
   if (const hcl::Value* exact = matcher.find("exact")) return text == *exact->as_string();
   if (const hcl::Value* prefix = matcher.find("prefix")) return text.starts_with(*prefix->as_string());
-  const std::string& pattern = *matcher.find("safe_regex")->find("regex")->as_string();
+  std::string pattern = *matcher.find("safe_regex")->find("regex")->as_string();
+  const std::size_t flag = pattern.find("(?i");  // POSIX has it only for the whole pattern
+  if (flag != std::string::npos) pattern.replace(flag, 4, pattern[flag + 3] == ':' ? "(" : "");
   regex_t compiled;
-  if (regcomp(&compiled, pattern.c_str(), REG_EXTENDED) != 0) FAIL(pattern);
+  if (regcomp(&compiled, pattern.c_str(), REG_EXTENDED | (flag != std::string::npos ? REG_ICASE : 0)) != 0)
+    FAIL(pattern);
   regmatch_t match;
   const bool found = regexec(&compiled, text.c_str(), 1, &match, 0) == 0;
   regfree(&compiled);
@@ -103,7 +106,8 @@ bool intentions_allow(const proxycfg::ProxyConfig& config, const MeshRequest& re
     if (!entry) continue;
     for (const std::string& name : {request.source, std::string("*")}) {
       for (const model::Part& source : entry->root().records("Sources")) {
-        if (source.text("Peer") != request.peer || source.text("Name") != name) continue;
+        if (source.text("Peer") != request.peer || !base::equal_ignoring_case(source.text("Name"), name))
+          continue;
         if (!http) return source.text("Action") == "allow" && !entry->root().has("JWT");
         return has_token(entry->root(), request) && source_allows(source, request, config.default_allow);
       }
@@ -162,7 +166,7 @@ TEST_CASE("RBAC rules decide as the intentions do") {
     add_random_intentions(b, random, "*");
     const hcl::Value rules = rbac_of(b);
     for (int i = 0; i < 40; ++i) {
-      MeshRequest request{pick(random, {"a.b", "axb", "a+", "aa", "a"}),
+      MeshRequest request{pick(random, {"a.b", "A.B", "axb", "a+", "aa", "a", "A"}),
                           pick(random, {"/", "/a", "/a/b", "/c"}), pick(random, {"GET", "PUT"}),
                           pick(random, {"", "admin", "user"})};
       if (exported) request.peer = pick(random, {"", "other", "other", "third"});
@@ -189,8 +193,8 @@ TEST_CASE("a remote key set gets a cluster") {
   CHECK(out.cluster("jwks_cluster_remote")["socket_address"] ==
         R"({"address":"localhost","port_value":8443})");
   CHECK(out.cluster("jwks_cluster_remote")["sni"] == "localhost");
-  CHECK(out.listener("public")["http_uri.timeout"] == "0.500s");
-  CHECK(out.listener("public")["cache_duration"] == "60s");
+  CHECK(out.listener("public").at("http_uri").nth(0)["timeout"] == "0.500s");
+  CHECK(out.listener("public").at("remote_jwks").nth(0)["cache_duration"] == "60s");
 }
 
 TEST_CASE("permissions that cannot be enforced are refused") {

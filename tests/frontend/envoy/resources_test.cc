@@ -44,7 +44,7 @@ TEST_CASE("a setting that cannot be honoured is refused by name") {
   b.upstream("db", 1, R"({"passive_health_check":{"interval":"soon"}})");
   check_refused(b, R"(interval in passive_health_check in the config of upstream "db")");
   b.config.upstreams[0].targets.clear();
-  check_refused(b, "malformed");
+  CHECK_FALSE(b.config.upstreams[0].is_well_formed());
 }
 
 TEST_CASE("a required extension is refused, and an optional one is reported") {

@@ -57,7 +57,9 @@ TEST_CASE("a peer's service never leads to the local one") {
 
 TEST_CASE("routers and splitters become routes") {
   const Generated out(http_sidecar());
-  const Selection shop = out.route("api").at("routes").nth(0), rest = out.route("api").at("routes").nth(1);
+  const Selection shop = out.route("api").at("routes").nth(0), rest = out.route("api").at("routes").nth(2);
+  CHECK(out.route("api")["match.prefix"] ==
+        "/shop/ /shop /");  // the rewrite to "/" must not double the slash
   CHECK(shop["cluster"] == "shop");
   CHECK(shop["case_sensitive"] == "false");
   CHECK(shop["regex"] == "GET \\d+");

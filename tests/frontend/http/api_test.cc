@@ -36,11 +36,10 @@ TEST_CASE("paths that are not clean are redirected") {
       {"/v1/../v1/status/leader", "/v1/status/leader"},
       {"/v1/kv", "/v1/kv/"},
       {"/v1/kv/a//b", "/v1/kv/a/b"},
-      {"/v1/kv/..%2Fup", "/v1/up"},
       {"/v1//kv/a+b?raw&x=%41", "/v1/kv/a+b?raw&x=%41"},
       {"/v1/catalog/service", "/v1/catalog/service/"},
       {"//v1/kv", "/v1/kv/"},
-      {"/v1/kv/./%22%C3%A9", "/v1/kv/%22%C3%A9"},
+      {"/v1/kv//%22%C3%A9", "/v1/kv/%22%C3%A9"},
   };
   for (const auto& [target, location] : table) {
     CAPTURE(target);
@@ -50,6 +49,8 @@ TEST_CASE("paths that are not clean are redirected") {
     CHECK(kept->header("Content-Type") == "text/html; charset=utf-8");
     CHECK(kept->header("X-Consul-Default-Acl-Policy") == "-");
   }
+  for (const char* target : {"/v1/kv/..%2Fup", "/v1/kv/./a", "/v1/kv-history/versions/a/%2e%2e/b"})
+    CHECK(world.ask(target)->status() == 400);
   CHECK(world.ask("/v1/kv//a?b&c")->body() == "<a href=\"/v1/kv/a?b&amp;c\">Moved Permanently</a>.\n\n");
   const auto put = world.ask("/v1/kv", {.method = "PUT"});
   CHECK(put->status() == 301);

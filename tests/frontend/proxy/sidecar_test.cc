@@ -69,7 +69,7 @@ TEST_CASE_METHOD(WebAndDb, "HTTP permissions and JWT requirements deny") {
   configure("service-intentions",
             R"("Sources":[{"Name":"web","Permissions":[{"Action":"allow","HTTP":{"PathPrefix":"/"}}]}])");
   CHECK(call().ended);
-  configure("jwt-provider", R"("JSONWebKeySet":{"Local":{"JWKS":"e30="}})");
+  configure("jwt-provider", R"("JSONWebKeySet":{"Local":{"Filename":"keys.json"}})");
   configure("service-intentions",
             R"("JWT":{"Providers":[{"Name":"db"}]},"Sources":[{"Name":"web","Action":"allow"}])");
   CHECK(call().ended);
@@ -206,12 +206,12 @@ TEST_CASE_METHOD(WebAndDb, "what cannot be honoured is logged once, or fails clo
   CHECK(call().received == "db1");
   model::ServiceInstance service = **service_from_flags({"web", {"db:9000"}});
   auto extended = std::make_shared<model::ConnectProxy>(*service.proxy);
-  extended->envoy_extensions.push_back({"builtin/ext-authz", true, {}, "", ""});
+  extended->envoy_extensions.push_back({"builtin/lua", true, {}, "", ""});
   service.proxy = extended;
   sidecars.at("web1").configure(std::make_shared<model::ServiceInstance>(service));
   settle();
   CHECK(call().ended);
-  CHECK(logged("refused: the required extension \"builtin/ext-authz\"") == 1);
+  CHECK(logged("refused: the extension \"builtin/lua\"") == 1);
 }
 
 TEST_CASE_METHOD(MeshWorld, "a self-registration stays healthy, returns after a restart, and is removed") {

@@ -87,8 +87,9 @@ TEST_CASE_METHOD(Dialogue, "a cluster is removed after what used it", "[xds]") {
   }
   SECTION("rejected") {
     CHECK(nack(kRoutes).empty());
-    state->retry_rejected();
-    CHECK(responses() == "route +r; ");
+    CHECK(state->rejected(kRoutes) == std::vector<std::string>{"r"});
+    put(kRoutes, "r", "to new, corrected");
+    CHECK(publish() == "route +r; ");
     CHECK(ack(kRoutes) == "cluster -db; ");
   }
 }
@@ -114,19 +115,42 @@ TEST_CASE_METHOD(Dialogue, "endpoint changes wait for their own ACK and delay no
   CHECK(ack(kEndpoints).empty());
 }
 
-TEST_CASE_METHOD(Dialogue, "a rejected cluster holds back only what refers to it", "[xds]") {
+TEST_CASE_METHOD(Dialogue, "a rejected response is sent in halves until the resource at fault is alone",
+                 "[xds]") {
   start();
-  move_route_to_new_cluster();
+  for (const char* name : {"a", "b", "c"}) put(kClusters, name, "1");
   put(kListeners, "in", "other intentions");
-  CHECK(publish() == "cluster +new; ");
-  CHECK(nack(kClusters) == "listener +in; ");
-  CHECK(ack(kListeners).empty());
-  put(kClusters, "other", "1");
-  CHECK(publish() == "cluster +other; ");
-  CHECK(ack(kClusters) == "cluster +new; ");
-  CHECK(state->rejection(kClusters) == "bad");
-  CHECK(ack(kClusters) == "route +r; ");
-  CHECK(state->rejection(kClusters).empty());
+  CHECK(publish() == "cluster +a +b +c; ");
+  CHECK(nack(kClusters) == "cluster +a; ");
+  CHECK(ack(kClusters) == "cluster +b +c; ");
+  CHECK(nack(kClusters) == "cluster +b; ");
+  CHECK(nack(kClusters) == "cluster +c; ");
+  CHECK(ack(kClusters) == "listener +in; ");
+  CHECK(state->rejected(kClusters) == std::vector<std::string>{"b"});
+  CHECK(state->verdict(kClusters, *set[kClusters]->at("b")).value_or(Status()).message() == "bad");
+}
+
+TEST_CASE_METHOD(Dialogue, "endpoints that are not known replace none that the client has", "[xds]") {
+  set[kEndpoints] = [] {
+    auto map = std::make_shared<ResourceMap>();
+    put_resource(*map, std::make_shared<Resource>(
+                           Resource{.name = "db", .version = base::sha256_hex(""), .provisional = true}));
+    return map;
+  }();
+  publish();
+  const std::string old = base::sha256_hex("old");
+  SECTION("a new client can warm") {
+    CHECK(request({kClusters}) == "cluster +db; ");
+    CHECK(request({kEndpoints, {"db"}}) == "endpoint +db; ");
+  }
+  SECTION("one that reconnects keeps the cluster too") {
+    CHECK(request({.type = kClusters, .initial_versions = {{"db", old}}}) == "cluster; ");
+    CHECK(request({.type = kEndpoints, .subscribe = {"db"}, .initial_versions = {{"db", old}}}).empty());
+    CHECK(request({kListeners}).empty());
+    CHECK(ack(kClusters) == "listener +in; ");
+    put(kEndpoints, "db", "known");
+    CHECK(publish() == "cluster +db; endpoint +db; ");
+  }
 }
 
 TEST_CASE_METHOD(Dialogue, "each subscription is answered", "[xds]") {

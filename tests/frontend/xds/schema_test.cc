@@ -3,6 +3,7 @@
 #include <catch2/catch.hpp>
 
 #include "lib/foundation/codec/protobuf.h"
+#include "lib/frontend/xds/messages.h"
 #include "lib/frontend/xds/resource.h"
 
 namespace discovery::xds {
@@ -55,6 +56,14 @@ TEST_CASE("a mistake in JSON is named", "[xds]") {
   CHECK(encoded_cluster(R"({"filters":{}})") == "filters: expected an array");
   for (const std::string field : {"lb_policy", "connect_timeout", "respect_dns_ttl"})
     CHECK(encoded_cluster("{\"" + field + R"(":"wrong"})").find(field) != std::string::npos);
+}
+
+TEST_CASE("a client's error is reported without the resource that it quotes", "[xds]") {
+  for (const std::string error : {"name: a\nkey: SECRET\n: Proto constraint validation failed (why)",
+                                  "Proto constraint validation failed (why)\nkey: SECRET"}) {
+    const std::string message = nested(2, "a type") + nested(7, nested(2, error));
+    CHECK(decode_request(Protocol::kDelta, message)->error == "Proto constraint validation failed (why)");
+  }
 }
 
 }  // namespace

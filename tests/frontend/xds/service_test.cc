@@ -20,29 +20,28 @@ proxycfg::SnapshotPtr shared(proxycfg::Snapshot snapshot) {
   return std::make_shared<const proxycfg::Snapshot>(std::move(snapshot));
 }
 
-TEST_CASE("proxies share encoded resources, and keep the last good ones", "[xds]") {
+TEST_CASE("proxies share encoded resources, and one that cannot be encoded holds up no other", "[xds]") {
   ResourceCache cache;
   test::SnapshotBuilder builder;
   builder.upstream("db", 9000);
   ProxyResources one, two;
   const proxycfg::SnapshotPtr first = shared(builder.build());
-  REQUIRE(one.update(first, cache).ok());
-  REQUIRE(two.update(first, cache).ok());
+  one.update(first, cache);
+  two.update(first, cache);
   const ResourceSet& set = one.current();
-  const ResourceMap* const clusters = set[kClusters].get();
 
   builder.instance(builder.of("db"), "192.0.2.7");
   const proxycfg::SnapshotPtr second = shared({first->config, builder.build().instances});
-  REQUIRE(one.update(second, cache).ok());
+  one.update(second, cache);
   CHECK((*set[kEndpoints] != *two.current()[kEndpoints]));
-  REQUIRE(two.update(second, cache).ok());
+  two.update(second, cache);
   CHECK((*set[kEndpoints] == *two.current()[kEndpoints]));
 
   builder.proxy.config.json = kBadOverride;
   builder.instance(builder.of("db"), "192.0.2.8");
-  CHECK_THAT(one.update(shared(builder.build()), cache).message(),
+  one.update(shared(builder.build()), cache);
+  CHECK_THAT(set[kClusters]->at("local_app")->error,
              Catch::Matchers::Matches(".*envoy_local_cluster_json.*typo: unknown field.*"));
-  CHECK(set[kClusters].get() == clusters);
   CHECK(set[kEndpoints]->begin()->second->bytes.find("192.0.2.8") != std::string::npos);
   one = two = {};
   CHECK(cache.size() == 0);
@@ -54,7 +53,7 @@ struct FakeAgent final : model::Backend, model::LeafSource, proxycfg::Directory 
   struct Reporter final : Subscription {
     explicit Reporter(FakeAgent& owner) : agent(owner) {}
     ~Reporter() override { agent.subscriber = nullptr; }
-    void report(Status outcome) override { agent.reported = std::move(outcome); }
+    void report(proxycfg::Outcome outcome) override { agent.reported = std::move(outcome); }
     FakeAgent& agent;
   };
   explicit FakeAgent(env::Env& machine) : env(machine) {}
@@ -83,7 +82,7 @@ struct FakeAgent final : model::Backend, model::LeafSource, proxycfg::Directory 
   Result<acl::IdentityPtr> caller = acl::IdentityPtr();
   std::string token;
   Subscriber* subscriber = nullptr;
-  Status reported;
+  proxycfg::Outcome reported;
 };
 
 /// A delta stream that has asked for clusters, with a token that may write "web".
@@ -95,8 +94,8 @@ struct ConnectedProxy {
     REQUIRE(agent.subscriber != nullptr);
   }
   void grant(const std::string& name, const std::string& accessor = "accessor") {
-    agent.caller =
-        identities.make(accessor, {{acl::Resource::kService, false, name, acl::Access::kWrite}}, false);
+    agent.caller = std::make_shared<const acl::Identity>(
+        identities.make(accessor, {{acl::Resource::kService, false, name, acl::Access::kWrite}}, false));
   }
   void request(std::initializer_list<std::pair<unsigned, std::string_view>> fields) {
     std::string message;
@@ -147,7 +146,7 @@ TEST_CASE_METHOD(ConnectedProxy, "a revoked token ends an idle stream", "[xds]")
   };
   CHECK(streams() == 1);
   agent.caller = Status(Code::kUnauthenticated, "ACL not found");
-  run(30);
+  run(50);
   CHECK(stream.fields["grpc-status"] == "16");
   CHECK(streams() == 0);
 }
@@ -174,20 +173,33 @@ TEST_CASE_METHOD(ConnectedProxy, "failures are reported, and logged once", "[xds
   builder.proxy.config.json = kBadOverride;
   publish();
   publish();
-  CHECK(agent.reported.message().find("typo") != std::string::npos);
-  CHECK(stream.received.empty());
+  REQUIRE(agent.reported.problems.size() == 1);
+  CHECK_THAT(agent.reported.problems[0], Catch::Contains("typo"));
+  run(100);
   CHECK(machine.log_lines().size() == 1);
   builder.proxy.config = {};
   publish();
-  CHECK(agent.reported.ok());
-  for (const char* nonce : {"00000001", "00000002"}) {
-    request({{2, kTypeUrls[kClusters]}, {6, nonce}, {7, "\x12\x02no"}});
-    run(30);
-  }
-  CHECK(agent.reported.message() == "the proxy rejected the cluster update: no");
-  CHECK(machine.log_lines().size() == 2);
+  request({{2, kTypeUrls[kClusters]}, {6, "00000001"}});
+  request({{2, kTypeUrls[kClusters]}, {6, "00000002"}, {7, "\x12\x02no"}});
+  CHECK(agent.reported.problems == std::vector<std::string>{R"(cluster "local_app" is rejected: no)"});
+  registry.collect();
+  CHECK(
+      registry.series(metrics::Kind::kGauge, "xds.server.degradedProxies", {{"cause", "rejected"}})->level ==
+      1);
   request({{2, kTypeUrls[kClusters]}, {6, "00000003"}});
-  CHECK(agent.reported.ok());
+  run(30);
+  request({{2, kTypeUrls[kClusters]}, {6, "00000004"}});
+  CHECK(agent.reported.problems.empty());
+  CHECK(machine.log_lines().size() == 2);
+}
+
+TEST_CASE_METHOD(ConnectedProxy, "a stream without a request is closed", "[xds]") {
+  auto& silent =
+      client.open("POST", "/envoy.service.discovery.v3.AggregatedDiscoveryService/DeltaAggregatedResources",
+                  {{"content-type", "application/grpc"}});
+  run(12);
+  CHECK(silent.fields["grpc-status"] == "4");
+  CHECK_FALSE(stream.closed);
 }
 
 TEST_CASE_METHOD(ConnectedProxy, "a malformed request ends the stream", "[xds]") {

@@ -127,7 +127,6 @@ TEST_CASE("acl rules: unusual shapes mean what they mean to Consul") {
       {R"(key_prefix { })", ""},
       {R"(key "a" "b" { policy = "write" })", "refused"},
       {R"(key "a" "b" "c" { policy = "deny" })", "a:deny;"},
-      {R"(key "a" { policy = "write" Policy = "read" policy = "deny" })", "a:deny;"},
       {R"(key "a" { policy = true policy = "read" })", "refused"},
       {R"(x = 1 x { } operator = "read")", ":read;"},
       {R"({"key": {"a": {"policy": "deny"}}, "key": {"b": {"policy": "read"}}})", "a:deny;b:read;"},
@@ -142,15 +141,18 @@ TEST_CASE("acl rules: unusual shapes mean what they mean to Consul") {
     CHECK(summary(text) == expected);
     CHECK(check_rules(text).ok() == parse_rules(text).ok());
   }
+  constexpr const char* kRepeated = R"(key "a" { policy = "write" Policy = "read" policy = "deny" })";
+  CHECK(summary(kRepeated) == "a:deny;");
+  CHECK_FALSE(check_rules(kRepeated).ok());
   CHECK(summary("a = " + std::string(100'000, '[')) == "refused");
   CHECK(summary("{\"a\": " + std::string(100'000, '[')) == "refused");
 }
 
 TEST_CASE("acl rules: a malformed policy that is stored stays readable, but is not written") {
-  const char* const text =
-      GENERATE(R"({"acl": "read" "operator": "deny"})", R"({"acl": "read")",
-               R"({"acl": "read"} {"operator": "deny"})", R"(acl = "read" operator =)",
-               R"({"acl": "read", "key": null})", R"(key = [{ "" { policy = "read" } }])");
+  const char* const text = GENERATE(
+      R"({"acl": "read" "operator": "deny"})", R"({"acl": "read")", R"({"acl": "read"} {"operator": "deny"})",
+      R"(acl = "read" operator =)", R"(acl = "deny" acl = "read")", R"(operator = "write" Operator = "read")",
+      R"({"acl": "read", "key": null})", R"(key = [{ "" { policy = "read" } }])");
   CHECK(summary(text) == ":read;");
   CHECK_FALSE(check_rules(text).ok());
 }
@@ -162,7 +164,6 @@ TEST_CASE("acl rules: parts without effect are named") {
       {R"({"namespace_prefix": {"": {}}})", "namespace_prefix"},
       {R"(key_prefix { policy = "deny" })", "has no label"},
       {R"(service "a" { policy = "read" intention = "deny" })", "unknown field \"intention\""},
-      {R"(acl = "deny" acl = "write")", "only the last value counts"},
   };
   for (const auto& [text, expected] : cases) CHECK_THAT(check_rules(text)->at(0), Catch::Contains(expected));
 }

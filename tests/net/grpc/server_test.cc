@@ -16,6 +16,7 @@ struct EchoServer {
     server.serve(*machine.listen(address, {}));
     server.add_method("/test/Echo", [this](ServerCall& call) {
       last_call = &call;
+      if (call.metadata("key") != "anonymous") call.set_authorized();
       return std::make_unique<Echo>(call);
     });
     run();
@@ -135,7 +136,23 @@ TEST_CASE_METHOD(EchoServer, "silent clients are disconnected", "[grpc]") {
   CHECK(server.usage().connections + server.usage().calls == 0);
 }
 
-TEST_CASE("only a connection without calls makes room for another", "[grpc]") {
+TEST_CASE("unauthorized calls and their connections give way to others", "[grpc]") {
+  EchoServer it({.max_connections = 1, .max_calls = 2});
+  auto& first = it.open("/test/Echo", "anonymous");
+  auto& second = it.open("/test/Echo", "anonymous");
+  auto& good = it.open();
+  CHECK(first.closed);
+  CHECK_FALSE(second.closed);
+  CHECK(it.echoes(good));
+  it.client.cancel(good);
+  it.run();
+  const DuplexClient admitted(it.machine, it.address);
+  it.run();
+  CHECK(it.client.ended);
+  CHECK_FALSE(admitted.ended);
+}
+
+TEST_CASE("only a connection without authorized calls makes room for another", "[grpc]") {
   EchoServer it({.max_connections = 1});
   auto& stream = it.open();
   const DuplexClient refused(it.machine, it.address);

@@ -44,9 +44,13 @@ TEST_CASE("a client's connections count across servers", "[server_group]") {
 TEST_CASE("at the connection limit, another server's idle connection makes room", "[server_group]") {
   GroupedServers servers({.max_connections = 1});
   const auto idle = servers.send(1, get("/"));
-  const auto busy = servers.send(2, "GET / HT");
+  const auto unfinished = servers.send(2, "GET / HT");
   CHECK(idle->ended);
-  CHECK(servers.send(1, get("/"))->ended);
+  std::optional<Responder> held;
+  servers.handler.answer = [&](Request&, Responder responder) { held.emplace(std::move(responder)); };
+  const auto busy = servers.send(1, get("/"));
+  CHECK(unfinished->ended);
+  CHECK(servers.send(2, get("/"))->ended);
   CHECK_FALSE(busy->ended);
 }
 

@@ -26,7 +26,8 @@ interface ProxyStatus {
   Streams: number;
   Configured: boolean;
   ReadError?: string;
-  Rejection?: string;
+  Problems?: string[];
+  Warnings?: string[];
   CertificateExpiry?: string;
 }
 
@@ -38,12 +39,20 @@ function failingCheck({ Service, Checks }: Instance, onlyPassing = false) {
   return check ? `${Service.ID}: check "${check.Name}" is ${check.Status}: ${check.Output.slice(0, MAX_OUTPUT)}` : "";
 }
 
+const sameName = (a: string | undefined, b: string) => a?.toLowerCase() === b.toLowerCase();
+
+function unusableAddress({ Service, Node }: Instance) {
+  const host = Service.Address || Node.Address;
+  return /^[\d.]*$|:/.test(host) ? "" : `${Service.ID}: its address "${host}" is a host name, which Envoy does not dial`;
+}
+
 export class Explainer {
   private readonly findings: Finding[] = [];
   private readonly visited = new Set<string>();
   /** The service names of the destination's proxies. */
   private readonly receivers = new Set<string>();
   private upstream?: Upstream;
+  private callsWithEnvoy = false;
 
   constructor(
     private readonly source: string,
@@ -90,7 +99,8 @@ export class Explainer {
 
   private dialMethod({ Connect, Proxy }: Service) {
     if (Connect?.Native) return "connects without a proxy";
-    const upstream = Proxy?.Upstreams?.find((one) => one.DestinationName === this.destination && !one.CentrallyConfigured);
+    this.callsWithEnvoy = true;
+    const upstream = Proxy?.Upstreams?.find((one) => sameName(one.DestinationName, this.destination) && !one.CentrallyConfigured);
     if (!upstream) return Proxy?.Mode === "transparent" ? "is a transparent proxy" : "";
     this.upstream = upstream;
     return "has the upstream on " + (upstream.LocalBindSocketPath || "port " + upstream.LocalBindPort);
@@ -167,7 +177,8 @@ export class Explainer {
     if (!instances) return false;
     if (instances.length === 0) return this.add("fail", "health", `${name} has no instance in the mesh that your token can read`);
     for (const instance of instances) this.receivers.add(instance.Service.Service);
-    const failures = instances.map((instance) => failingCheck(instance, target.Subset?.OnlyPassing)).filter(Boolean);
+    const dialed = this.callsWithEnvoy && (target.Datacenter ?? datacenter) === datacenter;
+    const failures = instances.map((instance) => failingCheck(instance, target.Subset?.OnlyPassing) || (dialed ? unusableAddress(instance) : "")).filter(Boolean);
     for (const failure of failures.slice(0, MAX_FAILURES_SHOWN)) this.add("note", "health", failure);
     const healthy = instances.length - failures.length;
     return this.add(healthy ? "ok" : "fail", "health", `${healthy} of ${instances.length} instances of ${name} are healthy`);
@@ -178,14 +189,14 @@ export class Explainer {
     if (!gateways) return false;
     if (gateways.every((gateway) => failingCheck(gateway))) return this.add("fail", "health", `Peer ${peer} does not export ${service} through a healthy mesh gateway`);
     this.add("ok", "health", `Peer ${peer} exports ${service} through a healthy mesh gateway`);
-    return this.add("warn", "intention", `Peer ${peer} decides by its own intentions; the source needs Envoy`);
+    return this.add("warn", "intention", `Peer ${peer} decides by its own intentions`);
   }
 
   private async checkIntention({ Service: name, Datacenter: dc = datacenter, Peer }: Target) {
     if (Peer) return true;
     const matches = await this.get<Record<string, Intention[] | null>>("intention", "connect/intentions/match", { by: "destination", name, dc });
     if (!matches) return false;
-    const match = matches[name]?.find(({ SourceName, SourcePeer }) => !SourcePeer && (SourceName === this.source || SourceName === "*"));
+    const match = matches[name]?.find(({ SourceName, SourcePeer }) => !SourcePeer && (sameName(SourceName, this.source) || SourceName === "*"));
     if (!match) {
       const fallback = await this.get<{ Allowed: boolean }>("intention", "connect/intentions/check", { source: this.source, destination: name, dc });
       if (!fallback) return false;
@@ -203,21 +214,29 @@ export class Explainer {
 
   private async checkLocalProxies() {
     for (const { ID, Service: name, Kind, Proxy } of Object.values((await this.get<Record<string, Service>>("proxy", "agent/services")) ?? {})) {
-      if (!Kind || (name !== this.source && !this.receivers.has(name) && Proxy?.DestinationServiceName !== this.source)) continue;
+      if (!Kind || (!sameName(name, this.source) && !this.receivers.has(name) && !sameName(Proxy?.DestinationServiceName, this.source))) continue;
       const status = await this.get<ProxyStatus>("proxy", "agent/connect/status/" + ID);
-      if (status) this.checkProxy(ID, Kind !== "connect-proxy", status);
+      if (status) this.checkProxy(ID, Kind !== "connect-proxy", !this.receivers.has(name), status);
     }
   }
 
-  private checkProxy(id: string, isGateway: boolean, { Streams, Configured, Rejection, ReadError, CertificateExpiry }: ProxyStatus) {
+  /** Whether a problem is with a whole part that this connection needs. */
+  private blocksPath(problem: string, isSource: boolean) {
+    const name = this.destination.toLowerCase();
+    const parts = isSource ? [`upstream "${name}":`, `listener "${name}:`, `cluster "${name}.`] : ["the public listener:", "the local service:", 'listener "public_listener:', 'cluster "local_app"'];
+    return ["the whole proxy:", ...parts].some((part) => problem.toLowerCase().startsWith(part));
+  }
+
+  private checkProxy(id: string, isGateway: boolean, isSource: boolean, { Streams, Configured, Problems = [], Warnings = [], ReadError, CertificateExpiry }: ProxyStatus) {
     if (!Streams) {
       this.add(isGateway ? "warn" : "note", "proxy", `${id} has no Envoy connected${isGateway ? "" : "; a built-in proxy reports to its own log"}`);
     } else if (!Configured) {
       this.add("fail", "proxy", `${id} is waiting for its configuration. ${ReadError ?? ""}`);
     } else {
-      if (Rejection) this.add("warn", "proxy", `${id} does not have the latest configuration: ${Rejection}`);
+      for (const problem of Problems) this.add(this.blocksPath(problem, isSource) ? "fail" : "warn", "proxy", `${id} is degraded: ${problem}`);
+      for (const warning of Warnings) this.add("note", "proxy", `${id}: ${warning}`);
       if (ReadError) this.add("warn", "proxy", `${id} has stale or missing data: ${ReadError}`);
-      if (!Rejection && !ReadError) this.add("ok", "proxy", `${id} is connected and has rejected nothing`);
+      if (!Problems.length && !ReadError) this.add("ok", "proxy", `${id} is connected and has rejected nothing`);
       if (CertificateExpiry) this.checkExpiry("The leaf certificate of " + id, CertificateExpiry);
     }
   }

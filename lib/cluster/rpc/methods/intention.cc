@@ -168,7 +168,7 @@ struct Judgement {
         lists.empty() ? nullptr : model::find_decisive(lists.front().second, showing.source);
     MsgpackWriter writer = writer_of(out);
     writer.map(1);
-    writer.field("Allowed", found == nullptr ? showing.default_allow : found->action == model::kAllow);
+    writer.field("Allowed", found == nullptr ? showing.default_allow : model::allows_connections(*found));
   }
 };
 /// {Check: {SourceName, DestinationName}}

@@ -55,6 +55,10 @@ Board::Board(Context& context, const Topic& topic, std::string argument, Call ca
   } else if (context_.around.events != nullptr) {
     subscription_ =
         context_.around.events->subscribe({}, [this](const model::UserEventPtr&) { list_events(); });
+    if (context_.options.acl_enabled) {
+      permissions_ = std::make_unique<model::PermissionWatch>(
+          context_.backend, call_.token, [this](const Result<acl::IdentityPtr>&) { list_events(); });
+    }
     list_events();
   }
 }
@@ -85,7 +89,7 @@ void Board::on_answer(const model::Answer& answer) {
   take(
       [shared = answer.shared, fill = topic_.fill, scope = scope_,
        // As with the HTTP header, anonymous callers are not told.
-       filtered = !call_.token.empty() && answer.shared->filtered(),
+       filtered = !acl::is_anonymous(call_.token) && answer.shared->filtered(),
        chronicle = scope_.datacenter == context_.options.datacenter ? context_.around.chronicle
                                                                     : nullptr](Table& table) {
         fill(table, {shared->value(), scope, chronicle.get()});
@@ -99,19 +103,27 @@ void Board::on_error(const Status& status) {
   if (trouble_.number != 0 && trouble_.text == status.message()) return;
   trouble_ = {++troubles_, std::string(status.message())};
   if (status.code() == Code::kInvalidArgument) watch_.reset();  // it will not get better
+  if (acl::is_denial(status) && (version_ != 0 || working_)) withdraw_rows();
   tell();
+}
+
+/// Open pages get an empty table, and no earlier version is served any more.
+void Board::withdraw_rows() {
+  replaced_ = true;
+  take([](Table&) {}, 0);
 }
 
 void Board::list_events() {
   if (!here([](Board& board) { board.list_events(); })) return;
   context_.around.events->list({}, call_).then(lifetime_.guard([this](const Result<model::UserEvents>& list) {
-    if (!list.ok()) return;
+    if (!list.ok()) return on_error(list.status());
     take_events(*list);
   }));
 }
 
 void Board::take_events(const model::UserEvents& events) {
   if (!here([events](Board& board) { board.take_events(events); })) return;
+  if (std::exchange(trouble_, {}).number != 0) tell();
   const auto now = context_.env.clock().wall().time_since_epoch();
   const std::int64_t now_ms =
       version_ == 0 ? 0 : std::chrono::duration_cast<std::chrono::milliseconds>(now).count();
@@ -187,6 +199,7 @@ std::string Board::name_of(std::uint64_t version) const {
 
 std::optional<Board::Piece> Board::next(std::uint64_t version) {
   if (version_ == 0 || version == version_) return std::nullopt;
+  if (working_ && trouble_.number != 0) return std::nullopt;  // the rows may be about to be withdrawn
   if (version != 0 && version >= first_ && version < version_)
     return Piece{changes_[version - first_], version + 1};
   if (whole_) return Piece{whole_, version_};

@@ -18,6 +18,7 @@
 #include "lib/model/agent/event.h"
 #include "lib/model/answer.h"
 #include "lib/model/backend.h"
+#include "lib/model/permission_watch.h"
 
 namespace discovery::http {
 
@@ -81,6 +82,7 @@ class Board final : private model::Sink {
   void on_error(const Status& status) override;
   /// Whether this is the loop; if not, `then` is called there later, unless the board has gone.
   bool here(std::function<void(Board&)> then);
+  void withdraw_rows();
   void list_events();
   void take_events(const model::UserEvents& events);
   void take(Fill fill, std::size_t rows);
@@ -117,6 +119,7 @@ class Board final : private model::Sink {
   base::Lifetime lifetime_;
   std::unique_ptr<model::EventBus::Subscription> subscription_;
   std::unique_ptr<model::WatchHandle> watch_;
+  std::unique_ptr<model::PermissionWatch> permissions_;  // of the events, which have no watch
 };
 
 }  // namespace live

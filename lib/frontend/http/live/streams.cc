@@ -135,8 +135,8 @@ class Streams::Stream final : public Board::Viewer {
 Streams::Streams(Context& context) : context_(context) {}
 Streams::~Streams() = default;
 
-Status Streams::admit() const {
-  if (streams_.size() < kMaxStreams) return {};
+Status Streams::admit(bool anonymous) const {
+  if (streams_.size() < (anonymous ? kMaxStreams / 2 : kMaxStreams)) return {};
   return {Code::kResourceExhausted, "too many pages are open already"};
 }
 

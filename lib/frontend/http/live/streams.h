@@ -63,8 +63,8 @@ class Streams {
   Streams(const Streams&) = delete;
   Streams& operator=(const Streams&) = delete;
 
-  /// kResourceExhausted: there are too many streams.
-  Status admit() const;
+  /// kResourceExhausted: there are too many streams. Half of them are reserved for callers with a token.
+  Status admit(bool anonymous) const;
   /// Answers with a stream. REQUIRES: admit().
   void open(Reply reply, const Wishes& wishes, const Call& call);
   /// Changes what a stream shows. `turn` grows with each change that a page asks for: one that comes later

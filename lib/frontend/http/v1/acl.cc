@@ -142,7 +142,7 @@ void write_expanded(codec::JsonWriter& writer, const AclRecords& records, const 
   writer.null();
   writer.key("NamespaceDefaultRoleIDs");
   writer.null();
-  writer.field("AgentACLDefaultPolicy", std::string_view(options.acl_default_allow ? "allow" : "deny"));
+  writer.field("AgentACLDefaultPolicy", std::string_view(options.acls_default_allow() ? "allow" : "deny"));
   writer.field("AgentACLDownPolicy", options.acl_down_policy);
   writer.field("ResolvedByAgent", options.node_name);
   writer.end_object();

@@ -105,8 +105,9 @@ void agent_metrics_stream(Request& request, Reply reply) {
   if (registry == nullptr || refuse_if_full(request, reply)) return;
   http1::Response head = reply.response();
   head.headers.add("Content-Type", kJsonType);
-  request.context.feeds.add(std::move(reply).stream(std::move(head)), metrics::Registry::kInterval,
-                            [registry](std::string& out) { out = registry->to_json(true) + "\n"; });
+  request.context.feeds.add(
+      std::move(reply).stream(std::move(head)), metrics::Registry::kInterval,
+      [registry](std::string& out) { out = registry->to_json(true) + "\n"; }, request.token());
 }
 
 /// GET /v1/agent/monitor: the log from now on.
@@ -125,8 +126,9 @@ void agent_monitor(Request& request, Reply reply) {
   http1::Response head = reply.response();
   head.headers.add("Content-Type", "text/plain; charset=utf-8");
   auto kept = std::make_shared<env::LogTap::Subscription>(*std::move(subscription));
-  request.context.feeds.add(std::move(reply).stream(std::move(head)), kLogInterval,
-                            [buffer, kept](std::string& out) { buffer->take(out); });
+  request.context.feeds.add(
+      std::move(reply).stream(std::move(head)), kLogInterval,
+      [buffer, kept](std::string& out) { buffer->take(out); }, request.token());
 }
 
 constexpr Route kAgentTelemetryRoutes[] = {

@@ -165,6 +165,8 @@ Decision decide(const model::Value& matches, const std::string& source, const Op
   const std::size_t permissions = count_permissions(*found);
   const std::string name = name_intention(*found, permissions);
   if (permissions > 0) return {false, "Matched L7 intention: " + name};
+  if (found->action == model::kAllow && !model::allows_connections(*found))
+    return {false, "Matched intention that requires a JWT: " + name};
   return {found->action == model::kAllow, "Matched L4 intention: " + name};
 }
 
@@ -253,6 +255,8 @@ void agent_connect_authorize(Request& request, Reply reply) {
   if (!client) return std::move(reply).text(400, "ClientCertURI not a valid Connect identifier");
   if (client->kind != model::SpiffeId::Kind::kService)
     return std::move(reply).text(400, "ClientCertURI not a valid Service identifier");
+  if (client->partition != "default" || client->name_space != "default")
+    return std::move(reply).text(400, "ClientCertURI has a partition or namespace other than \"default\"");
   model::Read read;
   read.call.token = request.token();
   const bool hit = request.context.cache_notes.note("authorize" + read.call.token + '\0' + body.target);
@@ -285,7 +289,7 @@ void agent_connect_status(Request& request, Reply reply) {
 
 constexpr Route kConnectRoutes[] = {
     {"/v1/agent/connect/authorize", kPost, agent_connect_authorize},
-    {"/v1/agent/connect/ca/leaf/", kGet, agent_connect_ca_leaf, kLeaves},
+    {"/v1/agent/connect/ca/leaf/", kGet, agent_connect_ca_leaf},
     {"/v1/agent/connect/ca/roots", kGet, agent_connect_ca_roots},
     {"/v1/agent/connect/status/", kGet, agent_connect_status},
     {"/v1/connect/ca/configuration", kGetPut, connect_ca_configuration},

@@ -52,7 +52,7 @@ void event_list(Request& request, Reply reply) {
   if (Status status = parse_wait(request, read); !status.ok()) return std::move(reply).refuse(status);
   Call call = request.call();
   if (read.min_index > 0) call.stop = stop_on_disconnect(reply);
-  const bool has_token = !call.token.empty();
+  const bool has_token = !acl::is_anonymous(call.token);
   bus->list({.name = std::string(request.params.get("name")), .index = read.min_index, .wait = read.wait},
             std::move(call))
       .then([reply = std::move(reply), has_token](const Result<model::UserEvents>& list) mutable {

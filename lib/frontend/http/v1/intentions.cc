@@ -347,18 +347,19 @@ void connect_intentions_check(Request& request, Reply reply) {
     return std::move(reply).text(500, "unsupported SourceType: " + base::go_quote(type));
   params.read.min_index = 0;
   params.read.filter.clear();
-  const bool allow = request.context.options.intentions_default_allow();
   ask(request.context, std::move(reply),
       model::MatchIntentions{false, {ends->destination.name}, model::MatchIntentions::Purpose::kJudge},
       std::move(params.read),
-      [source = ends->source.name, allow](Reply held, const Result<model::Answer>& answer) {
+      [source = ends->source.name, &options = request.context.options](Reply held,
+                                                                       const Result<model::Answer>& answer) {
         if (!answer.ok()) return std::move(held).fail(answer.status());
         const auto& lists = std::get<model::IntentionLists>(answer->value());
         const model::Intention* const decisive = model::find_decisive(lists.front().second, source);
         std::string json;
         codec::JsonWriter writer(json, held.style());
         writer.begin_object();
-        writer.field("Allowed", decisive == nullptr ? allow : decisive->action == model::kAllow);
+        writer.field("Allowed", decisive == nullptr ? options.intentions_default_allow()
+                                                    : model::allows_connections(*decisive));
         writer.end_object();
         std::move(held).json(std::move(json));
       });

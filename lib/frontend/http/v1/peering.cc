@@ -220,7 +220,28 @@ void peering_establish(Request& request, Reply reply) {
   send_peering_request(request, std::move(reply), std::move(change));
 }
 
+void render_trust_bundles(std::string& out, const model::Value& value, codec::JsonStyle style) {
+  std::vector<model::TrustBundleForm> forms;
+  if (const auto* bundles = std::get_if<model::TrustBundles>(&value)) {
+    for (const model::TrustBundlePtr& bundle : *bundles) forms.push_back({*bundle});
+  }
+  codec::JsonWriter(out, style).value(forms);
+}
+
+constexpr View kTrustBundles{
+    .render = render_trust_bundles, .shows_consistency = false, .meta_with_errors = false};
+
+/// GET /v1/connect/trust-bundle/:peer: a list with the peer's roots, or an empty one.
+void trust_bundle(Request& request, Reply reply) {
+  if (request.tail.empty()) return std::move(reply).text(400, "Missing peer name");
+  ReadParams params;
+  if (!parse_peering_read(request, reply, params.read)) return;
+  show(request, std::move(reply), model::ListTrustBundles{.peer = std::string(request.tail)},
+       std::move(params), kTrustBundles);
+}
+
 constexpr Route kPeeringRoutes[] = {
+    {"/v1/connect/trust-bundle/", kGet, trust_bundle},
     {"/v1/peering/", kGetDelete, peering, kPeeringChanges},
     {"/v1/peering/establish", kPost, peering_establish, kPeeringChanges},
     {"/v1/peering/token", kPost, peering_token},

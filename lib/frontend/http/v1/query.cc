@@ -125,7 +125,7 @@ void show(Reply reply, model::Answer answer, Resolving resolving) {
   const codec::JsonStyle style = reply.style();
   answer = translate_addresses(context, std::move(answer));
   answer.meta.index = 1;  // nobody waits for these
-  resolving.filtered = !resolving.read.call.token.empty() && answer.shared->filtered();
+  resolving.filtered = !acl::is_anonymous(resolving.read.call.token) && answer.shared->filtered();
   if (!context.env.on_loop() || json_size(answer.value(), kLongJson) <= kLongJson)
     return resolving.send(std::move(reply), answer.meta, resolving.render(answer, style));
   struct Job {

@@ -37,8 +37,8 @@ OwnList::OwnList(const Request& request, model::LocalAgent::Listing which)
       call{.token = request.token()} {}
 
 void OwnList::send(Reply reply, std::string json) const {
-  if (call.token.empty()) return std::move(reply).json(std::move(json));
-  agent.hides_some(listing, filter, call)
+  if (acl::is_anonymous(call.token)) return std::move(reply).json(std::move(json));
+  agent.hides_some(listing, call)
       .then([reply = std::move(reply), json = std::move(json)](const Result<bool>& hides) mutable {
         if (!hides.ok() || !*hides) return std::move(reply).json(std::move(json));
         http1::Response response = reply.response();

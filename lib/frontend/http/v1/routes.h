@@ -43,8 +43,6 @@ inline constexpr Needs kKeyring{acl::Resource::kKeyring, acl::Access::kRead, acl
 inline constexpr Needs kManagement{acl::Resource::kAcl, acl::Access::kWrite, acl::Access::kWrite};
 inline constexpr Needs kAclReads{acl::Resource::kAcl, acl::Access::kRead, acl::Access::kRead};
 inline constexpr Needs kPeeringChanges{acl::Resource::kPeering, acl::Access::kNone, acl::Access::kWrite};
-inline constexpr Needs kLeaves{acl::Resource::kService, acl::Access::kWrite, acl::Access::kNone,
-                               Needs::Of::kTail};
 /// @}
 
 /// \name The rows of each family, defined in the file of that name

@@ -88,7 +88,7 @@ void read(Request& request, Reply reply, model::TxnOperations operations) {
   params.read.min_index = 0;
   params.read.filter.clear();
   params.read.near.clear();
-  const bool has_token = !params.read.call.token.empty();
+  const bool has_token = !acl::is_anonymous(params.read.call.token);
   ask(request.context, std::move(reply), model::ReadTxn{std::move(operations)}, std::move(params.read),
       [&context = request.context, has_token](Reply held, Result<model::Answer> answer) {
         if (!answer.ok()) return std::move(held).fail(answer.status());

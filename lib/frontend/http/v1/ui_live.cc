@@ -9,6 +9,7 @@
 
 #include "lib/frontend/http/live/streams.h"
 #include "lib/frontend/http/v1/routes.h"
+#include "lib/model/acl/identity.h"
 
 namespace discovery::http::v1 {
 namespace {
@@ -66,7 +67,9 @@ void ui_live(Request& request, Reply reply) {
   const auto wishes = read_wishes(request);
   if (refuse_live(request, reply, wishes)) return;
   live::Streams& streams = request.context.live;
-  if (const Status status = streams.admit(); !status.ok())
+  if (const Status status =
+          streams.admit(request.context.options.acl_enabled && acl::is_anonymous(request.own_token()));
+      !status.ok())
     return std::move(reply).over_limit(429, "live_streams", std::string(status.message()));
   streams.open(std::move(reply), *wishes, request.call());
 }

@@ -1,0 +1,57 @@
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <string>
+
+#include "lib/foundation/env/env.h"
+
+namespace discovery::agent {
+
+/// What an agent has found out or chosen by itself, and resumes with after a restart.
+struct RestartState {
+  struct Check {
+    std::string status{};
+    std::int64_t kind = 0;     ///< a model::CheckKind; the status is void for another one
+    std::int64_t expires = 0;  ///< the initial status of a TTL check, in Unix seconds; a report overrides it
+  };
+  std::map<std::string, Check> check_statuses{};        ///< by check ID
+  std::map<std::string, std::int64_t> sidecar_ports{};  ///< by service ID
+  std::map<std::string, std::int64_t> stored_ports{};   ///< of registrations in the data directory; not saved
+};
+
+/// Keeps a RestartState in one file, which is rewritten on a worker after each change. Without the file,
+/// checks start as critical. Threads: the loop's. Blocks: in load() and in the destructor.
+class RestartStateFile {
+ public:
+  /// `collect` returns the current state. It must stay valid until this is destroyed.
+  RestartStateFile(env::Env& env, std::string path, std::function<RestartState()> collect);
+  ~RestartStateFile();
+  RestartStateFile(const RestartStateFile&) = delete;
+  RestartStateFile& operator=(const RestartStateFile&) = delete;
+
+  /// Logs a file that cannot be read, and returns an empty state.
+  RestartState load();
+  void note_change();
+
+ private:
+  /// The pause between writes: this much, and more for a large state.
+  static constexpr Duration kMinPause = std::chrono::milliseconds(100);
+  static constexpr Duration kPausePerCheck = std::chrono::microseconds(500);
+
+  void write();
+  void pause_then_write(Duration pause);
+
+  env::Env& env_;
+  const std::string path_;
+  const std::function<RestartState()> collect_;
+  std::string written_;  ///< the file's content
+  bool changed_ = false, busy_ = false, failing_ = false;
+  const std::unique_ptr<env::Timer> timer_;
+  std::unique_ptr<env::Workers> workers_;
+};
+
+}  // namespace discovery::agent
