@@ -8,6 +8,7 @@ import json
 import os
 import pathlib
 import socket
+import ssl
 import subprocess
 import tempfile
 import unittest
@@ -176,6 +177,25 @@ class Http2(unittest.TestCase):
         self.agent.kill()
         self.start()
         self.assertEqual(json.loads(self.ask("/v1/agent/self"))["xDS"]["Ports"]["TLS"], 8503)
+
+    def test_many_header_frames_do_not_end_the_connection(self):
+        self.start()
+        fields = b"".join(b"\x00\x03x-a\x7e" + b"a" * 126 for _ in range(120))
+        frames = [(4, 0, 0, b""), (1, 1, 1, b"\x82\x87\x04\x11/v1/status/leader\x01\x01a"),
+                  *[(9, 0, 1, fields)] * 14, (9, 4, 1, b"")]
+        context = ssl.create_default_context(cafile=self.cert)
+        context.set_alpn_protocols(["h2"])
+        plain = socket.create_connection(("127.0.0.1", self.https), PATIENCE)
+        with context.wrap_socket(plain, server_hostname="127.0.0.1") as line:
+            line.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + b"".join(
+                len(data).to_bytes(3, "big") + bytes([kind, flags]) + stream.to_bytes(4, "big") + data
+                for kind, flags, stream, data in frames))
+            reader, kind = line.makefile("rb"), None
+            while kind not in (1, 7):  # HEADERS or GOAWAY
+                head = reader.read(9)
+                kind = head[3]
+                reader.read(int.from_bytes(head[:3], "big"))
+        self.assertEqual(kind, 1)
 
     def test_explicit_grpc_port_is_required(self):
         with socket.create_server(("127.0.0.1", self.grpc_tls)):

@@ -173,13 +173,13 @@ def overrides():
         Backend("spare", spare)
         configure(envoy_local_cluster_json=cluster("local_app", spare))
         leads(web.to["db"], "spare", within=START)
-    with step("an unknown field is named, and Envoy keeps its configuration"):
+    with step("an unknown field is named, and its cluster carries no traffic"):
         configure(envoy_local_cluster_json=cluster("local_app", (LOCAL, db.port), conect_timeout="1s"))
         until("a rejection", lambda: bool(rejection()))
         contains(rejection(), "conect_timeout", "envoy_local_cluster_json")
         contains(agent.log.read_text(), "conect_timeout")
         contains(failure_of(agent, "connect", "explain", "web", "db"), "conect_timeout")
-        leads(web.to["db"], "spare")
+        leads(web.to["db"], CUT)
     with step("a custom public listener gets mutual TLS and intentions"):
         configure(envoy_public_listener_json=json.dumps({
             "@type": TYPES + "config.listener.v3.Listener", "name": f"public_listener:{db.public[0]}:{db.public[1]}",
@@ -193,14 +193,15 @@ def overrides():
         leads(db.public, CUT)
         agent.intend("db", web="deny")
         leads(web.to["db"], CUT)
-    with step("a proxy with a required extension does not listen until that is removed"):
+    with step("a proxy with a required extension refuses callers until that is removed"):
         extension = {"Name": "builtin/lua", "Arguments": {"ProxyType": "connect-proxy", "Listener": "inbound", "Script": "--"}}
         agent.configure("service-defaults", "guarded", EnvoyExtensions=[{**extension, "Required": True}])
         guarded = Instance(agent, "guarded-1").envoy()
         until("the log names it", lambda: "builtin/lua" in agent.log.read_text(), within=START)
-        expect("listeners", guarded.sidecar.listeners(), [])
+        caller = agent.tls(agent.leaf("web"))
+        leads(guarded.public, CUT, tls=caller)
         agent.configure("service-defaults", "guarded", EnvoyExtensions=[extension])
-        healthy(guarded)
+        leads(guarded.public, "guarded-1", tls=caller)
     with step("bootstrap settings give a configuration that Envoy accepts"):
         configure(envoy_statsd_url="udp://127.0.0.1:8125", envoy_dogstatsd_url="unix:///run/stats", envoy_stats_tags=['a="b'],
                   envoy_stats_flush_interval="2s", envoy_stats_bind_addr="127.0.0.1:9101",

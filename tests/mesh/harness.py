@@ -44,6 +44,7 @@ class Run:
     agent = other = envoy = None  # paths of the programs
     scenario = folder = cleanup = None  # name, folder and ExitStack of the present scenario
     ports = hosts = None  # its counters
+    seeds = (1,)  # of the randomized scenarios
     results = collections.Counter()  # "ok" and "FAIL"
 
 
@@ -225,7 +226,7 @@ class Agent(Process):
 
     MASTER = "00000000-0000-4000-8000-000000000001"
 
-    def __init__(self, server=None, acl=False, program=None, peering=False, **overrides):
+    def __init__(self, server=None, acl=False, program=None, peering=False, wrapper=(), **overrides):
         self.peering = peering
         self.address, self.token = new_address(), self.MASTER if acl else ""
         self.api = "127.0.0." + self.address.rpartition(".")[2]
@@ -241,8 +242,8 @@ class Agent(Process):
             settings.update(server=True, bootstrap=True, performance={"raft_multiplier": 1})
         if peering:
             settings.update(ports={"grpc": 8502, "grpc_tls": 8503}, addresses={"grpc_tls": self.address})
-        settings.update(overrides)
-        super().__init__(name, [program or Run.agent, "agent", "-config-file", write(f"{name}.json", json.dumps(settings))])
+        settings.update(overrides.pop("settings", {}), **overrides)
+        super().__init__(name, [*wrapper, program or Run.agent, "agent", "-config-file", write(f"{name}.json", json.dumps(settings))])
         self.wait()
 
     def wait(self):
@@ -625,6 +626,14 @@ class Instance:
 
     def deregister(self):
         self.agent.put(f"/v1/agent/service/deregister/{self.id}")
+
+
+def native_service(agent, name, upstream, token=""):
+    """Starts examples/mesh_service.cc, and returns where it listens."""
+    place = (new_address(), new_port())
+    example = str(pathlib.Path(Run.agent).parent / "tests/mesh_service")
+    Process(name, [example, name, place[0], str(place[1]), upstream], **agent.variables_for(token))
+    return place
 
 
 def healthy(*instances):

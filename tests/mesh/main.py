@@ -10,9 +10,12 @@ import tempfile
 import time
 
 import datacenters
+import faults
 import features
 import gateways
+import noninterference
 import peers
+import properties
 import sidecars
 import users
 from harness import (
@@ -55,6 +58,10 @@ SCENARIOS = {
     "proxyless": users.proxyless,
     "native": users.native,
     "mixed-cluster": users.mixed_cluster,
+    **faults.SCENARIOS,
+    "settings": properties.settings,
+    "agreement": properties.agreement,
+    "noninterference": noninterference.noninterference,
 }
 
 
@@ -84,7 +91,9 @@ def main(scenarios):
     parser.add_argument("--only", action="append", choices=list(scenarios), help="run this scenario (may be repeated)")
     parser.add_argument("--keep", action="store_true", help="keep logs, data and Envoy's configurations, and say where")
     parser.add_argument("--other", metavar="PROGRAM", help="the second agent of scenarios that have two, such as Consul")
+    parser.add_argument("--seeds", type=int, nargs=2, default=(1, 1), metavar=("FIRST", "LAST"), help="of random scenarios")
     options = parser.parse_args()
+    Run.seeds = range(options.seeds[0], options.seeds[1] + 1)
     Run.other = os.path.abspath(options.other or options.agent)
     Run.agent, Run.envoy = os.path.abspath(options.agent), os.path.abspath(options.envoy)
     for path in Run.agent, Run.envoy:

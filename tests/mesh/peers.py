@@ -23,6 +23,7 @@ from harness import (
     is_consul,
     leads,
     names_shown,
+    native_service,
     new_address,
     new_port,
     route,
@@ -225,11 +226,17 @@ def sidecars(exporter, importer):
         east.configure("service-router", "api", Routes=[route({"PathPrefix": "/old/"}, PrefixRewrite="/new/")])
         until("the path", lambda: ask(mesh.web.to["api"], "/old/x").seen["path"], "/new/x")
     if ours(west, "Consul has no connect explain"):
-        with step("connect explain names the peer, and the built-in proxy says that it cannot call one"):
+        with step("connect explain names the peer"):
             contains(failure_of(west, "connect", "explain", "web", "db"), "peer east exports db", "by its own intentions")
-            mesh.near.register([imported("db")])
-            until("the warning", lambda: "peer clusters need Envoy" in mesh.near.sidecar.log.read_text())
-            leads(mesh.near.to["db"], CUT)
+        with step("the built-in proxy calls the peer, directly and through a resolver"):
+            mesh.near.register([imported("db"), imported("api"), imported("none"), "alias"])
+            for name, outcome in ("db", "db-east"), ("api", "api-east"), ("alias", "db-east"), ("none", CUT):
+                leads(mesh.near.to[name], outcome)
+            contains(mesh.near.sidecar.log.read_text(), 'does not export "none"')
+        with step("so does a native service"):
+            place = native_service(west, "shop", "db")
+            until("the call", lambda: ask(place, "/call/east", tls=west.tls(west.leaf("web"))).seen["path"], "/", START)
+            expect("an unknown peer", ask(place, "/call/none", tls=west.tls(west.leaf("web"))).status, 502)
     mesh.check_intentions()
     mesh.check_roots()
     with step("a service that is no longer exported is closed to the peer"):

@@ -22,6 +22,7 @@ from harness import (
     grpc_calls,
     healthy,
     leads,
+    native_service,
     new_address,
     new_port,
     nothing_rejected,
@@ -123,8 +124,7 @@ def native():
         agent.intend("shop", web="allow")
         agent.intend("web", shop="allow")
         web = Instance(agent, "web-1", ["shop"], token=agent.token_for("web")).envoy()
-        example = str(pathlib.Path(Run.agent).parent / "tests/mesh_service")
-        Process("shop", [example, "shop", new_address(), str(new_port()), "web"], **agent.variables_for(agent.token_for("shop")))
+        native_service(agent, "shop", "web", agent.token_for("shop"))
         shop = web.to["shop"]
         until("greeting", lambda: ask(shop).body.decode(), f"shop greets {agent.spiffe('web')}\n", START)
         until("the call back", lambda: ask(shop, "/call").seen["path"], "/", START)
