@@ -53,6 +53,9 @@ def check_writes(agent, client, issuer, where):
         harness.run("openssl", "verify", "-CAfile", root, leaf)
         check_statuses(client, ("PERMISSION_DENIED", api.SIGN, request, ""), ("UNAUTHENTICATED", api.SIGN, request, "x"),
                        ("PERMISSION_DENIED", api.SIGN, {1: csr(agent.spiffe("db"))}, token),
+                       *(("INVALID_ARGUMENT", api.SIGN, {1: csr(agent.spiffe("web").replace(*change))}, token) for change in (
+                           ("web", "%77eb"), ("web", "web?x"), ("ns/default", "ns/other"), ("/ns/", "/ap/default/ns/"),
+                           (".consul", ".CONSUL"))),
                        ("INVALID_ARGUMENT", api.SIGN, {1: csr(agent.spiffe("web").replace("/dc1/", "/dc2/"))}),
                        ("INVALID_ARGUMENT", api.SIGN, {1: "x"}), ("INVALID_ARGUMENT", api.SIGN))
     with step(f"logout {where} ends the token's streams"):

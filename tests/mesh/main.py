@@ -10,6 +10,7 @@ import tempfile
 import time
 
 import datacenters
+import details
 import faults
 import features
 import gateways
@@ -59,6 +60,7 @@ SCENARIOS = {
     "native": users.native,
     "mixed-cluster": users.mixed_cluster,
     **faults.SCENARIOS,
+    "details": details.details,
     "settings": properties.settings,
     "agreement": properties.agreement,
     "noninterference": noninterference.noninterference,
