@@ -243,7 +243,8 @@ class Agent(Process):
         if peering:
             settings.update(ports={"grpc": 8502, "grpc_tls": 8503}, addresses={"grpc_tls": self.address})
         settings.update(overrides.pop("settings", {}), **overrides)
-        super().__init__(name, [*wrapper, program or Run.agent, "agent", "-config-file", write(f"{name}.json", json.dumps(settings))])
+        config_file = write(f"{name}.json", json.dumps(settings))
+        super().__init__(name, [*wrapper, program or Run.agent, "agent", "-config-file", config_file])
         self.wait()
 
     def wait(self):

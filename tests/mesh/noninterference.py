@@ -35,7 +35,8 @@ KINDS = (
 )
 #: What differs between any two runs, and the flag that docs/http-api.md documents.
 NOISE = [
-    r'(index|LastContact|ResultsFilteredByACLs|FilteredByACLs|version|LTime|Hash)\\?["\']: ?(b?"(?:[^"\\]|\\.)*"|b?\'(?:[^\'\\]|\\.)*\'|\w+)',
+    r'(index|LastContact|ResultsFilteredByACLs|FilteredByACLs|version|LTime|Hash)\\?["\']: ?'
+    r'(b?"(?:[^"\\]|\\.)*"|b?\'(?:[^\'\\]|\\.)*\'|\w+)',
     r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}",
     r"\d{4}-\d\d-\d\dT[\d:.]+Z",
     r"-----BEGIN.*?-----END",
@@ -314,9 +315,8 @@ def noninterference():
                     (at for at, (one, two) in enumerate(zip(absent, present, strict=False)) if one != two),
                     min(len(absent), len(present)),
                 )
-                print(
-                    f"# {request}: {absent[max(at - 50, 0) : at + 90]!r} without, {present[max(at - 50, 0) : at + 90]!r} with hidden records"
-                )
+                excerpt = slice(max(at - 50, 0), at + 90)
+                print(f"# {request}: {absent[excerpt]!r} without, {present[excerpt]!r} with hidden records")
             note(f"{len(without)} requests")
             expect("requests that differ", len(leaks), 0)
             expect(
