@@ -9,7 +9,7 @@
 #include <string>
 #include <string_view>
 
-#include "lib/foundation/base/gzip.h"
+#include "lib/foundation/deflate/gzip.h"
 #include "lib/foundation/base/tar.h"
 #include "lib/foundation/env/posix.h"
 

@@ -4,7 +4,7 @@
 #include <string>
 
 #include "lib/agent/local/local_agent.h"
-#include "lib/api/cluster_views.h"
+#include "lib/embedded/cluster_views.h"
 #include "lib/api/mode_stack.h"
 
 namespace discovery::api {

@@ -19,11 +19,11 @@
 #include <discovery/lock.h>
 #include <discovery/types.h>
 
-#include "lib/api/check_runner.h"
+#include "lib/embedded/check_runner.h"
 #include "lib/foundation/base/fork_mark.h"
 #include "lib/foundation/env/env.h"
 #include "lib/foundation/env/loop_tasks.h"
-#include "lib/node/stack.h"
+#include "lib/agent/stack/stack.h"
 
 namespace discovery::agent {
 class NodeAgent;

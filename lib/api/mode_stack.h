@@ -4,7 +4,7 @@
 
 #include "lib/agent/proxycfg/manager.h"
 #include "lib/net/http1/client.h"
-#include "lib/node/stack.h"
+#include "lib/agent/stack/stack.h"
 
 namespace discovery::api {
 

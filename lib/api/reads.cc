@@ -1,6 +1,6 @@
 #include "lib/api/reads.h"
 
-#include "lib/api/cluster_views.h"
+#include "lib/embedded/cluster_views.h"
 
 namespace discovery::api {
 

@@ -9,7 +9,7 @@
 #include "lib/agent/remote/remote_events.h"
 #include "lib/api/mode_stack.h"
 #include "lib/foundation/metrics/registry.h"
-#include "lib/node/program_backend.h"
+#include "lib/agent/stack/program_backend.h"
 
 namespace discovery::api {
 

@@ -5,7 +5,7 @@
 
 #include <asio/version.hpp>
 
-#include "lib/api/local_stack.h"
+#include "lib/embedded/local_stack.h"
 #include "lib/api/option_checks.h"
 #include "lib/api/remote_stack.h"
 #include "lib/foundation/env/log_tap.h"

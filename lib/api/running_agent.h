@@ -10,8 +10,8 @@
 
 #include "lib/api/agent_core.h"
 #include "lib/foundation/env/asio_env.h"
-#include "lib/node/stack.h"
-#include "lib/node/stack_thread.h"
+#include "lib/agent/stack/stack.h"
+#include "lib/agent/stack/stack_thread.h"
 
 namespace discovery::api {
 

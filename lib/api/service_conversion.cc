@@ -3,7 +3,7 @@
 #include <string>
 #include <utility>
 
-#include "lib/api/check_runner.h"
+#include "lib/embedded/check_runner.h"
 
 namespace discovery::api {
 namespace {

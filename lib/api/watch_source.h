@@ -10,7 +10,7 @@
 #include <discovery/watch.h>
 
 #include "lib/api/agent_core.h"
-#include "lib/api/cluster_views.h"
+#include "lib/embedded/cluster_views.h"
 #include "lib/api/reads.h"
 
 namespace discovery::inline v0::detail {

@@ -11,7 +11,7 @@
 #include "lib/model/agent/agent_control.h"
 #include "lib/net/http1/handler.h"
 #include "lib/node/agent_host.h"
-#include "lib/node/stack.h"
+#include "lib/agent/stack/stack.h"
 
 namespace discovery::node {
 

@@ -5,8 +5,8 @@
 #include "lib/agent/local/config.h"
 #include "lib/foundation/env/log_tap.h"
 #include "lib/node/agent_stack.h"
-#include "lib/node/stack.h"
-#include "lib/node/stack_thread.h"
+#include "lib/agent/stack/stack.h"
+#include "lib/agent/stack/stack_thread.h"
 
 namespace discovery::node {
 

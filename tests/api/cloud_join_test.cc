@@ -2,7 +2,7 @@
 
 #include <discovery/testing/simulation.h>
 
-#include "lib/api/agent_config.h"
+#include "lib/embedded/agent_config.h"
 #include "lib/foundation/sim/sim_env.h"
 
 namespace discovery::api {

@@ -9,7 +9,7 @@
 
 #include <discovery/health_checker.h>
 
-#include "lib/api/check_runner.h"
+#include "lib/embedded/check_runner.h"
 #include "lib/api/service_conversion.h"
 #include "lib/foundation/env/asio_env.h"
 #include "lib/foundation/sim/sim_env.h"

@@ -15,7 +15,7 @@
 #include "daemon/agent/systemd.h"
 #include "daemon/cli/data_source.h"
 #include "daemon/cli/http_options.h"
-#include "lib/foundation/base/gzip.h"
+#include "lib/foundation/deflate/gzip.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/foundation/base/tar.h"
 #include "lib/net/tls/connection.h"

@@ -6,7 +6,7 @@
 
 #include <catch2/catch.hpp>
 
-#include "lib/foundation/base/gzip.h"
+#include "lib/foundation/deflate/gzip.h"
 #include "lib/foundation/base/tar.h"
 #include "lib/foundation/base/user_text.h"
 #include "lib/foundation/codec/json_reader.h"

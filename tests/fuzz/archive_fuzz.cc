@@ -8,7 +8,7 @@
 #include <string_view>
 
 #include "lib/cluster/raft/snapshot.h"
-#include "lib/foundation/base/gzip.h"
+#include "lib/foundation/deflate/gzip.h"
 
 namespace {
 

@@ -11,7 +11,7 @@
 #include <string_view>
 #include <utility>
 
-#include "lib/agent/health/grpc_health.h"
+#include "lib/agent/probes/grpc_health.h"
 #include "lib/foundation/sim/sim_env.h"
 #include "lib/net/http2/client.h"
 

@@ -2,7 +2,7 @@
 
 #include <cstdlib>
 
-#include "lib/agent/remote/mesh_answers.h"
+#include "lib/agent/remote_mesh/mesh_answers.h"
 #include "lib/frontend/proxy/flag_service.h"
 #include "lib/frontend/proxy/plan.h"
 #include "lib/model/mesh/discovery_chain.h"

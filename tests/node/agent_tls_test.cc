@@ -6,7 +6,7 @@
 
 #include <catch2/catch.hpp>
 
-#include "lib/agent/health/checker.h"
+#include "lib/agent/probes/checker.h"
 #include "lib/net/tls/certificate.h"
 #include "tests/foundation/env/world.h"
 #include "tests/net/tls/test_server.h"

@@ -17,7 +17,7 @@
 #include <discovery/async.h>
 #include <discovery/types.h>
 
-#include "lib/agent/health/checker.h"
+#include "lib/agent/probes/checker.h"
 #include "lib/agent/health/probe.h"
 #include "lib/agent/local/anti_entropy.h"
 #include "lib/agent/local/config.h"

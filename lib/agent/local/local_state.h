@@ -21,7 +21,7 @@
 #include <discovery/version.h>
 
 #include "lib/agent/health/deadlines.h"
-#include "lib/agent/health/history.h"
+#include "lib/agent/probes/history.h"
 #include "lib/agent/health/passive_checks.h"
 #include "lib/agent/health/probe.h"
 #include "lib/agent/local/config.h"

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "lib/agent/remote/connections.h"
-#include "lib/agent/remote/mesh_answers.h"
+#include "lib/agent/remote_mesh/mesh_answers.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/model/answer.h"
 #include "lib/model/answer_forms.h"

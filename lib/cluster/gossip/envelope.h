@@ -17,7 +17,7 @@
 #include "lib/cluster/gossip/keyring.h"
 #include "lib/cluster/gossip/wire.h"
 #include "lib/foundation/env/env.h"
-#include "lib/net/tls/aes_gcm.h"
+#include "lib/foundation/nettle/aes_gcm.h"
 
 namespace discovery::gossip {
 

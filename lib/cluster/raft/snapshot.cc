@@ -12,7 +12,7 @@
 
 #include "lib/cluster/raft/spool.h"
 #include "lib/foundation/base/digest.h"
-#include "lib/foundation/base/gzip.h"
+#include "lib/foundation/deflate/gzip.h"
 #include "lib/foundation/base/slab.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/foundation/base/tar.h"

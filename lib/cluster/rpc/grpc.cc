@@ -13,7 +13,7 @@
 #include "lib/cluster/rpc/peering_calls.h"
 #include "lib/foundation/base/lifetime.h"
 #include "lib/foundation/codec/protobuf.h"
-#include "lib/model/agent/public_grpc.h"
+#include "lib/model/mesh/public_grpc.h"
 #include "lib/model/backend.h"
 #include "lib/model/errors.h"
 #include "lib/net/grpc/request_handler.h"

@@ -6,7 +6,7 @@
 
 #include "lib/cluster/rpc/message.h"
 #include "lib/foundation/codec/msgpack.h"
-#include "lib/model/encoded_size.h"
+#include "lib/model/queries/encoded_size.h"
 
 namespace discovery::rpc {
 namespace {

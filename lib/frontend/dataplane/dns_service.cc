@@ -8,7 +8,7 @@
 #include "lib/foundation/codec/protobuf.h"
 #include "lib/frontend/dns/message.h"
 #include "lib/frontend/dns/tcp_server.h"
-#include "lib/model/agent/public_grpc.h"
+#include "lib/model/mesh/public_grpc.h"
 #include "lib/net/grpc/request_handler.h"
 
 namespace discovery::dataplane {

@@ -10,7 +10,7 @@
 #include "lib/foundation/codec/protobuf.h"
 #include "lib/frontend/envoy/access_logs.h"
 #include "lib/model/acl/acl.h"
-#include "lib/model/agent/public_grpc.h"
+#include "lib/model/mesh/public_grpc.h"
 #include "lib/model/mesh/authority.h"
 #include "lib/model/mesh/peering.h"
 

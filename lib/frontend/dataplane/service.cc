@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "lib/foundation/base/lifetime.h"
-#include "lib/model/agent/public_grpc.h"
+#include "lib/model/mesh/public_grpc.h"
 #include "lib/net/grpc/request_handler.h"
 #include "lib/net/grpc/status.h"
 

@@ -7,7 +7,7 @@
 #include <cstddef>
 #include <span>
 
-#include "lib/model/encoded_size.h"
+#include "lib/model/queries/encoded_size.h"
 
 namespace discovery::http {
 

@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "lib/foundation/base/go_number.h"
-#include "lib/foundation/base/gzip.h"
+#include "lib/foundation/deflate/gzip.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/frontend/http/json_size.h"
 

@@ -2,7 +2,7 @@
 
 #include <chrono>
 
-#include "lib/foundation/base/gzip.h"
+#include "lib/foundation/deflate/gzip.h"
 #include "lib/frontend/http/rendering.h"
 #include "lib/model/backend.h"
 

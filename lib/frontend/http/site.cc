@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "lib/foundation/base/gzip.h"
+#include "lib/foundation/deflate/gzip.h"
 #include "lib/frontend/http/path.h"
 #include "lib/frontend/http/rendering.h"
 

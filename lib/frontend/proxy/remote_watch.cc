@@ -3,8 +3,8 @@
 #include <optional>
 #include <utility>
 
-#include "lib/agent/remote/default_intention.h"
-#include "lib/agent/remote/remote_leaves.h"
+#include "lib/agent/remote_mesh/default_intention.h"
+#include "lib/agent/remote_mesh/remote_leaves.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/model/mesh/intention.h"
 #include "lib/model/mesh/spiffe.h"

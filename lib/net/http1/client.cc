@@ -10,7 +10,7 @@
 #include <string_view>
 #include <utility>
 
-#include "lib/foundation/base/gzip.h"
+#include "lib/foundation/deflate/gzip.h"
 #include "lib/foundation/base/lifetime.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/foundation/env/tail_buffer.h"

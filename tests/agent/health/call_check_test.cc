@@ -6,7 +6,7 @@
 
 #include <catch2/catch.hpp>
 
-#include "lib/agent/health/checker.h"
+#include "lib/agent/probes/checker.h"
 #include "lib/foundation/env/asio_env.h"
 #include "tests/agent/health/probe_world.h"
 

@@ -1,4 +1,4 @@
-#include "lib/agent/health/checker.h"
+#include "lib/agent/probes/checker.h"
 
 #include <map>
 #include <string>
@@ -6,7 +6,7 @@
 
 #include <catch2/catch.hpp>
 
-#include "lib/agent/health/history.h"
+#include "lib/agent/probes/history.h"
 #include "lib/agent/health/passive_checks.h"
 #include "lib/agent/health/thresholds.h"
 #include "lib/net/dial/url.h"

@@ -1,4 +1,4 @@
-#include "lib/agent/health/docker_check.h"
+#include "lib/agent/probes/docker_check.h"
 
 #include <chrono>
 #include <map>

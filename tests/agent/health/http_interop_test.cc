@@ -4,7 +4,7 @@
 
 #include <catch2/catch.hpp>
 
-#include "lib/foundation/base/gzip.h"
+#include "lib/foundation/deflate/gzip.h"
 #include "lib/net/dial/url.h"
 #include "tests/agent/health/probe_world.h"
 #include "tests/foundation/env/world.h"

@@ -11,7 +11,7 @@
 
 #include <catch2/catch.hpp>
 
-#include "lib/agent/health/checker.h"
+#include "lib/agent/probes/checker.h"
 #include "tests/agent/health/probe_world.h"
 #include "tests/foundation/env/world.h"
 #include "tests/support/timing.h"

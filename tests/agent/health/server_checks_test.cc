@@ -9,7 +9,7 @@
 
 #include <catch2/catch.hpp>
 
-#include "lib/agent/health/grpc_health.h"
+#include "lib/agent/probes/grpc_health.h"
 #include "tests/agent/health/probe_world.h"
 #include "tests/foundation/env/world.h"
 #include "tests/net/http2/test_peer.h"

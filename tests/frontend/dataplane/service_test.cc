@@ -1,6 +1,6 @@
 #include <catch2/catch.hpp>
 
-#include "lib/model/agent/public_grpc.h"
+#include "lib/model/mesh/public_grpc.h"
 #include "lib/net/grpc/request_handler.h"
 #include "tests/frontend/dataplane/simulated_server.h"
 

@@ -1,4 +1,4 @@
-#include "lib/foundation/base/gzip.h"
+#include "lib/foundation/deflate/gzip.h"
 
 #include <zlib.h>
 

@@ -2,7 +2,7 @@
 
 #include <catch2/catch.hpp>
 
-#include "lib/foundation/base/gzip.h"
+#include "lib/foundation/deflate/gzip.h"
 #include "tests/frontend/http/fakes.h"
 
 namespace discovery::http {

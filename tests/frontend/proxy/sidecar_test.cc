@@ -1,6 +1,6 @@
 #include <catch2/catch.hpp>
 
-#include "lib/agent/remote/mesh_answers.h"
+#include "lib/agent/remote_mesh/mesh_answers.h"
 #include "lib/frontend/proxy/flag_service.h"
 #include "lib/frontend/proxy/self_registration.h"
 #include "tests/frontend/proxy/mesh_world.h"

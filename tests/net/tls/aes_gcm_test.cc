@@ -1,4 +1,4 @@
-#include "lib/net/tls/aes_gcm.h"
+#include "lib/foundation/nettle/aes_gcm.h"
 
 #include <catch2/catch.hpp>
 

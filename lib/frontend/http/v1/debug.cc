@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "lib/foundation/base/go_number.h"
-#include "lib/foundation/base/gzip.h"
+#include "lib/foundation/deflate/gzip.h"
 #include "lib/foundation/base/process.h"
 #include "lib/foundation/codec/json_writer.h"
 #include "lib/foundation/codec/protobuf.h"

@@ -1,0 +1,133 @@
+#include "lib/embedded/local_stack.h"
+
+#include <algorithm>
+
+#include "lib/agent/config/explain.h"
+#include "lib/agent/config/load.h"
+#include "lib/agent/remote/options.h"
+#include "lib/embedded/agent_config.h"
+#include "lib/api/option_checks.h"
+#include "lib/foundation/base/strings.h"
+#include "lib/foundation/env/random.h"
+#include "lib/model/catalog/validation.h"
+#include "lib/node/local_request.h"
+#include "lib/node/settings.h"
+
+namespace discovery::api {
+namespace {
+
+http1::ClientResponse to_client_response(const http1::Response& response) {
+  http1::ClientResponse result{.status = response.status, .body = std::string(response.body.view())};
+  for (const std::string_view line : base::split(response.headers.lines(), '\n')) {
+    if (const std::size_t colon = line.find(':'); colon != std::string_view::npos)
+      result.headers.emplace_back(line.substr(0, colon), base::trim(line.substr(colon + 1)));
+  }
+  return result;
+}
+
+}  // namespace
+
+Status LocalStack::start() {
+  Result<agent::Config> config = make_config(options_, env_.log());
+  if (!config.ok()) return config.status();
+  if (config->ports.serf_lan == 0 && options_.node.empty() && config->data_dir.empty()) {
+    constexpr std::size_t kSuffixLength = 8;  // lets several such clients share a host
+    options_.node = config->node_name += "-" + env::random_uuid(env_.random()).substr(0, kSuffixLength);
+  }
+  if (Status status = config->gossip ? check_addresses(*config) : Status(); !status.ok()) return status;
+  host_.load_config = [this](const node::AgentHost::Loaded& done) { done(reread_config()); };
+  host_.leaves_when_stopped = !config->server;
+  host_.keeps_registrations = true;
+  auto agent = node::AgentStack::create(env_, *std::move(config), std::move(host_));
+  Status status = agent.status();
+  if (status.ok()) {
+    agent_ = *std::move(agent);
+    status = agent_->start();
+  }
+  if (status.ok()) return status;
+  // The remedy is left out: it names the daemon's flags and keys, not options.
+  return {status.code(), std::string(config::without_explanation(status.message()))};
+}
+
+/// Runs before the data directory is written, because a server records its address there.
+Status LocalStack::check_addresses(const agent::Config& config) {
+  const auto try_bind = [this](const std::string& address, int port) {
+    return env_.listen({address, static_cast<std::uint16_t>(port)}, {}).status();
+  };
+  const std::pair<const char*, int> ports[] = {
+      {"advertise", 0},
+      {"gossip_port", config.lan.bind_addr.empty() ? config.ports.serf_lan : 0},
+      {"server_port", config.server ? config.ports.server : 0}};
+  for (const auto& [option, port] : ports) {
+    if (const Status bound = try_bind(config.bind_addr, port); !bound.ok())
+      return {bound.code(), bad_option(option, bound.message()).message()};
+  }
+
+  const std::string own = node::advertised_address(config);
+  const auto is_other_host = [&](const std::string& member) {
+    const auto endpoint = env::Endpoint::parse(member, 0);
+    return endpoint && !try_bind(endpoint->address, 0).ok();
+  };
+  const bool is_host_local = own.starts_with("127.") || own == "::1" || model::is_any_address(own);
+  if (!is_host_local ||
+      std::none_of(config.lan.retry_join.begin(), config.lan.retry_join.end(), is_other_host))
+    return {};
+  unreachable_ = bad_option("advertise", "members on other hosts cannot reach this agent at " + own);
+  env_.log().write(Level::kError, "api", unreachable_.message());
+  return config.server ? unreachable_ : Status();  // such a client can still read
+}
+
+Status LocalStack::set_credentials(AgentOptions options) {
+  agent::Config config = agent_->config();
+  if (config.gossip && names_certificates(options_.tls) && !names_certificates(options.tls))
+    return bad_option("tls", "TLS cannot be turned off while the agent runs");
+  if (Status status = apply_credentials(options, config); !status.ok()) return status;
+  if (Status status = agent_->reconfigure(std::move(config)); !status.ok()) return status;
+  options_ = std::move(options);
+  return {};
+}
+
+Result<agent::Config> LocalStack::reread_config() {
+  const Result<agent::Config> fresh = make_config(options_, env_.log());
+  if (!fresh.ok()) return fresh.status();
+  for (const std::string_view key : config::waiting_for_restart(agent_->config(), *fresh))
+    env_.log().write(Level::kWarn, "agent", std::string(key) + " takes effect after a restart");
+  agent::Config merged = config::reloaded(agent_->config(), *fresh);
+  merged.acl.tokens.program = fresh->acl.tokens.program;
+  return merged;
+}
+
+Status LocalStack::reload() {
+  Result<agent::Config> config = reread_config();
+  return config.ok() ? agent_->reconfigure(*std::move(config)) : config.status();
+}
+
+void LocalStack::leave(UniqueFunction<void()> done) {
+  if (has_left_) return done();
+  awaiting_leave_.push_back(std::move(done));
+  if (awaiting_leave_.size() > 1) return;
+  agent_->control().leave({}).then([this](const Result<Unit>&) {
+    has_left_ = true;
+    for (auto& waiter : std::exchange(awaiting_leave_, {})) waiter();
+  });
+}
+
+void LocalStack::request(http1::ClientRequest request, const Call& call, Responded done) {
+  const std::string token = call.token.empty() ? program_token(agent_->config().acl.tokens) : call.token;
+  const http1::Header header{"X-Consul-Token", token};
+  http1::Request message{.method = request.method,
+                         .target = request.target,
+                         .host = "localhost",
+                         .headers = {&header, 1},
+                         .body = std::move(request.body),
+                         .remote_address = "127.0.0.1"};
+  // The other streams, such as the log, never end.
+  const std::size_t limit =
+      request.target.starts_with("/v1/snapshot") ? SIZE_MAX : remote::Limits().max_answer_bytes;
+  node::request_locally(env_, agent_->http_api(), message, limit, call.stop,
+                        [done = std::move(done)](const http1::Response& response) mutable {
+                          done(to_client_response(response));
+                        });
+}
+
+}  // namespace discovery::api
