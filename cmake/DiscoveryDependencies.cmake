@@ -1,62 +1,91 @@
 # Third parties, all from Debian 12 (docs/dependencies.md says what each is for). They are private to the library: no public
 # header includes one, except the Asio adapters, which a host opts into.
 
-find_package(Threads REQUIRED)
-find_package(OpenSSL 3.0 REQUIRED) # its headers; tests link it, the library loads it when it is needed (lib/net/tls/openssl.h)
-find_package(ZLIB REQUIRED)
-if(NOT TARGET absl::strings) # a host that builds this project may bring its own
-  find_package(absl REQUIRED)
-endif()
-find_package(EXPAT REQUIRED)
-find_package(LevelDB REQUIRED)
-find_package(Libdeflate REQUIRED)
-find_package(LibYAML REQUIRED)
-find_package(Nettle REQUIRED)
-find_package(Nghttp2 REQUIRED)
-if(TARGET re2::re2 AND NOT TARGET RE2::RE2) # likewise; a process can hold only one version of RE2
-  add_library(RE2::RE2 INTERFACE IMPORTED)
-  target_link_libraries(RE2::RE2 INTERFACE re2::re2)
-else()
-  find_package(RE2 REQUIRED)
-endif()
+# --- both libraries ----------------------------------------------------------------------------------------------------
 
-# Header-only libraries, expected in the compiler's default search path.
-foreach(header asio.hpp rapidjson/document.h msgpack.hpp boost/beast/http/basic_parser.hpp)
+find_package(Threads REQUIRED)
+find_package(OpenSSL 3.0 REQUIRED) # usually only its headers: see lib/net/tls/openssl.h
+find_package(ZLIB REQUIRED)
+
+add_library(discovery_third_party_headers INTERFACE)
+target_include_directories(discovery_third_party_headers SYSTEM INTERFACE ${OPENSSL_INCLUDE_DIR})
+function(discovery_find_header header package)
   string(MAKE_C_IDENTIFIER "DISCOVERY_HEADER_${header}" found)
   find_path(${found} ${header})
   mark_as_advanced(${found})
   if(NOT ${found})
-    message(FATAL_ERROR "<${header}> is missing; scripts/setup installs what the build needs")
+    message(FATAL_ERROR "libdiscovery needs <${header}>; on Debian and Ubuntu, install ${package}")
   endif()
-endforeach()
+  target_include_directories(discovery_third_party_headers SYSTEM INTERFACE "${${found}}")
+endfunction()
+discovery_find_header(asio.hpp libasio-dev)
+discovery_find_header(rapidjson/document.h rapidjson-dev)
+discovery_find_header(msgpack.hpp libmsgpack-cxx-dev)
+discovery_find_header(boost/beast/http/basic_parser.hpp libboost-dev)
 
 set(DISCOVERY_THIRD_PARTY_DEFINITIONS ASIO_STANDALONE ASIO_NO_DEPRECATED)
 
-# The linker drops what is not used (--as-needed), so this may name more than today's code needs.
-set(DISCOVERY_DEPENDENCIES
-    absl::any_invocable
-    absl::btree
-    absl::fixed_array
-    absl::flat_hash_map
-    absl::flat_hash_set
-    absl::hash
-    absl::inlined_vector
-    absl::node_hash_map
-    absl::span
-    absl::str_format
-    absl::strings
-    absl::synchronization
-    absl::time
-    EXPAT::EXPAT
-    LevelDB::LevelDB
-    Libdeflate::Libdeflate
-    LibYAML::LibYAML
-    Nettle::Nettle
-    Nghttp2::Nghttp2
-    RE2::RE2
-    ZLIB::ZLIB
-    ${CMAKE_DL_LIBS}
-    Threads::Threads)
+set(DISCOVERY_CLIENT_DEPENDENCIES ZLIB::ZLIB ${CMAKE_DL_LIBS} Threads::Threads)
+if(DISCOVERY_LINK_OPENSSL)
+  list(PREPEND DISCOVERY_CLIENT_DEPENDENCIES OpenSSL::SSL OpenSSL::Crypto)
+endif()
+set(DISCOVERY_DEPENDENCIES ${DISCOVERY_CLIENT_DEPENDENCIES})
+
+# --- the full library --------------------------------------------------------------------------------------------------
+# A host that builds this project need not have these: it then gets only discovery::client.
+
+set(DISCOVERY_MISSING_PACKAGES "")
+if(NOT DISCOVERY_CLIENT_ONLY)
+  # A host may bring its own Abseil and RE2; a process can hold only one version of RE2.
+  set(packages EXPAT LevelDB Libdeflate LibYAML Nettle Nghttp2)
+  if(NOT TARGET absl::strings)
+    list(APPEND packages absl)
+  endif()
+  if(TARGET re2::re2 AND NOT TARGET RE2::RE2)
+    add_library(RE2::RE2 INTERFACE IMPORTED)
+    target_link_libraries(RE2::RE2 INTERFACE re2::re2)
+  else()
+    list(APPEND packages RE2)
+  endif()
+  foreach(package ${packages})
+    find_package(${package} QUIET)
+    if(NOT ${package}_FOUND)
+      list(APPEND DISCOVERY_MISSING_PACKAGES ${package})
+    endif()
+  endforeach()
+  list(JOIN DISCOVERY_MISSING_PACKAGES ", " DISCOVERY_MISSING_PACKAGES)
+endif()
+
+if(DISCOVERY_MISSING_PACKAGES AND (PROJECT_IS_TOP_LEVEL OR DISCOVERY_BUILD_DAEMON))
+  message(FATAL_ERROR "Not found: ${DISCOVERY_MISSING_PACKAGES}. scripts/setup installs what the build needs. "
+                      "With -DDISCOVERY_CLIENT_ONLY=ON, only discovery::client is built, which needs none of these.")
+elseif(DISCOVERY_MISSING_PACKAGES OR DISCOVERY_CLIENT_ONLY)
+  set(DISCOVERY_HAS_FULL_LIBRARY FALSE)
+else()
+  set(DISCOVERY_HAS_FULL_LIBRARY TRUE)
+  # The linker drops what is not used (--as-needed), so this may name more than today's code needs.
+  list(PREPEND DISCOVERY_DEPENDENCIES
+       absl::any_invocable
+       absl::btree
+       absl::fixed_array
+       absl::flat_hash_map
+       absl::flat_hash_set
+       absl::hash
+       absl::inlined_vector
+       absl::node_hash_map
+       absl::span
+       absl::str_format
+       absl::strings
+       absl::synchronization
+       absl::time
+       EXPAT::EXPAT
+       LevelDB::LevelDB
+       Libdeflate::Libdeflate
+       LibYAML::LibYAML
+       Nettle::Nettle
+       Nghttp2::Nghttp2
+       RE2::RE2)
+endif()
 
 # cpp-httplib: a blocking client and server, for examples and tests only. Debian compiles it, and its
 # definitions belong to the ABI, hence pkg-config.

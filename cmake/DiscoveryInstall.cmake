@@ -1,30 +1,38 @@
-# Installs in three components: runtime (the shared library), dev (headers, the static library or the shared one's link
-# name, the CMake package, the pkg-config file) and daemon.
+# Installs in three components: runtime (the shared libraries), dev (headers, the static libraries or the shared ones' link
+# names, the CMake package, the pkg-config files) and daemon.
 
 include(CMakePackageConfigHelpers)
 
 set(package_dir "${CMAKE_INSTALL_LIBDIR}/cmake/discovery")
 
+set(libraries discovery-client)
+if(DISCOVERY_HAS_FULL_LIBRARY)
+  list(APPEND libraries discovery)
+endif()
+list(JOIN libraries " " library_words)
+
 # scripts/run builds only the daemon, and `cmake --install` builds nothing. Build the rest before any file is copied.
 if(PROJECT_IS_TOP_LEVEL)
   install(
     CODE "execute_process(COMMAND \"${CMAKE_COMMAND}\" --build \"${PROJECT_BINARY_DIR}\" --config \"$<CONFIG>\"
-                          --target discovery $<TARGET_NAME_IF_EXISTS:discoveryd_texts> COMMAND_ERROR_IS_FATAL ANY)"
+                          --target ${library_words} $<TARGET_NAME_IF_EXISTS:discoveryd_texts> COMMAND_ERROR_IS_FATAL ANY)"
     ALL_COMPONENTS)
 endif()
 
-install(
-  TARGETS discovery
-  EXPORT discoveryTargets
-  ARCHIVE DESTINATION "${CMAKE_INSTALL_LIBDIR}" COMPONENT dev
-  LIBRARY DESTINATION "${CMAKE_INSTALL_LIBDIR}" COMPONENT runtime NAMELINK_COMPONENT dev)
+foreach(library ${libraries})
+  install(
+    TARGETS ${library}
+    EXPORT ${library}Targets
+    ARCHIVE DESTINATION "${CMAKE_INSTALL_LIBDIR}" COMPONENT dev
+    LIBRARY DESTINATION "${CMAKE_INSTALL_LIBDIR}" COMPONENT runtime NAMELINK_COMPONENT dev)
+  install(EXPORT ${library}Targets NAMESPACE discovery:: DESTINATION "${package_dir}" COMPONENT dev)
+endforeach()
 install(
   DIRECTORY "${PROJECT_SOURCE_DIR}/include/discovery"
   DESTINATION "${CMAKE_INSTALL_INCLUDEDIR}"
   COMPONENT dev
   FILES_MATCHING
   PATTERN "*.h")
-install(EXPORT discoveryTargets NAMESPACE discovery:: DESTINATION "${package_dir}" COMPONENT dev)
 
 # --- the daemon, with what tells shells, man(1) and systemd of it -------------------------------------------------------
 
@@ -64,7 +72,7 @@ install(
   FILES "${PROJECT_BINARY_DIR}/discoveryConfig.cmake" "${PROJECT_BINARY_DIR}/discoveryConfigVersion.cmake"
   DESTINATION "${package_dir}"
   COMPONENT dev)
-if(NOT DISCOVERY_SHARED)
+if(DISCOVERY_HAS_FULL_LIBRARY AND NOT DISCOVERY_SHARED)
   # A static library leaves its own dependencies to whoever links it.
   install(
     FILES "${PROJECT_SOURCE_DIR}/cmake/FindLevelDB.cmake" "${PROJECT_SOURCE_DIR}/cmake/FindLibdeflate.cmake"
@@ -74,20 +82,30 @@ if(NOT DISCOVERY_SHARED)
     COMPONENT dev)
 endif()
 
-# pkg-config knows the same dependencies by other names.
-if(DISCOVERY_SHARED)
-  set(pc_requires "")
-  set(pc_libs "")
+# pkg-config knows the same dependencies by other names. A static library leaves them to whoever links it, and a C
+# compiler also needs the C++ runtime.
+function(discovery_install_pc pc_name pc_requires pc_libs)
   set(pc_cflags "")
-else()
-  set(pc_requires "expat libdeflate libnghttp2 nettle yaml-0.1 zlib")
-  list(JOIN DISCOVERY_PINNED_FILES " " pc_libs)
-  string(APPEND pc_libs " -lleveldb -ldl -pthread")
-  set(pc_cflags "-DDISCOVERY_STATIC")
+  if(DISCOVERY_SHARED)
+    set(pc_requires "")
+    set(pc_libs "")
+  else()
+    if(DISCOVERY_LINK_OPENSSL)
+      string(APPEND pc_requires " libssl libcrypto")
+    endif()
+    set(runtime ${CMAKE_CXX_IMPLICIT_LINK_LIBRARIES})
+    list(FILTER runtime INCLUDE REGEX "^(stdc[+][+]|c[+][+]|m)$")
+    list(TRANSFORM runtime PREPEND -l)
+    list(APPEND pc_libs ${runtime} -ldl -pthread)
+    list(JOIN pc_libs " " pc_libs)
+    set(pc_cflags "-DDISCOVERY_STATIC")
+  endif()
+  file(RELATIVE_PATH pc_includedir "/${CMAKE_INSTALL_LIBDIR}" "/${CMAKE_INSTALL_INCLUDEDIR}")
+  configure_file("${PROJECT_SOURCE_DIR}/cmake/discovery.pc.in" "${PROJECT_BINARY_DIR}/${pc_name}.pc" @ONLY)
+  install(FILES "${PROJECT_BINARY_DIR}/${pc_name}.pc" DESTINATION "${CMAKE_INSTALL_LIBDIR}/pkgconfig" COMPONENT dev)
+endfunction()
+
+discovery_install_pc(discovery-client zlib "")
+if(DISCOVERY_HAS_FULL_LIBRARY)
+  discovery_install_pc(discovery "expat libdeflate libnghttp2 nettle yaml-0.1 zlib" "${DISCOVERY_PINNED_FILES};-lleveldb")
 endif()
-file(RELATIVE_PATH pc_includedir "/${CMAKE_INSTALL_LIBDIR}" "/${CMAKE_INSTALL_INCLUDEDIR}")
-configure_file("${PROJECT_SOURCE_DIR}/cmake/discovery.pc.in" "${PROJECT_BINARY_DIR}/discovery.pc" @ONLY)
-install(
-  FILES "${PROJECT_BINARY_DIR}/discovery.pc"
-  DESTINATION "${CMAKE_INSTALL_LIBDIR}/pkgconfig"
-  COMPONENT dev)

@@ -3,20 +3,29 @@
 # Settings shared by the modules, the daemon and their precompiled headers, which need identical flags.
 function(discovery_product_code target)
   discovery_own_code(${target})
-  target_link_libraries(${target} PRIVATE ${DISCOVERY_DEPENDENCIES})
+  target_link_libraries(${target} PRIVATE ${DISCOVERY_DEPENDENCIES} discovery_third_party_headers)
 endfunction()
 
 discovery_add_pch(library discovery_product_code library)
 discovery_add_pch(backend discovery_product_code library backend)
 
-# discovery_module(<folder> [BACKEND] [BATCH_PER_FOLDER] [DEPENDS <module>...])
-# Defines the target discovery_<name> from the sources below lib/<folder>; the name is the last part of the path.
+# discovery_module(<folder> [NAME <name>] [BACKEND] [BATCH_PER_FOLDER] [FOLDERS <subfolder>...] [DEPENDS <module>...])
+# Defines the target discovery_<name> from the sources below lib/<folder>, or from those directly in the FOLDERS. The name
+# defaults to the last part of the path. A module is compiled only if a library or program needs it.
 function(discovery_module folder)
-  cmake_parse_arguments(PARSE_ARGV 1 module "BACKEND;BATCH_PER_FOLDER" "" DEPENDS)
+  cmake_parse_arguments(PARSE_ARGV 1 module "BACKEND;BATCH_PER_FOLDER" NAME "FOLDERS;DEPENDS")
   cmake_path(GET folder FILENAME name)
-  file(GLOB_RECURSE sources CONFIGURE_DEPENDS "${folder}/*.cc")
+  if(module_NAME)
+    set(name ${module_NAME})
+  endif()
+  if(module_FOLDERS)
+    list(TRANSFORM module_FOLDERS REPLACE ".+" "${folder}/\\0/*.cc")
+    file(GLOB sources CONFIGURE_DEPENDS ${module_FOLDERS})
+  else()
+    file(GLOB_RECURSE sources CONFIGURE_DEPENDS "${folder}/*.cc")
+  endif()
   discovery_batches(sources discovery_${name} PER_FOLDER ${module_BATCH_PER_FOLDER} SOURCES ${sources})
-  add_library(discovery_${name} OBJECT ${sources})
+  add_library(discovery_${name} OBJECT EXCLUDE_FROM_ALL ${sources})
   discovery_product_code(discovery_${name})
   set_target_properties(discovery_${name} PROPERTIES DISCOVERY_DEPENDS "${module_DEPENDS}" DISCOVERY_BACKEND ${module_BACKEND})
   if(module_BACKEND)
@@ -27,9 +36,13 @@ function(discovery_module folder)
 endfunction()
 
 # Sets `result` to the objects of these modules and of their dependencies. CMake does not link object libraries
-# transitively.
+# transitively. The module that binds OpenSSL is always among them.
 function(discovery_module_objects result) # MODULES...
-  set(pending ${ARGN})
+  if(DISCOVERY_LINK_OPENSSL)
+    set(pending ${ARGN} ssl_linked)
+  else()
+    set(pending ${ARGN} ssl_loaded)
+  endif()
   set(modules "")
   while(pending)
     list(POP_FRONT pending module)

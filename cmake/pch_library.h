@@ -31,9 +31,6 @@
 #include <variant>
 #include <vector>
 
-#include <absl/container/flat_hash_map.h>
-#include <absl/container/flat_hash_set.h>
-
 #include <discovery/async.h>
 
 #include "lib/foundation/base/lifetime.h"

@@ -20,18 +20,20 @@ import sys
 import tempfile
 
 # The folders of lib/ and their modules, from the bottom up. A layer with one module has no subfolder for it.
-LAYERS = {"foundation": "base balance env sim codec metrics hcl filter".split(),
-          "net": "tls http1 http2 grpc dial".split(),
+LAYERS = {"foundation": "base nettle deflate balance env sim codec metrics hcl filter".split(),
+          "net": "tls ssl_loaded ssl_linked http1 http2 grpc dial".split(),
           "model": ["model"],
           "cluster": "raft gossip state rpc auth ca query peering server client".split(),
-          "agent": "health remote proxycfg local cloud config".split(),
+          "agent": "stack health probes remote remote_mesh proxycfg local cloud config".split(),
           "frontend": "http dns envoy xds dataplane proxy".split(),
           "node": ["node"],
-          "api": ["api"]}
+          "api": ["api"],
+          "embedded": ["embedded"],
+          "remote_only": ["remote_only"]}
 # "public" is include/discovery.
 ROOMS = ["public", *(module for modules in LAYERS.values() for module in modules), "daemon"]
 # The front ends ask through the model's interfaces and know nothing of what answers.
-RESTRICTED = {"http": {"public", "base", "env", "http1", "codec", "metrics", "model", "http"},
+RESTRICTED = {"http": {"public", "base", "deflate", "env", "http1", "codec", "metrics", "model", "http"},
               "dns": {"public", "base", "env", "http1", "codec", "metrics", "model", "dns"},
               # It speaks to another agent, and so has nothing to do with the state of this one.
               "remote": {"public", "base", "env", "tls", "http1", "codec", "model", "dial", "remote"}}
@@ -53,7 +55,7 @@ IMPURE_CALLS = re.compile(r"\b(?:steady|system|high_resolution)_clock::now|\bthi
 # The store has one writer and readers on any thread; Beast's parser takes its input as Asio's buffers, which are plain views.
 IMPURE_ALLOWED = {"state": {"mutex", "shared_mutex"}, "http1": {"boost/asio/buffer.hpp"}}
 THIRD_PARTY = {"asio": {"env", "api", "daemon"}, "httplib.h": set(), "leveldb": {"raft", "local"},
-               "boost": {"http1"}, "nghttp2": {"http2"}, "google": {"xds"}, "openssl": {"tls"}, "nettle": {"base", "tls", "cloud"},
+               "boost": {"http1"}, "nghttp2": {"http2"}, "google": {"xds"}, "openssl": {"tls"}, "nettle": {"nettle", "cloud"},
                "expat.h": {"cloud"}, "yaml.h": {"cloud"}}
 
 INCLUDE = re.compile(r'^\s*#\s*include\s*(?:<([^>]+)>|"([^"]+)")')
@@ -112,6 +114,8 @@ def check_angle(path, room, header):
 
 def check_quoted(path, room, header):
     """Why this file may not include "header", or None."""
+    if path == "include/discovery/export.h" and "needs C++20" in header:
+        return None  # an error message
     if room in ("public", "examples"):
         return "only the standard library and <discovery/...> are allowed here"
     if header.startswith(("include/discovery/", "discovery/")):
@@ -162,11 +166,11 @@ def check_declared(path, text, declarations):
     if not path.startswith("lib/"):
         return
     module = room_of(path)
-    declared = re.search(r"^ *discovery_module\((?:\w+/)?%s\b([^)]*)\)" % module, declarations, re.M)
+    declared = re.findall(r"^ *discovery_module\((?:\w+/)?%s\b([^)]*)\)" % module, declarations, re.M)
     if not declared:
         yield 1, "lib/CMakeLists.txt does not declare the module %s" % module
         return
-    allowed = [module, *declared.group(1).partition("DEPENDS")[2].split()]
+    allowed = [module, *(name for each in declared for name in each.partition("DEPENDS")[2].split())]
     for number, line in enumerate(text.splitlines(), 1):
         found = INCLUDE.match(line)
         if found and found.group(2) and room_of(found.group(2)) not in allowed:

@@ -59,7 +59,8 @@ class DISCOVERY_EXPORT Agent {
  public:
   /// Starts an agent without waiting for other agents; see ready(). Blocks for a few milliseconds. Fails with
   /// kInvalidArgument, kUnavailable (an address is in use), kPermissionDenied or kResourceExhausted; the
-  /// message gives the cause and a remedy. A failed start leaves nothing behind.
+  /// message gives the cause and a remedy. A failed start leaves nothing behind. In discovery::client, every
+  /// mode but Mode::kRemote fails with kFailedPrecondition.
   static Result<std::unique_ptr<Agent>> start(const AgentOptions& options = {}, Environment environment = {});
 
   /// Stops the agent. Requests in progress and pending changes to a remote agent get up to kStopGrace to

@@ -3,6 +3,7 @@
 /// \file
 /// The options of Agent::start().
 
+#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <string>
@@ -83,6 +84,10 @@ struct AgentOptions {
   std::vector<std::string> config_files{};
   std::string config{};  ///< HCL text, read after `config_files`
   /// @}
+
+  /// Remote only: the most blocking queries at a time, each on its own connection; further ones take turns.
+  /// With Consul or a discoveryd before 0.3, every watch, held lock and session needs one. At least 1.
+  std::size_t max_blocking_queries = 64;
 };
 
 /// Returns `options` with the values of CONSUL_HTTP_ADDR, CONSUL_HTTP_SSL, CONSUL_HTTP_SSL_VERIFY,

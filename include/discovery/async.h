@@ -3,6 +3,11 @@
 /// \file
 /// Async, an asynchronous operation whose result is delivered to a callback, a future or `co_await`.
 
+// Ahead of <coroutine>, because it checks the language version.
+// clang-format off
+#include <discovery/export.h>
+// clang-format on
+
 #include <coroutine>
 #include <cstddef>
 #include <functional>

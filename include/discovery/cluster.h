@@ -7,6 +7,8 @@
 #include <string>
 #include <vector>
 
+#include <discovery/export.h>
+
 namespace discovery::inline v0 {
 
 /// A member's state in the gossip pool.

@@ -5,6 +5,8 @@
 
 #include <string>
 
+#include <discovery/export.h>
+
 namespace discovery::inline v0 {
 
 /// The trusted certificate authorities and this program's own certificate, all in PEM. Keys have no

@@ -9,6 +9,8 @@
 #include <stop_token>
 #include <string>
 
+#include <discovery/export.h>
+
 namespace discovery::inline v0 {
 
 /// A span of time. A timeout must not be negative.

@@ -3,8 +3,6 @@
 #include <exception>
 #include <string>
 
-#include "lib/agent/local/local_agent.h"
-#include "lib/embedded/cluster_views.h"
 #include "lib/api/mode_stack.h"
 
 namespace discovery::api {
@@ -68,17 +66,8 @@ FunctionChecks& AgentCore::function_checks() {
   return *function_checks_;
 }
 
-agent::NodeAgent* AgentCore::node_agent() const noexcept {
-  return in_process_ ? dynamic_cast<agent::NodeAgent*>(parts_.local) : nullptr;
-}
-
-ClusterViews* AgentCore::cluster_views() {
-  if (cluster_views_) return cluster_views_.get();
-  const agent::NodeAgent* const own = node_agent();
-  if (own == nullptr || !own->in_cluster()) return nullptr;
-  cluster_views_ = std::make_unique<ClusterViews>(
-      *parts_.env, *parts_.backend, own->self().datacenter, own->data_dir(),
-      [this] { return parts_.stack != nullptr ? ModeStack::of(parts_).default_token() : std::string(); });
+Views* AgentCore::cluster_views() {
+  if (!cluster_views_) cluster_views_ = ModeStack::of(parts_).make_views();
   return cluster_views_.get();
 }
 

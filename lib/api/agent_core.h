@@ -19,15 +19,12 @@
 #include <discovery/lock.h>
 #include <discovery/types.h>
 
-#include "lib/embedded/check_runner.h"
+#include "lib/agent/stack/stack.h"
+#include "lib/api/function_checks.h"
+#include "lib/api/views.h"
 #include "lib/foundation/base/fork_mark.h"
 #include "lib/foundation/env/env.h"
 #include "lib/foundation/env/loop_tasks.h"
-#include "lib/agent/stack/stack.h"
-
-namespace discovery::agent {
-class NodeAgent;
-}  // namespace discovery::agent
 
 namespace discovery::api {
 
@@ -38,7 +35,6 @@ enum class CallKind : std::uint8_t {
 };
 
 class AgentCore;
-class ClusterViews;
 
 /// `operation` with its value passed through `convert`, which returns a U or a Result<U>. Failures, the
 /// executor and the stop source carry over.
@@ -233,10 +229,8 @@ class AgentCore : public std::enable_shared_from_this<AgentCore> {
   /// They outlive detach() by what the agent still lets end. Threads: the loop's.
   const Parts& parts() const noexcept { return parts_; }
   FunctionChecks& function_checks();
-  /// Parts::local if the agent runs in this process, else null. Threads: the loop's.
-  agent::NodeAgent* node_agent() const noexcept;
   /// Null unless the agent is a client or a server of a cluster. Threads: the loop's.
-  ClusterViews* cluster_views();
+  Views* cluster_views();
   void add(Attached& attached) { attached_.insert(&attached); }
   void remove(Attached& attached) { attached_.erase(&attached); }
   void announce_settings() {
@@ -299,7 +293,7 @@ class AgentCore : public std::enable_shared_from_this<AgentCore> {
   std::deque<Task> tasks_;    ///< the loop has a turn for each
   Parts parts_;
   std::unique_ptr<FunctionChecks> function_checks_;  // made when there is one
-  std::unique_ptr<ClusterViews> cluster_views_;      // likewise
+  std::unique_ptr<Views> cluster_views_;             // likewise
   std::set<Attached*> attached_;
   std::optional<env::DelayedTasks> delayed_;
   std::map<std::string, std::uint64_t> owners_;  // by the ids of services

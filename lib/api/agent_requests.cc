@@ -10,8 +10,8 @@
 #include "lib/agent/remote/answers.h"
 #include "lib/api/mode_stack.h"
 #include "lib/api/running_agent.h"
+#include "lib/foundation/base/encoding.h"
 #include "lib/foundation/base/strings.h"
-#include "lib/frontend/http/path.h"
 
 namespace discovery::inline v0 {
 namespace {
@@ -33,7 +33,7 @@ Async<T> call_http_api(api::AgentCore& core, ApiRequest request, const Call& cal
   if (Status status = check_request(request); !status.ok()) return status;
   if (!call.datacenter.empty()) {
     request.path += request.path.find('?') == std::string::npos ? "?dc=" : "&dc=";
-    http::append_query_escaped(request.path, call.datacenter);
+    request.path += base::percent_encode(call.datacenter);
   }
   const api::CallKind kind = request.method == "GET" ? api::CallKind::kRead : api::CallKind::kWrite;
   auto send = [request = std::move(request), call, convert](const node::Parts& parts,

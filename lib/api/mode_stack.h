@@ -1,10 +1,16 @@
 #pragma once
 
+#include <functional>
+#include <memory>
+#include <string>
+#include <vector>
+
 #include <discovery/agent_options.h>
 
-#include "lib/agent/proxycfg/manager.h"
-#include "lib/net/http1/client.h"
 #include "lib/agent/stack/stack.h"
+#include "lib/api/views.h"
+#include "lib/foundation/env/log_tap.h"
+#include "lib/net/http1/client.h"
 
 namespace discovery::api {
 
@@ -12,6 +18,7 @@ namespace discovery::api {
 class ModeStack : public node::Stack {
  public:
   using Responded = UniqueFunction<void(Result<http1::ClientResponse>)>;
+  using Done = Async<Unit>::Callback;
 
   /// REQUIRES: the parts belong to an Agent.
   static ModeStack& of(const node::Parts& parts) { return static_cast<ModeStack&>(*parts.stack); }
@@ -28,9 +35,31 @@ class ModeStack : public node::Stack {
   virtual void request(http1::ClientRequest request, const Call& call, Responded done) = 0;
   /// The token of calls that have none.
   virtual std::string default_token() const = 0;
-  /// As proxycfg::Manager::watch().
-  virtual std::unique_ptr<proxycfg::ProxyWatch> watch_mesh(proxycfg::Registration registration,
-                                                           proxycfg::Observer& observer) = 0;
+  /// Null if the backend itself reports stale views.
+  virtual std::unique_ptr<Views> make_views() = 0;
+
+  /// \name The services that the program registers
+  /// @{
+  /// Registers all or none.
+  virtual void register_services(std::vector<model::ServiceSpec> specs, const Call& call, Done done) = 0;
+  virtual void deregister_service(const std::string& id, const Call& call, Done done) = 0;
+  virtual void set_maintenance(const std::string& id, bool enable, const std::string& reason,
+                               const Call& call, Done done) = 0;
+  /// The service outlives the program from now on.
+  virtual void release_service(const std::string& id) = 0;
+  /// @}
 };
+
+/// What an agent in this process needs from its surroundings.
+struct LocalHost {
+  std::function<void(Status)> on_fatal{};
+  std::shared_ptr<env::LogTap> log{};  ///< what the env logs to
+  bool dns_over_udp = true;            ///< false in the simulator
+};
+
+/// The stack of every mode but Mode::kRemote. lib/embedded defines this for the full library. In the client
+/// library, lib/remote_only refuses with kFailedPrecondition.
+Result<std::unique_ptr<node::Stack>> make_local_stack(env::Env& env, const AgentOptions& options,
+                                                      const LocalHost& host);
 
 }  // namespace discovery::api

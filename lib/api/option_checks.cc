@@ -36,6 +36,7 @@ Status check_options_fit_mode(const AgentOptions& options, LogSink& log) {
       {"node_meta", !options.node_meta.empty(), !is_remote},
       {"enable_script_checks", options.enable_script_checks, !is_remote},
       {"remote_urls", options.remote_urls != defaults.remote_urls, is_remote},
+      {"max_blocking_queries", options.max_blocking_queries != defaults.max_blocking_queries, is_remote},
       {"token", !options.token.empty(), uses_token},
       {"token_file", !options.token_file.empty(), uses_token},
       {"tls", names_certificates(options.tls), is_remote || joins},

@@ -1,11 +1,9 @@
 #include "lib/api/reads.h"
 
-#include "lib/embedded/cluster_views.h"
-
 namespace discovery::api {
 
 void start_read(AgentCore& core, model::Query query, model::Read read, Async<model::Answer>::Callback done) {
-  if (ClusterViews* const views = read.accept_last_known ? core.cluster_views() : nullptr)
+  if (Views* const views = read.accept_last_known ? core.cluster_views() : nullptr)
     return views->query(std::move(query), std::move(read), std::move(done));
   core.parts().backend->query(std::move(query), std::move(read)).then(std::move(done));
 }

@@ -4,7 +4,7 @@
 #include <string>
 #include <utility>
 
-#include "lib/agent/local/local_agent.h"
+#include "lib/api/mode_stack.h"
 #include "lib/api/service_conversion.h"
 
 namespace discovery::api {
@@ -24,8 +24,13 @@ void remove_service(AgentCore& core, const std::string& id, std::uint64_t owner,
                     Async<Unit>::Callback done) {
   if (!core.owns(id, owner)) return done(Unit());
   core.disown(id, owner);
-  if (agent::NodeAgent* const own = core.node_agent()) return own->deregister_owned(id, std::move(done));
-  core.parts().local->deregister_service(id, call).then(std::move(done));
+  ModeStack::of(core.parts()).deregister_service(id, call, std::move(done));
+}
+
+/// Whether repeating the call would not help.
+bool is_refused(const Status& status) {
+  return status.code() == Code::kPermissionDenied || status.code() == Code::kUnauthenticated ||
+         status.code() == Code::kInvalidArgument;
 }
 
 }  // namespace
@@ -132,9 +137,7 @@ Async<Unit> RegisteredService::change(Work work) {
 
 void RegisteredService::change_maintenance(bool enable, const std::string& reason,
                                            Async<Unit>::Callback done) {
-  if (agent::NodeAgent* const own = core_->node_agent())
-    return own->set_owned_maintenance(id(), enable, reason, std::move(done));
-  core_->parts().local->set_service_maintenance(id(), enable, reason, call()).then(std::move(done));
+  ModeStack::of(core_->parts()).set_maintenance(id(), enable, reason, call(), std::move(done));
 }
 
 Async<Unit> RegisteredService::set_maintenance(bool enable, std::string reason) {
@@ -157,7 +160,7 @@ Async<Unit> RegisteredService::drain(Duration grace, std::string reason) {
         [self = shared_from_this(), grace, done = std::move(done)](const Result<Unit>& disabled) mutable {
           if (!self->core_->attached()) return;
           auto finish = [disabled, done = std::move(done)](const Result<Unit>& removed) mutable {
-            done(removed.ok() && agent::is_refusal(disabled.status()) ? disabled : removed);
+            done(removed.ok() && is_refused(disabled.status()) ? disabled : removed);
           };
           self->core_->post_after(grace, [self, finish = std::move(finish)]() mutable {
             remove_service(*self->core_, self->id(), self->owner_, self->call(), std::move(finish));
@@ -169,8 +172,7 @@ Async<Unit> RegisteredService::drain(Duration grace, std::string reason) {
 void RegisteredService::keep() {
   released_ = true;
   (void)core_->post_essential([core = core_, id = id(), owner = owner_] {
-    agent::NodeAgent* const own = core->node_agent();
-    if (own != nullptr && core->owns(id, owner)) own->release_owned(id);
+    if (core->owns(id, owner)) ModeStack::of(core->parts()).release_service(id);
   });
   if (!has_lease()) return;
   change([this](model::LocalAgent& local, Completion<Unit> done) {

@@ -2,9 +2,9 @@
 
 #include <discovery/registry.h>
 
-#include "lib/agent/local/local_agent.h"
 #include "lib/api/agent_core.h"
 #include "lib/api/instances.h"
+#include "lib/api/mode_stack.h"
 #include "lib/api/reads.h"
 #include "lib/api/registered_service.h"
 #include "lib/api/service_conversion.h"
@@ -40,13 +40,6 @@ Result<Prepared> prepare(const std::shared_ptr<AgentCore>& core, const ServiceSp
   }
   if (kept.lease > Duration::zero()) spec->checks.push_back(api::lease_check(kept.id, kept.lease));
   return Prepared{*std::move(spec), std::make_shared<RegisteredService>(core, std::move(kept))};
-}
-
-void register_all(AgentCore& core, std::vector<model::ServiceSpec> specs, Call call,
-                  Async<Unit>::Callback done) {
-  if (agent::NodeAgent* const own = core.node_agent())
-    return own->register_owned(std::move(specs), call, std::move(done));
-  core.parts().local->register_services(std::move(specs), std::move(call)).then(std::move(done));
 }
 
 model::ListServiceHealth to_query(std::string service, const Lookup& lookup) {
@@ -126,13 +119,14 @@ Async<Registration> Registry::add(const ServiceSpec& service, const Call& call) 
         call.stop = done.stop_token();
         std::vector<model::ServiceSpec> specs;
         specs.push_back(std::move(prepared->spec));
-        register_all(
-            *core, std::move(specs), call,
-            [held = std::move(prepared->held), done = std::move(done)](const Result<Unit>& result) mutable {
-              if (!result.ok()) return done(result.status());
-              held->begin();
-              done(Registration(std::move(held)));
-            });
+        api::ModeStack::of(core->parts())
+            .register_services(std::move(specs), call,
+                               [held = std::move(prepared->held),
+                                done = std::move(done)](const Result<Unit>& result) mutable {
+                                 if (!result.ok()) return done(result.status());
+                                 held->begin();
+                                 done(Registration(std::move(held)));
+                               });
       });
 }
 
@@ -158,18 +152,19 @@ Async<std::vector<Registration>> Registry::add_all(const std::vector<ServiceSpec
           const AgentCore::Parts&, Completion<std::vector<Registration>> done) mutable {
         // A stop would also cancel the rollback at a remote agent.
         call.stop = core->in_process() ? done.stop_token() : std::stop_token();
-        register_all(
-            *core, std::move(batch->specs), call,
-            [held = std::move(batch->held), done = std::move(done)](const Result<Unit>& result) mutable {
-              if (!result.ok()) return done(result.status());
-              std::vector<Registration> registrations;
-              registrations.reserve(held.size());
-              for (auto& service : held) {
-                service->begin();
-                registrations.push_back(Registration(std::move(service)));
-              }
-              done(std::move(registrations));
-            });
+        api::ModeStack::of(core->parts())
+            .register_services(
+                std::move(batch->specs), call,
+                [held = std::move(batch->held), done = std::move(done)](const Result<Unit>& result) mutable {
+                  if (!result.ok()) return done(result.status());
+                  std::vector<Registration> registrations;
+                  registrations.reserve(held.size());
+                  for (auto& service : held) {
+                    service->begin();
+                    registrations.push_back(Registration(std::move(service)));
+                  }
+                  done(std::move(registrations));
+                });
       });
 }
 

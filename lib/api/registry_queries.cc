@@ -81,18 +81,15 @@ Status classify_query_failure(const Status& failure) {
   const auto has = [&](std::string_view phrase) { return message.find(phrase) != std::string::npos; };
   if (has("non-existent prepared query")) return {Code::kNotFound, message};
   if (has("aliases an existing") || has("empty name already exists")) return {Code::kConflict, message};
-  if (has("lookup failed") || has("invalid session")) return invalid_argument(message);
+  if (has("lookup failed") || has("invalid session") || has("failed compiling template"))
+    return invalid_argument(message);
   return failure;
 }
 
 /// The result is the ID of a new query.
 Async<std::string> write_query(api::AgentCore& core, model::PreparedQuery query, bool deletes,
                                const Call& call) {
-  if (!deletes) {
-    Status status = model::validate(query);
-    if (status.ok() && query.is_template()) status = model::check_template(query);
-    if (!status.ok()) return invalid_argument(status.message());
-  }
+  if (Status status = deletes ? Status() : model::validate(query); !status.ok()) return status;
   const model::PreparedQueryCommand command{deletes,
                                             std::make_shared<const model::PreparedQuery>(std::move(query))};
   return core.ask<std::string>(

@@ -5,9 +5,10 @@
 
 #include "lib/agent/remote/answers.h"
 #include "lib/api/option_checks.h"
-#include "lib/cluster/raft/snapshot.h"
+#include "lib/foundation/base/digest.h"
+#include "lib/foundation/base/gunzip_stream.h"
+#include "lib/foundation/base/snapshot_tar.h"
 #include "lib/foundation/env/computed_by.h"
-#include "lib/frontend/proxy/remote_watch.h"
 
 namespace discovery::api {
 namespace {
@@ -26,6 +27,8 @@ Result<remote::Options> to_remote(const AgentOptions& options) {
   if (!token.ok()) return token.status();
   const Result<tls::Context::Options> tls = to_context_options(options.tls);
   if (!tls.ok()) return bad_option("tls", tls.status().message());
+  if (options.max_blocking_queries == 0) return bad_option("max_blocking_queries", "must be at least 1");
+  remote.limits.max_waiting = options.max_blocking_queries;
   remote.token = *token;
   remote.cache_dir = options.data_dir;
   remote.tls = *tls;
@@ -35,11 +38,25 @@ Result<remote::Options> to_remote(const AgentOptions& options) {
 
 constexpr std::size_t kMaxVerifiedArchives = 64;
 
+Status check_archive(std::string_view archive) {
+  base::GunzipStream gzip;
+  base::SnapshotTar tar(0, /*checks_sums=*/true);
+  std::string state;
+  Status status = gzip.add(archive, [&](std::string_view bytes) {
+    Status added = tar.add(bytes);
+    tar.drain_state(state);
+    return added;
+  });
+  if (status.ok()) status = gzip.finish();
+  return status.ok() ? tar.verify() : status;
+}
+
 /// Consul and versions before 0.3 relay a truncated snapshot as a complete response.
 Async<http1::ClientResponse> verify_archive(env::Workers& workers, http1::ClientResponse response) {
   return env::computed_by<http1::ClientResponse>(
       workers, [response = std::move(response)]() mutable -> Result<http1::ClientResponse> {
-        const Status status = raft::ArchiveVerifier().add(response.body, /*last=*/true);
+        if (Status status = base::prepare_digests(); !status.ok()) return status;
+        const Status status = check_archive(response.body);
         if (status.ok()) return std::move(response);
         return Status(Code::kUnavailable,
                       "the snapshot from the agent is incomplete or damaged: " + status.message());
@@ -51,6 +68,8 @@ Async<http1::ClientResponse> verify_archive(env::Workers& workers, http1::Client
 Status RemoteStack::start() {
   Result<remote::Options> remote = to_remote(options_);
   if (!remote.ok()) return remote.status();
+  if (const Status status = options_.data_dir.empty() ? Status() : base::prepare_digests(); !status.ok())
+    return {status.code(), "AgentOptions::data_dir: " + status.message()};
   auto backend = remote::RemoteBackend::create(env_, *remote);
   if (!backend.ok()) return {backend.status().code(), "AgentOptions::tls: " + backend.status().message()};
   backend_ = *std::move(backend);
@@ -87,9 +106,17 @@ void RemoteStack::request(http1::ClientRequest request, const Call& call, Respon
                         });
 }
 
-std::unique_ptr<proxycfg::ProxyWatch> RemoteStack::watch_mesh(proxycfg::Registration registration,
-                                                              proxycfg::Observer& observer) {
-  return proxy::watch_remotely(*backend_, std::move(registration), observer);
+void RemoteStack::register_services(std::vector<model::ServiceSpec> specs, const Call& call, Done done) {
+  agent_->register_services(std::move(specs), call).then(std::move(done));
+}
+
+void RemoteStack::deregister_service(const std::string& id, const Call& call, Done done) {
+  agent_->deregister_service(id, call).then(std::move(done));
+}
+
+void RemoteStack::set_maintenance(const std::string& id, bool enable, const std::string& reason,
+                                  const Call& call, Done done) {
+  agent_->set_service_maintenance(id, enable, reason, call).then(std::move(done));
 }
 
 void RemoteStack::show_link() {

@@ -7,9 +7,9 @@
 #include "lib/agent/remote/remote_agent.h"
 #include "lib/agent/remote/remote_backend.h"
 #include "lib/agent/remote/remote_events.h"
+#include "lib/agent/stack/program_backend.h"
 #include "lib/api/mode_stack.h"
 #include "lib/foundation/metrics/registry.h"
-#include "lib/agent/stack/program_backend.h"
 
 namespace discovery::api {
 
@@ -32,8 +32,14 @@ class RemoteStack final : public ModeStack {
   void leave(UniqueFunction<void()> done) override { done(); }
   void request(http1::ClientRequest request, const Call& call, Responded done) override;
   std::string default_token() const override { return backend_->link().options().token; }
-  std::unique_ptr<proxycfg::ProxyWatch> watch_mesh(proxycfg::Registration registration,
-                                                   proxycfg::Observer& observer) override;
+  std::unique_ptr<Views> make_views() override { return nullptr; }
+  void register_services(std::vector<model::ServiceSpec> specs, const Call& call, Done done) override;
+  void deregister_service(const std::string& id, const Call& call, Done done) override;
+  void set_maintenance(const std::string& id, bool enable, const std::string& reason, const Call& call,
+                       Done done) override;
+  void release_service(const std::string& /*id*/) override {}
+
+  remote::RemoteBackend& backend() noexcept { return *backend_; }
 
  private:
   /// Sets the gauges that tell of the way to the other agent.

@@ -5,7 +5,6 @@
 
 #include <asio/version.hpp>
 
-#include "lib/embedded/local_stack.h"
 #include "lib/api/option_checks.h"
 #include "lib/api/remote_stack.h"
 #include "lib/foundation/env/log_tap.h"
@@ -13,12 +12,12 @@
 namespace discovery::api {
 namespace {
 
-node::MakeStack stack_maker(const AgentOptions& options, const node::AgentHost& host) {
+node::MakeStack stack_maker(const AgentOptions& options, const LocalHost& host) {
   return [options, host](env::Env& env) -> Result<std::unique_ptr<node::Stack>> {
     if (Status status = check_options_fit_mode(options, env.log()); !status.ok()) return status;
     if (options.mode == Mode::kRemote)
       return std::unique_ptr<node::Stack>(std::make_unique<RemoteStack>(env, options));
-    return std::unique_ptr<node::Stack>(std::make_unique<LocalStack>(env, options, host));
+    return make_local_stack(env, options, host);
   };
 }
 
@@ -42,7 +41,7 @@ Result<std::unique_ptr<RunningAgent>> RunningAgent::start(const AgentOptions& op
                                                           Environment environment) {
   const auto log = std::make_shared<env::LogTap>(std::move(environment.log));
   environment.log = log;
-  return start(stack_maker(options, {.broken = environment.on_fatal, .log = log}), environment);
+  return start(stack_maker(options, {.on_fatal = environment.on_fatal, .log = log}), environment);
 }
 
 Result<std::unique_ptr<RunningAgent>> RunningAgent::start(node::MakeStack make,

@@ -3,7 +3,7 @@
 #include <string>
 #include <utility>
 
-#include "lib/embedded/check_runner.h"
+#include "lib/api/checks.h"
 
 namespace discovery::api {
 namespace {

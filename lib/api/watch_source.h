@@ -10,7 +10,6 @@
 #include <discovery/watch.h>
 
 #include "lib/api/agent_core.h"
-#include "lib/embedded/cluster_views.h"
 #include "lib/api/reads.h"
 
 namespace discovery::inline v0::detail {
@@ -44,7 +43,7 @@ class WatchSource final : public Attached, private model::Sink {
     core_->add(*this);
     read.pace = kPace;
     lists_prefix_ = std::holds_alternative<model::ListKeysWithValues>(query);
-    ClusterViews* const views = core_->cluster_views();
+    Views* const views = core_->cluster_views();
     handle_ = views != nullptr ? views->watch(query, std::move(read), *this)
                                : core_->parts().backend->watch(query, std::move(read), *this);
   }

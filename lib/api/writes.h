@@ -6,14 +6,14 @@
 #include <utility>
 
 #include "lib/api/agent_core.h"
-#include "lib/model/command_rules.h"
+#include "lib/model/command.h"
 
 namespace discovery::api {
 
 /// Validates and applies a command. `convert` turns the model::Outcome into a T, on the loop. Threads: any.
-template <class T, class Convert>
-Async<T> write_once(AgentCore& core, model::Command command, const Call& call, Convert convert) {
-  if (Status status = model::validate_command(command); !status.ok()) return status;
+template <class T, class Command, class Convert>
+Async<T> write_once(AgentCore& core, Command command, const Call& call, Convert convert) {
+  if (Status status = model::validate(command); !status.ok()) return status;
   auto work = [command = std::move(command), call = call, convert](const AgentCore::Parts& parts,
                                                                    Completion<T> done) mutable {
     call.stop = done.stop_token();
@@ -26,7 +26,8 @@ Async<T> write_once(AgentCore& core, model::Command command, const Call& call, C
 }
 
 /// The same without a result.
-inline Async<Unit> write_once(AgentCore& core, model::Command command, const Call& call) {
+template <class Command>
+Async<Unit> write_once(AgentCore& core, Command command, const Call& call) {
   return write_once<Unit>(core, std::move(command), call, [](const model::Outcome&) { return Unit{}; });
 }
 

@@ -11,15 +11,12 @@
 #include <discovery/check.h>
 #include <discovery/instance.h>
 
-#include "lib/agent/probes/checker.h"
 #include "lib/agent/health/deadlines.h"
+#include "lib/agent/probes/checker.h"
+#include "lib/api/checks.h"
 #include "lib/foundation/env/env.h"
-#include "lib/model/agent/local_agent.h"
 
 namespace discovery::api {
-
-/// Whether a check can be run as it is. kInvalidArgument with what is wrong. Pure.
-Status validate(const CheckSpec& check);
 
 /// Checks of the public interface, run on one loop by their numbers: what stands behind a HealthChecker, in
 /// any world.
@@ -35,8 +32,6 @@ class CheckRunner {
     Duration latency{};
   };
   using Told = UniqueFunction<void(Seen)>;
-
-  static constexpr Duration kMinInterval = std::chrono::milliseconds(1);
 
   /// `env` must outlive it. `told` may add and remove checks.
   CheckRunner(env::Env& env, Told told);
@@ -67,32 +62,6 @@ class CheckRunner {
   std::unique_ptr<env::Timer> timer_;
   bool has_tls_ = false;
   health::Checker checker_;
-};
-
-/// Runs the checks of registered services that are functions of this program, and reports on their TTL checks
-/// what the functions say: at each change, and often enough that the TTL does not run out.
-/// Threads: the loop's. Blocks: the destructor, until functions that are running have ended.
-class FunctionChecks {
- public:
-  /// Both outlive it.
-  FunctionChecks(env::Env& env, model::LocalAgent& local);
-
-  /// Begins to run a function for the agent's TTL check `check_id`; returns a number for remove().
-  std::uint64_t add(const std::string& check_id, const CheckSpec& check, const std::string& token);
-  void remove(std::uint64_t number);
-
- private:
-  struct Target {
-    std::string check_id;
-    std::string token;
-    Health health;
-  };
-  void report(const CheckRunner::Seen& seen);
-
-  model::LocalAgent& local_;
-  std::map<std::uint64_t, Target> targets_;
-  std::uint64_t last_ = 0;
-  CheckRunner runner_;
 };
 
 }  // namespace discovery::api

@@ -7,6 +7,7 @@
 #include <optional>
 #include <string>
 
+#include "lib/api/views.h"
 #include "lib/embedded/saved_views.h"
 #include "lib/foundation/base/lifetime.h"
 #include "lib/model/backend.h"
@@ -19,7 +20,7 @@ namespace discovery::api {
 /// because a blocking query that is parked on a deposed leader does not fail.
 ///
 /// Threads: the loop's. Blocks: as SavedViews. Its watches must be destroyed before it.
-class ClusterViews {
+class ClusterViews final : public Views {
  public:
   /// While anything is watched, the leader is probed for at this interval, and sooner after a failure.
   static constexpr Duration kProbeInterval = std::chrono::seconds(3);
@@ -35,11 +36,8 @@ class ClusterViews {
   ClusterViews(env::Env& env, model::Backend& backend, std::string datacenter, const std::string& data_dir,
                std::function<std::string()> default_token);
 
-  /// As Backend::watch(). A stale view is delivered before the error that explains it. The sink must not
-  /// destroy a watch from within a call.
-  std::unique_ptr<model::WatchHandle> watch(model::Query query, model::Read read, model::Sink& sink);
-  /// As Backend::query(). `done` may be destroyed uncalled with this object.
-  void query(model::Query query, model::Read read, Async<model::Answer>::Callback done);
+  std::unique_ptr<model::WatchHandle> watch(model::Query query, model::Read read, model::Sink& sink) override;
+  void query(model::Query query, model::Read read, Async<model::Answer>::Callback done) override;
 
  private:
   class Watched;

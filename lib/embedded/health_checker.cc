@@ -9,6 +9,7 @@
 #include <discovery/health_checker.h>
 
 #include "lib/agent/probes/history.h"
+#include "lib/api/service_conversion.h"
 #include "lib/embedded/change_delivery.h"
 #include "lib/embedded/check_runner.h"
 #include "lib/foundation/base/fork_mark.h"
@@ -188,7 +189,10 @@ HealthChecker::~HealthChecker() {
 }
 
 Result<std::uint64_t> HealthChecker::add(CheckSpec check) {
-  if (Status valid = api::validate(check); !valid.ok()) return valid;
+  const Result<model::CheckSpec> definition = api::to_model(check);
+  if (!definition.ok()) return definition.status();
+  if (const Status valid = model::validate_expectations(*definition); !valid.ok())
+    return invalid_argument("HttpCheck: " + valid.message());
   return impl_->add(std::move(check));
 }
 

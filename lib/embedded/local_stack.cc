@@ -4,9 +4,11 @@
 
 #include "lib/agent/config/explain.h"
 #include "lib/agent/config/load.h"
+#include "lib/agent/local/local_agent.h"
 #include "lib/agent/remote/options.h"
-#include "lib/embedded/agent_config.h"
 #include "lib/api/option_checks.h"
+#include "lib/embedded/agent_config.h"
+#include "lib/embedded/cluster_views.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/foundation/env/random.h"
 #include "lib/model/catalog/validation.h"
@@ -128,6 +130,37 @@ void LocalStack::request(http1::ClientRequest request, const Call& call, Respond
                         [done = std::move(done)](const http1::Response& response) mutable {
                           done(to_client_response(response));
                         });
+}
+
+agent::NodeAgent& LocalStack::node_agent() { return dynamic_cast<agent::NodeAgent&>(*parts().local); }
+
+std::unique_ptr<Views> LocalStack::make_views() {
+  const agent::NodeAgent& own = node_agent();
+  if (!own.in_cluster()) return nullptr;
+  return std::make_unique<ClusterViews>(env_, *parts().backend, own.self().datacenter, own.data_dir(),
+                                        [this] { return default_token(); });
+}
+
+void LocalStack::register_services(std::vector<model::ServiceSpec> specs, const Call& call, Done done) {
+  node_agent().register_owned(std::move(specs), call, std::move(done));
+}
+
+void LocalStack::deregister_service(const std::string& id, const Call& /*call*/, Done done) {
+  node_agent().deregister_owned(id, std::move(done));
+}
+
+void LocalStack::set_maintenance(const std::string& id, bool enable, const std::string& reason,
+                                 const Call& /*call*/, Done done) {
+  node_agent().set_owned_maintenance(id, enable, reason, std::move(done));
+}
+
+void LocalStack::release_service(const std::string& id) { node_agent().release_owned(id); }
+
+Result<std::unique_ptr<node::Stack>> make_local_stack(env::Env& env, const AgentOptions& options,
+                                                      const LocalHost& host) {
+  return std::unique_ptr<node::Stack>(std::make_unique<LocalStack>(
+      env, options,
+      node::AgentHost{.broken = host.on_fatal, .log = host.log, .dns_over_udp = host.dns_over_udp}));
 }
 
 }  // namespace discovery::api

@@ -8,6 +8,10 @@
 #include "lib/api/mode_stack.h"
 #include "lib/node/agent_stack.h"
 
+namespace discovery::agent {
+class NodeAgent;
+}  // namespace discovery::agent
+
 namespace discovery::api {
 
 /// An agent in this process: embedded, client or server. It runs the same node::AgentStack as the daemon.
@@ -31,12 +35,15 @@ class LocalStack final : public ModeStack {
   void leave(UniqueFunction<void()> done) override;
   void request(http1::ClientRequest request, const Call& call, Responded done) override;
   std::string default_token() const override { return program_token(agent_->config().acl.tokens); }
-  std::unique_ptr<proxycfg::ProxyWatch> watch_mesh(proxycfg::Registration registration,
-                                                   proxycfg::Observer& observer) override {
-    return parts().mesh->watch(std::move(registration), observer);
-  }
+  std::unique_ptr<Views> make_views() override;
+  void register_services(std::vector<model::ServiceSpec> specs, const Call& call, Done done) override;
+  void deregister_service(const std::string& id, const Call& call, Done done) override;
+  void set_maintenance(const std::string& id, bool enable, const std::string& reason, const Call& call,
+                       Done done) override;
+  void release_service(const std::string& id) override;
 
  private:
+  agent::NodeAgent& node_agent();
   Status check_addresses(const agent::Config& config);
   Result<agent::Config> reread_config();
 

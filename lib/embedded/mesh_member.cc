@@ -4,8 +4,10 @@
 
 #include "lib/agent/proxycfg/authorize.h"
 #include "lib/api/mode_stack.h"
+#include "lib/api/remote_stack.h"
 #include "lib/api/watch_source.h"
 #include "lib/foundation/base/go_time.h"
+#include "lib/frontend/proxy/remote_watch.h"
 #include "lib/frontend/proxy/routes.h"
 #include "lib/model/mesh/authority.h"
 
@@ -74,7 +76,9 @@ void MeshMember::join(const std::shared_ptr<MeshMember>& member, Completion<Mesh
                                  : self.failure_);
   });
   self.on_settings_changed();
-  self.watch_ = ModeStack::of(parts).watch_mesh(self.registration_, self);
+  self.watch_ = parts.in_process ? parts.mesh->watch(self.registration_, self)
+                                 : proxy::watch_remotely(static_cast<RemoteStack&>(*parts.stack).backend(),
+                                                         self.registration_, self);
 }
 
 void MeshMember::subscribe(Topic topic, const std::shared_ptr<detail::Channel>& channel) {

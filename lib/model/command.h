@@ -188,6 +188,7 @@ Status validate(RegisterCommand& command);
 Status validate(const DeregisterCommand& command);
 Status validate(const HistoryCommand& command);
 Status validate(const RollbackCommand& command);
+Status validate(const ProtectionCommand& command);
 /// `ttl_min` is the shortest TTL that may be asked for.
 Status validate(SessionCommand& command, Duration ttl_min);
 

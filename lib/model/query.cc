@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <string>
 
-#include "lib/foundation/filter/filter.h"
 #include "lib/model/queries/all.h"
 
 namespace discovery::model {
@@ -19,12 +18,6 @@ std::string canonical(const Query& query, const Read& read) {
   key.number(read.viewer ? read.viewer->visibility : 0);
   return out;
 }
-
-Serving serving_of(const Query& query) {
-  return queries::with_traits(query, [](auto traits, const auto& one) { return traits.serving(one); });
-}
-
-bool exceeds_filter_limit(const Status& failure) { return filter::is_limit_error(failure.message()); }
 
 bool meets_health(const ListServiceHealth& query, const Checks& checks) {
   if (!query.passing_only && !query.without_critical) return true;

@@ -11,6 +11,7 @@
 #include "lib/agent/local/config.h"
 #include "lib/agent/local/local_state.h"
 #include "lib/agent/local/remedy.h"
+#include "lib/agent/probes/probes.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/foundation/codec/json_reader.h"
 #include "lib/foundation/hcl/hcl.h"

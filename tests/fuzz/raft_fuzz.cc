@@ -11,7 +11,7 @@
 #include "lib/cluster/raft/messages.h"
 #include "lib/cluster/raft/staged_files.h"
 #include "lib/cluster/raft/wire.h"
-#include "lib/foundation/base/digest.h"
+#include "lib/foundation/deflate/crc32.h"
 
 namespace {
 

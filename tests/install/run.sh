@@ -108,7 +108,7 @@ by_cmake "FetchContent" FetchContent -DDISCOVERY_SOURCE="file://$work/repository
 "$here/build_shared.sh" "$build" >"$work/log" 2>&1 ||
   { tail -n 50 "$work/log" >&2; fail "preset package does not build"; }
 cmake --install "$shared" --prefix "$work/runtime" --component runtime >/dev/null
-foreign=$(find "$work/runtime" -type f ! -name "libdiscovery.so.*" ! -name copyright)
+foreign=$(find "$work/runtime" -type f ! -name "libdiscovery*.so.*" ! -name copyright)
 [ -z "$foreign" ] || fail "component runtime is more than the library: $foreign"
 for component in runtime dev; do
   cmake --install "$shared" --prefix "$work/shared" --component $component >/dev/null

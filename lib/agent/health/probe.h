@@ -3,6 +3,7 @@
 /// \file
 /// What all kinds of checks that run have in common: a probe looks once at its target.
 
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -20,6 +21,9 @@
 #include "lib/net/tls/connection.h"
 
 namespace discovery::health {
+
+/// Longer timeouts and intervals count as this, which can be added to the time of any clock.
+inline constexpr Duration kCentury = std::chrono::hours(24 * 365 * 100);
 
 /// What a check says. Worse ones are larger.
 enum class Health : std::uint8_t { kPassing, kWarning, kCritical };
@@ -58,26 +62,5 @@ struct ProbeWorld {
   http1::BufferPool buffers{};                         ///< for answers
   std::unique_ptr<env::Workers> callers{};             ///< for functions; made when there is one
 };
-
-/// The probe that a definition describes; null for kinds that are not run: those that are reported on, or
-/// follow others.
-std::unique_ptr<Probe> make_probe(ProbeWorld& world, const model::CheckSpec& spec, std::size_t max_output);
-
-/// Whether there can be checks of this kind. kFailedPrecondition with Consul's text: services of Windows.
-Status can_run(model::CheckKind kind);
-
-/// \name One for each kind
-/// @{
-std::unique_ptr<Probe> make_http_probe(ProbeWorld& world, const model::CheckSpec& spec,
-                                       std::size_t max_output);
-std::unique_ptr<Probe> make_tcp_probe(ProbeWorld& world, const model::CheckSpec& spec);
-std::unique_ptr<Probe> make_udp_probe(ProbeWorld& world, const model::CheckSpec& spec);
-std::unique_ptr<Probe> make_h2ping_probe(ProbeWorld& world, const model::CheckSpec& spec);
-std::unique_ptr<Probe> make_grpc_probe(ProbeWorld& world, const model::CheckSpec& spec);
-std::unique_ptr<Probe> make_script_probe(ProbeWorld& world, const model::CheckSpec& spec,
-                                         std::size_t max_output);
-std::unique_ptr<Probe> make_docker_probe(ProbeWorld& world, const model::CheckSpec& spec,
-                                         std::size_t max_output);
-/// @}
 
 }  // namespace discovery::health

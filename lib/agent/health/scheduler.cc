@@ -3,11 +3,9 @@
 #include <algorithm>
 #include <utility>
 
-#include "lib/agent/probes/bounded_probe.h"
-
 namespace discovery::health {
 
-Checker::Checker(env::Env& env, const Options& options, Reported reported)
+Scheduler::Scheduler(env::Env& env, const Options& options, Reported reported)
     : env_(env),
       min_interval_(options.min_interval),
       reported_(std::move(reported)),
@@ -15,29 +13,22 @@ Checker::Checker(env::Env& env, const Options& options, Reported reported)
       world_{env, dialer_, options.tls, options.tls_unverified, options.docker_host, options.proxies},
       timer_(env.make_timer()) {}
 
-Checker::~Checker() = default;
+Scheduler::~Scheduler() = default;
 
-void Checker::add(const model::CheckSpec& spec, std::size_t max_output, Duration first_within) {
-  auto probe = make_probe(world_, spec, max_output);
-  if (!probe) return remove(spec.id);
-  insert(spec.id, std::move(probe), spec.interval, Thresholds(spec), spec.kind() == model::CheckKind::kScript,
-         first_within);
-}
-
-void Checker::add(CallSpec spec, std::size_t max_output) {
+void Scheduler::add(CallSpec spec, std::size_t max_output) {
   auto probe = make_call_probe(world_, std::move(spec.probe), spec.timeout, max_output);
   insert(spec.id, std::move(probe), spec.interval, spec.counts, true);
 }
 
-void Checker::set_tls(std::shared_ptr<const tls::Context> verified,
-                      std::shared_ptr<const tls::Context> unverified, std::string server_name) {
+void Scheduler::set_tls(std::shared_ptr<const tls::Context> verified,
+                        std::shared_ptr<const tls::Context> unverified, std::string server_name) {
   world_.tls_server_name = std::move(server_name);
   world_.tls = std::move(verified);
   world_.tls_unverified = std::move(unverified);
 }
 
-void Checker::insert(const std::string& id, std::unique_ptr<Probe> probe, Duration interval,
-                     const Thresholds& counts, bool is_heavy, Duration first_within) {
+void Scheduler::insert(const std::string& id, std::unique_ptr<Probe> probe, Duration interval,
+                       const Thresholds& counts, bool is_heavy, Duration first_within) {
   remove(id);
   const auto added = checks_.try_emplace(id).first;
   Entry& entry = added->second;
@@ -51,7 +42,7 @@ void Checker::insert(const std::string& id, std::unique_ptr<Probe> probe, Durati
   arm();
 }
 
-void Checker::remove(std::string_view id) {
+void Scheduler::remove(std::string_view id) {
   const auto found = checks_.find(id);
   if (found == checks_.end()) return;
   Entry& entry = found->second;
@@ -64,7 +55,7 @@ void Checker::remove(std::string_view id) {
   start_waiting();
 }
 
-std::optional<Checker::State> Checker::state(std::string_view id) const {
+std::optional<Scheduler::State> Scheduler::state(std::string_view id) const {
   const auto found = checks_.find(id);
   if (found == checks_.end()) return std::nullopt;
   const Entry& entry = found->second;
@@ -73,12 +64,12 @@ std::optional<Checker::State> Checker::state(std::string_view id) const {
   return state;
 }
 
-void Checker::schedule(Entry& entry, Duration at) {
+void Scheduler::schedule(Entry& entry, Duration at) {
   entry.phase = Phase::kScheduled;
   due_.set(entry, at);
 }
 
-void Checker::arm() {
+void Scheduler::arm() {
   const Timed* const next = due_.first();
   if (next == nullptr || (armed_ && *armed_ <= next->at)) return;
   armed_ = next->at;
@@ -88,7 +79,7 @@ void Checker::arm() {
                 [this] { env_.post(lifetime_.guard([this] { run_due(); })); });
 }
 
-void Checker::run_due() {
+void Scheduler::run_due() {
   armed_.reset();
   const Duration until = now();
   for (std::size_t i = 0; i < kMaxStarts; ++i) {
@@ -100,17 +91,17 @@ void Checker::run_due() {
   arm();
 }
 
-bool Checker::may_start(const Entry& entry) const {
+bool Scheduler::may_start(const Entry& entry) const {
   return running_ < kMaxRunning && (!entry.is_heavy || running_heavy_ < kMaxHeavy);
 }
 
-void Checker::begin(Entry& entry) {
+void Scheduler::begin(Entry& entry) {
   if (may_start(entry)) return start(entry);
   entry.phase = Phase::kWaiting;
   (entry.is_heavy ? waiting_heavy_ : waiting_).push_back(*entry.id);
 }
 
-void Checker::start(Entry& entry) {
+void Scheduler::start(Entry& entry) {
   entry.phase = Phase::kRunning;
   entry.began = now();
   ++running_;
@@ -118,7 +109,7 @@ void Checker::start(Entry& entry) {
   entry.probe->start([this, &entry](ProbeResult result) { finish(entry, std::move(result)); });
 }
 
-void Checker::finish(Entry& entry, ProbeResult result) {
+void Scheduler::finish(Entry& entry, ProbeResult result) {
   --running_;
   if (entry.is_heavy) --running_heavy_;
   const Duration ended = now();
@@ -132,12 +123,12 @@ void Checker::finish(Entry& entry, ProbeResult result) {
   arm();
 }
 
-void Checker::start_waiting() {
+void Scheduler::start_waiting() {
   start_waiting(waiting_);
   start_waiting(waiting_heavy_);
 }
 
-void Checker::start_waiting(std::deque<std::string>& ids) {
+void Scheduler::start_waiting(std::deque<std::string>& ids) {
   while (!ids.empty()) {
     const auto found = checks_.find(ids.front());
     const bool waits = found != checks_.end() && found->second.phase == Phase::kWaiting;

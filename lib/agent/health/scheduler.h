@@ -39,7 +39,7 @@ struct Report {
 ///
 /// Threads: one, the loop of `env`. Blocks: never, but that the destructor waits for functions that are
 /// running, having asked them to stop. Nothing is called after destruction.
-class Checker {
+class Scheduler {
  public:
   static constexpr Duration kMinInterval = std::chrono::seconds(1);
   struct Options {
@@ -59,15 +59,12 @@ class Checker {
   static constexpr std::size_t kMaxHeavy = 64;
 
   /// `env` must outlive it. `reported` may add and remove checks, also the one that it is told of.
-  Checker(env::Env& env, const Options& options, Reported reported);
-  ~Checker();
-  Checker(const Checker&) = delete;
-  Checker& operator=(const Checker&) = delete;
+  Scheduler(env::Env& env, const Options& options, Reported reported);
+  ~Scheduler();
+  Scheduler(const Scheduler&) = delete;
+  Scheduler& operator=(const Scheduler&) = delete;
 
-  /// Runs a check, instead of the one that had its id. `spec.id` must be set. Nothing runs for kinds without
-  /// a probe. The first run comes within one interval, or within `first_within` if that is shorter.
-  void add(const model::CheckSpec& spec, std::size_t max_output, Duration first_within = Duration::max());
-  /// The same for a function.
+  /// Runs a function, instead of the check that had its id.
   void add(CallSpec spec, std::size_t max_output);
   /// Stops a check; fine if there is none.
   void remove(std::string_view id);
@@ -84,6 +81,11 @@ class Checker {
   /// Nothing if there is no such check.
   std::optional<State> state(std::string_view id) const;
 
+ protected:
+  void insert(const std::string& id, std::unique_ptr<Probe> probe, Duration interval,
+              const Thresholds& counts, bool is_heavy, Duration first_within = Duration::max());
+  ProbeWorld& world() noexcept { return world_; }
+
  private:
   enum class Phase : std::uint8_t { kScheduled, kWaiting, kRunning };
   /// A check; `at` is when the next run is due, or was the one under way.
@@ -97,8 +99,6 @@ class Checker {
   };
   using Checks = std::map<std::string, Entry, std::less<>>;
 
-  void insert(const std::string& id, std::unique_ptr<Probe> probe, Duration interval,
-              const Thresholds& counts, bool is_heavy, Duration first_within = Duration::max());
   void schedule(Entry& entry, Duration at);
   void arm();
   void run_due();

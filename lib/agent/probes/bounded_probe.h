@@ -14,7 +14,7 @@
 
 #include <discovery/types.h>
 
-#include "lib/agent/health/probe.h"
+#include "lib/agent/probes/probes.h"
 #include "lib/foundation/env/env.h"
 #include "lib/model/agent/check_spec.h"
 #include "lib/net/dial/opening.h"
@@ -23,9 +23,6 @@ namespace discovery::health {
 
 /// How long checks that ask a server wait unless their definition says otherwise.
 inline constexpr Duration kDefaultTimeout = std::chrono::seconds(10);
-/// Longer timeouts and intervals count as this, which can be added to the time of any clock.
-inline constexpr Duration kCentury = std::chrono::hours(24 * 365 * 100);
-
 inline Duration timeout_of(const model::CheckSpec& spec, Duration otherwise = kDefaultTimeout) {
   return spec.timeout > Duration::zero() ? std::min(spec.timeout, kCentury) : otherwise;
 }

@@ -1,20 +1,8 @@
-#include "lib/agent/health/probe.h"
+#include "lib/agent/probes/probes.h"
 
 namespace discovery::health {
 
 using model::CheckKind;
-
-std::string_view to_string(Health health) {
-  switch (health) {
-    case Health::kPassing:
-      return "passing";
-    case Health::kWarning:
-      return "warning";
-    case Health::kCritical:
-      break;
-  }
-  return "critical";
-}
 
 Status can_run(CheckKind kind) {
   if (kind != CheckKind::kOsService) return {};

@@ -8,7 +8,6 @@
 #include <vector>
 
 #include "lib/agent/remote/connections.h"
-#include "lib/agent/remote_mesh/mesh_answers.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/model/answer.h"
 #include "lib/model/answer_forms.h"
@@ -138,14 +137,6 @@ class Decoder {
         model::QueryExecutions{std::make_shared<const model::QueryExecution>(std::move(form.found))});
   }
   Decoded operator()(const model::ReadTxn&) const { return as_value(decode_txn(body_)); }
-  Decoded operator()(const model::GetAuthority&) const { return as_value(decode_roots(body_)); }
-  Decoded operator()(const model::MatchIntentions&) const { return as_value(decode_intention_match(body_)); }
-  Decoded operator()(const model::CompileChain&) const { return as_value(decode_chain(body_)); }
-  Decoded operator()(const model::ListTrustBundles&) const { return as_value(decode_trust_bundles(body_)); }
-  Decoded operator()(const model::GetConfigEntry& query) const {
-    return missing_ ? Decoded(model::Value(model::ConfigEntries()))
-                    : as_value(decode_config_entry(query.kind, body_));
-  }
   Decoded operator()(const model::ListKeyVersions&) const { return forms<model::KeyVersionForm>(); }
   Decoded operator()(const model::ListHistoryPolicies&) const { return forms<model::HistoryUsageForm>(); }
   Decoded operator()(const model::ListProtections&) const { return forms<model::ProtectionForm>(); }
@@ -275,9 +266,4 @@ Status failure_of(const Status& failure, bool sent, bool writes) {
   return {Code::kUnknownOutcome, std::string(failure.message()) + "; the change may have been made"};
 }
 
-namespace {
-
-using Decoded = Result<std::shared_ptr<const model::SharedAnswer>>;
-
-}  // namespace
 }  // namespace discovery::remote

@@ -24,6 +24,9 @@ inline constexpr codec::JsonReadOptions kTolerant{.ignore_unknown_fields = true,
 /// is no such answer, so who gave it is not the agent that was asked for. Pure and thread-safe.
 Result<model::Value> decode_answer(const model::Query& query, int status, std::string_view body);
 
+/// decode_answer(), or a function that knows further queries.
+using AnswerDecoder = Result<model::Value> (*)(const model::Query& query, int status, std::string_view body);
+
 /// What a transaction came to, from its answer of 200 or 409. As decode_answer().
 Result<model::TxnResults> decode_txn(std::string_view body);
 

@@ -10,8 +10,8 @@ namespace {
 
 using Decoded = Result<std::shared_ptr<const model::SharedAnswer>>;
 
-Decoded decode_now(const model::Query& query, int status, const std::string& body) {
-  Result<model::Value> value = decode_answer(query, status, body);
+Decoded decode_now(AnswerDecoder decoder, const model::Query& query, int status, const std::string& body) {
+  Result<model::Value> value = decoder(query, status, body);
   if (!value.ok()) return value.status();
   return std::make_shared<const model::SharedAnswer>(*std::move(value));
 }
@@ -30,7 +30,8 @@ void Decoding::decode(const std::shared_ptr<const model::Query>& query, int stat
     const std::uint64_t id = ++begun_;
     auto decoded = std::make_shared<std::optional<Decoded>>();
     const Status begun =
-        workers_->run([decoded, query, status, body] { decoded->emplace(decode_now(*query, status, *body)); },
+        workers_->run([decoded, decoder = decoder_, query, status,
+                       body] { decoded->emplace(decode_now(decoder, *query, status, *body)); },
                       [this, id, decoded] {
                         const auto found = under_way_.find(id);
                         if (found == under_way_.end()) return;
@@ -43,7 +44,7 @@ void Decoding::decode(const std::shared_ptr<const model::Query>& query, int stat
       return;
     }
   }
-  done(decode_now(*query, status, *body));
+  done(decode_now(decoder_, *query, status, *body));
 }
 
 }  // namespace discovery::remote

@@ -8,6 +8,7 @@
 #include <discovery/async.h>
 #include <discovery/status.h>
 
+#include "lib/agent/remote/answers.h"
 #include "lib/foundation/env/env.h"
 #include "lib/model/answer.h"
 #include "lib/model/query.h"
@@ -30,11 +31,14 @@ class Decoding {
   Decoding(const Decoding&) = delete;
   Decoding& operator=(const Decoding&) = delete;
 
-  /// Calls `done` once with what decode_answer() makes of it, perhaps inside this call.
+  void set_decoder(AnswerDecoder decoder) noexcept { decoder_ = decoder; }
+
+  /// Calls `done` once with what the decoder makes of it, perhaps inside this call.
   void decode(const std::shared_ptr<const model::Query>& query, int status,
               const std::shared_ptr<const std::string>& body, Done done);
 
  private:
+  AnswerDecoder decoder_ = decode_answer;
   std::map<std::uint64_t, Done> under_way_;
   std::uint64_t begun_ = 0;
   std::unique_ptr<env::Workers> workers_;

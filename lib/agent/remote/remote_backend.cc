@@ -14,6 +14,7 @@
 #include "lib/agent/remote/question.h"
 #include "lib/agent/remote/spelling.h"
 #include "lib/foundation/base/digest.h"
+#include "lib/foundation/base/encoding.h"
 #include "lib/foundation/codec/json_reader.h"
 #include "lib/foundation/env/env.h"
 #include "lib/foundation/env/loop_tasks.h"
@@ -150,6 +151,7 @@ class RemoteBackend::Impl : public std::enable_shared_from_this<Impl> {
     options_.tls_server_name = fresh.tls_server_name;
     return {};
   }
+  void set_decoder(AnswerDecoder decoder) { decoding_->set_decoder(decoder); }
   Link& link() const noexcept { return *link_; }
   LinkFacts facts() const {
     return {link_->up(), link_->connections().idle(), link_->connections().waiting(), questions_.size()};
@@ -281,7 +283,8 @@ class RemoteBackend::Impl : public std::enable_shared_from_this<Impl> {
   std::string name_of(const model::Query& query, const model::Read& read) const {
     const std::string& token = read.call.token.empty() ? options_.token : read.call.token;
     std::string name = source_ + datacenter(read.call) + '\n';
-    if (!token.empty()) name += base::sha256_hex(token);
+    if (!token.empty())
+      name += options_.cache_dir.empty() ? base::percent_encode(token) : base::sha256_hex(token);
     return name + '\n' + canonical(query, read);
   }
 
@@ -474,6 +477,8 @@ std::unique_ptr<model::WatchHandle> RemoteBackend::watch(model::Query query, mod
                                                          model::Sink& sink) {
   return std::make_unique<Watch>(impl_, query, read, sink);
 }
+
+void RemoteBackend::set_decoder(AnswerDecoder decoder) { impl_->set_decoder(decoder); }
 
 LinkFacts RemoteBackend::facts() const { return impl_->facts(); }
 

@@ -6,6 +6,7 @@
 
 #include <discovery/status.h>
 
+#include "lib/agent/remote/answers.h"
 #include "lib/agent/remote/link.h"
 #include "lib/agent/remote/options.h"
 #include "lib/foundation/env/env.h"
@@ -56,6 +57,9 @@ class RemoteBackend final : public model::Backend {
   /// Takes the token and the TLS settings of `options` for later requests and connections. Errors as
   /// create().
   Status set_credentials(const Options& options);
+
+  /// Replaces decode_answer(), which does not know the queries of the service mesh.
+  void set_decoder(AnswerDecoder decoder);
 
   LinkFacts facts() const;
   /// For a RemoteAgent beside it, which shares its connections.

@@ -54,7 +54,25 @@ bool has_valid_links(const model::DiscoveryChain& chain, const model::ChainNode&
   return !node.branches.empty() && std::all_of(node.branches.begin(), node.branches.end(), leads_on);
 }
 
+template <class Rows>
+Result<model::Value> to_value(Result<Rows> rows) {
+  if (!rows.ok()) return rows.status();
+  return model::Value(*std::move(rows));
+}
+
 }  // namespace
+
+Result<model::Value> decode_with_mesh(const model::Query& query, int status, std::string_view body) {
+  if (std::holds_alternative<model::GetAuthority>(query)) return to_value(decode_roots(body));
+  if (std::holds_alternative<model::MatchIntentions>(query)) return to_value(decode_intention_match(body));
+  if (std::holds_alternative<model::CompileChain>(query)) return to_value(decode_chain(body));
+  if (std::holds_alternative<model::ListTrustBundles>(query)) return to_value(decode_trust_bundles(body));
+  if (const auto* entry = std::get_if<model::GetConfigEntry>(&query)) {
+    if (status == 404) return model::Value(model::ConfigEntries());
+    return to_value(decode_config_entry(entry->kind, body));
+  }
+  return decode_answer(query, status, body);
+}
 
 Result<model::Authorities> decode_roots(std::string_view body) {
   RootsForm form;

@@ -13,6 +13,9 @@
 
 namespace discovery::remote {
 
+/// decode_answer() with the queries of the mesh; see RemoteBackend::set_decoder().
+Result<model::Value> decode_with_mesh(const model::Query& query, int status, std::string_view body);
+
 Result<model::Authorities> decode_roots(std::string_view body);
 Result<model::TrustBundles> decode_trust_bundles(std::string_view body);
 /// The match for exactly one name.

@@ -4,7 +4,7 @@
 #include <array>
 #include <cstring>
 
-#include "lib/foundation/base/digest.h"
+#include "lib/foundation/deflate/crc32.h"
 
 namespace discovery::gossip {
 namespace {

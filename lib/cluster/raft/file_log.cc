@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "lib/cluster/raft/log_store.h"
-#include "lib/foundation/base/digest.h"
+#include "lib/foundation/deflate/crc32.h"
 
 namespace discovery::raft {
 namespace {

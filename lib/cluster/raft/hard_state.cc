@@ -7,7 +7,7 @@
 #include <optional>
 #include <string_view>
 
-#include "lib/foundation/base/digest.h"
+#include "lib/foundation/deflate/crc32.h"
 
 namespace discovery::raft {
 namespace {

@@ -9,8 +9,8 @@
 #include "lib/cluster/raft/log_store.h"
 #include "lib/cluster/raft/snapshot_transfer.h"
 #include "lib/cluster/raft/wire.h"
-#include "lib/foundation/base/digest.h"
 #include "lib/foundation/codec/msgpack.h"
+#include "lib/foundation/deflate/crc32.h"
 
 namespace discovery::raft {
 namespace {

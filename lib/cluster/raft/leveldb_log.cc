@@ -11,7 +11,7 @@
 
 #include "lib/cluster/raft/leveldb_tail.h"
 #include "lib/cluster/raft/log_store.h"
-#include "lib/foundation/base/digest.h"
+#include "lib/foundation/deflate/crc32.h"
 #include "lib/foundation/env/posix_files.h"
 
 namespace discovery::raft {

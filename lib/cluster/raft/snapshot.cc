@@ -5,31 +5,30 @@
 #include <charconv>
 #include <chrono>
 #include <cstdio>
-#include <map>
 #include <memory>
 #include <new>
 #include <utility>
 
 #include "lib/cluster/raft/spool.h"
 #include "lib/foundation/base/digest.h"
-#include "lib/foundation/deflate/gzip.h"
-#include "lib/foundation/base/slab.h"
+#include "lib/foundation/base/gunzip_stream.h"
+#include "lib/foundation/base/snapshot_tar.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/foundation/base/tar.h"
 #include "lib/foundation/codec/json_reader.h"
 #include "lib/foundation/codec/json_writer.h"
 #include "lib/foundation/codec/msgpack.h"
+#include "lib/foundation/deflate/gzip.h"
 
 namespace discovery::raft {
 namespace {
 
-constexpr std::string_view kMetaName = "meta.json";
-constexpr std::string_view kStateName = "state.bin";
-constexpr std::string_view kSumsName = "SHA256SUMS";
 using base::kTarBlock;
-/// What a state may grow to in memory when an archive is unpacked: it may come from anywhere.
-constexpr std::size_t kMaxState = std::size_t{8} << 30;
-constexpr std::size_t kMaxSmallFile = std::size_t{1} << 20;
+using base::SnapshotTar;
+using base::unreadable_snapshot;
+constexpr std::string_view kMetaName = SnapshotTar::kMetaName;
+constexpr std::string_view kStateName = SnapshotTar::kStateName;
+constexpr std::string_view kSumsName = SnapshotTar::kSumsName;
 
 /// meta.json. Older servers read their peers from a list of addresses, in MessagePack.
 struct MetaFile {
@@ -64,7 +63,7 @@ class ArchiveWriter {
   /// False after a failure.
   bool add_state(std::string_view piece, bool haste = false) {
     // It could not be read back, and the log would be compacted on the strength of it.
-    if (size_ + piece.size() >= kMaxState) {
+    if (size_ + piece.size() >= SnapshotTar::kMaxState) {
       status_ = Status(Code::kResourceExhausted,
                        "the state exceeds the 8 GiB that a snapshot can hold; delete data");
       return false;
@@ -142,135 +141,24 @@ class ArchiveWriter {
   Status status_;
 };
 
-Status unreadable(const std::string& why) { return invalid_argument("failed to read snapshot file: " + why); }
-
-/// Takes a tar apart as it comes.
-class TarReader {
- public:
-  /// `archive_size`: of what it is unpacked from.
-  TarReader(std::size_t archive_size, bool checks_sums)
-      : likely_size_(archive_size * kLikelyRatio), checks_sums_(checks_sums) {}
-
-  Status add(std::string_view bytes) {
-    while (!bytes.empty()) {
-      if (zero_blocks_ == 2) {
-        unread_ += bytes.size();
-        return {};
-      }
-      if (left_ > 0) {
-        const std::size_t size = std::min<std::uint64_t>(left_, bytes.size());
-        const std::size_t wanted = left_ > padding_ ? std::min<std::uint64_t>(left_ - padding_, size) : 0;
-        file_->append(bytes.substr(0, wanted));
-        left_ -= size;
-        bytes.remove_prefix(size);
-        continue;
-      }
-      const std::size_t size = std::min(kTarBlock - header_.size(), bytes.size());
-      header_ += bytes.substr(0, size);
-      bytes.remove_prefix(size);
-      if (header_.size() < kTarBlock) return {};
-      if (Status status = begin_file(); !status.ok()) return status;
-      header_.clear();
-    }
-    return {};
+/// Verifies a tar that was read to its end, and decodes it.
+Result<Snapshot> to_snapshot(SnapshotTar& tar) {
+  if (Status status = tar.verify(); !status.ok()) return status;
+  MetaFile about;
+  const codec::JsonReadOptions options{.ignore_unknown_fields = true};
+  if (Status status = codec::from_json(tar.file(kMetaName), about, options); !status.ok())
+    return unreadable_snapshot("failed to decode snapshot metadata: " + std::string(status.message()));
+  std::string& state = tar.file(kStateName);
+  if (about.meta.version < 0 || about.meta.version > 1)
+    return invalid_argument("unsupported snapshot version " + std::to_string(about.meta.version));
+  if (static_cast<std::uint64_t>(about.meta.size) != tar.drained() + state.size()) {
+    return invalid_argument("failed to write snapshot, size didn't match (" +
+                            std::to_string(tar.drained() + state.size()) +
+                            " != " + std::to_string(about.meta.size) + ")");
   }
-
-  /// Moves the part of the state that was added so far into `chunk`.
-  void drain_state(std::string& chunk) {
-    chunk.clear();
-    chunk.swap(files_[std::string(kStateName)]);
-    drained_ += chunk.size();
-    if (checks_sums_) state_digest_.add(chunk);
-  }
-
-  Result<Snapshot> finish() {
-    if (left_ > 0 || !header_.empty()) return unreadable("failed reading snapshot: unexpected EOF");
-    if (Status status = checks_sums_ ? check_sums() : Status(); !status.ok()) return status;
-    if (unread_ > 0) return invalid_argument(std::to_string(unread_) + " unread uncompressed bytes remain");
-    MetaFile about;
-    const codec::JsonReadOptions options{.ignore_unknown_fields = true};
-    if (Status status = codec::from_json(files_[std::string(kMetaName)], about, options); !status.ok())
-      return unreadable("failed to decode snapshot metadata: " + std::string(status.message()));
-    std::string& state = files_[std::string(kStateName)];
-    if (about.meta.version < 0 || about.meta.version > 1)
-      return invalid_argument("unsupported snapshot version " + std::to_string(about.meta.version));
-    if (static_cast<std::uint64_t>(about.meta.size) != drained_ + state.size()) {
-      return invalid_argument("failed to write snapshot, size didn't match (" +
-                              std::to_string(drained_ + state.size()) +
-                              " != " + std::to_string(about.meta.size) + ")");
-    }
-    about.meta.servers = std::move(about.configuration.servers);
-    return Snapshot{std::move(about.meta), std::move(state)};
-  }
-
- private:
-  Status begin_file() {
-    if (header_.find_first_not_of('\0') == std::string::npos) {
-      ++zero_blocks_;
-      return {};
-    }
-    const std::string name = header_.substr(0, std::min<std::size_t>(header_.find('\0'), 100));
-    std::string_view digits(header_.data() + 124, 12);
-    digits = base::trim(digits.substr(0, digits.find('\0')));
-    std::uint64_t size = 0;
-    const auto [end, error] = std::from_chars(digits.data(), digits.data() + digits.size(), size, 8);
-    if (error != std::errc() || end != digits.data() + digits.size())
-      return unreadable("failed reading snapshot: archive/tar: invalid tar header");
-    if (name != kMetaName && name != kStateName && name != kSumsName)
-      return unreadable("unexpected file " + base::go_quote(name) + " in snapshot");
-    if (size > (name == kStateName ? kMaxState : kMaxSmallFile))
-      return {Code::kResourceExhausted,
-              "the file " + name + " in the snapshot is too large: " + std::to_string(size) + " bytes"};
-    file_ = &files_[name];
-    file_->reserve(std::min<std::uint64_t>(size, likely_size_));  // who made it may have lied about the size
-    base::prefer_huge_pages(file_->data(), file_->capacity());
-    padding_ = base::tar_padding(size).size();
-    left_ = size + padding_;
-    return {};
-  }
-
-  Status check_sums() {
-    const auto bad = [](const std::string& why) {
-      return unreadable("failed checking integrity of snapshot: " + why);
-    };
-    std::map<std::string, bool> seen{{std::string(kMetaName), false}, {std::string(kStateName), false}};
-    state_digest_.add(files_[std::string(kStateName)]);
-    const std::string state_sum = state_digest_.finish();
-    std::string_view sums = files_[std::string(kSumsName)];
-    while (!sums.empty()) {
-      const std::size_t end = std::min(sums.find('\n'), sums.size());
-      const std::string_view line = sums.substr(0, end);
-      sums.remove_prefix(std::min(end + 1, sums.size()));
-      const std::size_t gap = line.find("  ");
-      if (gap == std::string_view::npos) return bad("unexpected EOF");
-      const std::string name(line.substr(gap + 2));
-      const auto known = seen.find(name);
-      if (known == seen.end()) return bad("list missing hash for " + base::go_quote(name));
-      if ((name == kStateName ? state_sum : base::sha256_hex(files_[name])) != line.substr(0, gap))
-        return bad("hash check failed for " + base::go_quote(name));
-      known->second = true;
-    }
-    for (const auto& [name, was_seen] : seen) {
-      if (!was_seen) return bad("file missing for " + base::go_quote(name));
-    }
-    return {};
-  }
-
-  /// States are seldom packed tighter.
-  static constexpr std::size_t kLikelyRatio = 64;
-
-  const std::size_t likely_size_;
-  const bool checks_sums_;
-  base::Sha256 state_digest_;
-  std::map<std::string, std::string> files_;
-  std::string header_;
-  std::string* file_ = nullptr;
-  std::uint64_t left_ = 0;  ///< of the file, with its padding
-  std::uint64_t padding_ = 0;
-  int zero_blocks_ = 0;
-  std::uint64_t unread_ = 0;
-  std::uint64_t drained_ = 0;
-};
+  about.meta.servers = std::move(about.configuration.servers);
+  return Snapshot{std::move(about.meta), std::move(state)};
+}
 
 /// What Go's gzip says of something that does not begin as it must.
 Status check_magic(std::string_view archive) {
@@ -293,7 +181,7 @@ class ArchiveReader {
   Result<std::string_view> next() {
     do {
       const Result<std::string_view> bytes = unpacked_();
-      if (bytes.status().code() == Code::kDataLoss) return unreadable(bytes.status().message());
+      if (bytes.status().code() == Code::kDataLoss) return unreadable_snapshot(bytes.status().message());
       if (!bytes.ok()) return bytes.status();
       if (bytes->empty()) return finish();
       if (Status status = tar_.add(*bytes); !status.ok()) return status;
@@ -324,7 +212,7 @@ class ArchiveReader {
     return bytes;
   }
   Result<std::string_view> finish() {
-    Result<Snapshot> rest = tar_.finish();
+    Result<Snapshot> rest = to_snapshot(tar_);
     if (!rest.ok()) return rest.status();
     meta_ = std::move(rest->meta);
     return std::string_view();
@@ -334,7 +222,7 @@ class ArchiveReader {
   const base::ChunkSource unpacked_ = base::gunzip(base::ByteWindow([this] { return read_file(); }));
   Status file_status_;
   bool begun_ = false;
-  TarReader tar_;
+  SnapshotTar tar_;
   std::string chunk_;
   SnapshotMeta meta_;
 };
@@ -432,10 +320,11 @@ Status write_archive(env::File& file, SnapshotMeta meta, std::chrono::system_clo
 
 Result<Snapshot> read_archive(std::string_view archive, bool check_sums) {
   if (Status status = check_magic(archive); !status.ok()) return status;
-  TarReader tar(archive.size(), check_sums);
+  SnapshotTar tar(archive.size(), check_sums);
   const Status unpacked = base::gunzip(archive, [&tar](std::string_view bytes) { return tar.add(bytes); });
-  if (!unpacked.ok()) return unpacked.code() == Code::kDataLoss ? unreadable(unpacked.message()) : unpacked;
-  return tar.finish();
+  if (!unpacked.ok())
+    return unpacked.code() == Code::kDataLoss ? unreadable_snapshot(unpacked.message()) : unpacked;
+  return to_snapshot(tar);
 }
 
 Result<StoredSnapshot> open_archive(const base::Blob& archive) {
@@ -446,7 +335,7 @@ Result<StoredSnapshot> open_archive(const base::Blob& archive) {
 
 struct ArchiveVerifier::State {
   base::GunzipStream gzip;
-  TarReader tar{0, /*checks_sums=*/true};
+  SnapshotTar tar{0, /*checks_sums=*/true};
   std::string drained;
 };
 
@@ -460,8 +349,8 @@ Status ArchiveVerifier::add(std::string_view piece, bool last) try {
     return added;
   });
   if (status.ok() && last) status = state_->gzip.finish();
-  if (status.code() == Code::kDataLoss) return unreadable(status.message());
-  return status.ok() && last ? state_->tar.finish().status() : status;
+  if (status.code() == Code::kDataLoss) return unreadable_snapshot(status.message());
+  return status.ok() && last ? to_snapshot(state_->tar).status() : status;
 } catch (const std::bad_alloc&) {
   return {Code::kResourceExhausted, "not enough memory to verify the snapshot"};
 }

@@ -4,8 +4,8 @@
 #include <memory>
 
 #include "lib/cluster/raft/spool.h"
-#include "lib/foundation/base/digest.h"
 #include "lib/foundation/codec/msgpack.h"
+#include "lib/foundation/deflate/crc32.h"
 
 namespace discovery::raft {
 namespace {

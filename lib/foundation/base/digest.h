@@ -1,18 +1,20 @@
 #pragma once
 
 /// \file
-/// Digests for names of files, ids and checksums. SHA-2 (FIPS 180-4) comes from Nettle, because OpenSSL
-/// is loaded only for TLS.
+/// SHA-2 digests (FIPS 180-4). The full library implements them with Nettle (lib/foundation/nettle), so that
+/// OpenSSL is loaded only for TLS. The client library implements SHA-256 with OpenSSL (lib/remote_only).
 
-#include <cstdint>
 #include <memory>
 #include <string>
 #include <string_view>
 
+#include <discovery/status.h>
+
 namespace discovery::base {
 
-/// CRC-32 as of gzip (RFC 1952), of bytes that follow others whose sum is `before`. Pure and thread-safe.
-std::uint32_t crc32(std::string_view bytes, std::uint32_t before = 0) noexcept;
+/// Code that is part of the client library calls this before it computes a digest. kUnavailable: OpenSSL
+/// cannot be loaded. Threads: safe. Blocks: while it loads OpenSSL.
+Status prepare_digests();
 
 /// The SHA-256 digest of `text`: 32 bytes. Pure and thread-safe.
 std::string sha256(std::string_view text);
@@ -32,7 +34,8 @@ class Sha256 {
   Sha256& operator=(const Sha256&) = delete;
 
   void add(std::string_view piece);
-  /// The digest; nothing may be added any more.
+  /// The digest as 32 bytes, or in hexadecimal. Nothing may be added afterwards.
+  std::string finish_bytes();
   std::string finish();
 
  private:
@@ -40,7 +43,7 @@ class Sha256 {
   const std::unique_ptr<State> state_;
 };
 
-/// The same with SHA-512: 128 digits.
+/// The SHA-512 digest as 128 hexadecimal digits. Not in the client library.
 std::string sha512_hex(std::string_view text);
 
 }  // namespace discovery::base

@@ -248,4 +248,15 @@ std::string percent_decode(std::string_view text) {
   return decoded;
 }
 
+std::string encode_hex(std::string_view bytes) {
+  constexpr std::string_view kLowerDigits = "0123456789abcdef";
+  std::string hex;
+  hex.reserve(2 * bytes.size());
+  for (const char c : bytes) {
+    hex += kLowerDigits[static_cast<unsigned char>(c) >> 4U];
+    hex += kLowerDigits[static_cast<unsigned char>(c) & 15U];
+  }
+  return hex;
+}
+
 }  // namespace discovery::base

@@ -12,6 +12,9 @@
 
 namespace discovery::base {
 
+/// Two lower-case hexadecimal digits for each byte.
+std::string encode_hex(std::string_view bytes);
+
 /// How many letters the base64 form of so many bytes has.
 constexpr std::size_t encoded_base64_size(std::size_t bytes) { return (bytes + 2) / 3 * 4; }
 

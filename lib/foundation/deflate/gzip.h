@@ -23,22 +23,4 @@ Status gunzip(std::string_view packed, const std::function<Status(std::string_vi
 /// The same as a source, which reads `packed` on demand.
 ChunkSource gunzip(ByteWindow packed);
 
-/// The same for input that arrives in pieces. Threads: one at a time.
-class GunzipStream {
- public:
-  GunzipStream();
-  ~GunzipStream();
-  GunzipStream(const GunzipStream&) = delete;
-  GunzipStream& operator=(const GunzipStream&) = delete;
-
-  /// Errors: as gunzip(). After one, nothing more may be added.
-  Status add(std::string_view packed, const std::function<Status(std::string_view)>& take);
-  /// kDataLoss unless the input so far ends with a complete member.
-  Status finish() const;
-
- private:
-  struct State;
-  const std::unique_ptr<State> state_;
-};
-
 }  // namespace discovery::base

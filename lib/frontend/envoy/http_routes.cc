@@ -4,8 +4,8 @@
 #include <set>
 #include <utility>
 
-#include "lib/foundation/base/digest.h"
 #include "lib/foundation/base/strings.h"
+#include "lib/foundation/deflate/crc32.h"
 #include "lib/frontend/envoy/clusters.h"
 #include "lib/frontend/envoy/gateways.h"
 #include "lib/frontend/envoy/matchers.h"

@@ -12,6 +12,8 @@
 
 namespace discovery::http {
 
+struct WatchedRead;
+
 /// The methods that an endpoint can have.
 enum class Method : std::uint8_t { kGet, kPut, kPost, kDelete, kOptions, kOther };
 
@@ -41,6 +43,8 @@ struct Request {
   std::string_view path{};  ///< decoded
   std::string_view tail{};  ///< what of the path follows the route's prefix: a key, a name
   Params params{};
+  /// Set if the request describes a watch of a stream: show() then fills this in instead of reading.
+  WatchedRead* watched = nullptr;
 
   /// The token: the first of `?token`, X-Consul-Token, `Authorization: Bearer` and the agent's default one
   /// that is there.

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "lib/agent/remote_mesh/default_intention.h"
+#include "lib/agent/remote_mesh/mesh_answers.h"
 #include "lib/agent/remote_mesh/remote_leaves.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/model/mesh/intention.h"
@@ -24,6 +25,7 @@ class RemoteWatch final : public proxycfg::ProxyWatch,
         registration_(std::move(registration)),
         leaves_(link_),
         timer_(link_.env().make_timer()) {
+    backend.set_decoder(remote::decode_with_mesh);
     link_.observe(*this, remote::Link::Interest::kNotice);
     probe();
   }

@@ -10,13 +10,6 @@ bool is_anonymous(std::string_view secret) {
   return secret.empty() || base::equal_ignoring_case(secret, "anonymous");
 }
 
-bool is_denial(const Status& failure) {
-  const auto says = [&](std::string_view text) { return failure.message().find(text) != std::string::npos; };
-  if (failure.code() == Code::kUnauthenticated) return !says("must be bootstrapped");
-  return failure.code() == Code::kPermissionDenied &&
-         !says("AccessorID '" + std::string(kDownPolicyAccessor));
-}
-
 Status Identity::denied(Resource resource, Access wanted, std::string_view name) const {
   const bool anonymous = accessor == kAnonymous;
   std::string text = "Permission denied: ";

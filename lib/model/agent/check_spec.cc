@@ -1,7 +1,4 @@
-
 #include "lib/model/agent/check_spec.h"
-
-#include "lib/foundation/filter/pattern.h"
 
 namespace discovery::model {
 
@@ -50,29 +47,7 @@ std::string_view type_name(CheckKind kind) {
   return {};
 }
 
-Status validate(const CheckSpec& spec) {
-  const bool runs = spec.runs();
-  const bool alias = spec.kind() == CheckKind::kAlias;
-  if (spec.interval > Duration::zero() && spec.ttl > Duration::zero()) {
-    return invalid_argument("Interval and TTL cannot both be specified");
-  }
-  if (runs && spec.interval <= Duration::zero()) {
-    return invalid_argument("Interval must be > 0 for Script, HTTP, H2PING, TCP, UDP or OSService checks");
-  }
-  if (runs && alias) return invalid_argument("Interval cannot be set for Alias checks");
-  if (alias && spec.ttl > Duration::zero())
-    return invalid_argument("TTL must be not be set for Alias checks");
-  if (!runs && !alias && spec.ttl <= Duration::zero()) {
-    return invalid_argument("TTL must be > 0 for TTL checks");
-  }
-  if (spec.output_max_size < 0) return invalid_argument("MaxOutputMaxSize must be positive");
-  if (spec.failures_before_warning > spec.failures_before_critical) {
-    return invalid_argument("FailuresBeforeWarning can't be higher than FailuresBeforeCritical");
-  }
-  return validate_expectations(spec);
-}
-
-Status validate_expectations(const CheckSpec& spec) {
+Status validate_expected_response(const CheckSpec& spec) {
   if (spec.expected_status.empty() && spec.expected_body.empty()) return {};
   if (spec.kind() != CheckKind::kHttp)
     return invalid_argument("ExpectedStatus and ExpectedBody can only be set for HTTP checks");
@@ -82,8 +57,7 @@ Status validate_expectations(const CheckSpec& spec) {
   }
   if (spec.expected_body.empty()) return {};
   if (spec.method == "HEAD") return invalid_argument("ExpectedBody cannot be set with the method HEAD");
-  const auto pattern = filter::Pattern::compile(spec.expected_body);
-  return pattern.ok() ? Status() : invalid_argument("ExpectedBody: " + pattern.status().message());
+  return {};
 }
 
 }  // namespace discovery::model

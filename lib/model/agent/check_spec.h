@@ -95,6 +95,8 @@ std::string_view type_name(CheckKind kind);
 Status validate(const CheckSpec& spec);
 /// The part of validate() for `expected_status` and `expected_body`.
 Status validate_expectations(const CheckSpec& spec);
+/// The same without compiling `expected_body`, which the client library cannot do.
+Status validate_expected_response(const CheckSpec& spec);
 
 /// What was seen when a check changed its state.
 struct Evidence {

@@ -76,19 +76,7 @@ struct Traits<UpdateCoordinatesCommand> : ValidatedWithState,
 };
 
 template <>
-struct Traits<ProtectionCommand> : Administrative, WrittenLocally, AlwaysStamped {
-  static Status validate(const ProtectionCommand& command) {
-    const ProtectionPolicy& policy = command.policy;
-    if (policy.service.empty()) return invalid_argument("Missing service name");
-    if (Status status = refuse_zero_bytes({policy.service}); !status.ok() || command.deletes) return status;
-    if (policy.service == "*") return invalid_argument("Service must name one service; * is not supported");
-    if (!(policy.threshold > 0 && policy.threshold <= 1))
-      return invalid_argument(
-          "Threshold must be above 0 and at most 1, such as 0.5 for half of the instances");
-    if (policy.max_duration < std::chrono::seconds(1) || policy.max_duration > kMaxProtectionDuration)
-      return invalid_argument("MaxDuration must be between 1s and 24h");
-    return {};
-  }
+struct Traits<ProtectionCommand> : Administrative, Validated, WrittenLocally, AlwaysStamped {
   static Status permit(const ProtectionCommand& command, const WriteCheck& check) {
     return check.write(Resource::kService, command.policy.service);
   }

@@ -1,6 +1,8 @@
 #pragma once
 
 #include <chrono>
+#include <string>
+#include <string_view>
 
 #include <discovery/types.h>
 
@@ -22,5 +24,11 @@ struct KeyVersion {
   /// Of the write or deletion; 0: the key has been absent for as long as the history reaches.
   Index index() const { return entry->modify_index(); }
 };
+
+/// \name RFC 3339; an unknown time is empty
+/// @{
+std::string format_log_time(LogTime time);
+LogTime parse_log_time(std::string_view text);
+/// @}
 
 }  // namespace discovery::model

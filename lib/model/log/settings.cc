@@ -4,12 +4,11 @@
 #include <charconv>
 #include <utility>
 
-#include "lib/foundation/base/go_time.h"
+#include "lib/foundation/base/encoding.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/foundation/codec/json_reader.h"
 #include "lib/foundation/codec/json_writer.h"
 #include "lib/model/catalog/protection.h"
-#include "lib/model/commands/catalog.h"
 #include "lib/model/kv/history.h"
 #include "lib/model/log/log_entry.h"
 
@@ -23,13 +22,7 @@ constexpr std::array<std::string_view, 4> kHistoryKeys{"discovery/history/", "di
 
 /// Names are in hexadecimal because Consul ignores the case of these keys.
 std::string setting_key(std::string_view family, std::string_view name) {
-  constexpr std::string_view kDigits = "0123456789abcdef";
-  std::string key(family);
-  for (const char c : name) {
-    key += kDigits[static_cast<unsigned char>(c) >> 4U];
-    key += kDigits[static_cast<unsigned char>(c) & 15U];
-  }
-  return key;
+  return std::string(family) + base::encode_hex(name);
 }
 
 std::optional<std::string> setting_name(std::string_view family, std::string_view key) {
@@ -79,19 +72,11 @@ std::optional<ProtectionCommand> to_protection_command(const SystemMetadataComma
       !codec::from_json(entry.value, command.policy, {.ignore_unknown_fields = true}).ok())
     return std::nullopt;
   if (base::to_lower(command.policy.service) != *name) command.policy.service = *std::move(name);
-  if (!commands::Traits<ProtectionCommand>::validate(command).ok()) return std::nullopt;
+  if (!validate(command).ok()) return std::nullopt;
   return command;
 }
 
 // The leader logs a transaction instead. It would refuse this empty entry as unreadable.
 void append_command(std::string& /*out*/, const RollbackCommand& /*command*/) {}
-
-std::string format_log_time(LogTime time) {
-  return time == LogTime::zero() ? "" : base::format_timestamp(time);
-}
-
-LogTime parse_log_time(std::string_view text) {
-  return std::chrono::floor<LogTime>(base::parse_timestamp(text).value_or(Duration::zero()));
-}
 
 }  // namespace discovery::model

@@ -19,10 +19,4 @@ inline constexpr std::string_view kClockKey = "discovery/clock";
 /// this prefix is complete only from the index of that entry.
 std::string unmarked_purge_key(std::string_view prefix);
 
-/// \name RFC 3339; an unknown time is empty
-/// @{
-std::string format_log_time(LogTime time);
-LogTime parse_log_time(std::string_view text);
-/// @}
-
 }  // namespace discovery::model

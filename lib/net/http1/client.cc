@@ -10,7 +10,7 @@
 #include <string_view>
 #include <utility>
 
-#include "lib/foundation/deflate/gzip.h"
+#include "lib/foundation/base/gunzip_stream.h"
 #include "lib/foundation/base/lifetime.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/foundation/env/tail_buffer.h"
@@ -136,7 +136,7 @@ constexpr std::size_t kMaxGzipBytes = std::size_t{1} << 20;
 /// The last `limit` bytes of what can be decompressed.
 std::string gunzip_tail(std::string_view packed, std::size_t limit) {
   env::TailBuffer tail(limit);
-  (void)base::gunzip(packed, [&](std::string_view piece) {
+  (void)base::GunzipStream().add(packed, [&](std::string_view piece) {
     tail.append(piece);
     return tail.total() < kMaxGzipBytes ? Status() : Status(Code::kResourceExhausted, "body too long");
   });

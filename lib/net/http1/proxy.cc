@@ -3,9 +3,8 @@
 #include <algorithm>
 #include <utility>
 
-#include <absl/strings/numbers.h>
-
 #include "lib/foundation/base/encoding.h"
+#include "lib/foundation/base/go_number.h"
 #include "lib/foundation/base/ip_address.h"
 #include "lib/foundation/base/strings.h"
 
@@ -14,12 +13,20 @@ namespace {
 
 using base::IpAddress;
 
+/// Reads a number that is not negative; it may have a sign and surrounding spaces.
+bool read_lenient(std::string_view text, unsigned& number) {
+  const Result<std::int64_t> parsed = base::parse_go_int(base::trim(text));
+  if (!parsed.ok() || *parsed < 0 || *parsed > UINT32_MAX) return false;
+  number = static_cast<unsigned>(*parsed);
+  return true;
+}
+
 /// Unlike Cidr::parse(), tolerates a sign and spaces around the prefix length.
 bool in_network(const IpAddress& address, std::string_view cidr) {
   const std::size_t slash = cidr.find('/');
   const std::optional<IpAddress> first = IpAddress::parse_exact(cidr.substr(0, slash));
   unsigned bits = 0;
-  if (!first || !absl::SimpleAtoi(std::string(cidr.substr(slash + 1)), &bits)) return false;
+  if (!first || !read_lenient(cidr.substr(slash + 1), bits)) return false;
   const std::optional<base::Cidr> network = base::Cidr::make(*first, bits);
   return network && network->contains(address);
 }
@@ -74,7 +81,7 @@ Result<std::optional<Proxy>> parse_proxy(const std::string& variable, std::strin
   }
   const auto [host, port] = split_optional_port(url.substr(0, url.find_first_of("/?#")));
   unsigned number = proxy.tls ? 443 : 80;
-  const bool numeric = port.empty() || absl::SimpleAtoi(std::string(port), &number);
+  const bool numeric = port.empty() || read_lenient(port, number);
   if (host.empty() || !numeric || number == 0 || number > UINT16_MAX)
     return invalid_argument(variable + ": expected a URL such as http://host:port");
   proxy.host = host;

@@ -7,9 +7,8 @@
 #include <mutex>
 #include <string>
 #include <string_view>
+#include <unordered_map>
 #include <vector>
-
-#include <absl/container/flat_hash_map.h>
 
 #include "lib/foundation/env/env.h"
 
@@ -89,10 +88,10 @@ class ServerGroup {
   std::atomic<std::size_t> connections_ = 0, anonymous_requests_ = 0;
   std::mutex mutex_;  // guards what follows
   std::vector<ServerState*> servers_;
-  absl::flat_hash_map<std::string, std::size_t> per_address_;
+  std::unordered_map<std::string, std::size_t> per_address_;
   std::list<Upload> uploads_;  // oldest first
-  absl::flat_hash_map<const Supervised*, std::list<Upload>::iterator> upload_of_;
-  absl::flat_hash_map<const char*, std::size_t> senders_;
+  std::unordered_map<const Supervised*, std::list<Upload>::iterator> upload_of_;
+  std::unordered_map<const char*, std::size_t> senders_;
   std::size_t upload_bytes_ = 0, download_bytes_ = 0;
 };
 

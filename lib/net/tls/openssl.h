@@ -1,8 +1,8 @@
 #pragma once
 
 /// \file
-/// OpenSSL as it is used here. Its libraries are compiled against, but not linked: they are loaded when TLS
-/// is first needed, since loading them alone costs 3 MB and 3 ms, and most agents speak no TLS.
+/// OpenSSL as it is used here. By default it is not linked but loaded when TLS is first needed, because
+/// loading it costs 3 MB and 3 ms. The modules ssl_loaded and ssl_linked each define load_openssl().
 
 #include <cstdint>
 #include <memory>

@@ -1,5 +1,5 @@
 // Every OpenSSL function that the library calls, in alphabetical order. The includer defines
-// DISCOVERY_OPENSSL_FUNCTION: openssl.h to declare the pointers, openssl.cc to resolve them.
+// DISCOVERY_OPENSSL_FUNCTION: openssl.h to declare the pointers, load_openssl.cc to resolve them.
 
 DISCOVERY_OPENSSL_FUNCTION(ASN1_INTEGER_get_uint64)
 DISCOVERY_OPENSSL_FUNCTION(ASN1_INTEGER_set_uint64)
@@ -34,6 +34,9 @@ DISCOVERY_OPENSSL_FUNCTION(ERR_clear_error)
 DISCOVERY_OPENSSL_FUNCTION(ERR_get_error)
 DISCOVERY_OPENSSL_FUNCTION(ERR_peek_error)
 DISCOVERY_OPENSSL_FUNCTION(ERR_reason_error_string)
+DISCOVERY_OPENSSL_FUNCTION(EVP_DigestFinal_ex)
+DISCOVERY_OPENSSL_FUNCTION(EVP_DigestInit_ex)
+DISCOVERY_OPENSSL_FUNCTION(EVP_DigestUpdate)
 DISCOVERY_OPENSSL_FUNCTION(EVP_DigestVerify)
 DISCOVERY_OPENSSL_FUNCTION(EVP_DigestVerifyInit)
 DISCOVERY_OPENSSL_FUNCTION(EVP_MD_CTX_free)

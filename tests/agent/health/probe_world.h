@@ -12,6 +12,7 @@
 #include <catch2/catch.hpp>
 
 #include "lib/agent/health/probe.h"
+#include "lib/agent/probes/probes.h"
 #include "lib/foundation/sim/sim_env.h"
 
 namespace discovery::health {

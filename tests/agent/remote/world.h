@@ -13,6 +13,7 @@
 #include <catch2/catch.hpp>
 
 #include "lib/agent/remote/remote_backend.h"
+#include "lib/agent/remote_mesh/mesh_answers.h"
 #include "lib/model/answer.h"
 #include "lib/model/backend.h"
 #include "tests/simulation/agent/agent_world.h"
@@ -50,6 +51,7 @@ class Seen final : public model::Sink {
 inline std::unique_ptr<RemoteBackend> connect(env::Env& env, Options options) {
   auto backend = RemoteBackend::create(env, std::move(options));
   REQUIRE(backend.ok());
+  (*backend)->set_decoder(decode_with_mesh);
   return *std::move(backend);
 }
 

@@ -8,7 +8,7 @@
 
 #include <catch2/catch.hpp>
 
-#include "lib/foundation/base/digest.h"
+#include "lib/foundation/deflate/crc32.h"
 #include "tests/support/chunked_blob.h"
 
 namespace discovery::base {

@@ -115,6 +115,8 @@ void get(Request& request, Reply reply, ReadParams params) {
                 kEntries);
   }
   if (key.empty()) return refuse_missing_key(std::move(reply));
+  if (request.watched != nullptr)
+    return show(request, std::move(reply), model::GetKey{std::move(key)}, std::move(params), kEntries);
   get_entry(request, std::move(reply), std::move(key), std::move(params.read));
 }
 

@@ -1,0 +1,63 @@
+# discovery::client and discovery::discovery. The modules are compiled once, and both libraries are made of their objects.
+
+# discovery_library(<target> <exported name> OBJECTS <object>... DEPENDENCIES <library>...)
+function(discovery_library target name)
+  cmake_parse_arguments(PARSE_ARGV 2 library "" "" "OBJECTS;DEPENDENCIES")
+  if(DISCOVERY_SHARED)
+    add_library(${target} SHARED ${library_OBJECTS})
+    set_target_properties(${target} PROPERTIES VERSION ${PROJECT_VERSION} SOVERSION ${discovery_abi}
+                                               LINK_DEPENDS "${PROJECT_SOURCE_DIR}/cmake/discovery.map")
+    target_link_options(${target} PRIVATE "-Wl,--version-script=${PROJECT_SOURCE_DIR}/cmake/discovery.map")
+  else()
+    add_library(${target} STATIC ${library_OBJECTS})
+    discovery_rename_third_party_symbols(${target})
+    target_compile_definitions(${target} INTERFACE DISCOVERY_STATIC)
+  endif()
+  add_library(discovery::${name} ALIAS ${target})
+  # Both define the same symbols, so CMake refuses a program that links both.
+  set_target_properties(${target} PROPERTIES EXPORT_NAME ${name} LINKER_LANGUAGE CXX INTERFACE_DISCOVERY_LIBRARY ${name}
+                                             COMPATIBLE_INTERFACE_STRING DISCOVERY_LIBRARY)
+  # A host's build compiles only the library that it links.
+  if(NOT PROJECT_IS_TOP_LEVEL AND NOT DISCOVERY_INSTALL)
+    set_target_properties(${target} PROPERTIES EXCLUDE_FROM_ALL TRUE)
+  endif()
+  target_include_directories(${target} PUBLIC $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/include>
+                                              $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>)
+  # The flags are for linking (sanitizers, linker) and stay inside this build.
+  target_link_libraries(${target} PRIVATE ${library_DEPENDENCIES} $<BUILD_INTERFACE:discovery_flags>)
+endfunction()
+
+discovery_module_objects(client_objects c_api remote_only)
+discovery_library(discovery-client client OBJECTS ${client_objects} DEPENDENCIES ${DISCOVERY_CLIENT_DEPENDENCIES})
+# A target that sets its own CXX_STANDARD keeps it: discovery/c.h needs no C++20.
+target_compile_features(discovery-client INTERFACE $<$<NOT:$<BOOL:$<TARGET_PROPERTY:CXX_STANDARD>>>:cxx_std_20>)
+
+if(NOT DISCOVERY_HAS_FULL_LIBRARY)
+  # Linking the full library fails with the cause.
+  set(cause "DISCOVERY_CLIENT_ONLY is on")
+  if(DISCOVERY_MISSING_PACKAGES)
+    set(cause "these packages were not found: ${DISCOVERY_MISSING_PACKAGES}")
+    message(STATUS "libdiscovery: only discovery::client is available, because ${cause}")
+  endif()
+  file(CONFIGURE OUTPUT batches/unavailable.cc
+       CONTENT "#error \"discovery::discovery is not available, because ${cause}. Remote mode needs only discovery::client.\"\n")
+  add_library(discovery STATIC EXCLUDE_FROM_ALL "${PROJECT_BINARY_DIR}/batches/unavailable.cc")
+  target_include_directories(discovery PUBLIC "${PROJECT_SOURCE_DIR}/include")
+  target_compile_features(discovery PUBLIC cxx_std_20)
+  add_library(discovery::discovery ALIAS discovery)
+  return()
+endif()
+
+discovery_module_objects(library_objects c_api embedded)
+discovery_library(discovery discovery OBJECTS ${library_objects} DEPENDENCIES ${DISCOVERY_EXPORTED_DEPENDENCIES})
+target_compile_features(discovery PUBLIC cxx_std_20)
+
+# What programs of this repository link. The installed library hides or renames private symbols that they use.
+add_library(discovery_archive STATIC EXCLUDE_FROM_ALL ${library_objects})
+target_link_libraries(discovery_archive PRIVATE ${DISCOVERY_DEPENDENCIES} discovery_flags)
+target_compile_features(discovery_archive PUBLIC cxx_std_20)
+
+add_library(discovery_internal INTERFACE)
+target_include_directories(discovery_internal INTERFACE "${PROJECT_SOURCE_DIR}" "${PROJECT_SOURCE_DIR}/include")
+target_compile_definitions(discovery_internal INTERFACE DISCOVERY_STATIC ${DISCOVERY_THIRD_PARTY_DEFINITIONS})
+target_link_libraries(discovery_internal INTERFACE discovery_archive)

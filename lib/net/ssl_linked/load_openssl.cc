@@ -1,0 +1,16 @@
+// Binds OpenSSL at link time (DISCOVERY_LINK_OPENSSL).
+
+#include "lib/net/tls/openssl.h"
+
+namespace discovery::tls {
+
+Result<const OpenSsl*> load_openssl() {
+  static constexpr OpenSsl kLinked = {
+#define DISCOVERY_OPENSSL_FUNCTION(name) &::name,
+#include "lib/net/tls/openssl_functions.inc"
+#undef DISCOVERY_OPENSSL_FUNCTION
+  };
+  return &kLinked;
+}
+
+}  // namespace discovery::tls
