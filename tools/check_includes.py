@@ -28,6 +28,7 @@ LAYERS = {"foundation": "base nettle deflate balance env sim codec metrics hcl f
           "frontend": "http dns envoy xds dataplane proxy".split(),
           "node": ["node"],
           "api": ["api"],
+          "c_api": ["c_api"],
           "embedded": ["embedded"],
           "remote_only": ["remote_only"]}
 # "public" is include/discovery.
@@ -35,6 +36,7 @@ ROOMS = ["public", *(module for modules in LAYERS.values() for module in modules
 # The front ends ask through the model's interfaces and know nothing of what answers.
 RESTRICTED = {"http": {"public", "base", "deflate", "env", "http1", "codec", "metrics", "model", "http"},
               "dns": {"public", "base", "env", "http1", "codec", "metrics", "model", "dns"},
+              "c_api": {"public", "base", "c_api"},
               # It speaks to another agent, and so has nothing to do with the state of this one.
               "remote": {"public", "base", "env", "tls", "http1", "codec", "model", "dial", "remote"}}
 # Pure code: whole rooms, and single files of others (beginnings of paths).
@@ -57,6 +59,8 @@ IMPURE_ALLOWED = {"state": {"mutex", "shared_mutex"}, "http1": {"boost/asio/buff
 THIRD_PARTY = {"asio": {"env", "api", "daemon"}, "httplib.h": set(), "leveldb": {"raft", "local"},
                "boost": {"http1"}, "nghttp2": {"http2"}, "google": {"xds"}, "openssl": {"tls"}, "nettle": {"nettle", "cloud"},
                "expat.h": {"cloud"}, "yaml.h": {"cloud"}}
+
+C_HEADERS = {"stdbool.h", "stddef.h", "stdint.h"}
 
 INCLUDE = re.compile(r'^\s*#\s*include\s*(?:<([^>]+)>|"([^"]+)")')
 COMMENT_OR_STRING = re.compile(r'//[^\n]*|/\*.*?\*/|"(?:\\.|[^"\\\n])*"', re.S)
@@ -93,6 +97,8 @@ def check_angle(path, room, header):
         return None
     if header.startswith(("lib/", "daemon/")):
         return 'private headers are included with quotes: "%s"' % header
+    if path == "include/discovery/c.h" and header in C_HEADERS:
+        return None
     if path == "include/discovery/boost_asio.h" and header.startswith("boost/asio/"):
         return None
     if top(header) == "openssl" and path == "include/discovery/openssl.h":

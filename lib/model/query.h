@@ -34,14 +34,23 @@ namespace discovery::model {
 struct GetKey {
   std::string key;
 };
+/// A part of a listing of keys, in their order. The default is all of it.
+struct KeyPage {
+  std::string after{};    ///< only keys that sort after this one
+  std::size_t limit = 0;  ///< at most so many of those that the caller may read; 0: no limit
+
+  bool operator==(const KeyPage&) const = default;
+};
 /// All keys below a prefix, with values. Answer: KvEntries.
 struct ListKeysWithValues {
   std::string prefix;
+  KeyPage page{};
 };
 /// The names of keys below a prefix, cut behind the first separator past it. Answer: Names.
 struct ListKeys {
   std::string prefix;
   std::string separator;  ///< empty: not cut
+  KeyPage page{};
 };
 
 /// As the peer of ListNodeDetails, or of ListServiceHealth with ServiceRole::kAny: this cluster, then all
