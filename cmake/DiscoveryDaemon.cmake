@@ -4,7 +4,8 @@ include(DiscoveryUi)
 
 file(GLOB_RECURSE daemon_sources CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/daemon/*.cc")
 set(program_sources "${PROJECT_SOURCE_DIR}/daemon/main.cc")
-list(REMOVE_ITEM daemon_sources ${program_sources})
+file(GLOB portable_sources CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/daemon/portable/*.cc")
+list(REMOVE_ITEM daemon_sources ${program_sources} ${portable_sources})
 
 discovery_batches(daemon_sources discovery_daemon PER_FOLDER TRUE SOURCES ${daemon_sources})
 add_library(discovery_daemon STATIC ${daemon_sources} "${DISCOVERY_UI_SOURCE}")
@@ -24,6 +25,11 @@ discovery_module_objects(node_objects node config ${daemon_modules})
 add_executable(discoveryd ${program_sources} $<TARGET_OBJECTS:discovery_daemon> ${node_objects})
 set_target_properties(discoveryd PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}")
 target_link_options(discoveryd PRIVATE $<$<CONFIG:Release>:LINKER:--gc-sections,--exclude-libs=ALL>)
+
+if(DISCOVERY_PORTABLE)
+  include(DiscoveryPortable)
+  return()
+endif()
 
 # The shared libstdc++ costs an agent 1.4 MB of memory and much of its start time, and the shared C++ dependencies would
 # load it. Their archives come first on the linker's command line, so --as-needed drops the shared ones.

@@ -36,16 +36,24 @@ set(DISCOVERY_DEPENDENCIES ${DISCOVERY_CLIENT_DEPENDENCIES})
 
 set(DISCOVERY_MISSING_PACKAGES "")
 if(NOT DISCOVERY_CLIENT_ONLY)
+  set(packages EXPAT Libdeflate LibYAML Nettle Nghttp2)
   # A host may bring its own Abseil and RE2; a process can hold only one version of RE2.
-  set(packages EXPAT LevelDB Libdeflate LibYAML Nettle Nghttp2)
   if(NOT TARGET absl::strings)
     list(APPEND packages absl)
   endif()
-  if(TARGET re2::re2 AND NOT TARGET RE2::RE2)
-    add_library(RE2::RE2 INTERFACE IMPORTED)
-    target_link_libraries(RE2::RE2 INTERFACE re2::re2)
+  if(DISCOVERY_MANAGED_DEPENDENCIES)
+    # Their own CMake packages know what their static libraries need.
+    list(APPEND packages leveldb re2)
+    set(leveldb_and_re2 leveldb::leveldb re2::re2)
   else()
-    list(APPEND packages RE2)
+    list(APPEND packages LevelDB)
+    set(leveldb_and_re2 LevelDB::LevelDB RE2::RE2)
+    if(TARGET re2::re2 AND NOT TARGET RE2::RE2)
+      add_library(RE2::RE2 INTERFACE IMPORTED)
+      target_link_libraries(RE2::RE2 INTERFACE re2::re2)
+    else()
+      list(APPEND packages RE2)
+    endif()
   endif()
   foreach(package ${packages})
     find_package(${package} QUIET)
@@ -79,12 +87,11 @@ else()
        absl::synchronization
        absl::time
        EXPAT::EXPAT
-       LevelDB::LevelDB
        Libdeflate::Libdeflate
        LibYAML::LibYAML
        Nettle::Nettle
        Nghttp2::Nghttp2
-       RE2::RE2)
+       ${leveldb_and_re2})
 endif()
 
 # cpp-httplib: a blocking client and server, for examples and tests only. Debian compiles it, and its

@@ -35,12 +35,14 @@ endfunction()
 
 # Abseil and RE2 have no stable ABI, so an installed archive needs the very libraries that it was compiled for. The
 # package names their files (DISCOVERY_PINNED_FILES), and neither finds nor defines targets that the host may have too.
+# A package manager keeps one version of each, in a tree that can move.
 block(PROPAGATE DISCOVERY_PINNED_FILES DISCOVERY_EXPORTED_DEPENDENCIES)
   set(files "")
   set(visited "")
   set(DISCOVERY_EXPORTED_DEPENDENCIES "")
   foreach(dependency ${DISCOVERY_DEPENDENCIES})
-    if(DISCOVERY_INSTALL AND NOT DISCOVERY_SHARED AND dependency MATCHES "^(absl|RE2)::")
+    if(DISCOVERY_INSTALL AND NOT DISCOVERY_SHARED AND NOT DISCOVERY_MANAGED_DEPENDENCIES
+       AND dependency MATCHES "^(absl|RE2)::")
       discovery_collect_files(${dependency})
       set(dependency "$<BUILD_INTERFACE:${dependency}>")
     endif()

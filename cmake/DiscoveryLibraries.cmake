@@ -17,8 +17,8 @@ function(discovery_library target name)
   # Both define the same symbols, so CMake refuses a program that links both.
   set_target_properties(${target} PROPERTIES EXPORT_NAME ${name} LINKER_LANGUAGE CXX INTERFACE_DISCOVERY_LIBRARY ${name}
                                              COMPATIBLE_INTERFACE_STRING DISCOVERY_LIBRARY)
-  # A host's build compiles only the library that it links.
-  if(NOT PROJECT_IS_TOP_LEVEL AND NOT DISCOVERY_INSTALL)
+  # A host's build compiles only the library that it links, and the portable daemon needs neither.
+  if((DISCOVERY_PORTABLE OR NOT PROJECT_IS_TOP_LEVEL) AND NOT DISCOVERY_INSTALL)
     set_target_properties(${target} PROPERTIES EXCLUDE_FROM_ALL TRUE)
   endif()
   target_include_directories(${target} PUBLIC $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/include>

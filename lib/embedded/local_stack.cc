@@ -11,6 +11,7 @@
 #include "lib/embedded/cluster_views.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/foundation/env/random.h"
+#include "lib/foundation/filter/linked_re2.h"
 #include "lib/model/catalog/validation.h"
 #include "lib/node/local_request.h"
 #include "lib/node/settings.h"
@@ -158,6 +159,7 @@ void LocalStack::release_service(const std::string& id) { node_agent().release_o
 
 Result<std::unique_ptr<node::Stack>> make_local_stack(env::Env& env, const AgentOptions& options,
                                                       const LocalHost& host) {
+  if (Status status = filter::check_linked_re2(); !status.ok()) return status;
   return std::unique_ptr<node::Stack>(std::make_unique<LocalStack>(
       env, options,
       node::AgentHost{.broken = host.on_fatal, .log = host.log, .dns_over_udp = host.dns_over_udp}));

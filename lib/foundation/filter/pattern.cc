@@ -7,6 +7,7 @@
 #include <re2/re2.h>
 
 #include "lib/foundation/filter/filter.h"
+#include "lib/foundation/filter/linked_re2.h"
 
 namespace discovery::filter {
 namespace {
@@ -49,6 +50,7 @@ bool has_angle_group(std::string text, const re2::RE2::Options& options) {
 }  // namespace
 
 Result<Pattern> Pattern::compile(const std::string& text) {
+  if (Status status = check_linked_re2(); !status.ok()) return status;
   re2::RE2::Options options;
   options.set_log_errors(false);
   options.set_max_mem(kPatternMemory);
