@@ -83,5 +83,5 @@ discovery_module(node BACKEND DEPENDS auth base ca client cloud codec dial dns e
 
 # A separate object, so that only hosts that use the simulator link it.
 set_source_files_properties(embedded/simulation.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
-discovery_module(embedded BACKEND DEPENDS api base cloud config dial env health local metrics model node probes proxy proxycfg
+discovery_module(embedded BACKEND DEPENDS api base cloud config dial env filter health local metrics model node probes proxy proxycfg
                  raft remote rpc sim stack tls)

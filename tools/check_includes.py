@@ -101,7 +101,7 @@ def check_angle(path, room, header):
         return None
     if path == "include/discovery/boost_asio.h" and header.startswith("boost/asio/"):
         return None
-    if top(header) == "openssl" and path == "include/discovery/openssl.h":
+    if top(header) == "openssl" and path in ("include/discovery/openssl.h", "daemon/portable/host_independence.cc"):
         return None
     asio_face = path == "include/discovery/asio.h"
     if room in ("public", "examples"):
