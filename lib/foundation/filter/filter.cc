@@ -126,8 +126,8 @@ class Compiler {
     }
     const Result<Pattern> pattern = Pattern::compile(value);
     if (!pattern.ok()) {
-      return invalid_argument("Failed to compile regular expression " + base::go_quote(value) + ": " +
-                              std::string(pattern.status().message()));
+      return {pattern.status().code(), "Failed to compile regular expression " + base::go_quote(value) + ": " +
+                              std::string(pattern.status().message())};
     }
     out.pattern = pattern->compiled();
     return {};
@@ -140,7 +140,8 @@ class Compiler {
 };
 
 Status evaluator_error(const Status& cause) {
-  return invalid_argument(std::string(kCompileError).append(cause.message()));
+  const Code code = cause.code() == Code::kFailedPrecondition ? cause.code() : Code::kInvalidArgument;
+  return {code, std::string(kCompileError).append(cause.message())};
 }
 
 }  // namespace

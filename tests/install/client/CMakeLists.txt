@@ -1,0 +1,26 @@
+# A program that uses discovery::client: from the git URL DISCOVERY_URL, from the folder DISCOVERY_SOURCE, or installed.
+cmake_minimum_required(VERSION 3.25)
+project(discovery_client_consumer LANGUAGES CXX)
+
+if(DISCOVERY_URL)
+  include(FetchContent)
+  FetchContent_Declare(discovery GIT_REPOSITORY "${DISCOVERY_URL}" GIT_TAG main)
+  FetchContent_MakeAvailable(discovery)
+elseif(DISCOVERY_SOURCE)
+  add_subdirectory("${DISCOVERY_SOURCE}" discovery)
+elseif(BOTH_LIBRARIES)
+  find_package(discovery REQUIRED)
+else()
+  find_package(discovery REQUIRED COMPONENTS client)
+endif()
+
+add_executable(client main.cc)
+target_link_libraries(client PRIVATE discovery::client $<$<BOOL:${BOTH_LIBRARIES}>:discovery::discovery>)
+
+# The README's program, with either library.
+if(README_PROGRAM)
+  foreach(library client discovery)
+    add_executable(watch_${library} EXCLUDE_FROM_ALL "${README_PROGRAM}")
+    target_link_libraries(watch_${library} PRIVATE discovery::${library})
+  endforeach()
+endif()
