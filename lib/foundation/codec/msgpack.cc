@@ -5,6 +5,9 @@
 #include <limits>
 #include <utility>
 
+#ifndef MSGPACK_NO_BOOST
+#define MSGPACK_NO_BOOST  // its adaptors for Boost are not needed
+#endif
 #include <msgpack.hpp>
 
 #include "lib/foundation/base/strings.h"

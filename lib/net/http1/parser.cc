@@ -6,6 +6,8 @@
 #include <functional>
 #include <limits>
 
+// Boost 1.74 otherwise uses std::result_of, which C++20 and libc++ have removed.
+#define BOOST_ASIO_HAS_STD_INVOKE_RESULT 1
 #include <boost/asio/buffer.hpp>
 #include <boost/beast/http/basic_parser.hpp>
 
