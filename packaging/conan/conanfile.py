@@ -1,4 +1,4 @@
-"""Conan 2 recipe for the library. Its dependencies are system packages: run `scripts/setup --daemon` first."""
+"""Conan 2 recipe for the libraries, with dependencies from ConanCenter."""
 
 # Conan is not installed for the type checker.
 # mypy: disable-error-code="import-not-found", allow-subclassing-any
@@ -10,8 +10,17 @@ from pathlib import Path
 from conan import ConanFile
 from conan.errors import ConanInvalidConfiguration
 from conan.tools.build import check_min_cppstd
-from conan.tools.cmake import CMake, CMakeToolchain, cmake_layout
-from conan.tools.files import copy
+from conan.tools.cmake import CMake, CMakeDeps, CMakeToolchain, cmake_layout
+from conan.tools.files import copy, rmdir
+
+# Compiled in, and renamed or hidden, so that a consumer may use other versions.
+HEADER_ONLY = ("asio/[>=1.22 <2]", "msgpack-cxx/[>=4.1 <8]", "boost/[>=1.74 <2]", "rapidjson/cci.20230929")
+CLIENT = ("openssl/[>=3 <4]", "zlib/[>=1.2.11 <2]")
+# RE2 comes before Abseil, whose version it restricts.
+FULL = ("re2/[>=20220601]", "abseil/[>=20220623]", "expat/[>=2.5 <3]", "leveldb/1.23", "libdeflate/[>=1.14 <2]",
+        "libnghttp2/[>=1.52 <2]", "libyaml/0.2.5", "nettle/[>=3.8 <4]")
+# The names that cmake/DiscoveryDependencies.cmake uses, where they differ from those of the recipes.
+CMAKE_NAMES = {"expat": "EXPAT", "libdeflate": "Libdeflate", "libnghttp2": "Nghttp2", "libyaml": "LibYAML", "nettle": "Nettle"}
 
 
 class Discovery(ConanFile):
@@ -20,8 +29,8 @@ class Discovery(ConanFile):
     license = "Apache-2.0"
     package_type = "library"
     settings = "os", "arch", "compiler", "build_type"
-    options = {"shared": [True, False]}
-    default_options = {"shared": False}
+    options = {"shared": [True, False], "client_only": [True, False]}
+    default_options = {"shared": False, "client_only": False}
 
     @property
     def _repository(self) -> Path:
@@ -37,6 +46,12 @@ class Discovery(ConanFile):
         for name in ("cmake", "include", "lib"):
             shutil.copytree(self._repository / name, Path(self.export_sources_folder, name))
 
+    def requirements(self) -> None:
+        for reference in HEADER_ONLY:
+            self.requires(reference, libs=False, visible=False)
+        for reference in CLIENT if self.options.client_only else CLIENT + FULL:
+            self.requires(reference)
+
     def validate(self) -> None:
         if self.info.settings.os != "Linux":
             raise ConanInvalidConfiguration("libdiscovery supports only Linux")
@@ -49,7 +64,16 @@ class Discovery(ConanFile):
         toolchain = CMakeToolchain(self)
         for part in ("DAEMON", "TESTS", "BENCH", "EXAMPLES"):
             toolchain.cache_variables[f"DISCOVERY_BUILD_{part}"] = False
+        toolchain.cache_variables["DISCOVERY_CLIENT_ONLY"] = bool(self.options.client_only)
+        toolchain.cache_variables["DISCOVERY_LINK_OPENSSL"] = True
+        toolchain.cache_variables["DISCOVERY_MANAGED_DEPENDENCIES"] = True
         toolchain.generate()
+        dependencies = CMakeDeps(self)
+        for package, name in CMAKE_NAMES.items():
+            dependencies.set_property(package, "cmake_find_mode", "config")
+            dependencies.set_property(package, "cmake_file_name", name)
+            dependencies.set_property(package, "cmake_target_name", f"{name}::{name}")
+        dependencies.generate()
 
     def build(self) -> None:
         cmake = CMake(self)
@@ -59,11 +83,22 @@ class Discovery(ConanFile):
     def package(self) -> None:
         copy(self, "LICENSE", self.source_folder, str(Path(self.package_folder, "licenses")))
         CMake(self).install()
+        for generated_by_conan in ("cmake", "pkgconfig"):
+            rmdir(self, str(Path(self.package_folder, "lib", generated_by_conan)))
 
     def package_info(self) -> None:
-        # Consumers use the installed CMake package and pkg-config file, which know the system libraries.
-        self.cpp_info.libs = ["discovery"]
-        self.cpp_info.builddirs = ["lib/cmake/discovery"]
-        self.cpp_info.set_property("cmake_find_mode", "none")
-        self.cpp_info.set_property("pkg_config_name", "none")
-        self.buildenv_info.prepend_path("PKG_CONFIG_PATH", str(Path(self.package_folder, "lib", "pkgconfig")))
+        # By default the package as a whole would take the names of the full library.
+        self.cpp_info.set_property("cmake_target_name", "discovery::package")
+        self.cpp_info.set_property("pkg_config_name", "discovery-package")
+        self._describe("client", "discovery-client", CLIENT)
+        if not self.options.client_only:
+            self._describe("discovery", "discovery", CLIENT + FULL)
+
+    def _describe(self, target: str, library: str, references: tuple[str, ...]) -> None:
+        component = self.cpp_info.components[f"lib{library}"]
+        component.set_property("cmake_target_name", f"discovery::{target}")
+        component.set_property("pkg_config_name", library)
+        component.libs = [library]
+        component.requires = ["{0}::{0}".format(reference.partition("/")[0]) for reference in references]
+        component.system_libs = ["dl", "m", "pthread"]
+        component.defines = [] if self.options.shared else ["DISCOVERY_STATIC"]

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Builds and runs hosts that have newer versions of Asio, Boost, RapidJSON and Abseil, taken from conda-forge.
+# Builds and runs hosts that have newer versions of Asio, Boost, RapidJSON, Abseil and RE2, taken from conda-forge.
 #   tests/install/other_versions.sh [static | shared | fetched]...      default: all
 # static and shared install from build/quick, or the build of DISCOVERY_PRESET. fetched compiles the library at -Og with
 # the host's dependencies, and links it in both forms.

@@ -32,6 +32,7 @@ for name in discoveryd libdiscovery-dev; do
 done
 
 cd "$root"
+export DEBFULLNAME=Test DEBEMAIL=test@example.invalid
 "$here/build_shared.sh" "${build%-package}" >"$work/log" 2>&1 || { tail -n 50 "$work/log" >&2; fail "preset package does not build"; }
 rm -rf "$build/packages"
 (cd "$build" && cpack) >"$work/log" 2>&1 || { cat "$work/log" >&2; fail "cpack fails"; }
@@ -47,6 +48,9 @@ for name in "$runtime" libdiscovery-dev discoveryd; do
   [ -f "$(package "$name")" ] || fail "there is no package $name: $(ls "$build/packages")"
   [ "$(field "$name" Package)" = "$name" ] || fail "$(package "$name") is called $(field "$name" Package)"
   if dpkg-deb -c "$(package "$name")" | grep -vq '^[^ ]* root/root '; then fail "$name holds files of others than root"; fi
+  [ "$(field "$name" Maintainer)" = "$DEBFULLNAME <$DEBEMAIL>" ] || fail "$name has the maintainer $(field "$name" Maintainer)"
+  twice=$(field "$name" Depends | tr , '\n' | awk '{ print $1 }' | sort | uniq -d)
+  [ -z "$twice" ] || fail "$name depends twice on $twice"
   echo "packages: $name: $(field "$name" Installed-Size) KiB, depends on $(field "$name" Depends)"
 done
 for name in "$runtime" discoveryd; do
@@ -85,6 +89,9 @@ if [ "$prefix" = /usr ]; then
   readelf -d "$work/build/consumer" | grep -q "libdiscovery.so.${version%.*}\]" || fail "the program does not use the library"
   if readelf -d "$work/build/consumer" | grep -q RUNPATH; then fail "the program finds the library by a path of its own"; fi
 fi
+cmake -G Ninja -S "$here/client" -B "$work/client" -DCMAKE_PREFIX_PATH="$prefix" --log-level=WARNING >/dev/null
+cmake --build "$work/client" >"$work/log" 2>&1 || { cat "$work/log" >&2; fail "a program does not build with the client library"; }
+"$work/client/client" || fail "a program that was built with the client library fails"
 echo "packages: a program builds with them and runs"
 [ "$(id -u)" -eq 0 ] || exit 0
 

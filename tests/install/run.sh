@@ -50,14 +50,41 @@ by_pkg_config() { # NAME PREFIX
   check "$1" "$work/by-pkg-config"
 }
 
+# The client library of an installation, by find_package and by pkg-config.
+check_client() { # NAME PREFIX
+  local dir=$work/client-$1 pc_dir words program
+  pc_dir=$(dirname "$(find "$2" -name discovery-client.pc)")
+  local configure=(cmake -G Ninja -S "$work/host/client" -DCMAKE_CXX_COMPILER_LAUNCHER=ccache -DCMAKE_PREFIX_PATH="$2")
+  "${configure[@]}" -B "$dir" --log-level=WARNING -DCMAKE_DISABLE_FIND_PACKAGE_{EXPAT,LevelDB,Nettle}=ON --no-warn-unused-cli >/dev/null
+  cmake --build "$dir" >"$dir/log" 2>&1 || { cat "$dir/log" >&2; fail "$1 client: it does not build"; }
+  read -ra words < <(PKG_CONFIG_PATH=$pc_dir pkg-config --cflags --libs discovery-client)
+  g++ "$dir/CMakeFiles/client.dir/main.cc.o" -o "$dir/by-pkg-config" -Wl,--no-as-needed "${words[@]}" -Wl,-rpath,"$pc_dir/.."
+  for program in "$dir"/{client,by-pkg-config}; do
+    DISCOVERY_PRESET=$build "$here/with_agent.py" "$program" || fail "$1 client: $program failed"
+    if ldd -r "$program" | grep -E 'undefined|absl|re2|leveldb|nettle|expat|yaml|deflate|nghttp2'; then
+      fail "$1 client: it needs more than its documented libraries"
+    fi
+  done
+  if "${configure[@]}" -B "$dir-both" -DBOTH_LIBRARIES=ON >"$dir/log" 2>&1 || ! grep -q DISCOVERY_LIBRARY "$dir/log"; then
+    fail "$1 client: linking both libraries is not refused"
+  fi
+  echo "install: $1 client: ok"
+}
+
 # --- static ------------------------------------------------------------------------------------------------------------
 
 cmake --install "$build" --prefix "$work/static" >/dev/null
 by_cmake "static, find_package" find_package -DCMAKE_PREFIX_PATH="$work/static"
 by_pkg_config "static, pkg-config" "$work/static"
+check_client static "$work/static"
+
+read -ra static_flags < <(PKG_CONFIG_PATH=$(dirname "$(find "$work/static" -name discovery.pc)") pkg-config --static --libs discovery)
+g++ -static "$work/build-static,-find_package/CMakeFiles/consumer.dir/main.cc.o" -o "$work/all-static" "${static_flags[@]}" 2>"$work/log" ||
+  { cat "$work/log" >&2; fail "pkg-config --static does not link with -static"; }
+check "pkg-config --static" "$work/all-static"
 
 # The linker can take no third-party code of the archive for the host's. The shared library is checked below.
-exposed=$(nm -gP --defined-only "$(find "$work/static" -name libdiscovery.a)" | awk '!/:$/ && $1 !~ /[.]discovery$/ { print $1 }' |
+exposed=$(nm -gP --defined-only "$work"/static/lib*/libdiscovery{,-client}.a | awk '!/:$/ && $1 !~ /[.]discovery$|^discovery_/ { print $1 }' |
   c++filt | grep -E '(asio|boost|rapidjson|absl|msgpack|re2|leveldb)::|^[a-z]\w*$' || true)
 [ -z "$exposed" ] || fail "the archive exposes: $(head -n 5 <<<"$exposed")"
 
@@ -115,10 +142,12 @@ for component in runtime dev; do
 done
 by_cmake "shared, find_package" find_package -DCMAKE_PREFIX_PATH="$work/shared"
 by_pkg_config "shared, pkg-config" "$work/shared"
+check_client shared "$work/shared"
+"$here/c_api.sh" "$work/static" "$work/shared" "$build/discoveryd"
 
 # Nothing but discovery's own names leaves the library.
 library=$(find "$work/shared" -name 'libdiscovery.so.*.*.*')
-foreign=$(nm -DC --defined-only "$library" | cut -c 20- | grep -vE '^(typeinfo (name )?for |vtable for |guard variable for |VTT for )?(non-virtual thunk to )?discovery::|^std::|^(typeinfo|typeinfo name|vtable) for std::' || true)
+foreign=$(nm -DC --defined-only "$library" "${library/libdiscovery.so/libdiscovery-client.so}" | grep '^[0-9a-f]' | cut -c 20- | grep -vE '^(typeinfo (name )?for |vtable for |guard variable for |VTT for )?(non-virtual thunk to )?discovery::|^discovery_[a-z0-9_]+$|^std::|^(typeinfo|typeinfo name|vtable) for std::' || true)
 [ -z "$foreign" ] || fail "it exports: $(head -n 5 <<<"$foreign")"
 private=$(nm -DC --defined-only "$library" | cut -c 20- | grep -E '^discovery::(api|agent|server|state|http1?|dns|env|model|health|codec|balance|remote)::' || true)
 [ -z "$private" ] || fail "it exports what is private: $(head -n 5 <<<"$private")"

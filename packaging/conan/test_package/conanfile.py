@@ -27,4 +27,6 @@ class DiscoveryTest(ConanFile):
 
     def test(self) -> None:
         if can_run(self):
-            self.run(str(Path(self.build_folder, "consumer")), env="conanrun")
+            self.run(str(Path(self.build_folder, "client")), env="conanrun")
+            if not self.dependencies["discovery"].options.client_only:
+                self.run(str(Path(self.build_folder, "consumer")), env="conanrun")

@@ -31,4 +31,16 @@ else()
   add_host(shared_loop ../programs/asio_sockets.cc)
   add_host(system_boost host.cc)
   target_compile_definitions(system_boost PRIVATE HOST_USES_BOOST HOST_WITHOUT_ABSEIL)
+
+  # Another RE2, before and after the library on the linker's command line; and the same one, linked statically.
+  set(other_re2 -Wl,--push-state,--no-as-needed "${HOST_LIBRARIES}/lib/libre2.so" -Wl,--pop-state)
+  find_library(SAME_RE2 libre2.a REQUIRED)
+  function(add_re2_host name outcome) # LIBRARIES...
+    add_executable(${name} own_re2.cc)
+    target_link_libraries(${name} PRIVATE ${ARGN})
+    add_test(NAME ${name} COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/../with_agent.py" $<TARGET_FILE:${name}> ${outcome})
+  endfunction()
+  add_re2_host(other_re2_first refused ${other_re2} discovery::discovery "${HOST_LIBRARIES}/lib/libstdc++.so.6")
+  add_re2_host(other_re2_last refused discovery::discovery ${other_re2} "${HOST_LIBRARIES}/lib/libstdc++.so.6")
+  add_re2_host(same_re2 works -Wl,--whole-archive "${SAME_RE2}" -Wl,--no-whole-archive discovery::discovery)
 endif()

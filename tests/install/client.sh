@@ -1,0 +1,38 @@
+#!/usr/bin/env bash
+# Builds the README's program by FetchContent on a minimal Debian 12 with only the client's packages, and runs it. Needs root.
+#   tests/install/client.sh      the daemon is that of build/quick, or of DISCOVERY_PRESET
+# The installation is kept in the cache directory. DEBIAN_MIRROR overrides debootstrap's mirror.
+set -euo pipefail
+cd "$(dirname "${BASH_SOURCE[0]}")/../.."
+system=${XDG_CACHE_HOME:-$HOME/.cache}/libdiscovery/client-root
+packages=g++,make,cmake,git,libasio-dev,libboost-dev,rapidjson-dev,libmsgpack-cxx-dev,libssl-dev,zlib1g-dev
+
+fail() {
+  echo "client: $1" >&2
+  exit 1
+}
+
+if [ ! -d "$system" ]; then
+  rm -rf --one-file-system "$system.partial"
+  mkdir -p "$system.partial"
+  unshare --mount debootstrap --variant=minbase --include=$packages bookworm "$system.partial" ${DEBIAN_MIRROR:+"$DEBIAN_MIRROR"}
+  mv "$system.partial" "$system"
+fi
+for header in absl re2 leveldb nettle nghttp2 expat.h yaml.h libdeflate.h; do
+  [ ! -e "$system/usr/include/$header" ] || fail "the root has $header"
+done
+rm -rf "$system/src"
+tests/install/readme_program.sh "$system/src"
+
+inside=(chroot "$system" env -i HOME=/root PATH=/usr/bin)
+"${inside[@]}" cmake -S /src/repository/tests/install/client -B /src/build \
+  -DDISCOVERY_URL=file:///src/repository -DREADME_PROGRAM=/src/watch.cc
+if said=$("${inside[@]}" cmake --build /src/build --target watch_discovery 2>&1); then fail "the full library builds"; fi
+[[ $said == *'were not found: '*LevelDB*RE2* ]] || fail "the full library does not name its missing packages: $said"
+for target in watch_client client; do
+  "${inside[@]}" cmake --build /src/build --parallel "${CMAKE_BUILD_PARALLEL_LEVEL:-2}" --target $target
+done
+
+tests/install/with_agent.py "${inside[@]}" /src/build/client
+tests/install/readme_watch.py "${inside[@]}" /src/build/watch_client
+echo "client: ok"
