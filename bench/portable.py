@@ -13,6 +13,7 @@ requests per second of the daemon's CPU time. The exit status is 1 if the median
 import argparse
 import statistics
 import sys
+from typing import Any
 
 from harness.agent import DAEMON, ROOT, Agent
 from harness.check import workspace
@@ -25,7 +26,8 @@ CONNECTIONS = 16
 
 def measure(workload: str, programs: list[str], turns: int) -> float:
     """Returns the second program's throughput, divided by that of the first."""
-    request, count, before, *drive = CASES[workload]
+    case: Any = CASES[workload]
+    request, count, before, *drive = case
     with workspace() as folder, open(f"{folder}/log", "wb") as log:
         agents = [Agent(["-dev", "-log-level=err"], log, program) for program in programs]
         if before:

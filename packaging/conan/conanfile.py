@@ -6,6 +6,7 @@
 import re
 import shutil
 from pathlib import Path
+from typing import Any
 
 from conan import ConanFile
 from conan.errors import ConanInvalidConfiguration
@@ -29,7 +30,7 @@ class Discovery(ConanFile):
     license = "Apache-2.0"
     package_type = "library"
     settings = "os", "arch", "compiler", "build_type"
-    options = {"shared": [True, False], "client_only": [True, False]}
+    options: Any = {"shared": [True, False], "client_only": [True, False]}
     default_options = {"shared": False, "client_only": False}
 
     @property

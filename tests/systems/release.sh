@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Runs scripts/release and uses what it makes. Needs root; installations stay in a temporary directory or mount namespace.
-#   tests/systems/release.sh [BUILD_DIR...]      as for scripts/release
+#   tests/systems/release.sh [--without-sources] [BUILD_DIR...]      as for scripts/release
 set -euo pipefail
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
 work=$(mktemp -d)
@@ -25,6 +25,7 @@ for kit in *-relink; do
     grep -q "^======== $part" "$name/NOTICES" || fail "$name has no notice for $part"
   done
   for part in glibc nettle; do
+    if [ "${1:-}" = --without-sources ]; then break; fi
     version=$(sed -n "s/^======== $part \(.*\) ========$/\1/p" "$name/NOTICES")
     [ -f "$(echo ./*-lgpl-sources/"${part}_$version.dsc")" ] || fail "the sources of $part $version are missing"
   done
