@@ -7,6 +7,7 @@ A program for another architecture must start and serve under qemu-user.
 """
 
 import contextlib
+import functools
 import json
 import os
 import pathlib
@@ -139,9 +140,9 @@ def ignores_the_modules_of_the_host(folder, program):
     expect("users and groups come from the files", (owner.st_uid, owner.st_gid), (1234, 4321))
     asked = root.ask_over_tls("agent.test", CONSUL_CACERT="ca.pem")
     expect("names come from /etc/hosts", asked.returncode, 0, seen=asked.stderr)
-    refused = root.start("unknown", "127.0.0.2", "-dev", '-hcl=addresses { http = "unix:///s" } unix_sockets { user = "unknown" }')
+    refused = root.start("other", "127.0.0.2", "-dev", '-hcl=addresses { http = "unix:///s" } unix_sockets { user = "ghost" }')
     expect("an unknown user is an error", refused.wait_for_exit(), 1)
-    expect("that names the user", "unknown" in refused.last_words(), seen=refused.last_words())
+    expect("that names the user", "ghost" in refused.last_words(), seen=refused.last_words())
 
 
 def serves_under_emulation(folder, program):
@@ -166,7 +167,7 @@ def main():
     for program in map(os.path.abspath, programs):
         machine = machine_of(program)
         for case in (is_static_and_hardened, *(native if machine == platform.machine() else [serves_under_emulation])):
-            cases[f"{machine} {case.__name__.replace('_', ' ')}"] = lambda folder, case=case, program=program: case(folder, program)
+            cases[f"{machine} {case.__name__.replace('_', ' ')}"] = functools.partial(case, program=program)
     enter_own_namespaces()
     run_cases("portable", cases)
 
