@@ -94,6 +94,17 @@ target_link_libraries(mesh_service PRIVATE PkgConfig::HTTPLIB OpenSSL::SSL OpenS
 add_library(test_main OBJECT "${support_dir}/main.cc") # no precompiled header: it configures Catch2
 discovery_test_code(test_main)
 
+# The cases of remote mode, linked with each installable library. tests/e2e/remote_mode.py runs them.
+add_library(remote_mode_cases OBJECT EXCLUDE_FROM_ALL remote_mode/cases.cc)
+discovery_test_code(remote_mode_cases)
+discovery_use_pch(remote_mode_cases tests)
+foreach(library client discovery)
+  add_executable(remote_mode_${library} EXCLUDE_FROM_ALL $<TARGET_OBJECTS:remote_mode_cases> $<TARGET_OBJECTS:test_main>)
+  discovery_own_code(remote_mode_${library})
+  target_link_libraries(remote_mode_${library} PRIVATE discovery::${library} Catch2::Catch2)
+  add_dependencies(e2e_programs remote_mode_${library})
+endforeach()
+
 set(test_filter "")
 if(CMAKE_CROSSCOMPILING_EMULATOR)
   set(test_filter "~[seccomp]~[vfork]") # qemu-user has no seccomp, and its vfork hides exec errors from posix_spawn

@@ -128,6 +128,8 @@ void RemoteStack::show_link() {
   set("remote.idle_connections", facts.idle_connections);
   set("remote.queries_waiting", facts.waiting);
   set("remote.watches", facts.questions);
+  set("remote.watches_streamed", facts.streamed);
+  set("remote.stream_bytes", facts.stream_bytes);
 }
 
 void RemoteStack::shutdown(Duration grace, UniqueFunction<void()> done) {

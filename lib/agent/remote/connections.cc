@@ -40,14 +40,14 @@ class Connections::Sending final : public Ticket {
   }
 
   void queue() {
-    Lane& lane = pool_.lane(request_.waits);
+    Lane& lane = pool_.lane(request_);
     list_ = &lane.queue;
     place_ = list_->insert(list_->end(), this);
     if (!request_.waits) start_timer();
   }
 
   void begin() {
-    Lane& lane = pool_.lane(request_.waits);
+    Lane& lane = pool_.lane(request_);
     if (list_ != nullptr) list_->erase(place_);
     list_ = &lane.active;
     place_ = list_->insert(list_->end(), this);
@@ -185,6 +185,7 @@ class Connections::Sending final : public Ticket {
     sent_before_ = std::exchange(sent_, true);
     const http1::ClientLimits limits{.timeout = left(),
                                      .max_body_bytes = pool_.options_.limits.max_answer_bytes};
+    if (request_.on_body) connection_->on_body(request_.on_body);
     connection_->round_trip(encoded_, limits, [this](Result<http1::ClientResponse> response) {
       on_response(std::move(response));
     });
@@ -194,6 +195,7 @@ class Connections::Sending final : public Ticket {
     const bool heard = connection_->heard();
     std::unique_ptr<http1::ClientConnection> connection = std::move(connection_);
     if (response.ok()) {
+      connection->on_body(nullptr);
       if (!connection->open()) {
         connection.reset();
       } else if (request_.binds_session && response->header("X-Discovery-Session-Bound") == "true") {
@@ -239,7 +241,7 @@ class Connections::Sending final : public Ticket {
     connection_.reset();
     if (list_ == nullptr) return;
     std::exchange(list_, nullptr)->erase(place_);
-    pool_.begin_next(pool_.lane(request_.waits));
+    pool_.begin_next(pool_.lane(request_));
   }
 
   Connections& pool_;
@@ -277,18 +279,31 @@ Connections::Connections(env::Env& env, const Options& options, std::vector<Serv
 Connections::~Connections() = default;
 
 std::unique_ptr<Connections::Ticket> Connections::send(Request request, Done done) {
-  Lane& own = lane(request.waits);
+  Lane& own = lane(request);
   auto sending = std::make_unique<Sending>(*this, std::move(request), std::move(done));
   if (own.active.size() < own.limit) {
     sending->begin();
   } else if (own.queue.size() < options_.limits.max_queued) {
     sending->queue();
+    if (&own == &waiting_) log_crowding();
     arm_turns();
   } else {
     sending->fail_later({Code::kResourceExhausted, "too many requests are waiting for a connection (limit " +
                                                        std::to_string(options_.limits.max_queued) + ")"});
   }
   return sending;
+}
+
+void Connections::log_crowding() {
+  constexpr Duration kLogInterval = std::chrono::minutes(10);
+  const Duration now = env_.clock().monotonic();
+  if (crowding_logged_at_ && now - *crowding_logged_at_ < kLogInterval) return;
+  crowding_logged_at_ = now;
+  env_.log().write(
+      Level::kWarn, "remote",
+      "reached the limit of " + std::to_string(waiting_.limit) +
+          " blocking queries: further watches take turns, and changes can arrive seconds late. Raise "
+          "AgentOptions::max_blocking_queries, or use discoveryd 0.3 or later as the agent");
 }
 
 void Connections::begin_next(Lane& lane) {
@@ -320,7 +335,9 @@ void Connections::break_off(const Status& why) {
   idle_.clear();
   // Who is told may ask anew; those are not meant.
   std::vector<std::pair<Sending*, base::Lifetime::Token>> ending;
-  for (Sending* sending : waiting_.active) ending.emplace_back(sending, sending->token());
+  for (const Lane* each : {&waiting_, &streams_}) {
+    for (Sending* sending : each->active) ending.emplace_back(sending, sending->token());
+  }
   for (const auto& [sending, life] : ending) {
     if (!life.expired()) sending->interrupt(why, false);
   }

@@ -1,8 +1,12 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
+#include <functional>
 #include <list>
 #include <memory>
+#include <optional>
+#include <string_view>
 #include <vector>
 
 #include <discovery/async.h>
@@ -25,6 +29,9 @@ struct Request {
   bool waits = false;              ///< a blocking query, which may be answered much later
   bool binds_session = false;      ///< creates a session that the agent may end when the connection closes
   Duration timeout{};              ///< for all of it; of one that waits, from when it has a connection
+  /// Makes it a stream, which has a connection of its own outside of all limits: takes the body of a response
+  /// with status 200 as it arrives, and returns whether to read on. It must not destroy the ticket.
+  std::function<bool(std::string_view)> on_body{};
 };
 
 /// How a request ended.
@@ -68,10 +75,10 @@ class Connections {
 
   /// Whether blocking queries have to take turns.
   bool crowded() const noexcept { return !waiting_.queue.empty(); }
-  /// How many blocking queries are with the agent.
-  std::size_t waiting() const noexcept { return waiting_.active.size(); }
-  /// Ends all blocking queries with `why`, and forgets the connections that nobody uses: the agent does not
-  /// answer.
+  /// How many blocking queries and streams are with the agent.
+  std::size_t waiting() const noexcept { return waiting_.active.size() + streams_.active.size(); }
+  /// Ends all blocking queries and streams with `why`, and forgets the connections that nobody uses: the
+  /// agent does not answer.
   void break_off(const Status& why);
   /// The next URL's turn, if there are several.
   void try_next_url();
@@ -106,7 +113,11 @@ class Connections {
     bool busy = false;
   };
 
-  Lane& lane(bool waits) noexcept { return waits ? waiting_ : short_; }
+  Lane& lane(const Request& request) noexcept {
+    if (request.on_body) return streams_;
+    return request.waits ? waiting_ : short_;
+  }
+  void log_crowding();
   void begin_next(Lane& lane);
   std::unique_ptr<http1::ClientConnection> take_idle();
   void keep(std::size_t url, std::unique_ptr<http1::ClientConnection> connection);
@@ -122,6 +133,8 @@ class Connections {
   std::size_t current_ = 0;  // the URL that was reached last
   Lane short_;
   Lane waiting_;
+  Lane streams_{.limit = SIZE_MAX};
+  std::optional<Duration> crowding_logged_at_;
   std::list<Idle> idle_;  // the latest used last
   std::list<Bound> bound_;
   UniqueFunction<void()> idle_closed_;

@@ -112,16 +112,15 @@ Duration Link::retry_delay(std::uint32_t failures) {
 
 void Link::observe(Observer& observer, Interest interest) {
   observers_.emplace(++observed_, Observing{&observer, interest});
+  numbers_.emplace(&observer, observed_);
   if (interest != Interest::kWatch || watchers_++ > 0) return;
   arm_pulse(up() ? options_.limits.pulse : Duration::zero());
 }
 
 void Link::forget(Observer& observer) {
-  std::erase_if(observers_, [&](const auto& entry) {
-    const bool found = entry.second.observer == &observer;
-    if (found && entry.second.interest == Interest::kWatch) --watchers_;
-    return found;
-  });
+  const auto number = numbers_.extract(&observer);
+  if (!number.empty() && observers_.extract(number.mapped()).mapped().interest == Interest::kWatch)
+    --watchers_;
   if (watched()) return;
   pulse_timer_->cancel();
   pulse_.reset();

@@ -65,6 +65,7 @@ class Link {
     kWatch,   ///< to know soon: the agent is asked for signs of life
     kNotice,  ///< to be told what others find out
   };
+  /// REQUIRES: it does not observe yet.
   void observe(Observer& observer, Interest interest = Interest::kWatch);
   void forget(Observer& observer);
 
@@ -104,8 +105,9 @@ class Link {
     Observer* observer;
     Interest interest;
   };
-  std::map<std::uint64_t, Observing> observers_;  // by the order of their coming
-  std::size_t watchers_ = 0;                      // those that need to know soon
+  std::map<std::uint64_t, Observing> observers_;      // by the order of their coming
+  std::map<const Observer*, std::uint64_t> numbers_;  // their keys there
+  std::size_t watchers_ = 0;                          // those that need to know soon
   std::uint64_t observed_ = 0;
   std::unique_ptr<env::Timer> pulse_timer_;
   std::unique_ptr<Ticket> pulse_;  // under way

@@ -53,6 +53,7 @@ struct Options {
   std::vector<std::string> urls{"http://127.0.0.1:8500"};
   std::string token{};       ///< where Call::token is empty
   std::string datacenter{};  ///< where Call::datacenter is empty; empty: the agent's own
+  bool use_stream = true;    ///< whether watches share one stream if the agent offers it
   tls::Context::Options tls{};
   std::string tls_server_name{};  ///< whose certificate an https server must show; empty: that of its host
   /// Where the latest answers are kept for the time after a restart; empty: nowhere. One process at a time

@@ -72,16 +72,22 @@ bool Question::remove(const WatchingPtr& watching) {
 }
 
 void Question::ask() {
-  phase_ = Phase::kAsking;
   model::Read read = read_;
-  read.min_index = wait_index_;
-  const bool waits = wait_index_ > 0;
-  wait_ = !waits ? Duration::zero() : world_.link.connections().crowded() ? Limits::kTurn : limits().wait;
-  read.wait = wait_;
   const std::string& datacenter =
       read.call.datacenter.empty() ? world_.link.options().datacenter : read.call.datacenter;
   Result<http1::ClientRequest> message = spell(*query_, read, datacenter);
   if (!message.ok()) return fail(message.status());
+  const bool is_declined = declined_at_ && now() - *declined_at_ < WatchStream::kRetryInterval;
+  if (!is_declined && world_.stream.accepts(*query_, message->target))
+    return subscribe(std::move(message->target));
+
+  subscription_.reset();
+  phase_ = Phase::kAsking;
+  const bool waits = wait_index_ > 0;
+  wait_ = !waits ? Duration::zero() : world_.link.connections().crowded() ? Limits::kTurn : limits().wait;
+  read.min_index = wait_index_;
+  read.wait = wait_;
+  if (waits) message = spell(*query_, read, datacenter);
   asked_at_ = now();
   // One that waits is not repeated by itself: another agent's indexes are others.
   Request request{
@@ -89,6 +95,46 @@ void Question::ask() {
   if (waits) request.timeout = patience(wait_);
   ticket_ = world_.link.send(std::move(request), read_.call.token,
                              [this](Ending ending) { on_ending(std::move(ending)); });
+}
+
+void Question::subscribe(std::string target) {
+  phase_ = Phase::kStreaming;
+  wait_index_ = 0;
+  if (!subscription_) {
+    const std::size_t max_json = world_.files == nullptr ? 0 : limits().max_cached_bytes;
+    subscription_ = std::make_unique<Subscription>(
+        world_.stream, world_.decoding,
+        Subscription::Spec{query_, std::move(target), read_.call.token, max_json},
+        static_cast<Subscription::Observer&>(*this));
+  }
+  subscription_->start();
+}
+
+void Question::on_update(Subscription::Update update) {
+  const std::optional<std::size_t> digest =
+      update.whole ? std::optional(digest_of(*update.json, update.result->value())) : std::nullopt;
+  const Step step = accept({update.meta, true}, digest, update.edited, update.first && update.whole);
+  save({env().clock().wall(), update.meta.index, 200, std::move(update.json), update.meta.filtered_by_acls});
+  if (latest_ && latest_->shared != update.result) latest_->shared->supersede();
+  if (step.is_due) return show({step.meta, std::move(update.result)});
+  latest_->shared = std::move(update.result);
+}
+
+void Question::on_failure(const Status& why, bool ended) {
+  if (!ended) return trouble(why);
+  subscription_.reset();
+  fail(why);
+}
+
+void Question::on_lost(const Status& why) {
+  lost_ = why;
+  phase_ = Phase::kAwaitingLink;
+  ++losses_;
+}
+
+void Question::on_declined() {
+  declined_at_ = now();
+  ask();
 }
 
 void Question::pause(Duration delay) {
@@ -126,40 +172,46 @@ void Question::on_ending(Ending ending) {
                          }));
 }
 
-/// Where an answer stands in the history that was shown so far.
-Meta Question::place(const AnswerHead& head, std::size_t digest) {
-  Meta meta = head.meta;
+Question::Step Question::accept(const AnswerHead& head, std::optional<std::size_t> digest, bool changed,
+                                bool is_fresh) {
+  grace_->cancel();
+  failures_ = 0;
+  losses_ = 0;
+  const bool recovers = !std::exchange(trouble_, {}).ok();
   const Index before = latest_ ? latest_->meta.index : 0;
-  const bool same = latest_ && digest == digest_;
+  // With the same index, the rows differ if the caller's permissions have changed.
+  const bool differs = !latest_ || (digest ? digest != digest_ : changed);
+  const bool known_to_differ = differs && (!latest_ || digest_);
+  if (differs) digest_ = digest;
+
+  Step step{head.meta, false, false, false};
   if (!head.has_index) {
-    meta.index = same && before > 0 ? before : before + 1;
-  } else if (meta.index < before || (meta.index == before && !same && wait_ == Duration::zero())) {
-    ++epoch_;  // of another agent, or of one that has begun anew
+    step.meta.index = !differs && before > 0 ? before : before + 1;
+  } else if (step.meta.index < before || (step.meta.index == before && known_to_differ && is_fresh)) {
+    step.fell = true;  // it is from another agent, or from one that has lost its state
+    ++epoch_;
   }
-  digest_ = digest;
-  meta.epoch = epoch_;
-  return meta;
+  step.meta.epoch = epoch_;
+  step.moved = differs || step.fell || step.meta.index > before;
+  step.is_due = step.moved || recovers || !latest_->meta.live ||
+                step.meta.filtered_by_acls != latest_->meta.filtered_by_acls;
+  return step;
+}
+
+/// Without a body, the result is too large to save.
+void Question::save(KeptAnswer raw) {
+  heard_at_ = raw.at;
+  if (world_.files == nullptr) return;
+  world_.files->note_token(read_.call.token);
+  raw.body ? world_.files->keep(name_, std::move(raw)) : world_.files->remove(name_);
 }
 
 void Question::on_decoded(const AnswerHead& head, KeptAnswer raw,
                           Result<std::shared_ptr<const model::SharedAnswer>> decoded) {
   if (!decoded.ok()) return fail(decoded.status());
-  grace_->cancel();
-  failures_ = 0;
-  losses_ = 0;
-  const bool recovers = !std::exchange(trouble_, {}).ok();
-  const std::uint64_t epoch_before = epoch_;
-  const std::size_t digest_before = digest_;
-  const Meta meta = place(head, digest_of(*raw.body, (*decoded)->value()));
-  const bool fell = epoch_ != epoch_before;
-  // With the same index, the rows differ if the caller's permissions have changed.
-  const bool moved = !latest_ || fell || meta.index > latest_->meta.index || digest_ != digest_before;
-  const bool was_live = latest_ && latest_->meta.live;
-  heard_at_ = raw.at;
-  if (world_.files != nullptr) {
-    world_.files->note_token(read_.call.token);
-    world_.files->keep(name_, std::move(raw));
-  }
+  const auto [meta, fell, moved, is_due] =
+      accept(head, digest_of(*raw.body, (*decoded)->value()), false, wait_ == Duration::zero());
+  save(std::move(raw));
   if (moved && latest_) latest_->shared->supersede();
   // Asked first: who is shown the answer may take its time.
   if (head.has_index) {
@@ -168,7 +220,7 @@ void Question::on_decoded(const AnswerHead& head, KeptAnswer raw,
   } else {
     pause(limits().poll + env().random().below(limits().poll / 8 + Duration(1)));
   }
-  if (moved || recovers || !was_live) show({meta, *std::move(decoded)});
+  if (is_due) show({meta, *std::move(decoded)});
 }
 
 /// Asks on: at once after news or a wait, else the later the more often it told nothing new.
@@ -205,6 +257,7 @@ void Question::on_down(const Status& why) {
     phase_ = Phase::kAwaitingLink;
   }
   wait_index_ = 0;
+  declined_at_.reset();
   trouble(why);
 }
 

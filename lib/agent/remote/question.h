@@ -15,6 +15,7 @@
 #include "lib/agent/remote/decoding.h"
 #include "lib/agent/remote/link.h"
 #include "lib/agent/remote/options.h"
+#include "lib/agent/remote/subscription.h"
 #include "lib/foundation/base/lifetime.h"
 #include "lib/foundation/env/env.h"
 #include "lib/model/answer.h"
@@ -32,17 +33,19 @@ struct Watching {
 };
 using WatchingPtr = std::shared_ptr<Watching>;
 
-/// One question that is watched by any number of sinks: a blocking query that is asked again with each
-/// answer's index (https://developer.hashicorp.com/consul/api-docs/features/blocking). When the agent cannot
-/// be asked, what was seen last is shown once more, as not live.
+/// One query that any number of sinks watch: on the stream if the agent offers it, and otherwise by a
+/// blocking query that is repeated with each result's index
+/// (https://developer.hashicorp.com/consul/api-docs/features/blocking). While the agent is unreachable, the
+/// last result is shown once more, as not live.
 ///
 /// Threads: the loop's. Blocks: never.
-class Question final : private Link::Observer {
+class Question final : private Link::Observer, private Subscription::Observer {
  public:
   /// What all questions of a backend share; outlives them.
   struct World {
     Link& link;
     Decoding& decoding;
+    WatchStream& stream;
     AnswerFiles* files;  ///< null: nothing is kept
 
     /// Deletes the saved answers that `failure`, of a request with `token`, no longer permits.
@@ -70,6 +73,7 @@ class Question final : private Link::Observer {
   enum class Phase : std::uint8_t {
     kAsking,
     kDecoding,
+    kStreaming,
     kPausing,       ///< until the timer fires
     kAwaitingLink,  ///< until it is known again how the agent stands
   };
@@ -77,12 +81,27 @@ class Question final : private Link::Observer {
   void on_up() override;
   void on_down(const Status& why) override;
 
+  void on_update(Subscription::Update update) override;
+  void on_failure(const Status& why, bool ended) override;
+  void on_lost(const Status& why) override;
+  void on_declined() override;
+
   void ask();
+  void subscribe(std::string target);
   void pause(Duration delay);
   void on_ending(Ending ending);
   void on_decoded(const AnswerHead& head, KeptAnswer raw,
                   Result<std::shared_ptr<const model::SharedAnswer>> decoded);
-  Meta place(const AnswerHead& head, std::size_t digest);
+  /// How a result relates to the one before.
+  struct Step {
+    Meta meta;
+    bool fell;    ///< it begins an epoch
+    bool moved;   ///< its index or its rows are new
+    bool is_due;  ///< the sinks must get it
+  };
+  /// `digest` is empty if only `changed` is known. `is_fresh`: it does not continue the previous read.
+  Step accept(const AnswerHead& head, std::optional<std::size_t> digest, bool changed, bool is_fresh);
+  void save(KeptAnswer raw);
   void go_on(bool fell, bool progress);
   void fail(const Status& why);
   void trouble(const Status& why);
@@ -107,14 +126,16 @@ class Question final : private Link::Observer {
   Duration wait_{};
   Duration fell_at_{};  // when an index fell
   std::unique_ptr<Link::Ticket> ticket_;
+  std::unique_ptr<Subscription> subscription_;
+  std::optional<Duration> declined_at_;  // by the stream
   std::unique_ptr<env::Timer> timer_;
   std::unique_ptr<env::Timer> grace_;
   std::optional<model::Answer> latest_;
   std::chrono::system_clock::time_point heard_at_{};
   std::uint64_t epoch_ = 1;
-  std::size_t digest_ = 0;  // of the latest answer
-  Status trouble_;          // ok: the agent answers
-  Status lost_;             // why the latest question was not answered
+  std::optional<std::size_t> digest_;  // of the latest answer, unless it came as edits
+  Status trouble_;                     // ok: the agent answers
+  Status lost_;                        // why the latest question was not answered
   bool kept_asked_for_ = false;
   bool loading_kept_ = false;
   bool trouble_deferred_ = false;  // until the saved answer is loaded

@@ -13,6 +13,7 @@
 #include "lib/agent/remote/prepared_queries.h"
 #include "lib/agent/remote/question.h"
 #include "lib/agent/remote/spelling.h"
+#include "lib/agent/remote/stream_waits.h"
 #include "lib/foundation/base/digest.h"
 #include "lib/foundation/base/encoding.h"
 #include "lib/foundation/codec/json_reader.h"
@@ -128,11 +129,15 @@ class RemoteBackend::Impl : public std::enable_shared_from_this<Impl> {
       files_ = std::make_unique<AnswerFiles>(env, options_.cache_dir, options_.limits);
     }
     link_ = std::make_unique<Link>(env, options_, std::move(urls), std::move(tls));
+    stream_ = std::make_unique<WatchStream>(*link_);
+    waits_ = std::make_unique<StreamWaits>(env, *stream_, *decoding_);
   }
 
   /// Ends everything; nothing is called afterwards.
   void end() {
     questions_.clear();
+    waits_.reset();
+    stream_.reset();
     // Calls under way are told so, and may want to decode or look into the files.
     link_.reset();
     decoding_.reset();
@@ -154,7 +159,8 @@ class RemoteBackend::Impl : public std::enable_shared_from_this<Impl> {
   void set_decoder(AnswerDecoder decoder) { decoding_->set_decoder(decoder); }
   Link& link() const noexcept { return *link_; }
   LinkFacts facts() const {
-    return {link_->up(), link_->connections().idle(), link_->connections().waiting(), questions_.size()};
+    return {link_->up(),     link_->connections().idle(), link_->connections().waiting(), questions_.size(),
+            stream_->size(), stream_->bytes_received()};
   }
 
   void apply(model::Command command, const Call& call, Async<model::Outcome>::Callback done) {
@@ -217,7 +223,7 @@ class RemoteBackend::Impl : public std::enable_shared_from_this<Impl> {
         if (self && still && still->read.min_index == 0) self->fall_back(still, {});
       });
     }
-    ask(asking);
+    if (!wait_on_stream(asking)) ask(asking);
   }
 
   void add(const std::string& key, const model::Query& query, const model::Read& read,
@@ -228,7 +234,7 @@ class RemoteBackend::Impl : public std::enable_shared_from_this<Impl> {
     plain.min_index = 0;
     plain.call.stop = {};
     plain.call.timeout = {};
-    auto question = std::make_unique<Question>(Question::World{*link_, *decoding_, files_.get()},
+    auto question = std::make_unique<Question>(Question::World{*link_, *decoding_, *stream_, files_.get()},
                                                name_of(query, read), query, std::move(plain));
     Question& added = *questions_.emplace(key, std::move(question)).first->second;
     added.add(watching);
@@ -288,6 +294,23 @@ class RemoteBackend::Impl : public std::enable_shared_from_this<Impl> {
     return name + '\n' + canonical(query, read);
   }
 
+  /// Only while watches keep the stream open: opening it costs more than a blocking query.
+  bool wait_on_stream(const AskingPtr& asking) {
+    if (asking->read.min_index == 0 || asking->read.accept_last_known || !waits_ || !stream_->is_open())
+      return false;
+    model::Read read = asking->read;
+    read.min_index = 0;
+    Result<http1::ClientRequest> message = spell(*asking->query, read, datacenter(read.call));
+    if (!message.ok() || !stream_->accepts(*asking->query, message->target)) return false;
+    read.min_index = asking->read.min_index;
+    read.wait = asking->until - now();
+    waits_->wait({asking->query, std::move(message->target), read.call.token}, read,
+                 [this, asking](std::optional<Result<model::Answer>> result) {
+                   result ? asking->answer(*std::move(result)) : ask(asking);
+                 });
+    return true;
+  }
+
   void ask(const AskingPtr& asking) {
     model::Read read = asking->read;
     const Duration left = std::max(asking->until - now(), Duration::zero());
@@ -343,8 +366,8 @@ class RemoteBackend::Impl : public std::enable_shared_from_this<Impl> {
   void fall_back(const AskingPtr& asking, const Status& failure) {
     const Code code = failure.code();
     const bool in_vain = failure.ok() || code == Code::kUnavailable || code == Code::kDeadlineExceeded;
-    if (link_ && decoding_ && acl::is_denial(failure)) {
-      Question::World{*link_, *decoding_, files_.get()}.forget_if_denied(
+    if (stream_ && acl::is_denial(failure)) {
+      Question::World{*link_, *decoding_, *stream_, files_.get()}.forget_if_denied(
           failure, name_of(*asking->query, asking->read), asking->read.call.token);
     }
     if (!in_vain || !asking->read.accept_last_known) return asking->answer(failure);
@@ -385,6 +408,8 @@ class RemoteBackend::Impl : public std::enable_shared_from_this<Impl> {
   std::unique_ptr<Decoding> decoding_;
   std::unique_ptr<AnswerFiles> files_;  // null: nothing is kept
   std::unique_ptr<Link> link_;
+  std::unique_ptr<WatchStream> stream_;
+  std::unique_ptr<StreamWaits> waits_;
   std::map<std::string, std::unique_ptr<Question>> questions_;
 };
 

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <memory>
 #include <string>
 
@@ -21,16 +22,18 @@ class Link;
 struct LinkFacts {
   bool up = true;
   std::size_t idle_connections = 0;
-  std::size_t waiting = 0;    ///< blocking queries that are with the agent
-  std::size_t questions = 0;  ///< that are watched
+  std::size_t waiting = 0;         ///< blocking queries and streams that are with the agent
+  std::size_t questions = 0;       ///< that are watched
+  std::size_t streamed = 0;        ///< watches and waits on the stream
+  std::uint64_t stream_bytes = 0;  ///< received so far
 };
 
 /// A Backend that asks another agent over HTTP: a discoveryd or a Consul from 1.10 on.
 ///
-/// Watches of the same question share one blocking query. When the agent cannot be reached, each of them is
-/// told so once, and shown what was seen last, as not live; with Options::cache_dir that is kept over a
-/// restart. When the agent is back they are shown a live answer, also if nothing has changed. An index that
-/// falls begins a new epoch.
+/// Watches of the same question share one watch of the stream, or one blocking query. When the agent cannot
+/// be reached, each of them is told so once, and shown what was seen last, as not live; with
+/// Options::cache_dir that is kept over a restart. When the agent is back they are shown a live answer, also
+/// if nothing has changed. An index that falls begins a new epoch.
 ///
 /// What cannot be done over HTTP gives kInvalidArgument: FindServiceByAddress, ReapTombstonesCommand, keys
 /// with empty parts or dots between their slashes, which agents clean away, and the like. Outcome::index is

@@ -91,11 +91,6 @@ bool leaves_its_key(std::string_view path) {
                      [](std::string_view segment) { return segment == "." || segment == ".."; });
 }
 
-bool is_blocked(std::string_view path, const Options& options) {
-  return std::any_of(options.block_endpoints.begin(), options.block_endpoints.end(),
-                     [path](const std::string& prefix) { return path.starts_with(prefix); });
-}
-
 /// Parsing is half of a transaction's cost, so an overloaded server refuses before it.
 Status shed_early(const Request& request) {
   const auto& admit = request.context.around.admit_write;
@@ -199,9 +194,7 @@ void Api::handle(http1::Request& message, http1::Responder responder) {
 }
 
 void Api::dispatch(Request& request, const Route& route, Reply reply) {
-  if (is_blocked(request.path, context_.options)) {
-    return std::move(reply).text(403, "Endpoint is blocked by agent configuration");
-  }
+  if (is_blocked(context_, request.path)) return std::move(reply).text(403, kBlockedEndpoint);
   if (route.methods.bits != 0 && !route.methods.has(request.method)) {
     const bool asks = request.method == Method::kOptions;
     http1::Response response = reply.response(asks ? 200 : 405);
@@ -261,6 +254,7 @@ std::string_view Api::refuse_write(const Request& request) const {
   if (writers_.empty() && !browser_guard_) return {};
   const std::string_view method = request.message.method;
   if (method == "GET" || method == "HEAD" || method == "OPTIONS") return {};
+  if (request.path.starts_with("/v1/watch/")) return {};  // changes only what the caller reads
   const bool may = std::any_of(writers_.begin(), writers_.end(), [&](const base::Cidr& network) {
     return network.contains(request.message.remote_address);
   });

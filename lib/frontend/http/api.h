@@ -36,6 +36,7 @@ class Api final : public http1::Handler {
   void end_feeds() {
     context_.feeds.clear();
     context_.live.clear();
+    context_.watches.clear();
   }
 
   const Context& context() const { return context_; }

@@ -18,6 +18,7 @@
 #include "lib/frontend/http/bound_sessions.h"
 #include "lib/frontend/http/feeds.h"
 #include "lib/frontend/http/live/streams.h"
+#include "lib/frontend/http/live/watch_streams.h"
 #include "lib/frontend/http/options.h"
 #include "lib/frontend/http/rendering.h"
 #include "lib/frontend/http/site.h"
@@ -89,6 +90,7 @@ struct Context {
   acl::RuleIndex explained_rules{};
   BoundSessions bound_sessions{backend};
   live::Streams live{*this};
+  live::WatchStreams watches{*this};
   std::vector<metrics::Series*> timings{};  ///< of requests, by route and method; made when they are needed
 };
 

@@ -9,6 +9,7 @@
 #include "lib/foundation/base/go_number.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/frontend/http/rendering.h"
+#include "lib/frontend/http/watched_read.h"
 #include "lib/model/catalog/prepared_query.h"
 
 namespace discovery::http {
@@ -309,6 +310,13 @@ model::Labels parse_node_meta(const Request& request) {
 
 void show(Request& request, Reply reply, model::Query query, ReadParams params, const View& view,
           std::string_view refusal) {
+  if (request.watched != nullptr) {
+    if (!refusal.empty()) return std::move(reply).text(400, std::string(refusal));
+    // A watch cannot fall back on the leader when a result is too stale, so it starts there.
+    if (params.max_stale > Duration::zero()) params.read.consistency = Consistency::kDefault;
+    *request.watched = {std::move(query), std::move(params.read), &view};
+    return std::move(reply).empty();
+  }
   Showing showing = begin_showing(request, query, params, view);
   showing.refusal = refusal;
   ask_and_show(std::move(reply), std::move(query), std::move(params.read), std::move(showing));

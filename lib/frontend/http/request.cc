@@ -1,5 +1,8 @@
 #include "lib/frontend/http/request.h"
 
+#include <algorithm>
+#include <vector>
+
 #include "lib/foundation/base/strings.h"
 
 namespace discovery::http {
@@ -68,12 +71,22 @@ std::string_view Request::own_token() const {
   return headers.token.empty() ? bearer_token(headers.authorization) : headers.token;
 }
 
-std::string Request::token() const {
-  if (const std::string_view token = own_token(); !token.empty()) return std::string(token);
+std::string default_token(const Context& context) {
   if (!context.options.acl_enabled) return {};
   if (context.around.default_token != nullptr) return *context.around.default_token;
   const model::AgentControl* control = context.around.control;
   return control != nullptr ? control->default_token() : std::string();
+}
+
+bool is_blocked(const Context& context, std::string_view path) {
+  const std::vector<std::string>& blocked = context.options.block_endpoints;
+  return std::any_of(blocked.begin(), blocked.end(),
+                     [path](const std::string& prefix) { return path.starts_with(prefix); });
+}
+
+std::string Request::token() const {
+  const std::string_view token = own_token();
+  return token.empty() ? default_token(context) : std::string(token);
 }
 
 Call Request::call() const {

@@ -55,4 +55,11 @@ struct Request {
   Call call() const;
 };
 
+/// The token of requests that name none.
+std::string default_token(const Context& context);
+
+/// Whether http_config.block_endpoints covers a decoded path. The response is then 403 with kBlockedEndpoint.
+bool is_blocked(const Context& context, std::string_view path);
+inline constexpr const char* kBlockedEndpoint = "Endpoint is blocked by agent configuration";
+
 }  // namespace discovery::http

@@ -35,7 +35,7 @@ std::string at_index(Index index) { return "X-Consul-Index: " + std::to_string(i
 struct OddWorld {
   using Answer = std::function<Script(const std::string& head)>;
 
-  OddWorld() {
+  explicit OddWorld(bool use_stream = false) {
     listener->start([this](std::unique_ptr<env::Stream> stream) {
       auto& session = sessions.emplace_back();
       session.stream = std::move(stream);
@@ -44,6 +44,7 @@ struct OddWorld {
     Options made;
     made.urls = {"http://" + server.address() + ":8500"};
     made.limits.max_answer_bytes = 1U << 20;
+    made.use_stream = use_stream;
     backend = connect(client, made);
   }
 
@@ -460,6 +461,35 @@ TEST_CASE("URLs that cannot be those of an agent") {
   Options none;
   none.urls.clear();
   CHECK(RemoteBackend::create(client, none).status().code() == Code::kInvalidArgument);
+}
+
+TEST_CASE("watches fall back on blocking queries where the stream does not work") {
+  const std::string opened = "HTTP/1.1 200 OK\r\n\r\n{\"stream\":\"s\"}\n";
+  const auto [stream, change] = GENERATE_COPY(table<Script, Script>({
+      {{http(404, "Invalid URL path")}, {}},         // Consul, or an older discoveryd
+      {{http(200, "[]")}, {}},                       // a server that answers everything
+      {{"HTTP/1.1 200 OK\r\n\r\n"}, {}},             // a proxy that buffers
+      {{"", true}, {}},                              // one that closes the connection
+      {{opened}, {http(404, "unknown stream ID")}},  // a balancer in front of several agents
+      {{opened}, {http(403, "Access is restricted")}},
+      {{opened}, {http(200, R"([{"ID":1,"Status":429}])")}},
+      {{opened + "not JSON\n"}, {http(200, "[]")}},
+  }));
+  OddWorld it(/*use_stream=*/true);
+  it.answer = [&, stream = stream, change = change](const std::string& head) {
+    if (head.find("/v1/watch/") != std::string::npos) return change;
+    if (head.find("/v1/watch") != std::string::npos) return stream;
+    if (head.find("index=") != std::string::npos) return Script{};
+    return Script{http(200, R"([{"Key":"k"}])", at_index(7))};
+  };
+  Seen seen;
+  const auto watch = it.backend->watch(model::GetKey{"k"}, {}, seen);
+  REQUIRE(it.world.run_until([&] { return !seen.answers.empty(); }, 11s));
+  CHECK(seen.rows() == 1);
+  CHECK(seen.errors.empty());
+  it.world.run_for(4min);
+  CHECK(it.count("GET /v1/watch") <= 2);
+  CHECK(it.count("index=7") == 1);
 }
 
 }  // namespace

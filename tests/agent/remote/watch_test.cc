@@ -1,4 +1,6 @@
-// Watches over HTTP, through outages.
+// Watches over HTTP, through outages: on the stream, and by blocking queries.
+
+#include <algorithm>
 
 #include <catch2/catch.hpp>
 
@@ -14,7 +16,7 @@ using testing::Seen;
 using namespace std::chrono_literals;
 
 TEST_CASE("a watch shows the whole answer, and another one after each change") {
-  RemoteWorld it;
+  RemoteWorld it(1, GENERATE(true, false));
   Seen seen;
   const auto watch = it.backend->watch(health_of("web"), {}, seen);
   CHECK(seen.answers.empty());
@@ -36,7 +38,7 @@ TEST_CASE("a watch shows the whole answer, and another one after each change") {
 }
 
 TEST_CASE("equal watches share one blocking query, and each sees the answer at once") {
-  RemoteWorld it;
+  RemoteWorld it(1, GENERATE(true, false));
   it.put("k", "v");
   std::vector<std::unique_ptr<Seen>> seen;
   std::vector<std::unique_ptr<model::WatchHandle>> watches;
@@ -60,7 +62,7 @@ TEST_CASE("equal watches share one blocking query, and each sees the answer at o
 }
 
 TEST_CASE("more watches than connections take turns, and all see what changes") {
-  RemoteWorld it;
+  RemoteWorld it(1, /*stream=*/false);
   Options options = it.options();
   options.limits.max_waiting = 4;
   it.backend = testing::connect(it.client, options);
@@ -72,6 +74,10 @@ TEST_CASE("more watches than connections take turns, and all see what changes") 
   }
   it.simulation.run_for(10s);
   CHECK(it.backend->facts().waiting == 4);
+  const auto& log = it.client.log_lines();
+  CHECK(std::count_if(log.begin(), log.end(), [](const env::SimLogLine& line) {
+          return line.message.starts_with("reached the limit of 4 blocking queries");
+        }) == 1);
   for (int i = 0; i < 30; ++i) it.put("k" + std::to_string(i), "v");
   it.simulation.run_for(1min);
   for (const auto& one : seen) {
@@ -83,7 +89,7 @@ TEST_CASE("more watches than connections take turns, and all see what changes") 
 
 TEST_CASE(
     "when the agent goes, a watch is told once and shown its last answer; when it is back, a live one") {
-  RemoteWorld it;
+  RemoteWorld it(1, GENERATE(true, false));
   it.put("k", "v");
   Seen seen;
   const auto watch = it.backend->watch(model::GetKey{"k"}, {}, seen);
@@ -132,7 +138,7 @@ TEST_CASE(
 }
 
 TEST_CASE("an agent that is back at once is no outage") {
-  RemoteWorld it;
+  RemoteWorld it(1, GENERATE(true, false));
   it.put("k", "v");
   Seen seen;
   const auto watch = it.backend->watch(model::GetKey{"k"}, {}, seen);
@@ -147,7 +153,7 @@ TEST_CASE("an agent that is back at once is no outage") {
 }
 
 TEST_CASE("a watch that begins in an outage is told so, and shown the answer at its end") {
-  RemoteWorld it;
+  RemoteWorld it(1, GENERATE(true, false));
   it.stop_agent();
   Seen first;
   const auto watch = it.backend->watch(model::ListNodes{}, {}, first);
@@ -164,7 +170,7 @@ TEST_CASE("a watch that begins in an outage is told so, and shown the answer at 
 }
 
 TEST_CASE("the next agent of a list takes over") {
-  RemoteWorld it;
+  RemoteWorld it(1, GENERATE(true, false));
   it.put("k", "v");
   env::SimEnv& other = it.simulation.add_env("other");
   agent::Config config;
@@ -191,7 +197,7 @@ TEST_CASE("the next agent of a list takes over") {
 }
 
 TEST_CASE("what has no index is asked again now and then") {
-  RemoteWorld it;
+  RemoteWorld it(1, GENERATE(true, false));
   Seen seen;
   const auto watch = it.backend->watch(model::ListPeers{}, {}, seen);
   REQUIRE(it.run_until([&] { return seen.answers.size() == 1; }, 1s));
@@ -202,7 +208,7 @@ TEST_CASE("what has no index is asked again now and then") {
 
 TEST_CASE("faults of all sorts leave a watch in order, and in the end with the truth") {
   const auto seed = GENERATE(range(1U, 9U));
-  RemoteWorld it(seed);
+  RemoteWorld it(seed, GENERATE(true, false));
   Seen seen;
   const auto watch = it.backend->watch(model::ListKeysWithValues{""}, {}, seen);
   env::LinkOptions link;

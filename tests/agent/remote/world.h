@@ -56,7 +56,9 @@ inline std::unique_ptr<RemoteBackend> connect(env::Env& env, Options options) {
 }
 
 struct RemoteWorld : node::testing::World {
-  explicit RemoteWorld(std::uint64_t seed = 1) : World(seed) { backend = connect(client, options()); }
+  explicit RemoteWorld(std::uint64_t seed = 1, bool stream = true) : World(seed), use_stream(stream) {
+    backend = connect(client, options());
+  }
   ~RemoteWorld() { backend.reset(); }
   RemoteWorld(const RemoteWorld&) = delete;
   RemoteWorld& operator=(const RemoteWorld&) = delete;
@@ -64,6 +66,7 @@ struct RemoteWorld : node::testing::World {
   Options options() const {
     Options made;
     made.urls = {"http://" + machine.address() + ":8500"};
+    made.use_stream = use_stream;
     return made;
   }
 
@@ -97,6 +100,7 @@ struct RemoteWorld : node::testing::World {
     REQUIRE(apply(model::KvOperation{model::Verb::kSet, key, value, 0, 0}).ok());
   }
 
+  const bool use_stream;
   std::unique_ptr<RemoteBackend> backend;
 };
 

@@ -1,11 +1,8 @@
 #include "lib/frontend/http/live/board.h"
 
-#include <algorithm>
-#include <charconv>
 #include <chrono>
 #include <utility>
 
-#include "lib/foundation/env/random.h"
 #include "lib/frontend/http/context.h"
 
 namespace discovery::http::live {
@@ -13,7 +10,6 @@ namespace {
 
 /// So many rows are looked through at once on the loop; more are a worker's.
 constexpr std::size_t kFewRows = 64;
-constexpr std::size_t kEpochSize = 8;
 
 }  // namespace
 
@@ -38,12 +34,12 @@ struct Board::Job {
 };
 
 Board::Board(Context& context, const Topic& topic, std::string argument, Call call)
-    : context_(context),
+    : WatchSource(context.env),
+      context_(context),
       topic_(topic),
       scope_{std::move(argument), call.datacenter.empty() ? context.options.datacenter : call.datacenter,
              context.options.intentions_default_allow()},
-      call_(std::move(call)),
-      epoch_(env::random_uuid(context.env.random()).substr(0, kEpochSize)) {
+      call_(std::move(call)) {
   if (topic_.ask != nullptr) {
     model::Query query;
     model::Read read;
@@ -63,27 +59,11 @@ Board::Board(Context& context, const Topic& topic, std::string argument, Call ca
   }
 }
 
-Board::~Board() { lifetime_.end(); }
-
-void Board::remove(Viewer& viewer) {
-  const auto found = std::find(viewers_.begin(), viewers_.end(), &viewer);
-  if (found != viewers_.end()) viewers_.erase(found);
-  left_at_ = context_.env.clock().monotonic();
-}
-
-/// The backend and the event bus may have a loop of their own.
-bool Board::here(std::function<void(Board&)> then) {
-  if (context_.env.on_loop()) return true;
-  context_.env.post(lifetime_.guard([this, then = std::move(then)] { then(*this); }));
-  return false;
-}
+Board::~Board() { lifetime().end(); }
 
 void Board::on_answer(const model::Answer& answer) {
-  if (!here([answer](Board& board) { board.on_answer(answer); })) return;
-  if (trouble_.number != 0) {
-    trouble_ = {};
-    tell();
-  }
+  if (!on_loop_or_post([this, answer] { on_answer(answer); })) return;
+  clear_trouble();
   replaced_ = replaced_ || answer.meta.epoch != state_epoch_;
   state_epoch_ = answer.meta.epoch;
   take(
@@ -99,12 +79,11 @@ void Board::on_answer(const model::Answer& answer) {
 }
 
 void Board::on_error(const Status& status) {
-  if (!here([status](Board& board) { board.on_error(status); })) return;
-  if (trouble_.number != 0 && trouble_.text == status.message()) return;
-  trouble_ = {++troubles_, std::string(status.message())};
+  if (!on_loop_or_post([this, status] { on_error(status); })) return;
+  if (trouble().number != 0 && trouble().text == status.message()) return;
+  set_trouble(status.message());
   if (status.code() == Code::kInvalidArgument) watch_.reset();  // it will not get better
   if (acl::is_denial(status) && (version_ != 0 || working_)) withdraw_rows();
-  tell();
 }
 
 /// Open pages get an empty table, and no earlier version is served any more.
@@ -114,16 +93,17 @@ void Board::withdraw_rows() {
 }
 
 void Board::list_events() {
-  if (!here([](Board& board) { board.list_events(); })) return;
-  context_.around.events->list({}, call_).then(lifetime_.guard([this](const Result<model::UserEvents>& list) {
-    if (!list.ok()) return on_error(list.status());
-    take_events(*list);
-  }));
+  if (!on_loop_or_post([this] { list_events(); })) return;
+  context_.around.events->list({}, call_).then(
+      lifetime().guard([this](const Result<model::UserEvents>& list) {
+        if (!list.ok()) return on_error(list.status());
+        take_events(*list);
+      }));
 }
 
 void Board::take_events(const model::UserEvents& events) {
-  if (!here([events](Board& board) { board.take_events(events); })) return;
-  if (std::exchange(trouble_, {}).number != 0) tell();
+  if (!on_loop_or_post([this, events] { take_events(events); })) return;
+  clear_trouble();
   const auto now = context_.env.clock().wall().time_since_epoch();
   const std::int64_t now_ms =
       version_ == 0 ? 0 : std::chrono::duration_cast<std::chrono::milliseconds>(now).count();
@@ -148,7 +128,7 @@ void Board::work() {
     job->run();
     return made(*job);
   }
-  context_.renderings->run([job] { job->run(); }, lifetime_.guard([this, job](const Status& status) {
+  context_.renderings->run([job] { job->run(); }, lifetime().guard([this, job](const Status& status) {
     if (!status.ok()) {  // there was no memory: all anew, with the next answer
       job->changes.clear();
       job->whole.clear();
@@ -185,21 +165,9 @@ void Board::made(Job& job) {
   work();
 }
 
-void Board::tell() {
-  if (std::exchange(telling_, true)) return;
-  context_.env.post(lifetime_.guard([this] {
-    telling_ = false;
-    for (Viewer* viewer : std::vector(viewers_)) viewer->on_news();
-  }));
-}
-
-std::string Board::name_of(std::uint64_t version) const {
-  return "\"version\":\"" + epoch_ + "." + std::to_string(version) + "\",";
-}
-
 std::optional<Board::Piece> Board::next(std::uint64_t version) {
   if (version_ == 0 || version == version_) return std::nullopt;
-  if (working_ && trouble_.number != 0) return std::nullopt;  // the rows may be about to be withdrawn
+  if (working_ && trouble().number != 0) return std::nullopt;  // the rows may be about to be withdrawn
   if (version != 0 && version >= first_ && version < version_)
     return Piece{changes_[version - first_], version + 1};
   if (whole_) return Piece{whole_, version_};
@@ -210,13 +178,8 @@ std::optional<Board::Piece> Board::next(std::uint64_t version) {
 }
 
 std::uint64_t Board::find(std::string_view version) const {
-  if (!version.starts_with(epoch_) || version.size() <= epoch_.size() + 1) return 0;
-  version.remove_prefix(epoch_.size() + 1);
-  std::uint64_t number = 0;
-  const auto [end, error] = std::from_chars(version.data(), version.data() + version.size(), number);
-  const bool known = error == std::errc() && end == version.data() + version.size() && number >= first_ &&
-                     number <= version_;
-  return known ? number : 0;
+  const std::uint64_t number = number_in(version);
+  return number >= first_ && number <= version_ ? number : 0;
 }
 
 }  // namespace discovery::http::live

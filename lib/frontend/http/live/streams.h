@@ -13,6 +13,7 @@
 
 #include "lib/foundation/env/env.h"
 #include "lib/frontend/http/live/board.h"
+#include "lib/frontend/http/live/stream.h"
 #include "lib/frontend/http/live/topics.h"
 
 namespace discovery::http {
@@ -22,22 +23,15 @@ class Reply;
 
 namespace live {
 
-/// The live connections of pages. Each is one answer without an end that carries any number of watched
-/// questions, as lines of JSON:
+/// The streams of the web interface's pages. Their watches show boards, whose versions are:
 ///
-///     {"stream":"<id>"}                                      first: by what it is changed
-///     {"watch":3,"version":"...","whole":true,"rows":{..}}   all that there is, by key
-///     {"watch":3,"version":"...","rows":{..},"gone":[..]}    what has changed since the version before
-///     {"watch":3,"error":"..."}                              it cannot be answered; null: it can again
-///     an empty line                                          nothing, but the agent is there
+///     {"watch":3,"version":"...","whole":true,"rows":{..}}   all rows, by key
+///     {"watch":3,"version":"...","rows":{..},"gone":[..]}    the changes since the previous version
 ///
 /// A line with rows has `"filtered":true` while ACLs hide other rows from the token.
 ///
-/// What a page watches is said as a whole, and may be said anew at any time. A page that has lost its
-/// connection names the versions that it knows, and gets what has changed since.
-///
-/// Nothing waits for a slow client but its place in each question's history. Without a change an open page
-/// costs a line break now and then.
+/// A page replaces its whole set of watches at any time. After a lost connection it names the versions that
+/// it has, and gets the changes since.
 ///
 /// Threads: the loop's. Blocks: never. Owns: the connections and the watches. The context outlives it.
 class Streams {
@@ -45,9 +39,6 @@ class Streams {
   static constexpr std::size_t kMaxStreams = 256;
   static constexpr std::size_t kMaxWatches = 64;  ///< of one stream
   static constexpr std::size_t kMaxBoards = 1024;
-  /// How often a page hears that the agent is there; and at least so long a question that nobody looks at any
-  /// more is kept, for those who come back.
-  static constexpr Duration kBeat = std::chrono::seconds(15);
 
   /// What a page wants to see of one topic.
   struct Wish {
@@ -74,7 +65,10 @@ class Streams {
   void clear();
 
  private:
-  class Stream;
+  struct Page {
+    std::unique_ptr<Stream> stream;
+    std::uint64_t turn = 0;
+  };
 
   std::shared_ptr<Board> board_for(const Wish& wish, const Call& call);
   void arm();
@@ -82,7 +76,7 @@ class Streams {
 
   Context& context_;
   std::map<std::string, std::shared_ptr<Board>, std::less<>> boards_;
-  std::map<std::string, std::unique_ptr<Stream>, std::less<>> streams_;
+  std::map<std::string, Page, std::less<>> streams_;
   std::unique_ptr<env::Timer> timer_;  // null: nothing is open
 };
 

@@ -42,6 +42,7 @@ constexpr std::array kRouteFamilies{
     v1::ui_live_routes,
     v1::unsupported_routes,
     v1::virtual_ip_routes,
+    v1::watch_routes,
 };
 
 /// The rows of all families. It has no destructor, because agents may still run during static destruction.

@@ -80,6 +80,7 @@ std::span<const Route> ui_routes();
 std::span<const Route> ui_live_routes();
 std::span<const Route> unsupported_routes();
 std::span<const Route> virtual_ip_routes();
+std::span<const Route> watch_routes();
 /// @}
 
 }  // namespace discovery::http::v1

@@ -1,0 +1,125 @@
+#include "lib/frontend/http/live/query_source.h"
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+#include "lib/foundation/base/digest.h"
+#include "lib/frontend/http/context.h"
+#include "lib/frontend/http/json_size.h"
+#include "lib/frontend/http/live/difference.h"
+#include "lib/frontend/http/read.h"
+#include "lib/frontend/http/reply.h"
+
+namespace discovery::http::live {
+namespace {
+
+/// Changes of a list that are closer together than this are evaluated as one.
+constexpr Duration kListPace = std::chrono::milliseconds(1);
+/// Longer lists are compared on a worker.
+constexpr std::size_t kMaxRowsOnLoop = 64;
+
+/// Completes `line` with the way from `before`, which may be null, to `after`.
+std::string finish_line(std::string line, const model::SharedAnswer* before, const model::SharedAnswer& after,
+                        View::Render render) {
+  const std::optional<Difference> difference =
+      before == nullptr ? std::nullopt : find_difference(before->value(), after.value(), render);
+  if (difference) {
+    line += "\"edits\":[";
+    for (const model::ListEdit& edit : difference->edits) {
+      if (line.back() == ']') line += ',';
+      line += '[' + std::to_string(edit.at) + ',' + std::to_string(edit.removed) + ',' +
+              std::to_string(edit.inserted) + ']';
+    }
+    line += ']';
+  } else {
+    line += "\"whole\":true";
+  }
+  line += ",\"value\":";
+  render(line, difference ? difference->inserted : after.value(), codec::JsonStyle::kCompact);
+  line += "}\n";
+  return line;
+}
+
+}  // namespace
+
+QuerySource::QuerySource(Context& context, std::string path, WatchedRead watched)
+    : WatchSource(context.env),
+      context_(context),
+      path_(std::move(path)),
+      token_(watched.read.call.token),
+      view_(*watched.view) {
+  const bool is_one_record = std::holds_alternative<model::GetKey>(watched.query) ||
+                             std::holds_alternative<model::GetSession>(watched.query);
+  if (!is_one_record) watched.read.pace = kListPace;
+  watch_ = context.backend.watch(std::move(watched.query), std::move(watched.read), *this);
+}
+
+QuerySource::~QuerySource() { watch_.reset(); }
+
+void QuerySource::on_answer(const model::Answer& answer) {
+  if (!on_loop_or_post([this, answer] { on_answer(answer); }) || trouble().ended) return;
+  latest_ = translate_addresses(context_, answer);
+  ++version_;
+  clear_trouble();
+  tell();
+}
+
+void QuerySource::on_error(const Status& status) {
+  if (!on_loop_or_post([this, status] { on_error(status); }) || trouble().ended) return;
+  const bool is_outage = status.code() == Code::kUnavailable || status.code() == Code::kDeadlineExceeded;
+  set_trouble(status.message(), http_status(status, {view_.invalid_argument}), !is_outage);
+  if (is_outage) return;
+  latest_ = {};
+  sent_.clear();
+  // Not in here: the watch is the caller.
+  context_.env.post(lifetime().guard([this] { watch_.reset(); }));
+}
+
+std::string QuerySource::members() const {
+  const Meta& meta = latest_.meta;
+  std::string text = name_of(version_) + "\"index\":" + std::to_string(std::max<Index>(meta.index, 1)) + ',';
+  if (!meta.known_leader) text += "\"no_leader\":true,";
+  const auto contact = std::chrono::duration_cast<std::chrono::milliseconds>(meta.last_contact).count();
+  if (contact > 0) text += "\"last_contact\":" + std::to_string(contact) + ',';
+  // As with the HTTP header, anonymous callers are not told.
+  if (latest_.shared->filtered() && !acl::is_anonymous(token_)) text += "\"filtered\":true,";
+  return text;
+}
+
+std::optional<WatchSource::Piece> QuerySource::next(std::uint64_t version) {
+  if (version == version_ || trouble().number != 0 || !latest_.shared) return std::nullopt;
+  const auto is_base = [version](const Sent& sent) { return sent.version == version; };
+  const auto found = std::find_if(sent_.begin(), sent_.end(), is_base);
+  const std::shared_ptr<const model::SharedAnswer> before = found == sent_.end() ? nullptr : found->result;
+  if (sent_.empty() || sent_.back().version != version_) sent_.push_back({version_, latest_.shared});
+  if (sent_.size() > kMaxSent) sent_.erase(std::find_if_not(sent_.begin(), sent_.end(), is_base));
+
+  auto make = [line = members(), before, after = latest_.shared, render = view_.render] {
+    return finish_line(line, before.get(), *after, render);
+  };
+  const auto is_long = [](const std::shared_ptr<const model::SharedAnswer>& result) {
+    return result && (model::value_rows(result->value()) > kMaxRowsOnLoop ||
+                      json_size(result->value(), kLongGzip) > kLongGzip);
+  };
+  if (is_long(before) || is_long(latest_.shared)) return Piece{nullptr, version_, std::move(make)};
+  return Piece{std::make_shared<const std::string>(make()), version_};
+}
+
+bool QuerySource::serves(std::string_view path, std::string_view token) const {
+  return !trouble().ended && path == path_ && base::equal_secrets(token, token_);
+}
+
+std::uint64_t QuerySource::resume(std::string_view version) {
+  const std::uint64_t number = number_in(version);
+  if (number > version_) return 0;
+  if (number == version_ && version_ != 0) ++version_;
+  return number;
+}
+
+void QuerySource::trim() {
+  std::erase_if(sent_, [this](const Sent& sent) { return sent.version < sent_at_trim_; });
+  if (!sent_.empty() && watched()) sent_at_trim_ = sent_.back().version;
+}
+
+}  // namespace discovery::http::live

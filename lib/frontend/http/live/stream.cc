@@ -1,0 +1,193 @@
+#include "lib/frontend/http/live/stream.h"
+
+#include <utility>
+
+#include "lib/foundation/codec/json_writer.h"
+#include "lib/foundation/env/random.h"
+#include "lib/frontend/http/context.h"
+#include "lib/frontend/http/reply.h"
+
+namespace discovery::http::live {
+namespace {
+
+/// Smaller pieces are joined into writes of about this size. A larger one is sent without a copy.
+constexpr std::size_t kLargePiece = 32U << 10;
+
+http1::ResponseStream begin_lines(Reply reply) {
+  http1::Response head = reply.response();
+  head.headers.add("Content-Type", "application/x-ndjson");
+  head.headers.add("Cache-Control", "no-store");
+  head.headers.add("X-Accel-Buffering", "no");  // or nginx would hold lines back
+  return std::move(reply).stream(std::move(head));
+}
+
+std::string line_start(std::uint32_t number) { return "{\"watch\":" + std::to_string(number) + ','; }
+
+std::string trouble_line(std::uint32_t number, const WatchSource::Trouble& trouble) {
+  std::string line = line_start(number) + "\"error\":";
+  line += trouble.number == 0 ? "null" : codec::to_json(trouble.text);
+  if (trouble.status != 0) line += ",\"status\":" + std::to_string(trouble.status);
+  if (trouble.ended) line += ",\"ended\":true";
+  return line + "}\n";
+}
+
+}  // namespace
+
+struct Stream::Watch final : WatchSource::Viewer {
+  Watch(Stream& owner, std::uint32_t id, std::shared_ptr<WatchSource> shown, std::uint64_t version)
+      : stream(owner), number(id), source(std::move(shown)), seen(version) {
+    source->add(*this);
+  }
+  ~Watch() {
+    dequeue(*this);
+    source->remove(*this);
+  }
+  Watch(const Watch&) = delete;
+  Watch& operator=(const Watch&) = delete;
+
+  void on_news() override {
+    if (rendering || queue != nullptr) return;  // it keeps its place, or is queued after rendering
+    stream.enqueue(*this, stream.ready_);
+    stream.send();
+  }
+  void on_evicted() override { stream.erase(number); }
+
+  Stream& stream;
+  const std::uint32_t number;
+  const std::shared_ptr<WatchSource> source;
+  std::uint64_t seen;         ///< the version that was sent last
+  std::uint64_t trouble = 0;  ///< the number of the error that was sent last
+  bool rendering = false;
+  Queue* queue = nullptr;
+  Queue::iterator place{};
+  base::Lifetime lifetime{};
+};
+
+Stream::Stream(Context& context, Reply reply, UniqueFunction<void(WatchSource&)> released)
+    : context_(context),
+      id_(env::random_uuid(context.env.random())),
+      out_(begin_lines(std::move(reply))),
+      released_(std::move(released)) {
+  unsent_.emplace_back(R"({"stream":")" + id_ + "\"}\n");
+  send();
+}
+
+Stream::~Stream() { watches_.clear(); }
+
+void Stream::set(std::uint32_t number, std::shared_ptr<WatchSource> source, std::uint64_t version) {
+  erase(number);
+  auto& added = watches_[number] = std::make_unique<Watch>(*this, number, std::move(source), version);
+  enqueue(*added, ready_);
+}
+
+void Stream::erase(std::uint32_t number) {
+  const auto found = watches_.find(number);
+  if (found == watches_.end()) return;
+  const std::shared_ptr<WatchSource> source = found->second->source;
+  watches_.erase(found);
+  if (released_) released_(*source);
+}
+
+const WatchSource* Stream::source_of(std::uint32_t number) const {
+  const auto found = watches_.find(number);
+  return found == watches_.end() ? nullptr : found->second->source.get();
+}
+
+std::vector<std::uint32_t> Stream::numbers() const {
+  std::vector<std::uint32_t> all;
+  all.reserve(watches_.size());
+  for (const auto& [number, watch] : watches_) all.push_back(number);
+  return all;
+}
+
+void Stream::enqueue(Watch& watch, Queue& queue) {
+  if (watch.queue == &queue) return;
+  dequeue(watch);
+  watch.queue = &queue;
+  watch.place = queue.insert(queue.end(), &watch);
+}
+
+void Stream::dequeue(Watch& watch) {
+  if (watch.queue != nullptr) std::exchange(watch.queue, nullptr)->erase(watch.place);
+}
+
+void Stream::beat() {
+  if (sending_) return;
+  unsent_.emplace_back("\n");
+  send();
+}
+
+void Stream::send() {
+  if (std::exchange(sending_, true)) return;
+  if (unsent_.empty()) gather();
+  if (unsent_.empty()) {
+    sending_ = false;
+    return;
+  }
+  http1::Body body = std::move(unsent_.front());
+  unsent_.pop_front();
+  out_.write(std::move(body), [this](const Status& status) {
+    if (!status.ok()) return;  // on_disconnect() follows
+    sending_ = false;
+    send();
+  });
+}
+
+void Stream::gather() {
+  std::string text;
+  while (unsent_.empty() && text.size() <= kLargePiece) {
+    Queue& queue = !rendering_ && !deferred_.empty() ? deferred_ : ready_;
+    if (queue.empty()) break;
+    Watch& watch = *queue.front();
+    dequeue(watch);
+    gather(watch, text);
+  }
+  if (!text.empty()) unsent_.emplace_front(std::move(text));
+}
+
+/// Appends one line to `text`, except for a large piece, which goes to `unsent_`.
+void Stream::gather(Watch& watch, std::string& text) {
+  const WatchSource::Trouble& trouble = watch.source->trouble();
+  if (std::exchange(watch.trouble, trouble.number) != trouble.number) {
+    text += trouble_line(watch.number, trouble);
+    if (trouble.ended) return erase(watch.number);
+  }
+  std::optional<WatchSource::Piece> piece = watch.source->next(watch.seen);
+  if (!piece) return;
+  if (piece->render) return rendering_ ? enqueue(watch, deferred_) : render(watch, *std::move(piece));
+  watch.seen = piece->version;
+  enqueue(watch, ready_);  // there may be further versions
+  text += line_start(watch.number);
+  if (piece->text->size() > kLargePiece) {
+    unsent_.emplace_back(std::move(piece->text));
+  } else {
+    text += *piece->text;
+  }
+}
+
+void Stream::render(Watch& watch, WatchSource::Piece piece) {
+  rendering_ = watch.rendering = true;
+  const auto text = std::make_shared<std::string>();
+  auto finish = [this, &watch, alive = watch.lifetime.token(), text,
+                 version = piece.version](const Status& status) {
+    rendering_ = false;
+    if (alive.expired()) return send();
+    watch.rendering = false;
+    if (status.ok()) {
+      watch.seen = version;
+      unsent_.emplace_back(line_start(watch.number));
+      unsent_.emplace_back(context_.renderings->freed_by_worker(text));
+      enqueue(watch, ready_);
+    } else {
+      unsent_.emplace_back(trouble_line(watch.number, {1, status.message(), http_status(status), true}));
+      erase(watch.number);
+    }
+    send();
+  };
+  // Posted, because a busy pool completes the work inside the call.
+  context_.env.post(lifetime_.guard([this, text, make = std::move(piece.render), finish]() mutable {
+    context_.renderings->run([text, make = std::move(make)] { *text = make(); }, lifetime_.guard(finish));
+  }));
+}
+
+}  // namespace discovery::http::live
