@@ -172,7 +172,7 @@ TEST_CASE_METHOD(Connected, "a snapshot is saved and verified") {
 }
 
 TEST_CASE_METHOD(Connected, "views are saved in the data directory") {
-  const discovery::testing::TemporaryDirectory directory;
+  const test::TemporaryDirectory directory;
   AgentOptions options = remote_options();
   options.data_dir = directory.path();
   result_of(kv.put("test/saved", "v"));

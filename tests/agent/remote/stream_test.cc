@@ -89,7 +89,7 @@ TEST_CASE("through random writes and faults, edits always lead to what a read re
       const std::string name = "n" + std::to_string(random.below(std::uint64_t{120}));
       switch (random.below(std::uint64_t{7})) {
         case 0:
-          write_at_agent(it, model::DeregisterCommand{.node = name});
+          write_at_agent(it, model::DeregisterCommand{{}, name, {}, {}, {}});
           break;
         case 1:
           write_at_agent(it, model::KvOperation{model::Verb::kDelete, "p/" + name, "", 0, 0});
@@ -162,10 +162,15 @@ TEST_CASE("blocking queries wait on an open stream, and end by a change, their w
   it.simulation.run_for(1s);
   const Index index = it.query(model::GetKey{"k"})->meta.index;
   std::stop_source stop;
-  const std::vector<model::Read> reads = {{.min_index = index, .wait = 5s},
-                                          {.min_index = index, .call = {.timeout = 3s}},
-                                          {.min_index = index, .call = {.stop = stop.get_token()}},
-                                          {.min_index = index}};
+  const auto after = [index](Duration wait, Call call) {
+    model::Read read;
+    read.min_index = index;
+    read.wait = wait;
+    read.call = std::move(call);
+    return read;
+  };
+  const std::vector<model::Read> reads = {after(5s, {}), after({}, {.timeout = 3s}),
+                                          after({}, {.stop = stop.get_token()}), after({}, {})};
   std::vector<std::optional<Result<model::Answer>>> results(reads.size());
   for (std::size_t i = 0; i < reads.size(); ++i) {
     it.backend->query(model::GetKey{"k"}, reads[i]).then([&results, i](Result<model::Answer> result) {
