@@ -171,7 +171,7 @@ def slow_readers_skip_versions(folder):
     agent = start(folder)
 
     def resident_mib():
-        return int(pathlib.Path(f"/proc/{agent.pid}/statm").read_text().split()[1]) / 256
+        return int(pathlib.Path(f"/proc/{agent.process.pid}/statm").read_text().split()[1]) / 256
 
     def write(first, last):
         for number in range(first, last):
