@@ -134,7 +134,8 @@ struct ConsistentHashOptions {
 /// Picks the same instance for the same hash, within the load limit. When an instance is added or removed,
 /// only its own keys move (D. Karger et al., STOC 1997; V. Mirrokni, M. Thorup, M. Zadimoghaddam, "Consistent
 /// Hashing with Bounded Loads", SODA 2018). Processes with the same view agree, except for calls that exceed
-/// the limit. The limit needs done().
+/// the limit. The limit needs done(): without it, repeated picks move a key to other instances. To look up
+/// the owner of a key, set `load_percent` to 0; the result then depends only on the view and the hash.
 DISCOVERY_EXPORT BalancerPtr consistent_hash(const ConsistentHashOptions& options = {});
 
 /// Options of nearest().
@@ -165,7 +166,9 @@ struct OutlierOptions {
   unsigned min_instances = 5;                    ///< with such a rate, for a comparison
   Duration ejection = std::chrono::seconds(30);  ///< of the first ejection; the n-th lasts n times as long
   Duration max_ejection = std::chrono::minutes(5);
-  unsigned max_percent = 10;  ///< the limit on ejected instances; one of two or more may always be ejected
+  /// The limit on ejected instances; one of two or more may always be ejected. Above 50, also lower the inner
+  /// policy's `panic_percent`, or it uses the ejected instances again.
+  unsigned max_percent = 50;
 };
 
 /// Ejects instances whose calls fail, by showing them to `inner` as critical (Envoy's outlier detection). The

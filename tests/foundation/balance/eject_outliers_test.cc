@@ -90,6 +90,13 @@ TEST_CASE("an ejection never lasts longer than the longest") {
   }
 }
 
+TEST_CASE("by default, several dead instances of a small fleet are ejected") {
+  World world{eject_outliers(round_robin()), view(5)};
+  world.broken = {"i1", "i3"};
+  world.seen(50);
+  CHECK(world.seen(50) == std::set<std::string>{"i0", "i2", "i4"});
+}
+
 TEST_CASE("no more are ejected than may be") {
   World world{eject_outliers(round_robin(), {.max_percent = 30})};
   world.broken = {"i0", "i1", "i2", "i3", "i4", "i5"};

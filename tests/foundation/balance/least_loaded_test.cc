@@ -31,6 +31,21 @@ TEST_CASE("two choices leave no instance far above the others") {
   }
 }
 
+TEST_CASE("one slow response does not starve an equal instance for good") {
+  const auto balancer = least_loaded({.seed = 3});
+  const ViewPtr both = view({instance("a"), instance("b")});
+  Duration now = 1s;
+  balancer->done(balancer->pick(both, {.now = now})->ticket, {.latency = 50ms, .now = now});
+  std::map<std::string, int> calls;
+  for (; now < 60s; now += 10ms) {
+    const auto picked = balancer->pick(both, {.now = now});
+    balancer->done(picked->ticket, {.latency = 5ms, .now = now});
+    if (now > 30s) ++calls[picked->instance->id];
+  }
+  CHECK(calls["a"] > 1000);
+  CHECK(calls["b"] > 1000);
+}
+
 TEST_CASE("open calls are shared out by weight") {
   const auto balancer = least_loaded({.choices = 8, .seed = 1});
   const ViewPtr both = view({instance("a", 3), instance("b", 1)});
