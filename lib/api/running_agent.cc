@@ -7,6 +7,7 @@
 
 #include "lib/api/option_checks.h"
 #include "lib/api/remote_stack.h"
+#include "lib/foundation/base/signal_mask.h"
 #include "lib/foundation/env/log_tap.h"
 
 namespace discovery::api {
@@ -106,7 +107,7 @@ void RunningAgent::end(std::unique_ptr<RunningAgent> running) {
   }
   if (!running->thread_ || !running->core_->on_loop()) return;
   // The loop cannot wait for itself: somebody else ends it, once this callback is over.
-  std::thread([running = std::move(running)]() mutable { running.reset(); }).detach();
+  base::spawn_thread([running = std::move(running)]() mutable { running.reset(); }).detach();
 }
 
 Async<std::vector<Metric>> RunningAgent::metrics() const {

@@ -13,6 +13,7 @@
 #include "lib/embedded/change_delivery.h"
 #include "lib/embedded/check_runner.h"
 #include "lib/foundation/base/fork_mark.h"
+#include "lib/foundation/base/signal_mask.h"
 #include "lib/foundation/env/asio_env.h"
 #include "lib/model/agent/flapping.h"
 
@@ -44,7 +45,7 @@ class HealthChecker::Impl : public std::enable_shared_from_this<Impl> {
           *env_, [this](api::CheckRunner::Seen seen) { take(std::move(seen)); });
     });
     try {
-      thread_ = std::thread([self = shared_from_this()] {
+      thread_ = base::spawn_thread([self = shared_from_this()] {
         self->env_->run();
         self->runner_.reset();
       });

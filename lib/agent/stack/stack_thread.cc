@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "lib/agent/stack/stack.h"
+#include "lib/foundation/base/signal_mask.h"
 
 namespace discovery::node {
 
@@ -22,7 +23,8 @@ Result<std::unique_ptr<StackThread>> StackThread::start(const Environment& envir
     started.set_value(std::move(status));
   });
   try {
-    self->thread_ = std::thread([raw = self.get(), on_fatal = environment.on_fatal] { raw->run(on_fatal); });
+    self->thread_ =
+        base::spawn_thread([raw = self.get(), on_fatal = environment.on_fatal] { raw->run(on_fatal); });
   } catch (const std::system_error& error) {
     return Status(Code::kResourceExhausted, std::string("failed to start a thread: ") + error.what());
   }

@@ -11,6 +11,7 @@
 
 #include "lib/cluster/raft/leveldb_tail.h"
 #include "lib/cluster/raft/log_store.h"
+#include "lib/foundation/base/signal_mask.h"
 #include "lib/foundation/deflate/crc32.h"
 #include "lib/foundation/env/posix_files.h"
 
@@ -68,11 +69,14 @@ Entry entry_of(Index index, std::string_view value) {
   return entry;
 }
 
+/// Opening, reading, writing and compacting can each start LevelDB's background thread, which inherits the
+/// signal mask of the caller.
 class LevelDbLog final : public LogStore {
  public:
   explicit LevelDbLog(std::string directory) : directory_(std::move(directory)) {}
 
   Status open() {
+    const base::SignalsBlocked blocked;
     leveldb::Options options;
     options.create_if_missing = true;
     options.paranoid_checks = true;
@@ -104,6 +108,7 @@ class LevelDbLog final : public LogStore {
 
   Status read(Index from, Index to, const std::function<bool(Entry)>& take) override {
     if (db_ == nullptr) return broken_;
+    const base::SignalsBlocked blocked;
     leveldb::ReadOptions options;
     options.verify_checksums = true;
     const std::unique_ptr<leveldb::Iterator> at(db_->NewIterator(options));
@@ -129,6 +134,7 @@ class LevelDbLog final : public LogStore {
     const std::string from = key_of(first_);
     const std::string to = key_of(end);
     const leveldb::Slice begin(from), behind(to);
+    const base::SignalsBlocked blocked;
     db_->CompactRange(&begin, &behind);  // gives the space back
     first_ = end == last_ ? 0 : end + 1;
     if (first_ == 0) last_ = 0;
@@ -190,6 +196,7 @@ class LevelDbLog final : public LogStore {
     }
     leveldb::WriteOptions options;
     options.sync = true;
+    const base::SignalsBlocked blocked;
     const leveldb::Status written = db_->Write(options, &batch);
     if (written.ok()) return {};
     db_.reset();

@@ -9,6 +9,8 @@
 
 #include <absl/cleanup/cleanup.h>
 
+#include "lib/foundation/base/signal_mask.h"
+
 namespace discovery::base {
 
 /// Reads on another thread while what was read before is used. Where there is no thread to be had, or
@@ -20,6 +22,7 @@ class ReadAhead {
   ReadAhead(Reader& reader, bool worth_a_thread) : reader_(reader) {
     if (!worth_a_thread) return;
     try {
+      const SignalsBlocked blocked;
       reading_ = std::async(std::launch::async, [this] { read(); });
     } catch (const std::system_error&) {  // no more threads for this process or user
     }

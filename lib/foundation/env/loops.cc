@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "lib/foundation/base/process.h"
+#include "lib/foundation/base/signal_mask.h"
 #include "lib/foundation/env/asio_env.h"
 #include "lib/foundation/env/asio_loop.h"
 
@@ -49,7 +50,7 @@ Loop::Loop(Env& main, std::size_t number) : main_(main), number_(number) {
   }
   inbound_ = std::make_shared<Channel>(*env_);
   outbound_ = std::make_shared<Channel>(main_);
-  if (own_env_) thread_ = std::thread([this] { run(); });
+  if (own_env_) thread_ = base::spawn_thread([this] { run(); });
 }
 
 Loop::~Loop() = default;

@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "lib/foundation/base/process.h"
+#include "lib/foundation/base/signal_mask.h"
 
 namespace discovery::env {
 namespace {
@@ -65,6 +66,7 @@ bool WorkerPool::submit(const void* owner, UniqueFunction<void()> work, UniqueFu
 
 bool WorkerPool::start_thread() {
   try {
+    const base::SignalsBlocked blocked;
     threads_.emplace_back([this] { serve(); });
     return true;
   } catch (const std::system_error&) {  // no more threads for this process or user

@@ -10,7 +10,6 @@
 #include <array>
 #include <atomic>
 #include <cerrno>
-#include <csignal>
 #include <cstring>
 #include <memory>
 #include <mutex>
@@ -21,6 +20,7 @@
 
 #include <absl/container/flat_hash_map.h>
 
+#include "lib/foundation/base/signal_mask.h"
 #include "lib/foundation/env/posix.h"
 #include "lib/foundation/env/posix_sockets.h"
 #include "lib/frontend/dns/message.h"
@@ -170,13 +170,6 @@ bool ask_for_destination(int fd, const env::Endpoint& at) {
   return false;
 }
 
-/// Signals are the host program's, and on its own threads.
-void block_signals() {
-  sigset_t all;
-  sigfillset(&all);
-  pthread_sigmask(SIG_BLOCK, &all, nullptr);
-}
-
 }  // namespace
 
 /// One thread with its socket.
@@ -198,7 +191,7 @@ class UdpServer::Worker {
 
   Status start() {
     try {
-      thread_ = std::thread([this] { run(); });
+      thread_ = base::spawn_thread([this] { run(); });
     } catch (const std::system_error& error) {
       return {Code::kResourceExhausted, std::string("cannot start a DNS thread: ") + error.what()};
     }
@@ -249,7 +242,6 @@ class UdpServer::Worker {
 };
 
 void UdpServer::Worker::run() {
-  block_signals();
   pthread_setname_np(pthread_self(), "discovery-dns");
   std::array<pollfd, 2> watched{{{socket_.get(), POLLIN, 0}, {event_.get(), POLLIN, 0}}};
   while (true) {
