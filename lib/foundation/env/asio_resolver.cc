@@ -16,6 +16,8 @@
 #include <asio/ip/tcp.hpp>
 #include <asio/post.hpp>
 
+#include "lib/foundation/base/signal_mask.h"
+
 namespace discovery::env {
 
 Result<AsioResolver::Addresses> AsioResolver::system_lookup(const std::string& name) {
@@ -79,6 +81,7 @@ void AsioResolver::resolve(const std::string& name, Done done) {
   callers.push_back({std::move(done), asio::make_work_guard(loop_.io.get_executor())});
   if (callers.size() > 1) return;
   try {
+    const base::SignalsBlocked blocked;
     if (threads_.size() < std::min(pending_.size(), kMaxLookups))
       threads_.emplace_back(serve, shared_, threads_.size());
   } catch (const std::system_error& error) {
