@@ -25,6 +25,7 @@ struct Request {
   bool waits = false;              ///< a blocking query, which may be answered much later
   bool binds_session = false;      ///< creates a session that the agent may end when the connection closes
   Duration timeout{};              ///< for all of it; of one that waits, from when it has a connection
+  bool precedes_change = false;    ///< a read that a change depends on; Link::when_settled() waits for it
 };
 
 /// How a request ended.

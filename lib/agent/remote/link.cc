@@ -69,7 +69,7 @@ void Link::call(Request request, const Call& call, Done done) {
   if (request.timeout == Duration::zero()) {
     request.timeout = call.timeout > Duration::zero() ? call.timeout : options_.limits.call_timeout;
   }
-  const bool changes = request.message.method != "GET";
+  const bool changes = request.message.method != "GET" || request.precedes_change;
   Calling& calling = *calls_.emplace(id, std::make_unique<Calling>(std::move(done), changes)).first->second;
   calling.ticket =
       send(std::move(request), call.token, [this, id](Ending ending) { finish(id, std::move(ending)); });
@@ -82,8 +82,9 @@ void Link::finish(std::uint64_t id, Ending ending) {
   if (found == calls_.end()) return;
   const std::unique_ptr<Calling> calling = std::move(found->second);
   calls_.erase(found);
-  tell_if_settled();
-  calling->done(std::move(ending));
+  const base::Lifetime::Token life = lifetime_.token();
+  calling->done(std::move(ending));  // may start another change
+  if (!life.expired()) tell_if_settled();
 }
 
 void Link::when_settled(UniqueFunction<void()> done) {
