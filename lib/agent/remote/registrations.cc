@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "lib/agent/remote/agent_codec.h"
+#include "lib/agent/remote/spelling.h"
 #include "lib/foundation/base/encoding.h"
 #include "lib/model/agent/local_agent.h"
 
@@ -26,6 +27,19 @@ Result<std::set<std::string>> ids_of(const Result<std::vector<Item>>& items, Id 
   return ids;
 }
 
+/// Adds the check that stands for maintenance mode, so that the service is never passing in between. Agents
+/// recognize it by its ID. A registration accepts only checks with a type, hence the TTL.
+void add_maintenance_check(model::ServiceSpec& spec, const std::string& reason) {
+  const std::vector<std::string> ids = check_ids(spec);  // default IDs depend on the number of checks
+  for (std::size_t i = 0; i < ids.size(); ++i) spec.checks[i].id = ids[i];
+  model::CheckSpec& check = spec.checks.emplace_back();
+  check.id = "_service_maintenance:" + id_of(spec);
+  check.name = "Service Maintenance Mode";
+  check.notes = reason;
+  check.status = model::kCritical;
+  check.ttl = std::chrono::hours(24 * 365);
+}
+
 }  // namespace
 
 Request register_request(const model::ServiceSpec& spec) {
@@ -43,12 +57,18 @@ Request deregister_request(bool is_service, const std::string& id) {
              base::percent_encode(id));
 }
 
+Request maintenance_request(const std::string& service, bool enable, const std::string& reason) {
+  Target target("/v1/agent/service/maintenance/" + base::percent_encode(service));
+  target.add("enable", enable ? "true" : "false").add_if("reason", reason);
+  return put(std::move(target).take());
+}
+
 Request report_request(const std::string& check, std::string_view status, std::string_view output) {
   return put("/v1/agent/check/update/" + base::percent_encode(check), check_update_body(status, output));
 }
 
 std::vector<std::string> check_ids(const model::ServiceSpec& spec) {
-  const std::string service = spec.service.id.empty() ? spec.service.name.str() : spec.service.id.str();
+  const std::string service = id_of(spec);
   std::vector<std::string> ids;
   for (const model::CheckSpec& check : spec.checks) {
     std::string id = check.id;
@@ -78,6 +98,7 @@ struct Registrations::Round {
 
 Registrations::Registrations(Link& link)
     : link_(link),
+      process_(std::to_string(link.env().random().next())),
       timer_(link.env().make_timer()),
       // Two URLs may lead to one agent, so a removed copy may have been the only one.
       copies_(
@@ -102,7 +123,7 @@ void Registrations::look_after() {
 }
 
 void Registrations::keep(const model::ServiceSpec& spec, const Caller& caller) {
-  const std::string id = spec.service.id.empty() ? spec.service.name.str() : spec.service.id.str();
+  const std::string id = id_of(spec);
   if (const auto former = services_.find(id); former != services_.end()) {
     for (const std::string& check : check_ids(former->second.spec)) owners_.erase(check);
   }
@@ -112,7 +133,7 @@ void Registrations::keep(const model::ServiceSpec& spec, const Caller& caller) {
   }
   removed_services_.erase(id);
   services_.insert_or_assign(id, Service{spec, caller});
-  copies_.note_present(id, caller);
+  copies_.note_present(id, caller, claim_of(spec, process_));
   look_after();
 }
 
@@ -128,6 +149,47 @@ void Registrations::keep(const model::CheckSpec& spec, const Caller& caller) {
 void Registrations::keep_report(const std::string& check, const std::string& status,
                                 const std::string& output) {
   if (knows_check(check)) reports_.insert_or_assign(check, Report{status, output});
+}
+
+void Registrations::keep_maintenance(const std::string& id, std::optional<std::string> reason) {
+  const auto found = services_.find(id);
+  if (found == services_.end()) return;
+  // The agent keeps the first reason.
+  if (!reason || !found->second.maintenance) found->second.maintenance = std::move(reason);
+}
+
+void Registrations::sign(model::ServiceSpec& spec) const {
+  sign_lease(spec, process_,
+             std::chrono::duration_cast<Duration>(link_.env().clock().wall().time_since_epoch()));
+}
+
+std::optional<Registrations::Guard> Registrations::guard_of(bool is_service, const std::string& id) const {
+  const auto owner = owners_.find(id);
+  if (!is_service && owner == owners_.end()) return std::nullopt;
+  const auto found = services_.find(is_service ? id : owner->second);
+  if (found == services_.end()) return std::nullopt;
+  return Guard{found->first, claim_of(found->second.spec, process_), found->second.replaced};
+}
+
+void Registrations::find_owner(const Guard& guard, const Call& call, bool precedes_change,
+                               UniqueFunction<void(Result<Owner>)> done) {
+  if (guard.replaced) return done(Owner::kSuccessor);
+  Request request = owner_request(guard.service);
+  request.precedes_change = precedes_change;
+  link_.call(std::move(request), call,
+             [this, life = lifetime_.token(), guard, done = std::move(done)](const Ending& ending) mutable {
+               if (life.expired()) return done(Status(Code::kCancelled, "the agent is stopping"));
+               Result<Owner> owner = read_owner(ending, guard.service, guard.claim);
+               const auto found = services_.find(guard.service);
+               if (owner.ok() && *owner == Owner::kSuccessor && found != services_.end() &&
+                   claim_of(found->second.spec, process_).notes == guard.claim.notes &&
+                   !std::exchange(found->second.replaced, true)) {
+                 link_.env().log().write(Level::kInfo, "remote",
+                                         "another process has registered the service ID \"" + guard.service +
+                                             "\"; this process no longer maintains it");
+               }
+               done(std::move(owner));
+             });
 }
 
 void Registrations::forget_service(const std::string& id) {
@@ -154,13 +216,9 @@ void Registrations::forget_check(const std::string& id) {
   look_after();
 }
 
-void Registrations::owe_removal_of_service(const std::string& id, const Caller& caller) {
-  removed_services_.insert_or_assign(id, caller);
-  look_after();
-}
-
-void Registrations::owe_removal_of_check(const std::string& id, const Caller& caller) {
-  removed_checks_.insert_or_assign(id, caller);
+void Registrations::owe_removal(bool is_service, const std::string& id, const Caller& caller,
+                                std::optional<Guard> guard) {
+  (is_service ? removed_services_ : removed_checks_).insert_or_assign(id, Removal{caller, std::move(guard)});
   look_after();
 }
 
@@ -216,27 +274,23 @@ void Registrations::compare(const std::shared_ptr<Round>& round, std::set<std::s
                             std::set<std::string> checks) {
   std::size_t forgotten = 0;
   for (const auto& [id, service] : services_) {
-    if (services.contains(id)) {
-      copies_.note_present(id, service.caller);
-      if (service.has_old_token) put_service(round, id);
-      continue;
-    }
-    copies_.note_absent(id);
-    ++forgotten;
-    put_service(round, id);
+    if (service.replaced) continue;
+    if (!services.contains(id)) ++forgotten;
+    restore_service(round, id, services.contains(id));
   }
   for (const auto& [id, check] : checks_) {
     const std::string& owner = check.spec.service_id;
     // One of a service that is put goes after it.
     if (checks.contains(id) || (services_.contains(owner) && !services.contains(owner))) continue;
+    if (const auto guard = guard_of(true, owner); guard && guard->replaced) continue;
     ++forgotten;
     put_check(round, id);
   }
-  for (const auto& [id, caller] : removed_services_) {
-    if (services.contains(id)) remove(round, true, id, caller);
+  for (const auto& [id, removal] : removed_services_) {
+    if (services.contains(id)) remove(round, true, id, removal);
   }
-  for (const auto& [id, caller] : removed_checks_) {
-    if (checks.contains(id)) remove(round, false, id, caller);
+  for (const auto& [id, removal] : removed_checks_) {
+    if (checks.contains(id)) remove(round, false, id, removal);
   }
   std::erase_if(removed_services_, [&](const auto& entry) { return !services.contains(entry.first); });
   std::erase_if(removed_checks_, [&](const auto& entry) { return !checks.contains(entry.first); });
@@ -257,16 +311,42 @@ void Registrations::send(const std::shared_ptr<Round>& round, Request request, c
              });
 }
 
-void Registrations::put_service(const std::shared_ptr<Round>& round, const std::string& id) {
+void Registrations::restore_service(const std::shared_ptr<Round>& round, const std::string& id, bool listed) {
+  const Guard guard = *guard_of(true, id);
+  find_owner(guard, {.token = services_.at(id).caller}, false,
+             [this, round, id, listed, claim = guard.claim](const Result<Owner>& owner) {
+               if (!owner.ok()) round->failed = true;
+               if (!owner.ok() || *owner == Owner::kSuccessor) return;
+               const auto found = services_.find(id);
+               if (found == services_.end() || found->second.replaced) return;
+               const Service& service = found->second;
+               if (*owner == Owner::kNobody && !listed) copies_.note_absent(id);
+               if (*owner != Owner::kSelf || service.has_old_token) return put_service(round, id, *owner);
+               copies_.note_present(id, service.caller, claim);
+               const auto renew = [this, round, id, caller = service.caller](bool) {
+                 // A restarted agent may have restored the lease as critical.
+                 if (knows_check(lease_of(id)))
+                   send(round, report_request(lease_of(id), model::kPassing, {}), caller, [](bool) {});
+               };
+               if (!service.maintenance) return renew(true);
+               // After a failover, this agent may hold a copy from before maintenance mode was enabled.
+               send(round, maintenance_request(id, true, *service.maintenance), service.caller, renew);
+             });
+}
+
+void Registrations::put_service(const std::shared_ptr<Round>& round, const std::string& id, Owner owner) {
   const Service& service = services_.at(id);
   model::ServiceSpec spec = service.spec;
-  if (service.has_old_token) spec.replace_existing_checks = false;  // keeps maintenance mode
+  if (owner == Owner::kSelf) spec.replace_existing_checks = false;  // keeps maintenance mode
+  if (owner != Owner::kSelf && service.maintenance) add_maintenance_check(spec, *service.maintenance);
   send(round, register_request(spec), service.caller,
-       [this, round, id, caller = service.caller, token = link_.options().token](bool done) {
+       [this, round, id, caller = service.caller, claim = claim_of(spec, process_),
+        token = link_.options().token](bool done) {
          if (!done) return;
-         copies_.note_present(id, caller);
+         copies_.note_present(id, caller, claim);
          const auto found = services_.find(id);
-         if (found == services_.end()) return remove(round, true, id, caller);  // deregistered meanwhile
+         if (found == services_.end())  // deregistered meanwhile
+           return remove(round, true, id, {caller, Guard{id, claim}});
          if (token == link_.options().token) found->second.has_old_token = false;
          put_reports(round, check_ids(found->second.spec), caller);
          for (const auto& [check, kept] : checks_) {
@@ -280,7 +360,7 @@ void Registrations::put_check(const std::shared_ptr<Round>& round, const std::st
   send(round, register_request(check.spec), check.caller,
        [this, round, id, caller = check.caller](bool done) {
          if (!done) return;
-         if (!checks_.contains(id)) return remove(round, false, id, caller);
+         if (!checks_.contains(id)) return remove(round, false, id, {caller, std::nullopt});
          put_reports(round, {id}, caller);
        });
 }
@@ -295,11 +375,22 @@ void Registrations::put_reports(const std::shared_ptr<Round>& round, const std::
 }
 
 void Registrations::remove(const std::shared_ptr<Round>& round, bool is_service, const std::string& id,
-                           const Caller& caller) {
-  send(round, deregister_request(is_service, id), caller, [this, is_service, id](bool done) {
+                           const Removal& removal) {
+  const auto settle = [this, is_service, id](bool done) {
     if (done) (is_service ? removed_services_ : removed_checks_).erase(id);
     look_after();
-  });
+  };
+  if (!removal.guard) return send(round, deregister_request(is_service, id), removal.caller, settle);
+  find_owner(*removal.guard, {.token = removal.caller}, true,
+             [this, round, is_service, id, caller = removal.caller, settle](const Result<Owner>& owner) {
+               if (!owner.ok()) {
+                 round->failed = true;
+                 return;
+               }
+               const bool registered_again = is_service ? services_.contains(id) : knows_check(id);
+               if (registered_again || *owner != Owner::kSelf) return settle(true);
+               send(round, deregister_request(is_service, id), caller, settle);
+             });
 }
 
 void Registrations::finish(Round& round) {

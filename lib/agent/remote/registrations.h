@@ -14,6 +14,7 @@
 
 #include "lib/agent/remote/connections.h"
 #include "lib/agent/remote/link.h"
+#include "lib/agent/remote/ownership.h"
 #include "lib/agent/remote/service_copies.h"
 #include "lib/foundation/base/lifetime.h"
 #include "lib/model/agent/check_spec.h"
@@ -23,7 +24,8 @@ namespace discovery::remote {
 
 /// What was registered on the remote agent through this process: when there was reason to think that the
 /// agent was started anew, it is asked what it has, and given again what it has forgotten, with the last
-/// words of TTL checks. What was to be removed while it could not be reached is removed then.
+/// words of TTL checks and its maintenance mode. What was to be removed while it could not be reached is
+/// removed then. A service that another process has replaced is left alone (see ownership.h).
 ///
 /// Threads: the loop's. Blocks: never.
 class Registrations final : private Link::Observer {
@@ -37,6 +39,13 @@ class Registrations final : private Link::Observer {
     std::string output;
   };
 
+  /// The registration that a change is meant for.
+  struct Guard {
+    std::string service;
+    Claim claim;
+    bool replaced = false;  ///< a successor is already known
+  };
+
   explicit Registrations(Link& link);
   ~Registrations() override;
   Registrations(const Registrations&) = delete;
@@ -47,13 +56,25 @@ class Registrations final : private Link::Observer {
   void keep(const model::ServiceSpec& spec, const Caller& caller);
   void keep(const model::CheckSpec& spec, const Caller& caller);
   void keep_report(const std::string& check, const std::string& status, const std::string& output);
+  /// `reason` is empty if maintenance mode was disabled.
+  void keep_maintenance(const std::string& id, std::optional<std::string> reason);
   void forget_service(const std::string& id);
   /// The agent in use has confirmed the removal of a service.
   void note_removed(const std::string& id) { copies_.note_absent(id); }
   void forget_check(const std::string& id);
   /// It could not be removed, and is to go when the agent is there again.
-  void owe_removal_of_service(const std::string& id, const Caller& caller);
-  void owe_removal_of_check(const std::string& id, const Caller& caller);
+  void owe_removal(bool is_service, const std::string& id, const Caller& caller, std::optional<Guard> guard);
+  /// @}
+
+  /// \name Ownership
+  /// @{
+  /// Names this process as the owner in the service's lease.
+  void sign(model::ServiceSpec& spec) const;
+  /// Nothing unless the service, or the check's service, was registered through this process.
+  std::optional<Guard> guard_of(bool is_service, const std::string& id) const;
+  /// Asks the agent who owns the service, and remembers a successor. `done` is called exactly once.
+  void find_owner(const Guard& guard, const Call& call, bool precedes_change,
+                  UniqueFunction<void(Result<Owner>)> done);
   /// @}
 
   /// Whether the check was registered through this process.
@@ -74,6 +95,12 @@ class Registrations final : private Link::Observer {
     model::ServiceSpec spec;
     Caller caller;
     bool has_old_token = false;
+    bool replaced = false;
+    std::optional<std::string> maintenance{};  // the reason
+  };
+  struct Removal {
+    Caller caller;
+    std::optional<Guard> guard;
   };
   struct Check {
     model::CheckSpec spec;
@@ -94,22 +121,24 @@ class Registrations final : private Link::Observer {
                std::set<std::string> checks);
   void send(const std::shared_ptr<Round>& round, Request request, const Caller& caller,
             UniqueFunction<void(bool done)> then);
-  void put_service(const std::shared_ptr<Round>& round, const std::string& id);
+  void restore_service(const std::shared_ptr<Round>& round, const std::string& id, bool listed);
+  void put_service(const std::shared_ptr<Round>& round, const std::string& id, Owner owner);
   void put_check(const std::shared_ptr<Round>& round, const std::string& id);
   void put_reports(const std::shared_ptr<Round>& round, const std::vector<std::string>& checks,
                    const Caller& caller);
   void remove(const std::shared_ptr<Round>& round, bool is_service, const std::string& id,
-              const Caller& caller);
+              const Removal& removal);
   void finish(Round& round);
 
   Link& link_;
+  const std::string process_;  // see Claim
   bool observing_ = false;
   std::map<std::string, Service> services_;
   std::map<std::string, Check> checks_;
   std::map<std::string, Report> reports_;      // by check
   std::map<std::string, std::string> owners_;  // the service of each check; empty: it is one of its own
-  std::map<std::string, Caller> removed_services_;
-  std::map<std::string, Caller> removed_checks_;
+  std::map<std::string, Removal> removed_services_;
+  std::map<std::string, Removal> removed_checks_;
   std::weak_ptr<Round> round_;  // under way
   std::vector<UniqueFunction<void()>> waiting_;
   std::uint32_t failures_ = 0;
@@ -123,6 +152,7 @@ class Registrations final : private Link::Observer {
 Request register_request(const model::ServiceSpec& spec);
 Request register_request(const model::CheckSpec& spec);
 Request deregister_request(bool is_service, const std::string& id);
+Request maintenance_request(const std::string& service, bool enable, const std::string& reason);
 Request report_request(const std::string& check, std::string_view status, std::string_view output);
 /// @}
 

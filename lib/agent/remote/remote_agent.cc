@@ -1,7 +1,9 @@
 #include "lib/agent/remote/remote_agent.h"
 
 #include <algorithm>
+#include <map>
 #include <mutex>
+#include <optional>
 #include <utility>
 #include <vector>
 
@@ -59,6 +61,7 @@ Request maintenance(std::string path, bool enable, const std::string& reason) {
 class RemoteAgent::Impl final : public std::enable_shared_from_this<Impl>, private Link::Observer {
  public:
   using UnitDone = Async<Unit>::Callback;
+  using Guard = Registrations::Guard;
 
   explicit Impl(Link& link) : link_(link), registrations_(link), delayed_(link.env()) {}
   ~Impl() override { link_.forget(*this); }
@@ -75,6 +78,15 @@ class RemoteAgent::Impl final : public std::enable_shared_from_this<Impl>, priva
 
   /// Registers; with a timeout again and again until the agent can be reached: it may be started after us.
   void register_service(model::ServiceSpec spec, const Call& call, UnitDone done) {
+    if (const auto removal = removals_.find(id_of(spec)); removal != removals_.end()) {
+      // The removal of the previous registration must not overtake this one.
+      removal->second.waiting.emplace_back(
+          [this, spec = std::move(spec), call, done = std::move(done)]() mutable {
+            register_service(std::move(spec), call, std::move(done));
+          });
+      return;
+    }
+    registrations_.sign(spec);
     const Duration until = call.timeout > Duration::zero() ? now() + call.timeout : Duration::zero();
     try_to_register(std::make_shared<const model::ServiceSpec>(std::move(spec)), call, until, 0,
                     std::move(done));
@@ -91,23 +103,55 @@ class RemoteAgent::Impl final : public std::enable_shared_from_this<Impl>, priva
   }
 
   void deregister(bool is_service, const std::string& id, const Call& call, UnitDone done) {
+    const std::optional<Guard> guard = registrations_.guard_of(is_service, id);
+    if (guard) ++removals_[guard->service].running;
     // Forgotten first: it must not come back while the request is on its way.
     is_service ? registrations_.forget_service(id) : registrations_.forget_check(id);
-    change(deregister_request(is_service, id), call,
-           [is_service, id, token = call.token, done = std::move(done)](Impl* self, Status status) mutable {
-             if (status.code() == Code::kNotFound) status = {};
-             if (self != nullptr && is_service && status.ok()) self->registrations_.note_removed(id);
-             if (self != nullptr && in_vain(status.code())) {
-               is_service ? self->registrations_.owe_removal_of_service(id, token)
-                          : self->registrations_.owe_removal_of_check(id, token);
-             }
-             answer(done, std::move(status));
-           });
+    change_own(guard, deregister_request(is_service, id), call,
+               [is_service, id, guard, token = call.token, done = std::move(done)](Impl* self,
+                                                                                   Status status) mutable {
+                 if (status.code() == Code::kNotFound) status = {};
+                 if (self != nullptr && is_service && status.ok()) self->registrations_.note_removed(id);
+                 if (self != nullptr && in_vain(status.code()))
+                   self->registrations_.owe_removal(is_service, id, token, guard);
+                 if (self != nullptr && guard) self->end_removal(guard->service);
+                 answer(done, std::move(status));
+               });
   }
 
+  void set_maintenance(const std::string& id, bool enable, const std::string& reason, const Call& call,
+                       UnitDone done) {
+    change_own(registrations_.guard_of(true, id), maintenance_request(id, enable, reason), call,
+               [id, kept = enable ? std::optional(reason) : std::nullopt, done = std::move(done)](
+                   Impl* self, Status status) mutable {
+                 if (self != nullptr && status.ok())
+                   self->registrations_.keep_maintenance(id, std::move(kept));
+                 answer(done, std::move(status));
+               });
+  }
+
+  /// Renewing a lease also checks who owns the service.
   void update_check(std::string id, const std::string& status, const std::string& output, const Call& call,
                     UnitDone done) {
+    const std::optional<Guard> guard = registrations_.guard_of(false, id);
+    if (guard && guard->replaced) return done(Unit());
     registrations_.keep_report(id, status, output);
+    if (!guard || id != lease_of(guard->service))
+      return send_report(std::move(id), status, output, call, std::move(done));
+    registrations_.find_owner(*guard, call, false,
+                              [weak = weak_from_this(), id, status, output, call,
+                               done = std::move(done)](const Result<Owner>& owner) mutable {
+                                const auto self = weak.lock();
+                                if (!self) return done(Status(Code::kCancelled, "the agent is stopping"));
+                                if (!owner.ok()) return done(owner.status());
+                                if (*owner == Owner::kSuccessor) return done(Unit());
+                                if (*owner == Owner::kPredecessor) self->registrations_.verify([] {});
+                                self->send_report(id, status, output, call, std::move(done));
+                              });
+  }
+
+  void send_report(std::string id, const std::string& status, const std::string& output, const Call& call,
+                   UnitDone done) {
     Request request = report_request(id, status, output);
     change(std::move(request), call,
            [id = std::move(id), call, done = std::move(done)](Impl* self, Status result) mutable {
@@ -221,7 +265,38 @@ class RemoteAgent::Impl final : public std::enable_shared_from_this<Impl>, priva
   static void answer(UnitDone& done, Status status) { status.ok() ? done(Unit()) : done(std::move(status)); }
 
  private:
+  /// The removals of a service or its checks that are in flight, and the registrations that wait for them.
+  struct Removals {
+    std::size_t running = 0;
+    std::vector<UniqueFunction<void()>> waiting;
+  };
+
   Duration now() const { return link_.env().clock().monotonic(); }
+
+  /// As change(), but succeeds without a change if another process owns the service.
+  void change_own(const std::optional<Guard>& guard, Request request, const Call& call,
+                  UniqueFunction<void(Impl*, Status)> then) {
+    if (!guard) return change(std::move(request), call, std::move(then));
+    registrations_.find_owner(*guard, call, true,
+                              [weak = weak_from_this(), request = std::move(request), call,
+                               then = std::move(then)](const Result<Owner>& owner) mutable {
+                                const auto self = weak.lock();
+                                if (!self)
+                                  return then(nullptr, Status(Code::kCancelled, "the agent is stopping"));
+                                if (!owner.ok()) return then(self.get(), owner.status());
+                                if (*owner == Owner::kSuccessor || *owner == Owner::kPredecessor)
+                                  return then(self.get(), Status());
+                                self->change(std::move(request), call, std::move(then));
+                              });
+  }
+
+  void end_removal(const std::string& service) {
+    const auto found = removals_.find(service);
+    if (--found->second.running > 0) return;
+    auto waiting = std::move(found->second.waiting);
+    removals_.erase(found);
+    for (auto& start_registration : waiting) start_registration();
+  }
 
   void try_to_register(const std::shared_ptr<const model::ServiceSpec>& spec, Call call, Duration until,
                        std::uint32_t failures, UnitDone done) {
@@ -281,7 +356,8 @@ class RemoteAgent::Impl final : public std::enable_shared_from_this<Impl>, priva
   Link& link_;
   Registrations registrations_;
   env::DelayedTasks delayed_;
-  mutable std::mutex mutex_;  // guards self_ and known_
+  std::map<std::string, Removals> removals_;  // by service ID
+  mutable std::mutex mutex_;                  // guards self_ and known_
   model::AgentSelf self_;
   bool known_ = false;
 };
@@ -358,10 +434,8 @@ Async<std::vector<model::CheckPtr>> RemoteAgent::checks(std::string filter, Call
 
 Async<Unit> RemoteAgent::set_service_maintenance(std::string id, bool enable, std::string reason, Call call) {
   return on_loop<Unit>(
-      [request = maintenance("/v1/agent/service/maintenance/" + base::percent_encode(id), enable, reason),
-       call = std::move(call)](Impl& impl, auto done) mutable {
-        impl.change(std::move(request), call, std::move(done));
-      });
+      [id = std::move(id), enable, reason = std::move(reason), call = std::move(call)](
+          Impl& impl, auto done) { impl.set_maintenance(id, enable, reason, call, std::move(done)); });
 }
 
 Async<Unit> RemoteAgent::set_node_maintenance(bool enable, std::string reason, Call call) {

@@ -11,9 +11,9 @@ ServiceCopies::ServiceCopies(Link& link, std::function<bool(const std::string&)>
                              std::function<void()> removed)
     : link_(link), wanted_(std::move(wanted)), removed_(std::move(removed)) {}
 
-void ServiceCopies::note_present(const std::string& id, const std::string& token) {
+void ServiceCopies::note_present(const std::string& id, const std::string& token, const Claim& claim) {
   if (link_.options().urls.size() < 2) return;
-  holders_[link_.connections().current_url()].tokens[id] = token;
+  holders_[link_.connections().current_url()].copies[id] = {token, claim};
   if (timer_) return;
   timer_ = link_.env().make_timer();
   sweep_later();
@@ -21,14 +21,14 @@ void ServiceCopies::note_present(const std::string& id, const std::string& token
 
 void ServiceCopies::note_absent(const std::string& id) {
   const auto holder = holders_.find(link_.connections().current_url());
-  if (holder != holders_.end()) holder->second.tokens.erase(id);
+  if (holder != holders_.end()) holder->second.copies.erase(id);
 }
 
 bool ServiceCopies::is_leftover(std::size_t url, const std::string& id) const {
   if (!wanted_(id)) return true;
   const auto current = holders_.find(link_.connections().current_url());
   return link_.up() && current != holders_.end() && current->first != url &&
-         current->second.tokens.contains(id);
+         current->second.copies.contains(id);
 }
 
 void ServiceCopies::sweep_later() {
@@ -44,26 +44,43 @@ void ServiceCopies::sweep_later() {
 
 void ServiceCopies::remove_next(std::size_t url, const std::string& after) {
   Holder& holder = holders_.at(url);
-  const auto copy = std::find_if(holder.tokens.upper_bound(after), holder.tokens.end(),
+  const auto copy = std::find_if(holder.copies.upper_bound(after), holder.copies.end(),
                                  [&](const auto& entry) { return is_leftover(url, entry.first); });
-  if (copy == holder.tokens.end()) return;
-  Request request = deregister_request(true, copy->first);
+  if (copy == holder.copies.end()) return;
+  send(url, owner_request(copy->first), copy->second.token,
+       [this, url, &holder, id = copy->first, kept = copy->second](const Ending& ending) {
+         holder.removal.reset();
+         if (!ending.response.ok()) return;
+         const Result<Owner> owner = read_owner(ending, id, kept.claim);
+         if (!owner.ok() || !is_leftover(url, id)) return remove_next(url, id);
+         if (*owner == Owner::kSelf) return remove(url, id, kept.token);
+         holder.copies.erase(id);
+         remove_next(url, id);
+       });
+}
+
+void ServiceCopies::remove(std::size_t url, const std::string& id, const std::string& token) {
+  send(url, deregister_request(true, id), token, [this, url, id](const Ending& ending) {
+    Holder& holder = holders_.at(url);
+    holder.removal.reset();
+    if (!ending.response.ok()) return;
+    const int status = ending.response->status;
+    // Older agents report an unknown service with 500.
+    const bool is_final = status == 200 || status == 403 || status == 404 ||
+                          ending.response->body.find("Unknown service") != std::string::npos;
+    if (is_final) holder.copies.erase(id);
+    if (status == 200) removed_();
+    remove_next(url, id);
+  });
+}
+
+void ServiceCopies::send(std::size_t url, Request request, const std::string& token, Connections::Done done) {
+  Holder& holder = holders_.at(url);
   request.timeout = link_.options().limits.pulse_timeout;
-  const std::string& token = copy->second.empty() ? link_.options().token : copy->second;
-  if (!token.empty()) request.message.headers.add("X-Consul-Token", token);
+  const std::string& sent_token = token.empty() ? link_.options().token : token;
+  if (!sent_token.empty()) request.message.headers.add("X-Consul-Token", sent_token);
   if (!holder.connections) holder.connections = link_.connections().to_url(url);
-  holder.removal = holder.connections->send(
-      std::move(request), [this, url, &holder, id = copy->first](const Ending& ending) {
-        holder.removal.reset();
-        if (!ending.response.ok()) return;
-        const int status = ending.response->status;
-        // Older agents report an unknown service with 500.
-        const bool is_final = status == 200 || status == 403 || status == 404 ||
-                              ending.response->body.find("Unknown service") != std::string::npos;
-        if (is_final) holder.tokens.erase(id);
-        if (status == 200) removed_();
-        remove_next(url, id);
-      });
+  holder.removal = holder.connections->send(std::move(request), std::move(done));
 }
 
 }  // namespace discovery::remote

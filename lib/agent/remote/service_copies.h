@@ -8,6 +8,7 @@
 #include <string>
 
 #include "lib/agent/remote/link.h"
+#include "lib/agent/remote/ownership.h"
 
 namespace discovery::remote {
 
@@ -24,21 +25,28 @@ class ServiceCopies {
   ServiceCopies(Link& link, std::function<bool(const std::string&)> wanted, std::function<void()> removed);
 
   /// The agent in use has the service, registered with `token`.
-  void note_present(const std::string& id, const std::string& token);
+  void note_present(const std::string& id, const std::string& token, const Claim& claim);
   /// The agent in use no longer has it.
   void note_absent(const std::string& id);
 
  private:
+  struct Copy {
+    std::string token;
+    Claim claim;
+  };
   struct Holder {
-    std::map<std::string, std::string> tokens;  ///< by service ID
+    std::map<std::string, Copy> copies;  ///< by service ID
     std::unique_ptr<Connections> connections;
     std::unique_ptr<Connections::Ticket> removal;  ///< in flight
   };
 
   bool is_leftover(std::size_t url, const std::string& id) const;
   void sweep_later();
-  /// Removes the first leftover whose ID is greater than `after`, then the next.
+  /// Removes the first leftover whose ID is greater than `after`, then the next. Skips those that
+  /// another process has replaced.
   void remove_next(std::size_t url, const std::string& after);
+  void remove(std::size_t url, const std::string& id, const std::string& token);
+  void send(std::size_t url, Request request, const std::string& token, Connections::Done done);
 
   Link& link_;
   const std::function<bool(const std::string&)> wanted_;

@@ -1,0 +1,72 @@
+#include "lib/agent/remote/ownership.h"
+
+#include <algorithm>
+#include <string_view>
+
+#include "lib/agent/remote/agent_codec.h"
+#include "lib/agent/remote/answers.h"
+#include "lib/foundation/base/encoding.h"
+
+namespace discovery::remote {
+namespace {
+
+constexpr std::string_view kSignatureStart = "Registered at ";
+/// Times are padded, so that notes sort by time.
+constexpr std::size_t kSignatureDigits = 20;
+
+std::string signature_end(const std::string& process) { return " by process " + process; }
+
+Owner owner_by_notes(std::string_view notes, const Claim& claim) {
+  if (notes.ends_with(signature_end(claim.process))) return Owner::kSelf;
+  return notes.starts_with(kSignatureStart) && notes < claim.notes ? Owner::kPredecessor : Owner::kSuccessor;
+}
+
+}  // namespace
+
+std::string id_of(const model::ServiceSpec& spec) {
+  return spec.service.id.empty() ? spec.service.name.str() : spec.service.id.str();
+}
+
+void sign_lease(model::ServiceSpec& spec, const std::string& process, Duration time) {
+  const std::string lease = lease_of(id_of(spec));
+  std::string digits = std::to_string(std::max(time, Duration::zero()).count());
+  digits.insert(0, kSignatureDigits - digits.size(), '0');
+  for (model::CheckSpec& check : spec.checks) {
+    if (check.id == lease) check.notes = std::string(kSignatureStart) + digits + signature_end(process);
+  }
+}
+
+Claim claim_of(const model::ServiceSpec& spec, const std::string& process) {
+  const std::string lease = lease_of(id_of(spec));
+  for (const model::CheckSpec& check : spec.checks) {
+    if (check.id == lease) return {process, check.notes};
+  }
+  return {process, {}};
+}
+
+Request owner_request(const std::string& service) {
+  Request request;
+  request.message.target = "/v1/agent/health/service/id/" + base::percent_encode(service);
+  return request;
+}
+
+Result<Owner> read_owner(const Ending& ending, const std::string& service, const Claim& claim) {
+  if (!ending.response.ok()) return ending.response.status();
+  const http1::ClientResponse& response = *ending.response;
+  // A token that cannot read the service cannot change it either, and the change reports that.
+  if (response.status == 404 || response.status == 403) return Owner::kNobody;
+  // The status also reports the health.
+  const bool has_health = response.status == 200 || response.status == 429 || response.status == 503;
+  const auto health = read_health(response.body);
+  if (!has_health || !health.ok() || health->empty()) {
+    const Status failure = failure_of(response, false);
+    return failure.ok() ? makes_no_sense("expected a service with its checks") : failure;
+  }
+  const std::string lease = lease_of(service);
+  for (const model::CheckPtr& check : health->front().checks) {
+    if (check->check_id.view() == lease) return owner_by_notes(check->notes.view(), claim);
+  }
+  return claim.notes.empty() ? Owner::kSelf : Owner::kSuccessor;
+}
+
+}  // namespace discovery::remote

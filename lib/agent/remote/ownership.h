@@ -1,0 +1,46 @@
+#pragma once
+
+/// \file
+/// Which process owns a service ID on the remote agent. The notes of the service's lease check name the
+/// process and the time of its registration; the latest registration wins.
+
+#include <cstdint>
+#include <string>
+
+#include <discovery/status.h>
+
+#include "lib/agent/remote/connections.h"
+#include "lib/model/agent/check_spec.h"
+#include "lib/model/agent/local_agent.h"
+
+namespace discovery::remote {
+
+/// What identifies a registration of this process.
+struct Claim {
+  std::string process{};  ///< random, and the same for all of its registrations
+  std::string notes{};    ///< of the lease check; empty: the service has no lease
+};
+
+enum class Owner : std::uint8_t {
+  kNobody,       ///< the service is absent, or hidden from the token
+  kSelf,         ///< also if neither registration has a lease, because they cannot be told apart
+  kPredecessor,  ///< an earlier registration, which was replayed after the agent lost its state
+  kSuccessor,
+};
+
+/// The ID of the lease check, as lib/api registers it.
+inline std::string lease_of(const std::string& service) { return "lease:" + service; }
+
+/// The ID under which the agent registers the service.
+std::string id_of(const model::ServiceSpec& spec);
+
+/// Writes the owner into the lease check, if there is one. `time` counts from the epoch. Pure.
+void sign_lease(model::ServiceSpec& spec, const std::string& process, Duration time);
+Claim claim_of(const model::ServiceSpec& spec, const std::string& process);
+
+/// Reads a service together with its checks. Needs only service:read, which service:write includes.
+Request owner_request(const std::string& service);
+/// Interprets the response to owner_request(). Pure.
+Result<Owner> read_owner(const Ending& ending, const std::string& service, const Claim& claim);
+
+}  // namespace discovery::remote
