@@ -3,6 +3,7 @@
 /// \file
 /// The replicated key/value store (https://developer.hashicorp.com/consul/docs/dynamic-app-config/kv).
 
+#include <cstddef>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -40,6 +41,13 @@ struct KvPair {
 };
 /// Pairs sorted by key.
 using KvPairs = std::vector<KvPair>;
+
+/// A part of a listing. To continue, set `after` to the last key of the previous page. Only the last page has
+/// fewer than `limit` entries; keys that the token cannot read do not count.
+struct KvPage {
+  std::string after{};       ///< only keys that sort after this one, by bytes; it need not exist
+  std::size_t limit = 1000;  ///< the maximum number of entries; 0: no limit
+};
 
 /// Sets a key. A key may contain any byte except zero. Its length is unlimited, but over HTTP it must fit
 /// into the request's URL. By default, a value is at most 512 KiB.
@@ -85,6 +93,11 @@ class DISCOVERY_EXPORT KVStore {
   /// The keys that begin with `prefix`, without values. With a separator, each is truncated after the first
   /// separator that follows the prefix.
   Async<View<std::vector<std::string>>> keys(std::string prefix, std::string separator = {}, Read read = {});
+  /// One page of list(). Pages are separate reads, so the store can change between them.
+  Async<View<KvPairs>> list_page(std::string prefix, KvPage page, Read read = {});
+  /// One page of keys(). The page applies to the truncated names.
+  Async<View<std::vector<std::string>>> keys_page(std::string prefix, std::string separator, KvPage page,
+                                                  Read read = {});
 
   /// Sets a key and returns the index of the write. Fails with kConflict, and changes nothing, if
   /// Put::if_modified does not match.

@@ -4,6 +4,7 @@
 #include <discovery/kv_store.h>
 
 #include "lib/api/agent_core.h"
+#include "lib/api/page_read.h"
 #include "lib/api/reads.h"
 #include "lib/api/watch_source.h"
 
@@ -134,11 +135,33 @@ Async<View<KvPairs>> KVStore::list(std::string prefix, Read read) {
 }
 
 Async<View<std::vector<std::string>>> KVStore::keys(std::string prefix, std::string separator, Read read) {
+  return keys_page(std::move(prefix), std::move(separator), {.limit = 0}, std::move(read));
+}
+
+Async<View<KvPairs>> KVStore::list_page(std::string prefix, KvPage page, Read read) {
+  const Call call = read.call;
+  auto work = [core = core_.get(),
+               query = model::ListKeysWithValues{std::move(prefix), {std::move(page.after), page.limit}},
+               how = to_model(std::move(read))](const AgentCore::Parts&,
+                                                Completion<View<KvPairs>> done) mutable {
+    how.call.stop = done.stop_token();
+    api::read_page(*core, std::move(query), std::move(how),
+                   [done = std::move(done)](const Result<model::Answer>& answer) mutable {
+                     if (!answer.ok()) return done(answer.status());
+                     done(View<KvPairs>{api::meta_of(*answer), to_pairs(answer->value())});
+                   });
+  };
+  return core_->ask<View<KvPairs>>(call, CallKind::kRead, std::move(work));
+}
+
+Async<View<std::vector<std::string>>> KVStore::keys_page(std::string prefix, std::string separator,
+                                                         KvPage page, Read read) {
   const auto to_names = [](const model::Value& value) {
     return std::make_shared<const std::vector<std::string>>(std::get<model::Names>(value));
   };
   return api::read_view<std::vector<std::string>>(
-      *core_, model::ListKeys{std::move(prefix), std::move(separator)}, to_model(std::move(read)), to_names);
+      *core_, model::ListKeys{std::move(prefix), std::move(separator), {std::move(page.after), page.limit}},
+      to_model(std::move(read)), to_names);
 }
 
 Async<Index> KVStore::put(Put put, const Call& call) {

@@ -22,6 +22,12 @@ std::string path(std::string_view folder, std::string_view name) {
 
 std::string kv_path(std::string_view key) { return "/v1/kv/" + base::percent_encode(key, "/"); }
 
+Target paged(Target target, const model::KeyPage& page) {
+  target.add_if("after", page.after);
+  if (page.limit != 0) target.add("limit", std::to_string(page.limit));
+  return target;
+}
+
 Target history_target(std::string_view endpoint, std::string_view key, bool recurse) {
   Target target("/v1/kv-history/" + std::string(endpoint) + "/" + base::percent_encode(key, "/"));
   if (recurse) target.add("recurse");
@@ -49,10 +55,12 @@ class QuestionSpeller {
     return key(query.key, Target(kv_path(query.key)));
   }
   Spelled operator()(const model::ListKeysWithValues& query) const {
-    return key(query.prefix, Target(kv_path(query.prefix)).add("recurse"));
+    return key(query.prefix, paged(Target(kv_path(query.prefix)).add("recurse"), query.page));
   }
   Spelled operator()(const model::ListKeys& query) const {
-    return key(query.prefix, Target(kv_path(query.prefix)).add("keys").add_if("separator", query.separator));
+    return key(
+        query.prefix,
+        paged(Target(kv_path(query.prefix)).add("keys").add_if("separator", query.separator), query.page));
   }
   Spelled operator()(const model::ListNodes& query) const {
     return rows(Target("/v1/catalog/nodes"), query.node_meta);

@@ -27,17 +27,20 @@ Result<Evaluated> read(const Question& question, const Snapshot& snapshot) {
   const model::ListServices* const services = filtered_services(question);
   const auto* const prepared = std::get_if<model::ExecutePreparedQuery>(&question.query);
   const auto* const keys = question.reader ? std::get_if<model::ListKeys>(&question.query) : nullptr;
+  const auto* const entries =
+      question.reader ? std::get_if<model::ListKeysWithValues>(&question.query) : nullptr;
   bool hides_keys = false;
+  // Applied during the scan: before names are cut and become one, and before a page is full.
+  const auto shows = [&](std::string_view key) {
+    const bool shown = question.reader->allows(acl::Resource::kKey, acl::Access::kRead, key);
+    hides_keys |= !shown;
+    return shown;
+  };
   std::optional<state::Evaluation> evaluation =
       services != nullptr   ? state::read_all_instances(*services, snapshot)
       : prepared != nullptr ? state::execute_prepared_query(*prepared, question.near, snapshot)
-      : keys != nullptr     ? state::read_key_names(*keys, snapshot,  // before names are cut and become one
-                                                    [&](std::string_view key) {
-                                                  const bool shown = question.reader->allows(
-                                                          acl::Resource::kKey, acl::Access::kRead, key);
-                                                  hides_keys |= !shown;
-                                                  return shown;
-                                                })
+      : keys != nullptr     ? state::read_key_names(*keys, snapshot, shows)
+      : entries != nullptr  ? state::read_entries(*entries, snapshot, shows)
                             : state::evaluate(question.query, snapshot);
   if (!evaluation) return Status(Code::kInternal, "this query does not read the state store");
   if (!question.near.empty()) {

@@ -20,6 +20,7 @@
 #include "lib/model/backend.h"
 #include "lib/model/command_rules.h"
 #include "lib/model/errors.h"
+#include "lib/model/kv/key_page.h"
 
 namespace discovery::rpc {
 namespace {
@@ -296,6 +297,12 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
                ending.decoded ? Result<model::Answer>(std::get<model::Answer>(*std::move(ending.decoded)))
                               : method->read_reply(*ending.reply, *asked);
            if (!answer.ok()) return done(std::move(answer), ending.again != 0);
+           if (model::page_of(*asked) != nullptr) {
+             model::Value rows = answer->value();
+             model::cut_to_page(*asked, rows);
+             answer->shared = std::make_shared<const model::SharedAnswer>(std::move(rows), nullptr,
+                                                                          answer->shared->filtered());
+           }
            answer->meta.epoch = 1;
            if (!ending.decoded) answer->reply_bytes = ending.reply->size();
            answer->shared->supersede();  // nobody will say when it is

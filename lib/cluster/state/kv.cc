@@ -6,6 +6,7 @@
 
 #include "lib/cluster/state/kv_history.h"
 #include "lib/cluster/state/sessions.h"
+#include "lib/model/kv/key_page.h"
 
 namespace discovery::state {
 namespace {
@@ -195,6 +196,58 @@ IndexRule prefix_index(const Snapshot& snapshot, std::string_view prefix, Index 
   return {std::max(index, snapshot.index(kReapedRow)), IndexRule::kNone};
 }
 
+using ShowsKey = std::function<bool(std::string_view key)>;
+
+/// The first key after `key`.
+std::string key_after(const std::string& key) { return key + '\0'; }
+
+/// The first key after all that start with `prefix`; empty if there is none.
+std::string key_after_prefix(std::string prefix) {
+  while (!prefix.empty() && prefix.back() == '\xff') prefix.pop_back();
+  if (!prefix.empty()) prefix.back() = static_cast<char>(static_cast<unsigned char>(prefix.back()) + 1);
+  return prefix;
+}
+
+/// A page has the index of the whole store, because that of its prefix would take a scan of the prefix.
+Evaluation page_evaluation(model::Value rows, const std::string& prefix) {
+  Evaluation result{std::move(rows), {0, kWholeStore}, {}};
+  result.touched.add(Topic::kKeyPrefix, prefix);
+  return result;
+}
+
+Evaluation read_entry_page(const model::ListKeysWithValues& query, const Snapshot& snapshot,
+                           const ShowsKey& shows) {
+  model::KvEntries entries;
+  snapshot.table<KvTable>().scan_from(query.prefix, key_after(query.page.after), [&](const KvEntry& entry) {
+    if (shows && !shows(entry.key())) return true;
+    entries.push_back(model::KvEntryRef::share(&entry));
+    return entries.size() != query.page.limit;
+  });
+  return page_evaluation(std::move(entries), query.prefix);
+}
+
+Evaluation read_name_page(const model::ListKeys& query, const Snapshot& snapshot, const ShowsKey& shows) {
+  model::Names names;
+  const auto has_room = [&] { return query.page.limit == 0 || names.size() < query.page.limit; };
+  // Each scan ends at a folder, and the next one starts after its keys.
+  for (std::string from = key_after(query.page.after); !from.empty() && has_room();) {
+    snapshot.table<KvTable>().scan_from(query.prefix, std::exchange(from, {}), [&](const KvEntry& entry) {
+      std::string_view name = entry.key();
+      if (shows && !shows(name)) return true;
+      const std::size_t cut =
+          query.separator.empty() ? std::string_view::npos : name.find(query.separator, query.prefix.size());
+      const bool is_folder = cut != std::string_view::npos;
+      if (is_folder) {
+        name = name.substr(0, cut + query.separator.size());
+        from = key_after_prefix(std::string(name));
+      }
+      if (name > query.page.after) names.emplace_back(name);
+      return !is_folder && has_room();
+    });
+  }
+  return page_evaluation(std::move(names), query.prefix);
+}
+
 }  // namespace
 
 KeyRow read_key_now(std::string_view key, const Snapshot& snapshot) {
@@ -214,7 +267,9 @@ Evaluation read_key(const model::GetKey& query, const Snapshot& snapshot) {
   return result;
 }
 
-Evaluation read_entries(const model::ListKeysWithValues& query, const Snapshot& snapshot) {
+Evaluation read_entries(const model::ListKeysWithValues& query, const Snapshot& snapshot,
+                        const std::function<bool(std::string_view key)>& shows) {
+  if (model::is_paged(query.page)) return read_entry_page(query, snapshot, shows);
   Evaluation result{model::KvEntries{}, {}, {}};
   auto& entries = std::get<model::KvEntries>(result.value);
   Index highest = 0;
@@ -229,6 +284,7 @@ Evaluation read_entries(const model::ListKeysWithValues& query, const Snapshot& 
 
 Evaluation read_key_names(const model::ListKeys& query, const Snapshot& snapshot,
                           const std::function<bool(std::string_view key)>& shows) {
+  if (model::is_paged(query.page)) return read_name_page(query, snapshot, shows);
   Evaluation result{model::Names{}, {}, {}};
   auto& names = std::get<model::Names>(result.value);
   Index highest = 0;

@@ -45,7 +45,9 @@ KeyRow read_key_now(std::string_view key, const Snapshot& snapshot);
 
 /// The reading side of the KV store; see evaluate().
 Evaluation read_key(const model::GetKey& query, const Snapshot& snapshot);
-Evaluation read_entries(const model::ListKeysWithValues& query, const Snapshot& snapshot);
+/// `shows`, where given, selects the keys of a page, so that hidden keys do not count toward its limit.
+Evaluation read_entries(const model::ListKeysWithValues& query, const Snapshot& snapshot,
+                        const std::function<bool(std::string_view key)>& shows = {});
 /// `shows`, where given, is asked about each key before names are cut at the separator and become one.
 Evaluation read_key_names(const model::ListKeys& query, const Snapshot& snapshot,
                           const std::function<bool(std::string_view key)>& shows = {});

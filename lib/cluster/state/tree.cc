@@ -197,6 +197,25 @@ void prefetch(std::span<Path> paths) noexcept {
 
 LeafCursor::LeafCursor(Child top) : pending_(top) {}
 
+LeafCursor::LeafCursor(Child top, const LeafTraits& traits, std::string_view from) {
+  for (Child child = top; child;) {
+    // What all keys below this child start with.
+    std::string_view shared = traits.key(any_leaf(child));
+    if (!child.is_leaf()) shared = shared.substr(0, child.branch()->depth);
+    if (shared >= from) pending_ = child;
+    if (shared >= from || child.is_leaf() || !from.starts_with(shared)) return;
+    const Branch* branch = child.branch();
+    const Child* const begin = branch->children();
+    const Child* const end = begin + branch->count();
+    const Child* const next = std::partition_point(begin, end, [&](Child candidate) {
+      return traits.key(any_leaf(candidate)).substr(shared.size(), 1) < from.substr(shared.size(), 1);
+    });
+    if (next == end) return;
+    stack_.push_back({branch, static_cast<std::uint16_t>(next - begin + 1)});
+    child = *next;
+  }
+}
+
 const void* LeafCursor::descend(Child child) {
   while (!child.is_leaf()) {
     const Branch* branch = child.branch();

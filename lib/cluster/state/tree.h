@@ -194,6 +194,8 @@ void prefetch(std::span<Path> paths) noexcept;
 class LeafCursor {
  public:
   explicit LeafCursor(Child top);
+  /// Starts at the first leaf whose key is not less than `from`.
+  LeafCursor(Child top, const LeafTraits& traits, std::string_view from);
   /// The next leaf, or null at the end.
   const void* next();
 
@@ -322,6 +324,15 @@ class TreeView {
       } else {
         if (!visit(*static_cast<const Leaf*>(leaf))) return;
       }
+    }
+  }
+  /// The same from the first key that is not less than `from`, without walking those before it. `visit`
+  /// returns whether to continue.
+  template <class Visit>
+  void scan_from(std::string_view prefix, std::string_view from, Visit&& visit) const {
+    LeafCursor cursor(subtree(root_, kLeafTraits<Leaf>, prefix), kLeafTraits<Leaf>, from);
+    while (const void* leaf = cursor.next()) {
+      if (!visit(*static_cast<const Leaf*>(leaf))) return;
     }
   }
 

@@ -10,6 +10,7 @@
 #include <string_view>
 #include <variant>
 
+#include "lib/model/kv/key_page.h"
 #include "lib/model/queries/traits.h"
 
 namespace discovery::model::queries {
@@ -26,6 +27,13 @@ inline Cost key_listing_cost(std::string_view prefix, const TableSizes& sizes) {
   return {sizes.rows_below(Table::kKeys, prefix) + sizes.rows_below(Table::kTombstones, prefix)};
 }
 
+/// Adds nothing for a whole listing, whose cache key also names existing cache files.
+inline void add_page(const KeyPage& page, CacheKey& key) {
+  if (!is_paged(page)) return;
+  key.text(page.after);
+  key.number(page.limit);
+}
+
 template <>
 struct Traits<GetKey> : FrequentRead, FilterRows<KvEntries>, NoConcealedName, Cheap {
   static void cache_key(const GetKey& query, CacheKey& key) { key.text(query.key); }
@@ -36,7 +44,10 @@ struct Traits<GetKey> : FrequentRead, FilterRows<KvEntries>, NoConcealedName, Ch
 
 template <>
 struct Traits<ListKeysWithValues> : FrequentRead, FilterRows<KvEntries> {
-  static void cache_key(const ListKeysWithValues& query, CacheKey& key) { key.text(query.prefix); }
+  static void cache_key(const ListKeysWithValues& query, CacheKey& key) {
+    key.text(query.prefix);
+    add_page(query.page, key);
+  }
   static Status permit(const ListKeysWithValues& query, const AclCheck& check) {
     return permit_key_listing(check, query.prefix);
   }
@@ -54,6 +65,7 @@ struct Traits<ListKeys> : FrequentRead, Unfiltered {
   static void cache_key(const ListKeys& query, CacheKey& key) {
     key.text(query.prefix);
     key.text(query.separator);
+    add_page(query.page, key);
   }
   static Status permit(const ListKeys& query, const AclCheck& check) {
     return permit_key_listing(check, query.prefix);

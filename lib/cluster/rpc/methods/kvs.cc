@@ -7,6 +7,13 @@
 
 namespace discovery::rpc {
 
+/// Consul and older servers ignore these fields; the client then cuts the page.
+template <class Archive, class Page>
+void describe_key_page(Archive& archive, Page& page) {
+  archive.field("PageAfter", page.after, {.omit_empty = true});
+  archive.field("PageLimit", page.limit, {.omit_empty = true});
+}
+
 template <>
 struct QueryFields<model::GetKey> {
   template <class Archive, class R>
@@ -20,6 +27,7 @@ struct QueryFields<model::ListKeysWithValues> {
   template <class Archive, class R>
   static void describe(Archive& archive, R& query) {
     archive.field("Key", query.prefix);
+    describe_key_page(archive, query.page);
   }
 };
 
@@ -27,6 +35,7 @@ template <>
 struct QueryFields<model::ListKeys> {
   template <class Archive, class R>
   static void describe(Archive& archive, R& query) {
+    describe_key_page(archive, query.page);
     archive.field("Prefix", query.prefix);
     archive.field("Seperator", query.separator);  // sic
   }

@@ -100,19 +100,36 @@ void get_entry(Request& request, Reply reply, std::string key, model::Read read)
 
 void refuse_missing_key(Reply reply) { std::move(reply).text(400, "Missing key name"); }
 
-void get(Request& request, Reply reply, ReadParams params) {
+/// Reads `after` and `limit`. They are refused where they would be ignored, above all on a recursive delete.
+Status parse_key_page(const Request& request, model::KeyPage& page) {
+  const bool lists = request.method != Method::kPut && request.method != Method::kDelete &&
+                     (request.params.has("keys") || request.params.has("recurse"));
+  for (const std::string_view name : {"after", "limit"}) {
+    if (!lists && request.params.has(name))
+      return invalid_argument("Invalid " + std::string(name) + ": requires a GET with recurse or keys");
+  }
+  page.after = request.params.get("after");
+  if (!request.params.has("limit")) return {};
+  const auto limit = base::parse_go_uint(request.params.get("limit"));
+  if (!limit.ok() || *limit == 0) return invalid_argument("Invalid limit: must be a positive integer");
+  page.limit = *limit;
+  return {};
+}
+
+void get(Request& request, Reply reply, ReadParams params, model::KeyPage page) {
   std::string key(request.tail);
   if (request.params.has("keys")) {
     // The first spelling is an old mistake that clients still make.
     std::string_view separator = request.params.get("seperator");
     if (request.params.has("separator")) separator = request.params.get("separator");
     const View& view = key.empty() ? kRootNames : kNames;
-    return show(request, std::move(reply), model::ListKeys{std::move(key), std::string(separator)},
-                std::move(params), view);
+    return show(request, std::move(reply),
+                model::ListKeys{std::move(key), std::string(separator), std::move(page)}, std::move(params),
+                view);
   }
   if (request.params.has("recurse")) {
-    return show(request, std::move(reply), model::ListKeysWithValues{std::move(key)}, std::move(params),
-                kEntries);
+    return show(request, std::move(reply), model::ListKeysWithValues{std::move(key), std::move(page)},
+                std::move(params), kEntries);
   }
   if (key.empty()) return refuse_missing_key(std::move(reply));
   if (request.watched != nullptr)
@@ -190,12 +207,15 @@ void kv(Request& request, Reply reply) {
   // As Consul does, for writes too.
   if (Status status = parse_read(request, params); !status.ok()) return std::move(reply).refuse(status);
   if (Status status = check_namespace(request); !status.ok()) return std::move(reply).refuse(status);
+  model::KeyPage page;
+  if (const Status status = parse_key_page(request, page); !status.ok())
+    return std::move(reply).text(400, std::string(status.message()));
   if (request.method == Method::kPut) return put(request, std::move(reply));
   if (request.method == Method::kDelete) return erase(request, std::move(reply));
   // Keys are not filtered, nor are they near to anything.
   params.read.filter.clear();
   params.read.near.clear();
-  get(request, std::move(reply), std::move(params));
+  get(request, std::move(reply), std::move(params), std::move(page));
 }
 
 constexpr Route kKvRoutes[] = {
