@@ -14,6 +14,7 @@
 #include "lib/model/catalog/protection.h"
 #include "lib/model/errors.h"
 #include "lib/model/kv/history.h"
+#include "lib/model/kv/key_page.h"
 
 namespace discovery::remote {
 namespace {
@@ -209,7 +210,9 @@ Status makes_no_sense(std::string_view why) {
 }
 
 Result<model::Value> decode_answer(const model::Query& query, int status, std::string_view body) {
-  return std::visit(Decoder(status == 404, body), query);
+  Result<model::Value> value = std::visit(Decoder(status == 404, body), query);
+  if (value.ok()) model::cut_to_page(query, *value);
+  return value;
 }
 
 Result<model::TxnResults> decode_txn(std::string_view body) {
@@ -250,6 +253,8 @@ Status failure_of(const http1::ClientResponse& response, bool writes) {
   }
   if (response.status == 200) return {};
   std::string text(base::trim(std::string_view(response.body).substr(0, kMaxFailureText)));
+  if (response.status == 404 && text.starts_with("Invalid URL path"))
+    return invalid_argument("the agent does not support this call: " + text);
   const Code code = code_of(response.status, text, writes);
   if (text.empty())
     text = "the agent responded with " + std::to_string(response.status) + " " + response.reason;
