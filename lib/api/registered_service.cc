@@ -49,8 +49,10 @@ model::CheckSpec lease_check(const std::string& service_id, Duration lease) {
 /// Renews a lease as long as it lives. Threads: the loop's.
 class RegisteredService::Lease final : public Attached {
  public:
-  Lease(AgentCore& core, const Definition& service)
+  Lease(AgentCore& core, const Definition& service, std::uint64_t owner)
       : core_(core),
+        service_(service.id),
+        owner_(owner),
         check_(lease_id(service.id)),
         pause_(service.lease / kRenewals),
         call_({.token = service.token, .timeout = service.lease}),
@@ -68,12 +70,15 @@ class RegisteredService::Lease final : public Attached {
  private:
   void arm() {
     timer_->start(pause_, [this] {
+      if (!core_.owns(service_, owner_)) return;  // the lease may now be a successor's
       core_.parts().local->update_check(check_, std::string(model::kPassing), {}, call_).then(forget_result);
       arm();
     });
   }
 
   AgentCore& core_;
+  const std::string service_;
+  const std::uint64_t owner_;
   const std::string check_;
   const Duration pause_;
   const Call call_;
@@ -100,7 +105,7 @@ void RegisteredService::begin() {
   for (const Function& function : definition_.functions) {
     running_.push_back(core_->function_checks().add(function.check_id, function.check, definition_.token));
   }
-  if (has_lease()) lease_ = std::make_shared<Lease>(*core_, definition_);
+  if (has_lease()) lease_ = std::make_shared<Lease>(*core_, definition_, owner_);
 }
 
 Status RegisteredService::report(Health health, std::string text, std::string_view check_id) {
