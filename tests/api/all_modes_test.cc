@@ -2,6 +2,7 @@
 
 #include <chrono>
 #include <string>
+#include <vector>
 
 #include <catch2/catch.hpp>
 
@@ -158,6 +159,41 @@ TEST_CASE("the API behaves alike in all modes", "[modes]") {
   test.agent.reset();
   test.world.run_for(1s);
   CHECK_FALSE(cluster.latest().meta.live);
+}
+
+TEST_CASE("keys are read in pages in all modes", "[modes]") {
+  using Names = std::vector<std::string>;
+  const Mode mode = GENERATE(Mode::kEmbedded, Mode::kRemote, Mode::kClient, Mode::kServer);
+  CAPTURE(mode);
+  InMode test(mode);
+  KVStore kv = test.agent->kv();
+  for (const char* key : {"app/a", "app/b/1", "app/b/2", "app/c &", "app/d"}) test.await(kv.put(key, key));
+  if (mode != Mode::kEmbedded) {
+    for (const char* hidden : {"a", "ab", "ac", "z"}) test.await(test.servers[0]->kv().put(hidden, "secret"));
+  }
+  const auto list = [&](const KvPage& page) {
+    Names names;
+    const View<KvPairs> view = test.await(kv.list_page("", page));
+    for (const KvPair& pair : *view.value) names.push_back(pair.value);
+    return names;
+  };
+  CHECK(list({.limit = 2}) == Names{"app/a", "app/b/1"});
+  CHECK(list({"app/b/1", 2}) == Names{"app/b/2", "app/c &"});
+  CHECK(list({"app/c &", 2}) == Names{"app/d"});
+  CHECK(list({"app/bz", 0}) == Names{"app/c &", "app/d"});
+  CHECK(list({"app/d", 2}).empty());
+  CHECK(*test.await(kv.keys_page("", "", {.limit = 1})).value == Names{"app/a"});
+  CHECK(*test.await(kv.keys_page("app/", "/", {.limit = 3})).value == Names{"app/a", "app/b/", "app/c &"});
+  CHECK(*test.await(kv.keys_page("app/", "/", {"app/b/", 1})).value == Names{"app/c &"});
+
+  for (const char* limit : {"0", "-1", "x", ""}) {
+    const ApiResponse refused =
+        test.await(test.agent->request({.path = std::string("/v1/kv/app/?keys&limit=") + limit}));
+    CHECK(refused.status == 400);
+    CHECK_THAT(refused.body, Catch::Contains("limit"));
+  }
+  CHECK(test.await(test.agent->request({"DELETE", "/v1/kv/app/?recurse&after=app/c"})).status == 400);
+  CHECK(test.await(kv.list("app/", {})).value->size() == 5);
 }
 
 TEST_CASE("what the token does not allow is refused in every networked mode", "[modes]") {

@@ -70,6 +70,111 @@ TEST_CASE("what a remote agent registers is found here and there", "[remote_agen
       [&] { return world.take(there.find("web", {.passing_only = false})).value->empty(); }));
 }
 
+TEST_CASE("a replaced process leaves its successor's registration alone", "[remote_agent]") {
+  RemoteWorld world;
+  const std::string action = GENERATE("exit", "deregister", "drain", "maintenance", "release");
+  const Duration old_lease = GENERATE(0s, 30s);
+  CAPTURE(action, old_lease.count());
+  const auto next = world.start({.mode = Mode::kRemote, .remote_urls = {"http://server:8500"}}, "next");
+  std::optional<Registration> old =
+      world.take(world.client->registry().add({.name = "web", .port = 1, .lease = old_lease}));
+  const Registration successor = world.take(next->registry().add({.name = "web", .port = 2}));
+  if (action == "deregister") world.take(old->deregister());
+  if (action == "drain") world.take(old->drain(1s));
+  if (action == "maintenance") world.take(old->set_maintenance(true));
+  if (action == "release") old->release();
+  old.reset();
+  world.client.reset();
+  world.simulation.run_for(1s);
+  const auto found = world.take(world.server->registry().find("web")).value;
+  REQUIRE(found->size() == 1);
+  CHECK(found->front()->port == 2);
+  CHECK_THAT(world.take(next->request({.path = "/v1/agent/checks"})).body, Catch::Contains("lease:web"));
+}
+
+TEST_CASE("a process that exits deregisters its own service", "[remote_agent]") {
+  RemoteWorld world;
+  (void)world.take(world.client->registry().add({.name = "web"}));
+  world.client.reset();
+  world.simulation.run_for(1s);
+  CHECK(world.take(world.server->registry().find("web", {.passing_only = false})).value->empty());
+}
+
+TEST_CASE("a removal does not overtake the next registration of its ID", "[remote_agent]") {
+  RemoteWorld world;
+  (void)world.take(world.client->registry().add({.name = "web"}));
+  const Registration again = world.take(world.client->registry().add({.name = "web"}));
+  world.simulation.run_for(1s);
+  CHECK(world.take(world.server->registry().find("web")).value->size() == 1);
+}
+
+TEST_CASE("a late removal spares a successor", "[remote_agent]") {
+  RemoteWorld world;
+  Registration old = world.take(world.client->registry().add({.name = "web"}));
+  world.simulation.cut("server", "client");
+  REQUIRE_FALSE(world.simulation.wait(old.deregister()).ok());
+  const Registration successor = world.take(world.server->registry().add({.name = "web"}));
+  world.simulation.mend("server", "client");
+  world.simulation.run_for(1min);
+  CHECK(world.take(world.server->registry().find("web")).value->size() == 1);
+}
+
+TEST_CASE("the successor owns the ID after the agent has lost its state", "[remote_agent]") {
+  RemoteWorld world;
+  const auto next = world.start({.mode = Mode::kRemote, .remote_urls = {"http://server:8500"}}, "next");
+  const Registration old = world.take(world.client->registry().add({.name = "web", .port = 1}));
+  world.simulation.run_for(1s);
+  const Registration successor = world.take(next->registry().add({.name = "web", .port = 2}));
+  world.simulation.run_for(GENERATE(0s, 15s));  // before and after the old process notices
+  world.simulation.cut("server", "next");
+  world.simulation.crash(std::move(world.server));
+  world.server = world.start({.http_listen = "10.0.0.1:8500", .advertise = "10.0.0.1"}, "server");
+  world.simulation.run_for(20s);
+  world.simulation.mend("server", "next");
+  world.simulation.run_for(1min);
+  const auto found = world.take(world.server->registry().find("web")).value;
+  REQUIRE(found->size() == 1);
+  CHECK(found->front()->port == 2);
+}
+
+TEST_CASE("maintenance mode is restored with the service", "[remote_agent]") {
+  RemoteWorld world;
+  Registration web = world.take(world.client->registry().add({.name = "web"}));
+  world.take(web.set_maintenance(true, "disk"));
+  world.simulation.crash(std::move(world.server));
+  world.server = world.start({.http_listen = "10.0.0.1:8500", .advertise = "10.0.0.1"}, "server");
+  auto watch = world.server->registry().watch("web", {.passing_only = false});
+  world.take(watch.first());
+  REQUIRE(world.simulation.run_until([&] { return !watch.latest().value->empty(); }));
+  CHECK(watch.latest().value->front()->health == Health::kMaintenance);
+  world.take(web.set_maintenance(false));
+  CHECK(world.simulation.run_until([&] { return watch.latest().value->at(0)->health == Health::kPassing; }));
+}
+
+TEST_CASE("a lease is renewed on reconnection", "[remote_agent]") {
+  RemoteWorld world;
+  const Registration web = world.take(world.client->registry().add({.name = "web", .lease = 1h}));
+  world.take(world.client->request({"PUT", "/v1/agent/check/fail/lease:web"}));
+  world.simulation.cut("server", "client");
+  world.simulation.run_for(1min);
+  const auto passing = [&] { return !world.take(world.server->registry().find("web")).value->empty(); };
+  REQUIRE_FALSE(passing());
+  world.simulation.mend("server", "client");
+  world.simulation.run_for(1min);
+  CHECK(passing());
+}
+
+TEST_CASE("a page that exceeds the response limit is read in transactions", "[remote_agent]") {
+  RemoteWorld world;
+  const std::string value(500'000, 'x');
+  for (int i = 100; i < 205; ++i) world.take(world.server->kv().put("big/" + std::to_string(i), value));
+  const auto page = world.take(world.client->kv().list_page("big/", {"big/100", 103})).value;
+  REQUIRE(page->size() == 103);
+  CHECK(page->front().key == "big/101");
+  CHECK(page->back().key == "big/203");
+  CHECK(page->back().value.size() == value.size());
+}
+
 TEST_CASE("several are registered one by one, and taken back if one fails", "[remote_agent]") {
   RemoteWorld world;
   Registry registry = world.client->registry();

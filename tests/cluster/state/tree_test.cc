@@ -35,6 +35,16 @@ void require_equal(const TreeView<Leaf>& tree, const Model& model, std::string_v
   }
   REQUIRE(seen == expected);
   REQUIRE(tree.any(prefix) == !expected.empty());
+
+  std::mt19937 random(static_cast<unsigned>(model.size()));
+  const std::string from = random_key(random);
+  seen.clear();
+  tree.scan_from(prefix, from, [&](const Leaf& leaf) {
+    seen.emplace_back(std::string(leaf.key()), leaf.value());
+    return true;
+  });
+  std::erase_if(expected, [&](const auto& entry) { return entry.first < from; });
+  REQUIRE(seen == expected);
 }
 
 /// Takes everything out, and frees it a few pieces at a time.
