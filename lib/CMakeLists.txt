@@ -18,7 +18,7 @@ discovery_module(net/dial DEPENDS base env http1 tls)
 
 discovery_module(model BACKEND FOLDERS . agent catalog cluster kv DEPENDS base codec)
 
-discovery_module(agent/stack BACKEND DEPENDS env metrics model)
+discovery_module(agent/stack BACKEND DEPENDS base env metrics model)
 discovery_module(agent/health DEPENDS base dial env http1 model tls)
 discovery_module(agent/remote BACKEND DEPENDS base codec dial env http1 model tls)
 
