@@ -1,1 +1,0 @@
-#include <discovery/version.h>
