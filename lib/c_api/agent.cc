@@ -94,14 +94,17 @@ const char* find_variable(char* const* environment, const char* name) {
 
 Agent& agent_of(discovery_agent* agent) { return *required(agent, "agent")->agent; }
 
-extern "C" {
+}  // namespace discovery::c_api
+
+// NOLINTNEXTLINE(google-build-using-namespace): the C functions must be global to keep their visibility
+using namespace discovery::c_api;
 
 discovery_code discovery_agent_start(const char* const* options, char* const* environment,
                                      discovery_log_fn log, void* user, discovery_agent** out) {
   return create(out, [&] {
-    AgentOptions settings{.mode = Mode::kRemote};
+    discovery::AgentOptions settings{.mode = discovery::Mode::kRemote};
     std::vector<std::string> urls;
-    Level level = Level::kInfo;
+    discovery::Level level = discovery::Level::kInfo;
     read_options(options, [&](const Option& option) {
       return read_agent_option(option, settings) || option.read("url", urls) ||
              option.read_choice("log_level", {"trace", "debug", "info", "warn", "error"}, level);
@@ -109,20 +112,20 @@ discovery_code discovery_agent_start(const char* const* options, char* const* en
     if (!urls.empty()) settings.remote_urls = std::move(urls);
     if (environment != nullptr) {
       const auto lookup = [&](const char* name) { return find_variable(environment, name); };
-      settings = value_of(options_from_environment(lookup, std::move(settings)));
+      settings = value_of(discovery::options_from_environment(lookup, std::move(settings)));
     }
     auto handle = std::make_unique<discovery_agent>();
     if (log != nullptr) handle->log = std::make_shared<CallbackLog>(log, user, level);
-    handle->agent = value_of(Agent::start(settings, {.log = handle->log}));
+    handle->agent = value_of(discovery::Agent::start(settings, {.log = handle->log}));
     return handle.release();
   });
 }
 
 discovery_code discovery_agent_ready(discovery_agent* agent, const discovery_call* call) {
   return guarded([&] {
-    Call limits = begin_call(call);
+    discovery::Call limits = begin_call(call);
     // Without a timeout, Agent::ready() would check only once.
-    if (limits.timeout == Duration::zero()) limits.timeout = std::chrono::years(10);
+    if (limits.timeout == discovery::Duration::zero()) limits.timeout = std::chrono::years(10);
     await(agent_of(agent).ready(limits));
   });
 }
@@ -141,6 +144,3 @@ void discovery_agent_free(discovery_agent* agent) {
   if (agent->log) agent->log->close();
   delete agent;
 }
-
-}  // extern "C"
-}  // namespace discovery::c_api

@@ -40,7 +40,10 @@ void await_write(Async<Unit> operation, const Call& call) {
   check(pending->result->status());
 }
 
-extern "C" {
+}  // namespace discovery::c_api
+
+// NOLINTNEXTLINE(google-build-using-namespace): the C functions must be global to keep their visibility
+using namespace discovery::c_api;
 
 discovery_code discovery_call_new(uint32_t timeout_ms, discovery_call** out) {
   return create(out, [&] { return new discovery_call{std::chrono::milliseconds(timeout_ms)}; });
@@ -52,6 +55,3 @@ void discovery_call_cancel(discovery_call* call) {
 }
 
 void discovery_call_free(discovery_call* call) { delete call; }
-
-}  // extern "C"
-}  // namespace discovery::c_api

@@ -19,12 +19,15 @@ bool read_cas(const Option& option, std::optional<Index>& if_modified) {
 
 }  // namespace
 
-extern "C" {
+}  // namespace discovery::c_api
+
+// NOLINTNEXTLINE(google-build-using-namespace): the C functions must be global to keep their visibility
+using namespace discovery::c_api;
 
 discovery_code discovery_kv_get(discovery_agent* agent, const char* key, const char* const* options,
                                 const discovery_call* call, discovery_view** out) {
   return create(out, [&] {
-    const Read read = with_options(Read{.call = begin_call(call)}, options);
+    const discovery::Read read = with_options(discovery::Read{.call = begin_call(call)}, options);
     return new discovery_view(to_view(await(agent_of(agent).kv().get(required(key, "key"), read))));
   });
 }
@@ -32,7 +35,7 @@ discovery_code discovery_kv_get(discovery_agent* agent, const char* key, const c
 discovery_code discovery_kv_list(discovery_agent* agent, const char* prefix, const char* const* options,
                                  const discovery_call* call, discovery_view** out) {
   return create(out, [&] {
-    const Read read = with_options(Read{.call = begin_call(call)}, options);
+    const discovery::Read read = with_options(discovery::Read{.call = begin_call(call)}, options);
     return new discovery_view(to_view(await(agent_of(agent).kv().list(required(prefix, "prefix"), read))));
   });
 }
@@ -40,7 +43,7 @@ discovery_code discovery_kv_list(discovery_agent* agent, const char* prefix, con
 discovery_code discovery_kv_keys(discovery_agent* agent, const char* prefix, const char* const* options,
                                  const discovery_call* call, discovery_view** out) {
   return create(out, [&] {
-    Read read{.call = begin_call(call)};
+    discovery::Read read{.call = begin_call(call)};
     std::string separator;
     read_options(options, [&](const Option& option) {
       return option.read(read) || option.read("separator", separator);
@@ -53,8 +56,8 @@ discovery_code discovery_kv_keys(discovery_agent* agent, const char* prefix, con
 discovery_code discovery_kv_put(discovery_agent* agent, const char* key, const void* value, size_t size,
                                 const char* const* options, const discovery_call* call) {
   return guarded([&] {
-    Call limits = begin_call(call);
-    Put put;
+    discovery::Call limits = begin_call(call);
+    discovery::Put put;
     put.key = required(key, "key");
     put.value = bytes(value, size, "value");
     read_options(options, [&](const Option& option) {
@@ -68,8 +71,8 @@ discovery_code discovery_kv_put(discovery_agent* agent, const char* key, const v
 discovery_code discovery_kv_delete(discovery_agent* agent, const char* key, const char* const* options,
                                    const discovery_call* call) {
   return guarded([&] {
-    Call limits = begin_call(call);
-    Erase erase{.key = required(key, "key")};
+    discovery::Call limits = begin_call(call);
+    discovery::Erase erase{.key = required(key, "key")};
     read_options(options, [&](const Option& option) {
       return option.read(limits) || option.read("recurse", erase.prefix) ||
              read_cas(option, erase.if_modified);
@@ -81,16 +84,15 @@ discovery_code discovery_kv_delete(discovery_agent* agent, const char* key, cons
 discovery_code discovery_kv_watch(discovery_agent* agent, const char* key, const char* const* options,
                                   discovery_watch** out) {
   return create(out, [&] {
-    return new_watch(agent_of(agent).kv().watch_key(required(key, "key"), with_options(Read{}, options)));
+    return new_watch(
+        agent_of(agent).kv().watch_key(required(key, "key"), with_options(discovery::Read{}, options)));
   });
 }
 
 discovery_code discovery_kv_watch_prefix(discovery_agent* agent, const char* prefix,
                                          const char* const* options, discovery_watch** out) {
   return create(out, [&] {
-    return new_watch(agent_of(agent).kv().watch(required(prefix, "prefix"), with_options(Read{}, options)));
+    return new_watch(
+        agent_of(agent).kv().watch(required(prefix, "prefix"), with_options(discovery::Read{}, options)));
   });
 }
-
-}  // extern "C"
-}  // namespace discovery::c_api

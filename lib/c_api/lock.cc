@@ -59,13 +59,16 @@ discovery_view leader_view(const std::string& key, const View<std::optional<Lead
 
 }  // namespace
 
-extern "C" {
+}  // namespace discovery::c_api
+
+// NOLINTNEXTLINE(google-build-using-namespace): the C functions must be global to keep their visibility
+using namespace discovery::c_api;
 
 discovery_code discovery_session_open(discovery_agent* agent, const char* const* options,
                                       const discovery_call* call, discovery_session** out) {
   return create(out, [&] {
-    Call limits = begin_call(call);
-    SessionSpec spec;
+    discovery::Call limits = begin_call(call);
+    discovery::SessionSpec spec;
     read_options(options, [&](const Option& option) {
       return option.read(limits) || read_session_option(option, spec);
     });
@@ -83,7 +86,7 @@ int32_t discovery_session_alive(const discovery_session* session) {
 
 discovery_code discovery_session_close(discovery_session* session, const discovery_call* call) {
   return guarded([&] {
-    const Call limits = begin_call(call);
+    const discovery::Call limits = begin_call(call);
     await_write(required(session, "session")->session.close(), limits);
   });
 }
@@ -92,12 +95,12 @@ void discovery_session_free(discovery_session* session) { delete session; }
 
 discovery_code discovery_lock_acquire(discovery_session* session, const char* key, const void* value,
                                       size_t size, const discovery_call* call, discovery_lock** out) {
-  return contend(&Lock::acquire, session, key, value, size, call, out);
+  return contend(&discovery::Lock::acquire, session, key, value, size, call, out);
 }
 
 discovery_code discovery_lock_try_acquire(discovery_session* session, const char* key, const void* value,
                                           size_t size, const discovery_call* call, discovery_lock** out) {
-  return contend(&Lock::try_acquire, session, key, value, size, call, out);
+  return contend(&discovery::Lock::try_acquire, session, key, value, size, call, out);
 }
 
 uint64_t discovery_lock_fence(const discovery_lock* lock) { return lock == nullptr ? 0 : lock->fence; }
@@ -110,7 +113,7 @@ int32_t discovery_lock_alive(const discovery_lock* lock) {
 
 discovery_code discovery_lock_wait_lost(discovery_lock* lock, const discovery_call* call) {
   return guarded([&] {
-    const Call limits = begin_call(call);
+    const discovery::Call limits = begin_call(call);
     if (discovery_lock_alive(required(lock, "lock")) == 0) return;
     Signal ended;
     const auto wake = [&ended] { ended.set(); };
@@ -122,9 +125,9 @@ discovery_code discovery_lock_wait_lost(discovery_lock* lock, const discovery_ca
 
 discovery_code discovery_lock_release(discovery_lock* lock, const discovery_call* call) {
   return guarded([&] {
-    const Call limits = begin_call(call);
+    const discovery::Call limits = begin_call(call);
     std::unique_lock guard(required(lock, "lock")->mutex);
-    Async<Unit> operation = lock->held.release();
+    discovery::Async<discovery::Unit> operation = lock->held.release();
     guard.unlock();
     lock->released.request_stop();
     await_write(std::move(operation), limits);
@@ -135,18 +138,18 @@ void discovery_lock_free(discovery_lock* lock) { delete lock; }
 
 discovery_code discovery_election_campaign(discovery_session* session, const char* key, const void* value,
                                            size_t size, const discovery_call* call, discovery_lock** out) {
-  return contend(&LeaderElection::campaign, session, key, value, size, call, out);
+  return contend(&discovery::LeaderElection::campaign, session, key, value, size, call, out);
 }
 
 discovery_code discovery_election_observe(discovery_agent* agent, const char* key, const char* const* options,
                                           discovery_watch** out) {
   return create(out, [&] {
     const std::string name = required(key, "key");
-    return new TypedWatch<std::optional<Leader>>(
-        LeaderElection::observe(agent_of(agent).kv(), name, with_options(Read{}, options)),
-        [name](const View<std::optional<Leader>>& view) { return leader_view(name, view); });
+    return new TypedWatch<std::optional<discovery::Leader>>(
+        discovery::LeaderElection::observe(agent_of(agent).kv(), name,
+                                           with_options(discovery::Read{}, options)),
+        [name](const discovery::View<std::optional<discovery::Leader>>& view) {
+          return leader_view(name, view);
+        });
   });
 }
-
-}  // extern "C"
-}  // namespace discovery::c_api

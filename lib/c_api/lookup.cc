@@ -48,12 +48,16 @@ BalancerPtr make_policy(const Option& policy) {
 
 }  // namespace
 
-extern "C" {
+}  // namespace discovery::c_api
+
+// NOLINTNEXTLINE(google-build-using-namespace): the C functions must be global to keep their visibility
+using namespace discovery::c_api;
 
 discovery_code discovery_service_find(discovery_agent* agent, const char* name, const char* const* options,
                                       const discovery_call* call, discovery_view** out) {
   return create(out, [&] {
-    const Lookup lookup = with_options(Lookup{.read = {.call = begin_call(call)}}, options);
+    const discovery::Lookup lookup =
+        with_options(discovery::Lookup{.read = {.call = begin_call(call)}}, options);
     return new discovery_view(
         to_view(await(agent_of(agent).registry().find(required(name, "name"), lookup))));
   });
@@ -62,7 +66,7 @@ discovery_code discovery_service_find(discovery_agent* agent, const char* name, 
 discovery_code discovery_service_watch(discovery_agent* agent, const char* name, const char* const* options,
                                        discovery_watch** out) {
   return create(out, [&] {
-    const Lookup lookup = with_options(Lookup{}, options);
+    const discovery::Lookup lookup = with_options(discovery::Lookup{}, options);
     return new_watch(agent_of(agent).registry().watch(required(name, "name"), lookup));
   });
 }
@@ -70,31 +74,32 @@ discovery_code discovery_service_watch(discovery_agent* agent, const char* name,
 discovery_code discovery_resolver_new(discovery_agent* agent, const char* name, const char* const* options,
                                       discovery_resolver** out) {
   return create(out, [&] {
-    Lookup lookup;
+    discovery::Lookup lookup;
     std::string policy = "least_loaded";
     bool eject = true;
     read_options(options, [&](const Option& option) {
       return option.read(lookup) || option.read("policy", policy) || option.read("eject_outliers", eject);
     });
-    BalancerPtr balancer = make_policy({"policy", policy});
-    if (eject) balancer = eject_outliers(std::move(balancer));
-    Watch<Instances> watch = agent_of(agent).registry().watch(required(name, "name"), lookup);
-    const Watch<Instances>::Source source = watch.source();
-    return new discovery_resolver{source, Resolver(std::move(watch), std::move(balancer))};
+    discovery::BalancerPtr balancer = make_policy({"policy", policy});
+    if (eject) balancer = discovery::eject_outliers(std::move(balancer));
+    discovery::Watch<discovery::Instances> watch =
+        agent_of(agent).registry().watch(required(name, "name"), lookup);
+    const discovery::Watch<discovery::Instances>::Source source = watch.source();
+    return new discovery_resolver{source, discovery::Resolver(std::move(watch), std::move(balancer))};
   });
 }
 
 discovery_code discovery_resolver_pick(discovery_resolver* resolver, const void* key, size_t key_size,
                                        const discovery_call* call, discovery_pick** out) {
   return create(out, [&] {
-    const Routing routing{.hash = hash_of(bytes(key, key_size, "key"))};
-    std::optional<Resolver::Lease> lease = required(resolver, "resolver")->resolver.pick(routing);
+    const discovery::Routing routing{.hash = discovery::hash_of(bytes(key, key_size, "key"))};
+    std::optional<discovery::Resolver::Lease> lease = required(resolver, "resolver")->resolver.pick(routing);
     if (!lease) {
-      const Call limits = begin_call(call);
+      const discovery::Call limits = begin_call(call);
       await_read(resolver->source.first(), limits);
       lease = resolver->resolver.pick(routing);
     }
-    if (!lease) fail(Code::kUnavailable, "the service has no usable instance");
+    if (!lease) fail(discovery::Code::kUnavailable, "the service has no usable instance");
     return new discovery_pick{*std::move(lease)};
   });
 }
@@ -108,12 +113,9 @@ const discovery_instance* discovery_pick_instance(const discovery_pick* pick) {
 discovery_code discovery_pick_report(discovery_pick* pick, int32_t ok) {
   return guarded([&] {
     if (std::exchange(required(pick, "pick")->reported, true))
-      fail(Code::kFailedPrecondition, "the outcome of this pick was already reported");
+      fail(discovery::Code::kFailedPrecondition, "the outcome of this pick was already reported");
     pick->lease.done(ok != 0);
   });
 }
 
 void discovery_pick_free(discovery_pick* pick) { delete pick; }
-
-}  // extern "C"
-}  // namespace discovery::c_api

@@ -69,13 +69,16 @@ discovery_code change_registration(discovery_registration* registration, const d
 
 }  // namespace
 
-extern "C" {
+}  // namespace discovery::c_api
+
+// NOLINTNEXTLINE(google-build-using-namespace): the C functions must be global to keep their visibility
+using namespace discovery::c_api;
 
 discovery_code discovery_register(discovery_agent* agent, const char* name, const char* const* options,
                                   const discovery_call* call, discovery_registration** out) {
   return create(out, [&] {
-    Call limits = begin_call(call);
-    ServiceSpec service{.name = required(name, "name")};
+    discovery::Call limits = begin_call(call);
+    discovery::ServiceSpec service{.name = required(name, "name")};
     read_options(options, [&](const Option& option) {
       return read_service_option(option, service) || option.read("token", limits.token);
     });
@@ -87,33 +90,31 @@ discovery_code discovery_registration_report(discovery_registration* registratio
                                              int32_t health, const char* output) {
   return guarded([&] {
     if (health < DISCOVERY_PASSING || health > DISCOVERY_MAINTENANCE)
-      fail(Code::kInvalidArgument, "health must be from 0 to 3, not " + std::to_string(health));
+      fail(discovery::Code::kInvalidArgument, "health must be from 0 to 3, not " + std::to_string(health));
     const std::lock_guard lock(required(registration, "registration")->mutex);
-    check(registration->service.report(static_cast<Health>(health), optional_text(output),
+    check(registration->service.report(static_cast<discovery::Health>(health), optional_text(output),
                                        optional_text(check_id)));
   });
 }
 
 discovery_code discovery_registration_maintenance(discovery_registration* registration, int32_t enable,
                                                   const char* reason, const discovery_call* call) {
-  return change_registration(registration, call, [&](Registration& service) {
+  return change_registration(registration, call, [&](discovery::Registration& service) {
     return service.set_maintenance(enable != 0, optional_text(reason));
   });
 }
 
 discovery_code discovery_registration_drain(discovery_registration* registration, uint32_t grace_ms,
                                             const discovery_call* call) {
-  return change_registration(registration, call, [&](Registration& service) {
+  return change_registration(registration, call, [&](discovery::Registration& service) {
     return service.drain(std::chrono::milliseconds(grace_ms));
   });
 }
 
 discovery_code discovery_registration_deregister(discovery_registration* registration,
                                                  const discovery_call* call) {
-  return change_registration(registration, call, [](Registration& service) { return service.deregister(); });
+  return change_registration(registration, call,
+                             [](discovery::Registration& service) { return service.deregister(); });
 }
 
 void discovery_registration_free(discovery_registration* registration) { delete registration; }
-
-}  // extern "C"
-}  // namespace discovery::c_api

@@ -64,7 +64,10 @@ void deliver(discovery_watch_fn callback, void* user, const std::function<discov
   callback(user, code, view ? &*view : nullptr);
 }
 
-extern "C" {
+}  // namespace discovery::c_api
+
+// NOLINTNEXTLINE(google-build-using-namespace): the C functions must be global to keep their visibility
+using namespace discovery::c_api;
 
 size_t discovery_view_size(const discovery_view* view) {
   return view == nullptr ? 0 : view->instances.size() + view->entries.size();
@@ -94,6 +97,3 @@ discovery_code discovery_watch_on_change(discovery_watch* watch, discovery_watch
 }
 
 void discovery_watch_free(discovery_watch* watch) { delete watch; }
-
-}  // extern "C"
-}  // namespace discovery::c_api
