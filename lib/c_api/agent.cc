@@ -96,7 +96,8 @@ Agent& agent_of(discovery_agent* agent) { return *required(agent, "agent")->agen
 
 }  // namespace discovery::c_api
 
-// NOLINTNEXTLINE(google-build-using-namespace): the C functions must be global to keep their visibility
+// Inside a namespace, the C functions would lose the visibility that c.h gives them.
+// NOLINTNEXTLINE(google-build-using-namespace,google-global-names-in-headers)
 using namespace discovery::c_api;
 
 discovery_code discovery_agent_start(const char* const* options, char* const* environment,

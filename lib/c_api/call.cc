@@ -42,7 +42,8 @@ void await_write(Async<Unit> operation, const Call& call) {
 
 }  // namespace discovery::c_api
 
-// NOLINTNEXTLINE(google-build-using-namespace): the C functions must be global to keep their visibility
+// Inside a namespace, the C functions would lose the visibility that c.h gives them.
+// NOLINTNEXTLINE(google-build-using-namespace,google-global-names-in-headers)
 using namespace discovery::c_api;
 
 discovery_code discovery_call_new(uint32_t timeout_ms, discovery_call** out) {

@@ -21,7 +21,8 @@ bool read_cas(const Option& option, std::optional<Index>& if_modified) {
 
 }  // namespace discovery::c_api
 
-// NOLINTNEXTLINE(google-build-using-namespace): the C functions must be global to keep their visibility
+// Inside a namespace, the C functions would lose the visibility that c.h gives them.
+// NOLINTNEXTLINE(google-build-using-namespace,google-global-names-in-headers)
 using namespace discovery::c_api;
 
 discovery_code discovery_kv_get(discovery_agent* agent, const char* key, const char* const* options,

@@ -61,7 +61,8 @@ discovery_view leader_view(const std::string& key, const View<std::optional<Lead
 
 }  // namespace discovery::c_api
 
-// NOLINTNEXTLINE(google-build-using-namespace): the C functions must be global to keep their visibility
+// Inside a namespace, the C functions would lose the visibility that c.h gives them.
+// NOLINTNEXTLINE(google-build-using-namespace,google-global-names-in-headers)
 using namespace discovery::c_api;
 
 discovery_code discovery_session_open(discovery_agent* agent, const char* const* options,

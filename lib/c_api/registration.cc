@@ -71,7 +71,8 @@ discovery_code change_registration(discovery_registration* registration, const d
 
 }  // namespace discovery::c_api
 
-// NOLINTNEXTLINE(google-build-using-namespace): the C functions must be global to keep their visibility
+// Inside a namespace, the C functions would lose the visibility that c.h gives them.
+// NOLINTNEXTLINE(google-build-using-namespace,google-global-names-in-headers)
 using namespace discovery::c_api;
 
 discovery_code discovery_register(discovery_agent* agent, const char* name, const char* const* options,

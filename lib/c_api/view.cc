@@ -66,7 +66,8 @@ void deliver(discovery_watch_fn callback, void* user, const std::function<discov
 
 }  // namespace discovery::c_api
 
-// NOLINTNEXTLINE(google-build-using-namespace): the C functions must be global to keep their visibility
+// Inside a namespace, the C functions would lose the visibility that c.h gives them.
+// NOLINTNEXTLINE(google-build-using-namespace,google-global-names-in-headers)
 using namespace discovery::c_api;
 
 size_t discovery_view_size(const discovery_view* view) {
