@@ -92,6 +92,27 @@ TEST_CASE("a replaced process leaves its successor's registration alone", "[remo
   CHECK_THAT(world.take(next->request({.path = "/v1/agent/checks"})).body, Catch::Contains("lease:web"));
 }
 
+TEST_CASE("a replaced process gets its ID back if the successor exits or crashes", "[remote_agent]") {
+  RemoteWorld world;
+  auto next = world.start({.mode = Mode::kRemote, .remote_urls = {"http://server:8500"}}, "next");
+  const Registration old = world.take(world.client->registry().add({.name = "web", .port = 1}));
+  world.simulation.run_for(1s);
+  Registration successor = world.take(next->registry().add({.name = "web", .port = 2}));
+  const auto port = [&] {
+    const auto found = world.take(world.server->registry().find("web")).value;
+    return found->empty() ? 0 : found->front()->port;
+  };
+  world.simulation.run_for(1min);
+  CHECK(port() == 2);
+  if (GENERATE(false, true)) {
+    world.simulation.crash(std::move(next));
+  } else {
+    world.take(successor.deregister());
+  }
+  world.simulation.run_for(45s);
+  CHECK(port() == 1);
+}
+
 TEST_CASE("a process that exits deregisters its own service", "[remote_agent]") {
   RemoteWorld world;
   (void)world.take(world.client->registry().add({.name = "web"}));

@@ -16,8 +16,10 @@ constexpr std::size_t kSignatureDigits = 20;
 
 std::string signature_end(const std::string& process) { return " by process " + process; }
 
-Owner owner_by_notes(std::string_view notes, const Claim& claim) {
+Owner owner_by_lease(const model::HealthCheck& lease, const Claim& claim) {
+  const std::string_view notes = lease.notes.view();
   if (notes.ends_with(signature_end(claim.process))) return Owner::kSelf;
+  if (lease.status == model::kCritical && !claim.notes.empty()) return Owner::kPredecessor;
   return notes.starts_with(kSignatureStart) && notes < claim.notes ? Owner::kPredecessor : Owner::kSuccessor;
 }
 
@@ -64,7 +66,7 @@ Result<Owner> read_owner(const Ending& ending, const std::string& service, const
   }
   const std::string lease = lease_of(service);
   for (const model::CheckPtr& check : health->front().checks) {
-    if (check->check_id.view() == lease) return owner_by_notes(check->notes.view(), claim);
+    if (check->check_id.view() == lease) return owner_by_lease(*check, claim);
   }
   return claim.notes.empty() ? Owner::kSelf : Owner::kSuccessor;
 }

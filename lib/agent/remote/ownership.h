@@ -24,7 +24,7 @@ struct Claim {
 enum class Owner : std::uint8_t {
   kNobody,       ///< the service is absent, or hidden from the token
   kSelf,         ///< also if neither registration has a lease, because they cannot be told apart
-  kPredecessor,  ///< an earlier registration, which was replayed after the agent lost its state
+  kPredecessor,  ///< another process's earlier registration, or one whose lease has expired
   kSuccessor,
 };
 

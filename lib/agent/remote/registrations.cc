@@ -173,7 +173,6 @@ std::optional<Registrations::Guard> Registrations::guard_of(bool is_service, con
 
 void Registrations::find_owner(const Guard& guard, const Call& call, bool precedes_change,
                                UniqueFunction<void(Result<Owner>)> done) {
-  if (guard.replaced) return done(Owner::kSuccessor);
   Request request = owner_request(guard.service);
   request.precedes_change = precedes_change;
   link_.call(std::move(request), call,
@@ -181,12 +180,14 @@ void Registrations::find_owner(const Guard& guard, const Call& call, bool preced
                if (life.expired()) return done(Status(Code::kCancelled, "the agent is stopping"));
                Result<Owner> owner = read_owner(ending, guard.service, guard.claim);
                const auto found = services_.find(guard.service);
-               if (owner.ok() && *owner == Owner::kSuccessor && found != services_.end() &&
-                   claim_of(found->second.spec, process_).notes == guard.claim.notes &&
-                   !std::exchange(found->second.replaced, true)) {
+               if (!owner.ok() || found == services_.end() ||
+                   claim_of(found->second.spec, process_).notes != guard.claim.notes)
+                 return done(std::move(owner));
+               const bool replaced = *owner == Owner::kSuccessor;
+               if (!std::exchange(found->second.replaced, replaced) && replaced) {
                  link_.env().log().write(Level::kInfo, "remote",
                                          "another process has registered the service ID \"" + guard.service +
-                                             "\"; this process no longer maintains it");
+                                             "\"; this process leaves it alone while that one runs");
                }
                done(std::move(owner));
              });
@@ -274,7 +275,6 @@ void Registrations::compare(const std::shared_ptr<Round>& round, std::set<std::s
                             std::set<std::string> checks) {
   std::size_t forgotten = 0;
   for (const auto& [id, service] : services_) {
-    if (service.replaced) continue;
     if (!services.contains(id)) ++forgotten;
     restore_service(round, id, services.contains(id));
   }

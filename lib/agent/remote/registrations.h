@@ -43,7 +43,7 @@ class Registrations final : private Link::Observer {
   struct Guard {
     std::string service;
     Claim claim;
-    bool replaced = false;  ///< a successor is already known
+    bool replaced = false;  ///< the latest check found a successor
   };
 
   explicit Registrations(Link& link);

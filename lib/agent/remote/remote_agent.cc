@@ -134,10 +134,11 @@ class RemoteAgent::Impl final : public std::enable_shared_from_this<Impl>, priva
   void update_check(std::string id, const std::string& status, const std::string& output, const Call& call,
                     UnitDone done) {
     const std::optional<Guard> guard = registrations_.guard_of(false, id);
-    if (guard && guard->replaced) return done(Unit());
     registrations_.keep_report(id, status, output);
-    if (!guard || id != lease_of(guard->service))
+    if (!guard || id != lease_of(guard->service)) {
+      if (guard && guard->replaced) return done(Unit());
       return send_report(std::move(id), status, output, call, std::move(done));
+    }
     registrations_.find_owner(*guard, call, false,
                               [weak = weak_from_this(), id, status, output, call,
                                done = std::move(done)](const Result<Owner>& owner) mutable {
