@@ -18,12 +18,12 @@ discovery_module(net/dial DEPENDS base env http1 tls)
 
 discovery_module(model BACKEND FOLDERS . agent catalog cluster kv DEPENDS base codec)
 
-discovery_module(agent/stack BACKEND DEPENDS env metrics model)
+discovery_module(agent/stack BACKEND DEPENDS base env metrics model)
 discovery_module(agent/health DEPENDS base dial env http1 model tls)
 discovery_module(agent/remote BACKEND DEPENDS base codec dial env http1 model tls)
 
 discovery_module(api BACKEND DEPENDS balance base dial env health http1 metrics model remote stack tls)
-discovery_module(c_api DEPENDS base)
+discovery_module(c_api DEPENDS api balance base)
 
 target_compile_definitions(discovery_base PRIVATE DISCOVERY_VERSION="${PROJECT_VERSION}")
 
