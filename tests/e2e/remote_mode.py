@@ -31,7 +31,7 @@ def check(program, library, folder):
     eventually("the node is registered", lambda: b"serfHealth" in agent.ask("GET", "/v1/health/state/any", None, token).body, 60)
     variables = {"CONSUL_HTTP_ADDR": f"https://127.0.0.1:{port}", "CONSUL_CACERT": f"{folder}/consul-agent-ca.pem",
                  "CONSUL_HTTP_TOKEN": "root"}
-    selection = ["~[.],[client]"] if library == "client" else []
+    selection = [] if library == "client" else ["~[client_only]"]
     done = subprocess.run([f"{BUILD}/tests/remote_mode_{library}", *selection], env={**os.environ, **variables}, timeout=600)
     expect("the exit status", done.returncode, 0)
 

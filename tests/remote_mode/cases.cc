@@ -152,6 +152,8 @@ TEST_CASE_METHOD(Connected, "more watches than blocking queries all see their ch
 }
 
 TEST_CASE_METHOD(Connected, "events reach their subscribers") {
+  CHECK(agent->events().fire({.name = "deploy", .node_filter = "("}).get().status().code() ==
+        Code::kInvalidArgument);
   std::atomic<bool> received = false;
   const auto subscription =
       agent->events().subscribe("deploy", [&](const Event& event) { received = event.payload == "v2"; });
@@ -180,7 +182,7 @@ TEST_CASE_METHOD(Connected, "views are saved in the data directory") {
   CHECK(std::distance(std::filesystem::directory_iterator(options.data_dir), {}) > 0);
 }
 
-TEST_CASE("the client library names the library that has the other modes", "[.client]") {
+TEST_CASE("the client library names the library that has the other modes", "[client_only]") {
   const Mode mode = GENERATE(Mode::kEmbedded, Mode::kClient, Mode::kServer);
   const Status status = Agent::start({.mode = mode}).status();
   CHECK(status.code() == Code::kFailedPrecondition);

@@ -48,10 +48,20 @@ Result<model::UserEvents> read_list(const Ending& ending) {
   return result;
 }
 
+/// The agent checks the filters of an event, and reports a bad one with status 500.
+Status firing_failure(const http1::ClientResponse& response) {
+  Status failure = failure_of(response, true);
+  for (const char* phrase :
+       {"Invalid node filter", "Invalid service filter", "Invalid tag filter", "Cannot provide tag filter"}) {
+    if (failure.message().starts_with(phrase)) return invalid_argument(failure.message());
+  }
+  return failure;
+}
+
 }  // namespace
 
 Async<model::UserEvent> RemoteEvents::fire(model::UserEvent event, Call call) {
-  if (Status status = model::validate(event); !status.ok()) return status;
+  if (event.name.empty()) return invalid_argument("User event missing name");
   Target target("/v1/event/fire/" + base::percent_encode(event.name));
   target.add_if("dc", call.datacenter).add_if("node", event.node_filter);
   target.add_if("service", event.service_filter).add_if("tag", event.tag_filter);
@@ -62,7 +72,7 @@ Async<model::UserEvent> RemoteEvents::fire(model::UserEvent event, Call call) {
                                            call = std::move(call)](auto done) mutable {
     link_.call(std::move(*request), call, [done = std::move(done)](const Ending& ending) mutable {
       if (!ending.response.ok()) return done(failure_of(ending.response.status(), ending.sent, true));
-      if (Status failure = failure_of(*ending.response, true); !failure.ok()) return done(std::move(failure));
+      if (Status failure = firing_failure(*ending.response); !failure.ok()) return done(std::move(failure));
       model::UserEvent fired;
       if (Status status = codec::from_json(ending.response->body, fired, kTolerant); !status.ok())
         return done(Status(Code::kUnknownOutcome, std::string(status.message())));

@@ -19,7 +19,6 @@ namespace discovery::filter {
 class Pattern {
  public:
   /// kInvalidArgument with the text of Go's regexp package: "error parsing regexp: missing closing ]: `[`".
-  /// kFailedPrecondition beside another version of RE2.
   static Result<Pattern> compile(const std::string& text);
 
   /// Whether it is found anywhere in `text`.

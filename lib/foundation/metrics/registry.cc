@@ -5,6 +5,12 @@
 #include <utility>
 
 namespace discovery::metrics {
+namespace {
+
+/// In a unit that every system clock can represent.
+constexpr auto kIntervalSeconds = std::chrono::duration_cast<std::chrono::seconds>(Registry::kInterval);
+
+}  // namespace
 
 void Aggregate::add(double value, std::uint32_t times) {
   min = count == 0 ? value : std::min(min, value);
@@ -25,7 +31,7 @@ double Aggregate::deviation() const {
 
 Registry::Registry(Clock& clock, Options options) : clock_(clock), options_(std::move(options)) {
   began_ = std::chrono::floor<std::chrono::seconds>(clock_.wall());
-  began_ -= (began_.time_since_epoch() % kInterval);
+  began_ -= (began_.time_since_epoch() % kIntervalSeconds);
 }
 
 Series* Registry::series(Kind kind, std::string_view name, Labels labels) {
@@ -148,16 +154,16 @@ void Registry::touch(Series& series) {
 
 void Registry::roll() {
   const auto now = clock_.wall();
-  if (now >= began_ && now < began_ + kInterval) return;
+  if (now >= began_ && now < began_ + kIntervalSeconds) return;
   const auto begins = std::chrono::floor<std::chrono::seconds>(now) -
-                      std::chrono::floor<std::chrono::seconds>(now).time_since_epoch() % kInterval;
+                      std::chrono::floor<std::chrono::seconds>(now).time_since_epoch() % kIntervalSeconds;
   // If more than one interval went by without anything, the last one was empty.
-  const bool follows = begins == began_ + kInterval;
+  const bool follows = begins == began_ + kIntervalSeconds;
   for (const auto& [key, series] : series_) {
     series->last = follows ? series->now : Aggregate();
     series->now = {};
   }
-  last_began_ = begins - kInterval;
+  last_began_ = begins - kIntervalSeconds;
   began_ = begins;
   has_last_ = true;
 }

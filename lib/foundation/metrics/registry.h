@@ -86,7 +86,7 @@ class Registry {
     bool filter_default = true;                ///< whether all others pass
     std::size_t max_series = 8192;             ///< more are not kept
   };
-  static constexpr std::chrono::seconds kInterval{10};
+  static constexpr Duration kInterval = std::chrono::seconds(10);
 
   Registry(Clock& clock, Options options);
   Registry(const Registry&) = delete;
