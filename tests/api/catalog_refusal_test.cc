@@ -10,7 +10,9 @@
 namespace discovery::api {
 namespace {
 
-Status sync_status_of(const FleetHost& host) { return host.core().node_agent()->sync_status(); }
+Status sync_status_of(const FleetHost& host) {
+  return dynamic_cast<agent::NodeAgent&>(*host.core().parts().local).sync_status();
+}
 
 TEST_CASE("a refused registration fails and is rolled back", "[refusal]") {
   node::Fleet fleet(1, 3, deny_by_default);

@@ -40,7 +40,7 @@ class Agent(Process):
 
     def _answers(self):
         self.require_running()
-        return attempt("127.0.0.1", "GET", "/v1/agent/self", port=self.port).status == 200
+        return attempt("127.0.0.1", "GET", "/v1/agent/self", port=self.port).status in (200, 403)
 
     def connect(self):
         return connect("127.0.0.1", self.port)

@@ -488,7 +488,7 @@ TEST_CASE("watches fall back on blocking queries where the stream does not work"
   CHECK(seen.rows() == 1);
   CHECK(seen.errors.empty());
   it.world.run_for(4min);
-  CHECK(it.count("GET /v1/watch") <= 2);
+  CHECK(it.count("GET /v1/watch") <= 3);  // two attempts; one on a reused connection is repeated
   CHECK(it.count("index=7") == 1);
 }
 
