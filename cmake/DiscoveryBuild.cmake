@@ -17,6 +17,11 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_L
   target_compile_options(discovery_flags INTERFACE -Wno-restrict -Wno-stringop-overflow -Wno-array-bounds -Wno-maybe-uninitialized)
 endif()
 
+# A host's flags for its own code reach ours too, which needs exceptions and RTTI and has other warnings.
+if(NOT PROJECT_IS_TOP_LEVEL)
+  target_compile_options(discovery_flags INTERFACE -fexceptions -frtti $<$<NOT:$<BOOL:${DISCOVERY_WERROR}>>:-Wno-error>)
+endif()
+
 # Sources that are compiled together see each other's names, and look like headers to the compiler.
 if(DISCOVERY_BATCH GREATER 1 AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   target_compile_options(discovery_flags INTERFACE -Wno-shadow -Wno-subobject-linkage)

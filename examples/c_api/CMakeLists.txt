@@ -1,7 +1,6 @@
 # A project of its own, which builds the examples of the C API against the installed client library.
 
 cmake_minimum_required(VERSION 3.16)
-# CXX is also needed by a project that has only C sources, to link the C++ runtime with the static library.
 project(c_api_examples C CXX)
 
 set(CMAKE_C_STANDARD 11)

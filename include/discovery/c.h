@@ -136,7 +136,8 @@ discovery_code discovery_registration_drain(discovery_registration* registration
 /// Deregisters the service and waits for the result.
 discovery_code discovery_registration_deregister(discovery_registration* registration,
                                                  const discovery_call* call);
-/// Deregisters the service in the background, if it is still registered.
+/// Deregisters the service in the background, if it is still registered. Call it before freeing the agent:
+/// otherwise a remote agent keeps the service until its lease expires.
 void discovery_registration_free(discovery_registration* registration);
 
 /// The instances of a service. Options: passing_only (default true), tag*, near, peer, filter, and the read

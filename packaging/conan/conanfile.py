@@ -10,7 +10,7 @@ from typing import Any
 
 from conan import ConanFile
 from conan.errors import ConanInvalidConfiguration
-from conan.tools.build import check_min_cppstd
+from conan.tools.build import stdcpp_library
 from conan.tools.cmake import CMake, CMakeDeps, CMakeToolchain, cmake_layout
 from conan.tools.files import copy, rmdir
 
@@ -31,7 +31,7 @@ class Discovery(ConanFile):
     package_type = "library"
     settings = "os", "arch", "compiler", "build_type"
     options: Any = {"shared": [True, False], "client_only": [True, False]}
-    default_options = {"shared": False, "client_only": False}
+    default_options = {"shared": False, "client_only": False, "boost/*:header_only": True}
 
     @property
     def _repository(self) -> Path:
@@ -56,7 +56,6 @@ class Discovery(ConanFile):
     def validate(self) -> None:
         if self.info.settings.os != "Linux":
             raise ConanInvalidConfiguration("libdiscovery supports only Linux")
-        check_min_cppstd(self, 20)
 
     def layout(self) -> None:
         cmake_layout(self)
@@ -101,5 +100,5 @@ class Discovery(ConanFile):
         component.set_property("pkg_config_name", library)
         component.libs = [library]
         component.requires = ["{0}::{0}".format(reference.partition("/")[0]) for reference in references]
-        component.system_libs = ["dl", "m", "pthread"]
+        component.system_libs = ["dl", "m", "pthread", *filter(None, [stdcpp_library(self)])]
         component.defines = [] if self.options.shared else ["DISCOVERY_STATIC"]

@@ -76,6 +76,17 @@ if grep -E 'std=(c|gnu)\+\+2' cmake/compile_commands.json; then fail "discovery:
 cmake --build cmake >/dev/null
 run_examples cmake
 
+mkdir only-c
+cat >only-c/CMakeLists.txt <<CMAKE
+cmake_minimum_required(VERSION 3.16)
+project(only_c C)
+find_package(discovery REQUIRED COMPONENTS client)
+add_executable(service "$examples/service.c")
+target_link_libraries(service PRIVATE discovery::client)
+CMAKE
+cmake -S only-c -B only-c/build -DCMAKE_PREFIX_PATH="$static" -DCMAKE_EXE_LINKER_FLAGS=-fuse-ld=mold >/dev/null
+cmake --build only-c/build >/dev/null || fail "a project without C++ does not link"
+
 # --- the shared libraries ------------------------------------------------------------------------------------------------
 
 lib=$(libdir "$shared")

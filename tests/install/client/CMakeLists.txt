@@ -3,6 +3,7 @@ cmake_minimum_required(VERSION 3.25)
 project(discovery_client_consumer LANGUAGES CXX)
 
 if(DISCOVERY_URL)
+  add_compile_options(-Werror -fno-rtti) # for all targets, also the library's
   include(FetchContent)
   FetchContent_Declare(discovery GIT_REPOSITORY "${DISCOVERY_URL}" GIT_TAG main)
   FetchContent_MakeAvailable(discovery)
