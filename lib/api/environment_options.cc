@@ -32,9 +32,10 @@ Result<AgentOptions> options_from_environment(const std::function<const char*(co
   options.tls.skip_verify = !verify;
 
   if (const std::string address = variable("CONSUL_HTTP_ADDR"); !address.empty())
-    options.remote_urls = {address};
+    options.remote_urls = {address.find("://") == std::string::npos ? "http://" + address : address};
   for (std::string& url : options.remote_urls) {
-    if (url.find("://") == std::string::npos) url.insert(0, "http://");
+    // Otherwise the scheme of the caller's own "host:port" follows AgentOptions::tls.
+    if (https && url.find("://") == std::string::npos) url.insert(0, "http://");
     if (https && url.starts_with("http://")) url.insert(url.find(':'), "s");
     if (https && url.starts_with("unix://")) url.insert(0, "https+");
   }

@@ -1,5 +1,6 @@
 #include "lib/api/remote_stack.h"
 
+#include <algorithm>
 #include <string_view>
 #include <utility>
 
@@ -70,6 +71,9 @@ Status RemoteStack::start() {
   if (!remote.ok()) return remote.status();
   if (const Status status = options_.data_dir.empty() ? Status() : base::prepare_digests(); !status.ok())
     return {status.code(), "AgentOptions::data_dir: " + status.message()};
+  const auto uses_tls = [](const std::string& url) { return remote::parse_server_url(url)->tls; };
+  if (names_certificates(options_.tls) && std::none_of(remote->urls.begin(), remote->urls.end(), uses_tls))
+    env_.log().write(Level::kWarn, "api", "AgentOptions::tls has no effect, because no URL uses https");
   auto backend = remote::RemoteBackend::create(env_, *remote);
   if (!backend.ok()) return {backend.status().code(), "AgentOptions::tls: " + backend.status().message()};
   backend_ = *std::move(backend);

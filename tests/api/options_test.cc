@@ -138,6 +138,9 @@ TEST_CASE("options come from the CONSUL_ variables", "[options]") {
   CHECK(secure.tls.skip_verify);
   CHECK(secure.token_file == "/t");
   CHECK(secure.tls.ca_file == "/ca");
+  const auto nothing = [](const char*) { return nullptr; };
+  const AgentOptions own{.remote_urls = {"a:8501"}};  // its scheme depends on `tls`
+  CHECK(options_from_environment(nothing, own)->remote_urls == own.remote_urls);
   for (const char* name : {"CONSUL_HTTP_SSL", "CONSUL_NAMESPACE"})
     CHECK_THAT(from({{name, "maybe"}}).status().message(), Catch::StartsWith(name));
 }
