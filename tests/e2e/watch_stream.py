@@ -9,6 +9,7 @@ import urllib.parse
 
 from harness.agent import Agent
 from harness.check import PATIENCE, eventually, expect, run_cases
+from harness.network import free_ports
 
 ROOT_TOKEN = {"X-Consul-Token": "root"}
 WITH_ACLS = '-hcl=acl { enabled = true default_policy = "deny" tokens { initial_management = "root" } }'
@@ -191,6 +192,22 @@ def slow_readers_skip_versions(folder):
     expect("the slow reader reaches the latest value without the others", lines < 100, seen=lines)
 
 
+def more_watches_than_streams_of_an_rpc_connection(folder):
+    serf, = free_ports(1)
+    with open(f"{folder}/agents.log", "wb") as log:
+        server = Agent(["-server", "-bootstrap", "-node=server", f"-data-dir={folder}/server"], log, serf_lan=serf)
+        client = Agent(["-node=client", f"-data-dir={folder}/client", f"-retry-join=127.0.0.1:{serf}"], log)
+    eventually("the client knows its server", lambda: client.ask("PUT", "/v1/kv/ready", 1).status == 200)
+    stream, count = Stream(client), 18_000
+    for first in range(1, count, 1000):
+        stream.change(Add=[{"ID": number, "Path": f"/v1/kv/k{number}"} for number in range(first, first + 1000)])
+        expect("errors of watches", [line for line in (stream.line() for _ in range(1000)) if "error" in line][:1], [])
+    expect("the status of another request", client.ask("PUT", "/v1/kv/other", 1).status, 200)
+    server.put(f"/v1/kv/k{count}", 1)
+    expect("the watch that changes", stream.line()["watch"], count)
+
+
 if __name__ == "__main__":
-    cases = every_path_matches_its_read, bad_requests_are_refused, permissions_apply, watches_resume, slow_readers_skip_versions
+    cases = (every_path_matches_its_read, bad_requests_are_refused, permissions_apply, watches_resume, slow_readers_skip_versions,
+             more_watches_than_streams_of_an_rpc_connection)
     run_cases("watch-stream", {case.__name__: case for case in cases})

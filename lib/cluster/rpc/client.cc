@@ -35,6 +35,8 @@ constexpr Duration kLastWord = std::chrono::seconds(2);
 constexpr Duration kLeaderKnown = std::chrono::minutes(1);
 constexpr Duration kLeaderPatience = std::chrono::seconds(1);
 constexpr std::size_t kMaxVerifiedSnapshots = 64;
+/// Half of a server's limit of streams per connection, because it sees the end of a stream later.
+constexpr std::size_t kMaxCallsPerConnection = 8192;
 
 bool says(const std::string& text, std::string_view phrase) { return text.find(phrase) != std::string::npos; }
 
@@ -433,15 +435,21 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
     const std::string& server = calling.server = calling.shortcut ? leader_ : servers_.front();
     calling.asked = now;
     if (calling.request.grpc) return begin_grpc(number, calling);
-    auto& connection = connections_[server];
-    if (!connection) {
-      connection = std::make_unique<ServerConnection>(env_, options_.dial, server, options_.connection);
-    }
     const Duration timeout =
         calling.shortcut ? kLeaderPatience : std::max(calling.until - now, Duration::zero());
-    calling.ticket = connection->call(
+    calling.ticket = connection_to(server).call(
         head, calling.request.arguments, timeout, [this, number] { return large_reply(calls_.at(number)); },
         [this, number](Ending ending) { on_ending(number, std::move(ending)); });
+  }
+
+  ServerConnection& connection_to(const std::string& server) {
+    const auto [first, last] = connections_.equal_range(server);
+    auto found = std::find_if(
+        first, last, [](const auto& known) { return known.second->calls() < kMaxCallsPerConnection; });
+    if (found == last)
+      found = connections_.emplace(
+          server, std::make_unique<ServerConnection>(env_, options_.dial, server, options_.connection));
+    return *found->second;
   }
 
   /// A server that has begun to answer gets more time than kLeaderPatience, or than the kGrace after a wait.
@@ -526,7 +534,7 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
   std::string leader_;                ///< one of them, or empty
   Duration leader_until_{};
   LargeReplies large_replies_{env_};
-  std::map<std::string, std::unique_ptr<ServerConnection>> connections_;
+  std::multimap<std::string, std::unique_ptr<ServerConnection>> connections_;
   std::map<std::string, std::unique_ptr<GrpcConnection>> grpc_connections_;
   std::uint64_t last_number_ = 0;
   std::map<std::uint64_t, Calling> calls_;
