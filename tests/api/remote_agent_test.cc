@@ -109,7 +109,11 @@ TEST_CASE("a replaced process gets its ID back if the successor exits or crashes
   } else {
     world.take(successor.deregister());
   }
-  world.simulation.run_for(45s);
+  for (int tick = 0; tick < 450 && port() == 2; ++tick) world.simulation.run_for(100ms);
+  for (int tick = 0; tick < 450; ++tick) {
+    world.simulation.run_for(100ms);
+    REQUIRE(port() != 2);
+  }
   CHECK(port() == 1);
 }
 

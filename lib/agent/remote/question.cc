@@ -122,6 +122,8 @@ void Question::on_update(Subscription::Update update) {
 
 void Question::on_failure(const Status& why, bool ended) {
   if (!ended) return trouble(why);
+  // Each attempt would send the overlong result again, ahead of other watches' changes.
+  if (why.code() == Code::kResourceExhausted) declined_at_ = now();
   subscription_.reset();
   fail(why);
 }
@@ -238,6 +240,7 @@ void Question::go_on(bool fell, bool progress) {
 /// The agent has answered that it cannot, or nonsense.
 void Question::fail(const Status& why) {
   wait_index_ = 0;
+  if (why.code() == Code::kUnavailable && world_.stream.note_outage()) declined_at_.reset();
   pause(world_.link.retry_delay(failures_++));
   world_.forget_if_denied(why, name_, read_.call.token);
   trouble(why);

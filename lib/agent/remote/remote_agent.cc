@@ -139,16 +139,19 @@ class RemoteAgent::Impl final : public std::enable_shared_from_this<Impl>, priva
       if (guard && guard->replaced) return done(Unit());
       return send_report(std::move(id), status, output, call, std::move(done));
     }
-    registrations_.find_owner(*guard, call, false,
-                              [weak = weak_from_this(), id, status, output, call,
-                               done = std::move(done)](const Result<Owner>& owner) mutable {
-                                const auto self = weak.lock();
-                                if (!self) return done(Status(Code::kCancelled, "the agent is stopping"));
-                                if (!owner.ok()) return done(owner.status());
-                                if (*owner == Owner::kSuccessor) return done(Unit());
-                                if (*owner == Owner::kPredecessor) self->registrations_.verify([] {});
-                                self->send_report(id, status, output, call, std::move(done));
-                              });
+    registrations_.find_owner(
+        *guard, call, false,
+        [weak = weak_from_this(), id, status, output, call,
+         done = std::move(done)](const Result<Owner>& owner) mutable {
+          const auto self = weak.lock();
+          if (!self) return done(Status(Code::kCancelled, "the agent is stopping"));
+          if (!owner.ok()) return done(owner.status());
+          if (*owner == Owner::kSuccessor) return done(Unit());
+          // A report would renew the other process's lease, so register again instead.
+          if (*owner == Owner::kPredecessor)
+            return self->registrations_.verify([done = std::move(done)]() mutable { done(Unit()); });
+          self->send_report(id, status, output, call, std::move(done));
+        });
   }
 
   void send_report(std::string id, const std::string& status, const std::string& output, const Call& call,

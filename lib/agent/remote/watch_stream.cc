@@ -24,6 +24,8 @@ void describe(Archive& archive, RefusedWatch& refused) {
   archive.field("ID", refused.id);
 }
 
+bool is_transient(int http_status) { return http_status == 429 || http_status >= 500; }
+
 bool is_streamable(const model::Query& query) {
   return std::visit(
       []<class Query>(const Query& asked) {
@@ -47,10 +49,19 @@ WatchStream::WatchStream(Link& link) : link_(link), silence_(link.env().make_tim
 
 WatchStream::~WatchStream() { link_.forget(*this); }
 
-bool WatchStream::accepts(const model::Query& query, std::string_view target) const {
-  const bool declines = declined_at_ && now() - *declined_at_ < kRetryInterval;
-  return link_.options().use_stream && !declines && target.size() <= kMaxStreamedTarget &&
-         is_streamable(query);
+bool WatchStream::accepts(const model::Query& query, std::string_view target) {
+  if (!link_.options().use_stream || target.size() > kMaxStreamedTarget || !is_streamable(query))
+    return false;
+  if (declined_at_ && now() - *declined_at_ >= kRetryInterval) {
+    declined_at_ = now();
+    open({});
+  }
+  return !declined_at_;
+}
+
+bool WatchStream::note_outage() {
+  if (declined_after_strikes_) declined_at_.reset();
+  return declined_after_strikes_;
 }
 
 /// The agent that comes back, or the next one, may differ.
@@ -85,19 +96,18 @@ void WatchStream::flush_soon() {
 
 void WatchStream::flush() {
   if (watches_.empty()) return close();
-  if (!stream_) return open();
+  if (!stream_) return open(additions_.begin()->second.token);
   if (is_open() && !change_ && !(additions_.empty() && removals_.empty())) send_changes();
 }
 
-void WatchStream::open() {
+void WatchStream::open(const std::string& token) {
   const Limits& limits = link_.options().limits;
   reader_.emplace(limits.max_answer_bytes);
   malformed_ = {};
   constexpr Duration kNever = std::chrono::hours(24 * 365 * 10);
   Request request{.message = {.target = "/v1/watch"}, .timeout = kNever};
   request.on_body = [this](std::string_view bytes) { return on_bytes(bytes); };
-  stream_ = link_.send(std::move(request), additions_.begin()->second.token,
-                       [this](const Ending& ending) { on_stream_end(ending); });
+  stream_ = link_.send(std::move(request), token, [this](const Ending& ending) { on_stream_end(ending); });
   heard_at_ = now();
   const auto urls = static_cast<std::int64_t>(link_.options().urls.size());
   expect_bytes_within(limits.connect_timeout * urls + limits.pulse_timeout);
@@ -125,6 +135,7 @@ bool WatchStream::on_line(Result<StreamLine> line) {
   }
   if (!is_open()) {
     id_ = std::move(line->stream);
+    declined_at_.reset();
     expect_bytes_within(kMaxSilence);
     flush_soon();
   } else if (const auto found = watches_.find(line->watch); found != watches_.end()) {
@@ -137,7 +148,10 @@ bool WatchStream::on_line(Result<StreamLine> line) {
 void WatchStream::on_stream_end(const Ending& ending) {
   const Result<http1::ClientResponse>& response = ending.response;
   if (!response.ok()) return fail({Code::kUnavailable, response.status().message()}, ending.sent);
-  if (!is_open()) return decline_all("GET /v1/watch returned status " + std::to_string(response->status));
+  if (!is_open()) {
+    const std::string why = "GET /v1/watch returned status " + std::to_string(response->status);
+    return is_transient(response->status) ? fail({Code::kUnavailable, why}, true) : decline_all(why);
+  }
   if (!malformed_.ok()) return decline_all(malformed_.message());
   fail({Code::kUnavailable, "the agent ended the watch stream"}, true);
 }
@@ -186,6 +200,7 @@ void WatchStream::on_changed(const Ending& ending) {
     return fail({Code::kUnavailable, "the agent has lost the watch stream"}, true);
   std::vector<RefusedWatch> refused;
   Status status = failure_of(*ending.response, false);
+  if (is_transient(ending.response->status)) return fail({Code::kUnavailable, status.message()}, true);
   if (status.ok()) status = read(ending.response->body, refused);
   if (!status.ok()) return decline_all(status.message());
   flush_soon();
@@ -215,16 +230,17 @@ void WatchStream::end_all(Tell tell) {
 }
 
 void WatchStream::fail(const Status& why, bool is_strike) {
-  if (is_strike && link_.up() && ++strikes_ >= kMaxStrikes) return decline_all(why.message());
+  if (is_strike && link_.up() && ++strikes_ >= kMaxStrikes) return decline_all(why.message(), true);
   end_all([&](Listener& listener) { listener.on_lost(why); });
   link_.suspect();
 }
 
-void WatchStream::decline_all(const std::string& why) {
-  link_.env().log().write(Level::kDebug, "remote",
+void WatchStream::decline_all(const std::string& why, bool after_strikes) {
+  link_.env().log().write(declined_at_ ? Level::kDebug : Level::kInfo, "remote",
                           "using blocking queries instead of a watch stream: " + why);
   strikes_ = 0;
   declined_at_ = now();
+  declined_after_strikes_ = after_strikes;
   end_all([](Listener& listener) { listener.on_declined(); });
 }
 

@@ -46,8 +46,12 @@ class WatchStream final : private Link::Observer {
   WatchStream(const WatchStream&) = delete;
   WatchStream& operator=(const WatchStream&) = delete;
 
-  /// Whether a query, whose request has this target, should be added.
-  bool accepts(const model::Query& query, std::string_view target) const;
+  /// Whether a query, whose request has this target, should be added. After kRetryInterval, this opens a
+  /// stream without watches, and they are accepted again once that has worked.
+  bool accepts(const model::Query& query, std::string_view target);
+  /// Reports that a blocking query failed too. If the stream was given up because it kept failing, the cause
+  /// was an outage: watches are accepted again, and the result is true.
+  bool note_outage();
   bool is_open() const noexcept { return !id_.empty(); }
   std::size_t size() const noexcept { return watches_.size(); }
   std::uint64_t bytes_received() const noexcept { return bytes_received_; }
@@ -68,7 +72,7 @@ class WatchStream final : private Link::Observer {
 
   void flush_soon();
   void flush();
-  void open();
+  void open(const std::string& token);
   bool on_bytes(std::string_view bytes);
   bool on_line(Result<StreamLine> line);
   void on_stream_end(const Ending& ending);
@@ -77,7 +81,7 @@ class WatchStream final : private Link::Observer {
   void expect_bytes_within(Duration timeout);
   void close();
   void fail(const Status& why, bool is_strike);
-  void decline_all(const std::string& why);
+  void decline_all(const std::string& why, bool after_strikes = false);
   template <class Tell>
   void end_all(Tell tell);
   Duration now() const { return link_.env().clock().monotonic(); }
@@ -100,6 +104,7 @@ class WatchStream final : private Link::Observer {
 
   int strikes_ = 0;  // consecutive streams that ended without a line for a watch
   std::optional<Duration> declined_at_;
+  bool declined_after_strikes_ = false;
   base::Lifetime lifetime_;
 };
 

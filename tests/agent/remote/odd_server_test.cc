@@ -492,5 +492,41 @@ TEST_CASE("watches fall back on blocking queries where the stream does not work"
   CHECK(it.count("index=7") == 1);
 }
 
+TEST_CASE("watches return to the stream after a proxy has reported an outage") {
+  OddWorld it(/*use_stream=*/true);
+  bool down = true;
+  it.answer = [&](const std::string& head) {
+    if (down) return Script{http(503, "no healthy upstream")};
+    if (head.find("/v1/watch/") != std::string::npos) return Script{http(200, "[]")};
+    if (head.find("/v1/watch") != std::string::npos)
+      return Script{"HTTP/1.1 200 OK\r\n\r\n{\"stream\":\"s\"}\n"};
+    return Script{http(200, R"([{"Key":"k"}])", at_index(7))};
+  };
+  Seen seen;
+  const auto watch = it.backend->watch(model::GetKey{"k"}, {}, seen);
+  it.world.run_for(20s);
+  CHECK_FALSE(seen.errors.empty());
+  down = false;
+  CHECK(it.world.run_until([&] { return it.count("POST /v1/watch/s") == 1; }, 30s));
+}
+
+TEST_CASE("a retry of the stream does not delay watches behind a proxy that buffers") {
+  OddWorld it(/*use_stream=*/true);
+  Index index = 1;
+  it.answer = [&](const std::string& head) {
+    if (head.find("/v1/watch") != std::string::npos) return Script{"HTTP/1.1 200 OK\r\n\r\n"};
+    return Script{http(200, R"([{"Key":"k"}])", at_index(index))};
+  };
+  Seen seen;
+  const auto watch = it.backend->watch(model::GetKey{"k"}, {}, seen);
+  it.world.run_for(290s);
+  for (Duration patience = 11s; index < 200; patience = 2s) {
+    ++index;
+    REQUIRE(it.world.run_until([&] { return seen.answers.back().meta.index == index; }, patience));
+    it.world.run_for(200ms);
+  }
+  CHECK(it.count("GET /v1/watch") == 2);
+}
+
 }  // namespace
 }  // namespace discovery::remote

@@ -128,6 +128,7 @@ TEST_CASE("a result over the size limit fails only its own watch") {
   CHECK(large.errors[0].code() == Code::kResourceExhausted);
   CHECK(small.errors.empty());
   CHECK(small.answers.size() == 1);
+  CHECK(it.backend->facts().stream_bytes < 200'000);
   it.put("large", "no longer");
   CHECK(it.run_until([&] { return large.answers.size() == 1; }, 11s));
 }
