@@ -9,8 +9,8 @@
 #include <string>
 #include <string_view>
 
-#include "lib/foundation/deflate/gzip.h"
 #include "lib/foundation/base/tar.h"
+#include "lib/foundation/deflate/gzip.h"
 #include "lib/foundation/env/posix.h"
 
 namespace discovery::cli {

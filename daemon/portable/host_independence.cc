@@ -32,8 +32,8 @@ bool is_localhost(const char* name) {
 // NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp,readability-identifier-naming)
 extern "C" {
 
-// A shared library would bring a second C library into the process. The first is OpenSSL's way to its modules,
-// the second glibc's to those for NSS, gconv and IDN.
+// A shared library would bring a second C library into the process. The first is OpenSSL's way to its
+// modules, the second glibc's to those for NSS, gconv and IDN.
 void* __wrap_dlopen(const char* /*file*/, int /*mode*/) { return nullptr; }
 void* __wrap___libc_dlopen_mode(const char* /*file*/, int /*mode*/) { return nullptr; }
 

@@ -8,10 +8,10 @@
 #include <discovery/env.h>
 #include <discovery/metric.h>
 
-#include "lib/api/agent_core.h"
-#include "lib/foundation/env/asio_env.h"
 #include "lib/agent/stack/stack.h"
 #include "lib/agent/stack/stack_thread.h"
+#include "lib/api/agent_core.h"
+#include "lib/foundation/env/asio_env.h"
 
 namespace discovery::api {
 

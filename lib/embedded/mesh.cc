@@ -4,9 +4,9 @@
 #include <discovery/mesh.h>
 
 #include "lib/agent/proxycfg/authorize.h"
-#include "lib/embedded/mesh_member.h"
 #include "lib/api/running_agent.h"
 #include "lib/api/watch_source.h"
+#include "lib/embedded/mesh_member.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/model/mesh/spiffe.h"
 

@@ -2,9 +2,9 @@
 
 #include <discovery/raft_node.h>
 
-#include "lib/embedded/raft_stack.h"
 #include "lib/api/running_agent.h"
 #include "lib/api/watch_source.h"
+#include "lib/embedded/raft_stack.h"
 
 namespace discovery::inline v0 {
 namespace {

@@ -11,13 +11,13 @@
 #include <discovery/raft_node.h>
 #include <discovery/watch.h>
 
+#include "lib/agent/stack/stack.h"
 #include "lib/api/agent_core.h"
-#include "lib/embedded/raft_tls.h"
 #include "lib/cluster/raft/membership.h"
 #include "lib/cluster/raft/node.h"
 #include "lib/cluster/raft/router.h"
+#include "lib/embedded/raft_tls.h"
 #include "lib/foundation/metrics/registry.h"
-#include "lib/agent/stack/stack.h"
 
 namespace discovery::api {
 

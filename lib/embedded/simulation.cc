@@ -4,8 +4,8 @@
 
 #include <discovery/testing/simulation.h>
 
-#include "lib/embedded/raft_stack.h"
 #include "lib/api/running_agent.h"
+#include "lib/embedded/raft_stack.h"
 #include "lib/foundation/sim/sim_env.h"
 
 namespace discovery::testing::inline v0 {

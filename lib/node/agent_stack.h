@@ -7,11 +7,11 @@
 #include <discovery/status.h>
 
 #include "lib/agent/local/config.h"
+#include "lib/agent/stack/stack.h"
 #include "lib/frontend/dns/zone.h"
 #include "lib/model/agent/agent_control.h"
 #include "lib/net/http1/handler.h"
 #include "lib/node/agent_host.h"
-#include "lib/agent/stack/stack.h"
 
 namespace discovery::node {
 

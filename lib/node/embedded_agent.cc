@@ -3,10 +3,10 @@
 #include <utility>
 
 #include "lib/agent/local/config.h"
-#include "lib/foundation/env/log_tap.h"
-#include "lib/node/agent_stack.h"
 #include "lib/agent/stack/stack.h"
 #include "lib/agent/stack/stack_thread.h"
+#include "lib/foundation/env/log_tap.h"
+#include "lib/node/agent_stack.h"
 
 namespace discovery::node {
 

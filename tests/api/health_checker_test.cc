@@ -9,8 +9,8 @@
 
 #include <discovery/health_checker.h>
 
-#include "lib/embedded/check_runner.h"
 #include "lib/api/service_conversion.h"
+#include "lib/embedded/check_runner.h"
 #include "lib/foundation/env/asio_env.h"
 #include "lib/foundation/sim/sim_env.h"
 

@@ -6,10 +6,10 @@
 
 #include <catch2/catch.hpp>
 
-#include "lib/foundation/deflate/gzip.h"
 #include "lib/foundation/base/tar.h"
 #include "lib/foundation/base/user_text.h"
 #include "lib/foundation/codec/json_reader.h"
+#include "lib/foundation/deflate/gzip.h"
 #include "tests/daemon/cli_fake_agent.h"
 
 namespace discovery::cli::testing {

@@ -26,7 +26,8 @@ def check(program, library, folder):
         subprocess.run([DAEMON, *command.split()], cwd=folder, check=True, capture_output=True)
     [port] = free_ports(1)
     with open(f"{folder}/agent.log", "wb") as log:
-        agent = Agent(["-server", "-bootstrap", f"-data-dir={folder}/data", CONFIG.format(port=port, folder=folder)], log, program)
+        config = CONFIG.format(port=port, folder=folder)
+        agent = Agent(["-server", "-bootstrap", f"-data-dir={folder}/data", config], log, program)
     token = {"X-Consul-Token": "root"}
     eventually("the node is registered", lambda: b"serfHealth" in agent.ask("GET", "/v1/health/state/any", None, token).body, 60)
     variables = {"CONSUL_HTTP_ADDR": f"https://127.0.0.1:{port}", "CONSUL_CACERT": f"{folder}/consul-agent-ca.pem",

@@ -17,7 +17,6 @@
 #include <discovery/async.h>
 #include <discovery/types.h>
 
-#include "lib/agent/probes/checker.h"
 #include "lib/agent/health/probe.h"
 #include "lib/agent/local/anti_entropy.h"
 #include "lib/agent/local/config.h"
@@ -26,6 +25,7 @@
 #include "lib/agent/local/local_state.h"
 #include "lib/agent/local/remote_aliases.h"
 #include "lib/agent/local/stored_definition.h"
+#include "lib/agent/probes/checker.h"
 #include "lib/foundation/base/lifetime.h"
 #include "lib/foundation/env/env.h"
 #include "lib/foundation/filter/schema.h"

@@ -21,12 +21,12 @@
 #include <discovery/version.h>
 
 #include "lib/agent/health/deadlines.h"
-#include "lib/agent/probes/history.h"
 #include "lib/agent/health/passive_checks.h"
 #include "lib/agent/health/probe.h"
 #include "lib/agent/local/config.h"
 #include "lib/agent/local/restart_state.h"
 #include "lib/agent/local/sidecar.h"
+#include "lib/agent/probes/history.h"
 #include "lib/foundation/base/text.h"
 #include "lib/model/agent/check_spec.h"
 #include "lib/model/agent/local_agent.h"

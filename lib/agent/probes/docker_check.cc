@@ -8,8 +8,8 @@
 #include <utility>
 #include <vector>
 
-#include "lib/agent/probes/bounded_probe.h"
 #include "lib/agent/health/probe.h"
+#include "lib/agent/probes/bounded_probe.h"
 #include "lib/foundation/base/encoding.h"
 #include "lib/foundation/base/go_time.h"
 #include "lib/foundation/base/strings.h"

@@ -4,9 +4,9 @@
 #include <string>
 #include <utility>
 
+#include "lib/agent/health/probe.h"
 #include "lib/agent/probes/bounded_probe.h"
 #include "lib/agent/probes/grpc_health.h"
-#include "lib/agent/health/probe.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/net/dial/url.h"
 #include "lib/net/http2/client.h"

@@ -8,9 +8,9 @@
 #include <utility>
 #include <vector>
 
+#include "lib/agent/health/probe.h"
 #include "lib/agent/probes/bounded_probe.h"
 #include "lib/agent/probes/http2_round_trip.h"
-#include "lib/agent/health/probe.h"
 #include "lib/foundation/base/encoding.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/foundation/base/text.h"

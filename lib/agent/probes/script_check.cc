@@ -5,8 +5,8 @@
 #include <utility>
 #include <vector>
 
-#include "lib/agent/probes/bounded_probe.h"
 #include "lib/agent/health/probe.h"
+#include "lib/agent/probes/bounded_probe.h"
 #include "lib/foundation/base/go_time.h"
 
 namespace discovery::health {

@@ -2,8 +2,8 @@
 #include <memory>
 #include <utility>
 
-#include "lib/agent/probes/bounded_probe.h"
 #include "lib/agent/health/probe.h"
+#include "lib/agent/probes/bounded_probe.h"
 #include "lib/foundation/base/text.h"
 #include "lib/net/dial/url.h"
 

@@ -5,8 +5,8 @@
 #include <utility>
 
 #include "lib/agent/remote/answers.h"
-#include "lib/agent/remote_mesh/mesh_answers.h"
 #include "lib/agent/remote/spelling.h"
+#include "lib/agent/remote_mesh/mesh_answers.h"
 #include "lib/foundation/base/encoding.h"
 #include "lib/foundation/base/go_time.h"
 

@@ -9,9 +9,9 @@
 #include <discovery/status.h>
 #include <discovery/types.h>
 
+#include "lib/agent/stack/stack.h"
 #include "lib/foundation/env/asio_env.h"
 #include "lib/foundation/env/env.h"
-#include "lib/agent/stack/stack.h"
 
 namespace discovery::node {
 

@@ -13,9 +13,9 @@
 #include "lib/cluster/rpc/peering_calls.h"
 #include "lib/foundation/base/lifetime.h"
 #include "lib/foundation/codec/protobuf.h"
-#include "lib/model/mesh/public_grpc.h"
 #include "lib/model/backend.h"
 #include "lib/model/errors.h"
+#include "lib/model/mesh/public_grpc.h"
 #include "lib/net/grpc/request_handler.h"
 #include "lib/net/grpc/status.h"
 

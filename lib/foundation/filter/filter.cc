@@ -126,8 +126,8 @@ class Compiler {
     }
     const Result<Pattern> pattern = Pattern::compile(value);
     if (!pattern.ok()) {
-      return {pattern.status().code(), "Failed to compile regular expression " + base::go_quote(value) + ": " +
-                              std::string(pattern.status().message())};
+      return {pattern.status().code(), "Failed to compile regular expression " + base::go_quote(value) +
+                                           ": " + std::string(pattern.status().message())};
     }
     out.pattern = pattern->compiled();
     return {};

@@ -10,9 +10,9 @@
 #include "lib/foundation/codec/protobuf.h"
 #include "lib/frontend/envoy/access_logs.h"
 #include "lib/model/acl/acl.h"
-#include "lib/model/mesh/public_grpc.h"
 #include "lib/model/mesh/authority.h"
 #include "lib/model/mesh/peering.h"
+#include "lib/model/mesh/public_grpc.h"
 
 namespace discovery::dataplane {
 namespace {

@@ -8,8 +8,8 @@
 #include <utility>
 
 #include "lib/foundation/base/go_number.h"
-#include "lib/foundation/deflate/gzip.h"
 #include "lib/foundation/base/strings.h"
+#include "lib/foundation/deflate/gzip.h"
 #include "lib/frontend/http/json_size.h"
 
 namespace discovery::http {

@@ -6,9 +6,9 @@
 
 #include <catch2/catch.hpp>
 
-#include "lib/agent/probes/history.h"
 #include "lib/agent/health/passive_checks.h"
 #include "lib/agent/health/thresholds.h"
+#include "lib/agent/probes/history.h"
 #include "lib/net/dial/url.h"
 #include "tests/agent/health/probe_world.h"
 

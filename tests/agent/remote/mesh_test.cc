@@ -2,9 +2,9 @@
 
 #include <catch2/catch.hpp>
 
+#include "lib/agent/remote/spelling.h"
 #include "lib/agent/remote_mesh/mesh_answers.h"
 #include "lib/agent/remote_mesh/remote_leaves.h"
-#include "lib/agent/remote/spelling.h"
 #include "lib/foundation/codec/json_writer.h"
 #include "lib/model/mesh/discovery_chain.h"
 #include "tests/agent/remote/world.h"

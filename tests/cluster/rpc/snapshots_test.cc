@@ -6,8 +6,8 @@
 #include <catch2/catch.hpp>
 
 #include "lib/cluster/raft/snapshot.h"
-#include "lib/foundation/deflate/gzip.h"
 #include "lib/foundation/codec/msgpack.h"
+#include "lib/foundation/deflate/gzip.h"
 #include "tests/cluster/rpc/calls.h"
 #include "tests/cluster/rpc/captures.h"
 

@@ -1,5 +1,5 @@
-// A program that links discovery::client. Local mode must be refused. With the URL of an agent as its argument,
-// it also registers and watches a service there, and writes and reads a key.
+// A program that links discovery::client. Local mode must be refused. With the URL of an agent as its
+// argument, it also registers and watches a service there, and writes and reads a key.
 
 #include <cstdio>
 #include <cstdlib>

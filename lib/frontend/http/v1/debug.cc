@@ -6,10 +6,10 @@
 #include <utility>
 
 #include "lib/foundation/base/go_number.h"
-#include "lib/foundation/deflate/gzip.h"
 #include "lib/foundation/base/process.h"
 #include "lib/foundation/codec/json_writer.h"
 #include "lib/foundation/codec/protobuf.h"
+#include "lib/foundation/deflate/gzip.h"
 #include "lib/frontend/http/v1/routes.h"
 
 namespace discovery::http::v1 {
