@@ -44,7 +44,8 @@ Status LocalStack::start() {
   auto agent = node::AgentStack::create(env_, *std::move(config), std::move(host_));
   Status status = agent.status();
   if (status.ok()) {
-    agent_ = *std::move(agent);
+    own_agent_ = *std::move(agent);
+    agent_ = own_agent_.get();
     status = agent_->start();
   }
   if (status.ok()) return status;

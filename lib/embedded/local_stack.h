@@ -19,6 +19,8 @@ class LocalStack final : public ModeStack {
  public:
   LocalStack(env::Env& env, AgentOptions options, node::AgentHost host)
       : env_(env), options_(std::move(options)), host_(std::move(host)) {}
+  /// Around an agent that is already running, and outlives this. Do not call start().
+  LocalStack(env::Env& env, node::AgentStack& agent) : env_(env), agent_(&agent) {}
 
   Status start() override;
   void shutdown(Duration grace, UniqueFunction<void()> done) override {
@@ -53,7 +55,8 @@ class LocalStack final : public ModeStack {
   Status unreachable_;    // why other members cannot reach this one
   bool has_left_ = false;
   std::vector<UniqueFunction<void()>> awaiting_leave_;
-  std::unique_ptr<node::AgentStack> agent_;
+  std::unique_ptr<node::AgentStack> own_agent_;
+  node::AgentStack* agent_ = nullptr;
 };
 
 }  // namespace discovery::api

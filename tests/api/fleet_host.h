@@ -8,6 +8,7 @@
 
 #include "lib/api/open_session.h"
 #include "lib/api/running_agent.h"
+#include "lib/embedded/local_stack.h"
 #include "lib/model/acl/acl.h"
 #include "tests/node/fleet.h"
 
@@ -26,7 +27,10 @@ struct HandleAccess {
 class FleetHost {
  public:
   FleetHost(node::Fleet& fleet, std::size_t agent) : core_(AgentCore::create(nullptr)) {
-    core_->attach(fleet.agent(agent).parts());
+    node::Parts parts = fleet.agent(agent).parts();
+    stack_ = std::make_unique<LocalStack>(*parts.env, fleet.agent(agent));
+    parts.stack = stack_.get();
+    core_->attach(parts);
   }
   FleetHost(env::Env& machine, const AgentOptions& options)
       : running_(*RunningAgent::start_on(machine, options, nullptr)), core_(running_->core()) {}
@@ -44,6 +48,7 @@ class FleetHost {
   }
 
  private:
+  std::unique_ptr<LocalStack> stack_;
   std::unique_ptr<RunningAgent> running_;
   std::shared_ptr<AgentCore> core_;
 };
