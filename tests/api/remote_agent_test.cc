@@ -117,14 +117,6 @@ TEST_CASE("a replaced process gets its ID back if the successor exits or crashes
   CHECK(port() == 1);
 }
 
-TEST_CASE("a process that exits deregisters its own service", "[remote_agent]") {
-  RemoteWorld world;
-  (void)world.take(world.client->registry().add({.name = "web"}));
-  world.client.reset();
-  world.simulation.run_for(1s);
-  CHECK(world.take(world.server->registry().find("web", {.passing_only = false})).value->empty());
-}
-
 TEST_CASE("a removal does not overtake the next registration of its ID", "[remote_agent]") {
   RemoteWorld world;
   (void)world.take(world.client->registry().add({.name = "web"}));

@@ -7,6 +7,7 @@
 #include <filesystem>
 #include <future>
 #include <memory>
+#include <optional>
 #include <string>
 #include <thread>
 #include <vector>
@@ -102,6 +103,26 @@ TEST_CASE_METHOD(Connected, "services are registered, checked, watched, resolved
   result_of(reported.drain(10ms));
   result_of(probed.deregister());
   CHECK(eventually([&] { return result_of(registry.find("web", {.passing_only = false})).value->empty(); }));
+}
+
+TEST_CASE_METHOD(Connected, "a process that exits deregisters its service, but not a successor's") {
+  const auto ports = [&] {
+    const auto all = result_of(registry.find("restarted", {.passing_only = false})).value;
+    return all->empty() ? 0 : all->front()->port;
+  };
+  const auto run_until_exit = [&](const auto& meanwhile) {
+    const auto process = value_of(Agent::start(remote_options()));
+    const Registration own = result_of(process->registry().add({.name = "restarted", .port = 1}));
+    REQUIRE(eventually([&] { return ports() == 1; }));
+    meanwhile();
+  };
+  run_until_exit([] {});
+  REQUIRE(eventually([&] { return ports() == 0; }));
+
+  std::optional<Registration> successor;
+  run_until_exit([&] { successor = result_of(registry.add({.name = "restarted", .port = 2})); });
+  CHECK(result_of(agent->request({"GET", "/v1/agent/service/restarted"})).status == 200);
+  CHECK(eventually([&] { return ports() == 2; }));
 }
 
 TEST_CASE_METHOD(Connected, "a lock passes to the next contender with a higher fence") {

@@ -23,7 +23,8 @@ using namespace std::chrono_literals;
 
 /// Writes at the agent itself, so that it also works while the network is down.
 void write_at_agent(RemoteWorld& it, model::Command command) {
-  REQUIRE(it.wait_for(it.agent->parts().backend->apply(std::move(command), {})).ok());
+  const auto outcome = it.wait_for(it.agent->parts().backend->apply(std::move(command), {}));
+  REQUIRE(outcome.ok());
 }
 
 std::string listing(const model::Answer& answer) {
