@@ -154,5 +154,9 @@ private=$(nm -DC --defined-only "$library" | cut -c 20- | grep -E '^discovery::(
 # And all of those.
 offered=$(grep -rhoE '(class|struct) (\[\[nodiscard\]\] )?DISCOVERY_EXPORT [A-Za-z]+' "$root/include/discovery" | sed 's/.* //' | sort -u | paste -sd '|')
 hidden=$(nm -C "$library" | grep -E "^[0-9a-f]+ t discovery::v0::([a-z]+::)?($offered)::[^:]*$" | grep -v '\[clone ' || true)
+# A destructor that no header declares is implicit, so each program has its own copy.
+for class in ${offered//|/ }; do
+  grep -rqF "~$class(" "$root/include/discovery" || hidden=$(grep -vF "::~$class()" <<<"$hidden" || true)
+done
 [ -z "$hidden" ] || fail "it hides what the headers offer: $(head -n 5 <<<"$hidden")"
 echo "install: $(nm -D --defined-only "$library" | wc -l) names are exported"
