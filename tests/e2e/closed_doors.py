@@ -8,6 +8,7 @@ not, or change anything.
 Exits with 1, and says which endpoint did otherwise, if one did.
 """
 
+import contextlib
 import json
 import pathlib
 import re
@@ -16,6 +17,7 @@ import sys
 
 from harness.agent import ConfiguredAgent
 from harness.check import PATIENCE, Failure, eventually, workspace
+from harness.network import connect
 
 ROOT = "7c6b1c8e-5ad5-4b1f-9f0f-3c2c6e1d0a11"
 STRANGER = "0d4c4bd0-7d36-4f0e-8a4e-9b1a2f6f2e55"
@@ -65,13 +67,27 @@ def state(ask):
     return {path: ask("GET", path) for path in lists}
 
 
+def first_line_of_watch(agent, name, headers):
+    """The stream never ends. Returns the status and the watch's first line, without the parts that always differ."""
+    with contextlib.closing(connect("127.0.0.1", agent.port)) as connection:
+        connection.request("GET", f"/v1/watch?path=/v1/health/service/{name}", headers=headers)
+        response = connection.getresponse()
+        if response.status != 200:
+            return response.status, response.read().decode()
+        response.readline()
+        return 200, json.dumps({**json.loads(response.readline()), "version": "", "index": 0})
+
+
 def check(agent, method, pattern, token):
     headers = {"X-Consul-Token": token} if token else {}
     who = "with an unknown token" if token else "without a token"
     answers = {}
     for name in ("hidden", "absent"):
         path = pattern + name if pattern.endswith("/") else pattern
-        status, text = agent.request(method, path, {} if method in ("PUT", "POST") else None, headers)
+        if pattern == "/v1/watch":
+            status, text = first_line_of_watch(agent, name, headers)
+        else:
+            status, text = agent.request(method, path, {} if method in ("PUT", "POST") else None, headers)
         if status == 200 and "hidden" in text:
             raise Failure(f"{method} {path} {who} shows {text[:200]}")
         answers[name] = (status, text.replace(name, "NAME"))
