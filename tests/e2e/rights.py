@@ -59,9 +59,9 @@ def ask(agent, token, method, path, body="", headers=None):
     connection.request(method, path, body, {"X-Consul-Token": token, **(headers or {})})
     answer = connection.getresponse()
     text = b""
-    if answer.status != 200 or not re.search("/(monitor|stream|live)", path):
+    if answer.status != 200 or not re.search("/(monitor|stream|live|v1/watch)", path):
         text = answer.read()
-    while answer.status == 200 and "/live" in path and b'"watch"' not in text:
+    while answer.status == 200 and re.search("/live|/v1/watch", path) and b'"watch"' not in text:
         text += answer.readline()
     connection.close()
     return answer.status, text.decode(errors="replace"), answer.headers

@@ -240,7 +240,9 @@ void Question::go_on(bool fell, bool progress) {
 /// The agent has answered that it cannot, or nonsense.
 void Question::fail(const Status& why) {
   wait_index_ = 0;
-  if (why.code() == Code::kUnavailable && world_.stream.note_outage()) declined_at_.reset();
+  if (why.code() == Code::kUnauthenticated ||
+      (why.code() == Code::kUnavailable && world_.stream.note_outage()))
+    declined_at_.reset();
   pause(world_.link.retry_delay(failures_++));
   world_.forget_if_denied(why, name_, read_.call.token);
   trouble(why);

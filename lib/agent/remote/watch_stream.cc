@@ -107,7 +107,8 @@ void WatchStream::open(const std::string& token) {
   constexpr Duration kNever = std::chrono::hours(24 * 365 * 10);
   Request request{.message = {.target = "/v1/watch"}, .timeout = kNever};
   request.on_body = [this](std::string_view bytes) { return on_bytes(bytes); };
-  stream_ = link_.send(std::move(request), token, [this](const Ending& ending) { on_stream_end(ending); });
+  stream_ = link_.send(std::move(request), token,
+                       [this, token](const Ending& ending) { on_stream_end(ending, token); });
   heard_at_ = now();
   const auto urls = static_cast<std::int64_t>(link_.options().urls.size());
   expect_bytes_within(limits.connect_timeout * urls + limits.pulse_timeout);
@@ -145,10 +146,12 @@ bool WatchStream::on_line(Result<StreamLine> line) {
   return true;
 }
 
-void WatchStream::on_stream_end(const Ending& ending) {
+void WatchStream::on_stream_end(const Ending& ending, const std::string& token) {
   const Result<http1::ClientResponse>& response = ending.response;
   if (!response.ok()) return fail({Code::kUnavailable, response.status().message()}, ending.sent);
   if (!is_open()) {
+    if (failure_of(*response, false).code() == Code::kUnauthenticated)
+      return decline_token(std::string(token));
     const std::string why = "GET /v1/watch returned status " + std::to_string(response->status);
     return is_transient(response->status) ? fail({Code::kUnavailable, why}, true) : decline_all(why);
   }
@@ -233,6 +236,21 @@ void WatchStream::fail(const Status& why, bool is_strike) {
   if (is_strike && link_.up() && ++strikes_ >= kMaxStrikes) return decline_all(why.message(), true);
   end_all([&](Listener& listener) { listener.on_lost(why); });
   link_.suspect();
+}
+
+/// The stream could not be opened with this token. The other watches try again with theirs.
+void WatchStream::decline_token(const std::string& token) {
+  stream_.reset();
+  silence_->cancel();
+  std::vector<std::uint64_t> numbers;
+  for (const auto& [number, addition] : additions_) {
+    if (addition.token == token) numbers.push_back(number);
+  }
+  for (const std::uint64_t number : numbers) {
+    additions_.erase(number);
+    if (const auto watch = watches_.extract(number)) watch.mapped()->on_declined();
+  }
+  flush_soon();
 }
 
 void WatchStream::decline_all(const std::string& why, bool after_strikes) {

@@ -75,12 +75,13 @@ class WatchStream final : private Link::Observer {
   void open(const std::string& token);
   bool on_bytes(std::string_view bytes);
   bool on_line(Result<StreamLine> line);
-  void on_stream_end(const Ending& ending);
+  void on_stream_end(const Ending& ending, const std::string& token);
   void send_changes();
   void on_changed(const Ending& ending);
   void expect_bytes_within(Duration timeout);
   void close();
   void fail(const Status& why, bool is_strike);
+  void decline_token(const std::string& token);
   void decline_all(const std::string& why, bool after_strikes = false);
   template <class Tell>
   void end_all(Tell tell);

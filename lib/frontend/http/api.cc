@@ -216,7 +216,7 @@ Status permit(const Result<model::Answer>& who, const Needs& needs, acl::Access 
               std::string_view name) {
   if (!who.ok()) return who.status();
   const auto* identities = std::get_if<model::Identities>(&who->value());
-  if (identities == nullptr || identities->empty()) return {};
+  if (access == acl::Access::kNone || identities == nullptr || identities->empty()) return {};
   return identities->front()->require(needs.resource, access, name);
 }
 
@@ -225,7 +225,8 @@ Status permit(const Result<model::Answer>& who, const Needs& needs, acl::Access 
 void Api::answer_if_permitted(Request& request, const Route& route, Reply reply) {
   const Needs& needs = route.needs;
   const acl::Access access = request.method == Method::kGet ? needs.reading : needs.changing;
-  if (access == acl::Access::kNone || !context_.options.enforces_acls())
+  const bool checks_token = needs.valid_token && !acl::is_anonymous(request.own_token());
+  if ((access == acl::Access::kNone && !checks_token) || !context_.options.enforces_acls())
     return route.endpoint(request, std::move(reply));
   const std::string name = needs.of == Needs::Of::kAgent ? context_.options.node_name : std::string();
   model::Read read;

@@ -35,6 +35,7 @@ struct Needs {
   acl::Access reading = acl::Access::kNone;   ///< kNone: nothing
   acl::Access changing = acl::Access::kNone;  ///< by any method but GET
   Of of = Of::kNobody;
+  bool valid_token = false;  ///< without any permission: a token that the caller presents must exist
 };
 
 /// One row of the table of endpoints.

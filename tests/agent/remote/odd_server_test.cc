@@ -510,6 +510,25 @@ TEST_CASE("watches return to the stream after a proxy has reported an outage") {
   CHECK(it.world.run_until([&] { return it.count("POST /v1/watch/s") == 1; }, 30s));
 }
 
+TEST_CASE("a watch with an unknown token does not keep others off the stream") {
+  OddWorld it(/*use_stream=*/true);
+  it.answer = [](const std::string& head) {
+    if (head.find("revoked") != std::string::npos) return Script{http(403, "ACL not found")};
+    if (head.find("/v1/watch/") != std::string::npos) return Script{http(200, "[]")};
+    return Script{"HTTP/1.1 200 OK\r\n\r\n{\"stream\":\"s\"}\n"};
+  };
+  Seen denied;
+  Seen other;
+  model::Read read;
+  read.call.token = "revoked";
+  const auto first = it.backend->watch(model::GetKey{"a"}, read, denied);
+  const auto second = it.backend->watch(model::GetKey{"b"}, {}, other);
+  it.world.run_for(5s);
+  CHECK(denied.errors.at(0).code() == Code::kUnauthenticated);
+  CHECK(it.count("POST /v1/watch/s") >= 1);
+  CHECK(it.count("/v1/kv/b") == 0);
+}
+
 TEST_CASE("a retry of the stream does not delay watches behind a proxy that buffers") {
   OddWorld it(/*use_stream=*/true);
   Index index = 1;

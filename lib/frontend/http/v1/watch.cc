@@ -204,7 +204,10 @@ void watch_change(Request& request, Reply reply) {
 }
 
 constexpr Route kWatchRoutes[] = {
-    {"/v1/watch", kGet, watch_open},
+    {"/v1/watch",
+     kGet,
+     watch_open,
+     {.valid_token = true}},  // or any string would get a token's share of streams
     {"/v1/watch/", kPost, watch_change},
 };
 
