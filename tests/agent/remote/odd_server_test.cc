@@ -513,8 +513,8 @@ TEST_CASE("watches return to the stream after a proxy has reported an outage") {
 TEST_CASE("a watch with an unknown token does not keep others off the stream") {
   OddWorld it(/*use_stream=*/true);
   it.answer = [](const std::string& head) {
-    if (head.find("revoked") != std::string::npos) return Script{http(403, "ACL not found")};
     if (head.find("/v1/watch/") != std::string::npos) return Script{http(200, "[]")};
+    if (head.find("revoked") != std::string::npos) return Script{http(403, "ACL not found")};
     return Script{"HTTP/1.1 200 OK\r\n\r\n{\"stream\":\"s\"}\n"};
   };
   Seen denied;

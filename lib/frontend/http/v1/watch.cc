@@ -204,10 +204,8 @@ void watch_change(Request& request, Reply reply) {
 }
 
 constexpr Route kWatchRoutes[] = {
-    {"/v1/watch",
-     kGet,
-     watch_open,
-     {.valid_token = true}},  // or any string would get a token's share of streams
+    // Without the check, any string would get the share of streams that is reserved for tokens.
+    {"/v1/watch", kGet, watch_open, {.valid_token = true}},
     {"/v1/watch/", kPost, watch_change},
 };
 
