@@ -40,8 +40,8 @@ class Decoding {
 
   /// Calls `done` once with what the decoder makes of it, perhaps inside this call.
   void decode(const std::shared_ptr<const model::Query>& query, int status,
-              const std::shared_ptr<const std::string>& body,
-              Done done);  /// The same for the rows that `edits` insert into `before`.
+              const std::shared_ptr<const std::string>& body, Done done);
+  /// The same for the rows that `edits` insert into `before`.
   void decode_edits(const std::shared_ptr<const model::Query>& query,
                     std::shared_ptr<const model::SharedAnswer> before, std::vector<model::ListEdit> edits,
                     const std::shared_ptr<const std::string>& rows, Done done);
