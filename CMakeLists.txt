@@ -13,6 +13,7 @@ project(
 include(GNUInstallDirs)
 
 option(DISCOVERY_CLIENT_ONLY "Build only discovery::client, which has remote mode and few dependencies" OFF)
+set(DISCOVERY_CLIENT_BACKENDS "" CACHE STRING "Optional backends of discovery::client, as a list: etcd, kubernetes")
 set(builds_everything OFF)
 if(PROJECT_IS_TOP_LEVEL AND NOT DISCOVERY_CLIENT_ONLY)
   set(builds_everything ON)

@@ -31,6 +31,26 @@ if(DISCOVERY_LINK_OPENSSL)
 endif()
 set(DISCOVERY_DEPENDENCIES ${DISCOVERY_CLIENT_DEPENDENCIES})
 
+# --- the optional backends of the client library -----------------------------------------------------------------------
+
+set(DISCOVERY_CLIENT_PACKAGES "")
+set(DISCOVERY_CLIENT_PC_REQUIRES zlib)
+foreach(backend IN LISTS DISCOVERY_CLIENT_BACKENDS)
+  if(backend STREQUAL "etcd")
+    list(APPEND DISCOVERY_CLIENT_PACKAGES Nghttp2)
+    string(APPEND DISCOVERY_CLIENT_PC_REQUIRES " libnghttp2")
+  elseif(backend STREQUAL "kubernetes")
+    list(APPEND DISCOVERY_CLIENT_PACKAGES LibYAML)
+    string(APPEND DISCOVERY_CLIENT_PC_REQUIRES " yaml-0.1")
+  else()
+    message(FATAL_ERROR "DISCOVERY_CLIENT_BACKENDS: unknown backend '${backend}'; write \"etcd;kubernetes\" or one of them")
+  endif()
+endforeach()
+foreach(package ${DISCOVERY_CLIENT_PACKAGES})
+  find_package(${package} REQUIRED)
+  list(PREPEND DISCOVERY_CLIENT_DEPENDENCIES ${package}::${package})
+endforeach()
+
 # --- the full library --------------------------------------------------------------------------------------------------
 # A host that builds this project need not have these: it then gets only discovery::client.
 
@@ -69,6 +89,7 @@ if(DISCOVERY_MISSING_PACKAGES AND (PROJECT_IS_TOP_LEVEL OR DISCOVERY_BUILD_DAEMO
                       "With -DDISCOVERY_CLIENT_ONLY=ON, only discovery::client is built, which needs none of these.")
 elseif(DISCOVERY_MISSING_PACKAGES OR DISCOVERY_CLIENT_ONLY)
   set(DISCOVERY_HAS_FULL_LIBRARY FALSE)
+  set(DISCOVERY_DEPENDENCIES ${DISCOVERY_CLIENT_DEPENDENCIES})
 else()
   set(DISCOVERY_HAS_FULL_LIBRARY TRUE)
   # The linker drops what is not used (--as-needed), so this may name more than today's code needs.

@@ -72,7 +72,7 @@ install(
   FILES "${PROJECT_BINARY_DIR}/discoveryConfig.cmake" "${PROJECT_BINARY_DIR}/discoveryConfigVersion.cmake"
   DESTINATION "${package_dir}"
   COMPONENT dev)
-if(DISCOVERY_HAS_FULL_LIBRARY AND NOT DISCOVERY_SHARED)
+if((DISCOVERY_HAS_FULL_LIBRARY OR DISCOVERY_CLIENT_BACKENDS) AND NOT DISCOVERY_SHARED)
   # A static library leaves its own dependencies to whoever links it.
   install(
     FILES "${PROJECT_SOURCE_DIR}/cmake/FindLevelDB.cmake" "${PROJECT_SOURCE_DIR}/cmake/FindLibdeflate.cmake"
@@ -119,7 +119,7 @@ function(discovery_install_pinned_scripts)
   install(FILES "${script}.so" "${script}.a" DESTINATION "${CMAKE_INSTALL_LIBDIR}" COMPONENT dev)
 endfunction()
 
-discovery_install_pc(discovery-client zlib "" "")
+discovery_install_pc(discovery-client "${DISCOVERY_CLIENT_PC_REQUIRES}" "" "")
 if(DISCOVERY_HAS_FULL_LIBRARY)
   set(requires expat libdeflate libnghttp2 nettle yaml-0.1 zlib)
   set(libs -lleveldb)

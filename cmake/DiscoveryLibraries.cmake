@@ -27,7 +27,19 @@ function(discovery_library target name)
   target_link_libraries(${target} PRIVATE ${library_DEPENDENCIES} $<BUILD_INTERFACE:discovery_flags>)
 endfunction()
 
-discovery_module_objects(client_objects c_api remote_only)
+set(common_modules c_api dns_driver driver_stack file_driver)
+set(optional_backends etcd kubernetes)
+
+# The objects of the client library with these backends. lib/remote_only replaces the others, and the module with RE2.
+function(discovery_client_objects result) # BACKENDS...
+  set(absent ${optional_backends})
+  list(REMOVE_ITEM absent ${ARGN})
+  list(TRANSFORM absent PREPEND no_)
+  discovery_module_objects(objects ${common_modules} remote_only ${ARGN} ${absent} EXCEPT filter)
+  set(${result} ${objects} PARENT_SCOPE)
+endfunction()
+
+discovery_client_objects(client_objects ${DISCOVERY_CLIENT_BACKENDS})
 discovery_library(discovery-client client OBJECTS ${client_objects} DEPENDENCIES ${DISCOVERY_CLIENT_DEPENDENCIES})
 # A target that sets its own CXX_STANDARD keeps it: discovery/c.h needs no C++20.
 target_compile_features(discovery-client INTERFACE $<$<NOT:$<BOOL:$<TARGET_PROPERTY:CXX_STANDARD>>>:cxx_std_20>)
@@ -48,7 +60,7 @@ if(NOT DISCOVERY_HAS_FULL_LIBRARY)
   return()
 endif()
 
-discovery_module_objects(library_objects c_api embedded)
+discovery_module_objects(library_objects ${common_modules} ${optional_backends} embedded)
 discovery_library(discovery discovery OBJECTS ${library_objects} DEPENDENCIES ${DISCOVERY_EXPORTED_DEPENDENCIES})
 target_compile_features(discovery PUBLIC cxx_std_20)
 

@@ -9,20 +9,26 @@ endfunction()
 discovery_add_pch(library discovery_product_code library)
 discovery_add_pch(backend discovery_product_code library backend)
 
-# discovery_module(<folder> [NAME <name>] [BACKEND] [BATCH_PER_FOLDER] [FOLDERS <subfolder>...] [DEPENDS <module>...])
-# Defines the target discovery_<name> from the sources below lib/<folder>, or from those directly in the FOLDERS. The name
-# defaults to the last part of the path. A module is compiled only if a library or program needs it.
+# discovery_module(<folder> [NAME <name>] [BACKEND] [BATCH_PER_FOLDER] [FOLDERS <subfolder>... | FILES <name>...] [DEPENDS <module>...])
+# Defines the target discovery_<name> from the FILES (without .cc), from the sources directly in the FOLDERS, or from all
+# below lib/<folder> that no earlier module names as FILES. The name defaults to the last part of the path. A module is
+# compiled only if a library or program needs it.
 function(discovery_module folder)
-  cmake_parse_arguments(PARSE_ARGV 1 module "BACKEND;BATCH_PER_FOLDER" NAME "FOLDERS;DEPENDS")
+  cmake_parse_arguments(PARSE_ARGV 1 module "BACKEND;BATCH_PER_FOLDER" NAME "FOLDERS;FILES;DEPENDS")
   cmake_path(GET folder FILENAME name)
   if(module_NAME)
     set(name ${module_NAME})
   endif()
-  if(module_FOLDERS)
+  if(module_FILES)
+    list(TRANSFORM module_FILES REPLACE ".+" "${CMAKE_CURRENT_SOURCE_DIR}/${folder}/\\0.cc" OUTPUT_VARIABLE sources)
+    set_property(DIRECTORY APPEND PROPERTY DISCOVERY_NAMED_FILES ${sources})
+  elseif(module_FOLDERS)
     list(TRANSFORM module_FOLDERS REPLACE ".+" "${folder}/\\0/*.cc")
     file(GLOB sources CONFIGURE_DEPENDS ${module_FOLDERS})
   else()
     file(GLOB_RECURSE sources CONFIGURE_DEPENDS "${folder}/*.cc")
+    get_property(named DIRECTORY PROPERTY DISCOVERY_NAMED_FILES)
+    list(REMOVE_ITEM sources ${named})
   endif()
   discovery_batches(sources discovery_${name} PER_FOLDER ${module_BATCH_PER_FOLDER} SOURCES ${sources})
   add_library(discovery_${name} OBJECT EXCLUDE_FROM_ALL ${sources})
@@ -37,16 +43,17 @@ endfunction()
 
 # Sets `result` to the objects of these modules and of their dependencies. CMake does not link object libraries
 # transitively. The module that binds OpenSSL is always among them.
-function(discovery_module_objects result) # MODULES...
+function(discovery_module_objects result) # MODULES... [EXCEPT MODULES...]
+  cmake_parse_arguments(PARSE_ARGV 1 given "" "" EXCEPT)
   if(DISCOVERY_LINK_OPENSSL)
-    set(pending ${ARGN} ssl_linked)
+    set(pending ${given_UNPARSED_ARGUMENTS} ssl_linked)
   else()
-    set(pending ${ARGN} ssl_loaded)
+    set(pending ${given_UNPARSED_ARGUMENTS} ssl_loaded)
   endif()
   set(modules "")
   while(pending)
     list(POP_FRONT pending module)
-    if(NOT module IN_LIST modules)
+    if(NOT module IN_LIST modules AND NOT module IN_LIST given_EXCEPT)
       list(APPEND modules ${module})
       get_property(dependencies TARGET discovery_${module} PROPERTY DISCOVERY_DEPENDS)
       list(APPEND pending ${dependencies})

@@ -9,6 +9,7 @@ discovery_module(foundation/balance DEPENDS base)
 discovery_module(foundation/env DEPENDS base)
 discovery_module(foundation/codec DEPENDS base)
 discovery_module(foundation/metrics DEPENDS base codec env)
+discovery_module(foundation/hcl DEPENDS base codec)
 
 discovery_module(net/tls DEPENDS base env)
 discovery_module(net/ssl_loaded DEPENDS base tls)
@@ -25,11 +26,30 @@ discovery_module(agent/remote BACKEND DEPENDS base codec dial env http1 model tl
 discovery_module(api BACKEND DEPENDS balance base dial env health http1 metrics model remote stack tls)
 discovery_module(c_api DEPENDS api balance base)
 
+discovery_module(frontend/dns NAME dns_wire FILES domain_name wire DEPENDS base)
+discovery_module(backends/driver BACKEND DEPENDS api base codec env metrics model remote)
+discovery_module(backends/dns_driver BACKEND DEPENDS base dial dns_wire driver env)
+discovery_module(backends/file_driver BACKEND DEPENDS base driver env hcl)
+discovery_module(backends/driver_stack BACKEND DEPENDS api base codec driver env metrics model remote)
+
 target_compile_definitions(discovery_base PRIVATE DISCOVERY_VERSION="${PROJECT_VERSION}")
+
+# --- in discovery::discovery, and in discovery::client by DISCOVERY_CLIENT_BACKENDS ------------------------------------
+
+discovery_module(net/http2 DEPENDS base env http1)
+discovery_module(net/grpc DEPENDS base env http2)
+discovery_module(agent/probes BACKEND DEPENDS base codec dial env filter grpc health http1 http2 model tls)
+discovery_module(backends/etcd BACKEND DEPENDS api base codec dial driver env filter grpc health http2 model probes tls)
+
+discovery_module(agent/cloud NAME cloud_access FILES document endpoint entry exec_plugin kubeconfig lookup variables
+                 DEPENDS base codec dial env http1 tls)
+discovery_module(backends/kubernetes BACKEND DEPENDS api balance base cloud_access codec dial driver env http1 model tls)
 
 # --- only in discovery::client -----------------------------------------------------------------------------------------
 
-discovery_module(remote_only BACKEND DEPENDS api base tls)
+discovery_module(remote_only NAME no_etcd BACKEND FILES no_etcd DEPENDS driver)
+discovery_module(remote_only NAME no_kubernetes BACKEND FILES no_kubernetes DEPENDS driver)
+discovery_module(remote_only BACKEND DEPENDS api base filter tls)
 
 if(NOT DISCOVERY_HAS_FULL_LIBRARY)
   return()
@@ -40,11 +60,8 @@ endif()
 discovery_module(foundation/nettle DEPENDS base)
 discovery_module(foundation/deflate DEPENDS base)
 discovery_module(foundation/sim DEPENDS env)
-discovery_module(foundation/hcl DEPENDS base codec)
 discovery_module(foundation/filter DEPENDS base codec)
 
-discovery_module(net/http2 DEPENDS base env http1)
-discovery_module(net/grpc DEPENDS base env http2)
 
 # The rest of lib/model: what only an agent evaluates.
 discovery_module(model NAME rules BACKEND FOLDERS acl commands config log mesh patterns queries DEPENDS base codec filter hcl model)
@@ -60,15 +77,14 @@ discovery_module(cluster/peering BACKEND DEPENDS base codec dial env grpc model 
 discovery_module(cluster/server BACKEND DEPENDS auth base ca codec env gossip http1 metrics model peering query raft state tls)
 discovery_module(cluster/client BACKEND DEPENDS auth base codec env gossip metrics model rpc)
 
-discovery_module(agent/probes BACKEND DEPENDS base codec dial env filter grpc health http1 http2 model tls)
 discovery_module(agent/remote_mesh BACKEND DEPENDS base codec env model remote rules)
 discovery_module(agent/proxycfg BACKEND DEPENDS base codec env hcl model tls)
 discovery_module(agent/local BACKEND DEPENDS base codec dial env filter gossip hcl health http1 model probes proxycfg)
-discovery_module(agent/cloud DEPENDS base codec dial env http1 tls)
+discovery_module(agent/cloud DEPENDS base cloud_access codec dial env http1 tls)
 discovery_module(agent/config BACKEND DEPENDS base cloud dial env filter hcl local model)
 
 discovery_module(frontend/http BACKEND BATCH_PER_FOLDER DEPENDS base codec deflate env http1 metrics model)
-discovery_module(frontend/dns BACKEND DEPENDS base env metrics model)
+discovery_module(frontend/dns BACKEND DEPENDS base dns_wire env metrics model)
 
 if(DISCOVERY_BUILD_DAEMON)
   discovery_module(frontend/envoy BACKEND DEPENDS base codec deflate hcl model proxycfg)

@@ -29,6 +29,7 @@ LAYERS = {"foundation": "base nettle deflate balance env sim codec metrics hcl f
           "node": ["node"],
           "api": ["api"],
           "c_api": ["c_api"],
+          "backends": "driver dns_driver file_driver etcd kubernetes driver_stack".split(),
           "embedded": ["embedded"],
           "remote_only": ["remote_only"]}
 # "public" is include/discovery.
@@ -41,7 +42,7 @@ RESTRICTED = {"http": {"public", "base", "deflate", "env", "http1", "codec", "me
               "remote": {"public", "base", "env", "tls", "http1", "codec", "model", "dial", "remote"}}
 # Pure code: whole rooms, and single files of others (beginnings of paths).
 PURE_ROOMS = {"balance", "codec", "hcl", "filter", "model", "state", "envoy"}
-PURE_FILES = ("lib/net/http1/parser", "lib/frontend/dns/message", "lib/frontend/dns/answer", "lib/frontend/dns/encoded_answer", "lib/agent/health/grpc_health",
+PURE_FILES = ("lib/net/http1/parser", "lib/frontend/dns/message", "lib/frontend/dns/wire", "lib/frontend/dns/answer", "lib/frontend/dns/encoded_answer", "lib/agent/health/grpc_health",
               "lib/net/grpc/framing", *("lib/frontend/xds/" + name for name in ("delta_state", "messages", "sotw_state")),
               *("lib/cluster/rpc/" + name for name in ("arguments", "method", "yamux")),
               *("lib/cluster/raft/" + name for name in ("core", "log.", "wire")),
@@ -177,6 +178,8 @@ def check_declared(path, text, declarations):
         yield 1, "lib/CMakeLists.txt does not declare the module %s" % module
         return
     allowed = [module, *(name for each in declared for name in each.partition("DEPENDS")[2].split())]
+    # A module with a NAME is a part of its folder.
+    allowed += [folder for folder, name in re.findall(r"discovery_module\((?:\w+/)?(\w+) NAME (\w+)", declarations) if name in allowed]
     for number, line in enumerate(text.splitlines(), 1):
         found = INCLUDE.match(line)
         if found and found.group(2) and room_of(found.group(2)) not in allowed:

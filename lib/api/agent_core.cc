@@ -3,6 +3,7 @@
 #include <exception>
 #include <string>
 
+#include "lib/api/direct_backend.h"
 #include "lib/api/mode_stack.h"
 
 namespace discovery::api {
@@ -55,6 +56,7 @@ bool AgentCore::forked() const noexcept { return process_.inherited(); }
 void AgentCore::attach(Parts parts) {
   parts_ = parts;
   in_process_ = parts.in_process;
+  direct_ = dynamic_cast<DirectBackend*>(parts.stack);
   delayed_.emplace(*parts.env);
   is_attached_ = true;
   const std::lock_guard lock(mutex_);

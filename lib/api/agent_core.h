@@ -35,6 +35,7 @@ enum class CallKind : std::uint8_t {
 };
 
 class AgentCore;
+class DirectBackend;
 
 /// `operation` with its value passed through `convert`, which returns a U or a Result<U>. Failures, the
 /// executor and the stop source carry over.
@@ -223,6 +224,8 @@ class AgentCore : public std::enable_shared_from_this<AgentCore> {
   std::optional<Duration> monotonic() const;
   /// Whether the state is in this process. Threads: any.
   bool in_process() const noexcept { return in_process_; }
+  /// Null unless a URL has selected a backend other than Consul's API. Threads: any may test it.
+  DirectBackend* direct() const noexcept { return direct_; }
   /// Where callbacks run. Threads: any.
   const std::shared_ptr<Executor>& executor() const noexcept { return executor_; }
 
@@ -286,11 +289,12 @@ class AgentCore : public std::enable_shared_from_this<AgentCore> {
   const base::ForkMark process_;
   const std::shared_ptr<Executor> host_;
   std::shared_ptr<Executor> executor_;
-  bool in_process_ = true;    // as attach() has said, before there were handles
-  bool is_attached_ = false;  // the loop's
-  mutable std::mutex mutex_;  ///< guards the next two
-  env::Env* env_ = nullptr;   ///< null: there is no loop (any more)
-  std::deque<Task> tasks_;    ///< the loop has a turn for each
+  bool in_process_ = true;           // as attach() has said, before there were handles
+  DirectBackend* direct_ = nullptr;  // likewise
+  bool is_attached_ = false;         // the loop's
+  mutable std::mutex mutex_;         ///< guards the next two
+  env::Env* env_ = nullptr;          ///< null: there is no loop (any more)
+  std::deque<Task> tasks_;           ///< the loop has a turn for each
   Parts parts_;
   std::unique_ptr<FunctionChecks> function_checks_;  // made when there is one
   std::unique_ptr<Views> cluster_views_;             // likewise

@@ -1,10 +1,11 @@
-// Reads the CONSUL_* variables into options.
+// Reads DISCOVERY_URL and the CONSUL_* variables into options.
 
 #include <string>
 #include <utility>
 
 #include <discovery/agent_options.h>
 
+#include "lib/api/direct_backend.h"
 #include "lib/foundation/base/go_number.h"
 
 namespace discovery::inline v0 {
@@ -15,6 +16,13 @@ Result<AgentOptions> options_from_environment(const std::function<const char*(co
     const char* const value = lookup(name);
     return std::string(value == nullptr ? "" : value);
   };
+  const std::string selected = variable("DISCOVERY_URL");
+  if (!selected.empty()) {
+    options.mode = Mode::kRemote;
+    options.remote_urls = {selected};
+    // Consul's token and certificates are not meant for another kind of server.
+    if (api::uses_direct_backend(options)) return options;
+  }
   for (const char* name : {"CONSUL_HTTP_AUTH", "CONSUL_NAMESPACE", "CONSUL_PARTITION"}) {
     if (const std::string value = variable(name); !value.empty() && value != "default")
       return invalid_argument(std::string(name) + " is not supported");
@@ -31,7 +39,7 @@ Result<AgentOptions> options_from_environment(const std::function<const char*(co
   }
   options.tls.skip_verify = !verify;
 
-  if (const std::string address = variable("CONSUL_HTTP_ADDR"); !address.empty())
+  if (const std::string address = variable("CONSUL_HTTP_ADDR"); !address.empty() && selected.empty())
     options.remote_urls = {address.find("://") == std::string::npos ? "http://" + address : address};
   for (std::string& url : options.remote_urls) {
     // Otherwise the scheme of the caller's own "host:port" follows AgentOptions::tls.

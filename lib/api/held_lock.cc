@@ -42,7 +42,7 @@ void LettingGo::attempt(std::optional<Completion<Unit>> done) {
 }
 
 /// Hears when the key is lost. What belongs to the loop ends by detach().
-class HeldLock::Guard final : public Attached, private model::Sink {
+class HeldKey::Guard final : public Attached, private model::Sink {
  public:
   Guard(std::shared_ptr<OpenSession> session, std::string key, Index fence, Kind kind)
       : session_(std::move(session)),
@@ -126,19 +126,19 @@ class HeldLock::Guard final : public Attached, private model::Sink {
   std::stop_callback<std::function<void()>> session_lost_;
 };
 
-HeldLock::HeldLock(std::shared_ptr<OpenSession> session, std::string key, std::uint64_t fence, Kind kind)
+HeldKey::HeldKey(std::shared_ptr<OpenSession> session, std::string key, std::uint64_t fence, Kind kind)
     : session_(session),
       fence_(fence),
       guard_(std::make_shared<Guard>(std::move(session), std::move(key), fence, std::move(kind))) {}
 
-HeldLock::~HeldLock() {
+HeldKey::~HeldKey() {
   if (guard_) release().then([](const Result<Unit>&) {});
 }
 
-bool HeldLock::alive() const { return guard_ && guard_->alive(); }
-std::stop_token HeldLock::lost() const noexcept { return guard_->lost(); }
+bool HeldKey::alive() const { return guard_ && guard_->alive(); }
+std::stop_token HeldKey::lost() const noexcept { return guard_->lost(); }
 
-Async<Unit> HeldLock::release() {
+Async<Unit> HeldKey::release() {
   return session_->state()->core()->ask<Unit>(
       session_->scope(), CallKind::kWrite,
       [guard = guard_](const AgentCore::Parts&, Completion<Unit> done) { guard->release(std::move(done)); });
@@ -220,8 +220,8 @@ void Acquisition::fail(const Status& status) {
 void Acquisition::succeed(std::uint64_t fence, model::Query watched,
                           std::function<bool(const model::Value&)> is_held) {
   finish();
-  done_(std::make_shared<HeldLock>(session_, reserved_, fence,
-                                   HeldLock::Kind{std::move(watched), std::move(is_held), release()}));
+  done_(std::shared_ptr<HeldLock>(std::make_shared<HeldKey>(
+      session_, reserved_, fence, HeldKey::Kind{std::move(watched), std::move(is_held), release()})));
 }
 
 void Acquisition::finish() {

@@ -45,9 +45,18 @@ class LettingGo final : public Attached, public std::enable_shared_from_this<Let
   std::uint64_t retries_ = 0;
 };
 
-/// What is behind a Held: a key that is watched for its loss. Threads: the loop's, but for what is said to be
-/// any's. Its end lets go of what is held.
+/// What is behind a Held. The destructor releases it. Threads: any.
 class HeldLock {
+ public:
+  virtual ~HeldLock() = default;
+  virtual std::uint64_t fence() const noexcept = 0;
+  virtual bool alive() const = 0;
+  virtual std::stop_token lost() const noexcept = 0;
+  virtual Async<Unit> release() = 0;
+};
+
+/// A lock on a key that is watched for its loss. Threads: made on the loop.
+class HeldKey final : public HeldLock {
  public:
   /// How it is let go, and whether an answer to `watched` shows that it still is held.
   struct Kind {
@@ -57,16 +66,15 @@ class HeldLock {
   };
 
   /// `key` is what the session has taken for it.
-  HeldLock(std::shared_ptr<OpenSession> session, std::string key, std::uint64_t fence, Kind kind);
-  ~HeldLock();
-  HeldLock(const HeldLock&) = delete;
-  HeldLock& operator=(const HeldLock&) = delete;
+  HeldKey(std::shared_ptr<OpenSession> session, std::string key, std::uint64_t fence, Kind kind);
+  ~HeldKey() override;
+  HeldKey(const HeldKey&) = delete;
+  HeldKey& operator=(const HeldKey&) = delete;
 
-  /// Threads: any.
-  std::uint64_t fence() const noexcept { return fence_; }
-  bool alive() const;
-  std::stop_token lost() const noexcept;
-  Async<Unit> release();
+  std::uint64_t fence() const noexcept override { return fence_; }
+  bool alive() const override;
+  std::stop_token lost() const noexcept override;
+  Async<Unit> release() override;
 
  private:
   class Guard;
@@ -162,6 +170,9 @@ class Acquisition : public Attached, public std::enable_shared_from_this<Acquisi
 /// Takes the lock at a key, waiting for it or not. Errors as Lock's. Threads: any.
 Async<std::shared_ptr<HeldLock>> acquire_lock(const std::shared_ptr<OpenSession>& session, std::string key,
                                               std::string value, bool wait, const Call& call);
+/// The same with a DirectBackend.
+Async<std::shared_ptr<HeldLock>> claim_lock(const std::shared_ptr<OpenSession>& session, std::string key,
+                                            std::string value, bool wait, const Call& call);
 /// Takes a place in a semaphore. Errors as Semaphore's. Threads: any.
 Async<std::shared_ptr<HeldLock>> acquire_permit(const std::shared_ptr<OpenSession>& session,
                                                 std::string prefix, unsigned permits, bool wait,

@@ -2,6 +2,7 @@
 
 #include <discovery/lock.h>
 
+#include "lib/api/direct_backend.h"
 #include "lib/api/held_lock.h"
 #include "lib/api/watch_source.h"
 #include "lib/model/kv/session.h"
@@ -91,6 +92,8 @@ class LockAcquisition final : public Acquisition {
 
 Async<std::shared_ptr<HeldLock>> acquire_lock(const std::shared_ptr<OpenSession>& session, std::string key,
                                               std::string value, bool wait, const Call& call) {
+  if (session->state()->core()->direct() != nullptr)
+    return claim_lock(session, std::move(key), std::move(value), wait, call);
   using Lock = std::shared_ptr<HeldLock>;
   return session->state()->core()->ask<Lock>(
       call, CallKind::kRead,
@@ -112,6 +115,18 @@ std::shared_ptr<const std::optional<Leader>> to_leader(const model::Value& value
   if (entry == nullptr || entry->session().empty()) return std::make_shared<const std::optional<Leader>>();
   return std::make_shared<const std::optional<Leader>>(
       Leader{std::string(entry->value()), std::string(entry->session()), entry->modify_index()});
+}
+
+Watch<std::optional<Leader>> watch_leader(const std::shared_ptr<api::AgentCore>& core, std::string key,
+                                          Read read) {
+  using Seen = std::optional<Leader>;
+  if (api::DirectBackend* const direct = core->direct()) {
+    return api::make_direct_watch<Seen>(core, [=](api::ViewCallback<Seen> callback) {
+      return direct->watch_leader(key, read, std::move(callback));
+    });
+  }
+  return api::make_watch<Seen>(core, model::GetKey{std::move(key)}, api::to_model(std::move(read)),
+                               to_leader);
 }
 
 }  // namespace
@@ -158,14 +173,10 @@ Async<Held> LeaderElection::campaign(const Call& call) {
   return Held::hold(api::acquire_lock(session_.session_, key_, value_, true, call));
 }
 Watch<std::optional<Leader>> LeaderElection::leader() const {
-  Read read;
-  read.call = session_.session_->scope();
-  return api::make_watch<std::optional<Leader>>(session_.session_->state()->core(), model::GetKey{key_},
-                                                api::to_model(std::move(read)), to_leader);
+  return watch_leader(session_.session_->state()->core(), key_, {.call = session_.session_->scope()});
 }
 Watch<std::optional<Leader>> LeaderElection::observe(const KVStore& kv, std::string key, Read read) {
-  return api::make_watch<std::optional<Leader>>(kv.core_, model::GetKey{std::move(key)},
-                                                api::to_model(std::move(read)), to_leader);
+  return watch_leader(kv.core_, std::move(key), std::move(read));
 }
 
 }  // namespace discovery::inline v0

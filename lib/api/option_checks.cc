@@ -2,6 +2,7 @@
 
 #include <array>
 
+#include "lib/api/direct_backend.h"
 #include "lib/foundation/base/user_text.h"
 #include "lib/foundation/env/posix_files.h"
 
@@ -23,16 +24,17 @@ Status check_options_fit_mode(const AgentOptions& options, LogSink& log) {
     return bad_option("join", mode + " cannot join a cluster; set mode to Mode::kClient or Mode::kServer");
 
   const AgentOptions defaults;
+  const bool names_node = !is_remote || uses_direct_backend(options);
   const bool uses_token = options.mode != Mode::kEmbedded || options.acl.enabled || configured;
   const struct {
     const char* name;
     bool is_set, is_used;
   } rows[] = {
-      {"node", !options.node.empty(), !is_remote},
+      {"node", !options.node.empty(), names_node},
       {"datacenter", options.datacenter != defaults.datacenter, !is_remote},
       {"http_listen", !options.http_listen.empty(), !is_remote},
       {"dns_listen", !options.dns_listen.empty(), !is_remote},
-      {"advertise", options.advertise != defaults.advertise, !is_remote},
+      {"advertise", options.advertise != defaults.advertise, names_node},
       {"node_meta", !options.node_meta.empty(), !is_remote},
       {"enable_script_checks", options.enable_script_checks, !is_remote},
       {"remote_urls", options.remote_urls != defaults.remote_urls, is_remote},

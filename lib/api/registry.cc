@@ -3,6 +3,7 @@
 #include <discovery/registry.h>
 
 #include "lib/api/agent_core.h"
+#include "lib/api/direct_backend.h"
 #include "lib/api/instances.h"
 #include "lib/api/mode_stack.h"
 #include "lib/api/reads.h"
@@ -169,6 +170,13 @@ Async<std::vector<Registration>> Registry::add_all(const std::vector<ServiceSpec
 }
 
 Async<View<Instances>> Registry::find(std::string service, Lookup lookup) {
+  if (api::DirectBackend* const direct = core_->direct()) {
+    return core_->ask<View<Instances>>(lookup.read.call, CallKind::kRead,
+                                       [direct, service = std::move(service), lookup](
+                                           const AgentCore::Parts&, Completion<View<Instances>> done) {
+                                         direct->find_instances(service, lookup, std::move(done));
+                                       });
+  }
   model::ListServiceHealth query = to_query(std::move(service), lookup);
   return api::read_view<Instances>(
       *core_, std::move(query), to_read(std::move(lookup)), [](const model::Value& value) {
@@ -177,6 +185,11 @@ Async<View<Instances>> Registry::find(std::string service, Lookup lookup) {
 }
 
 Watch<Instances> Registry::watch(std::string service, Lookup lookup) {
+  if (api::DirectBackend* const direct = core_->direct()) {
+    return api::make_direct_watch<Instances>(core_, [=](api::ViewCallback<Instances> callback) {
+      return direct->watch_instances(service, lookup, std::move(callback));
+    });
+  }
   auto convert = [views = api::InstanceViews()](const model::Value& value) mutable {
     return views.next(std::get<model::CheckServiceNodes>(value));
   };

@@ -5,6 +5,7 @@
 
 #include <asio/version.hpp>
 
+#include "lib/api/direct_backend.h"
 #include "lib/api/option_checks.h"
 #include "lib/api/remote_stack.h"
 #include "lib/foundation/base/signal_mask.h"
@@ -16,6 +17,7 @@ namespace {
 node::MakeStack stack_maker(const AgentOptions& options, const LocalHost& host) {
   return [options, host](env::Env& env) -> Result<std::unique_ptr<node::Stack>> {
     if (Status status = check_options_fit_mode(options, env.log()); !status.ok()) return status;
+    if (uses_direct_backend(options)) return make_direct_stack(env, options);
     if (options.mode == Mode::kRemote)
       return std::unique_ptr<node::Stack>(std::make_unique<RemoteStack>(env, options));
     return make_local_stack(env, options, host);

@@ -1,6 +1,7 @@
 #include <set>
 #include <utility>
 
+#include "lib/api/direct_backend.h"
 #include "lib/api/held_lock.h"
 #include "lib/model/kv/session.h"
 
@@ -211,6 +212,8 @@ Async<std::shared_ptr<HeldLock>> acquire_permit(const std::shared_ptr<OpenSessio
       call, CallKind::kRead,
       [session, prefix = std::move(prefix), permits, wait, datacenter = call.datacenter](
           const AgentCore::Parts& parts, Completion<Lock> done) mutable {
+        if (const DirectBackend* const direct = session->state()->core()->direct())
+          return done(direct->unsupported("semaphores"));
         std::make_shared<PermitAcquisition>(session, parts, prefix, permits, wait, std::move(done))
             ->begin(prefix + "/", datacenter);
       });

@@ -28,26 +28,29 @@ namespace discovery::api {
 
 inline Status agent_stopped() { return {Code::kCancelled, "the agent has stopped"}; }
 
-/// Carries the answers of a backend's watch to a channel, as views of T. `Convert` makes a T of a
-/// model::Value: it is called on the loop, with one after another.
-template <class T, class Convert>
-class WatchSource final : public Attached, private model::Sink {
+/// Feeds the channel of a watch, as long as its handle lives. Threads: the loop's.
+template <class T>
+class ChannelSource : public Attached {
  public:
-  WatchSource(std::shared_ptr<AgentCore> core, std::shared_ptr<detail::Channel> channel, Convert convert)
-      : core_(std::move(core)), channel_(std::move(channel)), convert_(std::move(convert)) {}
-  WatchSource(const WatchSource&) = delete;
-  WatchSource& operator=(const WatchSource&) = delete;
+  explicit ChannelSource(std::shared_ptr<AgentCore> core)
+      : core_(std::move(core)),
+        channel_(std::make_shared<detail::Channel>(
+            core_->executor(), std::make_shared<detail::PublishedView<T>>(
+                                   View<T>{{.live = false}, std::make_shared<const T>()}))) {}
+  ChannelSource(const ChannelSource&) = delete;
+  ChannelSource& operator=(const ChannelSource&) = delete;
 
-  /// Begins. Threads: the loop's.
-  void begin(const model::Query& query, model::Read read) {
-    core_->add(*this);
-    read.pace = kPace;
-    lists_prefix_ = std::holds_alternative<model::ListKeysWithValues>(query);
-    Views* const views = core_->cluster_views();
-    handle_ = views != nullptr ? views->watch(query, std::move(read), *this)
-                               : core_->parts().backend->watch(query, std::move(read), *this);
+  AgentCore& core() const noexcept { return *core_; }
+  const std::shared_ptr<detail::Channel>& channel() const noexcept { return channel_; }
+  void publish(View<T> view) {
+    channel_->publish(std::make_shared<detail::PublishedView<T>>(std::move(view)));
   }
-  /// Ends without a word. Threads: the loop's.
+
+  void attach(std::unique_ptr<model::WatchHandle> handle) {
+    core_->add(*this);
+    handle_ = std::move(handle);
+  }
+  /// Ends without notifying the channel.
   void stop() {
     if (handle_) core_->remove(*this);
     handle_.reset();
@@ -58,6 +61,56 @@ class WatchSource final : public Attached, private model::Sink {
     View<T> last = static_cast<const detail::PublishedView<T>&>(*shown).view;
     if (std::exchange(last.meta.live, false)) last.meta.as_of = core_->parts().env->clock().wall();
     channel_->close(agent_stopped(), std::make_shared<detail::PublishedView<T>>(std::move(last)));
+  }
+
+ private:
+  const std::shared_ptr<AgentCore> core_;
+  const std::shared_ptr<detail::Channel> channel_;
+  std::unique_ptr<model::WatchHandle> handle_;
+};
+
+/// The watch of `source`. `open` runs on the loop and returns its handle. Threads: any.
+template <class T>
+Watch<T> start_watch(const std::shared_ptr<ChannelSource<T>>& source,
+                     UniqueFunction<std::unique_ptr<model::WatchHandle>()> open) {
+  /// Closes the channel if the agent stops before the watch has begun.
+  struct Unopened {
+    explicit Unopened(std::shared_ptr<detail::Channel> whose) : channel(std::move(whose)) {}
+    Unopened(const Unopened&) = delete;
+    Unopened& operator=(const Unopened&) = delete;
+    ~Unopened() {
+      if (channel) channel->close(agent_stopped());
+    }
+    std::shared_ptr<detail::Channel> channel;
+  };
+  const bool begun = source->core().post(
+      [source, open = std::move(open), unopened = std::make_unique<Unopened>(source->channel())]() mutable {
+        unopened->channel = nullptr;
+        source->attach(open());
+      });
+  if (!begun) source->channel()->close(agent_stopped());  // also where the task is left to a parent process
+  // The source lives on the loop: it is stopped there, in its turn.
+  std::shared_ptr<void> guard(source.get(), [kept = source](void*) mutable {
+    const std::shared_ptr<AgentCore> core = kept->core().shared_from_this();
+    (void)core->post([stopped = std::move(kept)] { stopped->stop(); });
+  });
+  return detail::WatchAccess::make<T>(source->channel(), std::move(guard));
+}
+
+/// Carries the answers of a backend's watch to a channel, as views of T. `Convert` makes a T of a
+/// model::Value: it is called on the loop, with one after another.
+template <class T, class Convert>
+class WatchSource final : public ChannelSource<T>, private model::Sink {
+ public:
+  WatchSource(std::shared_ptr<AgentCore> core, Convert convert)
+      : ChannelSource<T>(std::move(core)), convert_(std::move(convert)) {}
+
+  std::unique_ptr<model::WatchHandle> open(const model::Query& query, model::Read read) {
+    read.pace = kPace;
+    lists_prefix_ = std::holds_alternative<model::ListKeysWithValues>(query);
+    Views* const views = this->core().cluster_views();
+    return views != nullptr ? views->watch(query, std::move(read), *this)
+                            : this->core().parts().backend->watch(query, std::move(read), *this);
   }
 
  private:
@@ -77,56 +130,38 @@ class WatchSource final : public Attached, private model::Sink {
 
   void on_answer(const model::Answer& answer) override {
     if (is_still_absent(answer)) return;
-    channel_->publish(
-        std::make_shared<detail::PublishedView<T>>(View<T>{meta_of(answer), convert_(answer.value())}));
+    this->publish({meta_of(answer), convert_(answer.value())});
   }
   void on_error(const Status& status) override {
     absent_in_epoch_.reset();
-    channel_->fail(status);
+    this->channel()->fail(status);
   }
 
-  const std::shared_ptr<AgentCore> core_;
-  const std::shared_ptr<detail::Channel> channel_;
   Convert convert_;
   bool lists_prefix_ = false;
   std::optional<std::uint64_t> absent_in_epoch_;
-  std::unique_ptr<model::WatchHandle> handle_;
 };
 
 /// Watches `query`: see WatchSource. Threads: any.
 template <class T, class Convert>
 Watch<T> make_watch(const std::shared_ptr<AgentCore>& core, model::Query query, model::Read read,
                     Convert convert) {
-  View<T> nothing{{}, std::make_shared<const T>()};
-  nothing.meta.live = false;
-  auto channel = std::make_shared<detail::Channel>(
-      core->executor(), std::make_shared<detail::PublishedView<T>>(std::move(nothing)));
-  using Source = WatchSource<T, Convert>;
-  auto source = std::make_shared<Source>(core, channel, std::move(convert));
-  /// What is to be asked; if the agent goes before, it closes the channel.
-  struct Question {
-    Question(model::Query what, model::Read how, std::shared_ptr<detail::Channel> whose)
-        : query(std::move(what)), read(std::move(how)), channel(std::move(whose)) {}
-    Question(const Question&) = delete;
-    Question& operator=(const Question&) = delete;
-    ~Question() {
-      if (channel) channel->close(agent_stopped());
-    }
-    model::Query query;
-    model::Read read;
-    std::shared_ptr<detail::Channel> channel;
-  };
-  auto question = std::make_unique<Question>(std::move(query), std::move(read), channel);
-  const bool begun = core->post([source, question = std::move(question)]() mutable {
-    question->channel = nullptr;
-    source->begin(question->query, std::move(question->read));
+  const auto source = std::make_shared<WatchSource<T, Convert>>(core, std::move(convert));
+  return start_watch<T>(source,
+                        [raw = source.get(), query = std::move(query), read = std::move(read)]() mutable {
+                          return raw->open(query, std::move(read));
+                        });
+}
+
+/// A watch of a DirectBackend. `open(callback)` runs on the loop and returns its handle. Threads: any.
+template <class T, class Open>
+Watch<T> make_direct_watch(const std::shared_ptr<AgentCore>& core, Open open) {
+  const auto source = std::make_shared<ChannelSource<T>>(core);
+  return start_watch<T>(source, [raw = source.get(), open = std::move(open)] {
+    return open([raw](const Result<View<T>>& view) {
+      view.ok() ? raw->publish(*view) : raw->channel()->fail(view.status());
+    });
   });
-  if (!begun) channel->close(agent_stopped());  // also where the question is left to a parent process
-  // The source lives on the loop: it is stopped there, in its turn.
-  std::shared_ptr<void> guard(source.get(), [core, source](void*) mutable {
-    (void)core->post([source = std::move(source)] { source->stop(); });
-  });
-  return detail::WatchAccess::make<T>(std::move(channel), std::move(guard));
 }
 
 }  // namespace discovery::api

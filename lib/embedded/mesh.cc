@@ -4,6 +4,7 @@
 #include <discovery/mesh.h>
 
 #include "lib/agent/proxycfg/authorize.h"
+#include "lib/api/direct_backend.h"
 #include "lib/api/running_agent.h"
 #include "lib/api/watch_source.h"
 #include "lib/embedded/mesh_member.h"
@@ -53,6 +54,7 @@ Async<Mesh> Agent::join_mesh(std::string service, const Call& call) {
       {.stop = call.stop}, api::CallKind::kRead,
       [core = running_->core(), service = std::move(service), call](const node::Parts&,
                                                                     api::Completion<Mesh> done) {
+        if (core->direct() != nullptr) return done(core->direct()->unsupported("the service mesh"));
         api::MeshMember::join(std::make_shared<api::MeshMember>(core, service, call), std::move(done));
       });
 }

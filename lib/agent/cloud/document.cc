@@ -1,60 +1,26 @@
 #include "lib/agent/cloud/document.h"
 
-#include <expat.h>
 #include <yaml.h>
 
 #include <algorithm>
 #include <deque>
-#include <limits>
 #include <map>
 #include <memory>
 #include <set>
 #include <span>
 #include <utility>
 
+#include "lib/agent/cloud/node_builder.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/foundation/codec/json_reader.h"
 
 namespace discovery::cloud {
 namespace {
 
-constexpr const char* kTooComplex = "too many values, or nested too deeply";
-
 const Node& absent_node() {
   static const Node node;
   return node;
 }
-
-/// Builds a tree within the limits.
-class NodeBuilder {
- public:
-  /// Starts a child of the current node. False beyond a limit.
-  bool open(std::string_view name) {
-    path_.push_back({.name = std::string(name)});
-    return ++count_ <= kMaxDocumentNodes && path_.size() <= kMaxDocumentDepth + 1;
-  }
-  Node& current() { return path_.back(); }
-  std::string& text() { return path_.back().text; }
-  /// Counts a copy of `node` that is to replace the current one. False beyond a limit.
-  bool count_copy(const Node& node) { return count_copy(node, path_.size()); }
-  void close() {
-    path_[path_.size() - 2].children.push_back(std::move(path_.back()));
-    path_.pop_back();
-  }
-  Node finish() { return path_[0].children.empty() ? Node() : std::move(path_[0].children[0]); }
-
- private:
-  bool count_copy(const Node& node, std::size_t depth) {
-    copied_bytes_ += node.name.size() + node.text.size();
-    return ++count_ <= kMaxDocumentNodes && copied_bytes_ <= kMaxAliasBytes &&
-           depth <= kMaxDocumentDepth + 1 &&
-           std::all_of(node.children.begin(), node.children.end(),
-                       [&](const Node& child) { return count_copy(child, depth + 1); });
-  }
-
-  std::vector<Node> path_{Node()};
-  std::size_t count_ = 0, copied_bytes_ = 0;
-};
 
 bool add_json(NodeBuilder& builder, std::string_view name, codec::Value value) {
   using codec::Kind;
@@ -74,33 +40,6 @@ bool add_json(NodeBuilder& builder, std::string_view name, codec::Value value) {
   builder.close();
   return true;
 }
-
-/// The state and callbacks of one run of Expat.
-struct XmlReader {
-  XML_Parser parser;
-  NodeBuilder builder{};
-  const char* refusal = nullptr;
-
-  static XmlReader& of(void* self) { return *static_cast<XmlReader*>(self); }
-  void refuse(const char* reason) {
-    refusal = reason;
-    XML_StopParser(parser, XML_FALSE);
-  }
-  static void on_start(void* self, const char* name, const char**) {
-    if (!of(self).builder.open(name)) of(self).refuse(kTooComplex);
-  }
-  static void on_text(void* self, const char* text, int size) {
-    of(self).builder.text().append(text, static_cast<std::size_t>(size));
-  }
-  static void on_end(void* self, const char*) {
-    NodeBuilder& tree = of(self).builder;
-    tree.text() = std::string(base::trim(tree.text()));
-    tree.close();
-  }
-  static void on_doctype(void* self, const char*, const char*, const char*, int) {
-    of(self).refuse("a DOCTYPE is not allowed");
-  }
-};
 
 /// Turns the events of LibYAML into a tree.
 class YamlReader {
@@ -262,21 +201,6 @@ Result<Node> read_json(std::string_view text) {
   NodeBuilder builder;
   if (!add_json(builder, "", tree->root())) return invalid_argument(kTooComplex);
   return builder.finish();
-}
-
-Result<Node> read_xml(std::string_view text) {
-  const std::unique_ptr<XML_ParserStruct, void (*)(XML_Parser)> parser(XML_ParserCreate(nullptr),
-                                                                       XML_ParserFree);
-  if (!parser || text.size() > std::numeric_limits<int>::max()) return invalid_argument("out of memory");
-  XmlReader reader{parser.get()};
-  XML_SetUserData(parser.get(), &reader);
-  XML_SetElementHandler(parser.get(), XmlReader::on_start, XmlReader::on_end);
-  XML_SetCharacterDataHandler(parser.get(), XmlReader::on_text);
-  XML_SetStartDoctypeDeclHandler(parser.get(), XmlReader::on_doctype);
-  if (XML_Parse(parser.get(), text.data(), static_cast<int>(text.size()), XML_TRUE) == XML_STATUS_OK)
-    return reader.builder.finish();
-  if (reader.refusal != nullptr) return invalid_argument(reader.refusal);
-  return invalid_argument(std::string("invalid XML: ") + XML_ErrorString(XML_GetErrorCode(parser.get())));
 }
 
 Result<Node> read_yaml(std::string_view text) {

@@ -2,8 +2,6 @@
 
 #include <algorithm>
 
-#include <absl/strings/str_replace.h>
-
 #include "lib/foundation/base/encoding.h"
 #include "lib/foundation/base/go_number.h"
 #include "lib/foundation/base/user_text.h"
@@ -76,7 +74,10 @@ Result<Addresses> Lookup::result(const Status& outcome) const {
     std::vector<std::string> longest_first(secrets_.begin(), secrets_.end());
     std::sort(longest_first.begin(), longest_first.end(),
               [](const std::string& a, const std::string& b) { return a.size() > b.size(); });
-    for (const std::string& value : longest_first) message = absl::StrReplaceAll(message, {{value, "***"}});
+    for (const std::string& value : longest_first) {
+      for (auto at = message.find(value); at != std::string::npos; at = message.find(value, at + 3))
+        message.replace(at, value.size(), "***");
+    }
     return Status(outcome.code(), one_line(std::move(message)));
   }
   if (addresses.size() > kMaxAddresses) return lookup_limit(kMaxAddresses, "addresses match");

@@ -5,8 +5,6 @@
 #include <string>
 #include <string_view>
 
-#include <absl/strings/string_view.h>
-
 #include <discovery/status.h>
 
 namespace discovery::hcl {

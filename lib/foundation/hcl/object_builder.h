@@ -1,19 +1,18 @@
 #pragma once
 
 #include <cstddef>
+#include <functional>
+#include <map>
 #include <string>
 #include <string_view>
 #include <utility>
-
-#include <absl/container/flat_hash_map.h>
-#include <absl/strings/string_view.h>
 
 #include "lib/foundation/hcl/hcl.h"
 
 namespace discovery::hcl {
 
-/// Gathers the members of an object in order and finds one by its key in constant time, also where a hostile
-/// text gives an object a million of them.
+/// Gathers the members of an object in order and finds one by its key in logarithmic time, also where a
+/// hostile text gives an object a million of them.
 class ObjectBuilder {
  public:
   /// The value of `key`, or null. Valid until the next add().
@@ -24,7 +23,7 @@ class ObjectBuilder {
       }
       return nullptr;
     }
-    const auto at = index_.find(absl::string_view(key.data(), key.size()));
+    const auto at = index_.find(key);
     return at == index_.end() ? nullptr : &members_[at->second].value;
   }
 
@@ -42,7 +41,7 @@ class ObjectBuilder {
   static constexpr std::size_t kIndexedFrom = 16;
 
   Value::Object members_;
-  absl::flat_hash_map<std::string, std::size_t> index_;
+  std::map<std::string, std::size_t, std::less<>> index_;
 };
 
 }  // namespace discovery::hcl

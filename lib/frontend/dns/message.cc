@@ -3,10 +3,11 @@
 #include <algorithm>
 #include <cstdint>
 
+#include "lib/frontend/dns/wire_reader.h"
+
 namespace discovery::dns {
 namespace {
 
-constexpr std::uint8_t kPointerBits = 0xC0;
 constexpr std::uint32_t kLaterBases = Writer::kTargetBase | Writer::kExtraBase;
 
 // The limits on a query's other sections: an IXFR may carry a SOA record, others OPT and a signature.
@@ -16,83 +17,6 @@ constexpr std::uint16_t kMaxQueryAdditional = 2;
 
 constexpr std::uint16_t kQueryOpcode = 0;
 constexpr std::uint16_t kNotifyOpcode = 4U << 11;
-
-/// Reads within bounds; what would pass the end fails, and all after it.
-class Reader {
- public:
-  explicit Reader(Bytes bytes, std::size_t at = 0) : bytes_(bytes), at_(at) {}
-
-  bool ok() const noexcept { return ok_; }
-  std::size_t at() const noexcept { return at_; }
-  std::size_t left() const noexcept { return bytes_.size() - at_; }
-
-  std::uint8_t u8() { return take(1) ? bytes_[at_ - 1] : std::uint8_t{0}; }
-  std::uint16_t u16() {
-    if (!take(2)) return 0;
-    return static_cast<std::uint16_t>(bytes_[at_ - 2] << 8 | bytes_[at_ - 1]);
-  }
-  std::uint32_t u32() {
-    const std::uint32_t high = u16();
-    return high << 16 | u16();
-  }
-  Bytes raw(std::size_t count) { return take(count) ? bytes_.subspan(at_ - count, count) : Bytes(); }
-
-  /// Passes a name without following its pointer.
-  void skip_name() {
-    while (ok_) {
-      const std::uint8_t size = u8();
-      if (size == 0) return;
-      if (size >= kPointerBits) {
-        take(1);
-        return;
-      }
-      if (size > DomainName::kMaxLabel) ok_ = false;
-      take(size);
-    }
-  }
-
-  /// A name with pointers. Each pointer must lead to before where the last one led, so that there is no loop.
-  DomainName name() {
-    std::string wire;
-    Reader label(bytes_, at_);
-    std::size_t lowest = at_;
-    bool jumped = false;
-    while (label.ok_) {
-      const std::uint8_t size = label.u8();
-      if (size >= kPointerBits) {
-        const std::size_t target = static_cast<std::size_t>(size & ~kPointerBits) << 8 | label.u8();
-        if (!jumped) at_ = label.at_;
-        jumped = true;
-        if (!label.ok_ || target >= lowest) break;
-        lowest = target;
-        label.at_ = target;
-        continue;
-      }
-      if (!label.ok_ || size > DomainName::kMaxLabel) break;
-      const Bytes text = label.raw(size);
-      if (!label.ok_ || wire.size() + size + 1 > DomainName::kMaxBytes) break;
-      wire += static_cast<char>(size);
-      wire.append(reinterpret_cast<const char*>(text.data()), text.size());
-      if (size == 0) {
-        if (!jumped) at_ = label.at_;
-        return DomainName::from_wire(std::move(wire));
-      }
-    }
-    ok_ = false;
-    return {};
-  }
-
- private:
-  bool take(std::size_t count) {
-    if (!ok_ || count > left()) return ok_ = false;
-    at_ += count;
-    return true;
-  }
-
-  Bytes bytes_;
-  std::size_t at_;
-  bool ok_ = true;
-};
 
 /// Keeps the client subnet as an answer shows it; false if it is malformed (RFC 7871, section 6).
 bool keep_subnet(Bytes option, Query& query) {
@@ -135,60 +59,6 @@ bool read_other_records(Reader& in, std::size_t count, Query& query) {
       query.udp_size = record_class;
       if (!read_options(data, query)) return false;
     }
-  }
-  return true;
-}
-
-bool has_name(Type type) { return type == Type::kCname || type == Type::kNs || type == Type::kPtr; }
-
-RecordData read_data(Reader& in, Type type, std::size_t size) {
-  const std::size_t end = in.at() + size;
-  if (type == Type::kA || type == Type::kAaaa) {
-    const Bytes bytes = in.raw(type == Type::kA ? 4 : 16);
-    return IpAddress::from_bytes(bytes).value_or(IpAddress());
-  }
-  if (has_name(type)) return in.name();
-  if (type == Type::kSrv) {
-    Srv srv;
-    srv.priority = in.u16();
-    srv.weight = in.u16();
-    srv.port = in.u16();
-    srv.target = in.name();
-    return srv;
-  }
-  if (type == Type::kSoa) {
-    Soa soa;
-    soa.server = in.name();
-    soa.contact = in.name();
-    for (std::uint32_t* field : {&soa.serial, &soa.refresh, &soa.retry, &soa.expire, &soa.minimum})
-      *field = in.u32();
-    return soa;
-  }
-  if (type == Type::kTxt) {
-    Txt txt;
-    while (in.ok() && in.at() < end) {
-      const Bytes text = in.raw(in.u8());
-      txt.strings.emplace_back(text.begin(), text.end());
-    }
-    return txt;
-  }
-  const Bytes raw = in.raw(size);
-  return RawData{std::string(raw.begin(), raw.end())};
-}
-
-bool read_section(Reader& in, std::size_t count, std::vector<Record>& records) {
-  for (; count > 0; --count) {
-    Record record;
-    record.owner = in.name();
-    record.type = static_cast<Type>(in.u16());
-    record.record_class = in.u16();
-    record.ttl = in.u32();
-    const std::size_t size = in.u16();
-    if (!in.ok() || size > in.left()) return false;
-    const std::size_t end = in.at() + size;
-    record.data = read_data(in, record.type, size);
-    if (!in.ok() || in.at() != end) return false;
-    records.push_back(std::move(record));
   }
   return true;
 }
@@ -239,10 +109,6 @@ std::size_t write_error(const Query& query, Rcode rcode, std::span<std::uint8_t>
   out[2] = static_cast<std::uint8_t>(flags >> 8);
   out[3] = static_cast<std::uint8_t>(flags);
   return kHeaderBytes;
-}
-
-Record address_record(DomainName owner, std::uint32_t ttl, const IpAddress& address) {
-  return {std::move(owner), address.is_v4() ? Type::kA : Type::kAaaa, kClassInternet, ttl, address};
 }
 
 void NameTable::add_whole(const DomainName& name, std::uint32_t offset) {
@@ -341,31 +207,6 @@ void Writer::data(const Record& record) {
   } else if (const auto* raw = std::get_if<RawData>(&record.data)) {
     out_ += raw->bytes;
   }
-}
-
-Result<Message> decode(Bytes bytes) {
-  const auto bad = [] { return invalid_argument("malformed DNS message"); };
-  Reader in(bytes);
-  Message message;
-  message.id = in.u16();
-  message.flags = in.u16();
-  const std::size_t questions = in.u16();
-  const std::size_t answers = in.u16();
-  const std::size_t authority = in.u16();
-  const std::size_t additional = in.u16();
-  for (std::size_t i = 0; i < questions && in.ok(); ++i) {
-    QuestionEntry entry;
-    entry.name = in.name();
-    entry.type = static_cast<Type>(in.u16());
-    entry.question_class = in.u16();
-    message.questions.push_back(std::move(entry));
-  }
-  if (!in.ok() || !read_section(in, answers, message.answers) ||
-      !read_section(in, authority, message.authority) || !read_section(in, additional, message.additional) ||
-      in.left() > 0) {
-    return bad();
-  }
-  return message;
 }
 
 std::string encode(const Message& message, bool compress) {

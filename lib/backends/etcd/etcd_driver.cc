@@ -1,0 +1,205 @@
+// etcd://[USER:PASSWORD@]HOST:PORT[,HOST:PORT...]/PREFIX
+
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "lib/api/option_checks.h"
+#include "lib/backends/driver/instance_table.h"
+#include "lib/backends/etcd/keys.h"
+#include "lib/backends/etcd/locks.h"
+#include "lib/backends/etcd/range_follower.h"
+#include "lib/backends/etcd/registrations.h"
+#include "lib/backends/etcd/service_records.h"
+#include "lib/foundation/base/go_number.h"
+#include "lib/foundation/base/strings.h"
+#include "lib/foundation/base/user_text.h"
+
+namespace discovery::backends::etcd {
+namespace {
+
+constexpr std::uint16_t kClientPort = 2379;
+
+std::string with_slash(std::string path) {
+  return path.empty() || path.ends_with('/') ? std::move(path) : path + "/";
+}
+
+bool takes_password_from_token(const BackendUrl& url) {
+  return !url.user.empty() && url.password.empty() && url.parameter("password_file").empty();
+}
+
+TlsOptions tls_options_of(const BackendUrl& url, TlsOptions tls) {
+  for (const auto& [name, option] : {std::pair("ca_file", &tls.ca_file),
+                                     {"cert_file", &tls.cert_file},
+                                     {"key_file", &tls.key_file},
+                                     {"server_name", &tls.server_name}}) {
+    if (std::string value = url.parameter(name); !value.empty()) *option = std::move(value);
+  }
+  return tls;
+}
+
+Result<bool> wants_tls(const BackendUrl& url, const AgentOptions& options) {
+  const std::string given = url.parameter("tls");
+  const TlsOptions tls = tls_options_of(url, options.tls);
+  if (given.empty()) return api::names_certificates(tls) || tls.skip_verify || !tls.server_name.empty();
+  const Result<bool> flag = base::parse_go_bool(given);
+  return flag.ok() ? flag : invalid_argument("the parameter tls must be true or false");
+}
+
+Result<Credentials> read_credentials(env::Env& env, const BackendUrl& url, const AgentOptions& options,
+                                     bool use_tls) {
+  Credentials credentials{.user = url.user, .password = url.password};
+  if (const std::string path = url.parameter("password_file"); !path.empty()) {
+    if (url.user.empty() || !url.password.empty())
+      return invalid_argument("password_file needs a user without a password: etcd://USER@HOST:PORT/PREFIX");
+    const Result<std::string> password =
+        base::decode_token_file(path, env.files().read(path, std::size_t{64} << 10));
+    if (!password.ok()) return invalid_argument("password_file: " + password.status().message());
+    credentials.password = *password;
+  } else if (takes_password_from_token(url)) {
+    const Result<std::string> token = api::read_token(options);
+    if (!token.ok()) return token.status();
+    credentials.password = *token;
+  }
+  if (!url.user.empty() && credentials.password.empty())
+    return invalid_argument(
+        "the user needs a password: in the URL, in password_file or in AgentOptions::token");
+  if (!use_tls) return credentials;
+
+  const TlsOptions tls = tls_options_of(url, options.tls);
+  const Result<tls::Context::Options> settings = api::to_context_options(tls);
+  const auto context = settings.ok() ? tls::Context::create(*settings) : settings.status();
+  if (!context.ok()) return in_context("TLS", context.status());
+  credentials.tls = *context;
+  credentials.server_name = tls.server_name;
+  return credentials;
+}
+
+class ServiceFollower final : public Follower, private RecordObserver<KeyValue> {
+ public:
+  ServiceFollower(const Host& host, Client& client, const std::string& root, const ServiceQuery& query,
+                  Reading reading, Emit<Instances> emit)
+      : root_size_(root.size()),
+        table_(host, query, std::move(emit)),
+        range_(client, {service_span(root, query.service, query.passing_only), reading}, *this) {}
+
+ private:
+  void on_listing() override { table_.begin_listing(); }
+  void on_put(const KeyValue& entry) override {
+    const std::string_view record = entry.key.substr(root_size_);
+    if (Result<Instance> instance = decode_record(record, entry.value); instance.ok()) {
+      table_.set(record, {std::make_shared<const Instance>(*std::move(instance))});
+    } else {
+      table_.set(record, {}, in_context("etcd: the record " + base::go_quote(entry.key), instance.status()));
+    }
+  }
+  void on_delete(std::string_view key) override { table_.erase(key.substr(root_size_)); }
+  void on_commit(Index index) override { table_.commit(index); }
+  void on_error(const Status& cause) override { table_.fail(cause); }
+
+  const std::size_t root_size_;
+  InstanceTable table_;
+  RangeFollower range_;
+};
+
+class EtcdDriver final : public Driver {
+ public:
+  EtcdDriver(const Host& host, BackendUrl url, std::vector<HostPort> members, Credentials credentials)
+      : Driver("etcd"),
+        host_(host),
+        url_(std::move(url)),
+        uses_tls_(credentials.tls != nullptr),
+        prefix_(with_slash(url_.path)),
+        root_(url_.parameters.contains("services") ? with_slash(url_.parameter("services"))
+                                                   : prefix_ + "_services/"),
+        client_(host, std::move(members), std::move(credentials), prefix_.empty() ? "/" : prefix_),
+        locks_(client_) {}
+
+  void ping(Callback<Unit> done) override {
+    client_.confirm_quorum({"checking the cluster"}, std::move(done));
+  }
+  WallTime last_contact() const override { return client_.last_contact(); }
+  bool uses_token() const override { return takes_password_from_token(url_); }
+  bool uses_tls() const override { return uses_tls_; }
+  Status load_credentials(const AgentOptions& options) override {
+    Result<Credentials> credentials = read_credentials(host_.env, url_, options, uses_tls_);
+    if (credentials.ok()) client_.set_credentials(*std::move(credentials));
+    return credentials.status();
+  }
+
+  Result<FollowerPtr> follow_service(const ServiceQuery& query, Reading reading,
+                                     Emit<Instances> emit) override {
+    if (Status status = check_service_name(query.service); !status.ok()) return status;
+    return FollowerPtr(
+        std::make_unique<ServiceFollower>(host_, client_, root_, query, reading, std::move(emit)));
+  }
+  Registrar* registrar() override {
+    if (!registrations_) registrations_.emplace(host_, client_, root_);
+    return &*registrations_;
+  }
+
+  Result<FollowerPtr> follow_keys(const KeyQuery& query, Reading reading,
+                                  Emit<model::KvEntries> emit) override {
+    return etcd::follow_keys(client_, prefix_, query, reading, std::move(emit));
+  }
+  void commit(std::vector<model::KvOperation> operations, const Call& call,
+              Callback<model::Outcome> done) override {
+    Result<CommitPlan> plan = plan_commit(prefix_, operations);
+    if (!plan.ok()) return done(unsupported(plan.status().message()));
+    etcd::commit(client_, *std::move(plan), call, std::move(done));
+  }
+
+  void open_session(const SessionOptions& options, const Call& call, Callback<std::string> done) override {
+    locks_.open_session(options, call, std::move(done));
+  }
+  void renew_session(const std::string& id, const Call& call, Callback<Unit> done) override {
+    locks_.renew_session(id, call, std::move(done));
+  }
+  void close_session(const std::string& id, Callback<Unit> done) override {
+    locks_.close_session(id, std::move(done));
+  }
+  Result<std::unique_ptr<api::Claim>> claim(api::ClaimSpec spec, api::ClaimObserver& observer) override {
+    const std::string lock = prefix_ + spec.key;
+    return locks_.claim(lock, std::move(spec), observer);
+  }
+  Result<FollowerPtr> follow_leader(const std::string& key, Emit<std::optional<Leader>> emit) override {
+    return locks_.follow_leader(prefix_ + key, std::move(emit));
+  }
+
+ private:
+  const Host& host_;
+  const BackendUrl url_;
+  const bool uses_tls_;
+  const std::string prefix_;  // of keys and locks
+  const std::string root_;    // of services
+  Client client_;
+  Locks locks_;
+  std::optional<Registrations> registrations_;
+};
+
+}  // namespace
+}  // namespace discovery::backends::etcd
+
+namespace discovery::backends {
+
+Result<std::unique_ptr<Driver>> make_etcd_driver(const Host& host, const BackendUrl& url) {
+  if (Status status = url.allow_only(
+          {"ca_file", "cert_file", "key_file", "password_file", "server_name", "services", "tls"});
+      !status.ok())
+    return status;
+  if (url.hosts.empty()) return invalid_argument("a member is required: etcd://HOST:PORT/PREFIX");
+  std::vector<HostPort> members;
+  for (const std::string& text : url.hosts) {
+    Result<HostPort> member = parse_host_port(text, etcd::kClientPort);
+    if (!member.ok()) return member.status();
+    members.push_back(*std::move(member));
+  }
+  const Result<bool> use_tls = etcd::wants_tls(url, host.options);
+  if (!use_tls.ok()) return use_tls.status();
+  Result<etcd::Credentials> credentials = etcd::read_credentials(host.env, url, host.options, *use_tls);
+  if (!credentials.ok()) return credentials.status();
+  return std::unique_ptr<Driver>(
+      std::make_unique<etcd::EtcdDriver>(host, url, std::move(members), *std::move(credentials)));
+}
+
+}  // namespace discovery::backends

@@ -1,0 +1,159 @@
+#include "lib/backends/etcd/publication.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "lib/backends/etcd/service_records.h"
+#include "lib/foundation/base/backoff.h"
+#include "lib/foundation/base/strings.h"
+#include "lib/foundation/env/random.h"
+
+namespace discovery::backends::etcd {
+namespace {
+
+constexpr base::Backoff kSyncBackoff{std::chrono::milliseconds(100), std::chrono::seconds(5), 0.5};
+constexpr int kRenewalsPerTtl = 3;
+/// A withdrawn record with a lease expires by itself, so its removal is not tried for ever.
+constexpr std::uint64_t kMaxWithdrawalFailures = 20;
+
+}  // namespace
+
+Publication::Publication(Client& client, std::string root, Instance instance, Duration ttl)
+    : client_(client),
+      root_(std::move(root)),
+      owner_(env::random_uuid(client.env().random())),
+      instance_(std::move(instance)),
+      ttl_(ttl),
+      retry_(client.env().make_timer()),
+      renewal_(client.env().make_timer()) {}
+
+void Publication::publish(Duration timeout, Callback<Unit> done) {
+  timeout_ = timeout;
+  sync(std::move(done));
+}
+
+void Publication::update(Instance instance, Callback<Unit> done) {
+  instance_ = std::move(instance);
+  sync(std::move(done));
+}
+
+void Publication::make_permanent() {
+  ttl_ = {};
+  sync();
+}
+
+void Publication::withdraw(Callback<Unit> done) {
+  withdrawn_ = true;
+  renewal_->cancel();
+  sync(std::move(done));
+}
+
+void Publication::sync(Callback<Unit> done) {
+  if (done) waiting_.push_back(std::move(done));
+  settled_ = false;
+  outdated_ = true;
+  if (!in_pass_) begin_pass();
+}
+
+Purpose Publication::purpose() const {
+  return {
+      (withdrawn_ ? "deregistering " : "registering ") + base::go_quote(record_key(root_, instance_, true)),
+      timeout_};
+}
+
+void Publication::begin_pass() {
+  retry_->cancel();
+  in_pass_ = true;
+  outdated_ = false;
+  for (Callback<Unit>& done : std::exchange(waiting_, {})) included_.push_back(std::move(done));
+  if (withdrawn_ || ttl_ <= Duration::zero() || lease_ != 0) return read_records();
+  client_.grant(std::chrono::ceil<std::chrono::seconds>(ttl_), purpose(),
+                lifetime_.guard([this](const Result<LeaseId>& lease) {
+                  if (!lease.ok()) return end_pass(lease.status());
+                  lease_ = *lease;
+                  if (!withdrawn_) renewal_->start(ttl_ / kRenewalsPerTtl, [this] { renew(); });
+                  read_records();
+                }));
+}
+
+void Publication::read_records() {
+  TxnRequest txn;
+  for (const bool takes_traffic : {false, true})
+    txn.read({.span = {record_key(root_, instance_, takes_traffic)}});
+  client_.txn(txn, false, purpose(), lifetime_.guard([this](const Result<TxnResponse>& records) {
+    if (!records.ok()) return end_pass(records.status());
+    records->reads.size() == 2 ? write_record(*records)
+                               : end_pass({Code::kUnavailable, "etcd's response is malformed"});
+  }));
+}
+
+void Publication::write_record(const TxnResponse& records) {
+  const std::string value = encode_record(instance_, owner_);
+  const bool is_leased = ttl_ > Duration::zero();
+  if (is_leased && lease_ == 0 && !withdrawn_) return begin_pass();
+  const LeaseId lease = is_leased ? lease_ : 0;
+  TxnRequest txn;
+  bool differs = false;
+  for (const bool takes_traffic : {false, true}) {
+    const std::vector<KeyValue>& entries = records.reads[takes_traffic ? 1 : 0].entries;
+    const KeyValue found = entries.empty() ? KeyValue() : entries.front();
+    const bool is_foreign = !entries.empty() && owner_of_record(found.value) != owner_;
+    if (is_foreign && (!takes_over_ || withdrawn_)) return end_pass({});
+    const std::string key = record_key(root_, instance_, takes_traffic);
+    const bool wanted = !withdrawn_ && takes_traffic == (instance_.health <= Health::kWarning);
+    txn.require_modified(key, found.modified);
+    wanted ? txn.put(key, value, lease) : txn.erase({key});
+    differs = differs || (wanted ? found.value != value || found.lease != lease : !entries.empty());
+  }
+  if (!differs) return end_pass({});
+  client_.txn(txn, true, purpose(), lifetime_.guard([this](const Result<TxnResponse>& written) {
+    if (written.status().code() == Code::kNotFound) {
+      lease_ = 0;
+      return begin_pass();
+    }
+    if (!written.ok()) return end_pass(written.status());
+    written->succeeded ? end_pass({}) : begin_pass();
+  }));
+}
+
+void Publication::end_pass(const Status& result) {
+  in_pass_ = false;
+  if (result.ok()) {
+    takes_over_ = false;
+    was_published_ = true;
+    timeout_ = {};
+    failures_ = 0;
+  } else if (failures_++ == 0 && was_published_) {
+    client_.env().log().write(Level::kWarn, "etcd", result.message());
+  }
+  const bool gives_up = withdrawn_ && (failures_ >= kMaxWithdrawalFailures || !is_transient(result));
+  settled_ = !outdated_ && (result.ok() || gives_up);
+  if (settled_ && (withdrawn_ || ttl_ <= Duration::zero()) && lease_ != 0) {
+    renewal_->cancel();
+    client_.revoke(std::exchange(lease_, 0), [](const Result<Unit>&) {});
+  }
+  std::vector<Callback<Unit>> finished = std::exchange(included_, {});
+  if (outdated_) {
+    begin_pass();
+  } else if (!settled_) {
+    retry_->start(kSyncBackoff.jittered(failures_ - 1, client_.env().random()), [this] { begin_pass(); });
+  }
+  for (Callback<Unit>& done : finished) result.ok() ? done(Unit{}) : done(result);
+}
+
+void Publication::renew() {
+  if (ttl_ <= Duration::zero()) return;
+  const Duration interval = ttl_ / kRenewalsPerTtl;
+  const Purpose renewing{"renewing a registration", std::max<Duration>(interval, std::chrono::seconds(1))};
+  client_.keep_alive(lease_, renewing,
+                     lifetime_.guard([this, interval, lease = lease_](const Result<Unit>& kept) {
+                       if (withdrawn_ || lease != lease_) return;
+                       const bool expired = kept.status().code() == Code::kNotFound;
+                       if (expired) lease_ = 0;
+                       if (!expired)
+                         renewal_->start(kept.ok() ? interval : interval / 4, [this] { renew(); });
+                       if (kept.ok() || expired) sync();
+                     }));
+}
+
+}  // namespace discovery::backends::etcd

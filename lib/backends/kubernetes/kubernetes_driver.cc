@@ -1,0 +1,155 @@
+// kubernetes:///NAMESPACE
+
+#include <map>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "lib/backends/kubernetes/config_maps.h"
+#include "lib/backends/kubernetes/endpoint_slices.h"
+#include "lib/backends/kubernetes/lease_locks.h"
+#include "lib/foundation/base/encoding.h"
+#include "lib/foundation/base/strings.h"
+
+namespace discovery::backends::kubernetes {
+namespace {
+
+constexpr const char* kNamespaceFile = "/var/run/secrets/kubernetes.io/serviceaccount/namespace";
+
+bool is_label_name(std::string_view name) { return cloud::is_dns_label(name) && is_object_name(name); }
+
+class SliceFollower final : public Follower, private RecordObserver<Message> {
+ public:
+  SliceFollower(const Host& host, ApiClient& client, Collection slices, const ServiceQuery& query,
+                SliceOptions options, Reading reading, Emit<Instances> emit)
+      : options_(std::move(options)),
+        table_(host, query, std::move(emit), merge_endpoints),
+        informer_(client, std::move(slices), reading, *this) {}
+
+ private:
+  void on_listing() override {
+    table_.begin_listing();
+    digests_.clear();
+  }
+  void on_put(const Message& slice) override {
+    const std::string name(meta_of(slice).name);
+    std::vector<std::size_t>& digests = digests_[name];
+    const Instances* const known = table_.find(name);
+    SliceInstances read =
+        known == nullptr ? read_slice(slice, options_) : read_slice(slice, options_, *known, digests);
+    digests = std::move(read.digests);
+    table_.set(name, std::move(read.instances), read.problem);
+  }
+  void on_delete(std::string_view name) override {
+    table_.erase(name);
+    digests_.erase(std::string(name));
+  }
+  void on_commit(Index index) override { table_.commit(index); }
+  void on_error(const Status& cause) override { table_.fail(cause); }
+
+  const SliceOptions options_;
+  InstanceTable table_;
+  std::map<std::string, std::vector<std::size_t>> digests_;  // of the instances in table_
+  Informer informer_;
+};
+
+class KubernetesDriver final : public Driver {
+ public:
+  KubernetesDriver(const Host& host, const BackendUrl& url, std::string name_space, Family family)
+      : Driver("kubernetes"),
+        host_(host),
+        namespace_(std::move(name_space)),
+        defaults_{.port = url.parameter("port"), .family = family},
+        access_(host.env, url.parameter("kubeconfig")),
+        client_(host, access_),
+        locks_(client_, namespace_) {}
+
+  void ping(Callback<Unit> done) override { client_.check_readiness(std::move(done)); }
+  WallTime last_contact() const override { return client_.last_contact(); }
+  Status load_credentials(const AgentOptions&) override { return access_.load(); }
+
+  /// A service is NAME[.NAMESPACE][:PORT].
+  Result<FollowerPtr> follow_service(const ServiceQuery& query, Reading reading,
+                                     Emit<Instances> emit) override {
+    if (!query.tags.empty()) return unsupported("Lookup::tags");
+    Collection slices{"/apis/discovery.k8s.io/v1", namespace_, "endpointslices",
+                      "labelSelector=" + base::percent_encode(kServiceLabel)};
+    SliceOptions options = defaults_;
+    if (!query.service.empty()) {
+      const std::string service = base::to_lower(query.service);
+      const std::vector<std::string_view> parts = base::split(service, ':'),
+                                          names = base::split(parts.front(), '.');
+      if (parts.size() > 2 || names.size() > 2 || !is_label_name(names.front()) ||
+          !is_label_name(names.back()) || parts.back().empty())
+        return invalid_argument(base::go_quote(query.service) +
+                                " is not a Kubernetes service: NAME[.NAMESPACE][:PORT]");
+      slices.selector += "%3D" + std::string(names.front());
+      if (names.size() == 2) slices.name_space = names.back();
+      if (parts.size() == 2) options = {std::string(parts.back()), true, options.family};
+    }
+    return FollowerPtr(std::make_unique<SliceFollower>(host_, client_, std::move(slices), query,
+                                                       std::move(options), reading, std::move(emit)));
+  }
+
+  Result<FollowerPtr> follow_keys(const KeyQuery& query, Reading reading,
+                                  Emit<model::KvEntries> emit) override {
+    return follow_config_maps(host_, client_, namespace_, query, reading, std::move(emit));
+  }
+
+  void open_session(const SessionOptions& options, const Call&, Callback<std::string> done) override {
+    options.delete_keys ? done(unsupported("SessionSpec::delete_keys")) : done(locks_.open_session(options));
+  }
+  /// The server knows no sessions; each lock renews its Lease.
+  void renew_session(const std::string&, const Call&, Callback<Unit> done) override { done(Unit{}); }
+  void close_session(const std::string& id, Callback<Unit> done) override {
+    locks_.close_session(id, std::move(done));
+  }
+  Result<std::unique_ptr<api::Claim>> claim(api::ClaimSpec spec, api::ClaimObserver& observer) override {
+    return locks_.claim(std::move(spec), observer);
+  }
+  Result<FollowerPtr> follow_leader(const std::string& key, Emit<std::optional<Leader>> emit) override {
+    return locks_.follow_leader(key, std::move(emit));
+  }
+
+ private:
+  const Host& host_;
+  const std::string namespace_;
+  const SliceOptions defaults_;
+  AccessSource access_;
+  ApiClient client_;
+  LeaseLocks locks_;
+};
+
+}  // namespace
+}  // namespace discovery::backends::kubernetes
+
+namespace discovery::backends {
+
+Result<std::unique_ptr<Driver>> make_kubernetes_driver(const Host& host, const BackendUrl& url) {
+  if (Status status = url.allow_only({"family", "kubeconfig", "port"}); !status.ok()) return status;
+  if (!url.hosts.empty())
+    return invalid_argument(
+        "write kubernetes:///NAMESPACE, with three slashes; the server comes from the kubeconfig or the pod");
+  std::string name_space = url.path;
+  if (name_space.empty()) {
+    const Result<std::string> own = host.env.files().read(kubernetes::kNamespaceFile, 1024);
+    if (!own.ok())
+      return invalid_argument("outside a pod, the namespace is required: kubernetes:///NAMESPACE");
+    name_space = base::trim(*own);
+  }
+  if (!kubernetes::is_label_name(name_space))
+    return invalid_argument(base::go_quote(name_space) + " is not a valid namespace");
+  const Result<Family> family = family_of(url);
+  if (!family.ok()) return family.status();
+  // Otherwise a mistyped path would select the pod's own cluster.
+  if (const std::string path = url.parameter("kubeconfig"); !path.empty() && !path.starts_with("~/")) {
+    if (const auto file = host.env.files().read(path, cloud::kMaxFileBytes); !file.ok())
+      return invalid_argument("kubeconfig: " + file.status().message());
+  }
+  auto driver = std::make_unique<kubernetes::KubernetesDriver>(host, url, std::move(name_space), *family);
+  if (Status status = driver->load_credentials(host.options); !status.ok()) return status;
+  return std::unique_ptr<Driver>(std::move(driver));
+}
+
+}  // namespace discovery::backends
