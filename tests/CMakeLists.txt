@@ -89,6 +89,19 @@ foreach(source e2e/dns_flood e2e/embedded_server e2e/gossip_member e2e/raft_memb
 endforeach()
 target_link_libraries(mesh_service PRIVATE PkgConfig::HTTPLIB OpenSSL::SSL OpenSSL::Crypto)
 
+# The programs of tests/backend_contract, linked as discovery::client with both optional backends is.
+discovery_client_objects(objects etcd kubernetes)
+add_library(client_with_backends STATIC EXCLUDE_FROM_ALL ${objects})
+set_target_properties(client_with_backends PROPERTIES LINKER_LANGUAGE CXX)
+target_link_libraries(client_with_backends PRIVATE ${DISCOVERY_CLIENT_DEPENDENCIES} LibYAML::LibYAML Nghttp2::Nghttp2 discovery_flags)
+foreach(source backend_contract/actor ../examples/leader_election)
+  cmake_path(GET source FILENAME program)
+  add_executable(backend_${program} EXCLUDE_FROM_ALL ${source}.cc)
+  discovery_own_code(backend_${program})
+  target_link_libraries(backend_${program} PRIVATE client_with_backends)
+  add_dependencies(e2e_programs backend_${program})
+endforeach()
+
 # --- unit tests ------------------------------------------------------------------------------------------------------
 
 add_library(test_main OBJECT "${support_dir}/main.cc") # no precompiled header: it configures Catch2

@@ -49,7 +49,7 @@ struct ApiResponse {
 
 /// A running agent. Several can run in one process, and they share nothing. An agent sets no signal handlers,
 /// changes no global state, writes only to its data directory, and never ends the process. It reads the
-/// process environment only for a provider entry in AgentOptions::join.
+/// process environment only for a provider entry in AgentOptions::join and for a kubernetes URL.
 ///
 /// Threads: any thread may start or destroy it, and its handles are thread-safe. Callbacks run on
 /// Environment::executor or, without one, on the agent's own thread, where they must not block.

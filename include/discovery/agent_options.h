@@ -19,7 +19,7 @@ namespace discovery::inline v0 {
 /// Where the catalog and the key/value store live.
 enum class Mode : std::uint8_t {
   kEmbedded,  ///< in this process alone; no port is opened unless asked for
-  kRemote,    ///< in a discoveryd or Consul agent, reached over HTTP
+  kRemote,    ///< in a discoveryd or Consul agent, or in another registry: see remote_urls
   kClient,    ///< on the servers of a cluster, which this program joins as a client agent
   kServer,    ///< replicated with Raft: this program is one of the cluster's servers
 };
@@ -52,6 +52,8 @@ struct AgentOptions {
   /// @}
 
   /// Remote only: "http://host:port", "https://host:port", "host:port" or "unix:///path", tried in turn.
+  /// Or one of "kubernetes:///NAMESPACE", "etcd://HOST:PORT/PREFIX", "dns://[SERVER]/DOMAIN" and
+  /// "file:///PATH"; docs/backends.md lists what each supports.
   std::vector<std::string> remote_urls = {"http://127.0.0.1:8500"};
   std::string token{};  ///< the ACL token of calls that have none
   /// Remote: for https URLs. Client and server: mutual TLS for RPC and Raft, where a server's certificate
@@ -93,6 +95,7 @@ struct AgentOptions {
 /// Returns `options` with the values of CONSUL_HTTP_ADDR, CONSUL_HTTP_SSL, CONSUL_HTTP_SSL_VERIFY,
 /// CONSUL_HTTP_TOKEN, CONSUL_HTTP_TOKEN_FILE, CONSUL_CACERT, CONSUL_CAPATH, CONSUL_CLIENT_CERT,
 /// CONSUL_CLIENT_KEY and CONSUL_TLS_SERVER_NAME, where these are set. Pass `std::getenv` as `lookup`.
+/// DISCOVERY_URL selects Mode::kRemote with that URL; if it is not an agent's, the others do not apply.
 /// kInvalidArgument names a variable that is malformed or unsupported.
 DISCOVERY_EXPORT Result<AgentOptions> options_from_environment(
     const std::function<const char*(const char*)>& lookup, AgentOptions options = {.mode = Mode::kRemote});

@@ -20,6 +20,8 @@ CLIENT = ("openssl/[>=3 <4]", "zlib/[>=1.2.11 <2]")
 # RE2 comes before Abseil, whose version it restricts.
 FULL = ("re2/[>=20220601]", "abseil/[>=20220623]", "expat/[>=2.5 <3]", "leveldb/1.23", "libdeflate/[>=1.14 <2]",
         "libnghttp2/[>=1.52 <2]", "libyaml/0.2.5", "nettle/[>=3.8 <4]")
+# The optional backends of the client library, and what each needs of FULL.
+BACKENDS = {"etcd": "libnghttp2/", "kubernetes": "libyaml/"}
 # The names that cmake/DiscoveryDependencies.cmake uses, where they differ from those of the recipes.
 CMAKE_NAMES = {"expat": "EXPAT", "libdeflate": "Libdeflate", "libnghttp2": "Nghttp2", "libyaml": "LibYAML", "nettle": "Nettle"}
 
@@ -30,12 +32,20 @@ class Discovery(ConanFile):
     license = "Apache-2.0"
     package_type = "library"
     settings = "os", "arch", "compiler", "build_type"
-    options: Any = {"shared": [True, False], "client_only": [True, False]}
-    default_options = {"shared": False, "client_only": False, "boost/*:header_only": True}
+    options: Any = {name: [True, False] for name in ("shared", "client_only", *BACKENDS)}
+    default_options = {"shared": False, "client_only": False, "etcd": False, "kubernetes": False, "boost/*:header_only": True}
 
     @property
     def _repository(self) -> Path:
         return Path(self.recipe_folder).parents[1]
+
+    @property
+    def _backends(self) -> list[str]:
+        return [name for name in BACKENDS if self.options.get_safe(name)]
+
+    @property
+    def _client_references(self) -> tuple[str, ...]:
+        return CLIENT + tuple(each for each in FULL if each.startswith(tuple(BACKENDS[name] for name in self._backends)))
 
     def set_version(self) -> None:
         project = (self._repository / "CMakeLists.txt").read_text(encoding="utf-8")
@@ -50,7 +60,7 @@ class Discovery(ConanFile):
     def requirements(self) -> None:
         for reference in HEADER_ONLY:
             self.requires(reference, libs=False, visible=False)
-        for reference in CLIENT if self.options.client_only else CLIENT + FULL:
+        for reference in self._client_references if self.options.client_only else CLIENT + FULL:
             self.requires(reference)
 
     def validate(self) -> None:
@@ -65,6 +75,7 @@ class Discovery(ConanFile):
         for part in ("DAEMON", "TESTS", "BENCH", "EXAMPLES"):
             toolchain.cache_variables[f"DISCOVERY_BUILD_{part}"] = False
         toolchain.cache_variables["DISCOVERY_CLIENT_ONLY"] = bool(self.options.client_only)
+        toolchain.cache_variables["DISCOVERY_CLIENT_BACKENDS"] = ";".join(self._backends)
         toolchain.cache_variables["DISCOVERY_LINK_OPENSSL"] = True
         toolchain.cache_variables["DISCOVERY_MANAGED_DEPENDENCIES"] = True
         toolchain.generate()
@@ -90,7 +101,7 @@ class Discovery(ConanFile):
         # By default the package as a whole would take the names of the full library.
         self.cpp_info.set_property("cmake_target_name", "discovery::package")
         self.cpp_info.set_property("pkg_config_name", "discovery-package")
-        self._describe("client", "discovery-client", CLIENT)
+        self._describe("client", "discovery-client", self._client_references)
         if not self.options.client_only:
             self._describe("discovery", "discovery", CLIENT + FULL)
 

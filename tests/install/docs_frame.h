@@ -20,6 +20,7 @@ using namespace std::chrono_literals;
 void fail(const discovery::Status& status);
 std::string read_secret(const std::string& name);
 std::optional<std::string> http_get(const std::string& address, std::uint16_t port);
+discovery::Result<discovery::Instances> read_inventory(const std::string& service);
 bool queue_is_short();
 void write_to_storage(std::uint64_t fence);
 void enqueue(std::function<void()> task);

@@ -125,10 +125,41 @@ git -C "$work/repository" -c user.name=test -c user.email=test@localhost commit 
 export REUSE_FROM=$build
 # The host takes that build's flags, which decide whether assertions are on.
 flags=$(sed -n 's/^CMAKE_CXX_FLAGS_RELEASE:[A-Z]*=//p' "$build/CMakeCache.txt")
-reuse=("-DCMAKE_CXX_COMPILER_LAUNCHER=$here/reuse_object.sh" -DDISCOVERY_PCH=OFF "-DCMAKE_CXX_FLAGS_RELEASE=$flags")
-by_cmake "add_subdirectory" add_subdirectory -DDISCOVERY_SOURCE="$work/repository" "${reuse[@]}"
+reused=("-DCMAKE_CXX_COMPILER_LAUNCHER=$here/reuse_object.sh" -DDISCOVERY_PCH=OFF "-DCMAKE_CXX_FLAGS_RELEASE=$flags")
+by_cmake "add_subdirectory" add_subdirectory -DDISCOVERY_SOURCE="$work/repository" "${reused[@]}"
+reuse=("${reused[@]}")
 if $rebuild; then reuse=(); fi
 by_cmake "FetchContent" FetchContent -DDISCOVERY_SOURCE="file://$work/repository" "${reuse[@]}"
+
+# --- the client's optional backends ------------------------------------------------------------------------------------
+
+says() { # PROGRAM URL TEXT
+  local said
+  said=$("$1" "$2")
+  [[ $said == *"$3"* ]] || fail "$1 $2 says '$said', expected '$3'"
+}
+for url in etcd://127.0.0.1:1/app "kubernetes:///app?kubeconfig=$work/absent"; do
+  says "$work/client-static/backend" "$url" DISCOVERY_CLIENT_BACKENDS
+done
+says "$work/client-static/backend" dns://127.0.0.1:1/example started
+with_backends=(cmake -G Ninja -S "$work/host/client" -DCMAKE_CXX_COMPILER_LAUNCHER=ccache "-DBACKENDS=etcd;kubernetes")
+if "${with_backends[@]}" -B "$work/without-backends" -DCMAKE_PREFIX_PATH="$work/static" >"$work/log" 2>&1 ||
+  ! grep -q DISCOVERY_CLIENT_BACKENDS "$work/log"; then
+  fail "find_package accepts a client without the requested backends"
+fi
+{
+  cmake -G Ninja -S "$work/repository" -B "$work/build-backends" -DCMAKE_BUILD_TYPE=Release -DDISCOVERY_CLIENT_ONLY=ON \
+    "-DDISCOVERY_CLIENT_BACKENDS=etcd;kubernetes" -DDISCOVERY_BUILD_{TESTS,EXAMPLES,BENCH}=OFF "${reused[@]}" &&
+    cmake --build "$work/build-backends" && cmake --install "$work/build-backends" --prefix "$work/backends" &&
+    "${with_backends[@]}" -B "$work/client-backends" -DCMAKE_PREFIX_PATH="$work/backends" &&
+    cmake --build "$work/client-backends" --target backend
+} >"$work/log" 2>&1 || { tail -n 50 "$work/log" >&2; fail "the client with backends does not build"; }
+says "$work/client-backends/backend" etcd://127.0.0.1:1/app started
+says "$work/client-backends/backend" "kubernetes:///app?kubeconfig=$work/absent" "$work/absent"
+read -ra words < <(PKG_CONFIG_PATH=$(dirname "$(find "$work/backends" -name discovery-client.pc)") pkg-config --libs discovery-client)
+g++ "$work/client-backends/CMakeFiles/backend.dir/backend.cc.o" -o "$work/by-pkg-config" "${words[@]}"
+says "$work/by-pkg-config" etcd://127.0.0.1:1/app started
+echo "install: optional backends: ok"
 
 # --- shared ------------------------------------------------------------------------------------------------------------
 

@@ -274,15 +274,14 @@ void Question::trouble(const Status& why) {
   if (unreachable) show_kept();
   // A caller that waits for the first view must get the saved one, not this error.
   trouble_deferred_ = unreachable && loading_kept_ && !latest_;
-  if (news && !trouble_deferred_) {
-    tell([&](model::Sink& sink) { sink.on_error(why); });
-  }
   if (latest_ && latest_->meta.live) {
     model::Answer last = *latest_;
     last.meta.live = false;
     last.meta.as_of = heard_at_;
     show(std::move(last));
   }
+  // After the stale view, because a view replaces an error that its watch has not delivered yet.
+  if (news && !trouble_deferred_) tell([&](model::Sink& sink) { sink.on_error(why); });
 }
 
 void Question::finish_loading() {

@@ -109,14 +109,14 @@ void DnsExchange::on_response(dns::Message response) {
 
 void DnsExchange::fail_attempt(Code code, const std::string& problem) {
   if (large_ && code == Code::kUnavailable) return on_response(*std::exchange(large_, std::nullopt));
-  then([this, code, problem] {
-    if (attempts_ + 1 < std::max(kMinAttempts, servers_.size())) {
-      ++attempts_;
-      return begin_attempt();
-    }
-    const std::string context =
-        "looking up " + question_.name.to_text() + " at " + servers_[server_index()].to_string();
-    std::exchange(done_, nullptr)(in_context(context, {code, problem}));
+  // A server's error says more than another server's silence.
+  if (failure_.ok() || failure_.code() == Code::kUnavailable || code != Code::kUnavailable)
+    failure_ =
+        in_context("looking up " + question_.name.to_text() + " at " + servers_[server_index()].to_string(),
+                   {code, problem});
+  then([this] {
+    if (++attempts_ < std::max(kMinAttempts, servers_.size())) return begin_attempt();
+    std::exchange(done_, nullptr)(Status(failure_));
   });
 }
 

@@ -17,7 +17,7 @@ namespace discovery::backends {
 class DnsExchange {
  public:
   /// `done` gets a response with NOERROR or NXDOMAIN, from the loop, and may destroy this. kUnavailable: no
-  /// server responded. kFailedPrecondition: the last one responded with an error. REQUIRES: there is a
+  /// server responded. kFailedPrecondition: one responded with an error. REQUIRES: there is a
   /// server.
   DnsExchange(env::Env& env, health::Dialer& dialer, std::vector<HostPort> servers,
               dns::QuestionEntry question, Callback<dns::Message> done);
@@ -44,6 +44,7 @@ class DnsExchange {
   std::size_t attempts_ = 0;
   std::uint16_t id_ = 0;
   bool edns_ = true;
+  Status failure_;
   env::Endpoint server_;
   std::optional<dns::Message> large_;  // a response over UDP that is used if TCP fails
   std::string out_, in_;

@@ -2,11 +2,14 @@
 get_filename_component(SOURCE_PATH "${CURRENT_PORT_DIR}/../../.." ABSOLUTE)
 
 vcpkg_check_features(OUT_FEATURE_OPTIONS FEATURE_OPTIONS INVERTED_FEATURES full DISCOVERY_CLIENT_ONLY)
+set(backends ${FEATURES})
+list(FILTER backends INCLUDE REGEX "^(etcd|kubernetes)$")
 string(COMPARE EQUAL "${VCPKG_LIBRARY_LINKAGE}" dynamic shared)
 
 vcpkg_cmake_configure(
   SOURCE_PATH "${SOURCE_PATH}"
   OPTIONS ${FEATURE_OPTIONS}
+          "-DDISCOVERY_CLIENT_BACKENDS=${backends}"
           -DDISCOVERY_SHARED=${shared}
           -DDISCOVERY_MANAGED_DEPENDENCIES=ON
           -DDISCOVERY_LINK_OPENSSL=ON

@@ -12,11 +12,12 @@ elseif(DISCOVERY_SOURCE)
 elseif(BOTH_LIBRARIES)
   find_package(discovery REQUIRED)
 else()
-  find_package(discovery REQUIRED COMPONENTS client)
+  find_package(discovery REQUIRED COMPONENTS client ${BACKENDS})
 endif()
 
 add_executable(client main.cc)
-target_link_libraries(client PRIVATE discovery::client $<$<BOOL:${BOTH_LIBRARIES}>:discovery::discovery>)
+target_link_libraries(client PRIVATE discovery::client $<$<BOOL:${BOTH_LIBRARIES}>:discovery::discovery>)add_executable(backend backend.cc)
+target_link_libraries(backend PRIVATE discovery::client)
 
 # The README's program, with either library.
 if(README_PROGRAM)

@@ -1,0 +1,251 @@
+"""Responses that real servers rarely give, from scripted ones; and files and URLs. Each case takes a directory."""
+
+import http.server
+import json
+import pathlib
+import queue
+import socket
+import struct
+import threading
+import time
+import urllib.parse
+
+from actor import Actor
+from contract import ONE, THREE, TWO
+from harness.check import PATIENCE, Run, expect, until
+from harness.network import free_ports
+from servers import Dns, Files, endpoint_slice, write_kubeconfig
+
+
+class ScriptedApi(http.server.ThreadingHTTPServer):
+    """An API server that speaks JSON. The test takes each request with next(), and answers it."""
+
+    class Handler(http.server.BaseHTTPRequestHandler):
+        def do_GET(self):
+            if self.path == "/readyz":
+                return self.answer(200, {})
+            self.query = dict(urllib.parse.parse_qsl(urllib.parse.urlsplit(self.path).query))
+            self.finished = threading.Event()
+            self.server.requests.put(self)
+            return self.finished.wait(60)
+
+        def answer(self, status, body=None, **headers):
+            self.send_response(status)
+            for name, value in headers.items():
+                self.send_header(name.replace("_", "-"), value)
+            self.end_headers()
+            if body is not None:
+                self.wfile.write(body if isinstance(body, bytes) else json.dumps(body).encode())
+                getattr(self, "finished", threading.Event()).set()
+
+        def event(self, kind, body):
+            line = json.dumps({"type": kind, "object": body}).encode() + b"\n"
+            for piece in line[:10], line[10:]:
+                self.wfile.write(piece)
+
+        def log_message(self, *_):
+            pass
+
+    def __init__(self, folder, user=None):
+        super().__init__(("127.0.0.1", 0), self.Handler)
+        self.requests = queue.Queue()
+        self.url = write_kubeconfig(f"{folder}/kubeconfig", f"http://127.0.0.1:{self.server_port}", user or {"token": "t"})
+        threading.Thread(target=self.serve_forever, daemon=True).start()
+        Run.cleanup.callback(self.shutdown)
+
+    def next(self, **wanted):
+        request = self.requests.get(timeout=PATIENCE)
+        expect("the request", {name: request.query.get(name) for name in wanted}, wanted)
+        return request
+
+
+def versioned(name, version, *endpoints):
+    made = endpoint_slice(name, "web", endpoints, {"": 80})
+    made["metadata"]["resourceVersion"] = str(version)
+    return made
+
+
+def listing(version, *items, token=""):
+    return {"metadata": {"resourceVersion": str(version), "continue": token}, "items": items}
+
+
+def kubernetes_lists_again_after_410(folder):
+    api = ScriptedApi(folder)
+    actor = Actor(api.url)
+    actor.send("watch", "web", "web")
+    api.next(watch=None).answer(429, {}, Retry_After="1")
+    api.next(watch=None).answer(200, listing(5, versioned("stale", 4, "192.0.2.9"), token="a b"))
+    api.next(**{"continue": "a b"}).answer(410, {"message": "the token has expired"})
+    api.next(**{"continue": None}).answer(200, listing(10, versioned("a", 9, "192.0.2.1"), token="next"))
+    api.next(**{"continue": "next"}).answer(200, listing(10, versioned("b", 10, "192.0.2.2")))
+    actor.reply()
+    actor.await_addresses("web", [ONE, TWO])
+
+    watch = api.next(watch="true", resourceVersion="10")
+    watch.answer(200)
+    watch.event("DELETED", versioned("b", 11, "192.0.2.2"))
+    watch.event("BOOKMARK", {"metadata": {"resourceVersion": "20"}})
+    actor.await_addresses("web", [ONE])
+    time.sleep(1.1)
+    watch.finished.set()
+    watch = api.next(watch="true", resourceVersion="20")
+    watch.answer(200)
+    watch.event("ERROR", {"kind": "Status", "code": 410, "message": "too old resource version"})
+    api.next(watch=None).answer(200, listing(30, versioned("c", 29, "192.0.2.3")))
+    actor.await_addresses("web", [THREE])
+    expect("none of this is an error", actor.ask("latest", "web")["errors"], [])
+
+
+def kubernetes_skips_bad_records_and_bounds_responses(folder):
+    api = ScriptedApi(folder)
+    actor = Actor(api.url)
+    mixed = versioned("mixed", 2, "not an address", {"addresses": "192.0.2.8"}, {"addresses": ["192.0.2.9"], "zone": 5}, "192.0.2.1")
+    actor.send("find", "web")
+    api.next().answer(200, listing(3, mixed, {**versioned("broken", 3), "endpoints": 7}, 12, versioned("good", 3, "192.0.2.2")))
+    expect("the good ones", [each["at"] for each in actor.reply()["result"]["value"]], [ONE, TWO])
+    actor.await_log('"mixed"')
+    actor.await_log('"broken"')
+    for body, code, text in ((b"<html>", "unavailable", "not a list"), (b"{" + b" " * (65 << 20), "resource_exhausted", "64 MiB"),
+                             (listing(3, versioned("only", 3, "nonsense")), "invalid_argument", '"only"')):
+        actor.send("find", "web")
+        try:
+            api.next().answer(200, body)
+        except ConnectionError:
+            expect("only an oversized response is cut off", code, "resource_exhausted")
+        reply = actor.reply()
+        expect(text, reply["code"] == code and text in reply["message"], seen=reply)
+
+
+def kubernetes_runs_a_plugin_again_after_401(folder):
+    plugin = pathlib.Path(folder, "plugin")
+    plugin.write_text(f"""#!/bin/sh
+        echo >>{folder}/runs
+        echo '{{"apiVersion": "client.authentication.k8s.io/v1", "status": {{"token": "t'$(wc -l <{folder}/runs)'"}}}}'""")
+    plugin.chmod(0o755)
+    api = ScriptedApi(folder, {"exec": {"apiVersion": "client.authentication.k8s.io/v1", "command": str(plugin)}})
+    actor = Actor(api.url)
+    for steps in [("t1", 200)], [("t1", 401), ("t2", 200)]:
+        actor.send("find", "web")
+        for token, status in steps:
+            request = api.next()
+            expect("the token", request.headers["Authorization"], f"Bearer {token}")
+            request.answer(status, listing(1))
+        expect("the lookup", actor.reply()["code"], "ok")
+
+
+def wire_name(name):
+    return b"".join(bytes([len(label)]) + label.encode() for label in name.split(".") if label) + b"\0"
+
+
+class ScriptedDns:
+    """Answers over UDP from `zone`, which maps (name, type) to a response code or to records (owner, type, TTL, data)."""
+
+    def __init__(self):
+        self.socket = Run.cleanup.enter_context(socket.socket(type=socket.SOCK_DGRAM))
+        self.socket.bind(("127.0.0.1", 0))
+        self.address, self.zone, self.asked = f"127.0.0.1:{self.socket.getsockname()[1]}", {}, []
+        threading.Thread(target=self.serve, daemon=True).start()
+
+    def serve(self):
+        while True:
+            query, peer = self.socket.recvfrom(512)
+            labels, at = [], 12
+            while query[at]:
+                labels.append(query[at + 1:at + 1 + query[at]].decode())
+                at += query[at] + 1
+            question = (".".join(labels), int.from_bytes(query[at + 1:at + 3], "big"))
+            self.asked.append(question)
+            found = self.zone.get(question, [])
+            code, records = (found, []) if isinstance(found, int) else (0, found)
+            body = b"".join(wire_name(owner) + struct.pack(">HHIH", kind, 1, ttl, len(data)) + data for owner, kind, ttl, data in records)
+            response = struct.pack(">HHHHH", 0x8180 | code, 1, len(records), 0, 0) + query[12:at + 5] + body
+            for sent in b"junk", bytes([query[0] ^ 1, query[1]]) + response[:1] + b"\x82" + response[2:], query[:2] + response:
+                self.socket.sendto(sent, peer)
+
+
+def dns_follows_records_and_ttls(_):
+    a, cname, aaaa, srv = 1, 5, 28, 33
+
+    def host(name, address, ttl=1):
+        return {(name, a): [(name, a, ttl, socket.inet_aton(address))]}
+
+    def service(name, *targets):
+        return {(name, srv): [(name, srv, 1, struct.pack(">HHH", priority, weight, 80) + wire_name(target))
+                              for priority, weight, target in targets]}
+
+    dns = ScriptedDns()
+    dns.zone = {**service("_web._tcp.test", (1, 5, "a.test"), (1, 0, "b.test"), (2, 9, "c.test"), (1, 1, "gone.test"), (1, 1, "bad.test")),
+                **host("a.test", "192.0.2.1"), **host("b.test", "192.0.2.2"), **host("c.test", "192.0.2.3"), ("bad.test", a): 2,
+                **service("none.test", (0, 0, ".")), **host("none.test", "192.0.2.9"), **host("slow.test", "192.0.2.1", 600),
+                ("db.test", a): [("db.test", cname, 1, wire_name("real.test")), ("real.test", a, 60, socket.inet_aton("192.0.2.1")),
+                                 ("stray.test", a, 60, socket.inet_aton("192.0.2.9"))],
+                ("db.test", aaaa): [("db.test", aaaa, 60, socket.inet_pton(socket.AF_INET6, "2001:db8::1"))]}
+    [closed] = free_ports(1)
+    actor = Actor(f"dns://127.0.0.1:{closed},{dns.address}/test?port=5432")
+    actor("watch", "slow", "slow")
+    view = actor("watch", "web", "web")
+    expect("weights, and none for a backup", [(each["at"], each["weight"]) for each in view["value"]], [(ONE, 5), (TWO, 1), (THREE, 0)])
+    actor.await_log("gone.test")
+    actor.await_log("SERVFAIL")
+    expect("address records", actor.found("db"), ["192.0.2.1:5432", "2001:db8::1:5432"])
+    expect("a port and a family", Actor(f"dns://{dns.address}/test?family=ipv4").found("db:80"), [ONE])
+    expect("a service that is declared absent", actor.found("none"), [])
+    actor.fails("invalid_argument", "DNS name", "find", "a..b")
+
+    dns.zone[("_web._tcp.test", srv)] = 2
+    expect("a server failure is no empty result", "SERVFAIL" in actor.await_stale("web")["message"])
+    dns.zone.update(service("_web._tcp.test", (1, 1, "c.test")))
+    actor.await_addresses("web", [THREE])
+    expect("a long TTL is respected", dns.asked.count(("slow.test", a)), 1)
+
+
+def dns_reads_large_services_over_tcp(folder):
+    server = Dns(folder)
+    server.set_instances("big", [f"192.0.2.{number}:80" for number in range(1, 151)])
+    expect("all instances", len(Actor(server.url).found("big")), 150)
+
+
+def files_survive_mistakes(folder):
+    files = Files(folder)
+    web, other = files.folder / "web.hcl", files.folder / "other.json"
+    web.write_text("""
+        datacenter = "dc1"
+        service { name = "web" address = "192.0.2.1" port = 80 tags = ["blue"] meta { zone = "a" } weights { passing = 3 warning = 1 } }
+        service { name = "web" address = "192.0.2.2" port = "80" check { tcp = "192.0.2.2:80" interval = "1s" } }
+        service { name = "web" address = "192.0.2.9" prot = 80 }""")
+    other.write_bytes(json.dumps({"Service": {"Name": "db", "Port": 5432}}).encode("utf-16"))
+    (files.folder / "notes.txt").write_text("not a definition")
+    actor = Actor(files.url)
+    view = actor("watch", "web", "web")
+    expect("the good ones", [(each["at"], each["weight"], each["meta"]) for each in view["value"]], [(ONE, 3, {"zone": "a"}), (TWO, 1, {})])
+    actor.await_log('web.hcl: line 5: unknown key "prot"')
+    actor.await_log("does not support health checks")
+    expect("a tag", actor.found("web", tag="blue"), [ONE])
+    expect("one file", Actor(f"file://{other}").found("db"), ["127.0.0.1:5432"])
+
+    actor("watch", "db", "db")
+    web.write_text('service { name = "web"')
+    expect("the error", "web.hcl" in actor.await_stale("web")["message"])
+    expect("the last valid content stays", len(actor.view("web")["value"]), 2)
+    expect("other files are not affected", actor.view("db")["live"])
+    Actor(files.url).fails("invalid_argument", "web.hcl", "find", "web")
+    web.unlink()
+    actor.await_addresses("web", [])
+    until("the services", lambda: list(actor("services")["value"]), ["db"])
+
+
+def wrong_urls_are_named(_):
+    for url, text in (("etcd:///app", "a member is required"), ("etcd://host:99999/app", "HOST:PORT"), ("etcd://host/app?tsl=true", '"tsl"'),
+                      ("etcd://me@host/app", "needs a password"), ("etcd://host/app?ca_file=/missing", "/missing"),
+                      ("etcd://me:hunter2@host:x/", "HOST:PORT"), ("etcd://me@host/?password=hunter2", '"password"'),
+                      ("kubernetes://shop", "three slashes"), ("kubernetes:///", "namespace is required"),
+                      ("kubernetes:///Shop", "not a valid namespace"), ("kubernetes:///shop", "no kubeconfig"),
+                      ("kubernetes:///shop?kubeconfig=/missing", "/missing"), ("dns:///a..b", "not a domain"),
+                      ("dns:///test?family=6", "ipv4 or ipv6"), ("file://relative/path", "absolute"), ("file:/etc", "SCHEME://"),
+                      ("k8s:///shop", "k8s:///shop")):
+        started = Actor(url, starts=False).started
+        expect(url, started["code"] != "ok" and text in started["message"] and "hunter2" not in started["message"], seen=started)
+
+
+CASES = [kubernetes_lists_again_after_410, kubernetes_skips_bad_records_and_bounds_responses, kubernetes_runs_a_plugin_again_after_401,
+         dns_follows_records_and_ttls, dns_reads_large_services_over_tcp, files_survive_mistakes, wrong_urls_are_named]
