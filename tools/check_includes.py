@@ -9,7 +9,7 @@ What is held:
   * a module includes only the modules that lib/CMakeLists.txt declares as its dependencies
   * private headers are included by their path from the root ("lib/foundation/codec/json_writer.h"), public ones as <discovery/x.h>
   * public headers see the standard library and each other only; discovery/asio.h and boost_asio.h may see their Asio,
-    and discovery/openssl.h OpenSSL
+    discovery/openssl.h OpenSSL, discovery/httplib.h cpp-httplib, and discovery/grpc.h gRPC
   * pure code (PURE) has no clock, randomness, socket, thread or lock: neither the headers nor the calls
   * THIRD_PARTY says which rooms may see a library that is kept in few places
   * examples see the public headers only, cpp-httplib, and Asio
@@ -27,6 +27,7 @@ LAYERS = {"foundation": "base nettle deflate balance env sim codec metrics hcl f
           "agent": "stack health probes remote remote_mesh proxycfg local cloud config".split(),
           "frontend": "http dns envoy xds dataplane proxy".split(),
           "node": ["node"],
+          "resolver": ["resolver"],
           "api": ["api"],
           "c_api": ["c_api"],
           "embedded": ["embedded"],
@@ -102,6 +103,8 @@ def check_angle(path, room, header):
     if path == "include/discovery/boost_asio.h" and header.startswith("boost/asio/"):
         return None
     if top(header) == "openssl" and path in ("include/discovery/openssl.h", "daemon/portable/host_independence.cc"):
+        return None
+    if (path, top(header)) in (("include/discovery/httplib.h", "httplib.h"), ("include/discovery/grpc.h", "grpcpp")):
         return None
     asio_face = path == "include/discovery/asio.h"
     if room in ("public", "examples"):

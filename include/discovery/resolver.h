@@ -25,6 +25,10 @@
 
 namespace discovery::inline v0 {
 
+namespace detail {
+class ConnectionTable;
+}  // namespace detail
+
 /// The options of a Resolver.
 struct ResolverOptions {
   unsigned attempts = 3;               ///< per call, 1 to 16; each uses another instance while there is one
@@ -171,6 +175,7 @@ class DISCOVERY_EXPORT Resolver {
   ResolverStats stats() const;
 
  private:
+  friend class detail::ConnectionTable;
   using Owner = Lease::Owner;
   using StatusDone = UniqueFunction<void(Status)>;
   using Attempt = std::function<Status(const Instance&, Duration left)>;
@@ -197,6 +202,7 @@ class DISCOVERY_EXPORT Resolver {
     }
   }
 
+  std::vector<Source> sources() const;
   Status run(const Attempt& attempt, const Routing& routing);
   static void run_async(std::shared_ptr<Owner> owner, AsyncAttempt attempt, const Routing& routing,
                         const std::stop_token& stop, StatusDone done);

@@ -392,6 +392,12 @@ void Resolver::run_async(std::shared_ptr<Owner> owner, AsyncAttempt attempt, con
       ->begin({routing.stop, stop});
 }
 
+std::vector<Resolver::Source> Resolver::sources() const {
+  std::vector<Source> all;
+  for (const Owner::Tier& tier : owner_->tiers) all.push_back(tier.source);
+  return all;
+}
+
 ResolverStats Resolver::stats() const {
   const std::lock_guard lock(owner_->mutex);
   return owner_->stats;

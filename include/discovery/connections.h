@@ -1,0 +1,126 @@
+#pragma once
+
+/// \file
+/// Connections that follow a watch: one object per instance, such as a channel or a pool of sockets.
+
+#include <cstddef>
+#include <functional>
+#include <memory>
+#include <utility>
+
+#include <discovery/export.h>
+#include <discovery/instance.h>
+#include <discovery/resolver.h>
+#include <discovery/status.h>
+
+namespace discovery::inline v0 {
+
+namespace detail {
+
+/// Connections<T> without the type.
+class DISCOVERY_EXPORT ConnectionTable {
+ public:
+  using Open = std::function<Result<std::shared_ptr<void>>(const Instance&)>;
+
+  ConnectionTable(Resolver resolver, Open open);
+  Result<std::shared_ptr<void>> get(const Instance& instance) const;
+  std::size_t size() const;
+  Resolver& resolver() const noexcept { return *resolver_; }
+
+ private:
+  struct State;
+  std::shared_ptr<State> state_;
+  std::shared_ptr<Resolver> resolver_;
+};
+
+}  // namespace detail
+
+/// Keeps one T for each instance of a Resolver's sources. A T is created on first use. When its instance
+/// leaves or changes its address or port, it is destroyed as soon as no call uses it.
+///
+/// If the resolver owns its watch, this takes over Watch::on_change() and notices a departure at once. An
+/// idle T is then destroyed on the agent's executor, so its destructor must not block. Departures from other
+/// sources are noticed by the next get() or size().
+///
+/// Threads: safe. Copies share the objects and the resolver. Concurrent calls share a T.
+template <class T>
+class Connections {
+ public:
+  /// Creates the object for an instance. It runs on the calling thread without a lock, so it may block. If
+  /// calls race to create one, the first result is kept and the others are destroyed unused.
+  using Open = std::function<Result<std::shared_ptr<T>>(const Instance&)>;
+
+  Connections(Resolver resolver, Open open) : table_(std::move(resolver), erased(std::move(open))) {}
+
+  /// The object for an instance; hold it for the duration of the call. An instance that has already left gets
+  /// an object that is not kept. Fails with the error of `open`, which is not remembered, or with kInternal
+  /// if `open` throws or returns null.
+  Result<std::shared_ptr<T>> get(const Instance& instance) const {
+    auto found = table_.get(instance);
+    if (!found.ok()) return found.status();
+    return std::static_pointer_cast<T>(*std::move(found));
+  }
+
+  /// As Resolver::call(), for `function(T&)` or `function(T&, left)`. A failure of `open` is the result of
+  /// that attempt.
+  template <class Function>
+  auto call(Function&& function, const Routing& routing = {}) const {
+    return resolver().call(
+        [&](const Instance& instance, Duration left) -> decltype(invoke(function, std::declval<T&>(), left)) {
+          const auto connection = get(instance);
+          if (!connection.ok()) return connection.status();
+          return invoke(function, **connection, left);
+        },
+        routing);
+  }
+
+  /// As Resolver::call_async(), for the same parameters. The T lives until the attempt's Async completes.
+  template <class Function>
+  auto call_async(Function function, Routing routing = {}) const {
+    using Operation = decltype(invoke(function, std::declval<T&>(), Duration()));
+    return resolver().call_async(
+        [self = *this, function = std::move(function)](const Instance& instance,
+                                                       Duration left) mutable -> Operation {
+          auto connection = self.get(instance);
+          if (!connection.ok()) return connection.status();
+          Operation operation = invoke(function, **connection, left);
+          const std::stop_source stop = operation.stop_source();
+          return Operation::stoppable(
+              [operation = std::move(operation), held = *std::move(connection)](auto done) mutable {
+                operation.then([held, done = std::move(done)](auto result) mutable {
+                  const auto until_return = std::move(held);
+                  done(std::move(result));
+                });
+              },
+              stop);
+        },
+        std::move(routing));
+  }
+
+  /// The number of objects that are kept.
+  std::size_t size() const { return table_.size(); }
+  Resolver& resolver() const noexcept { return table_.resolver(); }
+
+ private:
+  static detail::ConnectionTable::Open erased(Open open) {
+    if (!open) return nullptr;
+    return [open = std::move(open)](const Instance& instance) -> Result<std::shared_ptr<void>> {
+      auto made = open(instance);
+      if (!made.ok()) return made.status();
+      return std::shared_ptr<void>(*std::move(made));
+    };
+  }
+
+  template <class Function>
+  static auto invoke(Function& function, T& connection, Duration left) {
+    if constexpr (std::is_invocable_v<Function&, T&, Duration>) {
+      return function(connection, left);
+    } else {
+      return function(connection);
+    }
+  }
+
+  detail::ConnectionTable table_;
+};
+
+}  // namespace discovery::inline v0
