@@ -11,11 +11,13 @@
 #include <memory>
 #include <optional>
 #include <span>
+#include <string>
 #include <string_view>
 #include <vector>
 
 #include <discovery/export.h>
 #include <discovery/instance.h>
+#include <discovery/status.h>
 #include <discovery/types.h>
 
 namespace discovery::inline v0 {
@@ -79,6 +81,9 @@ class DISCOVERY_EXPORT Balancer {
   virtual void done(std::uint64_t ticket, const CallOutcome& outcome) noexcept = 0;
   /// Returns a new balancer with the same options, no history and the given seed. Throws only std::bad_alloc.
   virtual BalancerPtr fresh(std::uint64_t seed) const = 0;
+  /// kInvalidArgument, with the option's name, if this policy or one inside it refused its options. It then
+  /// picks nothing.
+  virtual Status options_status() const { return {}; }
 };
 
 /// Options of the simple policies.
@@ -175,5 +180,48 @@ struct OutlierOptions {
 /// ejection time grows with each ejection and shrinks with each good interval. Needs done() with
 /// CallOutcome::now.
 DISCOVERY_EXPORT BalancerPtr eject_outliers(BalancerPtr inner, const OutlierOptions& options = {});
+
+/// Options of prefer_zone().
+struct ZoneOptions {
+  std::string zone{};  ///< the caller's, compared with `Instance::meta["zone"]`; required
+  /// Limits the load of the zone's instances to this percentage of the service's average. At least 100.
+  unsigned load_percent = 140;
+  /// The percentage of the service's calls that start in this zone. 0: equal parts for all zones in the view,
+  /// where the instances without a zone count as one zone.
+  unsigned callers_percent = 0;
+  unsigned panic_percent = 50;
+  std::uint64_t seed = 0;
+};
+
+/// Keeps calls in the caller's zone as far as its share of the usable weight allows, and spills the rest to
+/// all other instances. Both groups balance with their own copy of `within`. A PickOptions::hash other than 0
+/// always selects the same group.
+DISCOVERY_EXPORT BalancerPtr prefer_zone(BalancerPtr within, const ZoneOptions& options);
+
+/// Options of slow_start().
+struct SlowStartOptions {
+  Duration window = std::chrono::seconds(30);  ///< until an instance gets its full share; positive
+  unsigned initial_percent = 10;               ///< of its share, at first; 1 to 100
+  std::uint64_t seed = 0;
+};
+
+/// Raises the traffic of a new or recovered instance linearly, by declining some of `inner`'s picks. The
+/// window starts with the first pick that sees the instance usable. Those of the first view, or of the first
+/// after one without a usable instance, start at their full share. Needs PickOptions::now.
+DISCOVERY_EXPORT BalancerPtr slow_start(BalancerPtr inner, const SlowStartOptions& options = {});
+
+/// Options of subset().
+struct SubsetOptions {
+  /// Identifies the caller; required. Consecutive numbers, such as replica ordinals, spread callers evenly,
+  /// and hash_of(name) spreads them at random.
+  std::optional<std::uint64_t> caller{};
+  unsigned size = 20;  ///< at least 1
+  unsigned panic_percent = 50;
+};
+
+/// Shows `inner` only `size` of the eligible instances, to limit the connections of a large service. The
+/// subset depends only on `caller` and the instances' tickets. An instance that joins, leaves or fails
+/// replaces at most two members.
+DISCOVERY_EXPORT BalancerPtr subset(BalancerPtr inner, const SubsetOptions& options);
 
 }  // namespace discovery::inline v0

@@ -7,6 +7,7 @@
 
 #include <discovery/balance.h>
 
+#include "lib/foundation/balance/refused.h"
 #include "lib/foundation/balance/roster.h"
 
 namespace discovery::balance {
@@ -207,6 +208,7 @@ class EjectOutliers final : public Balancer {
 namespace discovery::inline v0 {
 
 BalancerPtr eject_outliers(BalancerPtr inner, const OutlierOptions& options) {
+  if (balance::is_refused(inner)) return inner;
   return std::make_unique<balance::EjectOutliers>(inner != nullptr ? std::move(inner) : round_robin(),
                                                   options);
 }

@@ -90,6 +90,9 @@ inline std::vector<BalancerPtr> every_policy() {
   all.push_back(nearest(least_loaded({.seed = 4}), {.seed = 5}));
   all.push_back(eject_outliers(nearest(round_robin())));
   all.push_back(eject_outliers(consistent_hash()));
+  all.push_back(prefer_zone(round_robin(), {.zone = "a"}));
+  all.push_back(slow_start(least_loaded({.seed = 6})));
+  all.push_back(subset(round_robin(), {.caller = 7, .size = 1000}));
   return all;
 }
 
