@@ -6,6 +6,8 @@
 #include <cstddef>
 #include <functional>
 #include <memory>
+#include <stop_token>
+#include <type_traits>
 #include <utility>
 
 #include <discovery/export.h>
@@ -77,24 +79,13 @@ class Connections {
   /// As Resolver::call_async(), for the same parameters. The T lives until the attempt's Async completes.
   template <class Function>
   auto call_async(Function function, Routing routing = {}) const {
-    using Operation = decltype(invoke(function, std::declval<T&>(), Duration()));
-    return resolver().call_async(
-        [self = *this, function = std::move(function)](const Instance& instance,
-                                                       Duration left) mutable -> Operation {
-          auto connection = self.get(instance);
-          if (!connection.ok()) return connection.status();
-          Operation operation = invoke(function, **connection, left);
-          const std::stop_source stop = operation.stop_source();
-          return Operation::stoppable(
-              [operation = std::move(operation), held = *std::move(connection)](auto done) mutable {
-                operation.then([held, done = std::move(done)](auto result) mutable {
-                  const auto until_return = std::move(held);
-                  done(std::move(result));
-                });
-              },
-              stop);
-        },
-        std::move(routing));
+    return resolver().call_async(attempts(std::move(function)), std::move(routing));
+  }
+
+  /// As Resolver::call_hedged(), with the function of call_async().
+  template <class Function>
+  auto call_hedged(Function function, Duration delay, Routing routing = {}) const {
+    return resolver().call_hedged(attempts(std::move(function)), delay, std::move(routing));
   }
 
   /// The number of objects that are kept.
@@ -118,6 +109,26 @@ class Connections {
     } else {
       return function(connection);
     }
+  }
+
+  template <class Function>
+  auto attempts(Function function) const {
+    using Operation = decltype(invoke(function, std::declval<T&>(), Duration()));
+    return [self = *this, function = std::move(function)](const Instance& instance,
+                                                          Duration left) mutable -> Operation {
+      auto connection = self.get(instance);
+      if (!connection.ok()) return connection.status();
+      Operation operation = invoke(function, **connection, left);
+      const std::stop_source stop = operation.stop_source();
+      return Operation::stoppable(
+          [operation = std::move(operation), held = *std::move(connection)](auto done) mutable {
+            operation.then([held, done = std::move(done)](auto result) mutable {
+              const auto until_return = std::move(held);
+              done(std::move(result));
+            });
+          },
+          stop);
+    };
   }
 
   detail::ConnectionTable table_;

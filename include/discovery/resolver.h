@@ -20,6 +20,7 @@
 #include <discovery/export.h>
 #include <discovery/instance.h>
 #include <discovery/status.h>
+#include <discovery/timer_clock.h>
 #include <discovery/types.h>
 #include <discovery/watch.h>
 
@@ -38,12 +39,14 @@ struct ResolverOptions {
   /// Also retries kDeadlineExceeded; set it only for idempotent calls. kUnavailable is always retried.
   bool retry_deadline_exceeded = false;
   std::uint64_t seed = 0;          ///< for the balancer; 0 takes a seed from the system
-  std::shared_ptr<Clock> clock{};  ///< null: the system's
+  std::shared_ptr<Clock> clock{};  ///< null: `timers`, or else the system's
   /// Further sources in order of preference, such as Watch::source() of other datacenters. Keep those watches
   /// alive; calls do not wait for their first views. A call moves on when a source has no healthy instance
   /// that it has not tried, for its last attempt, and when the retry budget is empty. After five consecutive
   /// failures a source gets one call a second, until one succeeds.
   std::vector<std::function<View<Instances>()>> failover{};
+  /// Starts the further attempts of call_hedged(); null: threads of the resolver, started on demand.
+  std::shared_ptr<TimerClock> timers{};
 };
 
 /// The options of one call.
@@ -59,7 +62,9 @@ struct ResolverStats {
   std::uint64_t failures = 0;  ///< calls that failed because of the instances, or found none
   std::uint64_t retries = 0;
   std::uint64_t refused_retries = 0;  ///< retries that the budget did not allow
-  std::uint64_t failovers{};  ///< attempts and picks that went to a source in ResolverOptions::failover
+  std::uint64_t failovers{};       ///< attempts and picks that went to a source in ResolverOptions::failover
+  std::uint64_t hedges{};          ///< attempts that call_hedged() started because of the delay
+  std::uint64_t refused_hedges{};  ///< those that the budget did not allow
 };
 
 /// Balances calls across the instances in a Watch or another source of views.
@@ -105,16 +110,25 @@ class DISCOVERY_EXPORT Resolver {
     const Instance* operator->() const noexcept { return pick_.instance; }
     /// Reports the outcome, with the time since the pick as the latency. Call it once.
     void done(bool ok) noexcept;
+    /// Reports a failure, unless done() was called, and picks an instance for the next attempt as call()
+    /// does. Empty if no attempt, time, budget or instance remains, or after a stop request. Call it once.
+    /// Never blocks.
+    std::optional<Lease> retry();
 
    private:
     friend class Resolver;
     struct Owner;
-    Lease() = default;
+    struct Retries;
+    Lease(std::shared_ptr<Owner> owner, std::shared_ptr<const Instances> view, Pick pick, Duration began,
+          std::size_t tier);
     std::shared_ptr<Owner> owner_;
     std::shared_ptr<const Instances> view_;
     Pick pick_;
     Duration began_{};
     std::size_t tier_ = 0;
+    bool reported_ = false;
+    Routing routing_;
+    std::shared_ptr<Retries> retries_;  // null before the first
   };
   /// Picks an instance; empty if none is available yet. Never blocks.
   std::optional<Lease> pick(const Routing& routing = {});
@@ -146,30 +160,21 @@ class DISCOVERY_EXPORT Resolver {
   /// stops the attempt in progress, if that is stoppable. Never blocks.
   template <class Function>
   auto call_async(Function function, Routing routing = {}) {
-    using Operation = decltype(invoke(function, std::declval<const Instance&>(), Duration()));
-    using T = typename OperationValue<Operation>::type;
-    std::stop_source source;
-    auto begin = [owner = owner_, function = std::move(function), routing = std::move(routing),
-                  stop = source.get_token()](typename Async<T>::Callback done) mutable {
-      auto result = std::make_shared<std::optional<Result<T>>>();
-      auto attempt = [function = std::move(function), result, stop](const Instance& at, Duration left,
-                                                                    StatusDone ended) mutable {
-        Operation operation = invoke(function, at, left);
-        auto link =
-            std::make_unique<std::stop_callback<ForwardStop>>(stop, ForwardStop{operation.stop_source()});
-        operation.then([result, link = std::move(link), ended = std::move(ended)](Result<T> value) mutable {
-          Status status = value.status();
-          result->emplace(std::move(value));
-          ended(std::move(status));
-        });
-      };
-      run_async(owner, std::move(attempt), routing, stop,
-                [result, done = std::move(done)](Status status) mutable {
-                  done(status.ok() ? std::move(**result) : Result<T>(std::move(status)));
-                });
-    };
-    return Async<T>::stoppable(std::move(begin), source);
+    return operation(std::move(function), std::nullopt, std::move(routing));
   }
+
+  /// As call_async(), for idempotent calls. Whenever the latest attempt has taken `delay`, another starts at
+  /// an instance that the call has not tried, if attempts, time and retry budget remain. The first result
+  /// that is not a failure of the instance completes the call and stops the other attempts, which should then
+  /// end with kCancelled. `function` may run on several threads at once, but never after the call has
+  /// completed. Fails with kInvalidArgument if `delay` is not positive.
+  template <class Function>
+  auto call_hedged(Function function, Duration delay, Routing routing = {}) {
+    return operation(std::move(function), delay, std::move(routing));
+  }
+
+  /// The balancer's Balancer::options_status(). If it is an error, calls fail with it and pick() is empty.
+  Status status() const;
 
   /// Never blocks.
   ResolverStats stats() const;
@@ -177,9 +182,10 @@ class DISCOVERY_EXPORT Resolver {
  private:
   friend class detail::ConnectionTable;
   using Owner = Lease::Owner;
-  using StatusDone = UniqueFunction<void(Status)>;
+  using ResultDone = UniqueFunction<void(Status, std::shared_ptr<void> result)>;
   using Attempt = std::function<Status(const Instance&, Duration left)>;
-  using AsyncAttempt = UniqueFunction<void(const Instance&, Duration left, StatusDone)>;
+  using AsyncAttempt =
+      UniqueFunction<void(const Instance&, Duration left, const std::stop_token&, ResultDone)>;
   struct AsyncCall;
   struct ForwardStop {
     std::stop_source target;
@@ -202,10 +208,37 @@ class DISCOVERY_EXPORT Resolver {
     }
   }
 
+  template <class Function>
+  auto operation(Function function, std::optional<Duration> hedge_delay, Routing routing) {
+    using Operation = decltype(invoke(function, std::declval<const Instance&>(), Duration()));
+    using T = typename OperationValue<Operation>::type;
+    auto attempt = [function = std::move(function)](const Instance& at, Duration left,
+                                                    const std::stop_token& stop, ResultDone ended) mutable {
+      Operation started = invoke(function, at, left);
+      auto link = std::make_unique<std::stop_callback<ForwardStop>>(stop, ForwardStop{started.stop_source()});
+      started.then([link = std::move(link), ended = std::move(ended)](Result<T> value) mutable {
+        link.reset();
+        Status status = value.status();
+        ended(std::move(status), std::make_shared<Result<T>>(std::move(value)));
+      });
+    };
+    std::stop_source source;
+    auto begin = [owner = owner_, attempt = std::move(attempt), hedge_delay, routing = std::move(routing),
+                  stop = source.get_token()](typename Async<T>::Callback done) mutable {
+      run_async(owner, std::move(attempt), hedge_delay, routing, stop,
+                [done = std::move(done)](Status status, const std::shared_ptr<void>& result) mutable {
+                  done(status.ok() ? std::move(*static_cast<Result<T>*>(result.get()))
+                                   : Result<T>(std::move(status)));
+                });
+    };
+    return Async<T>::stoppable(std::move(begin), source);
+  }
+
   std::vector<Source> sources() const;
   Status run(const Attempt& attempt, const Routing& routing);
-  static void run_async(std::shared_ptr<Owner> owner, AsyncAttempt attempt, const Routing& routing,
-                        const std::stop_token& stop, StatusDone done);
+  static void run_async(std::shared_ptr<Owner> owner, AsyncAttempt attempt,
+                        std::optional<Duration> hedge_delay, const Routing& routing,
+                        const std::stop_token& stop, ResultDone done);
 
   std::shared_ptr<Owner> owner_;
   std::unique_ptr<Watch<Instances>> watch_;

@@ -2,16 +2,16 @@
 #include <array>
 #include <atomic>
 #include <condition_variable>
-#include <exception>
 #include <functional>
 #include <mutex>
-#include <string>
+#include <vector>
 
 #include <discovery/resolver.h>
 
 #include "lib/foundation/balance/retry_budget.h"
 #include "lib/foundation/env/random.h"
-#include "lib/foundation/env/system_clock.h"
+#include "lib/resolver/thrown.h"
+#include "lib/resolver/timer_threads.h"
 
 namespace discovery::inline v0 {
 namespace {
@@ -44,8 +44,6 @@ std::uint64_t seed_of(const ResolverOptions& options) {
   return options.seed != 0 ? options.seed : env::SystemRandom().next();
 }
 
-Status thrown(std::string what) { return {Code::kInternal, "exception: " + std::move(what)}; }
-
 }  // namespace
 
 /// What all calls of one resolver share.
@@ -56,9 +54,12 @@ struct Resolver::Lease::Owner {
       : first(std::move(first_view)),
         has_first(first == nullptr),
         options(std::move(given)),
-        clock(options.clock ? options.clock : env::make_system_clock()),
+        timers(options.timers ? options.timers : resolver::make_timer_threads()),
+        clock(options.clock ? options.clock : timers),
+        invalid(pattern ? pattern->options_status() : Status()),
         budget(options.retry_ratio, options.min_retries_per_second) {
     options.attempts = std::clamp(options.attempts, 1U, kMaxAttempts);
+    if (!invalid.ok()) has_first = true;  // calls fail without waiting
     if (!pattern) pattern = eject_outliers(least_loaded());
     tiers.push_back({std::move(from), pattern->fresh(seed_of(options))});
     for (Source& further : options.failover)
@@ -87,13 +88,15 @@ struct Resolver::Lease::Owner {
     if (view.ok()) has_first = true;
   }
 
-  /// kUnavailable, kInternal.
-  Result<Picked> pick(std::uint64_t hash, const AttemptHistory& history) {
-    if (tiers.size() == 1) return pick_in(0, hash, history, Accept::kAny);
+  /// kUnavailable, kInternal, kInvalidArgument.
+  Result<Picked> pick(std::uint64_t hash, const AttemptHistory& history, Accept worst = Accept::kAny) {
+    if (!invalid.ok()) return invalid;
+    if (tiers.size() == 1) return pick_in(0, hash, history, worst);
     const bool moves_on = history.over_budget || history.count + 1 == options.attempts;
     const std::size_t start = moves_on ? history.further_tier() : 0;
     const std::size_t end = history.over_budget ? tiers.size() : start + tiers.size();
     for (const Accept accept : {Accept::kHealthy, Accept::kUntried, Accept::kAny}) {
+      if (accept > worst) break;
       for (std::size_t i = start; i < end; ++i) {
         auto picked = pick_in(i % tiers.size(), hash, history, accept);
         if (picked.status().code() != Code::kUnavailable) return picked;
@@ -115,10 +118,8 @@ struct Resolver::Lease::Owner {
     View<Instances> view;
     try {
       view = tier.source();
-    } catch (const std::exception& error) {
-      return thrown(error.what());
     } catch (...) {
-      return thrown("of an unknown type");
+      return resolver::thrown();
     }
     const Duration began = now();
     const std::lock_guard lock(mutex);
@@ -155,7 +156,9 @@ struct Resolver::Lease::Owner {
   const First first;            ///< waits for the source's first view; null: it has one
   std::atomic<bool> has_first;  ///< it was waited for
   ResolverOptions options;
+  const std::shared_ptr<TimerClock> timers;
   const std::shared_ptr<Clock> clock;
+  const Status invalid;      ///< the error in the balancer's options, if any
   mutable std::mutex mutex;  ///< guards all below
   std::vector<Tier> tiers;   ///< their number and sources are fixed, and read without the mutex
   balance::RetryBudget budget;
@@ -168,13 +171,21 @@ namespace {
 template <class Owner>
 class Journey {
  public:
+  using Picked = typename Owner::Picked;
+
   Journey(Owner& owner, const Routing& routing, std::stop_token operation_stop = {})
       : owner_(owner), hash_(routing.hash), stop_(routing.stop), operation_stop_(std::move(operation_stop)) {
-    const Duration timeout = routing.timeout > Duration::zero() ? routing.timeout : owner.options.timeout;
-    if (timeout > Duration::zero()) deadline_ = owner.now() + timeout;
+    if (timeout(routing) > Duration::zero()) deadline_ = owner.now() + timeout(routing);
     const std::lock_guard lock(owner.mutex);
     ++owner.stats.calls;
     owner.budget.earn();
+  }
+
+  /// Continues after a first attempt that Resolver::pick() began.
+  Journey(Owner& owner, const Routing& routing, const Picked& first)
+      : owner_(owner), hash_(routing.hash), stop_(routing.stop) {
+    if (timeout(routing) > Duration::zero()) deadline_ = first.began + timeout(routing);
+    record(first);
   }
 
   /// Waits until there is a first view, unless that would be in vain or last too long.
@@ -209,10 +220,25 @@ class Journey {
     if (deadline_ && owner_.now() >= *deadline_)
       return Status(Code::kDeadlineExceeded, "the deadline passed before the first attempt");
     auto picked = owner_.pick(hash_, history_);
-    if (!picked.ok()) return picked;
-    history_.tiers[history_.count] = picked->tier;
-    history_.tickets[history_.count++] = picked->pick.ticket;
+    if (picked.ok()) record(*picked);
     return picked;
+  }
+
+  /// The instance for an attempt beside those in progress, if one is allowed.
+  std::optional<Picked> hedge() {
+    if (!may_continue(owner_.now())) return std::nullopt;
+    auto picked = owner_.pick(hash_, history_, Owner::Accept::kUntried);
+    if (!picked.ok()) return std::nullopt;
+    std::unique_lock lock(owner_.mutex);
+    const bool affordable = owner_.budget.spend(picked->began);
+    ++(affordable ? owner_.stats.hedges : owner_.stats.refused_hedges);
+    lock.unlock();
+    if (!affordable) {
+      owner_.done(picked->tier, picked->pick.ticket, {.known = false});
+      return std::nullopt;
+    }
+    record(*picked);
+    return *std::move(picked);
   }
 
   /// What is left for the next attempt; 0: no end is set.
@@ -223,8 +249,7 @@ class Journey {
     const bool may_help = code == Code::kUnavailable ||
                           (code == Code::kDeadlineExceeded && owner_.options.retry_deadline_exceeded);
     const Duration now = owner_.now();
-    if (!may_help || history_.count >= owner_.options.attempts || stopped()) return false;
-    if (deadline_ && now >= *deadline_) return false;
+    if (!may_help || !may_continue(now)) return false;
     const std::lock_guard lock(owner_.mutex);
     const bool affordable = owner_.budget.spend(now);
     ++(affordable ? owner_.stats.retries : owner_.stats.refused_retries);
@@ -240,6 +265,16 @@ class Journey {
   }
 
  private:
+  Duration timeout(const Routing& routing) const {
+    return routing.timeout > Duration::zero() ? routing.timeout : owner_.options.timeout;
+  }
+  void record(const Picked& picked) {
+    history_.tiers[history_.count] = picked.tier;
+    history_.tickets[history_.count++] = picked.pick.ticket;
+  }
+  bool may_continue(Duration now) const {
+    return history_.count < owner_.options.attempts && !stopped() && !(deadline_ && now >= *deadline_);
+  }
   bool stopped() const { return stop_.stop_requested() || operation_stop_.stop_requested(); }
 
   Owner& owner_;
@@ -257,37 +292,60 @@ Resolver::Resolver(const Watch<Instances>::Source& watch, BalancerPtr balancer, 
     : owner_(std::make_shared<Owner>(
           watch, [watch] { return watch.first(); }, std::move(balancer), std::move(options))) {}
 
+struct Resolver::Lease::Retries : Journey<Owner> {
+  using Journey::Journey;
+};
+
+Resolver::Lease::Lease(std::shared_ptr<Owner> owner, std::shared_ptr<const Instances> view, Pick pick,
+                       Duration began, std::size_t tier)
+    : owner_(std::move(owner)), view_(std::move(view)), pick_(pick), began_(began), tier_(tier) {}
+
 Resolver::Lease& Resolver::Lease::operator=(Lease&& other) noexcept {
   if (this == &other) return *this;
-  if (owner_) owner_->done(tier_, pick_.ticket, {.known = false});
+  if (owner_ && !reported_) owner_->done(tier_, pick_.ticket, {.known = false});
   owner_ = std::move(other.owner_);
   view_ = std::move(other.view_);
   pick_ = other.pick_;
   began_ = other.began_;
   tier_ = other.tier_;
+  reported_ = other.reported_;
+  routing_ = std::move(other.routing_);
+  retries_ = std::move(other.retries_);
   return *this;
 }
 
 Resolver::Lease::~Lease() {
-  if (owner_) owner_->done(tier_, pick_.ticket, {.known = false});
+  if (owner_ && !reported_) owner_->done(tier_, pick_.ticket, {.known = false});
 }
 
 void Resolver::Lease::done(bool ok) noexcept {
-  if (!owner_) return;
+  if (!owner_ || std::exchange(reported_, true)) return;
   const Duration ended = owner_->now();
-  std::exchange(owner_, nullptr)
-      ->done(tier_, pick_.ticket, {.latency = ended - began_, .ok = ok, .now = ended});
+  owner_->done(tier_, pick_.ticket, {.latency = ended - began_, .ok = ok, .now = ended});
+}
+
+std::optional<Resolver::Lease> Resolver::Lease::retry() {
+  if (!owner_) return std::nullopt;
+  done(false);
+  std::shared_ptr<Owner> owner = std::move(owner_);
+  std::shared_ptr<Retries> retries = std::move(retries_);
+  if (!retries)
+    retries = std::make_shared<Retries>(*owner, routing_, Owner::Picked{nullptr, pick_, began_, tier_});
+  if (!retries->goes_on(Code::kUnavailable)) return std::nullopt;
+  auto picked = retries->next();
+  if (!picked.ok()) return std::nullopt;
+  Lease lease(std::move(owner), std::move(picked->view), picked->pick, picked->began, picked->tier);
+  lease.retries_ = std::move(retries);
+  return lease;
 }
 
 std::optional<Resolver::Lease> Resolver::pick(const Routing& routing) {
   auto picked = owner_->pick(routing.hash, {});
   if (!picked.ok()) return std::nullopt;
-  Lease lease;
-  lease.owner_ = owner_;
-  lease.view_ = std::move(picked->view);
-  lease.pick_ = picked->pick;
-  lease.began_ = picked->began;
-  lease.tier_ = picked->tier;
+  Lease lease(owner_, std::move(picked->view), picked->pick, picked->began, picked->tier);
+  lease.routing_ = routing;
+  const std::lock_guard lock(owner_->mutex);
+  owner_->budget.earn();
   return lease;
 }
 
@@ -305,10 +363,8 @@ Status Resolver::run(const Attempt& attempt, const Routing& routing) {
     first = false;
     try {
       last = attempt(*picked->pick.instance, journey.left());
-    } catch (const std::exception& error) {
-      last = thrown(error.what());
     } catch (...) {
-      last = thrown("of an unknown type");
+      last = resolver::thrown();
     }
     owner_->done(*picked, last);
     if (!journey.goes_on(last.code())) break;
@@ -317,12 +373,17 @@ Status Resolver::run(const Attempt& attempt, const Routing& routing) {
   return last;
 }
 
-/// An asynchronous call. It holds itself by what the attempt under way will call.
+/// An asynchronous call. The callbacks of its attempts keep it alive. Functions that take the lock release it
+/// before they run the caller's code.
 struct Resolver::AsyncCall : std::enable_shared_from_this<AsyncCall> {
-  AsyncCall(std::shared_ptr<Owner> of, AsyncAttempt what, const Routing& routing, const std::stop_token& stop,
-            StatusDone then)
+  using Lock = std::unique_lock<std::mutex>;
+
+  AsyncCall(std::shared_ptr<Owner> of, AsyncAttempt what, std::optional<Duration> delay,
+            const Routing& routing, const std::stop_token& stop, ResultDone then)
       : owner(std::move(of)),
         attempt(std::move(what)),
+        hedge_delay(delay),
+        forward_stop(stop, ForwardStop{stop_attempts}),
         journey(*owner, routing, stop),
         done(std::move(then)) {}
 
@@ -342,53 +403,124 @@ struct Resolver::AsyncCall : std::enable_shared_from_this<AsyncCall> {
     });
   }
 
-  void next() {
+  void next() { next(Lock(mutex)); }
+
+  void next(Lock lock) {
     auto found = journey.next();
-    if (!found.ok()) return end(number == 0 ? found.status() : last);
-    picked = *std::move(found);
-    const unsigned mine = ++number;
-    std::string what;
+    if (found.ok()) return start(std::move(lock), *std::move(found));
+    if (attempts.empty()) last = found.status();
+    if (open == 0) decide(std::move(lock));
+  }
+
+  void start(Lock lock, Owner::Picked picked) {
+    const auto self = shared_from_this();
+    const std::size_t index = attempts.size();
+    const Instance& instance = *picked.pick.instance;
+    const Duration left = journey.left();
+    attempts.push_back({std::move(picked)});
+    ++open;
+    if (hedge_delay) ++busy;
+    lock.unlock();
     try {
-      return attempt(*picked.pick.instance, journey.left(), [self = shared_from_this(), mine](Status status) {
-        self->ended(mine, std::move(status));
-      });
-    } catch (const std::exception& error) {
-      what = error.what();
+      attempt(instance, left, stop_attempts.get_token(),
+              [self, index](Status status, std::shared_ptr<void> value) {
+                self->ended(index, std::move(status), std::move(value));
+              });
     } catch (...) {
-      what = "of an unknown type";
+      ended(index, resolver::thrown(), nullptr);
     }
-    ended(mine, thrown(std::move(what)));
+    if (!hedge_delay) return;
+    if (index + 1 < owner->options.attempts) set_timer(index);
+    leave();
   }
 
-  void ended(unsigned which, Status status) {
-    if (which != number || over == number) return;  // it had thrown, and yet it calls
-    over = number;
-    owner->done(picked, status);
+  void set_timer(std::size_t index) noexcept {
+    if (stop_attempts.stop_requested()) return;
+    try {
+      const auto fire = [weak = weak_from_this(), index] {
+        if (const auto self = weak.lock()) self->hedge(index);
+      };
+      owner->timers->after(*hedge_delay, fire, stop_attempts.get_token());
+    } catch (...) {  // Without a timer, the call continues unhedged.
+    }
+  }
+
+  /// The attempt `index` has taken the delay.
+  void hedge(std::size_t index) {
+    Lock lock(mutex);
+    if (decided || attempts.size() != index + 1) return;
+    if (auto picked = journey.hedge()) start(std::move(lock), *std::move(picked));
+  }
+
+  void ended(std::size_t index, Status status, std::shared_ptr<void> value) {
+    Lock lock(mutex);
+    if (std::exchange(attempts[index].ended, true)) return;  // it had thrown, and yet it calls
+    --open;
+    const Owner::Picked& picked = attempts[index].picked;
+    // A stopped attempt that began before the winner was slow. One that began later shows nothing.
+    if (decided && status.code() == Code::kCancelled && index > last_index) {
+      owner->done(picked.tier, picked.pick.ticket, {.known = false});
+    } else {
+      owner->done(picked, status);
+    }
+    if (decided) return;
     last = std::move(status);
-    if (!journey.goes_on(last.code())) return end(last);
-    next();
+    last_index = index;
+    if (last.ok()) result = std::move(value);
+    if (journey.goes_on(last.code())) return next(std::move(lock));
+    if (open == 0 || !blames_instance(last.code())) decide(std::move(lock));
   }
 
-  void end(Status status) {
-    journey.end(status.code());
-    std::exchange(done, nullptr)(std::move(status));  // the watch may hold this call until its first view
+  void decide(Lock lock) {
+    const auto self = shared_from_this();
+    decided = true;
+    journey.end(last.code());
+    ++busy;
+    lock.unlock();
+    if (hedge_delay) stop_attempts.request_stop();
+    leave();
   }
+
+  /// The last thread to leave a decided call completes it, so the caller's function never runs afterwards.
+  void leave() {
+    Lock lock(mutex);
+    if (--busy > 0 || !decided) return;
+    lock.unlock();
+    std::exchange(done, nullptr)(last,
+                                 std::move(result));  // the watch may hold this call until its first view
+  }
+
+  struct Started {
+    Owner::Picked picked;
+    bool ended = false;
+  };
 
   const std::shared_ptr<Owner> owner;
   AsyncAttempt attempt;
+  const std::optional<Duration> hedge_delay;
+  std::stop_source stop_attempts;
+  const std::stop_callback<ForwardStop> forward_stop;
+  std::mutex mutex;  // guards all down to `decided`
   Journey<Owner> journey;
-  StatusDone done;
-  Owner::Picked picked;
-  Status last;
-  unsigned number = 0;                // of the attempt
-  unsigned over = 0;                  // the attempt that has ended
+  ResultDone done;
+  std::vector<Started> attempts;
+  Status last;  // of the latest attempt to end before the decision
+  std::size_t last_index = 0;
+  std::shared_ptr<void> result;
+  unsigned open = 0;  // attempts
+  unsigned busy = 0;  // threads that start a hedged call's attempt, or stop the attempts
+  bool decided = false;
   std::atomic<bool> resumed = false;  // the wait for the first view is over
   std::array<std::optional<std::stop_callback<std::function<void()>>>, 2> on_stop;
 };
 
-void Resolver::run_async(std::shared_ptr<Owner> owner, AsyncAttempt attempt, const Routing& routing,
-                         const std::stop_token& stop, StatusDone done) {
-  std::make_shared<AsyncCall>(std::move(owner), std::move(attempt), routing, stop, std::move(done))
+void Resolver::run_async(std::shared_ptr<Owner> owner, AsyncAttempt attempt,
+                         std::optional<Duration> hedge_delay, const Routing& routing,
+                         const std::stop_token& stop, ResultDone done) {
+  if (hedge_delay && *hedge_delay <= Duration::zero())
+    return done(invalid_argument("call_hedged: delay must be positive"), nullptr);
+  std::make_shared<AsyncCall>(std::move(owner), std::move(attempt), hedge_delay, routing, stop,
+                              std::move(done))
       ->begin({routing.stop, stop});
 }
 
@@ -397,6 +529,8 @@ std::vector<Resolver::Source> Resolver::sources() const {
   for (const Owner::Tier& tier : owner_->tiers) all.push_back(tier.source);
   return all;
 }
+
+Status Resolver::status() const { return owner_->invalid; }
 
 ResolverStats Resolver::stats() const {
   const std::lock_guard lock(owner_->mutex);
