@@ -20,6 +20,7 @@
 #include <discovery/export.h>
 #include <discovery/raft_node.h>
 #include <discovery/status.h>
+#include <discovery/timer_clock.h>
 #include <discovery/types.h>
 
 namespace discovery::testing::inline v0 {
@@ -80,6 +81,10 @@ class DISCOVERY_EXPORT Simulation {
   bool run_until(const std::function<bool()>& reached, Duration limit = std::chrono::minutes(1));
   /// A digest of all events so far, which is equal for equal runs.
   std::uint64_t trace() const noexcept;
+
+  /// A machine's clock and timers, for ResolverOptions::timers and for code under test. Do not use them after
+  /// the simulation is destroyed. Pending tasks wait during a pause, and are lost in a crash.
+  std::shared_ptr<TimerClock> timers(const std::string& machine = "one");
 
   /// Sets the link between all machines, or between two.
   void set_link(const Link& link);
