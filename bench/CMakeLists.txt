@@ -7,3 +7,8 @@ foreach(source ${bench_sources})
   discovery_own_code(${name})
   target_link_libraries(${name} PRIVATE discovery_internal)
 endforeach()
+
+# calls.py runs it.
+find_package(PkgConfig REQUIRED)
+pkg_check_modules(HTTPLIB REQUIRED IMPORTED_TARGET cpp-httplib)
+target_link_libraries(calls_bench PRIVATE PkgConfig::HTTPLIB)
