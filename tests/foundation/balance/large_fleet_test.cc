@@ -160,8 +160,8 @@ TEST_CASE("a subset ignores the view's order, and one change replaces at most tw
     const std::size_t at = draw.below(view->size());
     const auto after = subset_ids(fleet::without(view, at), caller, 8);
     REQUIRE(after.size() == 8);
-    REQUIRE(
-        std::count_if(after.begin(), after.end(), [&](const auto& id) { return !before.contains(id); }) <=);
+    REQUIRE(std::count_if(after.begin(), after.end(), [&](const auto& id) { return !before.contains(id); }) <=
+            2);
     REQUIRE(subset_ids(fleet::with(view, at, fleet::instance((*view)[at]->id, 1, Health::kCritical)), caller,
                        8) == after);
   }
