@@ -128,7 +128,8 @@ TEST_CASE("no hedge starts after the deadline or a stop request", "[hedging]") {
   CHECK(*calls.call({{50ms}, {1ms}}, {.timeout = 10ms}) == 0);
   auto operation = calls.operation({{1s}, {1s}, {1s}});
   calls.timers->after(15ms, [stop = operation.stop_source()]() mutable { stop.request_stop(); }, {});
-  CHECK(calls.world.wait(std::move(operation)).status().code() == Code::kCancelled);
+  const auto result = calls.world.wait(std::move(operation));
+  CHECK(result.status().code() == Code::kCancelled);
   calls.world.run_for(2s);
   CHECK(calls.tried.size() == 2);
   CHECK(calls.stopped == 2);
