@@ -29,7 +29,8 @@ from harness import process
 from harness.network import enter_own_namespaces
 
 ENVOY_PORT, FIRST_PORT, INSTANCES = 8000, 9000, 10
-ROUTES = {"slow": ("round-robin", "envoy", "default"), "stall": ("round-robin", "envoy", "default"), "tail": ("default", "hedged")}
+ROUTES = {"slow": ("round-robin", "envoy", "default"), "stall": ("round-robin", "envoy", "default"),
+          "tail": ("default", "hedged")}
 TITLES = {"slow": "One instance ten times slower", "stall": "One instance stalls", "tail": "1 % of all requests are slow"}
 STYLES = {"round-robin": ("Round robin", "#777777", ":"), "envoy": ("Envoy, least-request", "#d55e00", "--"),
           "default": ("Default policy", "#0072b2", "-"), "hedged": ("Default policy, hedged", "#009e73", "-.")}
@@ -64,7 +65,8 @@ def envoy_config() -> str:
                "http_filters": [{"name": "router", "typed_config": {"@type": filters + "http.router.v3.Router"}}]}
     endpoints = [{"endpoint": {"address": address(FIRST_PORT + i)}} for i in range(INSTANCES)]
     return json.dumps({"static_resources": {
-        "listeners": [{"address": address(ENVOY_PORT), "filter_chains": [{"filters": [{"name": "http", "typed_config": manager}]}]}],
+        "listeners": [{"address": address(ENVOY_PORT),
+                       "filter_chains": [{"filters": [{"name": "http", "typed_config": manager}]}]}],
         "clusters": [{"name": "web", "lb_policy": "LEAST_REQUEST",
                       "load_assignment": {"cluster_name": "web", "endpoints": [{"lb_endpoints": endpoints}]}}]}})
 
@@ -120,7 +122,8 @@ class Bench:
     def restart(self) -> None:
         for client, how, seconds in (("asio", "drain", 5), ("httplib", "drain", 5), ("asio", "kill", 2)):
             began = time.monotonic()
-            with subprocess.Popen(self.command(client, "no-retries", "plain", seconds), stdout=subprocess.PIPE, text=True) as caller:
+            command = self.command(client, "no-retries", "plain", seconds)
+            with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as caller:
                 time.sleep(0.5)
                 print(how, file=self.fleet.stdin, flush=True)
                 self.await_fleet("restarted")
