@@ -83,7 +83,7 @@ class DISCOVERY_EXPORT Balancer {
   virtual BalancerPtr fresh(std::uint64_t seed) const = 0;
   /// kInvalidArgument, with the option's name, if this policy or one inside it refused its options. It then
   /// picks nothing.
-  virtual Status options_status() const { return {}; }
+  virtual Status options_status() const;
 };
 
 /// Options of the simple policies.

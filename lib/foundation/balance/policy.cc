@@ -22,6 +22,8 @@ std::uint64_t hash_bytes(std::string_view bytes, std::uint64_t seed) noexcept {
 
 namespace discovery::inline v0 {
 
+Status Balancer::options_status() const { return {}; }
+
 std::uint64_t ticket_of(const Instance& instance) noexcept {
   const std::uint64_t cluster = instance.peer.empty() ? 0 : balance::hash_bytes(instance.peer, 0);
   const std::uint64_t hash = balance::hash_bytes(instance.id, balance::hash_bytes(instance.node, cluster));
