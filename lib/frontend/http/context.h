@@ -20,6 +20,7 @@
 #include "lib/frontend/http/live/streams.h"
 #include "lib/frontend/http/live/watch_streams.h"
 #include "lib/frontend/http/options.h"
+#include "lib/frontend/http/process_monitors.h"
 #include "lib/frontend/http/rendering.h"
 #include "lib/frontend/http/site.h"
 #include "lib/model/acl/rule_index.h"
@@ -89,6 +90,7 @@ struct Context {
   env::DelayedTasks later{env};
   acl::RuleIndex explained_rules{};
   BoundSessions bound_sessions{backend};
+  ProcessMonitors process_monitors{env, backend};
   live::Streams live{*this};
   live::WatchStreams watches{*this};
   std::vector<metrics::Series*> timings{};  ///< of requests, by route and method; made when they are needed

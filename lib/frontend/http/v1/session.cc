@@ -1,10 +1,13 @@
 // /v1/session: sessions.
 
+#include <cstddef>
+#include <cstdint>
 #include <memory>
 #include <string>
 #include <string_view>
 #include <utility>
 
+#include "lib/foundation/base/go_number.h"
 #include "lib/foundation/codec/json_writer.h"
 #include "lib/frontend/http/bound_sessions.h"
 #include "lib/frontend/http/read.h"
@@ -124,6 +127,44 @@ void session_renew(Request& request, Reply reply) {
       });
 }
 
+/// Continues session_monitor() on the loop.
+void start_monitor(Context& context, ProcessMonitors::Spec spec, Reply reply) {
+  context.process_monitors.add(std::move(spec), [reply = std::move(reply)](const Status& status) mutable {
+    if (status.ok()) return std::move(reply).json("true");
+    if (status.code() == Code::kResourceExhausted)
+      return std::move(reply).over_limit(429, "process_monitors", status.message());
+    std::move(reply).text(status.code() == Code::kFailedPrecondition ? 412 : 503, status.message());
+  });
+}
+
+/// PUT /v1/session/monitor/:id: renews one, and ends it when its process on this host exits.
+void session_monitor(Request& request, Reply reply) {
+  constexpr std::size_t kMinProof = 16, kMaxProof = 64;
+  if (Status status = check_namespace(request); !status.ok()) return std::move(reply).refuse(status);
+  if (refuse_missing_session(request, reply)) return;
+  const Result<std::uint64_t> port = base::parse_go_uint(request.params.get("port"));
+  if (!port.ok() || *port < 1024 || *port > UINT16_MAX)
+    return std::move(reply).text(400, "port must be between 1024 and 65535");
+  ProcessMonitors::Spec spec{.port = static_cast<std::uint16_t>(*port),
+                             .proof = std::string(request.params.get("proof")),
+                             .key = std::string(request.params.get("key")),
+                             .call = request.call()};
+  if (spec.proof.size() < kMinProof || spec.proof.size() > kMaxProof)
+    return std::move(reply).text(400, "proof must have 16 to 64 characters");
+  // The renewal checks the permission that destroying the session needs.
+  request.context.backend.renew_session(std::string(request.tail), request.call())
+      .then([&context = request.context, spec = std::move(spec),
+             reply = std::move(reply)](const Result<model::SessionPtr>& session) mutable {
+        // Servers without this endpoint respond with 404.
+        if (!session.ok()) return std::move(reply).fail(session.status(), {.not_found = 410});
+        spec.session = (*session)->id.str();
+        if (context.env.on_loop()) return start_monitor(context, std::move(spec), std::move(reply));
+        context.env.post([&context, spec = std::move(spec), reply = std::move(reply)]() mutable {
+          start_monitor(context, std::move(spec), std::move(reply));
+        });
+      });
+}
+
 /// GET /v1/session/info/:id: it, or nothing.
 void session_info(Request& request, Reply reply) {
   ReadParams params;
@@ -146,9 +187,10 @@ void session_node(Request& request, Reply reply) {
 }
 
 constexpr Route kSessionRoutes[] = {
-    {"/v1/session/create", kPut, session_create}, {"/v1/session/destroy/", kPut, session_destroy},
-    {"/v1/session/info/", kGet, session_info},    {"/v1/session/list", kGet, session_list},
-    {"/v1/session/node/", kGet, session_node},    {"/v1/session/renew/", kPut, session_renew},
+    {"/v1/session/create", kPut, session_create},    {"/v1/session/destroy/", kPut, session_destroy},
+    {"/v1/session/info/", kGet, session_info},       {"/v1/session/list", kGet, session_list},
+    {"/v1/session/node/", kGet, session_node},       {"/v1/session/renew/", kPut, session_renew},
+    {"/v1/session/monitor/", kPut, session_monitor},
 };
 
 }  // namespace
