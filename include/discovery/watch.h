@@ -264,4 +264,12 @@ class [[nodiscard]] Watch {
   std::shared_ptr<void> source_;
 };
 
+/// Lets the library make watches.
+struct detail::WatchAccess {
+  template <class T>
+  static Watch<T> make(std::shared_ptr<Channel> channel, std::shared_ptr<void> source) {
+    return Watch<T>(std::move(channel), std::move(source));
+  }
+};
+
 }  // namespace discovery::inline v0

@@ -12,18 +12,6 @@
 #include "lib/api/agent_core.h"
 #include "lib/api/reads.h"
 
-namespace discovery::inline v0::detail {
-
-/// Lets the library make watches.
-struct WatchAccess {
-  template <class T>
-  static Watch<T> make(std::shared_ptr<Channel> channel, std::shared_ptr<void> source) {
-    return Watch<T>(std::move(channel), std::move(source));
-  }
-};
-
-}  // namespace discovery::inline v0::detail
-
 namespace discovery::api {
 
 inline Status agent_stopped() { return {Code::kCancelled, "the agent has stopped"}; }

@@ -6,6 +6,7 @@
 
 #include <discovery/registry.h>
 
+#include "lib/api/handle_access.h"
 #include "lib/api/open_session.h"
 #include "lib/api/running_agent.h"
 #include "lib/embedded/local_stack.h"
@@ -15,13 +16,6 @@
 namespace discovery::api {
 
 using namespace std::chrono_literals;
-
-/// Makes public handles without an Agent.
-struct HandleAccess {
-  static Registry registry(std::shared_ptr<AgentCore> core) { return Registry(std::move(core)); }
-  static KVStore kv(std::shared_ptr<AgentCore> core) { return KVStore(std::move(core)); }
-  static Session session(std::shared_ptr<OpenSession> open) { return Session(std::move(open)); }
-};
 
 /// The public API on a simulated cluster: inside one of its agents, or in remote mode.
 class FleetHost {
