@@ -1,0 +1,287 @@
+#include "lib/recipes/leader_loop.h"
+
+#include <chrono>
+#include <string>
+#include <utility>
+
+#include "lib/api/handle_access.h"
+#include "lib/api/open_session.h"
+#include "lib/api/watch_source.h"
+#include "lib/foundation/base/backoff.h"
+
+namespace discovery::recipes {
+namespace {
+
+constexpr base::Backoff kCampaignBackoff{std::chrono::milliseconds(200), std::chrono::seconds(5), 0.5};
+/// For releasing the key, and again for closing the session. The TTL covers what does not arrive.
+constexpr Duration kCleanUpTimeout = std::chrono::seconds(2);
+
+bool lacks_node(const Status& failure) {
+  return failure.message().find("Missing node registration") != std::string::npos;
+}
+
+/// For the options that only the servers can judge.
+Status naming_option(const Status& failure) {
+  if (lacks_node(failure)) return invalid_argument("LeaderOptions::node: " + failure.message());
+  if (failure.message().find("Session TTL") != std::string::npos)
+    return invalid_argument("LeaderOptions::ttl: " + failure.message());
+  return failure;
+}
+
+}  // namespace
+
+template <class Next>
+auto LeaderLoop::step(Next next) {
+  return [self = shared_from_this(), number = ++step_, next](auto result) {
+    (void)self->core_->post([self, number, next, result = std::move(result)]() mutable {
+      if (self->step_ == number) next(std::move(result));
+    });
+  };
+}
+
+LeaderLoop::LeaderLoop(std::shared_ptr<api::AgentCore> core, LeaderOptions options,
+                       std::shared_ptr<TermRunner> runner)
+    : core_(std::move(core)), options_(std::move(options)), runner_(std::move(runner)) {}
+
+Leadership LeaderLoop::start(std::shared_ptr<api::AgentCore> core, LeaderOptions options,
+                             std::shared_ptr<TermRunner> runner) {
+  const auto self = std::make_shared<LeaderLoop>(std::move(core), std::move(options), std::move(runner));
+  self->core_
+      ->ask<Unit>({}, api::CallKind::kRead,
+                  [self](const node::Parts&, api::Completion<Unit> done) { self->begin(std::move(done)); })
+      .then([self](const Result<Unit>& result) { self->publish(result); });
+  return Leadership(self);
+}
+
+bool LeaderLoop::leading() const noexcept {
+  if (core_->forked()) return false;
+  const std::lock_guard lock(mutex_);
+  return term_ && term_->alive();
+}
+
+void LeaderLoop::request_stop() noexcept {
+  if (core_->forked()) return;
+  std::unique_lock lock(mutex_);
+  stop_requested_ = true;
+  const std::shared_ptr<TermState> term = term_;
+  lock.unlock();
+  (void)core_->post([self = shared_from_this()] { self->on_stop_requested(); });
+  if (term) term->stop.request_stop();
+}
+
+Async<Unit> LeaderLoop::finished() {
+  if (core_->forked()) return api::agent_stopped();
+  if (const std::lock_guard lock(mutex_); result_) return *result_;
+  return Async<Unit>::pending(
+      [self = shared_from_this()](Async<Unit>::Callback done) {
+        std::unique_lock lock(self->mutex_);
+        if (!self->result_) return self->waiters_.push_back(std::move(done));
+        lock.unlock();
+        done(*self->result_);
+      },
+      core_->executor());
+}
+
+void LeaderLoop::publish(const Result<Unit>& result) {
+  std::unique_lock lock(mutex_);
+  result_ = result;
+  std::vector<Async<Unit>::Callback> waiters = std::exchange(waiters_, {});
+  lock.unlock();
+  ended_.notify_all();
+  for (Async<Unit>::Callback& done : waiters) {
+    try {
+      done(result);
+    } catch (...) {
+      api::report_thrown(core_.get());
+    }
+  }
+}
+
+void LeaderLoop::close() {
+  if (core_->forked()) {
+    (void)new std::shared_ptr<LeaderLoop>(shared_from_this());  // its thread is the parent's
+    return;
+  }
+  request_stop();
+  {
+    const std::lock_guard lock(reporting_);
+    closed_ = true;
+  }
+  const bool may_block =
+      !core_->on_loop() && !core_->executor()->running_in_this_thread() && !runner_->is_own_thread();
+  runner_->close(may_block);
+  if (!may_block || !core_->executor()->may_wait().ok()) return;
+  std::unique_lock lock(mutex_);
+  ended_.wait(lock, [this] { return result_.has_value(); });
+}
+
+Duration LeaderLoop::now() const { return core_->parts().env->clock().monotonic(); }
+
+void LeaderLoop::begin(api::Completion<Unit> done) {
+  self_ = shared_from_this();
+  done_.emplace(std::move(done));
+  timer_ = core_->parts().env->make_timer();
+  core_->add(*this);
+  open_session();
+}
+
+void LeaderLoop::end() {
+  // First, because a successor may start as soon as the beacon is gone.
+  if (term_) term_->stop.request_stop();
+  finish(api::agent_stopped());
+}
+
+void LeaderLoop::on_stop_requested() {
+  if (!done_ || std::exchange(stopping_, true)) return;
+  if (phase_ == Phase::kPausing) return finish({});
+  if (phase_ == Phase::kCampaigning) close_session();
+}
+
+void LeaderLoop::open_session() {
+  phase_ = Phase::kCampaigning;
+  attempt_ = std::stop_source();
+  Call call = scope();
+  call.stop = attempt_.get_token();
+  // A session that ended with a connection or with its node's health could end unknown to its holder.
+  SessionSpec spec{.name = "leader of " + options_.key,
+                   .ttl = options_.ttl,
+                   .lock_delay = options_.lock_delay.value_or(Duration()),
+                   .outlive_agent = true,
+                   .node = options_.node};
+  api::OpenSession::open(core_, std::move(spec), call)
+      .then(step([this](Result<std::shared_ptr<api::OpenSession>> opened) {
+        if (!opened.ok()) return give_up(opened.status());
+        session_ = api::HandleAccess::session(*std::move(opened));
+        on_session_lost_.emplace(session_->lost(), TermState::Stop{attempt_});
+        options_.fast_failover ? start_beacon() : campaign();
+      }));
+}
+
+void LeaderLoop::start_beacon() {
+  auto first = step([this](const Status& status) { on_beacon(status); });
+  auto beacon = ProcessBeacon::start(core_->parts(), *session_, options_.key, scope(),
+                                     [this, first, is_first = true](const Status& status) mutable {
+                                       std::exchange(is_first, false) ? first(status) : report(status);
+                                     });
+  if (!beacon.ok()) return on_beacon(beacon.status());
+  beacon_ = *std::move(beacon);
+}
+
+void LeaderLoop::on_beacon(const Status& status) {
+  if (!status.ok()) {
+    if (!was_monitored_) return give_up(status);
+    // As after a failover to an agent on another host. The TTL still applies.
+    report(status);
+  }
+  was_monitored_ = true;
+  campaign();
+}
+
+void LeaderLoop::campaign() {
+  LeaderElection(*session_, options_.key, options_.value)
+      .campaign({.stop = attempt_.get_token()})
+      .then(step([this](Result<Held> held) {
+        if (held.ok()) return run_term(*std::move(held));
+        give_up(session_->alive() ? held.status() : Status(Code::kUnavailable, "the session was lost"));
+      }));
+}
+
+void LeaderLoop::run_term(Held held) {
+  phase_ = Phase::kLeading;
+  refused_before_ = false;
+  elected_at_ = now();
+  const auto term = std::make_shared<TermState>(std::move(held), session_->id(), core_->executor());
+  {
+    const std::lock_guard lock(mutex_);
+    term_ = term;
+    if (stop_requested_) term->stop.request_stop();  // it has no callbacks yet
+  }
+  core_->parts().env->log().write(
+      Level::kInfo, "leader",
+      "leading \"" + options_.key + "\" with fence " + std::to_string(term->held.fence()));
+  runner_->run(Term(term),
+               [term, next = step([this](const Status& status) { on_returned(status); })](Status status) {
+                 term->stop.request_stop();
+                 next(std::move(status));
+               });
+}
+
+void LeaderLoop::on_returned(const Status& status) {
+  phase_ = Phase::kCleaningUp;
+  std::unique_lock lock(mutex_);
+  const std::shared_ptr<TermState> term = std::exchange(term_, nullptr);
+  lock.unlock();
+  if (!status.ok()) report(status);
+  if (!term->held.alive()) report({Code::kUnavailable, "leadership was lost"});
+  if (now() - elected_at_ > kCampaignBackoff.max) retries_ = 0;
+  // Before the session is closed, so that no lock delay applies.
+  clean_up(term->held.release(), &LeaderLoop::close_session);
+}
+
+bool LeaderLoop::is_permanent(const Status& failure) const {
+  // The agent's own node is missing while the agent joins or restarts.
+  if (lacks_node(failure)) return !options_.node.empty();
+  const Code code = failure.code();
+  return code == Code::kInvalidArgument || code == Code::kFailedPrecondition ||
+         code == Code::kUnauthenticated || code == Code::kPermissionDenied;
+}
+
+void LeaderLoop::give_up(const Status& failure) {
+  // A session that has just ended can cause the same errors, so a second session must confirm them.
+  const bool permanent = is_permanent(failure);
+  if (std::exchange(refused_before_, permanent) && permanent) fatal_ = naming_option(failure);
+  if (!permanent || !fatal_.ok()) report(permanent ? fatal_ : failure);
+  close_session();
+}
+
+void LeaderLoop::close_session() {
+  phase_ = Phase::kCleaningUp;
+  ++step_;
+  attempt_.request_stop();
+  on_session_lost_.reset();
+  session_ ? clean_up(session_->close(), &LeaderLoop::pause) : pause();
+}
+
+void LeaderLoop::clean_up(Async<Unit> operation, void (LeaderLoop::*next)()) {
+  timer_->start(kCleanUpTimeout, [this, next] { (this->*next)(); });
+  operation.then(step([this, next](const Result<Unit>&) { (this->*next)(); }));
+}
+
+void LeaderLoop::pause() {
+  phase_ = Phase::kPausing;
+  ++step_;
+  beacon_.reset();
+  session_.reset();
+  if (stopping_ || !fatal_.ok()) return finish(fatal_);
+  timer_->start(kCampaignBackoff.jittered(retries_++, core_->parts().env->random()),
+                [this] { open_session(); });
+}
+
+void LeaderLoop::finish(const Status& status) {
+  const std::shared_ptr<LeaderLoop> self = std::move(self_);
+  core_->remove(*this);
+  ++step_;
+  timer_.reset();
+  on_session_lost_.reset();
+  beacon_.reset();
+  session_.reset();
+  api::Completion<Unit> done = *std::move(done_);
+  done_.reset();
+  status.ok() ? done(Unit{}) : done(status);
+}
+
+void LeaderLoop::report(const Status& problem) {
+  core_->parts().env->log().write(fatal_.ok() ? Level::kWarn : Level::kError, "leader",
+                                  "election \"" + options_.key + "\": " + problem.message());
+  if (!options_.on_error) return;
+  core_->executor()->post([self = shared_from_this(), problem] {
+    const std::lock_guard lock(self->reporting_);
+    try {
+      if (!self->closed_) self->options_.on_error(problem);
+    } catch (...) {
+      api::report_thrown(self->core_.get());
+    }
+  });
+}
+
+}  // namespace discovery::recipes
