@@ -27,7 +27,7 @@ function(discovery_library target name)
   target_link_libraries(${target} PRIVATE ${library_DEPENDENCIES} $<BUILD_INTERFACE:discovery_flags>)
 endfunction()
 
-discovery_module_objects(client_objects c_api remote_only)
+discovery_module_objects(client_objects c_api recipes remote_only)
 discovery_library(discovery-client client OBJECTS ${client_objects} DEPENDENCIES ${DISCOVERY_CLIENT_DEPENDENCIES})
 # A target that sets its own CXX_STANDARD keeps it: discovery/c.h needs no C++20.
 target_compile_features(discovery-client INTERFACE $<$<NOT:$<BOOL:$<TARGET_PROPERTY:CXX_STANDARD>>>:cxx_std_20>)
@@ -48,7 +48,7 @@ if(NOT DISCOVERY_HAS_FULL_LIBRARY)
   return()
 endif()
 
-discovery_module_objects(library_objects c_api embedded)
+discovery_module_objects(library_objects c_api recipes embedded)
 discovery_library(discovery discovery OBJECTS ${library_objects} DEPENDENCIES ${DISCOVERY_EXPORTED_DEPENDENCIES})
 target_compile_features(discovery PUBLIC cxx_std_20)
 

@@ -28,6 +28,7 @@ LAYERS = {"foundation": "base nettle deflate balance env sim codec metrics hcl f
           "frontend": "http dns envoy xds dataplane proxy".split(),
           "node": ["node"],
           "api": ["api"],
+          "recipes": ["recipes"],
           "c_api": ["c_api"],
           "embedded": ["embedded"],
           "remote_only": ["remote_only"]}
