@@ -56,9 +56,11 @@ std::function<Result<AnyValue>(Input)> erase_parser(std::function<Result<T>(Inpu
   };
 }
 
-DISCOVERY_EXPORT AnyWatch watch_parsed_key(KVStore kv, std::string key, Read read, ValueType type,
+DISCOVERY_EXPORT AnyWatch watch_parsed_key(const KVStore& kv, const std::string& key, const Read& read,
+                                           ValueType type,
                                            std::function<Result<AnyValue>(std::string_view)> parse);
-DISCOVERY_EXPORT AnyWatch watch_parsed_prefix(KVStore kv, std::string prefix, Read read, ValueType type,
+DISCOVERY_EXPORT AnyWatch watch_parsed_prefix(const KVStore& kv, const std::string& prefix, const Read& read,
+                                              ValueType type,
                                               std::function<Result<AnyValue>(const Labels&)> parse);
 
 }  // namespace detail
@@ -73,9 +75,9 @@ DISCOVERY_EXPORT AnyWatch watch_parsed_prefix(KVStore kv, std::string prefix, Re
 /// `parse` runs on a worker thread, one call at a time, and only for changed content. It may block, which
 /// delays only this watch, but must not wait for the agent. Destroying the watch or the agent waits for it.
 template <class T>
-Watch<T> watch_config(KVStore kv, std::string key, std::function<Result<T>(std::string_view)> parse,
-                      Read read = {}) {
-  return detail::watch_parsed_key(std::move(kv), std::move(key), std::move(read), detail::ValueType::of<T>(),
+Watch<T> watch_config(const KVStore& kv, const std::string& key,
+                      std::function<Result<T>(std::string_view)> parse, const Read& read = {}) {
+  return detail::watch_parsed_key(kv, key, read, detail::ValueType::of<T>(),
                                   detail::erase_parser(std::move(parse)))
       .template as<T>();
 }
@@ -83,10 +85,10 @@ Watch<T> watch_config(KVStore kv, std::string key, std::function<Result<T>(std::
 /// The same for all keys that begin with `prefix`. `parse` gets their values by name, without the prefix, and
 /// never sees part of a transaction. If there are no such keys, it gets an empty map.
 template <class T>
-Watch<T> watch_config_prefix(KVStore kv, std::string prefix, std::function<Result<T>(const Labels&)> parse,
-                             Read read = {}) {
-  return detail::watch_parsed_prefix(std::move(kv), std::move(prefix), std::move(read),
-                                     detail::ValueType::of<T>(), detail::erase_parser(std::move(parse)))
+Watch<T> watch_config_prefix(const KVStore& kv, const std::string& prefix,
+                             std::function<Result<T>(const Labels&)> parse, const Read& read = {}) {
+  return detail::watch_parsed_prefix(kv, prefix, read, detail::ValueType::of<T>(),
+                                     detail::erase_parser(std::move(parse)))
       .template as<T>();
 }
 

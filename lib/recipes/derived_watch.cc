@@ -9,6 +9,8 @@ namespace discovery::recipes {
 namespace {
 
 constexpr Duration kDeriveRetry = std::chrono::milliseconds(100);
+constexpr std::uint64_t kWaitsForNode = 20;
+constexpr Duration kNodeInterval = std::chrono::seconds(1);
 
 std::shared_ptr<detail::Channel> make_channel(const api::AgentCore& core, const detail::ValueType& type) {
   return std::make_shared<detail::Channel>(core.executor(), type.make_view({.live = false}, type.initial));
@@ -47,6 +49,7 @@ void DerivedWatch::attach() {
   const bool posted = core_->post([self, attached = std::move(attached)]() mutable {
     self->workers_ = self->core_->parts().env->make_waiting_workers(1);
     self->core_->add(*self);
+    if (self->needs_node_ && !self->core_->in_process()) self->follow_node();
     attached(Unit{});
   });
   if (!posted) channel_->close(api::agent_stopped());  // in the child of a fork
@@ -95,17 +98,20 @@ void DerivedWatch::advance() {
     failing_ = true;
     return channel_->fail(std::exchange(input_error_, {}));
   }
-  std::string node = needs_node_ ? core_->parts().local->self().node_name : std::string();
-  if (needs_node_ && node.empty()) {
-    // first() must not wait for an agent that is unreachable.
-    if (!input_->meta.live && !std::exchange(failing_, true))
-      channel_->fail({Code::kUnavailable, "the remote agent has not been reached yet"});
+  if (needs_node_) node_ = core_->parts().local->self().node_name;
+  if (needs_node_ && node_.empty()) {
+    if (++waits_for_node_ == kWaitsForNode) {
+      failing_ = true;
+      channel_->fail({Code::kUnavailable,
+                      "the remote agent's node is not known: the agent is unreachable, or the token lacks "
+                      "agent:read; name the node in the options"});
+    }
     return advance_later();
   }
   const auto self = shared_from_this();
   const auto derived = std::make_shared<Result<detail::AnyValue>>(api::agent_stopped());
   const Status started = workers_->run(
-      [self, derived, value = input_->value, node = std::move(node)] {
+      [self, derived, value = input_->value, node = node_] {
         const std::lock_guard lock(self->deriving_);
         if (self->cancelled_) return;
         try {
@@ -124,7 +130,18 @@ void DerivedWatch::advance() {
     return advance_later();
   }
   busy_ = true;
-  input_.reset();
+  last_input_ = std::exchange(input_, std::nullopt);
+}
+
+void DerivedWatch::follow_node() {
+  core_->post_after(kNodeInterval, [self = shared_from_this()] {
+    if (self->stopped_) return;
+    if (!self->input_ && self->last_input_ && self->node_ != self->core_->parts().local->self().node_name) {
+      self->input_ = self->last_input_;
+      self->advance();
+    }
+    self->follow_node();
+  });
 }
 
 void DerivedWatch::advance_later() {

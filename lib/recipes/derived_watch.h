@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstdint>
 #include <functional>
 #include <memory>
 #include <mutex>
@@ -55,6 +56,8 @@ class DerivedWatch final : public api::Attached, public std::enable_shared_from_
   void take(Result<View<void>> input);
   void advance();
   void advance_later();
+  /// A failover to another URL changes the node, which the source may have reflected before.
+  void follow_node();
   void show(const Meta& meta, const Result<detail::AnyValue>& derived);
 
   const std::shared_ptr<api::AgentCore> core_;
@@ -70,6 +73,9 @@ class DerivedWatch final : public api::Attached, public std::enable_shared_from_
   std::optional<View<void>> input_;        // not derived yet
   Status input_error_;                     // came after it
   View<void> shown_;                       // the value is null until one is valid
+  std::optional<View<void>> last_input_;
+  std::string node_;  // that `last_input_` was derived with
+  std::uint64_t waits_for_node_ = 0;
   bool failing_ = false;
   bool busy_ = false;
   bool stopped_ = false;

@@ -42,7 +42,7 @@ class ConfigParser {
 
 }  // namespace
 
-AnyWatch watch_parsed_key(KVStore kv, std::string key, Read read, ValueType type,
+AnyWatch watch_parsed_key(const KVStore& kv, const std::string& key, const Read& read, ValueType type,
                           std::function<Result<AnyValue>(std::string_view)> parse) {
   const auto core = api::HandleAccess::core(kv);
   if (key.empty() || !parse)
@@ -55,11 +55,11 @@ AnyWatch watch_parsed_key(KVStore kv, std::string key, Read read, ValueType type
     if (!pair) return Status(Code::kNotFound, "the configuration \"" + parser.name() + "\" does not exist");
     return parser.parse(pair->value);
   };
-  return recipes::DerivedWatch::start(core, kv.watch_key(std::move(key), std::move(read)),
+  return recipes::DerivedWatch::start(core, KVStore(kv).watch_key(key, read),
                                       {std::move(type), std::move(derive)});
 }
 
-AnyWatch watch_parsed_prefix(KVStore kv, std::string prefix, Read read, ValueType type,
+AnyWatch watch_parsed_prefix(const KVStore& kv, const std::string& prefix, const Read& read, ValueType type,
                              std::function<Result<AnyValue>(const Labels&)> parse) {
   const auto core = api::HandleAccess::core(kv);
   if (!parse)
@@ -72,7 +72,7 @@ AnyWatch watch_parsed_prefix(KVStore kv, std::string prefix, Read read, ValueTyp
       values.emplace_hint(values.end(), pair.key.substr(parser.name().size()), pair.value);
     return parser.parse(std::move(values));
   };
-  return recipes::DerivedWatch::start(core, kv.watch(std::move(prefix), std::move(read)),
+  return recipes::DerivedWatch::start(core, KVStore(kv).watch(prefix, read),
                                       {std::move(type), std::move(derive)});
 }
 
