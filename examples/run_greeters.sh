@@ -1,0 +1,31 @@
+#!/usr/bin/env bash
+# Starts a development agent and three copies of greeter.cc on loopback. Ctrl-C drains and stops them.
+#   examples/run_greeters.sh [AGENT FLAG...]
+# DISCOVERYD and GREETER name the programs (default: those of the release build), and HTTP_PORT the agent's port.
+set -euo pipefail
+build=$(dirname "${BASH_SOURCE[0]}")/../build/release
+discoveryd=${DISCOVERYD:-$build/discoveryd} greeter=${GREETER:-$build/examples/greeter} port=${HTTP_PORT:-8500}
+for program in "$discoveryd" "$greeter"; do
+  command -v "$program" >/dev/null || { echo "$program is missing; run scripts/build release" >&2 && exit 2; }
+done
+
+# In a session of its own, so that Ctrl-C does not stop it before the services have drained.
+setsid "$discoveryd" agent -dev -log-level=error "-http-port=$port" "$@" >/dev/null &
+agent=$! copies=()
+trap : INT TERM # interrupts the wait below
+
+for name in greeter-1 greeter-2 greeter-3; do
+  "$greeter" "$name" "127.0.0.1:$port" &
+  copies+=($!)
+  echo "$name has the process ID $!"
+done
+echo "Try: $discoveryd kv put -http-addr=127.0.0.1:$port greeter/config/greeting Hi"
+echo "or kill the leader, with or without -9."
+status=0
+wait "$agent" || status=$?
+
+trap '' INT TERM
+kill "${copies[@]}" 2>/dev/null || true
+wait "${copies[@]}" || true
+kill "$agent" 2>/dev/null || exit "$status" # it has failed
+wait "$agent" || true
