@@ -80,7 +80,7 @@ endforeach()
 add_custom_target(e2e_programs)
 add_dependencies(e2e_programs header_test)
 foreach(source e2e/dns_flood e2e/embedded_server e2e/gossip_member e2e/raft_member ../examples/embedded_cluster
-               ../examples/mesh_service ../examples/secure_client)
+               ../examples/mesh_service ../examples/secure_client ../examples/greeter)
   cmake_path(GET source FILENAME program)
   add_executable(${program} EXCLUDE_FROM_ALL ${source}.cc)
   discovery_own_code(${program})
@@ -88,6 +88,12 @@ foreach(source e2e/dns_flood e2e/embedded_server e2e/gossip_member e2e/raft_memb
   add_dependencies(e2e_programs ${program})
 endforeach()
 target_link_libraries(mesh_service PRIVATE PkgConfig::HTTPLIB OpenSSL::SSL OpenSSL::Crypto)
+target_link_libraries(greeter PRIVATE PkgConfig::HTTPLIB)
+
+add_executable(leader_candidate EXCLUDE_FROM_ALL e2e/leader_candidate.cc)
+discovery_own_code(leader_candidate)
+target_link_libraries(leader_candidate PRIVATE discovery::client)
+add_dependencies(e2e_programs leader_candidate)
 
 # --- unit tests ------------------------------------------------------------------------------------------------------
 
