@@ -27,7 +27,7 @@ function(discovery_library target name)
   target_link_libraries(${target} PRIVATE ${library_DEPENDENCIES} $<BUILD_INTERFACE:discovery_flags>)
 endfunction()
 
-set(common_modules c_api dns_driver driver_stack file_driver)
+set(common_modules c_api dns_driver driver_stack file_driver recipes)
 set(optional_backends etcd kubernetes)
 
 # The objects of the client library with these backends. lib/remote_only replaces the others, and the module with RE2.

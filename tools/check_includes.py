@@ -29,6 +29,7 @@ LAYERS = {"foundation": "base nettle deflate balance env sim codec metrics hcl f
           "node": ["node"],
           "resolver": ["resolver"],
           "api": ["api"],
+          "recipes": ["recipes"],
           "c_api": ["c_api"],
           "backends": "driver dns_driver file_driver etcd kubernetes driver_stack".split(),
           "embedded": ["embedded"],
