@@ -17,8 +17,11 @@
 #include <vector>
 
 #include <discovery/agent.h>
+#include <discovery/leader.h>
+#include <discovery/live_config.h>
 #include <discovery/lock.h>
 #include <discovery/resolver.h>
+#include <discovery/shards.h>
 
 namespace {
 
@@ -35,8 +38,7 @@ std::string now() {
   return std::to_string(std::chrono::system_clock::now().time_since_epoch() / std::chrono::nanoseconds(1));
 }
 
-// --- JSON; bytes are written as Latin-1
-// ----------------------------------------------------------------------
+// --- JSON; bytes are written as Latin-1 ---
 
 using Fields = std::vector<std::pair<std::string, std::string>>;
 
@@ -71,6 +73,7 @@ std::string json(const d::Leader& leader) {
   return object(
       {{"value", json(leader.value)}, {"session", json(leader.session)}, {"fence", json(leader.fence)}});
 }
+std::string json(const d::Shards& shards) { return json(shards.numbers.size()); }
 std::string json(const std::shared_ptr<const d::Instance>& instance);
 
 template <class T>
@@ -117,8 +120,7 @@ std::string json(const d::Result<T>& result) {
   return result.ok() ? object({{"code", "\"ok\""}, {"result", json(*result)}}) : json(result.status());
 }
 
-// --- commands
-// ------------------------------------------------------------------------------------------------
+// --- commands ---
 
 struct Words {
   std::vector<std::string> plain;
@@ -167,7 +169,8 @@ class Actor {
   explicit Actor(d::Agent& agent) : agent_(agent), registry_(agent.registry()), kv_(agent.kv()) {}
 
   std::string run(const Words& words) {
-    for (const auto group : {&Actor::discover, &Actor::enlist, &Actor::store, &Actor::lock, &Actor::other}) {
+    for (const auto group :
+         {&Actor::discover, &Actor::enlist, &Actor::store, &Actor::lock, &Actor::recipe, &Actor::other}) {
       if (std::string reply = (this->*group)(words); !reply.empty()) return reply;
     }
     return json(d::invalid_argument("the actor has no command " + words[0]));
@@ -356,6 +359,25 @@ class Actor {
     }
   }
 
+  std::string recipe(const Words& w) {
+    if (w[0] == "config") {
+      return keep(w[1], d::watch_config<std::uint64_t>(kv_, w[2], [](std::string_view text) {
+                    return std::uint64_t{std::stoull(std::string(text))};
+                  }));
+    }
+    if (w[0] == "shards")
+      return keep(w[1], d::watch_shards(registry_, {w[2], 64, w.text("id"), w.text("node")}));
+    if (w[0] == "finished") return json(leadership_->finished().get());
+    if (w[0] != "lead") return {};
+    auto started = d::lead(agent_, {.key = w[1], .fast_failover = w.has("fast")}, [](const d::Term& term) {
+      say("term " + json(term.fence()));
+      while (term.sleep_for(milliseconds(100))) {
+      }
+    });
+    if (started.ok()) leadership_ = *std::move(started);
+    return json(started.status());
+  }
+
   std::string other(const Words& w) {
     if (w[0] == "token") return json(agent_.set_token(w[1]).get());
     if (w[0] == "reload") return json(agent_.reload().get());
@@ -385,6 +407,7 @@ class Actor {
   std::shared_ptr<std::atomic<bool>> well_ = std::make_shared<std::atomic<bool>>(true);
   std::optional<d::Session> session_;
   std::map<std::string, d::Held> held_;
+  std::optional<d::Leadership> leadership_;
 };
 
 }  // namespace

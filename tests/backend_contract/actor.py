@@ -45,7 +45,9 @@ class Actor(Piped):
 
     def fails(self, code, text, *words, **options):
         reply = self.ask(*words, **options)
-        expect(f"{words} {options} fails with {code} and {text!r}", reply["code"] == code and text in reply["message"], seen=reply)
+        expect(
+            f"{words} {options} fails with {code} and {text!r}", reply["code"] == code and text in reply["message"], seen=reply
+        )
 
     def found(self, service, **options):
         return addresses(self("find", service, **options))

@@ -87,7 +87,9 @@ class EtcdContest(Contest):
         words = ("elect", "app/boss", "them") if number == 2 else ("lock", "--ttl=3", "app/boss")
         for entry in self.server.entries("app/boss/").values() if number == 2 else []:
             if entry.get("value") == base64.b64encode(b"them").decode():
-                subprocess.run(self.server.command("lease", "revoke", f"{entry['lease']:x}"), capture_output=True, env=environment())
+                subprocess.run(
+                    self.server.command("lease", "revoke", f"{entry['lease']:x}"), capture_output=True, env=environment()
+                )
         return Piped("etcdctl", self.server.command(*words), env=environment())
 
     def last_led(self, candidate):
@@ -179,7 +181,9 @@ def competes_with_client_go(folder, seed=1):
     seen = [entry for entry in history if entry]
     for (_, session), (first, last) in terms.items():
         own = [at for at, (_, spec) in enumerate(seen) if spec.get("holderIdentity") == session]
-        taken = next((when for when, spec in seen[own[0]:] if spec.get("holderIdentity") != session), last + 1) if own else last + 1
+        taken = (
+            next((when for when, spec in seen[own[0] :] if spec.get("holderIdentity") != session), last + 1) if own else last + 1
+        )
         expect("it stopped before another had the Lease", last < taken, seen=(session, first, last, taken))
     takeovers = 0
     for before, after in itertools.pairwise(list(history)):
@@ -190,4 +194,4 @@ def competes_with_client_go(folder, seed=1):
             expect("the Lease had expired", seconds(after[1]["acquireTime"]) >= expiry, seen=(before, after))
     others = {spec["holderIdentity"] for _, spec in seen if spec.get("holderIdentity", "").startswith("them")}
     expect("both sides have taken over", takeovers >= 5 and len(others) >= 5, seen=(takeovers, len(others)))
-    print(f"{FAULTS} faults; {len(terms)} terms of ours, {takeovers} of them seen to follow an expiry; {len(others)} client-go leaders")
+    print(f"{FAULTS} faults; {len(terms)} terms of ours, {takeovers} seen to follow an expiry; {len(others)} client-go leaders")

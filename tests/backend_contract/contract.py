@@ -218,6 +218,43 @@ def runs_the_election_example(server, _):
         eventually("both see it", lambda each=each: f"leader: {leader.name}" in each.said)
 
 
+def runs_the_leader_loop(server, _):
+    first, second = Actor(server.url), Actor(server.url)
+    first("lead", "loop")
+    if "locks" not in server.can:
+        return refuses(first, server, "finished")
+    fence = int(first.await_line("term ").split()[1])
+    second("lead", "loop")
+    time.sleep(0.5)
+    expect("the second waits", [line for line in second.said if line.startswith("term ")], [])
+    first.exit()
+    expect("the fence rises", int(second.await_line("term ").split()[1]) > fence)
+    if server.name != "discoveryd":
+        second("lead", "other", fast=1)
+        refuses(second, server, "finished")
+    return second.exit()
+
+
+def follows_configuration_and_shards(server, _):
+    actor = Actor(server.url)
+    if "keys" in server.can:
+        server.set_key("typed/limit", "5")
+        expect("the parsed value", actor("config", "limit", "typed/limit")["value"], 5)
+        server.set_key("typed/limit", "many")
+        eventually("the invalid change is reported", lambda: actor.ask("latest", "limit")["errors"])
+        expect("and not applied", actor.view("limit")["value"], 5)
+    server.set_instances("workers", [ONE, TWO])
+    until("the workers", lambda: actor.found("workers"), [ONE, TWO])
+    workers = actor("find", "workers")["value"]
+    owned = [actor("shards", "mine", "workers", id=each["id"], node=each["node"])["value"] for each in workers]
+    expect("each shard has one owner", sum(owned) == 64 and min(owned) > 0, seen=owned)
+    if workers[0]["id"] == workers[1]["id"]:
+        actor.fails("invalid_argument", "ShardOptions::node", "shards", "mine", "workers", id=workers[0]["id"])
+    elif server.name != "discoveryd":
+        expect("a unique ID needs no node", actor("shards", "mine", "workers", id=workers[0]["id"])["value"], owned[0])
+    actor.exit()
+
+
 def refuses_what_only_consul_has(server, _):
     if server.name == "discoveryd":
         return
@@ -237,4 +274,5 @@ def refuses_what_only_consul_has(server, _):
 
 
 CASES = [finds_and_watches, reads_keys, writes_keys, registers, excludes_other_holders, replaces_a_paused_holder,
-         runs_the_election_example, refuses_what_only_consul_has, serves_stale_and_saved_views]
+         runs_the_election_example, runs_the_leader_loop, follows_configuration_and_shards, refuses_what_only_consul_has,
+         serves_stale_and_saved_views]

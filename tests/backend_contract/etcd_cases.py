@@ -146,8 +146,11 @@ def uses_tls_and_passwords(folder):
     Actor(etcd.url + "?tls=true").fails("unavailable", "certificate", "get", "open/a")
     Actor(with_user("app:wrong") + tls).fails("unauthenticated", "logging in as app", "get", "open/a")
     refused = Actor(with_user("app:p@ss/word") + tls, starts=False).started
-    expect("the error hides the password", "percent-encode" in refused["message"] and "word" not in refused["message"].replace("password", ""),
-           seen=refused)
+    expect(
+        "the error hides the password",
+        "percent-encode" in refused["message"] and "word" not in refused["message"].replace("password", ""),
+        seen=refused,
+    )
     Actor(with_user("app:p%40ss%2Fword") + tls)("put", "open/a", "1")
 
     password = pathlib.Path(folder, "password")
@@ -176,10 +179,15 @@ def uses_tls_and_passwords(folder):
     etcd.ctl("role", "revoke-permission", "app", "--prefix", "app/open/")
     etcd.stop()
     etcd.start()
-    eventually("the watch is refused", lambda: any(error["code"] == "permission_denied" for error in actor.ask("latest", "key")["errors"]))
+    eventually(
+        "the watch is refused",
+        lambda: any(error["code"] == "permission_denied" for error in actor.ask("latest", "key")["errors"]),
+    )
     actor.exit()
     etcd.stop()
-    Actor(f"{with_user('app')}{tls}&password_file={password}", f"{folder}/views").fails("unavailable", "", "watch_key", "k", "open/a")
+    Actor(f"{with_user('app')}{tls}&password_file={password}", f"{folder}/views").fails(
+        "unavailable", "", "watch_key", "k", "open/a"
+    )
 
 
 def moves_between_members(folder):
@@ -190,8 +198,15 @@ def moves_between_members(folder):
     actor("session", ttl=12000)
     actor("lock", "job")
     etcd.processes[0].process.send_signal(signal.SIGSTOP)
-    eventually("the others write", lambda: subprocess.run(
-        etcd.command("put", "app/_services/web/2", TWO, hosts=etcd.hosts[1:]), capture_output=True, env=environment()).returncode == 0)
+    eventually(
+        "the others write",
+        lambda: (
+            subprocess.run(
+                etcd.command("put", "app/_services/web/2", TWO, hosts=etcd.hosts[1:]), capture_output=True, env=environment()
+            ).returncode
+            == 0
+        ),
+    )
     actor.await_addresses("web", [ONE, TWO])
     etcd.processes[0].process.send_signal(signal.SIGCONT)
     time.sleep(5)
@@ -210,7 +225,9 @@ def shares_records_with_the_go_client(folder):
     actor = Actor(etcd.url)
     actor("add", "web-1", name="web", address="192.0.2.1", port=80, zone="a")
     actor("add", "web-2", name="web", address="2001:db8::2", port=80)
-    resolver = Piped("etcd_peer", ["etcd_peer", etcd.hosts[0], "resolve", "app/_services/web"], stdin=subprocess.PIPE, env=environment())
+    resolver = Piped(
+        "etcd_peer", ["etcd_peer", etcd.hosts[0], "resolve", "app/_services/web"], stdin=subprocess.PIPE, env=environment()
+    )
     resolver.await_line(f"resolved {ONE},[2001:db8::2]:80\n")
     actor("maintain", "web-2", "on")
     resolver.await_line(f"resolved {ONE}\n")

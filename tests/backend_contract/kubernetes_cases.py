@@ -15,12 +15,22 @@ from servers import CONFIG_MAPS, LEASES, RBAC, SLICES, endpoint_slice
 
 
 def pod(name, address, **conditions):
-    return {"addresses": [address], "targetRef": {"kind": "Pod", "name": name}, "nodeName": "n1", "zone": "a", "conditions": conditions}
+    return {
+        "addresses": [address],
+        "targetRef": {"kind": "Pod", "name": name},
+        "nodeName": "n1",
+        "zone": "a",
+        "conditions": conditions,
+    }
 
 
 def reads_endpoint_slices(server, _):
     ports = {"metrics": 9100, "http": 80}
-    pods = [pod("a", "192.0.2.1"), pod("b", "192.0.2.2", ready=False), pod("c", "192.0.2.3", ready=False, serving=True, terminating=True)]
+    pods = [
+        pod("a", "192.0.2.1"),
+        pod("b", "192.0.2.2", ready=False),
+        pod("c", "192.0.2.3", ready=False, serving=True, terminating=True),
+    ]
     server.apply(SLICES, endpoint_slice("cart-1", "cart", pods, ports))
     server.apply(SLICES, endpoint_slice("cart-2", "cart", [pod("a", "192.0.2.1", ready=True)], ports))
     server.apply(SLICES, endpoint_slice("cart-6", "cart", [pod("a", "2001:db8::1")], ports, "IPv6"))
@@ -28,8 +38,11 @@ def reads_endpoint_slices(server, _):
     view = actor("watch", "cart", "cart", all=1)
     expect("the instances", [(each["id"], each["at"], each["health"], each["weight"]) for each in view["value"]],
            [("a", ONE, "passing", 1), ("b", TWO, "critical", 0), ("c", "192.0.2.3:80", "maintenance", 0)])
-    expect("the first", [view["value"][0][key] for key in ("name", "node", "meta", "tagged")],
-           ["cart", "n1", {"zone": "a"}, {"http": ONE, "metrics": "192.0.2.1:9100", "lan_ipv4": ONE, "lan_ipv6": "2001:db8::1:80"}])
+    expect(
+        "the first",
+        [view["value"][0][key] for key in ("name", "node", "meta", "tagged")],
+        ["cart", "n1", {"zone": "a"}, {"http": ONE, "metrics": "192.0.2.1:9100", "lan_ipv4": ONE, "lan_ipv6": "2001:db8::1:80"}],
+    )
     expect("a named port", actor.found("cart.shop:metrics"), ["192.0.2.1:9100"])
     expect("the URL's port and family", Actor(server.url + "&port=metrics&family=ipv6").found("cart"), ["2001:db8::1:9100"])
     actor.fails("invalid_argument", 'no port "grpc"', "find", "cart:grpc")
@@ -111,7 +124,9 @@ def protects_the_holder_from_edits(server, _):
         holder.resume()
         expect(f"{name}: the old holder and the fence", (holder.reply()["alive"], successor > fence), (False, True))
         server.call(method, f"{LEASES}/{name}", body)
-        until("a running holder notices", lambda waiter=waiter, name=name: waiter.ask("holds", name), {"alive": False, "lost": True})
+        until(
+            "a running holder notices", lambda waiter=waiter, name=name: waiter.ask("holds", name), {"alive": False, "lost": True}
+        )
 
     holder, prober = Actor(server.url), Actor(server.url)
     holder("session", ttl=3000)

@@ -21,8 +21,13 @@ import servers
 from harness.check import Run, run_cases
 from harness.network import enter_own_namespaces
 
-SHARING = {"discoveryd": (servers.Discoveryd, []), "dns": (servers.Dns, []), "file": (servers.Files, []), "etcd": (servers.Etcd, []),
-           "kubernetes": (servers.Kubernetes, kubernetes_cases.CASES)}
+SHARING = {
+    "discoveryd": (servers.Discoveryd, []),
+    "dns": (servers.Dns, []),
+    "file": (servers.Files, []),
+    "etcd": (servers.Etcd, []),
+    "kubernetes": (servers.Kubernetes, kubernetes_cases.CASES),
+}
 ALONE = {"etcd-cases": etcd_cases.CASES[:4], "etcd-clusters": etcd_cases.CASES[4:], "scripted": scripted_cases.CASES,
          "etcd-go": etcd_cases.WITH_GO, "etcd-competition": [competition.competes_with_etcdctl],
          "kubernetes-competition": [competition.competes_with_client_go]}

@@ -99,7 +99,9 @@ def kubernetes_lists_again_after_410(folder):
 def kubernetes_skips_bad_records_and_bounds_responses(folder):
     api = ScriptedApi(folder)
     actor = Actor(api.url)
-    mixed = versioned("mixed", 2, "not an address", {"addresses": "192.0.2.8"}, {"addresses": ["192.0.2.9"], "zone": 5}, "192.0.2.1")
+    mixed = versioned(
+        "mixed", 2, "not an address", {"addresses": "192.0.2.8"}, {"addresses": ["192.0.2.9"], "zone": 5}, "192.0.2.1"
+    )
     actor.send("find", "web")
     api.next().answer(200, listing(3, mixed, {**versioned("broken", 3), "endpoints": 7}, 12, versioned("good", 3, "192.0.2.2")))
     expect("the good ones", [each["at"] for each in actor.reply()["result"]["value"]], [ONE, TWO])
@@ -157,7 +159,9 @@ class ScriptedDns:
             self.asked.append(question)
             found = self.zone.get(question, [])
             code, records = (found, []) if isinstance(found, int) else (0, found)
-            body = b"".join(wire_name(owner) + struct.pack(">HHIH", kind, 1, ttl, len(data)) + data for owner, kind, ttl, data in records)
+            body = b"".join(
+                wire_name(owner) + struct.pack(">HHIH", kind, 1, ttl, len(data)) + data for owner, kind, ttl, data in records
+            )
             response = struct.pack(">HHHHH", 0x8180 | code, 1, len(records), 0, 0) + query[12:at + 5] + body
             for sent in b"junk", bytes([query[0] ^ 1, query[1]]) + response[:1] + b"\x82" + response[2:], query[:2] + response:
                 self.socket.sendto(sent, peer)
@@ -174,17 +178,33 @@ def dns_follows_records_and_ttls(_):
                               for priority, weight, target in targets]}
 
     dns = ScriptedDns()
-    dns.zone = {**service("_web._tcp.test", (1, 5, "a.test"), (1, 0, "b.test"), (2, 9, "c.test"), (1, 1, "gone.test"), (1, 1, "bad.test")),
-                **host("a.test", "192.0.2.1"), **host("b.test", "192.0.2.2"), **host("c.test", "192.0.2.3"), ("bad.test", a): 2,
-                **service("none.test", (0, 0, ".")), **host("none.test", "192.0.2.9"), **host("slow.test", "192.0.2.1", 600),
-                ("db.test", a): [("db.test", cname, 1, wire_name("real.test")), ("real.test", a, 60, socket.inet_aton("192.0.2.1")),
-                                 ("stray.test", a, 60, socket.inet_aton("192.0.2.9"))],
-                ("db.test", aaaa): [("db.test", aaaa, 60, socket.inet_pton(socket.AF_INET6, "2001:db8::1"))]}
+    dns.zone = {
+        **service(
+            "_web._tcp.test", (1, 5, "a.test"), (1, 0, "b.test"), (2, 9, "c.test"), (1, 1, "gone.test"), (1, 1, "bad.test")
+        ),
+        **host("a.test", "192.0.2.1"),
+        **host("b.test", "192.0.2.2"),
+        **host("c.test", "192.0.2.3"),
+        ("bad.test", a): 2,
+        **service("none.test", (0, 0, ".")),
+        **host("none.test", "192.0.2.9"),
+        **host("slow.test", "192.0.2.1", 600),
+        ("db.test", a): [
+            ("db.test", cname, 1, wire_name("real.test")),
+            ("real.test", a, 60, socket.inet_aton("192.0.2.1")),
+            ("stray.test", a, 60, socket.inet_aton("192.0.2.9")),
+        ],
+        ("db.test", aaaa): [("db.test", aaaa, 60, socket.inet_pton(socket.AF_INET6, "2001:db8::1"))],
+    }
     [closed] = free_ports(1)
     actor = Actor(f"dns://127.0.0.1:{closed},{dns.address}/test?port=5432")
     actor("watch", "slow", "slow")
     view = actor("watch", "web", "web")
-    expect("weights, and none for a backup", [(each["at"], each["weight"]) for each in view["value"]], [(ONE, 5), (TWO, 1), (THREE, 0)])
+    expect(
+        "weights, and none for a backup",
+        [(each["at"], each["weight"]) for each in view["value"]],
+        [(ONE, 5), (TWO, 1), (THREE, 0)],
+    )
     actor.await_log("gone.test")
     actor.await_log("SERVFAIL")
     expect("address records", actor.found("db"), ["192.0.2.1:5432", "2001:db8::1:5432"])
@@ -210,14 +230,19 @@ def files_survive_mistakes(folder):
     web, other = files.folder / "web.hcl", files.folder / "other.json"
     web.write_text("""
         datacenter = "dc1"
-        service { name = "web" address = "192.0.2.1" port = 80 tags = ["blue"] meta { zone = "a" } weights { passing = 3 warning = 1 } }
+        service { name = "web" address = "192.0.2.1" port = 80 tags = ["blue"] meta { zone = "a" }
+                  weights { passing = 3 warning = 1 } }
         service { name = "web" address = "192.0.2.2" port = "80" check { tcp = "192.0.2.2:80" interval = "1s" } }
         service { name = "web" address = "192.0.2.9" prot = 80 }""")
     other.write_bytes(json.dumps({"Service": {"Name": "db", "Port": 5432}}).encode("utf-16"))
     (files.folder / "notes.txt").write_text("not a definition")
     actor = Actor(files.url)
     view = actor("watch", "web", "web")
-    expect("the good ones", [(each["at"], each["weight"], each["meta"]) for each in view["value"]], [(ONE, 3, {"zone": "a"}), (TWO, 1, {})])
+    expect(
+        "the good ones",
+        [(each["at"], each["weight"], each["meta"]) for each in view["value"]],
+        [(ONE, 3, {"zone": "a"}), (TWO, 1, {})],
+    )
     actor.await_log('web.hcl: line 5: unknown key "prot"')
     actor.await_log("does not support health checks")
     expect("a tag", actor.found("web", tag="blue"), [ONE])
@@ -235,17 +260,35 @@ def files_survive_mistakes(folder):
 
 
 def wrong_urls_are_named(_):
-    for url, text in (("etcd:///app", "a member is required"), ("etcd://host:99999/app", "HOST:PORT"), ("etcd://host/app?tsl=true", '"tsl"'),
-                      ("etcd://me@host/app", "needs a password"), ("etcd://host/app?ca_file=/missing", "/missing"),
-                      ("etcd://me:hunter2@host:x/", "HOST:PORT"), ("etcd://me@host/?password=hunter2", '"password"'),
-                      ("kubernetes://shop", "three slashes"), ("kubernetes:///", "namespace is required"),
-                      ("kubernetes:///Shop", "not a valid namespace"), ("kubernetes:///shop", "no kubeconfig"),
-                      ("kubernetes:///shop?kubeconfig=/missing", "/missing"), ("dns:///a..b", "not a domain"),
-                      ("dns:///test?family=6", "ipv4 or ipv6"), ("file://relative/path", "absolute"), ("file:/etc", "SCHEME://"),
-                      ("k8s:///shop", "k8s:///shop")):
+    for url, text in (
+        ("etcd:///app", "a member is required"),
+        ("etcd://host:99999/app", "HOST:PORT"),
+        ("etcd://host/app?tsl=true", '"tsl"'),
+        ("etcd://me@host/app", "needs a password"),
+        ("etcd://host/app?ca_file=/missing", "/missing"),
+        ("etcd://me:hunter2@host:x/", "HOST:PORT"),
+        ("etcd://me@host/?password=hunter2", '"password"'),
+        ("kubernetes://shop", "three slashes"),
+        ("kubernetes:///", "namespace is required"),
+        ("kubernetes:///Shop", "not a valid namespace"),
+        ("kubernetes:///shop", "no kubeconfig"),
+        ("kubernetes:///shop?kubeconfig=/missing", "/missing"),
+        ("dns:///a..b", "not a domain"),
+        ("dns:///test?family=6", "ipv4 or ipv6"),
+        ("file://relative/path", "absolute"),
+        ("file:/etc", "SCHEME://"),
+        ("k8s:///shop", "k8s:///shop"),
+    ):
         started = Actor(url, starts=False).started
         expect(url, started["code"] != "ok" and text in started["message"] and "hunter2" not in started["message"], seen=started)
 
 
-CASES = [kubernetes_lists_again_after_410, kubernetes_skips_bad_records_and_bounds_responses, kubernetes_runs_a_plugin_again_after_401,
-         dns_follows_records_and_ttls, dns_reads_large_services_over_tcp, files_survive_mistakes, wrong_urls_are_named]
+CASES = [
+    kubernetes_lists_again_after_410,
+    kubernetes_skips_bad_records_and_bounds_responses,
+    kubernetes_runs_a_plugin_again_after_401,
+    dns_follows_records_and_ttls,
+    dns_reads_large_services_over_tcp,
+    files_survive_mistakes,
+    wrong_urls_are_named,
+]

@@ -196,16 +196,25 @@ class Kubernetes(Server):
         run("openssl", "genrsa", "-out", f"{folder}/accounts.key", "2048")
         pathlib.Path(folder, "tokens.csv").write_text(
             "admin,admin,1,system:masters\nshop,system:serviceaccount:shop:default,2\nnobody,nobody,3\n")
-        command = f"""kube-apiserver --etcd-servers=http://{self.storage.hosts[0]} --bind-address=127.0.0.1 --secure-port={self.port}
+        command = f"""kube-apiserver --etcd-servers=http://{self.storage.hosts[0]} --bind-address=127.0.0.1
+            --secure-port={self.port} --token-auth-file={folder}/tokens.csv
             --advertise-address=192.0.2.1 --endpoint-reconciler-type=none --service-cluster-ip-range=10.96.0.0/24
-            --tls-cert-file={self.certificate} --tls-private-key-file={key} --cert-dir={folder} --token-auth-file={folder}/tokens.csv
+            --tls-cert-file={self.certificate} --tls-private-key-file={key} --cert-dir={folder}
             --authorization-mode=RBAC --service-account-issuer=test --service-account-key-file={folder}/accounts.key
             --service-account-signing-key-file={folder}/accounts.key"""
         self.processes = [Process(self.name, [*command.split(), *flags], f"{folder}/apiserver.log", env=environment())]
         self.await_ready()
         self.call("POST", "/api/v1/namespaces", {"metadata": {"name": "shop"}})
         self.url_of("admin")
-        run("kubectl", "apply", "--validate=false", "--namespace=shop", "-f", str(ROLE_FILE), KUBECONFIG=f"{folder}/admin.kubeconfig")
+        run(
+            "kubectl",
+            "apply",
+            "--validate=false",
+            "--namespace=shop",
+            "-f",
+            str(ROLE_FILE),
+            KUBECONFIG=f"{folder}/admin.kubeconfig",
+        )
         self.url = self.url_of("shop")
         eventually("the role applies", lambda: self.send("GET", LEASES, token="shop").status == 200)
 
