@@ -60,7 +60,7 @@ class ApiClient::Exchange final : public Follower {
     start_after({});
   }
 
-  void abort(const Status& cause) {
+  void fail_soon(const Status& cause) {
     step_->start({}, [this, cause] { fail(cause); });
   }
 
@@ -70,8 +70,9 @@ class ApiClient::Exchange final : public Follower {
 
   void start_after(Duration delay) {
     step_->start(delay, [this] {
-      client_.access_.get(lifetime_.guard(
-          [this](const Result<Access>& access) { access.ok() ? open(*access) : abort(access.status()); }));
+      client_.access_.get(lifetime_.guard([this](const Result<Access>& access) {
+        access.ok() ? open(*access) : fail_soon(access.status());
+      }));
     });
   }
 
@@ -86,7 +87,7 @@ class ApiClient::Exchange final : public Follower {
     if (!access.authorization.empty()) message.headers.add("Authorization", access.authorization);
     health::address_request(cloud::with_path(access.server, request_.path), access.route.proxy, message);
     Result<http1::EncodedRequest> encoded = http1::encode(message);
-    if (!encoded.ok()) return abort(encoded.status());
+    if (!encoded.ok()) return fail_soon(encoded.status());
     encoded_ = *std::move(encoded);
 
     auto& idle = client_.idle_;
@@ -237,7 +238,7 @@ void ApiClient::pulse() {
     if (host_.env.clock().monotonic() - heard_at_ < kPulseInterval / 2) return;
     check_readiness([this](const Result<Unit>& result) {
       if (result.ok()) return;
-      for (Exchange* watch : watches_) watch->abort(result.status());
+      for (Exchange* watch : watches_) watch->fail_soon(result.status());
     });
   });
 }
