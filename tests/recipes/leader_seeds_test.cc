@@ -18,7 +18,7 @@ std::uint64_t from_environment(const char* name, std::uint64_t otherwise) {
 
 class FaultyElection {
  public:
-  explicit FaultyElection(std::uint64_t seed) : world_(seed), random_(seed), servers_fail_(seed % 2 == 0) {
+  explicit FaultyElection(std::uint64_t seed) : world_(seed), random_(seed) {
     world_.set_link({.max_delay = 5ms, .loss = 0.005});
     for (std::size_t i = 0; i < servers_.size(); ++i) start_server(i);
     for (std::size_t i = 0; i < hosts_.size(); ++i) {
@@ -169,8 +169,7 @@ class FaultyElection {
         forget_program(host);
         return start_program(host);
       default:
-        // Not both in one run: a new Raft leader does not know its predecessor's lock delays.
-        return servers_fail_ ? crash_server() : leave_and_rejoin(host);
+        return below(2) == 0 ? crash_server() : leave_and_rejoin(host);
     }
   }
 
@@ -188,14 +187,14 @@ class FaultyElection {
     host.agent->leave().then([left](const Result<Unit>&) { *left = true; });
     REQUIRE(run(1min, [&] { return *left; }));
     host.agent.reset();
-    run(up_to(20s));
+    run(up_to(2s));
+    below(2) == 0 ? crash_server() : void(run(up_to(20s)));
     world_.mend(host.name, host.name);
     start_agent(host);
   }
 
   World world_;
   std::mt19937_64 random_;
-  const bool servers_fail_;
   const std::vector<std::string> seeds_{server_name(0), server_name(1), server_name(2)};
   std::uint64_t fence_ = 0;
   std::size_t terms_ = 0;

@@ -342,11 +342,11 @@ Status Server::prepare(model::Command& command) {
 /// What is known before it comes to the log: what loses, what changes nothing, and what waits for its like.
 Decision Server::decide(model::Command& command) {
   if (const auto* kv = std::get_if<model::KvOperation>(&command)) {  // most writes: no snapshot for them
-    const bool delayed = kv->verb == model::Verb::kLock && leader_->delays().holds(kv->key);
+    const bool delayed = kv->verb == model::Verb::kLock && delays_.holds(kv->key);
     return delayed ? std::optional(model::Outcome{.result = false}) : std::nullopt;
   }
   if (auto* txn = std::get_if<model::TxnCommand>(&command))
-    return complete(*txn, options_.datacenter, leader_->delays());
+    return complete(*txn, options_.datacenter, delays_);
   if (auto* places = std::get_if<model::UpdateCoordinatesCommand>(&command);
       places && leader_->coordinates() && model::encode(command).size() <= kMostBatched) {
     for (model::NodeCoordinate& update : places->updates) leader_->coordinates()->add(std::move(update));

@@ -12,6 +12,7 @@
 #include "lib/cluster/server/acl/logins.h"
 #include "lib/cluster/server/history.h"
 #include "lib/cluster/server/leader/leader.h"
+#include "lib/cluster/server/leader/lock_delays.h"
 #include "lib/cluster/server/log/archive_receiver.h"
 #include "lib/cluster/server/log/replicated_log.h"
 #include "lib/cluster/server/log/state_machine.h"
@@ -232,6 +233,7 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
   AccessControl access_;
   Logins logins_;
   const std::shared_ptr<Chronicle> chronicle_ = std::make_shared<Chronicle>();
+  LockDelays delays_{env_.clock()};  ///< on followers too, so that they survive an election
   std::optional<Drafting> drafting_;
   std::weak_ptr<const void> write_hold_;  ///< callers' writes wait while it is alive
   const std::unique_ptr<env::Timer> tidying_;

@@ -144,6 +144,14 @@ StateMachine::Draft Server::take_draft() {
 
 void Server::on_commit(Index index, const state::Touched& touched, const state::Aftermath& aftermath) {
   access_.on_commit(touched);
+  // A replayed entry can be recent, and its holder still running while another server led. A lone server
+  // does not delay its own restart for that.
+  if (index > replayed_until_ || options_.neighbours != nullptr) {
+    for (const auto& [key, held] : aftermath.locks) {
+      if (held) delays_.clear(key);
+    }
+    for (const auto& [key, delay] : aftermath.delays) delays_.set(key, delay);
+  }
   if (leader_) leader_->on_commit(index, touched, aftermath);
   // First: who is woken may want to know since when.
   if (index > replayed_until_) chronicle_->note(aftermath, env_.clock().wall());

@@ -129,6 +129,20 @@ TEST_CASE("what was under way when leadership went may have happened or not, and
   CHECK(std::get<model::KvEntries>(world.ask(model::GetKey{"second"})->value()).empty());
 }
 
+TEST_CASE("a lock delay survives a change of leadership") {
+  ReplicatedWorld world;
+  const std::string holder = world.session("", 15s);
+  const std::string next = world.session();
+  REQUIRE(world.apply(lock(holder))->result);
+  REQUIRE(world.apply(end_of(holder)).ok());
+  world.log->step_down();
+  world.simulation.run_for(5s);
+  world.log->step_up();
+  CHECK_FALSE(world.apply(lock(next))->result);
+  world.simulation.run_for(10s);
+  CHECK(world.apply(lock(next))->result);
+}
+
 TEST_CASE("a lock that is wanted behind the end of its holder's session does not skip the delay") {
   ReplicatedWorld world;
   const std::string holder = world.session("", 15s);

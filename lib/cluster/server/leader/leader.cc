@@ -19,7 +19,6 @@ Leader::Leader(env::Env& env, const state::Store& state, Options options, Propos
       options_(std::move(options)),
       propose_(std::move(propose)),
       timers_(env, [this](const model::SessionKey& key) { expire(key); }),
-      delays_(env.clock()),
       registering_(env.make_timer()),
       releasing_(env.make_timer()),
       reaping_(env.make_timer()),
@@ -122,7 +121,6 @@ void Leader::on_commit(Index index, const state::Touched& touched, const state::
   }
   for (const model::SessionPtr& session : aftermath.made) timers_.add(*session);
   for (const model::SessionPtr& session : aftermath.ended) timers_.remove(*session);
-  for (const state::Aftermath::LockDelay& lost : aftermath.delays) delays_.set(lost.key, lost.delay);
   if (aftermath.buried) reap_later(index);
   if (aftermath.keys_left && !std::exchange(letting_go_, true))
     releasing_->start(Duration::zero(), [this] { let_go(); });

@@ -20,7 +20,6 @@
 #include "lib/cluster/server/eviction_reporter.h"
 #include "lib/cluster/server/leader/coordinate_batch.h"
 #include "lib/cluster/server/leader/federation_pruner.h"
-#include "lib/cluster/server/leader/lock_delays.h"
 #include "lib/cluster/server/leader/membership.h"
 #include "lib/cluster/server/leader/session_timers.h"
 #include "lib/cluster/server/leader/upkeep.h"
@@ -104,7 +103,6 @@ class Leader {
   /// Which keys may not be locked is known once every command that may end a session has been applied:
   /// whoever wants a lock passes a barrier behind those that were proposed before.
   /// @{
-  LockDelays& delays() noexcept { return delays_; }
   /// How many such commands were proposed, and not applied at once.
   std::uint64_t endings() const noexcept { return endings_; }
   void note_ending() noexcept { ++endings_; }
@@ -130,7 +128,6 @@ class Leader {
   const Propose propose_;
   base::Lifetime lifetime_;
   SessionTimers timers_;
-  LockDelays delays_;
   std::uint64_t endings_ = 0;
   std::uint64_t settled_ = 0;
   bool letting_go_ = false;

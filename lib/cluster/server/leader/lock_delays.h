@@ -13,7 +13,7 @@ namespace discovery::server {
 
 /// For how long keys may not be locked whose holder's session has ended
 /// (https://developer.hashicorp.com/consul/docs/dynamic-app-config/sessions#lock-delay). Kept in memory by
-/// the leader's own clock, as Consul does: it is lost with the process. Holds nothing longer than its delay,
+/// each server's own clock, as Consul does: it is lost with the process. Holds nothing longer than its delay,
 /// or until it is used next. Threads: the loop's.
 class LockDelays {
  public:
@@ -21,6 +21,8 @@ class LockDelays {
 
   /// Nobody gets a key from now on for `delay`; a delay that ends later stays.
   void set(std::string key, Duration delay);
+  /// Ends a key's delay. For a server that applies old entries and finds that the key was locked since.
+  void clear(const std::string& key) { until_.erase(key); }
   /// Whether a key may not be locked now.
   bool holds(std::string_view key);
 
