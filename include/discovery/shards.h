@@ -41,7 +41,9 @@ struct ShardOptions {
   std::string service{};    ///< the workers' service; required
   std::uint32_t count = 0;  ///< shards are numbered from 0; 1 to 65,536
   std::string id{};         ///< this worker's ServiceSpec::id; empty: the service's name
-  std::string node{};       ///< this worker's node; empty: the agent's, which in remote mode needs agent:read
+  /// This worker's node. Empty: the agent's, which in remote mode needs agent:read. With Kubernetes, etcd,
+  /// DNS or files it may be empty if `id` is unique.
+  std::string node{};
   Lookup lookup{};
 };
 

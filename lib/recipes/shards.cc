@@ -39,6 +39,16 @@ Shards shards_of(const Instances& instances, std::uint32_t count, const std::str
   return shards;
 }
 
+/// For backends whose agent has no node: that of the only instance with this ID.
+Result<std::string> node_of(const Instances& instances, const std::string& id) {
+  const Instance* found = nullptr;
+  for (const auto& instance : instances) {
+    if (instance->id == id && std::exchange(found, instance.get()) != nullptr)
+      return invalid_argument("ShardOptions::node is required, because several instances have the ID " + id);
+  }
+  return found != nullptr ? found->node : std::string();
+}
+
 Status check_shard_options(const ShardOptions& options) {
   if (options.service.empty()) return invalid_argument("ShardOptions::service is required");
   if (options.count == 0 || options.count > kMaxShards)
@@ -70,16 +80,20 @@ Watch<Shards> watch_shards(Registry registry, ShardOptions options) {
   if (Status status = check_shard_options(options); !status.ok())
     return recipes::DerivedWatch::refused(*core, type, std::move(status)).as<Shards>();
   if (options.id.empty()) options.id = options.service;
-  auto derive =
-      [count = options.count, node = options.node, id = options.id, last = std::shared_ptr<const Shards>()](
-          const detail::AnyValue& input, const std::string& own_node) mutable -> Result<detail::AnyValue> {
-    Shards shards =
-        shards_of(*static_cast<const Instances*>(input.get()), count, node.empty() ? own_node : node, id);
+  const bool needs_node = options.node.empty() && core->direct() == nullptr;
+  auto derive = [options, needs_node, last = std::shared_ptr<const Shards>()](
+                    const detail::AnyValue& input,
+                    const std::string& own_node) mutable -> Result<detail::AnyValue> {
+    const auto& instances = *static_cast<const Instances*>(input.get());
+    Result<std::string> node = needs_node ? own_node : options.node;
+    if (node->empty()) node = node_of(instances, options.id);
+    if (!node.ok()) return node.status();
+    Shards shards = shards_of(instances, options.count, *node, options.id);
     if (!last || *last != shards) last = std::make_shared<const Shards>(std::move(shards));
     return detail::AnyValue(last);
   };
   return recipes::DerivedWatch::start(core, registry.watch(options.service, options.lookup),
-                                      {std::move(type), std::move(derive), options.node.empty()})
+                                      {std::move(type), std::move(derive), needs_node})
       .as<Shards>();
 }
 
