@@ -9,6 +9,7 @@
 #include "lib/foundation/base/digest.h"
 #include "lib/foundation/base/gunzip_stream.h"
 #include "lib/foundation/base/snapshot_tar.h"
+#include "lib/foundation/base/strings.h"
 #include "lib/foundation/env/computed_by.h"
 
 namespace discovery::api {
@@ -21,8 +22,16 @@ Result<remote::Options> to_remote(const AgentOptions& options) {
   for (std::string& url : remote.urls) {
     const bool is_host_and_port = url.find(':') != std::string::npos && url.find('/') == std::string::npos;
     if (is_host_and_port) url.insert(0, names_certificates(options.tls) ? "https://" : "http://");
-    if (const auto parsed = remote::parse_server_url(url); !parsed.ok())
+    const auto parsed = remote::parse_server_url(url);
+    if (parsed.ok()) continue;
+    // A mistyped etcd URL may hold a password.
+    const std::size_t scheme_end = url.find("://");
+    const std::string scheme = base::to_lower(url.substr(0, scheme_end));
+    if (scheme_end == std::string::npos || scheme.starts_with("http") || scheme == "unix")
       return bad_option("remote_urls", parsed.status().message());
+    return bad_option("remote_urls", "unsupported protocol scheme " +
+                                         base::go_quote(url.substr(0, scheme_end)) +
+                                         "; use http, https, unix, kubernetes, etcd, dns or file");
   }
   const Result<std::string> token = read_token(options);
   if (!token.ok()) return token.status();

@@ -43,6 +43,11 @@ class Actor(Piped):
         expect(" ".join(map(str, words)), reply["code"], "ok", seen=reply)
         return reply.get("result")
 
+    def run_once(self, *words):
+        result = self(*words)
+        self.exit()
+        return result
+
     def fails(self, code, text, *words, **options):
         reply = self.ask(*words, **options)
         expect(

@@ -248,7 +248,7 @@ def follows_configuration_and_shards(server, _):
     workers = actor("find", "workers")["value"]
     owned = [actor("shards", "mine", "workers", id=each["id"], node=each["node"])["value"] for each in workers]
     expect("each shard has one owner", sum(owned) == 64 and min(owned) > 0, seen=owned)
-    if workers[0]["id"] == workers[1]["id"]:
+    if server.name == "file":
         actor.fails("invalid_argument", "ShardOptions::node", "shards", "mine", "workers", id=workers[0]["id"])
     elif server.name != "discoveryd":
         expect("a unique ID needs no node", actor("shards", "mine", "workers", id=workers[0]["id"])["value"], owned[0])

@@ -1,16 +1,18 @@
 """What is particular to etcd. Each case takes a directory, and starts its own servers."""
 
+import contextlib
 import json
 import pathlib
 import shutil
 import signal
 import socket
 import subprocess
+import threading
 import time
 
 from actor import Actor, addresses, values
 from contract import ONE, THREE, TWO
-from harness.check import eventually, expect, until
+from harness.check import Run, eventually, expect, until
 from harness.network import free_ports
 from harness.process import Piped, environment
 from servers import Etcd
@@ -87,6 +89,8 @@ def pages_and_skips_bad_records(folder):
     actor.await_log("app/_services/web/broken")
     etcd.ctl("put", "app/_services/web/plain", "no address")
     actor.await_addresses("web", [ONE])
+    etcd.ctl("put", "app/_services/web.\u00e9/1", THREE)
+    expect("a longer name is another service", actor.found("web", all=1), [ONE])
     etcd.ctl("put", "/elsewhere/web/1", THREE)
     expect("another root", Actor(etcd.url + "?services=/elsewhere").found("web"), [THREE])
 
@@ -121,7 +125,8 @@ def keeps_registrations(folder):
     successor.exit()
     expect("a released record has no lease", ["lease" in entry for entry in etcd.entries("app/").values()], [False])
     actor("add", "brief", name="brief", ttl=60000, remove_after=300)
-    until("a critical instance is removed", lambda: actor.found("brief", all=1), [])
+    time.sleep(1)
+    expect("a critical instance stays for at least a minute", len(actor.found("brief", all=1)), 1)
 
     etcd.stop()
     actor.fails("unavailable", etcd.hosts[0], "add", "late", name="late")
@@ -129,6 +134,46 @@ def keeps_registrations(folder):
     etcd.start()
     expect("a timeout waits for etcd", actor.reply()["code"], "ok")
     expect("only that one is there", (actor.found("patient"), actor.found("late", all=1)), (["127.0.0.1:80"], []))
+
+
+def reports_failures_while_full(folder):
+    etcd = Etcd(folder, flags=["--quota-backend-bytes=1000000"])
+    actor = Actor(etcd.url)
+    actor("add", "leased", name="web", port=80, function=1)
+    actor("add", "unleased", name="web", port=81, function=1, lease=0)
+    until("both pass", lambda: len(actor.found("web")), 2)
+    eventually("etcd is full", lambda: actor.ask("put", "large", size=400_000)["code"] == "resource_exhausted")
+    actor.ask("function", "fails")
+    until("both leave", lambda: actor.found("web"), [], 10)
+
+
+def reads_over_a_slow_link(folder):
+    etcd = Etcd(folder)
+    for number in range(3):
+        Actor(etcd.url).run_once("put", f"large/{number}", "size=1000000")
+    listener = Run.cleanup.enter_context(socket.create_server(("127.0.0.1", 0)))
+
+    def copy(source, target, pause):
+        with contextlib.suppress(OSError):
+            while data := source.recv(40_000):
+                target.sendall(data)
+                time.sleep(pause * len(data))
+
+    def forward():
+        near, far = listener.accept()[0], socket.create_connection(etcd.hosts[0].split(":"))
+        threading.Thread(target=copy, args=(near, far, 0), daemon=True).start()
+        copy(far, near, 2.5e-6)
+
+    threading.Thread(target=forward, daemon=True).start()
+    actor = Actor(f"etcd://127.0.0.1:{listener.getsockname()[1]}/app")
+    expect("the keys", len(actor("list", "large/", timeout=18000)["value"]), 3)
+
+
+def removes_critical_instances(folder):
+    actor = Actor(Etcd(folder).url)
+    actor("add", "brief", name="brief", ttl=60000, remove_after=300)
+    until("the instance is removed", lambda: actor.found("brief", all=1), [], 90)
+    actor.await_log("critical for too long")
 
 
 def uses_tls_and_passwords(folder):
@@ -169,8 +214,14 @@ def uses_tls_and_passwords(folder):
     subprocess.run(etcd.command("user", "passwd", "app", "--interactive=false"), input="new\n", text=True, check=True,
                    capture_output=True, env=environment())
     password.write_text("new")
+    eventually("a refused login rereads the file", lambda: actor.ask("put", "open/a", "2")["code"] == "ok")
     actor("reload")
-    actor("put", "open/a", "2")
+
+    actor("add", "web", name="web", port=80, function=1, lease=2000)
+    until("the instance", lambda: actor.found("web"), ["127.0.0.1:80"])
+    etcd.ctl("role", "grant-permission", "app", "--prefix", "read", "app/_services/web/")
+    actor.ask("function", "fails")
+    until("a failed instance leaves without the permission to write", lambda: actor.found("web"), [])
     etcd.stop()
     etcd.start()
     actor("put", "open/a", "3")
@@ -236,5 +287,6 @@ def shares_records_with_the_go_client(folder):
 
 
 CASES = [shares_locks_with_etcdctl, resumes_after_compaction_and_restore, pages_and_skips_bad_records, keeps_registrations,
-         uses_tls_and_passwords, moves_between_members]
-WITH_GO = [shares_records_with_the_go_client]
+         reports_failures_while_full, reads_over_a_slow_link]
+CLUSTERS = [uses_tls_and_passwords, moves_between_members]
+LONG = [shares_records_with_the_go_client, removes_critical_instances]

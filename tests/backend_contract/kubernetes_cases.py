@@ -57,6 +57,13 @@ def reads_endpoint_slices(server, _):
         server.apply(SLICES, endpoint_slice(f"paged-{number}", "paged", [f"192.0.2.{number + 1}"], ports))
     expect("several pages", len(actor.found("paged")), 60)
 
+    mixed = endpoint_slice("mixed", "mixed", ["192.0.2.1"], {"dns": 53, "grpc": 80})
+    mixed["ports"][0]["protocol"] = "UDP"
+    server.apply(SLICES, mixed)
+    mistyped = Actor(server.url + "&port=grcp")
+    expect("TCP is preferred", mistyped.found("mixed"), [ONE])
+    mistyped.await_log('no port "grcp"')
+
 
 def reads_config_maps(server, _):
     server.apply(CONFIG_MAPS, {"metadata": {"name": "binary"}, "binaryData": {"bytes": base64.b64encode(b"\0\xff").decode()}})
@@ -108,7 +115,8 @@ def runs_in_a_pod(server, folder):
 
 def protects_the_holder_from_edits(server, _):
     """Whoever clears or deletes a Lease does not let another candidate in before its holder has stopped."""
-    for name, method, body in ("cleared", "PATCH", {"spec": {"holderIdentity": ""}}), ("deleted", "DELETE", None):
+    for name, method, body in (("cleared", "PATCH", {"spec": {"holderIdentity": ""}}), ("emptied", "PATCH", {"spec": None}),
+                               ("deleted", "DELETE", None)):
         holder, waiter = Actor(server.url), Actor(server.url)
         holder("session", ttl=3000)
         waiter("session", ttl=3000)

@@ -28,8 +28,8 @@ SHARING = {
     "etcd": (servers.Etcd, []),
     "kubernetes": (servers.Kubernetes, kubernetes_cases.CASES),
 }
-ALONE = {"etcd-cases": etcd_cases.CASES[:4], "etcd-clusters": etcd_cases.CASES[4:], "scripted": scripted_cases.CASES,
-         "etcd-go": etcd_cases.WITH_GO, "etcd-competition": [competition.competes_with_etcdctl],
+ALONE = {"etcd-cases": etcd_cases.CASES, "etcd-clusters": etcd_cases.CLUSTERS, "scripted": scripted_cases.CASES,
+         "etcd-go": etcd_cases.LONG, "etcd-competition": [competition.competes_with_etcdctl],
          "kubernetes-competition": [competition.competes_with_client_go]}
 DEFAULT = ["discoveryd", "dns", "file", "etcd", "etcd-cases", "etcd-clusters", "scripted"]
 

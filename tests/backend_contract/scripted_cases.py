@@ -10,9 +10,9 @@ import threading
 import time
 import urllib.parse
 
-from actor import Actor
+from actor import Actor, addresses
 from contract import ONE, THREE, TWO
-from harness.check import PATIENCE, Run, expect, until
+from harness.check import PATIENCE, Run, eventually, expect, until
 from harness.network import free_ports
 from servers import Dns, Files, endpoint_slice, write_kubeconfig
 
@@ -28,6 +28,10 @@ class ScriptedApi(http.server.ThreadingHTTPServer):
             self.finished = threading.Event()
             self.server.requests.put(self)
             return self.finished.wait(60)
+
+        def do_PATCH(self):
+            self.rfile.read(int(self.headers["Content-Length"]))
+            self.answer(200, {})
 
         def answer(self, status, body=None, **headers):
             self.send_response(status)
@@ -135,6 +139,47 @@ def kubernetes_runs_a_plugin_again_after_401(folder):
         expect("the lookup", actor.reply()["code"], "ok")
 
 
+def kubernetes_reports_a_failing_second_page(folder):
+    api = ScriptedApi(folder)
+    actor = Actor(api.url)
+    actor.send("watch", "web", "web")
+    listings = 0
+    while actor.arrived.empty():
+        api.next(watch=None).answer(200, listing(5, token="more"))
+        api.next(watch=None).answer(500, {"message": "storage is down"})
+        listings += 1
+        expect("it backs off, and then reports", listings < 12)
+    expect("the cause", "storage is down" in actor.reply()["message"])
+
+
+def kubernetes_renews_beside_slow_lookups(folder):
+    api = ScriptedApi(folder)
+    actor = Actor(api.url)
+    actor("session", ttl=3000)
+    actor.send("lock", "job")
+    api.next().answer(200, listing(5, {"metadata": {"name": "job", "resourceVersion": "5"}, "spec": {}}))
+    expect("the lock", actor.reply()["code"], "ok")
+    for _ in range(40):
+        actor.fails("deadline_exceeded", "", "find", "web", timeout=10)
+    time.sleep(4)
+    expect("the lock is kept", actor.ask("holds", "job")["alive"])
+
+
+def kubernetes_stays_with_its_cluster(folder):
+    api = ScriptedApi(folder)
+    actor = Actor(api.url, f"{folder}/views")
+    actor.send("find", "web")
+    api.next().answer(200, listing(5, versioned("a", 4, "192.0.2.1")))
+    actor.reply()
+    write_kubeconfig(f"{folder}/kubeconfig", f"http://127.0.0.1:{free_ports(1)[0]}", {"token": "other"})
+    actor.send("find", "db")
+    api.next().answer(401, {})
+    expect("the lookup", actor.reply()["code"], "unauthenticated")
+    actor.await_log("this agent stays with")
+    actor.exit()
+    Actor(api.url, f"{folder}/views").fails("unavailable", "", "find", "web")
+
+
 def wire_name(name):
     return b"".join(bytes([len(label)]) + label.encode() for label in name.split(".") if label) + b"\0"
 
@@ -146,6 +191,7 @@ class ScriptedDns:
         self.socket = Run.cleanup.enter_context(socket.socket(type=socket.SOCK_DGRAM))
         self.socket.bind(("127.0.0.1", 0))
         self.address, self.zone, self.asked = f"127.0.0.1:{self.socket.getsockname()[1]}", {}, []
+        self.flags = 0x8180
         threading.Thread(target=self.serve, daemon=True).start()
 
     def serve(self):
@@ -162,7 +208,7 @@ class ScriptedDns:
             body = b"".join(
                 wire_name(owner) + struct.pack(">HHIH", kind, 1, ttl, len(data)) + data for owner, kind, ttl, data in records
             )
-            response = struct.pack(">HHHHH", 0x8180 | code, 1, len(records), 0, 0) + query[12:at + 5] + body
+            response = struct.pack(">HHHHH", self.flags | code, 1, len(records), 0, 0) + query[12:at + 5] + body
             for sent in b"junk", bytes([query[0] ^ 1, query[1]]) + response[:1] + b"\x82" + response[2:], query[:2] + response:
                 self.socket.sendto(sent, peer)
 
@@ -212,11 +258,18 @@ def dns_follows_records_and_ttls(_):
     expect("a service that is declared absent", actor.found("none"), [])
     actor.fails("invalid_argument", "DNS name", "find", "a..b")
 
+    dns.zone.update({**host("old.test", "192.0.2.1"), ("old.test", aaaa): 2, ("old.test", srv): 4, ("_old._tcp.test", srv): 4})
+    expect("a server without SRV and AAAA", actor.found("old"), ["192.0.2.1:5432"])
+    Actor(f"dns://{dns.address}/test").fails("invalid_argument", "port=", "find", "db")
+
     dns.zone[("_web._tcp.test", srv)] = 2
     expect("a server failure is no empty result", "SERVFAIL" in actor.await_stale("web")["message"])
     dns.zone.update(service("_web._tcp.test", (1, 1, "c.test")))
     actor.await_addresses("web", [THREE])
     expect("a long TTL is respected", dns.asked.count(("slow.test", a)), 1)
+    dns.zone, dns.flags = {}, 0x8100
+    eventually("a referral is no empty result", lambda: not actor.view("web")["live"])
+    expect("the last view", addresses(actor.view("web")), [THREE])
 
 
 def dns_reads_large_services_over_tcp(folder):
@@ -243,7 +296,7 @@ def files_survive_mistakes(folder):
         [(each["at"], each["weight"], each["meta"]) for each in view["value"]],
         [(ONE, 3, {"zone": "a"}), (TWO, 1, {})],
     )
-    actor.await_log('web.hcl: line 5: unknown key "prot"')
+    actor.await_log('web.hcl: line 6: unknown key "prot"')
     actor.await_log("does not support health checks")
     expect("a tag", actor.found("web", tag="blue"), [ONE])
     expect("one file", Actor(f"file://{other}").found("db"), ["127.0.0.1:5432"])
@@ -253,10 +306,29 @@ def files_survive_mistakes(folder):
     expect("the error", "web.hcl" in actor.await_stale("web")["message"])
     expect("the last valid content stays", len(actor.view("web")["value"]), 2)
     expect("other files are not affected", actor.view("db")["live"])
-    Actor(files.url).fails("invalid_argument", "web.hcl", "find", "web")
+    Actor(files.url).fails("unavailable", "web.hcl", "find", "web")
     web.unlink()
     actor.await_addresses("web", [])
     until("the services", lambda: list(actor("services")["value"]), ["db"])
+
+
+def files_keep_saved_views_while_invalid(folder):
+    files = Files(folder)
+    web = files.folder / "web.hcl"
+    web.write_text('service { name = "web" address = "192.0.2.1" port = 80 }')
+    Actor(files.url, f"{folder}/views").run_once("find", "web")
+    for text in "", "service {", 'name = "web"':
+        web.write_text(text)
+        view = Actor(files.url, f"{folder}/views").run_once("watch", "web", "web")
+        expect(f"a start with {text!r}", (view["live"], addresses(view)), (False, [ONE]))
+    for setting, named in (('address = "192.0.2.1:80"', "without a port"), ('socket_path = "/s"', "socket_path"),
+                           ('namespace = "a"', "namespace"), ("weights { pasing = 2 }", "pasing")):
+        web.write_text(f'service {{ name = "web" {setting} }}')
+        actor = Actor(files.url, f"{folder}/views")
+        actor.fails("invalid_argument", named, "find", "web")
+        actor.exit()
+    files.stop()
+    expect("the saved view is intact", Actor(files.url, f"{folder}/views").found("web"), [ONE])
 
 
 def wrong_urls_are_named(_):
@@ -277,7 +349,15 @@ def wrong_urls_are_named(_):
         ("dns:///test?family=6", "ipv4 or ipv6"),
         ("file://relative/path", "absolute"),
         ("file:/etc", "SCHEME://"),
-        ("k8s:///shop", "k8s:///shop"),
+        ("k8s:///shop", '"k8s"; use http'),
+        ("etcds://me:hunter2@host/app", '"etcds"'),
+        (" etcd://me:hunter2@host/app", '" etcd"'),
+        ("etcd://me:hunter2/app", "HOST:PORT"),
+        ("etcd://me@host/app?Password=hunter2", '"Password"'),
+        ("etcd://one/app,etcd://two/app", "several hosts"),
+        ("etcd://host/app ", "spaces"),
+        ("etcd://host/app?tls=false&ca_file=/ca", "contradicts"),
+        ("kubernetes:///shop?kubeconfig=~/typo", "kubeconfig: "),
     ):
         started = Actor(url, starts=False).started
         expect(url, started["code"] != "ok" and text in started["message"] and "hunter2" not in started["message"], seen=started)
@@ -287,8 +367,12 @@ CASES = [
     kubernetes_lists_again_after_410,
     kubernetes_skips_bad_records_and_bounds_responses,
     kubernetes_runs_a_plugin_again_after_401,
+    kubernetes_reports_a_failing_second_page,
+    kubernetes_renews_beside_slow_lookups,
+    kubernetes_stays_with_its_cluster,
     dns_follows_records_and_ttls,
     dns_reads_large_services_over_tcp,
     files_survive_mistakes,
+    files_keep_saved_views_while_invalid,
     wrong_urls_are_named,
 ]

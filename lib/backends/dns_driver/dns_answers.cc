@@ -50,6 +50,9 @@ std::optional<dns::Message> decode_response(const std::string& bytes, std::uint1
   if (!message.ok() || message->questions.size() != 1) return std::nullopt;
   const dns::QuestionEntry& repeated = message->questions.front();
   if (repeated.type != question.type || repeated.name.lower() != question.name.lower()) return std::nullopt;
+  for (std::vector<dns::Record>* section : {&message->answers, &message->additional})
+    std::erase_if(*section,
+                  [](const dns::Record& record) { return record.record_class != dns::kClassInternet; });
   return *std::move(message);
 }
 

@@ -114,8 +114,8 @@ class DnsFollower final : public Follower {
     servers_.ask(question, exchange_, [this, name, question](const Result<dns::Message>& response) {
       if (!response.ok()) return fail(response.status());
       const RecordSet set = answers_of(*response, question);
+      ttl_ = std::min(ttl_, set.records.empty() ? kMaxAbsenceSeconds : set.ttl);
       if (set.records.empty()) return ask_for_srv(name + 1);
-      ttl_ = std::min(ttl_, set.ttl);
       has_srv_ = true;
       for (const dns::Record& record : set.records) {
         dns::Srv srv = std::get<dns::Srv>(record.data);
@@ -155,8 +155,10 @@ class DnsFollower final : public Follower {
         ttl = std::min(ttl, set.ttl);
         for (const dns::Record& record : set.records)
           host.addresses.push_back(std::get<dns::IpAddress>(record.data).to_text());
-      } else if (has_srv_ && response.status().code() == Code::kFailedPrecondition) {
+      } else if (response.status().code() == Code::kFailedPrecondition ||
+                 (!has_srv_ && !host.addresses.empty())) {
         host.problem = response.status();
+        ttl_ = std::min(ttl_, kMaxAbsenceSeconds);
         absence_ttl_ = 0;
       } else {
         return fail(response.status());
@@ -188,10 +190,17 @@ class DnsFollower final : public Follower {
     const HostAddresses& host = hosts_[srv.target.wire()];
     std::string node = srv.target.to_text();
     node.pop_back();
-    if (host.addresses.empty() && has_srv_) {
-      const Status missing =
-          invalid_argument("the SRV target " + node + " of " + target_.service + " has no address");
-      table_.set(node, {}, host.problem.ok() ? missing : host.problem);
+    if (!host.problem.ok()) {
+      table_.set(node, {}, host.problem);
+    } else if (host.addresses.empty() && has_srv_) {
+      table_.set(node, {},
+                 invalid_argument("the SRV target " + node + " of " + target_.service + " has no address"));
+    }
+    if (!has_srv_ && srv.port == 0 && !host.addresses.empty()) {
+      table_.set(node, {},
+                 invalid_argument(
+                     node + " has no SRV record; add port=NUMBER to the URL, or :NUMBER to the service"));
+      return;
     }
     for (const std::string& address : host.addresses) {
       Instance instance{.node = node,

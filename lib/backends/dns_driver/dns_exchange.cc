@@ -33,7 +33,7 @@ void DnsExchange::begin_attempt() {
   socket_.reset();
   stream_.reset();
   id_ = static_cast<std::uint16_t>(env_.random().next());
-  timer_->start(kAttemptTimeout, [this] { fail_attempt(Code::kUnavailable, "no response"); });
+  timer_->start(kAttemptTimeout, [this] { fail_attempt(Code::kUnavailable, "no valid response"); });
   dialing_ = dialer_.find(servers_[server_index()].host, kAttemptTimeout,
                           [this](const Result<health::Dialer::Addresses>& addresses) {
                             if (!addresses.ok())
@@ -100,8 +100,12 @@ void DnsExchange::on_response(dns::Message response) {
   const dns::Rcode code = response.rcode();
   if (code == dns::Rcode::kFormatError && std::exchange(edns_, false))
     return then([this] { begin_attempt(); });
-  if (code != dns::Rcode::kNoError && code != dns::Rcode::kNameError)
+  const bool lacks_srv = code == dns::Rcode::kNotImplemented && question_.type == dns::Type::kSrv;
+  if (code != dns::Rcode::kNoError && code != dns::Rcode::kNameError && !lacks_srv)
     return fail_attempt(Code::kFailedPrecondition, name_of(code));
+  const bool knows = (response.flags & (dns::kAuthoritativeFlag | dns::kRecursionAvailableFlag)) != 0;
+  if (code == dns::Rcode::kNoError && response.answers.empty() && !knows)
+    return fail_attempt(Code::kFailedPrecondition, "the server is neither authoritative nor recursive");
   then([this, response = std::move(response)]() mutable {
     std::exchange(done_, nullptr)(std::move(response));
   });

@@ -74,6 +74,11 @@ Result<BackendUrl> parse_backend_url(std::string_view text) {
   if (!authority.empty() && rest.find('@', authority.size() + 2) != std::string_view::npos)
     return invalid_argument("percent-encode '/', '?' and '@' in a password, and '@' in the path");
 
+  // Otherwise a list of URLs would become one long prefix.
+  if (scheme != "file" && path.find_first_of(", ") != std::string_view::npos)
+    return invalid_argument(
+        "percent-encode ',' and spaces in the path; several hosts go before it: HOST,HOST/PATH");
+
   BackendUrl url{.scheme = std::string(scheme), .path = base::percent_decode(path)};
   if (const std::size_t at = authority.rfind('@'); at != std::string_view::npos) {
     const auto [user, password] = cut_at(authority.substr(0, at), ':');
@@ -85,6 +90,11 @@ Result<BackendUrl> parse_backend_url(std::string_view text) {
   if (url.path.find('\0') != std::string::npos) return invalid_argument("the path contains a zero byte");
   if (!authority.empty()) {
     for (const std::string_view host : base::split(authority, ',')) url.hosts.emplace_back(host);
+  }
+  for (const std::string& host : url.hosts) {
+    // Not quoted: it may be USER:PASSWORD without the host.
+    if (host.find(':') != std::string::npos && !parse_host_port(host, 0).ok())
+      return invalid_argument("each server must be HOST:PORT, with a port from 0 to 65535");
   }
   if (Status status = read_parameters(query, url); !status.ok()) return status;
   return url;

@@ -120,6 +120,8 @@ class Driver {
 
   /// Whether the registry answers now.
   virtual void ping(Callback<Unit> done) = 0;
+  /// Which registry this is, as far as the URL does not say. Part of the names of saved views.
+  virtual std::string location() const { return {}; }
   /// When the registry last showed that running watches are current.
   virtual WallTime last_contact() const { return {}; }
   /// \name Whether AgentOptions::token and AgentOptions::tls have an effect
@@ -170,6 +172,11 @@ Status not_built_in(const std::string& name);
 inline bool is_transient(const Status& failure) {
   return failure.code() == Code::kUnavailable || failure.code() == Code::kDeadlineExceeded ||
          failure.code() == Code::kUnknownOutcome;
+}
+
+/// Whether a connection has failed in a way that rotated files may fix.
+inline bool concerns_certificate(const Status& failure) {
+  return failure.message().find("certificate") != std::string::npos;
 }
 
 /// `failure` with "context: " in front, as one line of bounded length. Pure.

@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <memory>
 #include <string_view>
+#include <utility>
 
 #include "lib/backends/driver/driver.h"
 #include "lib/foundation/base/backoff.h"
@@ -41,12 +42,12 @@ class Resync {
 
   void on_listed() {
     failed_listings_ = 0;
-    listed_at_ = env_.clock().monotonic();
+    stable_at_ = env_.clock().monotonic() + kStableAfter;
   }
 
   /// A broken connection or an expired position is repaired at once, and unnoticed if the listing succeeds.
   void on_watch_lost(const Status& cause) {
-    if (env_.clock().monotonic() - listed_at_ > kStableAfter) lost_watches_ = 0;
+    if (env_.clock().monotonic() > std::exchange(stable_at_, Duration::max())) lost_watches_ = 0;
     const Duration delay =
         lost_watches_ == 0 ? Duration() : kBackoff.jittered(lost_watches_ - 1, env_.random());
     ++lost_watches_;
@@ -70,7 +71,7 @@ class Resync {
   const std::unique_ptr<env::Timer> timer_;
   std::uint64_t failed_listings_ = 0;
   std::uint64_t lost_watches_ = 0;
-  Duration listed_at_{};
+  Duration stable_at_{};  // when the last complete listing has lasted; used up by the next loss
 };
 
 }  // namespace discovery::backends

@@ -12,6 +12,7 @@
 #include "lib/backends/driver_stack/driver_backend.h"
 #include "lib/foundation/base/digest.h"
 #include "lib/foundation/base/lifetime.h"
+#include "lib/foundation/base/strings.h"
 #include "lib/foundation/metrics/registry.h"
 
 namespace discovery::backends {
@@ -40,7 +41,8 @@ class DriverStack final : public api::ModeStack, public api::DirectBackend {
     const Result<BackendUrl> url = parse_backend_urls(options_.remote_urls);
     if (!url.ok()) return in_context("AgentOptions::remote_urls", url.status());
     Result<std::unique_ptr<Driver>> driver = make_driver(host_, *url);
-    if (!driver.ok()) return in_context(url->redacted(), driver.status());
+    // Without the parameters, of which a mistyped one may hold a password.
+    if (!driver.ok()) return in_context(base::split(url->redacted(), '?').front(), driver.status());
     driver_ = *std::move(driver);
     if (!driver_->uses_token() && !(options_.token.empty() && options_.token_file.empty()))
       warn_unused("token");
@@ -54,7 +56,7 @@ class DriverStack final : public api::ModeStack, public api::DirectBackend {
     }
     const std::string node = options_.node.empty() ? driver_->name() : options_.node;
     context_.emplace(FeedContext{env_, *driver_, files_.get(), limits.max_cached_bytes});
-    backend_.emplace(*driver_, *context_, url->redacted(), node);
+    backend_.emplace(*driver_, *context_, url->redacted() + driver_->location(), node);
     agent_.emplace(*driver_, env_.log(), node);
     bad_records_ = metrics_.declare(metrics::Kind::kCounter, "remote.bad_records");
     metrics_.on_collect([this] {

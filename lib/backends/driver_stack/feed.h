@@ -112,7 +112,7 @@ class Feed {
     if (view_ && snapshot.index < view_->meta.index) ++epoch_;
     view_ = View<T>{{.index = snapshot.index, .epoch = epoch_, .known_leader = live, .live = live},
                     snapshot.value};
-    if (!live) view_->meta.as_of = updated_at_;
+    if (!live) view_->meta.as_of = confirmed_at();
     bad_record_ = snapshot.bad_record;
     error_ = snapshot.stale;
     tell({*view_, bad_record_});
@@ -171,7 +171,7 @@ class Feed {
 
   void save() {
     if constexpr (kCanBeSaved) {
-      if (!std::exchange(unsaved_, false) || !view_ || !view_->meta.live) return;
+      if (!std::exchange(unsaved_, false) || !view_ || !view_->meta.live || !bad_record_.ok()) return;
       auto body = std::make_shared<const std::string>(encode_view(*view_->value));
       if (body->size() > context_.max_saved_bytes) return context_.files->remove(saved_name_);
       context_.files->keep(saved_name_,

@@ -32,6 +32,33 @@ std::variant<std::string_view, Failure> unary_result(const Result<http2::Respons
   return Failure{Effect::kMaybeApplied, {Code::kUnavailable, "the response is not one gRPC message"}};
 }
 
+/// Reports reads that are too large for HTTP/2's own frames, which even a stalled member sends.
+class ProgressStream final : public env::Stream {
+ public:
+  ProgressStream(std::unique_ptr<env::Stream> stream, std::function<void()> on_progress)
+      : stream_(std::move(stream)), on_progress_(std::move(on_progress)) {}
+
+  void read_some(std::span<char> buffer, ReadDone done) override {
+    stream_->read_some(
+        buffer, [on_progress = on_progress_, done = std::move(done)](Result<std::size_t> size) mutable {
+          if (size.ok() && *size >= kProgressBytes) on_progress();
+          done(std::move(size));
+        });
+  }
+  void write(std::span<const std::string_view> pieces, WriteDone done) override {
+    stream_->write(pieces, std::move(done));
+  }
+  void shutdown_send() override { stream_->shutdown_send(); }
+  void close() override { stream_->close(); }
+  const env::Endpoint& remote() const override { return stream_->remote(); }
+
+ private:
+  static constexpr std::size_t kProgressBytes = 1000;
+
+  const std::unique_ptr<env::Stream> stream_;
+  const std::function<void()> on_progress_;
+};
+
 }  // namespace
 
 struct Client::Pending {
@@ -116,11 +143,12 @@ class Client::WatchHandle final : public Follower {
 };
 
 Client::Client(const Host& host, std::vector<HostPort> members, Credentials credentials,
-               std::string probe_key)
+               std::function<void()> reload_credentials, std::string probe_key)
     : host_(host),
       members_(std::move(members)),
       probe_key_(std::move(probe_key)),
       credentials_(std::move(credentials)),
+      reload_credentials_(std::move(reload_credentials)),
       dialer_(host.env),
       setup_timer_(host.env.make_timer()),
       pulse_timer_(host.env.make_timer()) {}
@@ -312,7 +340,8 @@ void Client::on_connected(Result<std::unique_ptr<env::Stream>> stream) {
   if (!stream.ok()) return on_setup_failed({Code::kUnavailable, stream.status().message()});
   member_address_ = (*stream)->remote().address;
   auto connection = http2::ClientConnection::open(
-      host_.env, *std::move(stream),
+      host_.env,
+      std::make_unique<ProgressStream>(*std::move(stream), lifetime_.guard([this] { heard_at_ = now(); })),
       {.max_body_bytes = kMaxResponseBytes, .window_bytes = grpc::kWanWindowBytes});
   if (!connection.ok()) return on_setup_failed(connection.status());
   link_ = std::make_shared<Link>();
@@ -362,6 +391,7 @@ void Client::on_ready() {
 
 void Client::on_setup_failed(const Status& cause) {
   setting_up_ = false;
+  if (cause.code() == Code::kUnauthenticated || concerns_certificate(cause)) reload_credentials_();
   link_ ? abandon(cause) : void(member_ = (member_ + 1) % members_.size());
   for (const PendingPtr& call : std::exchange(waiting_, {})) retry(call, cause);
 }

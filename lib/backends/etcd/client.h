@@ -36,8 +36,10 @@ struct Purpose {
 /// reached a member fails with kUnknownOutcome, and is never repeated.
 class Client {
  public:
-  /// `probe_key` is read to see whether the member is in contact with a quorum. `host` outlives it.
-  Client(const Host& host, std::vector<HostPort> members, Credentials credentials, std::string probe_key);
+  /// `probe_key` is read to see whether the member is in contact with a quorum. `reload_credentials` is
+  /// called after they were refused. `host` outlives it.
+  Client(const Host& host, std::vector<HostPort> members, Credentials credentials,
+         std::function<void()> reload_credentials, std::string probe_key);
   ~Client();
   Client(const Client&) = delete;
   Client& operator=(const Client&) = delete;
@@ -111,6 +113,7 @@ class Client {
   const std::vector<HostPort> members_;
   const std::string probe_key_;
   Credentials credentials_;
+  const std::function<void()> reload_credentials_;
   health::Dialer dialer_;
   std::size_t member_ = 0;
   std::string member_address_;

@@ -43,7 +43,12 @@ Result<bool> wants_tls(const BackendUrl& url, const AgentOptions& options) {
   const TlsOptions tls = tls_options_of(url, options.tls);
   if (given.empty()) return api::names_certificates(tls) || tls.skip_verify || !tls.server_name.empty();
   const Result<bool> flag = base::parse_go_bool(given);
-  return flag.ok() ? flag : invalid_argument("the parameter tls must be true or false");
+  if (!flag.ok()) return invalid_argument("the parameter tls must be true or false");
+  for (const char* name : {"ca_file", "cert_file", "key_file", "server_name"}) {
+    if (!*flag && url.parameters.contains(name))
+      return invalid_argument(std::string(name) + " contradicts tls=false");
+  }
+  return flag;
 }
 
 Result<Credentials> read_credentials(env::Env& env, const BackendUrl& url, const AgentOptions& options,
@@ -80,6 +85,7 @@ class ServiceFollower final : public Follower, private RecordObserver<KeyValue> 
   ServiceFollower(const Host& host, Client& client, const std::string& root, const ServiceQuery& query,
                   Reading reading, Emit<Instances> emit)
       : root_size_(root.size()),
+        service_(query.service),
         table_(host, query, std::move(emit)),
         range_(client, {service_span(root, query.service, query.passing_only), reading}, *this) {}
 
@@ -87,6 +93,7 @@ class ServiceFollower final : public Follower, private RecordObserver<KeyValue> 
   void on_listing() override { table_.begin_listing(); }
   void on_put(const KeyValue& entry) override {
     const std::string_view record = entry.key.substr(root_size_);
+    if (!service_.empty() && service_of_key(record) != service_) return;
     if (Result<Instance> instance = decode_record(record, entry.value); instance.ok()) {
       table_.set(record, {std::make_shared<const Instance>(*std::move(instance))});
     } else {
@@ -98,6 +105,7 @@ class ServiceFollower final : public Follower, private RecordObserver<KeyValue> 
   void on_error(const Status& cause) override { table_.fail(cause); }
 
   const std::size_t root_size_;
+  const std::string service_;
   InstanceTable table_;
   RangeFollower range_;
 };
@@ -112,7 +120,9 @@ class EtcdDriver final : public Driver {
         prefix_(with_slash(url_.path)),
         root_(url_.parameters.contains("services") ? with_slash(url_.parameter("services"))
                                                    : prefix_ + "_services/"),
-        client_(host, std::move(members), std::move(credentials), prefix_.empty() ? "/" : prefix_),
+        client_(
+            host, std::move(members), std::move(credentials),
+            [this] { (void)EtcdDriver::load_credentials(host_.options); }, prefix_.empty() ? "/" : prefix_),
         locks_(client_) {}
 
   void ping(Callback<Unit> done) override {

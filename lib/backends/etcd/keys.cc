@@ -49,7 +49,8 @@ class Commit final : public std::enable_shared_from_this<Commit> {
     while (from < plan_.conditions.size() && plan_.conditions[from].lock_session.empty()) ++from;
     if (from == plan_.conditions.size()) return send();
     const std::string queue = plan_.conditions[from].key + "/";
-    client_.range({.span = KeySpan::of_prefix(queue), .keys_only = true}, purpose_,
+    // Not keys_only, for which etcd 3.7 omits the leases.
+    client_.range({.span = KeySpan::of_prefix(queue)}, purpose_,
                   [self = shared_from_this(), from, queue](const Result<RangeResponse>& contenders) {
                     if (!contenders.ok()) return self->done_(contenders.status());
                     const KeyValue* first = nullptr;

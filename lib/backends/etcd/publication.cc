@@ -94,26 +94,40 @@ void Publication::write_record(const TxnResponse& records) {
   const LeaseId lease = is_leased ? lease_ : 0;
   TxnRequest txn;
   bool differs = false;
+  Index unwanted = 0;  // the revision of a record that wrongly takes traffic
   for (const bool takes_traffic : {false, true}) {
     const std::vector<KeyValue>& entries = records.reads[takes_traffic ? 1 : 0].entries;
     const KeyValue found = entries.empty() ? KeyValue() : entries.front();
     const bool is_foreign = !entries.empty() && owner_of_record(found.value) != owner_;
     if (is_foreign && (!takes_over_ || withdrawn_)) return end_pass({});
     const std::string key = record_key(root_, instance_, takes_traffic);
-    const bool wanted = !withdrawn_ && takes_traffic == (instance_.health <= Health::kWarning);
+    const bool wanted = !withdrawn_ && takes_traffic == wants_traffic();
+    if (takes_traffic && !wanted) unwanted = found.modified;
     txn.require_modified(key, found.modified);
     wanted ? txn.put(key, value, lease) : txn.erase({key});
     differs = differs || (wanted ? found.value != value || found.lease != lease : !entries.empty());
   }
   if (!differs) return end_pass({});
-  client_.txn(txn, true, purpose(), lifetime_.guard([this](const Result<TxnResponse>& written) {
+  client_.txn(txn, true, purpose(), lifetime_.guard([this, unwanted](const Result<TxnResponse>& written) {
     if (written.status().code() == Code::kNotFound) {
       lease_ = 0;
       return begin_pass();
     }
+    if (written.status().code() == Code::kResourceExhausted && unwanted != 0)
+      return leave_traffic(unwanted, written.status());
     if (!written.ok()) return end_pass(written.status());
     written->succeeded ? end_pass({}) : begin_pass();
   }));
+}
+
+/// An etcd that is out of space still deletes.
+void Publication::leave_traffic(Index modified, const Status& refusal) {
+  const std::string key = record_key(root_, instance_, true);
+  TxnRequest txn;
+  txn.require_modified(key, modified);
+  txn.erase({key});
+  client_.txn(txn, true, purpose(),
+              lifetime_.guard([this, refusal](const Result<TxnResponse>&) { end_pass(refusal); }));
 }
 
 void Publication::end_pass(const Status& result) {
@@ -128,7 +142,9 @@ void Publication::end_pass(const Status& result) {
   }
   const bool gives_up = withdrawn_ && (failures_ >= kMaxWithdrawalFailures || !is_transient(result));
   settled_ = !outdated_ && (result.ok() || gives_up);
-  if (settled_ && (withdrawn_ || ttl_ <= Duration::zero()) && lease_ != 0) {
+  // If etcd refuses to record a failure, the passing record must not live on under its lease.
+  const bool is_stuck = !result.ok() && !is_transient(result) && !wants_traffic();
+  if ((is_stuck || (settled_ && (withdrawn_ || ttl_ <= Duration::zero()))) && lease_ != 0) {
     renewal_->cancel();
     client_.revoke(std::exchange(lease_, 0), [](const Result<Unit>&) {});
   }

@@ -35,9 +35,11 @@ class Publication {
   void begin_pass();
   void read_records();
   void write_record(const TxnResponse& records);
+  void leave_traffic(Index modified, const Status& refusal);
   void end_pass(const Status& result);
   void renew();
   Purpose purpose() const;
+  bool wants_traffic() const { return instance_.health <= Health::kWarning; }
 
   Client& client_;
   const std::string root_;

@@ -18,6 +18,7 @@ namespace discovery::backends::etcd {
 namespace {
 
 constexpr Duration kRegistrationRetry = std::chrono::milliseconds(200);
+constexpr Duration kShortestCriticalTime = std::chrono::minutes(1);
 constexpr Duration kFirstCheckWithin = std::chrono::seconds(1);
 
 Status not_on_etcd(const std::string& feature) {
@@ -235,8 +236,12 @@ void Registrations::arm(Check& check, bool became_critical) {
       check.expiry->start(spec.ttl, [this, id = spec.id] { report(id, model::kCritical); });
   }
   if (!became_critical || spec.deregister_critical_service_after <= Duration::zero()) return;
-  check.removal->start(spec.deregister_critical_service_after,
-                       [this, id = spec.service_id] { remove(id, [](const Result<Unit>&) {}); });
+  check.removal->start(
+      std::max(spec.deregister_critical_service_after, kShortestCriticalTime), [this, id = spec.service_id] {
+        host_.env.log().write(Level::kWarn, "etcd",
+                              "deregistering " + base::go_quote(id) + ", which was critical for too long");
+        remove(id, [](const Result<Unit>&) {});
+      });
 }
 
 }  // namespace discovery::backends::etcd

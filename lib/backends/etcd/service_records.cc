@@ -10,7 +10,7 @@
 namespace discovery::backends::etcd {
 namespace {
 
-/// Sorts directly before "/", so that one range has both parts of a service and no other service.
+/// Sorts directly before "/", so that one range has both parts of a service and hardly any other service.
 constexpr std::string_view kDownSuffix = ".~down";
 
 std::string_view text_of_member(codec::Value object, std::string_view name) {
@@ -74,15 +74,19 @@ std::string encode_record(const Instance& instance, std::string_view owner) {
   return value;
 }
 
+std::string_view service_of_key(std::string_view key) {
+  std::string_view service = key.substr(0, key.find('/'));
+  if (service.ends_with(kDownSuffix)) service.remove_suffix(kDownSuffix.size());
+  return service;
+}
+
 Result<Instance> decode_record(std::string_view key, std::string_view value) {
   const std::size_t slash = key.find('/');
   if (slash == std::string_view::npos) return invalid_argument("the key must end with SERVICE/ID");
   Result<Instance> instance = decode_record_value(value);
   if (!instance.ok()) return instance;
   if (instance->address.empty()) return invalid_argument("the address is missing");
-  std::string_view service = key.substr(0, slash);
-  if (service.ends_with(kDownSuffix)) service.remove_suffix(kDownSuffix.size());
-  instance->name = service;
+  instance->name = service_of_key(key);
   if (instance->id.empty()) instance->id = key.substr(slash + 1);
   return instance;
 }

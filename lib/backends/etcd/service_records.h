@@ -19,7 +19,10 @@ Status check_service_name(std::string_view name);
 
 /// `root` ends with a slash, or is empty.
 std::string record_key(const std::string& root, const Instance& instance, bool takes_traffic);
-/// The keys of a service, or of all if its name is empty.
+/// `key` is without the root.
+std::string_view service_of_key(std::string_view key);
+/// The keys of a service, or of all if its name is empty. It can include names that go on with ".", so check
+/// service_of_key().
 KeySpan service_span(const std::string& root, const std::string& service, bool only_taking_traffic);
 
 /// The resolver's {"Op", "Addr", "Metadata"}, and beside them the whole instance and who has written it.

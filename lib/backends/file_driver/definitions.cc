@@ -6,6 +6,7 @@
 
 #include "lib/backends/driver/driver.h"
 #include "lib/foundation/base/go_number.h"
+#include "lib/foundation/base/ip_address.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/foundation/base/user_text.h"
 #include "lib/foundation/hcl/hcl.h"
@@ -14,9 +15,13 @@ namespace discovery::backends {
 namespace {
 
 /// Keys that only an agent acts on.
-constexpr std::array<std::string_view, 9> kAgentKeys = {
-    "kind",    "token",     "enable_tag_override", "enabletagoverride", "proxy",
-    "connect", "namespace", "partition",           "socket_path"};
+constexpr std::array<std::string_view, 6> kAgentKeys = {
+    "kind", "token", "enable_tag_override", "enabletagoverride", "proxy", "connect"};
+
+bool is_host(const std::string& address) {
+  return base::is_ip_address(address) ||
+         (address.find(':') == std::string::npos && parse_host_port(address, 0).ok());
+}
 
 /// Reads the values of one definition, and keeps the first problem. Like Consul, it takes numbers for
 /// strings, strings for numbers, and one value for a list.
@@ -29,6 +34,8 @@ class DefinitionReader {
     if (instance_.id.empty()) instance_.id = instance_.name;
     if (instance_.address == "0.0.0.0" || instance_.address == "::")
       fail(value, "address cannot be a wildcard");
+    if (!instance_.address.empty() && !is_host(instance_.address))
+      fail(value, "address must be an IP address or a host name, without a port");
     if (default_port_ != 0) instance_.port = default_port_;
     if (!problem_.ok()) return {instance_.name, problem_};
     return {instance_.name, instance_, has_checks_};
@@ -61,7 +68,9 @@ class DefinitionReader {
       });
     } else if (key == "weights") {
       members(value, key, [&](const std::string& name, const hcl::Value& entry) {
-        if (base::equal_ignoring_case(name, "passing")) instance_.weight = number(entry, key);
+        allow_only({"passing", "warning"}, name, entry);
+        if (base::equal_ignoring_case(name, "passing") && !entry.is_null())
+          instance_.weight = number(entry, key);
       });
     } else if (key == "tagged_addresses") {
       members(value, key,
@@ -70,6 +79,9 @@ class DefinitionReader {
       elements(value, [&](const hcl::Value& entry) { read_named_port(entry); });
     } else if (key == "check" || key == "checks") {
       elements(value, [&](const hcl::Value&) { has_checks_ = true; });
+    } else if (key == "namespace" || key == "partition" || key == "socket_path") {
+      const std::string given = text(value, key);
+      if (!given.empty() && given != "default") fail(value, "the file backend does not support " + key);
     } else if (std::find(kAgentKeys.begin(), kAgentKeys.end(), key) == kAgentKeys.end()) {
       fail(value, "unknown key " + base::go_quote(spelled));
     }
@@ -78,6 +90,7 @@ class DefinitionReader {
   void read_tagged_address(const std::string& tag, const hcl::Value& value) {
     TaggedAddress& at = instance_.tagged_addresses[tag];
     members(value, "tagged_addresses", [&](const std::string& key, const hcl::Value& member) {
+      allow_only({"address", "port"}, key, member);
       if (base::equal_ignoring_case(key, "address")) at.address = text(member, key);
       if (base::equal_ignoring_case(key, "port")) at.port = number(member, key);
     });
@@ -88,12 +101,19 @@ class DefinitionReader {
     std::uint16_t port = 0;
     bool is_default = false;
     members(value, "ports", [&](const std::string& key, const hcl::Value& member) {
+      allow_only({"name", "port", "default"}, key, member);
       if (base::equal_ignoring_case(key, "name")) name = text(member, key);
       if (base::equal_ignoring_case(key, "port")) port = number(member, key);
       if (base::equal_ignoring_case(key, "default")) is_default = text(member, key) == "true";
     });
     instance_.tagged_addresses[name].port = port;
     if (is_default) default_port_ = port;
+  }
+
+  void allow_only(std::initializer_list<std::string_view> keys, const std::string& key,
+                  const hcl::Value& at) {
+    if (std::find(keys.begin(), keys.end(), base::to_lower(key)) == keys.end())
+      fail(at, "unknown key " + base::go_quote(key));
   }
 
   template <class Visit>
@@ -132,6 +152,8 @@ class DefinitionReader {
 
 Result<std::vector<Definition>> read_definitions(const std::string& path, std::string_view bytes,
                                                  const std::string& default_address) {
+  // What a full disk leaves of a file that was being rewritten.
+  if (bytes.empty()) return in_context(path, invalid_argument("the file is empty"));
   const Result<std::string> text = base::decode_user_text(bytes);
   if (!text.ok()) return in_context(path, text.status());
   const Result<hcl::Value> root = path.ends_with(".json") ? hcl::parse_json(*text) : hcl::parse_hcl(*text);
@@ -141,6 +163,8 @@ Result<std::vector<Definition>> read_definitions(const std::string& path, std::s
 
   std::vector<Definition> definitions;
   for (const hcl::Member& member : *root->as_object()) {
+    if (base::equal_ignoring_case(member.key, "name"))
+      return in_context(path, invalid_argument("a definition must be inside \"service\" or \"services\""));
     if (!base::equal_ignoring_case(member.key, "service") &&
         !base::equal_ignoring_case(member.key, "services"))
       continue;

@@ -55,12 +55,19 @@ class FileDriver final : public Driver {
     void update(const Scan& scan, std::uint64_t number, Index index) {
       if (number < first_scan_ || std::exchange(shown_, index) == index) return;
       if (!scan.error.ok()) return table_.fail(scan.error);
-      Status stale;
+      Status stale, unread;
+      bool found = false;
       table_.begin_listing();
       for (const auto& [path, file] : scan.files) {
         if (!file.error.ok()) table_.set(path, {}, file.error);
-        if (file.definitions && add(path, *file.definitions) && stale.ok()) stale = file.error;
+        if (!file.definitions) unread = file.error;
+        if (!file.definitions || !add(path, *file.definitions)) continue;
+        found = true;
+        if (stale.ok()) stale = file.error;
       }
+      // The service may be in a file that this process has never read. A saved view is better than none.
+      if (!has_view_ && !found && !unread.ok()) return table_.fail({Code::kUnavailable, unread.message()});
+      has_view_ = true;
       table_.commit(index, stale);
     }
 
@@ -87,6 +94,7 @@ class FileDriver final : public Driver {
     const std::string service_;
     const std::uint64_t first_scan_;
     Index shown_ = 0;
+    bool has_view_ = false;
     InstanceTable table_;
   };
 
@@ -124,7 +132,9 @@ class FileDriver final : public Driver {
       ++index_;
     }
     unsettled_ = 0;
-    if (current_->error.ok()) confirmed_at_ = host_.env.clock().wall();
+    const auto is_valid = [](const auto& entry) { return entry.second.error.ok(); };
+    if (current_->error.ok() && std::all_of(current_->files.begin(), current_->files.end(), is_valid))
+      confirmed_at_ = host_.env.clock().wall();
     timer_->start(requested_ > scans_ ? Duration() : kScanInterval, [this] { scan(); });
     for (ServiceFollower* follower : followers_) follower->update(*current_, scans_, index_);
     for (auto& [number, done] : std::exchange(pings_, {})) {

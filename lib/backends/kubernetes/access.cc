@@ -21,6 +21,13 @@ Status AccessSource::load() {
   cloud::Lookup lookup(entry_, variables_, env_);
   Result<cloud::ClusterAccess> cluster = cloud::load_cluster_access(lookup);
   if (!cluster.ok()) return lookup.result(cluster.status()).status();
+  if (!cluster_.server.authority.empty() && cluster->server.to_string() != server()) {
+    const Status moved{
+        Code::kFailedPrecondition,
+        "the kubeconfig now selects " + cluster->server.to_string() + "; this agent stays with " + server()};
+    env_.log().write(Level::kWarn, "kubernetes", moved.message());
+    return moved;
+  }
   const auto tls = make_tls(*cluster);
   if (!tls.ok()) return tls.status();
   for (const std::string& warning : lookup.warnings) env_.log().write(Level::kWarn, "kubernetes", warning);

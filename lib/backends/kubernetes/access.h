@@ -23,8 +23,10 @@ class AccessSource {
   /// `kubeconfig` may be empty. Copies the process's environment variables.
   AccessSource(env::Env& env, const std::string& kubeconfig);
 
-  /// Reads the files. After a failure the earlier settings stay. Blocks on the disk.
+  /// Reads the files. After a failure, or if they name another server, the earlier settings stay. Blocks on
+  /// the disk.
   Status load();
+  std::string server() const { return cluster_.server.to_string(); }
   /// Calls `done`, at once unless a credential plugin must run. A token file is read each time, because the
   /// kubelet rotates it. REQUIRES: load() has succeeded.
   void get(Callback<Access> done);

@@ -42,6 +42,10 @@ class ApiClient::Exchange final : public Follower {
       client_.idle_.clear();  // they may lead to the same dead end
       fail({Code::kDeadlineExceeded, "the API server does not respond"});
     });
+    if (request_.urgent) {
+      start_after({});
+      return;
+    }
     if (!request_.on_body) {
       client_.queued_.push_back(this);
       client_.start_queued();
@@ -100,11 +104,16 @@ class ApiClient::Exchange final : public Follower {
     }
     opening_.emplace(client_.env(), client_.dialer_, access.tls, access.route,
                      std::min(left(), kConnectTimeout), [this](Result<std::unique_ptr<env::Stream>> stream) {
-                       if (!stream.ok()) return fail({Code::kUnavailable, stream.status().message()});
+                       if (!stream.ok()) return fail_to_connect(stream.status());
                        connection_ =
                            std::make_unique<http1::ClientConnection>(client_.env(), *std::move(stream));
                        transmit();
                      });
+  }
+
+  void fail_to_connect(const Status& cause) {
+    if (concerns_certificate(cause)) (void)client_.access_.load();  // for the next request
+    fail({Code::kUnavailable, cause.message()});
   }
 
   void transmit() {
@@ -215,13 +224,13 @@ void ApiClient::send_detached(ApiRequest request, Callback<std::string> done) {
 
 /// Every user may read /readyz by default. A refusal shows that the server answers, at least.
 void ApiClient::check_readiness(Callback<Unit> done) {
-  send_detached({.path = "/readyz", .what = "checking the API server", .timeout = kPulseTimeout},
-                [done = std::move(done)](const Result<std::string>& body) mutable {
-                  const Code code = body.status().code();
-                  body.ok() || code == Code::kPermissionDenied || code == Code::kNotFound
-                      ? done(Unit{})
-                      : done(body.status());
-                });
+  send_detached(
+      {.path = "/readyz", .what = "checking the API server", .timeout = kPulseTimeout, .urgent = true},
+      [done = std::move(done)](const Result<std::string>& body) mutable {
+        const Code code = body.status().code();
+        body.ok() || code == Code::kPermissionDenied || code == Code::kNotFound ? done(Unit{})
+                                                                                : done(body.status());
+      });
 }
 
 void ApiClient::start_queued() {

@@ -21,6 +21,7 @@ struct ApiRequest {
   std::string content_type{};
   std::string body{};
   Duration timeout = std::chrono::seconds(15);  ///< for all attempts
+  bool urgent = false;                          ///< does not queue behind other requests
   /// Makes it a watch: receives the body in pieces, and returns whether it wants more.
   std::function<bool(std::string_view)> on_body{};
 };

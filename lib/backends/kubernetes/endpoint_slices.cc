@@ -4,6 +4,7 @@
 #include <array>
 #include <map>
 #include <memory>
+#include <set>
 #include <utility>
 
 #include "lib/foundation/base/ip_address.h"
@@ -17,22 +18,22 @@ struct SliceHead {
   std::string_view service;
   bool is_ip = true;
   std::map<std::string_view, std::uint16_t> ports{};
+  std::set<std::string_view> not_tcp{};
   std::uint16_t port = 0;
   std::size_t digest = 0;
 };
 
-Status choose_port(const SliceOptions& options, SliceHead& head) {
-  const auto wanted = std::find_if(head.ports.begin(), head.ports.end(), [&](const auto& port) {
-    return port.first == options.port || std::to_string(port.second) == options.port;
-  });
-  if (wanted == head.ports.end() && options.port_required)
-    return invalid_argument("it has no port " + base::go_quote(options.port));
-  const auto http = head.ports.find("http");
-  const auto chosen = wanted != head.ports.end() ? wanted
-                      : http != head.ports.end() ? http
-                                                 : head.ports.begin();
-  if (chosen != head.ports.end()) head.port = chosen->second;
-  return {};
+/// Returns whether the slice has the wanted port.
+bool choose_port(const SliceOptions& options, SliceHead& head) {
+  const auto rank = [&](const auto& port) {
+    if (!options.port.empty() && (port.first == options.port || std::to_string(port.second) == options.port))
+      return 0;
+    return port.first == "http" ? 1 : head.not_tcp.contains(port.first) ? 3 : 2;
+  };
+  const auto best = std::min_element(head.ports.begin(), head.ports.end(),
+                                     [&](const auto& a, const auto& b) { return rank(a) < rank(b); });
+  if (best != head.ports.end()) head.port = best->second;
+  return options.port.empty() || (best != head.ports.end() && rank(*best) == 0);
 }
 
 Result<Instance> read_endpoint(const Message& given, const SliceHead& head) {
@@ -90,13 +91,19 @@ SliceInstances read_slice(const Message& given, const SliceOptions& options,
       skip(invalid_argument("the port " + std::to_string(number) + " is out of range"));
     if (number > 0 && number <= UINT16_MAX)
       head.ports[port.text({1, "name"})] = static_cast<std::uint16_t>(number);
+    if (const std::string_view protocol = port.text({2, "protocol"}); !protocol.empty() && protocol != "TCP")
+      head.not_tcp.insert(port.text({1, "name"}));
     head.digest = head.digest * 31 + port.digest();
   }
   const std::vector<Message> endpoints = slice.children({2, "endpoints"});
-  const Status usable = malformed ? invalid_argument("it is malformed") : choose_port(options, head);
-  if (!usable.ok()) {
-    if (malformed || !endpoints.empty()) skip(usable);
+  if (malformed) {
+    skip(invalid_argument("it is malformed"));
     return result;
+  }
+  if (!choose_port(options, head) && !endpoints.empty()) {
+    if (options.port_required || head.ports.size() > 1)
+      skip(invalid_argument("it has no port " + base::go_quote(options.port)));
+    if (options.port_required) return result;
   }
 
   result.instances.reserve(endpoints.size());

@@ -17,7 +17,7 @@ namespace discovery::backends::kubernetes {
 inline constexpr std::string_view kServiceLabel = "kubernetes.io/service-name";
 
 struct SliceOptions {
-  std::string port{};          ///< a name or number; empty: the only one, else "http", else the first by name
+  std::string port{};          ///< a name or number; empty: "http", else the first by name, preferring TCP
   bool port_required = false;  ///< if false, a slice without that port gets the default
   Family family = Family::kBoth;
 };

@@ -13,8 +13,8 @@ constexpr int kObjectsPerPage = 25;
 constexpr std::size_t kPageCost = 4096;
 /// The server ends a watch after one to two times this, which also replaces a connection that has died
 /// silently.
-constexpr std::uint64_t kWatchSeconds = 60;
-constexpr Duration kWatchMargin = std::chrono::seconds(10);
+constexpr std::uint64_t kWatchSeconds = 20;
+constexpr Duration kWatchMargin = std::chrono::seconds(5);
 constexpr Duration kShortestWatch = std::chrono::seconds(1);
 
 }  // namespace

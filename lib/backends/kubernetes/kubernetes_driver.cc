@@ -66,6 +66,7 @@ class KubernetesDriver final : public Driver {
         locks_(client_, namespace_) {}
 
   void ping(Callback<Unit> done) override { client_.check_readiness(std::move(done)); }
+  std::string location() const override { return " " + access_.server() + " " + namespace_; }
   WallTime last_contact() const override { return client_.last_contact(); }
   Status load_credentials(const AgentOptions&) override { return access_.load(); }
 
@@ -143,9 +144,10 @@ Result<std::unique_ptr<Driver>> make_kubernetes_driver(const Host& host, const B
   const Result<Family> family = family_of(url);
   if (!family.ok()) return family.status();
   // Otherwise a mistyped path would select the pod's own cluster.
-  if (const std::string path = url.parameter("kubeconfig"); !path.empty() && !path.starts_with("~/")) {
-    if (const auto file = host.env.files().read(path, cloud::kMaxFileBytes); !file.ok())
-      return invalid_argument("kubeconfig: " + file.status().message());
+  if (const std::string path = url.parameter("kubeconfig"); !path.empty()) {
+    const auto file =
+        host.env.files().read(cloud::Variables::of_process().expand_home(path), cloud::kMaxFileBytes);
+    if (!file.ok()) return invalid_argument("kubeconfig: " + file.status().message());
   }
   auto driver = std::make_unique<kubernetes::KubernetesDriver>(host, url, std::move(name_space), *family);
   if (Status status = driver->load_credentials(host.options); !status.ok()) return status;

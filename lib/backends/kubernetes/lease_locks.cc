@@ -53,7 +53,7 @@ class LeaseLocks::Observation final : private RecordObserver<Message> {
     record_ = incoming_ ? std::optional(**incoming_) : std::nullopt;
     index_ = index;
     is_current_ = true;
-    if (record_ && record_->signature != signature_) on_new_signature();
+    if (record_ && (!previous_ || record_->signature != previous_->signature)) on_new_signature();
     is_protected() ? expiry_->start(until_ - now(), [this] { changed_({}); }) : expiry_->cancel();
     changed_({});
   }
@@ -62,12 +62,12 @@ class LeaseLocks::Observation final : private RecordObserver<Message> {
     const auto seen = locks_.sightings_.find(name_);
     const bool was_seen = seen != locks_.sightings_.end() && seen->second.signature == record_->signature;
     const Duration until = was_seen ? seen->second.until : now() + record_->protection();
-    // The holder of a deleted Lease keeps its protection, also against the one that replaces it.
-    if (std::exchange(uid_, record_->uid) != record_->uid) inherited_ = until_;
+    // A holder keeps its protection against any other change, such as a deletion or an operator's edit.
+    if (!previous_ || !record_->is_renewal_or_release_of(*previous_)) inherited_ = until_;
+    previous_ = record_;
     until_ = std::max(until, inherited_);
-    signature_ = record_->signature;
     if (locks_.sightings_.size() >= kMaxSightings) locks_.sightings_.erase(locks_.sightings_.begin());
-    locks_.sightings_[name_] = {signature_, until};
+    locks_.sightings_[name_] = {record_->signature, until};
   }
 
   void on_error(const Status& cause) override {
@@ -83,7 +83,7 @@ class LeaseLocks::Observation final : private RecordObserver<Message> {
   std::optional<LeaseRecord> record_;
   Index index_ = 0;
   bool is_current_ = false;
-  std::string uid_, signature_;
+  std::optional<LeaseRecord> previous_;  // the last one that existed
   Duration until_{}, inherited_{};
   const std::unique_ptr<env::Timer> expiry_;
   Informer informer_;
@@ -322,7 +322,8 @@ ApiRequest LeaseLocks::patch(const std::string& name, const char* verb, std::str
           verb + (" the Lease " + base::go_quote(name)),
           type,
           std::move(body),
-          std::min<Duration>(timeout, ApiRequest().timeout)};
+          std::min<Duration>(timeout, ApiRequest().timeout),
+          true};
 }
 
 void LeaseLocks::release(const std::string& name, const Term& term, Callback<Unit> done) {

@@ -96,6 +96,11 @@ std::optional<Leader> LeaseRecord::leader() const {
   return term && term->holder == holder ? Leader{value, holder, term->fence} : Leader{holder, holder, 0};
 }
 
+bool LeaseRecord::is_renewal_or_release_of(const LeaseRecord& earlier) const {
+  if (uid != earlier.uid || transitions != earlier.transitions || earlier.holder.empty()) return false;
+  return holder.empty() ? seconds == 1 : holder == earlier.holder && seconds >= earlier.seconds;
+}
+
 Result<LeaseRecord> read_lease(const Message& given) {
   bool malformed = false;
   const Message lease = given.judged_by(malformed);

@@ -49,6 +49,8 @@ struct LeaseRecord {
   /// early.
   Duration protection() const;
   std::optional<Leader> leader() const;
+  /// A release, ours or client-go's, clears the holder and sets the duration to one second.
+  bool is_renewal_or_release_of(const LeaseRecord& earlier) const;
 };
 /// kInvalidArgument names a malformed one.
 Result<LeaseRecord> read_lease(const Message& lease);
