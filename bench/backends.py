@@ -103,7 +103,8 @@ def measure(name: str, set_up: Callable[[str], Setup], changes: int, rate: float
         for label, client, times, before in zip(("libdiscovery", peer.name), (ours, peer), seen, cpu, strict=True):
             delays = statistics.quantiles([(times[at] - sent) / 1e6 for at, sent in written.items()], n=100)
             print(f"{name:10} {label:16} median {delays[49]:6.2f} ms  p99 {delays[98]:6.2f} ms  "
-                  f"{client.memory('VmHWM') / 1e6:5.1f} MB  {(client.processor_us() - before) / changes:5.0f} us CPU/change")
+                  f"{client.memory('VmHWM') / 1e6:5.1f} MB, {client.memory('RssAnon') / 1e6:4.1f} private  "
+                  f"{(client.processor_us() - before) / changes:5.0f} us CPU/change")
         lead = [(seen[1][at] - seen[0][at]) / 1e6 for at in written]
         memory: float = ours.memory("VmHWM") / peer.memory("VmHWM")
         print(f"{name:10} first for {sum(each >= 0 for each in lead) / changes:.0%} of the changes, by a median of "

@@ -142,11 +142,8 @@ InstancePtr InstanceTable::visible(std::span<const InstancePtr> duplicates) cons
 }
 
 void InstanceTable::prepare_draft() {
-  if (draft_) return;
-  draft_ = std::make_shared<Instances>();
-  if (!latest_.value) return;
-  draft_->reserve(latest_.value->size() + kMaxEdits);
-  draft_->assign(latest_.value->begin(), latest_.value->end());
+  if (!draft_)
+    draft_ = latest_.value ? lists_.copy(*latest_.value, kMaxEdits) : std::make_shared<Instances>();
 }
 
 void InstanceTable::commit(Index index, const Status& stale) {

@@ -9,6 +9,7 @@
 #include <string_view>
 
 #include "lib/backends/driver/driver.h"
+#include "lib/backends/driver/list_recycler.h"
 #include "lib/foundation/base/lifetime.h"
 
 namespace discovery::backends {
@@ -69,6 +70,7 @@ class InstanceTable {
   Instances all_;                     // of all records, sorted by identity
   std::shared_ptr<Instances> draft_;  // the next snapshot's list; null until it is copied
   bool draft_changed_ = false;
+  ListRecycler lists_;
   Snapshot<Instances> latest_;
   bool due_ = false;  // a commit waits for the timer
   Duration next_emit_{};
