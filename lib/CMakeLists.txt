@@ -24,7 +24,7 @@ discovery_module(agent/health DEPENDS base dial env http1 model tls)
 discovery_module(agent/remote BACKEND DEPENDS base codec dial env http1 model tls)
 
 discovery_module(api BACKEND DEPENDS balance base dial env health http1 metrics model remote stack tls)
-discovery_module(recipes BACKEND DEPENDS api balance base env http1 remote)
+discovery_module(recipes BACKEND DEPENDS api balance base env http1 model remote)
 discovery_module(resolver DEPENDS balance base env)
 discovery_module(c_api DEPENDS api balance base resolver)
 
