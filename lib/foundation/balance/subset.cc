@@ -11,14 +11,9 @@
 namespace discovery::balance {
 namespace {
 
-/// Where a caller's run starts, of 2^32. Reversing the bits puts 0, 1, 2, 3 ... at 0, 1/2, 1/4, 3/4 ... (the
-/// van der Corput sequence), so any number of consecutive callers spreads evenly.
-std::uint64_t ring_position(std::uint64_t caller) noexcept {
-  const std::uint64_t folded = caller ^ (caller >> 32);
-  std::uint64_t reversed = 0;
-  for (int bit = 0; bit < 32; ++bit) reversed = reversed << 1 | (folded >> bit & 1);
-  return reversed;
-}
+/// Where a caller's run starts, of 2^32: the fractional part of caller * sqrt(2). The multiples of an
+/// irrational number spread evenly, and so does every n-th of them, which is what one of n zones sees.
+std::uint64_t ring_position(std::uint64_t caller) noexcept { return caller * 0x6A09E667F3BCC909U >> 32; }
 
 class Subset final : public Balancer {
  public:

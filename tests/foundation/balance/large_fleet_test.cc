@@ -137,11 +137,13 @@ std::set<std::string> subset_ids(const fleet::ViewPtr& view, std::uint64_t calle
   return ids;
 }
 
-TEST_CASE("consecutive callers spread evenly over the instances", "[subset]") {
+TEST_CASE("consecutive callers spread evenly over the instances, also those of one zone", "[subset]") {
+  const std::uint64_t zones = GENERATE(1U, 2U, 3U, 4U);
+  const std::uint64_t zone = GENERATE(0U, 1U, 2U, 3U);
   const auto view = fleet::view(100);
   std::map<std::string, int> callers;
   for (std::uint64_t caller = 0; caller < 100; ++caller) {
-    const auto ids = subset_ids(view, caller, 20);
+    const auto ids = subset_ids(view, zone + caller * zones, 20);
     REQUIRE(ids.size() == 20);
     for (const std::string& id : ids) ++callers[id];
   }
