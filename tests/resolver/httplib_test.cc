@@ -27,6 +27,8 @@ struct WebServer {
       }
       if (request.path == "/wait") released.wait();
       response.status = status;
+      if (request.path == "/redirect") return response.set_redirect(request.body, 303);
+      if (request.path == "/text") return response.set_content("text", "text/plain");
       if (request.path != "/broken") return response.set_content(request.body, "text/plain");
       response.set_content_provider(10, "text/plain", [](auto, auto, httplib::DataSink&) { return false; });
     };
@@ -96,6 +98,46 @@ TEST_CASE("only idempotent requests are sent twice", "[httplib]") {
     CHECK(server.requests.exchange(0) == gets);
   }
   CHECK(client.resolver().stats().failures == 6);
+}
+
+TEST_CASE("a POST is not repeated when its redirect cannot connect", "[httplib]") {
+  WebServer server;
+  const HttpClient client(resolver_for_ports({server.port}), {.make_client = [](const Instance& instance) {
+                            auto made = std::make_unique<httplib::Client>(instance.address, instance.port);
+                            made->set_follow_location(true);
+                            return made;
+                          }});
+  const std::string closed = "http://127.0.0.1:" + std::to_string(WebServer().port) + "/";
+  CHECK(client.post("/redirect", closed, "text/plain").status().code() == Code::kUnknownOutcome);
+  CHECK(server.requests == 1);
+}
+
+TEST_CASE("a content receiver gets the body of only one attempt", "[httplib]") {
+  WebServer server;
+  server.status = 503;
+  const HttpClient client(resolver_for_ports({server.port}));
+  std::string body;
+  bool wants_more = true;
+  httplib::Request request;
+  request.method = "GET";
+  request.path = "/text";
+  request.content_receiver = [&](const char* data, std::size_t size, auto, auto) {
+    body.append(data, size);
+    return wants_more;
+  };
+  CHECK(client.send(request)->status == 503);
+  CHECK(body == "text");
+  wants_more = false;
+  CHECK(client.send(request).status().code() == Code::kCancelled);
+  CHECK(server.requests == 2);
+}
+
+TEST_CASE("a request without a path or a method reaches no instance", "[httplib]") {
+  WebServer server;
+  const HttpClient client(resolver_for_ports({server.port}));
+  CHECK(client.get("").status() == invalid_argument("HttpClient: the request's path is empty"));
+  CHECK(client.send({}).status() == invalid_argument("HttpClient: the request's method is empty"));
+  CHECK(client.resolver().stats().calls == 0);
 }
 
 TEST_CASE("a slow HTTP request times out and holds up no other", "[httplib]") {
