@@ -38,7 +38,8 @@ class DISCOVERY_EXPORT ConnectionTable {
 }  // namespace detail
 
 /// Keeps one T for each instance of a Resolver's sources. A T is created on first use. When its instance
-/// leaves or changes its address or port, it is destroyed as soon as no call uses it.
+/// leaves or changes its address or port, it is destroyed as soon as no call uses it. A failed call does not
+/// discard it, so a T must reconnect by itself, as after its instance has restarted at the same address.
 ///
 /// If the resolver owns its watch, this takes over Watch::on_change() and notices a departure at once. An
 /// idle T is then destroyed on the agent's executor, so its destructor must not block. Departures from other
@@ -48,8 +49,9 @@ class DISCOVERY_EXPORT ConnectionTable {
 template <class T>
 class Connections {
  public:
-  /// Creates the object for an instance. It runs on the calling thread without a lock, so it may block. If
-  /// calls race to create one, the first result is kept and the others are destroyed unused.
+  /// Creates the object for an instance. It runs on the attempt's thread without a lock. It may block in
+  /// call() and get(), but must not in call_async() and call_hedged(), where it would hold back hedges and
+  /// results. If calls race to create one, the first result is kept and the others are destroyed unused.
   using Open = std::function<Result<std::shared_ptr<T>>(const Instance&)>;
 
   Connections(Resolver resolver, Open open) : table_(std::move(resolver), erased(std::move(open))) {}

@@ -3,6 +3,7 @@
 #include <atomic>
 #include <condition_variable>
 #include <functional>
+#include <map>
 #include <mutex>
 #include <vector>
 
@@ -20,6 +21,15 @@ constexpr unsigned kMaxAttempts = 16;
 /// After so many consecutive failures a source gets one call per interval, as long as another one can serve.
 constexpr unsigned kFailuresToSuspend = 5;
 constexpr Duration kSuspendedProbeInterval = std::chrono::seconds(1);
+/// Longer timeouts are clamped, so that adding one to any clock's time cannot overflow.
+constexpr Duration kMaxTimeout = std::chrono::hours(24 * 365 * 100);
+
+/// Stopping an attempt that a hedge has overtaken hides whether its instance is slow or dead. So from this
+/// many consecutive losses on, the attempt gets a grace period, and fails if it does not end by then.
+constexpr unsigned kLossesForGrace = 3;
+constexpr Duration kMinGrace = std::chrono::seconds(1);
+constexpr int kGraceInDelays = 10;
+constexpr std::size_t kMaxLosers = 4096;
 
 /// The attempts of one call. Tickets identify instances only within a tier.
 struct AttemptHistory {
@@ -72,6 +82,7 @@ struct Resolver::Lease::Owner {
     BalancerPtr balancer;
     unsigned failures = 0;  ///< consecutive, up to kFailuresToSuspend
     Duration next_probe{};
+    std::map<std::uint64_t, unsigned> losses{};  ///< to hedges since the last success, by ticket
   };
   /// What a pick accepts.
   enum class Accept : std::uint8_t { kHealthy, kUntried, kAny };
@@ -143,6 +154,7 @@ struct Resolver::Lease::Owner {
     Tier& tier = tiers[index];
     tier.balancer->done(ticket, outcome);
     if (!outcome.known) return;
+    if (outcome.ok) tier.losses.erase(ticket);
     tier.failures = outcome.ok ? 0 : std::min(tier.failures + 1, kFailuresToSuspend);
     tier.next_probe = outcome.now + kSuspendedProbeInterval;
   }
@@ -151,6 +163,16 @@ struct Resolver::Lease::Owner {
     const Duration ended = now();
     done(picked.tier, picked.pick.ticket,
          {.latency = ended - picked.began, .ok = !blames_instance(status.code()), .now = ended});
+  }
+
+  /// Records that a hedge has overtaken an attempt. Returns whether that attempt gets a grace period.
+  bool note_loss(const Picked& picked) {
+    const std::lock_guard lock(mutex);
+    auto& losses = tiers[picked.tier].losses;
+    if (losses.size() >= kMaxLosers) losses.clear();  // of instances that have left
+    unsigned& count = losses[picked.pick.ticket];
+    count = std::min(count + 1, kLossesForGrace);
+    return count == kLossesForGrace;
   }
 
   const First first;            ///< waits for the source's first view; null: it has one
@@ -266,7 +288,8 @@ class Journey {
 
  private:
   Duration timeout(const Routing& routing) const {
-    return routing.timeout > Duration::zero() ? routing.timeout : owner_.options.timeout;
+    return std::min(routing.timeout > Duration::zero() ? routing.timeout : owner_.options.timeout,
+                    kMaxTimeout);
   }
   void record(const Picked& picked) {
     history_.tiers[history_.count] = picked.tier;
@@ -377,6 +400,16 @@ Status Resolver::run(const Attempt& attempt, const Routing& routing) {
 /// before they run the caller's code.
 struct Resolver::AsyncCall : std::enable_shared_from_this<AsyncCall> {
   using Lock = std::unique_lock<std::mutex>;
+  using StopLink = std::stop_callback<ForwardStop>;
+
+  struct Started {
+    Owner::Picked picked;
+    std::stop_source stop{std::nostopstate};  // only in a hedged call
+    std::unique_ptr<StopLink> link{};         // from `stop_attempts`; null in a grace period
+    bool overtaken = false;
+    bool overdue = false;  // its grace period has passed
+    bool ended = false;
+  };
 
   AsyncCall(std::shared_ptr<Owner> of, AsyncAttempt what, std::optional<Duration> delay,
             const Routing& routing, const std::stop_token& stop, ResultDone then)
@@ -418,31 +451,53 @@ struct Resolver::AsyncCall : std::enable_shared_from_this<AsyncCall> {
     const Instance& instance = *picked.pick.instance;
     const Duration left = journey.left();
     attempts.push_back({std::move(picked)});
+    std::stop_token stop = stop_attempts.get_token();
+    if (hedge_delay) {
+      Started& started = attempts.back();
+      started.stop = std::stop_source();
+      started.link = std::make_unique<StopLink>(stop, ForwardStop{started.stop});
+      stop = started.stop.get_token();
+      ++busy;
+    }
     ++open;
-    if (hedge_delay) ++busy;
     lock.unlock();
     try {
-      attempt(instance, left, stop_attempts.get_token(),
-              [self, index](Status status, std::shared_ptr<void> value) {
-                self->ended(index, std::move(status), std::move(value));
-              });
+      attempt(instance, left, stop, [self, index](Status status, std::shared_ptr<void> value) {
+        self->ended(index, std::move(status), std::move(value));
+      });
     } catch (...) {
       ended(index, resolver::thrown(), nullptr);
     }
     if (!hedge_delay) return;
-    if (index + 1 < owner->options.attempts) set_timer(index);
+    // Without a timer, the call continues unhedged.
+    if (index + 1 < owner->options.attempts && !stop_attempts.stop_requested())
+      set_timer(*hedge_delay, &AsyncCall::hedge, index, stop_attempts.get_token());
     leave();
   }
 
-  void set_timer(std::size_t index) noexcept {
-    if (stop_attempts.stop_requested()) return;
+  /// False if no timer could be set.
+  bool set_timer(Duration delay, void (AsyncCall::*action)(std::size_t), std::size_t index,
+                 std::stop_token obsolete) noexcept {
     try {
-      const auto fire = [weak = weak_from_this(), index] {
-        if (const auto self = weak.lock()) self->hedge(index);
+      const auto fire = [weak = weak_from_this(), action, index] {
+        try {
+          if (const auto self = weak.lock()) (*self.*action)(index);
+        } catch (...) {  // Out of memory. A timer's task must not throw.
+        }
       };
-      owner->timers->after(*hedge_delay, fire, stop_attempts.get_token());
-    } catch (...) {  // Without a timer, the call continues unhedged.
+      owner->timers->after(delay, fire, std::move(obsolete));
+      return true;
+    } catch (...) {
+      return false;
     }
+  }
+
+  void end_grace(std::size_t index) {
+    Lock lock(mutex);
+    attempts[index].overdue = true;
+    std::stop_source stop = attempts[index].stop;
+    lock.unlock();
+    stop.request_stop();
   }
 
   /// The attempt `index` has taken the delay.
@@ -456,13 +511,7 @@ struct Resolver::AsyncCall : std::enable_shared_from_this<AsyncCall> {
     Lock lock(mutex);
     if (std::exchange(attempts[index].ended, true)) return;  // it had thrown, and yet it calls
     --open;
-    const Owner::Picked& picked = attempts[index].picked;
-    // A stopped attempt that began before the winner was slow. One that began later shows nothing.
-    if (decided && status.code() == Code::kCancelled && index > last_index) {
-      owner->done(picked.tier, picked.pick.ticket, {.known = false});
-    } else {
-      owner->done(picked, status);
-    }
+    report(attempts[index], status);
     if (decided) return;
     last = std::move(status);
     last_index = index;
@@ -471,14 +520,42 @@ struct Resolver::AsyncCall : std::enable_shared_from_this<AsyncCall> {
     if (open == 0 || !blames_instance(last.code())) decide(std::move(lock));
   }
 
+  void report(const Started& started, const Status& status) {
+    const Owner::Picked& picked = started.picked;
+    if (status.code() != Code::kCancelled || !started.stop.stop_requested())
+      return owner->done(picked, status);
+    // A stopped attempt is no success. If it was overtaken, its latency is a lower bound.
+    const Duration now = owner->now();
+    const Duration latency = started.overtaken ? now - picked.began : Duration::zero();
+    owner->done(picked.tier, picked.pick.ticket,
+                {.latency = latency, .ok = false, .known = started.overdue, .now = now});
+  }
+
   void decide(Lock lock) {
     const auto self = shared_from_this();
     decided = true;
     journey.end(last.code());
     ++busy;
-    lock.unlock();
-    if (hedge_delay) stop_attempts.request_stop();
+    hedge_delay ? stop_losers(std::move(lock)) : lock.unlock();
     leave();
+  }
+
+  void stop_losers(Lock lock) {
+    // Destroying a link waits for its callback, which may need the lock.
+    std::array<std::unique_ptr<StopLink>, kMaxAttempts> spared;
+    for (std::size_t i = 0; i < last_index && !stop_attempts.stop_requested(); ++i) {
+      attempts[i].overtaken = !attempts[i].ended;
+      if (attempts[i].overtaken && owner->note_loss(attempts[i].picked))
+        spared[i] = std::move(attempts[i].link);
+    }
+    lock.unlock();
+    for (std::size_t i = 0; i < spared.size(); ++i) {
+      if (!spared[i]) continue;
+      const Duration grace =
+          std::max(kMinGrace, std::min(*hedge_delay, kMaxTimeout / kGraceInDelays) * kGraceInDelays);
+      if (set_timer(grace, &AsyncCall::end_grace, i, {})) spared[i].reset();
+    }
+    stop_attempts.request_stop();
   }
 
   /// The last thread to leave a decided call completes it, so the caller's function never runs afterwards.
@@ -486,14 +563,14 @@ struct Resolver::AsyncCall : std::enable_shared_from_this<AsyncCall> {
     Lock lock(mutex);
     if (--busy > 0 || !decided) return;
     lock.unlock();
-    std::exchange(done, nullptr)(last,
-                                 std::move(result));  // the watch may hold this call until its first view
+    try {
+      std::exchange(done, nullptr)(last,
+                                   std::move(result));  // the watch may hold this call until its first view
+    } catch (...) {
+      // A hedged call completes on any of its threads, so none of them could expect the exception.
+      if (!hedge_delay) throw;
+    }
   }
-
-  struct Started {
-    Owner::Picked picked;
-    bool ended = false;
-  };
 
   const std::shared_ptr<Owner> owner;
   AsyncAttempt attempt;

@@ -24,6 +24,7 @@ class TimerQueue : public std::enable_shared_from_this<TimerQueue> {
     const auto due = std::chrono::steady_clock::now() + std::min(delay, kMaxDelay);
     const std::lock_guard lock(mutex_);
     if (threads_.empty()) start_thread();
+    if (tasks_.size() >= sweep_at_) sweep();
     const auto added = tasks_.emplace(due, Task{std::move(task), std::move(obsolete)});
     if (added == tasks_.begin()) changed_.notify_one();
   }
@@ -41,12 +42,19 @@ class TimerQueue : public std::enable_shared_from_this<TimerQueue> {
 
  private:
   static constexpr std::size_t kMaxThreads = 64;
+  static constexpr std::size_t kMinSweep = 64;
   static constexpr Duration kMaxDelay = std::chrono::hours(24 * 365);  // the due time must not overflow
 
   struct Task {
     std::function<void()> run;
     std::stop_token obsolete;
   };
+
+  /// Drops obsolete tasks. Doing so whenever the queue has doubled costs constant time per task.
+  void sweep() {
+    std::erase_if(tasks_, [](const auto& entry) { return entry.second.obsolete.stop_requested(); });
+    sweep_at_ = std::max(kMinSweep, 2 * tasks_.size());
+  }
 
   void start_thread() {
     threads_.reserve(kMaxThreads);
@@ -99,6 +107,7 @@ class TimerQueue : public std::enable_shared_from_this<TimerQueue> {
   std::condition_variable changed_, vacant_;
   std::multimap<std::chrono::steady_clock::time_point, Task> tasks_;
   std::vector<std::thread> threads_;
+  std::size_t sweep_at_ = kMinSweep;
   std::size_t followers_ = 0;
   bool has_leader_ = false;
   bool ending_ = false;

@@ -1,5 +1,6 @@
 #include <atomic>
 #include <future>
+#include <limits>
 #include <set>
 #include <stdexcept>
 #include <thread>
@@ -9,6 +10,7 @@
 #include <discovery/resolver.h>
 #include <discovery/testing/simulation.h>
 
+#include "lib/resolver/timer_threads.h"
 #include "tests/foundation/balance/fleet.h"
 
 namespace discovery {
@@ -140,6 +142,73 @@ TEST_CASE("the balancer learns that an instance which loses to hedges is slow", 
   const auto attempt = [&](const Instance& at) { return calls.attempt(at, {at.id == "i0" ? 1000ms : 1ms}); };
   for (int i = 0; i < 500; ++i) REQUIRE(calls.world.wait(calls.resolver.call_hedged(attempt, 10ms)).ok());
   CHECK(calls.resolver.stats().hedges == 1);
+}
+
+TEST_CASE("hedging ejects a dead instance, but none that only loses every race", "[hedging]") {
+  const bool dead = GENERATE(true, false);
+  const Duration timeout = GENERATE(Duration(), Duration(100ms));
+  ScriptedCalls calls(3, {.timeout = timeout, .retry_ratio = 1}, eject_outliers(round_robin()));
+  int at_first = 0;
+  const auto attempt = [&](const Instance& at, Duration left) {
+    if (at.id != "i0") return calls.attempt(at, {1ms});
+    ++at_first;
+    return calls.attempt(at, dead ? ScriptedCalls::Step{left > 0s ? left : 1h, Code::kDeadlineExceeded}
+                                  : ScriptedCalls::Step{50ms});
+  };
+  for (int i = 0; i < 600; ++i) {
+    if (i == 500) at_first = 0;
+    REQUIRE(calls.world.wait(calls.resolver.call_hedged(attempt, 10ms)).ok());
+  }
+  CHECK((at_first == 0) == dead);
+}
+
+TEST_CASE("a stopped loser does not reset its instance's failures", "[hedging]") {
+  ScriptedCalls calls(2, {},
+                      eject_outliers(consistent_hash({.load_percent = 0}), {.consecutive_failures = 2}));
+  CHECK(!calls.call({{1ms, Code::kInternal}}).ok());
+  const std::string failing = calls.tried[0];
+  CHECK(*calls.call({{1s}, {1ms}}) == 1);
+  CHECK(!calls.call({{1ms, Code::kInternal}}).ok());
+  CHECK((*calls.resolver.pick())->id != failing);
+}
+
+TEST_CASE("a completion callback may throw on the timer's thread", "[hedging]") {
+  Resolver resolver(fixed_source(2));
+  Async<int>::Callback first;
+  std::atomic<int> attempts = 0;
+  std::promise<void> completed;
+  const auto attempt = [&](const Instance&) {
+    if (attempts++ > 0) return Async<int>(2);
+    return Async<int>::pending([&](auto done) { first = std::move(done); });
+  };
+  auto completion = completed.get_future();
+  resolver.call_hedged(attempt, 20ms).then([&](const Result<int>&) {
+    completed.set_value();
+    throw std::runtime_error("boom");
+  });
+  CHECK(completion.wait_for(30s) == std::future_status::ready);
+  std::exchange(first, nullptr)(1);
+}
+
+TEST_CASE("obsolete timers do not pile up behind a pending one", "[hedging]") {
+  const auto timers = resolver::make_timer_threads();
+  const auto captured = std::make_shared<int>();
+  timers->after(1h, [] {}, {});
+  for (int i = 0; i < 10000; ++i) {
+    std::stop_source finished;
+    timers->after(
+        1h, [captured] {}, finished.get_token());
+    finished.request_stop();
+  }
+  CHECK(captured.use_count() < 100);
+}
+
+TEST_CASE("extreme timeouts and budgets are clamped", "[hedging]") {
+  constexpr double kNan = std::numeric_limits<double>::quiet_NaN();
+  Resolver resolver(fixed_source(3), nullptr, {.retry_ratio = kNan, .min_retries_per_second = kNan});
+  CHECK(resolver.call([](const Instance&) { return Status(); }, {.timeout = Duration::max()}).ok());
+  CHECK(!resolver.call([](const Instance&) { return Status(Code::kUnavailable, "down"); }).ok());
+  CHECK(resolver.stats().retries == 0);
 }
 
 TEST_CASE("an invalid delay or policy fails the call by name", "[hedging]") {

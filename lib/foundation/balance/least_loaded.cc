@@ -39,10 +39,14 @@ class LeastLoaded final : public Policy<LeastLoaded> {
     if (!slot || *slot >= known_.size()) return;
     Known& known = known_[*slot];
     if (known.open > 0) --known.open;
-    if (!outcome.known) return;
-    const Duration seen = outcome.ok ? outcome.latency : std::max(outcome.latency, options_.failure_latency);
+    // A call that was abandoned as too slow has no outcome, but would have taken at least its latency.
+    const bool lower_bound = !outcome.known && !outcome.ok && outcome.latency > Duration::zero();
+    if (!outcome.known && !lower_bound) return;
+    const Duration seen =
+        outcome.ok || lower_bound ? outcome.latency : std::max(outcome.latency, options_.failure_latency);
     const double seen_ns = static_cast<double>(std::max(seen, Duration::zero()).count());
     const double kept = known.answered ? faded(known) : 0;
+    if (lower_bound && seen_ns < kept) return;
     if (seen_ns >= kept) {
       known.latency_ns = seen_ns;  // a peak counts at once
     } else {

@@ -15,7 +15,7 @@ class RetryBudget {
   static constexpr double kKeptCalls = 100;
 
   RetryBudget(double ratio, double per_second)
-      : ratio_(std::max(ratio, 0.0)), per_second_(std::max(per_second, 0.0)), left_(per_second_) {}
+      : ratio_(clamped(ratio)), per_second_(clamped(per_second)), left_(per_second_) {}
 
   /// A call is made.
   void earn() noexcept { left_ = std::min(left_ + ratio_, limit()); }
@@ -32,6 +32,7 @@ class RetryBudget {
 
  private:
   static constexpr double kSmall = 1e-9;  // five fifths may be a little less than one
+  static double clamped(double rate) noexcept { return rate > 0 ? rate : 0; }  // also NaN
   double limit() const noexcept { return std::max(per_second_ * kKeptSeconds + ratio_ * kKeptCalls, 1.0); }
 
   double ratio_;
