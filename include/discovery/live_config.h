@@ -72,8 +72,9 @@ DISCOVERY_EXPORT AnyWatch watch_parsed_prefix(const KVStore& kv, const std::stri
 /// there is no valid value, first() get kInvalidArgument with the cause. An absent key gives kNotFound in the
 /// same way. The watch continues.
 ///
-/// `parse` runs on a worker thread, one call at a time, and only for changed content. It may block, which
-/// delays only this watch, but must not wait for the agent. Destroying the watch or the agent waits for it.
+/// `parse` runs on a worker thread, one call at a time, and only for changed content. It may block, but must
+/// not wait for the agent. That delays only this watch, until all of the agent's 64 threads for such work are
+/// blocked. Destroying the watch or the agent waits for it.
 template <class T>
 Watch<T> watch_config(const KVStore& kv, const std::string& key,
                       std::function<Result<T>(std::string_view)> parse, const Read& read = {}) {
@@ -83,7 +84,8 @@ Watch<T> watch_config(const KVStore& kv, const std::string& key,
 }
 
 /// The same for all keys that begin with `prefix`. `parse` gets their values by name, without the prefix, and
-/// never sees part of a transaction. If there are no such keys, it gets an empty map.
+/// never sees part of a transaction. If there are no such keys, it gets an empty map. If ACLs hide any of
+/// them, the last value is kept and kPermissionDenied is reported.
 template <class T>
 Watch<T> watch_config_prefix(const KVStore& kv, const std::string& prefix,
                              std::function<Result<T>(const Labels&)> parse, const Read& read = {}) {

@@ -48,7 +48,9 @@ struct ShardOptions {
 };
 
 /// Watches the shards of one worker. Shard `n` belongs to `owner_of(instances, std::to_string(n))`. An
-/// invalid option ends the watch with kInvalidArgument, which names it.
+/// invalid option ends the watch with kInvalidArgument, which names it. While no instance has this `id` and
+/// `node`, the worker owns nothing, which is no error. If ACLs hide any instance, the last shards are kept
+/// and kPermissionDenied is reported.
 ///
 /// Workers learn of a change at different times, and one that is cut off keeps its shards, with Meta::live
 /// false. So a shard can have two owners or none for a while; if that matters, also take a lock.

@@ -22,6 +22,7 @@ DerivedWatch::DerivedWatch(std::shared_ptr<api::AgentCore> core, Rule rule)
     : core_(std::move(core)),
       type_(std::move(rule.type)),
       needs_node_(rule.needs_node),
+      must_be_whole_(std::move(rule.must_be_whole)),
       channel_(make_channel(*core_, type_)),
       derive_(std::move(rule.derive)) {}
 
@@ -92,6 +93,11 @@ void DerivedWatch::advance() {
   if (stopped_) {
     core_->remove(*this);
     return workers_.reset();
+  }
+  if (input_ && input_->meta.filtered_by_acls && !must_be_whole_.empty()) {
+    show(input_->meta, Status(Code::kPermissionDenied, "the token may not read all of " + must_be_whole_));
+    input_.reset();
+    last_input_.reset();
   }
   if (!input_) {
     if (input_error_.ok()) return;

@@ -25,6 +25,8 @@ class DerivedWatch final : public api::Attached, public std::enable_shared_from_
     /// changed.
     std::function<Result<detail::AnyValue>(const detail::AnyValue&, const std::string&)> derive;
     bool needs_node = false;  ///< wait until the agent's node is known
+    /// If not empty, a view that ACLs have filtered is refused, and the error calls it by this name.
+    std::string must_be_whole{};
   };
 
   /// Threads: any.
@@ -63,6 +65,7 @@ class DerivedWatch final : public api::Attached, public std::enable_shared_from_
   const std::shared_ptr<api::AgentCore> core_;
   const detail::ValueType type_;
   const bool needs_node_;
+  const std::string must_be_whole_;
   const std::shared_ptr<detail::Channel> channel_;
 
   std::recursive_mutex deriving_;  ///< guards the next two; held while `derive_` runs

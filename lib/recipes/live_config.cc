@@ -73,7 +73,9 @@ AnyWatch watch_parsed_prefix(const KVStore& kv, const std::string& prefix, const
     return parser.parse(std::move(values));
   };
   return recipes::DerivedWatch::start(core, KVStore(kv).watch(prefix, read),
-                                      {std::move(type), std::move(derive)});
+                                      {.type = std::move(type),
+                                       .derive = std::move(derive),
+                                       .must_be_whole = "the configuration \"" + prefix + "\""});
 }
 
 }  // namespace discovery::inline v0::detail

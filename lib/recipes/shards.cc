@@ -92,8 +92,9 @@ Watch<Shards> watch_shards(Registry registry, ShardOptions options) {
     if (!last || *last != shards) last = std::make_shared<const Shards>(std::move(shards));
     return detail::AnyValue(last);
   };
-  return recipes::DerivedWatch::start(core, registry.watch(options.service, options.lookup),
-                                      {std::move(type), std::move(derive), needs_node})
+  return recipes::DerivedWatch::start(
+             core, registry.watch(options.service, options.lookup),
+             {std::move(type), std::move(derive), needs_node, "the service \"" + options.service + "\""})
       .as<Shards>();
 }
 

@@ -2,6 +2,7 @@
 #include <future>
 
 #include <discovery/live_config.h>
+#include <discovery/shards.h>
 
 #include "tests/recipes/helpers.h"
 
@@ -89,6 +90,60 @@ TEST_CASE("a configuration survives an outage and the agent's end without being 
   CHECK(*config.latest().value == 7);
   CHECK(parses == (valid ? 1 : 2));
   CHECK(world.wait(config.next()).status().code() == Code::kCancelled);
+}
+
+TEST_CASE("configurations and shards keep their values while ACLs hide their input") {
+  const bool remote = GENERATE(false, true);
+  World world;
+  AgentOptions options{.http_listen = "127.0.0.1:8500"};
+  options.acl = {.enabled = true, .initial_management_token = "root"};
+  options.token = "root";
+  const auto daemon = value_of(world.start(options));
+  const auto put = [&](const std::string& path, const std::string& body) {
+    const auto response =
+        value_of(world.wait(daemon->request({.method = "PUT", .path = path, .body = body})));
+    INFO(response.body);
+    REQUIRE(response.status == 200);
+  };
+  const std::string accessor = "11111111-1111-1111-1111-111111111111",
+                    secret = "22222222-2222-2222-2222-222222222222";
+  const std::string ids = R"({"AccessorID": ")" + accessor + R"(", "SecretID": ")" + secret + "\"";
+  const std::string granted = ids + R"(, "Policies": [{"Name": "reader"}]})";
+  put("/v1/acl/policy",
+      R"({"Name": "reader", "Rules": "key_prefix \"\" { policy = \"read\" } )"
+      R"(service_prefix \"\" { policy = \"read\" } node_prefix \"\" { policy = \"read\" }"})");
+  put("/v1/acl/token", granted);
+  put("/v1/kv/db/host", "h");
+  const auto registration = value_of(world.wait(daemon->registry().add({.name = "worker", .port = 1})));
+  world.run_for(5s);
+
+  const auto app = value_of(world.start({.mode = Mode::kRemote}));
+  const Agent& agent = remote ? *app : *daemon;
+  const Read read{.call = {.token = secret}};
+  auto config = watch_config_prefix<std::size_t>(
+      agent.kv(), "db/", [](const Labels& values) { return values.size(); }, read);
+  auto shards = watch_shards(agent.registry(), {.service = "worker",
+                                                .count = 4,
+                                                .node = value_of(world.wait(daemon->node())),
+                                                .lookup = {.read = read}});
+  Status config_status, shards_status;
+  config.on_change([&](const auto& update) { config_status = update.status(); });
+  shards.on_change([&](const auto& update) { shards_status = update.status(); });
+  world.run_for(1s);
+
+  put("/v1/acl/token/" + accessor, ids + "}");
+  put("/v1/kv/db/port", "1");
+  world.run_for(11min);
+  check_error(config_status, Code::kPermissionDenied, "\"db/\"");
+  check_error(shards_status, Code::kPermissionDenied, "\"worker\"");
+  CHECK(*config.latest().value == 1);
+  CHECK(shards.latest().value->numbers.size() == 4);
+
+  put("/v1/acl/token/" + accessor, granted);
+  world.run_for(11min);
+  CHECK(config_status.ok());
+  CHECK(shards_status.ok());
+  CHECK(*config.latest().value == 2);
 }
 
 TEST_CASE("invalid arguments of a configuration watch are refused by name") {
