@@ -6,7 +6,9 @@
 
 import contextlib
 import functools
+import json
 import os
+import pathlib
 import re
 import selectors
 import signal
@@ -23,9 +25,9 @@ PROOF = "0123456789abcdef"
 # A session's TTL and lock delay take at least 27 s, which is longer than any wait here.
 
 
-def start_agent(folder, program=DAEMON):
+def start_agent(folder, program=DAEMON, config=""):
     with open(f"{folder}/agent.log", "wb") as log:
-        arguments = ["-dev", "-log-level=info", "-hcl=disable_update_check = true\nports { grpc_tls = -1 }"]
+        arguments = ["-dev", "-log-level=info", "-hcl=disable_update_check = true\nports { grpc_tls = -1 }\n" + config]
         agent = Agent(arguments, log, program)
     eventually("the node is registered", lambda: b"serfHealth" in agent.ask("GET", "/v1/health/state/any").body)
     return agent
@@ -148,8 +150,23 @@ def check_endpoint(folder):
     expect("monitors up to the limit", {monitor(session, own) for session in sessions}, {200})
     expect("one more", monitor(bystander, own), 429)
     expect("prolonging at the limit", monitor(sessions[0], own), 200)
+    expect("a refused replacement, which must keep the monitor", monitor(sessions[0], stranger, PROOF[::-1]), 412)
     close_own()
     eventually("only the monitored sessions end", lambda: [s["ID"] for s in agent.get("/v1/session/list")] == [bystander])
+
+
+def check_revoked_token(folder):
+    agent = start_agent(folder, config='acl { enabled = true default_policy = "allow" tokens { initial_management = "root" } }')
+    root = {"X-Consul-Token": "root"}
+    token = json.loads(agent.ask("PUT", "/v1/acl/token", {}, root).body)
+    session = json.loads(agent.ask("PUT", "/v1/session/create").body)["ID"]
+    port, close = udp_port(PROOF)
+    path = f"/v1/session/monitor/{session}?port={port}&proof={PROOF}"
+    expect("the monitor", agent.ask("PUT", path, None, {"X-Consul-Token": token["SecretID"]}).status, 200)
+    expect("the revocation", agent.ask("DELETE", f"/v1/acl/token/{token['AccessorID']}", None, root).status, 200)
+    close()
+    warning = f"session {session} has exited, but the agent cannot destroy the session"
+    eventually("the failure is logged", lambda: warning in pathlib.Path(folder, "agent.log").read_text())
 
 
 def check_example_system(folder):
@@ -186,5 +203,5 @@ def check_example_system(folder):
 if __name__ == "__main__":
     others = {f"{case.__name__} with {program}": functools.partial(case, program=os.path.abspath(program))
               for program in sys.argv[1:] for case in (check_refusal, check_handover)}
-    cases = check_only_death_counts, check_handover, check_endpoint, check_example_system
+    cases = check_only_death_counts, check_handover, check_endpoint, check_revoked_token, check_example_system
     run_cases("leader-loop", others or {case.__name__: case for case in cases})

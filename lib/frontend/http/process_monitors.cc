@@ -17,14 +17,15 @@ constexpr Duration kProofTimeout = std::chrono::seconds(2);
 constexpr Duration kCleanupRetry = std::chrono::milliseconds(500);
 constexpr const char* kMonitoredAddress = "127.0.0.1";
 
+/// Where a monitor is kept until it is verified. Only then does it replace the session's current one.
+std::string unverified_name(const std::string& session) { return "unverified " + session; }
+
 }  // namespace
 
 class ProcessMonitors::Monitor {
  public:
   Monitor(ProcessMonitors& owner, Spec spec)
       : owner_(owner), env_(owner.env_), spec_(std::move(spec)), timer_(env_.make_timer()) {}
-
-  bool verifying() const noexcept { return static_cast<bool>(done_); }
 
   /// False if `spec` describes another process.
   bool prolong(const Spec& spec) {
@@ -58,11 +59,13 @@ class ProcessMonitors::Monitor {
   void refuse(Code code, const std::string& problem) {
     Done done = std::move(done_);
     Status status(code, "UDP port " + endpoint().to_string() + problem);
-    remove();
+    owner_.monitors_.erase(unverified_name(spec_.session));
     done(std::move(status));
   }
 
   void accept() {
+    owner_.monitors_[spec_.session] =
+        std::move(owner_.monitors_.extract(unverified_name(spec_.session)).mapped());
     socket_.reset();
     expiry_ = env_.clock().monotonic() + kMonitorLease;
     timer_->start(kMonitorInterval, [this] { poll(); });
@@ -93,15 +96,22 @@ class ProcessMonitors::Monitor {
 
   /// Continues with `again` after an outage, and otherwise with `next`.
   void apply(model::Command command, void (Monitor::*again)(), void (Monitor::*next)()) {
-    auto proceed = lifetime_.guard([this, again, next](Code code) {
+    auto proceed = lifetime_.guard([this, again, next](const Status& status) {
+      const Code code = status.code();
       const bool outage = code == Code::kUnavailable || code == Code::kDeadlineExceeded ||
                           code == Code::kUnknownOutcome || code == Code::kResourceExhausted;
-      if (!outage || expired()) return (this->*next)();
-      timer_->start(kCleanupRetry, [this, again] { (this->*again)(); });
+      if (outage && !expired()) return timer_->start(kCleanupRetry, [this, again] { (this->*again)(); });
+      if (!status.ok() && code != Code::kNotFound) {
+        const char* const action = again == &Monitor::release_key ? "release its key" : "destroy the session";
+        env_.log().write(Level::kWarn, "http",
+                         "the process of session " + spec_.session + " has exited, but the agent cannot " +
+                             action + ": " + status.message());
+      }
+      (this->*next)();
     });
     owner_.backend_.apply(std::move(command), spec_.call)
         .then([&env = env_, proceed](const Result<model::Outcome>& outcome) {
-          env.post([resume = proceed, code = outcome.status().code()]() mutable { resume(code); });
+          env.post([resume = proceed, status = outcome.status()]() mutable { resume(status); });
         });
   }
 
@@ -120,15 +130,14 @@ ProcessMonitors::ProcessMonitors(env::Env& env, model::Backend& backend) : env_(
 ProcessMonitors::~ProcessMonitors() = default;
 
 void ProcessMonitors::add(Spec spec, Done done) {
-  if (const auto found = monitors_.find(spec.session); found != monitors_.end()) {
-    if (found->second->verifying())
-      return done({Code::kUnavailable, "an earlier request for this session is still being verified"});
-    if (found->second->prolong(spec)) return done({});
-    monitors_.erase(found);
-  }
-  if (monitors_.size() >= kMaxProcessMonitors)
+  const auto current = monitors_.find(spec.session);
+  if (current != monitors_.end() && current->second->prolong(spec)) return done({});
+  const std::string name = unverified_name(spec.session);
+  if (monitors_.contains(name))
+    return done({Code::kUnavailable, "an earlier request for this session is still being verified"});
+  if (current == monitors_.end() && monitors_.size() >= kMaxProcessMonitors)
     return done({Code::kResourceExhausted, "Too many processes are monitored"});
-  std::unique_ptr<Monitor>& monitor = monitors_[spec.session];
+  std::unique_ptr<Monitor>& monitor = monitors_[name];
   monitor = std::make_unique<Monitor>(*this, std::move(spec));
   monitor->verify(std::move(done));
 }

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "lib/foundation/base/go_number.h"
+#include "lib/foundation/base/ip_address.h"
 #include "lib/foundation/codec/json_writer.h"
 #include "lib/frontend/http/bound_sessions.h"
 #include "lib/frontend/http/read.h"
@@ -127,8 +128,19 @@ void session_renew(Request& request, Reply reply) {
       });
 }
 
+/// Whether a peer is a Unix socket or has an address of this host, which are those that can be bound.
+bool is_on_this_host(env::Env& env, const std::string& peer) {
+  if (peer.empty() || env::Endpoint{peer}.is_unix()) return true;
+  const auto address = base::IpAddress::parse(peer);
+  return env.bind({address ? address->to_text() : peer, 0}, {}).ok();
+}
+
 /// Continues session_monitor() on the loop.
-void start_monitor(Context& context, ProcessMonitors::Spec spec, Reply reply) {
+void start_monitor(Context& context, const std::string& peer, ProcessMonitors::Spec spec, Reply reply) {
+  // Other hosts must not learn which loopback ports are bound.
+  if (!is_on_this_host(context.env, peer))
+    return std::move(reply).text(
+        412, "the request came from " + peer + ": the process must run on the agent's host");
   context.process_monitors.add(std::move(spec), [reply = std::move(reply)](const Status& status) mutable {
     if (status.ok()) return std::move(reply).json("true");
     if (status.code() == Code::kResourceExhausted)
@@ -153,14 +165,15 @@ void session_monitor(Request& request, Reply reply) {
     return std::move(reply).text(400, "proof must have 16 to 64 characters");
   // The renewal checks the permission that destroying the session needs.
   request.context.backend.renew_session(std::string(request.tail), request.call())
-      .then([&context = request.context, spec = std::move(spec),
+      .then([&context = request.context, peer = std::string(request.message.remote_address),
+             spec = std::move(spec),
              reply = std::move(reply)](const Result<model::SessionPtr>& session) mutable {
         // Servers without this endpoint respond with 404.
         if (!session.ok()) return std::move(reply).fail(session.status(), {.not_found = 410});
         spec.session = (*session)->id.str();
-        if (context.env.on_loop()) return start_monitor(context, std::move(spec), std::move(reply));
-        context.env.post([&context, spec = std::move(spec), reply = std::move(reply)]() mutable {
-          start_monitor(context, std::move(spec), std::move(reply));
+        if (context.env.on_loop()) return start_monitor(context, peer, std::move(spec), std::move(reply));
+        context.env.post([&context, peer, spec = std::move(spec), reply = std::move(reply)]() mutable {
+          start_monitor(context, peer, std::move(spec), std::move(reply));
         });
       });
 }
