@@ -41,6 +41,7 @@ struct LeaderOptions {
   std::string datacenter{};  ///< as Call::datacenter
   std::string node{};        ///< as SessionSpec::node
   /// Called on the executor with each failed attempt, lost term and exception. These are also logged.
+  /// Must not block: it would hold up the agent's other callbacks, and the stop signals of other terms.
   std::function<void(const Status&)> on_error{};
 };
 

@@ -1,4 +1,6 @@
 #include <chrono>
+#include <cstddef>
+#include <string>
 #include <utility>
 
 #include <discovery/leader.h>
@@ -16,6 +18,8 @@ Status complete_leader_options(const api::AgentCore& core, LeaderOptions& option
   constexpr Duration kMargin = std::chrono::seconds(1);
   if (!has_work) return invalid_argument("the leader's function is empty");
   if (options.key.empty()) return invalid_argument("LeaderOptions::key is required");
+  if (const std::size_t limit = core.parts().max_value_size; options.value.size() > limit)
+    return invalid_argument("LeaderOptions::value must be at most " + std::to_string(limit) + " bytes");
   if (options.ttl <= Duration::zero()) return invalid_argument("LeaderOptions::ttl must be positive");
   if (!options.lock_delay) {
     if (options.ttl > kMaxDelay - kMargin)

@@ -5,9 +5,10 @@
 #include <utility>
 
 #include "lib/api/handle_access.h"
-#include "lib/api/open_session.h"
+#include "lib/api/held_lock.h"
 #include "lib/api/watch_source.h"
 #include "lib/foundation/base/backoff.h"
+#include "lib/model/kv/session.h"
 
 namespace discovery::recipes {
 namespace {
@@ -20,9 +21,15 @@ bool lacks_node(const Status& failure) {
   return failure.message().find("Missing node registration") != std::string::npos;
 }
 
+bool has_large_value(const Status& failure) {
+  return (failure.code() == Code::kResourceExhausted || failure.code() == Code::kInvalidArgument) &&
+         failure.message().find("too large") != std::string::npos;
+}
+
 /// For the options that only the servers can judge.
 Status naming_option(const Status& failure) {
   if (lacks_node(failure)) return invalid_argument("LeaderOptions::node: " + failure.message());
+  if (has_large_value(failure)) return invalid_argument("LeaderOptions::value: " + failure.message());
   if (failure.message().find("Session TTL") != std::string::npos)
     return invalid_argument("LeaderOptions::ttl: " + failure.message());
   return failure;
@@ -37,6 +44,18 @@ auto LeaderLoop::step(Next next) {
       if (self->step_ == number) next(std::move(result));
     });
   };
+}
+
+template <class T>
+void LeaderLoop::clean_up(Async<T> operation, void (LeaderLoop::*next)()) {
+  timer_->start(kCleanUpTimeout, [this, next] {
+    ++step_;
+    (this->*next)();
+  });
+  operation.then(step([this, next](const Result<T>&) {
+    timer_->cancel();
+    (this->*next)();
+  }));
 }
 
 LeaderLoop::LeaderLoop(std::shared_ptr<api::AgentCore> core, LeaderOptions options,
@@ -126,7 +145,12 @@ void LeaderLoop::begin(api::Completion<Unit> done) {
 }
 
 void LeaderLoop::end() {
-  // First, because a successor may start as soon as the beacon is gone.
+  // A successor may start as soon as the port is free, so a function that is still running keeps it bound.
+  if (const auto held = held_port_.lock(); held && beacon_) {
+    Result<env::UniqueFd> port = beacon_->hold_port();
+    if (port.ok()) *held = *std::move(port);
+    if (!port.ok()) report({port.status().code(), "a successor may start early: " + port.status().message()});
+  }
   if (term_) term_->stop.request_stop();
   finish(api::agent_stopped());
 }
@@ -134,11 +158,14 @@ void LeaderLoop::end() {
 void LeaderLoop::on_stop_requested() {
   if (!done_ || std::exchange(stopping_, true)) return;
   if (phase_ == Phase::kPausing) return finish({});
-  if (phase_ == Phase::kCampaigning) close_session();
+  if (phase_ == Phase::kOpening) return close_session();
+  if (phase_ != Phase::kCampaigning) return;
+  timer_->start(kCleanUpTimeout, [this] { close_session(); });
+  attempt_.request_stop();  // continues with withdraw()
 }
 
 void LeaderLoop::open_session() {
-  phase_ = Phase::kCampaigning;
+  phase_ = Phase::kOpening;
   attempt_ = std::stop_source();
   Call call = scope();
   call.stop = attempt_.get_token();
@@ -151,13 +178,30 @@ void LeaderLoop::open_session() {
   api::OpenSession::open(core_, std::move(spec), call)
       .then(step([this](Result<std::shared_ptr<api::OpenSession>> opened) {
         if (!opened.ok()) return give_up(opened.status());
+        session_state_ = (*opened)->state();
         session_ = api::HandleAccess::session(*std::move(opened));
         on_session_lost_.emplace(session_->lost(), TermState::Stop{attempt_});
-        options_.fast_failover ? start_beacon() : campaign();
+        former_ ? release_former() : start_beacon();
       }));
 }
 
+/// The servers are reachable again. Without this, the key would wait for the TTL and the lock delay.
+void LeaderLoop::release_former() {
+  model::KvOperation unlock;
+  unlock.verb = model::Verb::kUnlock;
+  unlock.key = options_.key;
+  unlock.value = options_.value;
+  unlock.flags = model::kLockFlags;
+  unlock.session = former_->id();
+  clean_up(core_->parts().backend->apply(std::move(unlock), scope()), &LeaderLoop::close_former);
+}
+
+void LeaderLoop::close_former() {
+  clean_up(std::exchange(former_, std::nullopt)->close(), &LeaderLoop::start_beacon);
+}
+
 void LeaderLoop::start_beacon() {
+  if (!options_.fast_failover) return campaign();
   auto first = step([this](const Status& status) { on_beacon(status); });
   auto beacon = ProcessBeacon::start(core_->parts(), *session_, options_.key, scope(),
                                      [this, first, is_first = true](const Status& status) mutable {
@@ -178,12 +222,22 @@ void LeaderLoop::on_beacon(const Status& status) {
 }
 
 void LeaderLoop::campaign() {
+  phase_ = Phase::kCampaigning;
   LeaderElection(*session_, options_.key, options_.value)
       .campaign({.stop = attempt_.get_token()})
       .then(step([this](Result<Held> held) {
+        if (stopping_) return withdraw(std::move(held));
         if (held.ok()) return run_term(*std::move(held));
         give_up(session_->alive() ? held.status() : Status(Code::kUnavailable, "the session was lost"));
       }));
+}
+
+/// A stopped campaign may have won, or may still win. Closing the session would then start the lock delay.
+void LeaderLoop::withdraw(Result<Held> held) {
+  auto next = step([this](const Result<Unit>&) { close_session(); });
+  if (held.ok()) return held->release().then(std::move(next));
+  if (!session_state_->is_leaving(options_.key)) return close_session();
+  session_state_->when_left(options_.key, [next] { next(Result<Unit>(Unit{})); });
 }
 
 void LeaderLoop::run_term(Held held) {
@@ -199,11 +253,15 @@ void LeaderLoop::run_term(Held held) {
   core_->parts().env->log().write(
       Level::kInfo, "leader",
       "leading \"" + options_.key + "\" with fence " + std::to_string(term->held.fence()));
-  runner_->run(Term(term),
-               [term, next = step([this](const Status& status) { on_returned(status); })](Status status) {
-                 term->stop.request_stop();
-                 next(std::move(status));
-               });
+  auto port = std::make_shared<env::UniqueFd>();
+  held_port_ = port;
+  runner_->run(Term(term), [term, port = std::move(port), next = step([this](const Status& status) {
+                                                            on_returned(status);
+                                                          })](Status status) mutable {
+    term->stop.request_stop();
+    port.reset();
+    next(std::move(status));
+  });
 }
 
 void LeaderLoop::on_returned(const Status& status) {
@@ -215,14 +273,22 @@ void LeaderLoop::on_returned(const Status& status) {
   if (!term->held.alive()) report({Code::kUnavailable, "leadership was lost"});
   if (now() - elected_at_ > kCampaignBackoff.max) retries_ = 0;
   // Before the session is closed, so that no lock delay applies.
-  clean_up(term->held.release(), &LeaderLoop::close_session);
+  timer_->start(kCleanUpTimeout, [this] { on_released({Code::kDeadlineExceeded, "no response"}); });
+  term->held.release().then(step([this](const Result<Unit>& result) { on_released(result.status()); }));
+}
+
+void LeaderLoop::on_released(const Status& status) {
+  // The locks of a direct backend are not keys; only their claims can release them.
+  if (api::may_pass(status) && !stopping_ && core_->direct() == nullptr)
+    former_ = std::exchange(session_, std::nullopt);
+  close_session();
 }
 
 bool LeaderLoop::is_permanent(const Status& failure) const {
   // The agent's own node is missing while the agent joins or restarts.
   if (lacks_node(failure)) return !options_.node.empty();
   const Code code = failure.code();
-  return code == Code::kInvalidArgument || code == Code::kFailedPrecondition ||
+  return has_large_value(failure) || code == Code::kInvalidArgument || code == Code::kFailedPrecondition ||
          code == Code::kUnauthenticated || code == Code::kPermissionDenied;
 }
 
@@ -242,16 +308,12 @@ void LeaderLoop::close_session() {
   session_ ? clean_up(session_->close(), &LeaderLoop::pause) : pause();
 }
 
-void LeaderLoop::clean_up(Async<Unit> operation, void (LeaderLoop::*next)()) {
-  timer_->start(kCleanUpTimeout, [this, next] { (this->*next)(); });
-  operation.then(step([this, next](const Result<Unit>&) { (this->*next)(); }));
-}
-
 void LeaderLoop::pause() {
   phase_ = Phase::kPausing;
   ++step_;
   beacon_.reset();
   session_.reset();
+  session_state_.reset();
   if (stopping_ || !fatal_.ok()) return finish(fatal_);
   timer_->start(kCampaignBackoff.jittered(retries_++, core_->parts().env->random()),
                 [this] { open_session(); });
@@ -265,6 +327,8 @@ void LeaderLoop::finish(const Status& status) {
   on_session_lost_.reset();
   beacon_.reset();
   session_.reset();
+  session_state_.reset();
+  former_.reset();
   api::Completion<Unit> done = *std::move(done_);
   done_.reset();
   status.ok() ? done(Unit{}) : done(status);

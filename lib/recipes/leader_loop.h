@@ -12,6 +12,8 @@
 #include <discovery/lock.h>
 
 #include "lib/api/agent_core.h"
+#include "lib/api/open_session.h"
+#include "lib/foundation/env/posix.h"
 #include "lib/recipes/process_beacon.h"
 #include "lib/recipes/term.h"
 #include "lib/recipes/term_runner.h"
@@ -34,17 +36,21 @@ class LeaderLoop final : public api::Attached, public std::enable_shared_from_th
   void close();
 
  private:
-  enum class Phase : std::uint8_t { kPausing, kCampaigning, kLeading, kCleaningUp };
+  enum class Phase : std::uint8_t { kPausing, kOpening, kCampaigning, kLeading, kCleaningUp };
 
   void end() override;
   void begin(api::Completion<Unit> done);
   void on_stop_requested();
   void open_session();
+  void release_former();
+  void close_former();
   void start_beacon();
   void on_beacon(const Status& status);
   void campaign();
+  void withdraw(Result<Held> held);
   void run_term(Held held);
   void on_returned(const Status& status);
+  void on_released(const Status& status);
   void give_up(const Status& failure);
   void close_session();
   void pause();
@@ -58,7 +64,8 @@ class LeaderLoop final : public api::Attached, public std::enable_shared_from_th
   template <class Next>
   auto step(Next next);
   /// Waits a bounded time for `operation`, and continues whatever its result.
-  void clean_up(Async<Unit> operation, void (LeaderLoop::*next)());
+  template <class T>
+  void clean_up(Async<T> operation, void (LeaderLoop::*next)());
   /// Threads: any.
   void publish(const Result<Unit>& result);
 
@@ -89,8 +96,11 @@ class LeaderLoop final : public api::Attached, public std::enable_shared_from_th
 
   std::stop_source attempt_;
   std::optional<Session> session_;
+  std::shared_ptr<api::SessionState> session_state_;
+  std::optional<Session> former_;  // may still hold the key, because its release was not confirmed
   std::optional<std::stop_callback<TermState::Stop>> on_session_lost_;
   std::unique_ptr<ProcessBeacon> beacon_;
+  std::weak_ptr<env::UniqueFd> held_port_;  // lives until the function has returned
   Duration elected_at_{};
 };
 

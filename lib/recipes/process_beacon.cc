@@ -6,6 +6,8 @@
 #include "lib/agent/remote/answers.h"
 #include "lib/api/mode_stack.h"
 #include "lib/foundation/base/encoding.h"
+#include "lib/foundation/env/asio_env.h"
+#include "lib/foundation/env/posix_sockets.h"
 
 namespace discovery::recipes {
 namespace {
@@ -27,6 +29,16 @@ Status monitor_status(const Result<http1::ClientResponse>& response) {
   return named(remote::failure_of(*response, false));
 }
 
+/// The port allows a second socket, for hold_port(). It is chosen without that option, because the kernel may
+/// otherwise hand out the port of another beacon.
+Result<std::unique_ptr<env::DatagramSocket>> bind_beacon_port(env::Env& env) {
+  auto probe = env.bind({"127.0.0.1", 0}, {});
+  if (!probe.ok()) return probe;
+  const env::Endpoint unused = (*probe)->local();
+  (*probe).reset();
+  return env.bind(unused, {.reuse_port = true});
+}
+
 }  // namespace
 
 ProcessBeacon::ProcessBeacon(const node::Parts& parts, Session session, std::string token, Report report)
@@ -44,7 +56,7 @@ ProcessBeacon::~ProcessBeacon() {
 Result<std::unique_ptr<ProcessBeacon>> ProcessBeacon::start(const node::Parts& parts, const Session& session,
                                                             const std::string& key, const Call& scope,
                                                             Report report) {
-  auto socket = parts.env->bind({"127.0.0.1", 0}, {});
+  auto socket = bind_beacon_port(*parts.env);
   if (!socket.ok()) return monitor_status(socket.status());
   std::unique_ptr<ProcessBeacon> self(new ProcessBeacon(parts, session, scope.token, std::move(report)));
   self->socket_ = *std::move(socket);
@@ -59,6 +71,11 @@ Result<std::unique_ptr<ProcessBeacon>> ProcessBeacon::start(const node::Parts& p
   if (!scope.datacenter.empty()) self->target_ += "&dc=" + base::percent_encode(scope.datacenter);
   self->announce();
   return self;
+}
+
+Result<env::UniqueFd> ProcessBeacon::hold_port() const {
+  if (dynamic_cast<const env::AsioEnv*>(parts_.env) == nullptr) return env::UniqueFd();
+  return env::open_datagram(socket_->local(), {.reuse_port = true});
 }
 
 void ProcessBeacon::announce() {

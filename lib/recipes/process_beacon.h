@@ -8,6 +8,7 @@
 
 #include "lib/api/agent_core.h"
 #include "lib/foundation/base/lifetime.h"
+#include "lib/foundation/env/posix.h"
 
 namespace discovery::recipes {
 
@@ -25,6 +26,10 @@ class ProcessBeacon {
   ~ProcessBeacon();
   ProcessBeacon(const ProcessBeacon&) = delete;
   ProcessBeacon& operator=(const ProcessBeacon&) = delete;
+
+  /// A descriptor that keeps the port bound without the beacon and its loop. None in the simulator, where the
+  /// end of an agent stands for that of its process.
+  Result<env::UniqueFd> hold_port() const;
 
  private:
   ProcessBeacon(const node::Parts& parts, Session session, std::string token, Report report);

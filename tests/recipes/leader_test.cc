@@ -39,6 +39,8 @@ TEST_CASE("invalid leader options are refused by name") {
     return lead_async(*agent, std::move(options), until_stopped).status();
   };
   check_error(refusal({}), Code::kInvalidArgument, "LeaderOptions::key");
+  check_error(refusal({.key = "k", .value = std::string(600'000, 'x')}), Code::kInvalidArgument,
+              "LeaderOptions::value");
   check_error(refusal({.key = "k", .ttl = 0s}), Code::kInvalidArgument, "LeaderOptions::ttl");
   check_error(refusal({.key = "k", .ttl = 60s}), Code::kInvalidArgument, "LeaderOptions::ttl");
   check_error(refusal({.key = "k", .lock_delay = -1s}), Code::kInvalidArgument, "LeaderOptions::lock_delay");
@@ -70,7 +72,9 @@ TEST_CASE("a permanent error ends the leader loop and is reported once") {
   check({.key = "plain", .token = "root"}, Code::kFailedPrecondition, "another purpose");
   check({.ttl = 1s, .token = "root"}, Code::kInvalidArgument, "LeaderOptions::ttl");
   check({.token = "root", .node = "nowhere"}, Code::kInvalidArgument, "LeaderOptions::node");
-  check({.fast_failover = true, .token = "root"}, Code::kFailedPrecondition, "agent's host");
+  check({.value = std::string(600'000, 'x'), .token = "root"}, Code::kInvalidArgument,
+        "LeaderOptions::value");
+  check({.fast_failover = true, .token = "root"}, Code::kFailedPrecondition, "the request came from");
   CHECK(value_of(world.wait(daemon->request({.path = "/v1/session/list"}, {.token = "root"})))
             .body.starts_with("[]"));
 }
@@ -96,6 +100,50 @@ TEST_CASE("a waiting candidate stops without leading") {
   test.world.run_for(1min);
   CHECK(test.second->terms.empty());
   CHECK(value_of(test.world.wait(test.daemon->request({.path = "/v1/session/list"}))).body.starts_with("[]"));
+}
+
+TEST_CASE("stopping a candidate while it takes over starts no lock delay") {
+  for (Duration gap = 0ms; gap < 8ms; gap += 250us) {
+    INFO(gap / 1us << " us after the leader");
+    World world;
+    const auto daemon = value_of(world.start({.http_listen = "0.0.0.0:8500"}, "server"));
+    const AgentOptions remote{.mode = Mode::kRemote, .remote_urls = {"http://server:8500"}};
+    Candidate first(world, "a", {}, remote);
+    REQUIRE(world.run_until([&] { return first.leading(); }));
+    Candidate second(world, "b", {}, remote);
+    world.run_for(1s);
+    first.leadership->request_stop();
+    world.run_for(gap);
+    second.leadership->request_stop();
+    CHECK(world.wait(second.leadership->finished(), 1s).ok());
+    Candidate third(world, "c", {}, remote);
+    CHECK(world.run_until([&] { return third.leading(); }, 1s));
+  }
+}
+
+TEST_CASE("after an outage beyond the TTL, the former leader frees the key") {
+  const bool restarts = GENERATE(true, false);
+  World world;
+  const AgentOptions options{.data_dir = "/data", .http_listen = "0.0.0.0:8500"};
+  auto daemon = value_of(world.start(options, "server"));
+  Candidate candidate(world, "a", {}, {.mode = Mode::kRemote, .remote_urls = {"http://server:8500"}});
+  REQUIRE(world.run_until([&] { return candidate.leading(); }));
+  restarts ? daemon.reset() : world.pause("server", 15s);
+  world.run_for(15s);
+  CHECK_FALSE(candidate.leading());
+  if (restarts) daemon = value_of(world.start(options, "server"));
+  REQUIRE(world.run_until([&] { return candidate.leading(); }, 8s));
+  CHECK(value_of(world.wait(daemon->request({.path = "/v1/session/info/" + candidate.terms[0].session()})))
+            .body.starts_with("[]"));
+}
+
+TEST_CASE("fast failover works through any address of the agent's host") {
+  World world;
+  const auto daemon = value_of(world.start({.http_listen = "0.0.0.0:8500"}, "server"));
+  Candidate candidate(world, "server", {.fast_failover = true},
+                      {.mode = Mode::kRemote, .remote_urls = {"http://server:8500"}});
+  CHECK(world.run_until([&] { return candidate.leading(); }));
+  CHECK(candidate.errors.empty());
 }
 
 TEST_CASE("the key is held until the function has ended") {

@@ -7,6 +7,7 @@
 #include <asio/post.hpp>
 #include <asio/thread_pool.hpp>
 
+#include "lib/foundation/env/posix_sockets.h"
 #include "tests/recipes/helpers.h"
 
 namespace discovery::recipes_test {
@@ -107,6 +108,28 @@ TEST_CASE("lead_async runs on the host's executor, and is not called after its L
   agent.reset();
   pool->threads.join();
   CHECK(misplaced == 0);
+}
+
+TEST_CASE("with fast failover, a function that outlives its agent gets no successor until it returns") {
+  const std::string address =
+      env::local_endpoint(value_of(env::open_listener({"127.0.0.1", 0}, {})).get()).to_string();
+  const auto daemon = value_of(Agent::start({.http_listen = address}));
+  auto agent = value_of(Agent::start({.mode = Mode::kRemote, .remote_urls = {"http://" + address}}));
+  std::atomic<bool> running = false, overlapped = false;
+  const Leadership first = value_of(lead(*agent, {.key = "k", .fast_failover = true}, [&](const Term& term) {
+    running = true;
+    term.sleep_for(1h);
+    std::this_thread::sleep_for(400ms);  // several polls of the monitor
+    running = false;
+  }));
+  REQUIRE(eventually([&] { return running.load(); }));
+  const Leadership second = value_of(lead(*daemon, {.key = "k"}, [&](const Term& term) {
+    if (running) overlapped = true;
+    term.sleep_for(1h);
+  }));
+  agent.reset();
+  CHECK(eventually([&] { return second.leading() && !running; }));
+  CHECK_FALSE(overlapped);
 }
 
 TEST_CASE("a Leadership may outlive its agent at any stage") {
