@@ -148,8 +148,11 @@ void LeaderLoop::end() {
   // A successor may start as soon as the port is free, so a function that is still running keeps it bound.
   if (const auto held = held_port_.lock(); held && beacon_) {
     Result<env::UniqueFd> port = beacon_->hold_port();
-    if (port.ok()) *held = *std::move(port);
-    if (!port.ok()) report({port.status().code(), "a successor may start early: " + port.status().message()});
+    if (port.ok()) {
+      *held = *std::move(port);
+    } else {
+      report({port.status().code(), "a successor may start early: " + port.status().message()});
+    }
   }
   if (term_) term_->stop.request_stop();
   finish(api::agent_stopped());
