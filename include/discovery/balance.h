@@ -40,9 +40,11 @@ struct PickOptions {
 /// The outcome of a call to a picked instance.
 struct CallOutcome {
   Duration latency{};
-  bool ok = true;     ///< whether the instance worked; a caller's own error counts as ok
-  bool known = true;  ///< false: the call was not made or not awaited, and only stops counting as open
-  Duration now{};     ///< the monotonic time; zero repeats the previous call's time
+  bool ok = true;  ///< whether the instance worked; a caller's own error counts as ok
+  /// False: the call was not made or not awaited, and stops counting as open. If `ok` is false too, `latency`
+  /// is a lower bound.
+  bool known = true;
+  Duration now{};  ///< the monotonic time; zero repeats the previous call's time
 };
 
 /// Identifies an instance by its node and ID. The value is never 0, and is the same in every view, process

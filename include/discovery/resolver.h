@@ -166,8 +166,9 @@ class DISCOVERY_EXPORT Resolver {
   /// As call_async(), for idempotent calls. Whenever the latest attempt has taken `delay`, another starts at
   /// an instance that the call has not tried, if attempts, time and retry budget remain. The first result
   /// that is not a failure of the instance completes the call and stops the other attempts, which should then
-  /// end with kCancelled. `function` may run on several threads at once, but never after the call has
-  /// completed. Fails with kInvalidArgument if `delay` is not positive.
+  /// end with kCancelled; one at an instance that keeps losing is stopped later, to see whether it answers.
+  /// `function` may run on several threads at once, but never after the call has completed. Fails with
+  /// kInvalidArgument if `delay` is not positive.
   template <class Function>
   auto call_hedged(Function function, Duration delay, Routing routing = {}) {
     return operation(std::move(function), delay, std::move(routing));

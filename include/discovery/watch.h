@@ -37,7 +37,7 @@ struct Update {
 
   /// The changes since the previous delivery; in the first update, all elements are added. Available for this
   /// library's list types.
-  auto changes() const { return diff(previous ? *previous : T(), *view.value); }
+  auto changes() const { return previous ? diff(*previous, *view.value) : diff(T(), *view.value); }
 };
 
 namespace detail {

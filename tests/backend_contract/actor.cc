@@ -262,7 +262,7 @@ class Actor {
   std::string enlist(const Words& w) {
     if (w[0] == "add") {
       auto added = registry_.add(spec_of(w, w[1]), w.call()).get();
-      if (added.ok()) registrations_[w[1]] = *std::move(added);
+      if (added.ok()) registrations_[w[1]] = std::move(*added);
       return json(added.status());
     }
     if (w[0] == "add_two") {
@@ -374,7 +374,7 @@ class Actor {
       while (term.sleep_for(milliseconds(100))) {
       }
     });
-    if (started.ok()) leadership_ = *std::move(started);
+    if (started.ok()) leadership_ = std::move(*started);
     return json(started.status());
   }
 

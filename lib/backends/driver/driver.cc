@@ -18,8 +18,8 @@ Result<FollowerPtr> Driver::follow_keys(const KeyQuery&, Reading,
   return unsupported("keys");
 }
 
-void Driver::commit(std::vector<model::KvOperation>, const Call&,
-                    Callback<model::Outcome> done) {  // NOLINT(performance-*)
+// NOLINTNEXTLINE(performance-*)
+void Driver::commit(std::vector<model::KvOperation>, const Call&, Callback<model::Outcome> done) {
   done(unsupported("writing keys"));
 }
 
@@ -33,8 +33,8 @@ void Driver::renew_session(const std::string&, const Call&, Callback<Unit> done)
 
 void Driver::close_session(const std::string&, Callback<Unit> done) { done(unsupported(kLockFeatures)); }
 
-Result<std::unique_ptr<api::Claim>> Driver::claim(api::ClaimSpec,
-                                                  api::ClaimObserver&) {  // NOLINT(performance-*)
+// NOLINTNEXTLINE(performance-*)
+Result<std::unique_ptr<api::Claim>> Driver::claim(api::ClaimSpec, api::ClaimObserver&) {
   return unsupported(kLockFeatures);
 }
 

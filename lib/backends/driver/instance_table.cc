@@ -61,10 +61,14 @@ const Instances& InstanceTable::set(std::string_view record, Instances instances
     instance = std::exchange(candidate(), nullptr);
     expected += tried + 1;
   }
+  auto next = added.begin();
   for (const InstancePtr& instance : old) {
-    if (instance) note_change(instance, false);
+    if (!instance) continue;
+    const bool is_replaced =
+        next != added.end() && !identity_less(instance, *next) && !identity_less(*next, instance);
+    edit(instance, is_replaced ? *next++ : nullptr);
   }
-  for (const InstancePtr& instance : added) note_change(instance, true);
+  for (; next != added.end(); ++next) edit(nullptr, *next);
   found->second = {std::move(instances), listing_};
   return found->second.instances;
 }
@@ -73,7 +77,7 @@ void InstanceTable::erase(std::string_view record) {
   const auto found = records_.find(record);
   if (found == records_.end()) return;
   note_problem(record, {});
-  for (const InstancePtr& instance : found->second.instances) note_change(instance, false);
+  for (const InstancePtr& instance : found->second.instances) edit(instance, nullptr);
   records_.erase(found);
 }
 
@@ -91,15 +95,17 @@ void InstanceTable::note_problem(std::string_view record, const Status& problem)
   host_.report_bad_record(problem);
 }
 
-void InstanceTable::note_change(const InstancePtr& instance, bool added) {
-  if (++edits_ <= kMaxEdits) edit(instance, added);
-}
-
-void InstanceTable::edit(const InstancePtr& instance, bool added) {
+void InstanceTable::edit(const InstancePtr& removed, const InstancePtr& added) {
+  if (++edits_ > kMaxEdits) return;
+  const InstancePtr& instance = added ? added : removed;
   const auto [first, last] = std::equal_range(all_.begin(), all_.end(), instance, identity_less);
   const auto at = static_cast<std::size_t>(first - all_.begin());
-  const auto count = static_cast<std::size_t>(last - first + (added ? 1 : -1));
-  added ? all_.insert(last, instance) : all_.erase(std::find(first, last, instance));
+  const auto count = static_cast<std::size_t>(last - first + (added ? 1 : 0) - (removed ? 1 : 0));
+  if (added && removed) {
+    *std::find(first, last, removed) = added;
+  } else {
+    added ? all_.insert(last, added) : all_.erase(std::find(first, last, removed));
+  }
 
   prepare_draft();
   InstancePtr shown = count == 0 ? nullptr : visible(std::span(all_).subspan(at, count));

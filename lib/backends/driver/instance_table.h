@@ -50,8 +50,8 @@ class InstanceTable {
   };
 
   void note_problem(std::string_view record, const Status& problem);
-  void note_change(const InstancePtr& instance, bool added);
-  void edit(const InstancePtr& instance, bool added);
+  /// One of them may be null; otherwise they have the same identity.
+  void edit(const InstancePtr& removed, const InstancePtr& added);
   void rebuild();
   /// Null if the query does not match.
   InstancePtr visible(std::span<const InstancePtr> duplicates) const;

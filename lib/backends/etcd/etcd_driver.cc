@@ -48,7 +48,7 @@ Result<bool> wants_tls(const BackendUrl& url, const AgentOptions& options) {
     if (!*flag && url.parameters.contains(name))
       return invalid_argument(std::string(name) + " contradicts tls=false");
   }
-  return flag;
+  return *flag;
 }
 
 Result<Credentials> read_credentials(env::Env& env, const BackendUrl& url, const AgentOptions& options,
@@ -133,8 +133,9 @@ class EtcdDriver final : public Driver {
   bool uses_tls() const override { return uses_tls_; }
   Status load_credentials(const AgentOptions& options) override {
     Result<Credentials> credentials = read_credentials(host_.env, url_, options, uses_tls_);
-    if (credentials.ok()) client_.set_credentials(*std::move(credentials));
-    return credentials.status();
+    if (!credentials.ok()) return credentials.status();
+    client_.set_credentials(*std::move(credentials));
+    return {};
   }
 
   Result<FollowerPtr> follow_service(const ServiceQuery& query, Reading reading,

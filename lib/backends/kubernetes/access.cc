@@ -22,9 +22,8 @@ Status AccessSource::load() {
   Result<cloud::ClusterAccess> cluster = cloud::load_cluster_access(lookup);
   if (!cluster.ok()) return lookup.result(cluster.status()).status();
   if (!cluster_.server.authority.empty() && cluster->server.to_string() != server()) {
-    const Status moved{
-        Code::kFailedPrecondition,
-        "the kubeconfig now selects " + cluster->server.to_string() + "; this agent stays with " + server()};
+    Status moved{Code::kFailedPrecondition, "the kubeconfig now selects " + cluster->server.to_string() +
+                                                "; this agent stays with " + server()};
     env_.log().write(Level::kWarn, "kubernetes", moved.message());
     return moved;
   }
