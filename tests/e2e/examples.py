@@ -22,7 +22,7 @@ FOLDER = os.path.abspath(sys.argv[1]) if len(sys.argv) > 1 else os.path.join(BUI
 ALONE = {
     "register_and_watch": "removed  web",
     "balance_over_failing_fleet": ", 0 failed",
-    "live_configuration": "unknown color plaid\nthe color is blue\nthe color is red",
+    "live_configuration": "changed  config/web/color = red",
     "health_checks_alone": "queue is critical: the queue is full",
     "asio_host": "1 instance of web",
     "anywhere": "anywhere on 127.0.0.1:8080",

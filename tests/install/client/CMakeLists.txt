@@ -16,7 +16,8 @@ else()
 endif()
 
 add_executable(client main.cc)
-target_link_libraries(client PRIVATE discovery::client $<$<BOOL:${BOTH_LIBRARIES}>:discovery::discovery>)add_executable(backend backend.cc)
+target_link_libraries(client PRIVATE discovery::client $<$<BOOL:${BOTH_LIBRARIES}>:discovery::discovery>)
+add_executable(backend backend.cc)
 target_link_libraries(backend PRIVATE discovery::client)
 
 # The README's program, with either library.
