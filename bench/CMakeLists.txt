@@ -8,7 +8,12 @@ foreach(source ${bench_sources})
   target_link_libraries(${name} PRIVATE discovery_internal)
 endforeach()
 
-# calls.py runs it.
+# A build without tests need not have cpp-httplib.
 find_package(PkgConfig REQUIRED)
-pkg_check_modules(HTTPLIB REQUIRED IMPORTED_TARGET cpp-httplib)
-target_link_libraries(calls_bench PRIVATE PkgConfig::HTTPLIB)
+pkg_check_modules(HTTPLIB IMPORTED_TARGET cpp-httplib)
+if(HTTPLIB_FOUND)
+  target_link_libraries(calls_bench PRIVATE PkgConfig::HTTPLIB)
+else()
+  message(STATUS "libdiscovery: calls_bench is not built, because it needs cpp-httplib")
+  set_target_properties(calls_bench PROPERTIES EXCLUDE_FROM_ALL TRUE)
+endif()

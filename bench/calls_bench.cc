@@ -1,6 +1,6 @@
 // The servers and the callers of calls.py, which describes the method.
-//   calls_bench fleet                                  reads "drain" or "kill" from stdin for a rolling
-//   restart calls_bench asio|httplib ROUTE PATH RATE SECONDS   prints the results as JSON
+//   calls_bench fleet                                  "drain" or "kill" on stdin restarts all in turn
+//   calls_bench asio|httplib ROUTE PATH RATE SECONDS   prints the results as JSON
 
 #include <algorithm>
 #include <array>

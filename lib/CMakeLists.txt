@@ -64,7 +64,6 @@ discovery_module(foundation/deflate DEPENDS base)
 discovery_module(foundation/sim DEPENDS env)
 discovery_module(foundation/filter DEPENDS base codec)
 
-
 # The rest of lib/model: what only an agent evaluates.
 discovery_module(model NAME rules BACKEND FOLDERS acl commands config log mesh patterns queries DEPENDS base codec filter hcl model)
 
