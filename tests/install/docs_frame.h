@@ -12,7 +12,9 @@
 #include <utility>
 
 #include <discovery/agent.h>
+#include <discovery/grpc.h>
 #include <discovery/raft_node.h>
+#include <discovery/testing/simulation.h>
 
 using namespace std::chrono_literals;
 
@@ -27,6 +29,30 @@ void enqueue(std::function<void()> task);
 bool on_main_thread();
 template <class T>
 void use(T value);
+
+/// What the page on balancing assumes: the reader's clients, and the classes that protoc would generate.
+extern std::function<void(const std::string&, std::uint16_t, discovery::Async<std::string>::Callback)> get;
+extern std::function<discovery::Async<std::string>(const discovery::Instance&)> fetch;
+extern discovery::Resolver resolver;
+extern discovery::testing::Simulation world;
+extern std::uint64_t replica_number;
+struct CacheClient {
+  CacheClient(const std::string& address, std::uint16_t port);
+  discovery::Result<std::string> get(const std::string& key);
+};
+struct HelloRequest {};
+struct HelloReply {};
+struct Greeter {
+  struct Stub {
+    struct Callbacks {
+      void SayHello(grpc::ClientContext*, const HelloRequest*, HelloReply*,
+                    std::function<void(grpc::Status)>);
+    };
+    explicit Stub(const std::shared_ptr<grpc::ChannelInterface>& channel);
+    grpc::Status SayHello(grpc::ClientContext*, const HelloRequest&, HelloReply*);
+    Callbacks* async();
+  };
+};
 
 /// What earlier blocks have made: a fragment is a function of these.
 struct Made {
