@@ -96,8 +96,6 @@ Status syntax_error(std::string_view text, rapidjson::ParseErrorCode code, std::
       return invalid_character(text, at, "in exponent of numeric literal");
     case kParseErrorNumberTooBig:
       return invalid_argument("json: cannot unmarshal number into Go value of type float64");
-    case kParseErrorTermination:
-      return invalid_argument("exceeded max depth");
     default:
       return invalid_value(text, at);
   }
@@ -225,6 +223,8 @@ Result<Tree> parse_json(std::string_view text, const JsonReadOptions& options) {
   if (result.Code() == rapidjson::kParseErrorStringUnicodeSurrogateInvalid) {
     return parse_json(without_lone_surrogates(text), options);
   }
+  if (result.Code() == rapidjson::kParseErrorTermination)
+    return invalid_argument("exceeded max depth of " + std::to_string(options.max_depth));
   if (result.IsError()) return syntax_error(text, result.Code(), result.Offset());
   if (!options.allow_trailing_data) {
     const std::size_t rest = text.find_first_not_of(" \t\r\n", stream.Tell());

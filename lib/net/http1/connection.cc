@@ -229,7 +229,8 @@ void Connection::parse_head(std::size_t size) {
 
 void Connection::reject(HeadError error) {
   const Refusal answer = refusal(error);
-  reject(answer.status, answer.text);
+  if (error != HeadError::kTooManyFields) return reject(answer.status, answer.text);
+  reject(answer.status, head_too_large(server_->options));
 }
 
 void Connection::reject(std::string_view status, std::string_view text) {

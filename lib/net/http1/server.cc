@@ -11,13 +11,13 @@
 namespace discovery::http1 {
 namespace {
 
-/// What Consul answers to a client with too many connections.
+/// What Consul answers to a client with too many connections, and a field for the limit.
 constexpr std::string_view kTooManyConnectionsHead =
     "HTTP/1.1 429 Too Many Requests\r\n"
     "Content-Type: text/plain\r\n"
     "Content-Length: 80\r\n"
     "Connection: close\r\n"
-    "\r\n";
+    "X-Discovery-Limit: limits.http_max_conns_per_client=";
 
 }  // namespace
 
@@ -128,7 +128,9 @@ class Server::Impl {
       return alternate.serve(state_, std::move(stream), refused);
     if (refused)
       return Connection::refuse(state_, std::move(stream),
-                                std::string(kTooManyConnectionsHead) + kTooManyConnections);
+                                std::string(kTooManyConnectionsHead) +
+                                    std::to_string(state_.options.max_connections_per_address) + "\r\n\r\n" +
+                                    kTooManyConnections);
     Connection::serve(state_, std::move(stream), std::move(address));
   }
 

@@ -31,6 +31,12 @@ inline constexpr const char* kNoMemory = "Not enough memory for this request";
 inline constexpr const char* kTooManyConnections =
     "Your IP is issuing too many concurrent connections, please rate limit your calls";
 
+/// The body of a 431.
+inline std::string head_too_large(const ServerOptions& options) {
+  return "431 Request Header Fields Too Large: the limits are " + std::to_string(options.max_header_bytes) +
+         " bytes with the URL (http_config.max_header_bytes) and " + std::to_string(kMaxFields) + " fields";
+}
+
 /// A request while it comes in and until its handler has returned.
 struct Incoming {
   std::vector<Header> fields;

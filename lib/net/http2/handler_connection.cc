@@ -379,8 +379,9 @@ class HandlerExchange final : public http1::Exchange, public http1::Supervised {
   void reject(int status) {
     ++server_->counters.bad_requests;
     take_request();
-    respond(http1::text_response(status,
-                                 std::to_string(status) + " " + std::string(http1::reason_phrase(status))));
+    respond(http1::text_response(
+        status, status == 431 ? http1::head_too_large(server_->options)
+                              : std::to_string(status) + " " + std::string(http1::reason_phrase(status))));
   }
 
   void respond(http1::Response response) {

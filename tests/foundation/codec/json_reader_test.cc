@@ -290,12 +290,12 @@ TEST_CASE("nesting is bounded") {
     return R"({"Opaque":)" + std::string(depth, '[') + std::string(depth, ']') + "}";
   };
   CHECK(read(nested(127)).opaque.json == std::string(127, '[') + std::string(127, ']'));
-  CHECK(error(nested(128)) == "exceeded max depth");
-  CHECK(error(std::string(1 << 20, '[')) == "exceeded max depth");
+  CHECK(error(nested(128)) == "exceeded max depth of 128");
+  CHECK(error(std::string(1 << 20, '[')) == "exceeded max depth of 128");
   std::string objects;
   for (int i = 0; i < 1000; ++i) objects += R"({"a":)";
-  CHECK(error(objects) == "exceeded max depth");
-  CHECK(error("[[1]]", {.max_depth = 1}) == "exceeded max depth");
+  CHECK(error(objects) == "exceeded max depth of 128");
+  CHECK(error("[[1]]", {.max_depth = 1}) == "exceeded max depth of 1");
 }
 
 TEST_CASE("text that is not UTF-8 is replaced") {

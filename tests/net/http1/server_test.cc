@@ -195,6 +195,9 @@ TEST_CASE("requests that never reach the handler get the answers of Go's server"
   };
   ServerOptions options;
   options.max_header_bytes = 5000;
+  const std::string too_large = same("431 Request Header Fields Too Large") + ": the limits are " +
+                                std::to_string(options.max_header_bytes) +
+                                " bytes with the URL (http_config.max_header_bytes) and 1000 fields";
   const Case cases[] = {
       {"\x16\x03\x01", same("400 Bad Request")},
       {"one line of text\n", same("400 Bad Request")},
@@ -207,10 +210,8 @@ TEST_CASE("requests that never reach the handler get the answers of Go's server"
        "HTTP/1.1 501 Not Implemented" + end + "Unsupported transfer encoding"},
       {"GET / HTTP/2.0\r\nHost: h\r\n\r\n",
        same("505 HTTP Version Not Supported: unsupported protocol version")},
-      {"GET / HTTP/1.1\r\nHost: h\r\nX: " + std::string(6000, 'x'),
-       same("431 Request Header Fields Too Large")},
-      {"GET / HTTP/1.1\r\nHost: h\r\nX: " + std::string(6000, 'x') + "\r\n\r\n",
-       same("431 Request Header Fields Too Large")},
+      {"GET / HTTP/1.1\r\nHost: h\r\nX: " + std::string(6000, 'x'), too_large},
+      {"GET / HTTP/1.1\r\nHost: h\r\nX: " + std::string(6000, 'x') + "\r\n\r\n", too_large},
       {"GET / HTTP/1.1\r\nHost: h\r\nExpect: magic\r\n\r\n", "HTTP/1.1 417 Expectation Failed" + end},
       {"PUT / HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: chunked\r\n\r\nx\r\n", same("400 Bad Request")},
   };
@@ -611,7 +612,7 @@ TEST_CASE("connections have bounds, in all and for each address") {
   it.run();
   CHECK(fourth->received ==
         "HTTP/1.1 429 Too Many Requests\r\nContent-Type: text/plain\r\nContent-Length: 80\r\nConnection: "
-        "close\r\n\r\n"
+        "close\r\nX-Discovery-Limit: limits.http_max_conns_per_client=3\r\n\r\n"
         "Your IP is issuing too many concurrent connections, please rate limit your calls");
   CHECK(fourth->ended);
   CHECK(it.server->counters().refused_per_address == 1);
