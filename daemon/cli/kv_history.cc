@@ -89,6 +89,7 @@ class KvHistory final : public RequestCommand {
       const bool oldest = at + 1 == versions.size() || versions[at + 1].key != version.key;
       context.out << (at == 0 ? "" : "\n") << version.key << (version.deleted ? " deleted" : " written")
                   << " at index " << version.index << (version.time.empty() ? "" : ", ") << version.time
+                  << (version.author.empty() ? "" : ", by ") << version.author
                   << (oldest ? " (oldest version kept)\n" : "\n")
                   << diff_versions(oldest ? model::absent_version({}, 0) : to_row(versions[at + 1]),
                                    to_row(version));
@@ -98,6 +99,9 @@ class KvHistory final : public RequestCommand {
   static void print_table(Context& context, const Versions& versions) {
     constexpr std::size_t kShownBytes = 48;
     std::vector<std::vector<std::string>> rows{{"Key", "Index", "Time", "Flags", "Value"}};
+    const bool has_authors = std::any_of(versions.begin(), versions.end(),
+                                         [](const auto& version) { return !version.author.empty(); });
+    if (has_authors) rows.back().emplace_back("Author");
     for (const model::KeyVersionForm& version : versions) {
       std::string value =
           version.deleted ? "(deleted)" : base::go_quote(version.value.substr(0, kShownBytes));
@@ -105,6 +109,7 @@ class KvHistory final : public RequestCommand {
         value += "... (" + std::to_string(version.value.size()) + " bytes)";
       rows.push_back({version.key, std::to_string(version.index), version.time.empty() ? "-" : version.time,
                       std::to_string(version.flags), value});
+      if (has_authors) rows.back().push_back(version.author.empty() ? "-" : version.author);
     }
     context.out << columns(rows) << '\n';
   }
@@ -125,6 +130,7 @@ class KvRollbackCommand final : public RequestCommand {
            "  are changed only with -force.\n"
            "\n"
            "      $ discoveryd kv rollback -to=844 config/port\n"
+           "      $ discoveryd kv rollback -recurse -to=2h config/\n"
            "      $ discoveryd kv rollback -recurse -dry-run config/\n";
   }
 
@@ -135,19 +141,39 @@ class KvRollbackCommand final : public RequestCommand {
         flags, {"modify-index", "index", "Fail if any of the keys has changed after this index."}, cas_);
     flags.add({"partial", "", "Skip and list keys that are locked or whose history is too short."}, partial_);
     flags.add({"recurse", "", "Roll back all keys with this prefix."}, recurse_);
-    add_optional_number(flags, {"to", "index", "The index to restore, as listed by \"kv history\"."}, to_);
+    flags.add({"split", "", "Use several transactions if one cannot hold the changes. This is not atomic."},
+              split_);
+    flags.add(
+        {"to", "index|time",
+         "What to restore: an index as listed by \"kv history\", an RFC 3339 time, or an age such as 90m."},
+        false, [this](const std::string& value) { return parse_target(value); });
     RequestCommand::declare(flags);
   }
 
  private:
+  Status parse_target(const std::string& value) {
+    const Result<Index> index = base::parse_go_uint(value);
+    const Result<Duration> age = base::parse_go_duration(value);
+    to_ = index.ok() ? std::optional(*index) : std::nullopt;
+    time_ = base::parse_timestamp(value);
+    age_ = !index.ok() && age.ok() && *age > Duration::zero() ? std::optional(*age) : std::nullopt;
+    if (to_ || time_ || age_) return {};
+    return invalid_argument("expected an index, a time such as 2026-01-02T15:04:05Z, or an age such as 90m");
+  }
+
   Status execute(Context& context, ApiClient& client, const std::string& key) override {
     ApiRequest request = history_request("PUT", "rollback", key, recurse_);
+    if (age_) time_ = context.env.clock().wall().time_since_epoch() - *age_;
+    if (time_) request.query.emplace_back("time", base::format_timestamp(*time_));
+    if (split_) request.query.emplace_back("split", "");
     if (to_) request.query.emplace_back("to", std::to_string(*to_));
     if (cas_) request.query.emplace_back("cas", std::to_string(*cas_));
     if (partial_) request.query.emplace_back("partial", "");
     if (dry_run_) request.query.emplace_back("dry-run", "");
     if (force_) request.query.emplace_back("force", "");
     const auto result = fetch<KvRollbackResult>(client, request);
+    if (!result.ok() && !split_ && result.status().message().find("a split rollback") != std::string::npos)
+      return {result.status().code(), result.status().message() + "; -split allows that"};
     if (!result.ok()) return result.status();
     print_keys(context, *result);
     print_summary(context, *result, key);
@@ -172,6 +198,7 @@ class KvRollbackCommand final : public RequestCommand {
     context.out << (dry_run_ ? "Dry run: would roll back " : done) << key << " to index " << result.to << ": "
                 << result.set.size() << " set, " << result.deleted.size() << " deleted";
     if (!result.skipped.empty()) context.out << ", " << result.skipped.size() << " skipped";
+    if (result.transactions > 0) context.out << ", in " << result.transactions << " transactions";
     context.out << '\n';
     if (result.oldest_index != 0) {
       context.out << "Warning: the history is complete only from index " << result.oldest_index
@@ -186,7 +213,8 @@ class KvRollbackCommand final : public RequestCommand {
   }
 
   std::optional<Index> to_, cas_;
-  bool dry_run_ = false, force_ = false, partial_ = false, recurse_ = false;
+  std::optional<Duration> time_, age_;
+  bool dry_run_ = false, force_ = false, partial_ = false, recurse_ = false, split_ = false;
 };
 
 class KvPurgeHistory final : public RequestCommand {

@@ -41,6 +41,9 @@ struct KvVersion {
   std::optional<std::chrono::system_clock::time_point> time{};
   Index replaced_index = 0;  ///< of the next change; 0: this is the current state
   std::optional<std::chrono::system_clock::time_point> replaced_time{};
+  /// The accessor ID of the token that wrote or deleted the key. Empty without ACLs, if the end of a session
+  /// made the change, or if the change is older than the history.
+  std::string author{};
 };
 
 /// One key, or all keys that start with it.
@@ -60,12 +63,17 @@ struct KvRollback {
       false;  ///< skip keys that are locked or whose history does not reach back, instead of failing
   bool dry_run = false;  ///< only report what would change
   bool force = false;    ///< also change keys that a session holds; deleting one releases its lock
+  /// Instead of `to`: the state at the end of this second, by the leader's clock.
+  std::optional<std::chrono::system_clock::time_point> to_time{};
+  /// Use several transactions if one cannot hold the changes. Readers then see intermediate states, and a
+  /// failure after the first is kUnknownOutcome, whose message names the index to repeat the rollback with.
+  bool split = false;
 };
 
 /// What a rollback changed.
 struct KvRollbackResult {
   Index to = 0;     ///< the index whose state was restored
-  Index index = 0;  ///< of the write; 0: nothing was written
+  Index index = 0;  ///< of the last write; 0: nothing was written
   std::vector<std::string> set{};
   std::vector<std::string> deleted{};
   std::vector<std::string> skipped{};  ///< left unchanged by a partial rollback
@@ -74,6 +82,7 @@ struct KvRollbackResult {
   /// that were deleted up to then may be missing, and their names are no longer known.
   Index oldest_index = 0;
   std::uint64_t dropped = 0;  ///< how many of the values replaced at `oldest_index` the policy has dropped
+  std::uint64_t transactions = 0;  ///< how many a split rollback took, or would take; 0 if one is enough
 };
 
 /// The changed lines between two versions in unified format; empty if the values are equal. Pure.

@@ -7,6 +7,7 @@
 
 #include "lib/agent/remote/lean_json.h"
 #include "lib/foundation/base/encoding.h"
+#include "lib/foundation/base/go_time.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/foundation/codec/json_writer.h"
 #include "lib/model/catalog/describe_records.h"
@@ -392,6 +393,8 @@ class CommandSpeller {
     if (command.partial) target.add("partial");
     if (command.dry_run) target.add("dry-run");
     if (command.force) target.add("force");
+    if (command.to_time) target.add("time", base::format_timestamp(command.to_time->time_since_epoch()));
+    if (command.split) target.add("split");
     return once("PUT", std::move(target));
   }
   Spelled operator()(const model::ProtectionCommand& command) const {

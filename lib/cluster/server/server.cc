@@ -19,6 +19,7 @@
 #include "lib/model/acl/acl.h"
 #include "lib/model/catalog/prepared_query.h"
 #include "lib/model/command_rules.h"
+#include "lib/model/log/author.h"
 
 namespace discovery::server {
 namespace {
@@ -263,7 +264,8 @@ Async<model::Outcome> Server::apply(model::Command command, Call call) {
       });
 }
 
-Async<model::Outcome> Server::apply_here(model::Command&& command, const Call& call) {
+Async<model::Outcome> Server::apply_here(model::Command&& command, const Call& call,
+                                         std::string_view author) {
   if (stopping_) return stopped();
   if (!is_local(call.datacenter) || !is_local(datacenter_of(command))) return model::no_path();
   if (!leader_) {
@@ -281,16 +283,20 @@ Async<model::Outcome> Server::apply_here(model::Command&& command, const Call& c
     if (peering->change->is_request()) return leader_->peerings()->carry_out(*peering->change);
   }
   if (!leader_->settled() && model::may_acquire_lock(command))
-    return apply_behind_barrier(std::move(command), call);
+    return apply_behind_barrier(std::move(command), call, std::string(author));
   if (Status status = prepare(command); !status.ok()) return status;
-  if (const auto* rollback = std::get_if<model::RollbackCommand>(&command)) return roll_back(*rollback, call);
+  if (const auto* rollback = std::get_if<model::RollbackCommand>(&command))
+    return roll_back(*rollback, call, author);
   if (const auto* history = std::get_if<model::HistoryCommand>(&command);
       history != nullptr && history->verb >= model::HistoryVerb::kPurgeKey)
     return purge_history(*history, call);
   Decision early = decide(command);
   if (!early.ok()) return early.status();
   if (*early) return **std::move(early);
-  return append(command, call);
+  if (author.empty() || !records_author(command)) return append(command, call);
+  std::string entry = model::encode(command);
+  model::add_author(entry, author);
+  return append(command, call, std::move(entry));
 }
 
 /// REQUIRES: this server leads.
@@ -316,12 +322,13 @@ Async<model::Outcome> Server::append(const model::Command& command, const Call& 
 }
 
 /// For a lock that is wanted while commands are under way that may end its holder's session.
-Async<model::Outcome> Server::apply_behind_barrier(model::Command command, const Call& call) {
-  return after_barrier<model::Outcome>(
-      [this, endings = leader_->endings(), command = std::move(command), call]() mutable {
-        if (leader_) leader_->settle(endings);
-        return apply_here(std::move(command), call);
-      });
+Async<model::Outcome> Server::apply_behind_barrier(model::Command command, const Call& call,
+                                                   std::string author) {
+  return after_barrier<model::Outcome>([this, endings = leader_->endings(), command = std::move(command),
+                                        call, author = std::move(author)]() mutable {
+    if (leader_) leader_->settle(endings);
+    return apply_here(std::move(command), call, author);
+  });
 }
 
 /// Checks a command, and decides what depends on chance or configuration.

@@ -134,6 +134,7 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
   class Watch;
   class Applying;
   struct BlockedQuery;
+  struct RunningRollback;
   /// What a worker has made of a slow entry or an image.
   struct Drafting {
     StateMachine::Draft draft{};
@@ -153,11 +154,17 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
   Async<model::Answer> read_txn_as(acl::IdentityPtr who, model::ReadTxn txn, model::Read read);
   Async<model::Answer> query_as(acl::IdentityPtr who, model::Query&& query, model::Read&& read);
   void await_while_permitted(std::unique_ptr<BlockedQuery> blocked, Async<model::Answer>::Callback done);
-  Async<model::Outcome> apply_here(model::Command&& command, const Call& call);
+  /// `author`: the caller's accessor ID, for key history; empty without ACLs and for the server's own writes.
+  Async<model::Outcome> apply_here(model::Command&& command, const Call& call, std::string_view author = {});
+  /// Whether key history would record who made this change.
+  bool records_author(const model::Command& command) const;
   /// `entry`: the command's encoding, if it is at hand.
   Async<model::Outcome> append(const model::Command& command, const Call& call, std::string entry = {});
-  Async<model::Outcome> roll_back(const model::RollbackCommand& command, const Call& call);
-  Async<model::Outcome> plan_and_append(const model::RollbackCommand& command, const Call& call);
+  Async<model::Outcome> roll_back(const model::RollbackCommand& command, const Call& call,
+                                  std::string_view author);
+  Async<model::Outcome> plan_and_append(const model::RollbackCommand& command, const Call& call,
+                                        const std::string& author);
+  Async<model::Outcome> append_rollback(const std::shared_ptr<RunningRollback>& rollback);
   Async<model::Outcome> append_if_unchanged(model::RollbackRange range, const model::Command& kind,
                                             const Call& call, std::string entry);
   Async<model::Outcome> purge_history(model::HistoryCommand command, const Call& call);
@@ -165,7 +172,7 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
   Async<model::Outcome> append_for_peering(const model::Command& command);
   Async<model::Answer> query_peerings(model::Query&& query, model::Read&& read);
   Async<model::Answer> query_state(model::Query&& query, model::Read&& read, const Meta& meta);
-  Async<model::Outcome> apply_behind_barrier(model::Command command, const Call& call);
+  Async<model::Outcome> apply_behind_barrier(model::Command command, const Call& call, std::string author);
   Status prepare(model::Command& command);
   Result<std::optional<model::Outcome>> decide(model::Command& command);
   const model::ClusterServer* server_below(unsigned level);

@@ -209,7 +209,7 @@ Async<model::Outcome> Server::apply_as(const acl::IdentityPtr& who, model::Comma
     if (*refused) return **std::move(refused);
     HiddenGets hidden(*who, txn->operations);
     return base::and_then<model::Outcome>(
-        apply_here(std::move(command), call),
+        apply_here(std::move(command), call, who->accessor),
         [who, hidden = std::move(hidden)](model::Outcome outcome) -> Result<model::Outcome> {
           if (!outcome.details) return outcome;
           model::Value results = outcome.details->value();  // it may have read too
@@ -224,7 +224,7 @@ Async<model::Outcome> Server::apply_as(const acl::IdentityPtr& who, model::Comma
     change->caller = who;
     authority->change = std::move(change);
   }
-  return apply_here(std::move(command), call);
+  return apply_here(std::move(command), call, who->accessor);
 }
 
 /// What is wrong with the operations of a transaction, if somebody may not have one of them.

@@ -1,10 +1,12 @@
-// The leader's part of rollbacks and purges of key history.
+// The leader's part of key history: authors, rollbacks and purges.
 
 #include <array>
+#include <chrono>
 #include <memory>
 #include <new>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "lib/cluster/server/server.h"
 #include "lib/cluster/state/kv_history.h"
@@ -12,26 +14,29 @@
 #include "lib/foundation/base/and_then.h"
 #include "lib/foundation/env/computed_by.h"
 #include "lib/model/kv/history.h"
+#include "lib/model/log/author.h"
 
 namespace discovery::server {
 namespace {
 
 /// A planned rollback that no longer refers to a snapshot.
 struct EncodedRollback {
-  std::string entry;  ///< empty: there is nothing to write
+  std::vector<std::string> entries;  ///< empty: there is nothing to write
   model::RollbackRange range;
   KvRollbackResult result;
 };
 
 /// `keeps_lock_index`: all servers have feature level 4. Threads: any.
 Result<EncodedRollback> encode_rollback(const state::Snapshot& snapshot, const KvRollback& request,
-                                        bool keeps_lock_index) {
+                                        bool keeps_lock_index, std::string_view author) {
   try {
     Result<state::RollbackPlan> plan = state::plan_rollback(snapshot, request);
     if (!plan.ok()) return plan.status();
-    EncodedRollback encoded{{}, *plan->transaction.rollback, std::move(plan->result)};
-    if (!keeps_lock_index) plan->transaction.rollback.reset();
-    if (!plan->transaction.operations.empty()) encoded.entry = model::encode(std::move(plan->transaction));
+    EncodedRollback encoded{{}, std::move(plan->range), std::move(plan->result)};
+    for (model::TxnCommand& transaction : plan->transactions) {
+      if (!keeps_lock_index) transaction.rollback.reset();
+      model::add_author(encoded.entries.emplace_back(model::encode(std::move(transaction))), author);
+    }
     return encoded;
   } catch (const std::bad_alloc&) {
     return Status(Code::kResourceExhausted,
@@ -41,44 +46,91 @@ Result<EncodedRollback> encode_rollback(const state::Snapshot& snapshot, const K
 
 }  // namespace
 
+struct Server::RunningRollback : EncodedRollback {
+  model::RollbackCommand command;
+  Call call;
+  model::TxnCommand kind;  ///< stands for each entry in append(), which needs only its kind and feature level
+  std::uint64_t epoch = 0;
+  std::size_t applied = 0;  ///< of `entries`
+
+  /// The error once a transaction may have been applied. Its code keeps callers from retrying: without an
+  /// index, a repetition would undo the part that was applied.
+  Status interrupted(std::string_view cause) const {
+    return {Code::kUnknownOutcome, "the rollback stopped after " + std::to_string(applied) + " of " +
+                                       std::to_string(entries.size()) + " transactions (" +
+                                       std::string(cause) + "); to complete it, repeat it with index " +
+                                       std::to_string(result.to)};
+  }
+};
+
+/// It does not look at the keys, because a policy that covers them may precede the entry in the log.
+bool Server::records_author(const model::Command& command) const {
+  return leader_->clock().has_policies() && (std::holds_alternative<model::KvOperation>(command) ||
+                                             std::holds_alternative<model::TxnCommand>(command));
+}
+
 /// A dry run, a refusal and a rollback without changes write nothing, so leadership is confirmed first.
-Async<model::Outcome> Server::roll_back(const model::RollbackCommand& command, const Call& call) {
+Async<model::Outcome> Server::roll_back(const model::RollbackCommand& command, const Call& call,
+                                        std::string_view author) {
+  constexpr Duration kClockTolerance = std::chrono::seconds(2);
+  if (command.to_time && *command.to_time > env_.clock().wall() + kClockTolerance)
+    return invalid_argument("the time of the rollback is in the future");
   const auto held = std::make_shared<const std::pair<model::RollbackCommand, Call>>(command, call);
-  return Async<model::Outcome>::pending([this, held](auto done) {
-    log_->read_barrier().then([this, held, done = std::move(done)](const Result<Unit>& passed) mutable {
+  return Async<model::Outcome>::pending([this, held, author = std::string(author)](auto done) {
+    log_->read_barrier().then([this, held, author,
+                               done = std::move(done)](const Result<Unit>& passed) mutable {
       if (!passed.ok() && !deposed(passed.status())) return done(passed.status());
-      (leader_ ? plan_and_append(held->first, held->second) : apply_here(held->first, held->second))
+      (leader_ ? plan_and_append(held->first, held->second, author) : apply_here(held->first, held->second))
           .then(std::move(done));
     });
   });
 }
 
-Async<model::Outcome> Server::plan_and_append(const model::RollbackCommand& command, const Call& call) {
-  // Stands for the transaction in append(), which needs only its kind and its feature level.
+Async<model::Outcome> Server::plan_and_append(const model::RollbackCommand& command, const Call& call,
+                                              const std::string& author) {
   model::TxnCommand kind{{}, model::RollbackRange()};
   if (!check_feature_level(kind).ok()) kind.rollback.reset();
-  auto plan = [&store = machine_.store(), command, keeps_lock_index = kind.rollback.has_value()] {
-    return encode_rollback(store.snapshot(), command, keeps_lock_index);
+  auto plan = [&store = machine_.store(), command, keeps_lock_index = kind.rollback.has_value(), author] {
+    return encode_rollback(store.snapshot(), command, keeps_lock_index, author);
   };
   return base::and_then<model::Outcome>(
       env::computed_by<EncodedRollback>(*planners_, std::move(plan)),
       [this, command, call, kind, epoch = epoch_](EncodedRollback planned) -> Async<model::Outcome> {
-        if (planned.entry.empty()) return model::rollback_outcome(std::move(planned.result));
+        if (planned.entries.empty()) return model::rollback_outcome(std::move(planned.result));
         if (!leader_) return apply_here(command, call);
         if (epoch != epoch_) return model::rollback_conflict(command.key);
-        Async<model::Outcome> appended =
-            command.if_unchanged_since
-                ? append_if_unchanged(std::move(planned.range), kind, call, std::move(planned.entry))
-                : append(kind, call, std::move(planned.entry));
-        return base::and_then<model::Outcome>(
-            std::move(appended),
-            [key = command.key, result = std::move(planned.result)](
-                const model::Outcome& outcome) mutable -> Result<model::Outcome> {
-              if (!outcome.result) return model::rollback_conflict(key);
-              result.index = outcome.index;
-              return model::rollback_outcome(std::move(result));
-            });
+        return append_rollback(std::make_shared<RunningRollback>(
+            RunningRollback{std::move(planned), command, call, kind, epoch}));
       });
+}
+
+/// Appends the remaining transactions one after another, so that other writes get their turn between them.
+Async<model::Outcome> Server::append_rollback(const std::shared_ptr<RunningRollback>& rollback) {
+  return Async<model::Outcome>::pending([this, rollback](Async<model::Outcome>::Callback done) {
+    const bool is_first = rollback->applied == 0;
+    const bool restoring = options_.raft_log != nullptr && options_.raft_log->node().replacing();
+    if (stopping_ || !leader_ || (!is_first && (rollback->epoch != epoch_ || restoring)))
+      return done(is_first ? model::no_leader() : rollback->interrupted("an election or a restore"));
+    std::string entry = std::move(rollback->entries[rollback->applied]);
+    (is_first && rollback->command.if_unchanged_since
+         ? append_if_unchanged(rollback->range, rollback->kind, rollback->call, std::move(entry))
+         : append(rollback->kind, rollback->call, std::move(entry)))
+        .then([this, rollback, is_first,
+               done = std::move(done)](const Result<model::Outcome>& outcome) mutable {
+          const Code code = outcome.status().code();
+          const bool maybe_partial =
+              !is_first || (code == Code::kUnknownOutcome && rollback->entries.size() > 1);
+          if (!outcome.ok())
+            return done(maybe_partial ? rollback->interrupted(to_string(code)) : outcome.status());
+          if (!outcome->result)
+            return done(is_first ? model::rollback_conflict(rollback->command.key)
+                                 : rollback->interrupted("a key has changed in the meantime"));
+          rollback->result.index = outcome->index;
+          if (++rollback->applied == rollback->entries.size())
+            return done(model::rollback_outcome(std::move(rollback->result)));
+          append_rollback(rollback).then(std::move(done));
+        });
+  });
 }
 
 /// The range is checked here and not when the entry is applied, because older servers that read the log would

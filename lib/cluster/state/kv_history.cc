@@ -80,6 +80,7 @@ KeyVersion current_version(std::string_view key, const model::KvEntry* entry, co
   KeyVersion version = entry != nullptr ? KeyVersion{model::KvEntryRef::share(entry)}
                                         : model::absent_version(key, latest_index(changes));
   version.time = changes.latest;
+  version.author = changes.author;
   return version;
 }
 
@@ -126,6 +127,7 @@ class HistoryEditor {
     KeyVersion version = current_version(key, before, changes);
     version.replaced_index = tx_.index();
     version.replaced_time = log_time(tx_);
+    version.replaced_by = tx_.author();
     add(std::move(version), std::move(changes));
     enforce_max_bytes();
   }
@@ -134,6 +136,7 @@ class HistoryEditor {
     const model::KvEntryRef entry = version.entry;
     changes.indexes.push_back(version.replaced_index);
     changes.latest = version.replaced_time;
+    changes.author = version.replaced_by;
     ++usage_.versions;
     usage_.bytes += bytes_of(version);
     tx_.put<VersionTable>(VersionRow(usage_.policy.prefix, changes.indexes.back(), entry->key()).view(),
@@ -172,6 +175,7 @@ class HistoryEditor {
     KeyVersion marker = current_version(key, nullptr, changes);
     marker.replaced_index = marker.index();
     marker.replaced_time = marker.time;
+    marker.replaced_by = marker.author;
     add(std::move(marker), {});
   }
 
@@ -183,6 +187,7 @@ class HistoryEditor {
     trim(oldest.entry->key(), std::move(changes), remaining);
     if (oldest.replaced_index > usage_.oldest_index) {
       usage_.oldest_index = oldest.replaced_index;
+      usage_.oldest_time = oldest.replaced_time;
       usage_.dropped = 0;
     }
     if (!oldest.deleted) ++usage_.dropped;
@@ -228,8 +233,13 @@ std::vector<PolicyUsage> overlapping_policies(const Transaction& tx, std::string
   return below;
 }
 
+/// A history that starts with this transaction.
+PolicyUsage empty_history(const Transaction& tx, const KvHistoryPolicy& policy) {
+  return {{.policy = policy, .oldest_index = tx.index()}, 0, log_time(tx)};
+}
+
 Status enable_history(Transaction& tx, const KvHistoryPolicy& policy) {
-  PolicyUsage usage{{.oldest_index = tx.index()}};
+  PolicyUsage usage = empty_history(tx, {});
   if (const auto others = overlapping_policies(tx, policy.prefix); !others.empty()) {
     usage = others.front();
     if (usage.policy.prefix != policy.prefix) {
@@ -261,7 +271,7 @@ Status purge_history(Transaction& tx, const model::HistoryCommand& command) {
   for (PolicyUsage& usage : overlapping_policies(tx, key)) {
     if (prefix && usage.policy.prefix.starts_with(key)) {
       erase_history(tx, usage.policy.prefix);
-      HistoryEditor(tx, PolicyUsage{{.policy = usage.policy, .oldest_index = tx.index()}}).save();
+      HistoryEditor(tx, empty_history(tx, usage.policy)).save();
       continue;
     }
     if (Status status = require_versions(tx, key, prefix); !status.ok()) return status;
@@ -347,6 +357,44 @@ bool put_back(Transaction& tx, KeyVersion version) {
   editor.add(std::move(version), std::move(changes));
   editor.save();
   return true;
+}
+
+bool put_back_authors(Transaction& tx, std::string_view key, Index replaced, base::Text author,
+                      base::Text replaced_by) {
+  const PolicyUsage* usage = history_policy_of(tx, key);
+  if (usage == nullptr) return false;
+  const VersionRow row(usage->policy.prefix, replaced, key);
+  const auto* leaf = tx.table<VersionTable>().find(row.view());
+  if (leaf == nullptr) return false;
+  KeyVersion version = leaf->value();
+  version.author = std::move(author);
+  version.replaced_by = std::move(replaced_by);
+  if (KeyChanges changes = changes_of(tx, key); latest_index(changes) == replaced) {
+    changes.author = version.replaced_by;
+    tx.put<KeyChangeTable>(key, std::move(changes));
+  }
+  tx.put<VersionTable>(row.view(), std::move(version));
+  return true;
+}
+
+model::LogTime history_start_time(const Snapshot& snapshot, const PolicyUsage& usage) {
+  const model::ClockEntry clock = clock_entry(snapshot);
+  if (usage.oldest_time != model::LogTime::zero())
+    return clock.wall_time(usage.oldest_time, usage.oldest_index);
+  const KeyVersion* oldest = oldest_version(snapshot, usage);
+  return oldest != nullptr ? clock.wall_time(oldest->replaced_time, oldest->replaced_index)
+                           : clock.wall_time(clock.time, snapshot.last_index());
+}
+
+std::uint64_t history_bytes_of(const KeyVersion& version) { return bytes_of(version); }
+
+std::uint64_t max_bytes_to_keep(const Snapshot& snapshot, const PolicyUsage& usage, Index since,
+                                std::uint64_t added) {
+  std::uint64_t bytes = added + kMaxEvictionSlack;
+  snapshot.table<VersionTable>().scan(usage.policy.prefix, [&](const VersionTable::Leaf& leaf) {
+    if (leaf.value().replaced_index > since) bytes += bytes_of(leaf.value());
+  });
+  return bytes;
 }
 
 model::KeyVersions versions_of(const Snapshot& snapshot, std::string_view key) {

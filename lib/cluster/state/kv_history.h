@@ -52,6 +52,20 @@ void expire_versions(Transaction& tx, model::LogTime now);
 /// Restores a version from a snapshot; those of a key come oldest first. False if it does not fit the state.
 bool put_back(Transaction& tx, model::KeyVersion version);
 
+/// Adds the authors to the restored version of `key` that was replaced at that index. False if there is none.
+bool put_back_authors(Transaction& tx, std::string_view key, Index replaced, base::Text author,
+                      base::Text replaced_by);
+
+/// A wall-clock time from which the policy's history is complete. For data of version 0.2, which does not
+/// have the time of its oldest index, it is that of the first known change.
+model::LogTime history_start_time(const Snapshot& snapshot, const PolicyUsage& usage);
+
+/// What a version counts toward `max_bytes`.
+std::uint64_t history_bytes_of(const model::KeyVersion& version);
+/// The `max_bytes` under which `added` more bytes evict no version that was replaced after `since`.
+std::uint64_t max_bytes_to_keep(const Snapshot& snapshot, const PolicyUsage& usage, Index since,
+                                std::uint64_t added);
+
 /// The current state of a key and its earlier versions, newest first. Never empty.
 model::KeyVersions versions_of(const Snapshot& snapshot, std::string_view key);
 /// The first of those that is not newer than `index`, or else the last.

@@ -1,12 +1,14 @@
 #include "lib/cluster/state/rollback.h"
 
 #include <algorithm>
+#include <chrono>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "lib/cluster/state/kv.h"
 #include "lib/cluster/state/kv_history.h"
+#include "lib/cluster/state/settings.h"
 #include "lib/cluster/state/txn.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/model/kv/history.h"
@@ -14,9 +16,10 @@
 namespace discovery::state {
 namespace {
 
-Status rollback_too_large(std::size_t limit, const char* unit) {
+Status rollback_too_large(const KvRollback& request, std::size_t limit, const char* unit) {
   return invalid_argument("a rollback is limited to " + std::to_string(limit) + unit +
-                          "; roll back longer prefixes to the same index, one at a time");
+                          (request.split ? "; roll back longer prefixes to the same index, one at a time"
+                                         : "; a split rollback uses several transactions and is not atomic"));
 }
 
 Status history_too_short(const KvRollback& request, std::string_view key, Index oldest, Index to) {
@@ -39,22 +42,54 @@ Status outside_policy(const Snapshot& snapshot, const KvRollback& request) {
 /// The keys in the request's range that exist or have history, in order.
 Result<std::vector<std::string_view>> keys_to_examine(const Snapshot& snapshot, const KvRollback& request) {
   if (!request.prefix) return std::vector<std::string_view>{request.key};
+  const std::size_t limit = request.split ? model::kMaxSplitRollbackKeys : model::kMaxRollbackKeys;
   std::vector<std::string_view> keys;
   const auto take = [&](const auto& leaf) {
     keys.push_back(leaf.key());
-    return keys.size() <= 2 * model::kMaxRollbackKeys;
+    return keys.size() <= 2 * limit;
   };
   snapshot.table<KvTable>().scan(request.key, take);
   const std::ptrdiff_t existing = std::ssize(keys);
   snapshot.table<KeyChangeTable>().scan(request.key, take);
   std::inplace_merge(keys.begin(), keys.begin() + existing, keys.end());
   keys.erase(std::unique(keys.begin(), keys.end()), keys.end());
-  if (keys.size() > model::kMaxRollbackKeys) return rollback_too_large(model::kMaxRollbackKeys, " keys");
+  if (keys.size() > limit) return rollback_too_large(request, limit, " keys");
   return keys;
 }
 
+/// The index just before the first change of these keys that is not known to be at or before the requested
+/// time.
+Result<Index> index_at_time(const Snapshot& snapshot, const KvRollback& request, const PolicyUsage& usage,
+                            const model::KeyVersions& current) {
+  const auto time = std::chrono::floor<model::LogTime>(request.to_time->time_since_epoch());
+  const model::LogTime start = history_start_time(snapshot, usage);
+  const model::ClockEntry clock = clock_entry(snapshot);
+  Index last_before = time >= start ? usage.oldest_index : 0;
+  Index first_after = snapshot.last_index() + 1;
+  std::vector<Index> undated;  // their predecessors were dropped or purged
+  for (const model::KeyVersion& now : current) {
+    for (const model::KeyVersion& version : versions_of(snapshot, now.entry->key())) {
+      if (version.time == model::LogTime::zero()) {
+        undated.push_back(version.index());
+      } else if (clock.wall_time(version.time, version.index()) <= time) {
+        last_before = std::max(last_before, version.index());
+      } else {
+        first_after = std::min(first_after, version.index());
+      }
+    }
+  }
+  if (last_before == 0 || (request.prefix && time < start)) {
+    return invalid_argument("the history of " + base::go_quote(request.key) + " starts at " +
+                            model::format_log_time(start) + ", after the requested time");
+  }
+  for (const Index index : undated) {
+    if (index > last_before) first_after = std::min(first_after, index);
+  }
+  return first_after - 1;
+}
+
 /// Checks the request's condition, and returns the index to restore.
-Result<Index> rollback_target(const Snapshot& snapshot, const KvRollback& request,
+Result<Index> rollback_target(const Snapshot& snapshot, const KvRollback& request, const PolicyUsage& usage,
                               const model::KeyVersions& current) {
   Index latest = 0;
   for (const model::KeyVersion& version : current) {
@@ -69,6 +104,7 @@ Result<Index> rollback_target(const Snapshot& snapshot, const KvRollback& reques
                                  ? "; to restore the keys below it, roll back recursively"
                                  : ""));
   }
+  if (request.to_time) return index_at_time(snapshot, request, usage, current);
   if (request.to > snapshot.last_index())
     return invalid_argument("index " + std::to_string(request.to) + " is in the future");
   return request.to != 0 ? request.to : latest - 1;
@@ -108,29 +144,61 @@ class RollbackPlanner {
     return restore(now, then);
   }
 
+  std::uint64_t transactions() const { return transactions_; }
+  /// What all but the last transaction add to the history.
+  std::uint64_t history_bytes_before_last() const { return history_bytes_ - part_.history_bytes; }
+
  private:
-  void list(std::vector<std::string>& keys, const model::KvEntry& entry) {
+  /// The size of the transaction that is being filled.
+  struct Part {
+    std::size_t keys = 0, restored_keys = 0, bytes = 0;
+    std::uint64_t history_bytes = 0;
+  };
+
+  Status list(std::vector<std::string>& keys, const model::KvEntry& entry) {
+    name_bytes_ += entry.key().size();
+    if (request_.split && name_bytes_ > model::kMaxSplitRollbackNames)
+      return rollback_too_large(request_, model::kMaxSplitRollbackNames, " bytes of key names");
     keys.emplace_back(entry.key());
     if (!entry.session().empty()) plan_.result.locked.emplace_back(entry.key());
+    return {};
   }
 
   Status skip(const model::KvEntry& entry) {
     skipped_bytes_ += entry.key().size();
-    if (skipped_bytes_ > model::kMaxRollbackBytes)
-      return rollback_too_large(model::kMaxRollbackBytes, " bytes of skipped keys");
-    list(plan_.result.skipped, entry);
+    if (!request_.split && skipped_bytes_ > model::kMaxRollbackBytes)
+      return rollback_too_large(request_, model::kMaxRollbackBytes, " bytes of skipped keys");
+    return list(plan_.result.skipped, entry);
+  }
+
+  /// Starts another transaction if the current one cannot take a write of this size.
+  Status make_room(std::size_t bytes, bool restores) {
+    total_bytes_ += bytes;
+    const bool too_many = restores && part_.restored_keys == kMaxWriteTxnRows;
+    const bool too_long = part_.bytes + bytes > model::kMaxRollbackBytes;
+    if (!request_.split && too_many) return rollback_too_large(request_, kMaxWriteTxnRows, " restored keys");
+    if (!request_.split && too_long) return rollback_too_large(request_, model::kMaxRollbackBytes, " bytes");
+    if (total_bytes_ > model::kMaxSplitRollbackBytes)
+      return rollback_too_large(request_, model::kMaxSplitRollbackBytes, " bytes");
+    if (transactions_ == 0 || too_many || too_long || part_.keys == model::kMaxRollbackKeys) {
+      ++transactions_;
+      part_ = {};
+      if (!request_.dry_run) plan_.transactions.push_back({{}, plan_.range});
+    }
+    ++part_.keys;
+    part_.restored_keys += restores ? 1 : 0;
+    part_.bytes += bytes;
     return {};
   }
 
   Status restore(const model::KeyVersion& now, const model::KeyVersion& then) {
     const model::KvEntry& wanted = *then.entry;
-    if (!then.deleted && plan_.result.set.size() == kMaxWriteTxnRows)
-      return rollback_too_large(kMaxWriteTxnRows, " restored keys");
-    bytes_ += wanted.key().size() + wanted.value().size();
-    if (bytes_ > model::kMaxRollbackBytes) return rollback_too_large(model::kMaxRollbackBytes, " bytes");
-    list(then.deleted ? plan_.result.deleted : plan_.result.set, *now.entry);
-    if (request_.dry_run) return {};
-    plan_.transaction.operations.emplace_back(
+    Status status = make_room(wanted.key().size() + wanted.value().size(), !then.deleted);
+    if (status.ok()) status = list(then.deleted ? plan_.result.deleted : plan_.result.set, *now.entry);
+    part_.history_bytes += history_bytes_of(now);
+    history_bytes_ += history_bytes_of(now);
+    if (!status.ok() || request_.dry_run) return status;
+    plan_.transactions.back().operations.emplace_back(
         model::KvOperation{.verb = then.deleted ? model::Verb::kDeleteCas : model::Verb::kCas,
                            .key = std::string(wanted.key()),
                            .value = then.deleted ? model::Payload() : model::Payload::borrow(wanted.value()),
@@ -142,8 +210,9 @@ class RollbackPlanner {
   const KvRollback& request_;
   const Index complete_from_;
   RollbackPlan& plan_;
-  std::size_t bytes_ = 0;
-  std::size_t skipped_bytes_ = 0;
+  Part part_;
+  std::uint64_t transactions_ = 0, history_bytes_ = 0;
+  std::size_t total_bytes_ = 0, name_bytes_ = 0, skipped_bytes_ = 0;
 };
 
 /// The condition of an ordinary check-and-set.
@@ -166,10 +235,10 @@ Result<RollbackPlan> plan_rollback(const Snapshot& snapshot, const KvRollback& r
     current.push_back(version_at(snapshot, key, range.index));
     if (!current.back().deleted) ++range.keys;
   }
-  const Result<Index> to = rollback_target(snapshot, request, current);
+  const Result<Index> to = rollback_target(snapshot, request, *usage, current);
   if (!to.ok()) return to.status();
 
-  RollbackPlan plan{{{}, std::move(range)}, {.to = *to}};
+  RollbackPlan plan{{}, std::move(range), {.to = *to}};
   const Index complete = complete_from(snapshot, *usage);
   if (request.prefix && *to < complete) {  // keys that were deleted before then have left no trace
     if (!request.partial) return history_too_short(request, request.key, complete, *to);
@@ -181,7 +250,14 @@ Result<RollbackPlan> plan_rollback(const Snapshot& snapshot, const KvRollback& r
     if (Status status = planner.add(now, version_at(snapshot, now.entry->key(), *to)); !status.ok())
       return status;
   }
-  return plan;
+  if (planner.transactions() < 2) return plan;
+  plan.result.transactions = planner.transactions();
+  // An interrupted rollback must be repeatable, so its first transactions may not evict what the others need.
+  const std::uint64_t needed = max_bytes_to_keep(snapshot, *usage, *to, planner.history_bytes_before_last());
+  if (needed <= usage->policy.max_bytes) return plan;
+  return invalid_argument(
+      "this rollback could evict the history that it restores; first raise the MaxBytes of " +
+      base::go_quote(usage->policy.prefix) + " to " + std::to_string(needed));
 }
 
 bool is_unchanged(const Snapshot& snapshot, const model::RollbackRange& range) {

@@ -3,6 +3,8 @@
 /// \file
 /// Rollback of keys: planned by the leader from its history, and applied by every server without it.
 
+#include <vector>
+
 #include <discovery/kv_history.h>
 #include <discovery/status.h>
 
@@ -11,11 +13,13 @@
 
 namespace discovery::state {
 
-/// A rollback as a transaction. Without its `rollback` member it is an ordinary one, which servers of any
+/// A rollback as transactions. Without its `rollback` member each is an ordinary one, which servers of any
 /// feature level apply.
 struct RollbackPlan {
-  model::TxnCommand
-      transaction;  ///< one check-and-set per key that differs; borrows values from the snapshot
+  /// One check-and-set per key that differs, with values borrowed from the snapshot. There are several only
+  /// if the request allows a split, and none for a dry run or if nothing differs.
+  std::vector<model::TxnCommand> transactions;
+  model::RollbackRange range;
   KvRollbackResult result;
 };
 

@@ -2,6 +2,7 @@
 
 #include <charconv>
 #include <cstdint>
+#include <set>
 #include <vector>
 
 #include "lib/cluster/state/kv_history.h"
@@ -15,6 +16,7 @@ namespace {
 constexpr std::string_view kSavedOldestIndex = "oldest-index";
 constexpr std::string_view kSavedVersions = "versions";
 constexpr std::string_view kSavedLapse = "lapse";
+constexpr std::size_t kBatchBytes = std::size_t{32} << 10;
 
 /// A lapse, or the oldest index of a history policy.
 struct SavedMoment {
@@ -22,6 +24,9 @@ struct SavedMoment {
   Index index = 0;
   std::uint32_t time = 0;
   std::uint64_t dropped = 0;
+  /// A batch of the authors of the policy's versions. It rides on a repetition of the policy's record,
+  /// because version 0.2 skips unknown fields but refuses unknown kinds of records.
+  std::string authors{};
 };
 template <class Archive, codec::Described<SavedMoment> R>
 void describe(Archive& archive, R& saved) {
@@ -29,6 +34,7 @@ void describe(Archive& archive, R& saved) {
   archive.field("Index", saved.index);
   archive.field("Time", saved.time);
   archive.field("Dropped", saved.dropped, {.omit_empty = true});
+  archive.bytes("Authors", saved.authors, {.omit_empty = true});
 }
 
 /// Versions outnumber all other records, so they are saved in batches and without field names.
@@ -63,7 +69,6 @@ bool put_back_versions(Transaction& tx, std::string_view batch) {
 }
 
 void save_versions(const Snapshot& snapshot, const DerivedRowSink& write) {
-  constexpr std::size_t kBatchBytes = std::size_t{32} << 10;
   constexpr std::size_t kPrefetched = 32;
   std::string batch;
   std::vector<const model::KeyVersion*> pending;
@@ -88,6 +93,47 @@ void save_versions(const Snapshot& snapshot, const DerivedRowSink& write) {
   if (!batch.empty()) write(kSavedVersions, batch);
 }
 
+SavedMoment saved_start(const PolicyUsage& usage) {
+  return {usage.policy.prefix, usage.oldest_index, static_cast<std::uint32_t>(usage.oldest_time.count()),
+          usage.dropped};
+}
+
+/// They follow the versions that they belong to.
+bool save_authors(const Snapshot& snapshot, const PolicyUsage& usage, const DerivedRowSink& write) {
+  SavedMoment saved = saved_start(usage);
+  bool wanted = true;
+  const auto flush = [&] {
+    wanted = write(kSavedOldestIndex, codec::to_msgpack(saved));
+    saved.authors.clear();
+  };
+  snapshot.table<VersionTable>().scan(usage.policy.prefix, [&](const VersionTable::Leaf& leaf) {
+    const model::KeyVersion& version = leaf.value();
+    if (version.author.empty() && version.replaced_by.empty()) return true;
+    codec::MsgpackWriter writer(saved.authors);
+    writer.value(version.entry->key());
+    writer.value(version.replaced_index);
+    writer.value(version.author.view());
+    writer.value(version.replaced_by.view());
+    if (saved.authors.size() >= kBatchBytes) flush();
+    return wanted;
+  });
+  if (!saved.authors.empty()) flush();
+  return wanted;
+}
+
+bool put_back_author_batch(Transaction& tx, std::string_view batch) {
+  std::set<base::Text, std::less<>> seen;
+  const auto shared = [&seen](std::string_view name) { return *seen.emplace(name).first; };
+  for (codec::MsgpackReader reader(batch); !reader.rest().empty();) {
+    std::string_view key, author, replaced_by;
+    Index replaced = 0;
+    if (!reader.read(key) || !reader.read(replaced) || !reader.read(author) || !reader.read(replaced_by) ||
+        !put_back_authors(tx, key, replaced, shared(author), shared(replaced_by)))
+      return false;
+  }
+  return true;
+}
+
 bool put_back_derived(Transaction& tx, std::string_view kind, std::string_view data) {
   if (kind == kSavedVersions) return put_back_versions(tx, data);
   SavedMoment saved;
@@ -100,9 +146,10 @@ bool put_back_derived(Transaction& tx, std::string_view kind, std::string_view d
   if (kind != kSavedOldestIndex || policy == nullptr) return false;
   PolicyUsage usage = policy->value();
   usage.oldest_index = saved.index;
+  usage.oldest_time = model::LogTime(saved.time);
   usage.dropped = saved.dropped;
   tx.put<HistoryPolicyTable>(saved.row, std::move(usage));
-  return true;
+  return put_back_author_batch(tx, saved.authors);
 }
 
 }  // namespace
@@ -143,10 +190,11 @@ void save_derived_rows(const Snapshot& snapshot, const DerivedRowSink& write) {
     return write(kind, std::move(data));
   };
   snapshot.table<HistoryPolicyTable>().scan("", [&](const HistoryPolicyTable::Leaf& leaf) {
-    return save(kSavedOldestIndex,
-                SavedMoment{std::string(leaf.key()), leaf.value().oldest_index, 0, leaf.value().dropped});
+    return save(kSavedOldestIndex, saved_start(leaf.value()));
   });
   save_versions(snapshot, write);
+  snapshot.table<HistoryPolicyTable>().scan(
+      "", [&](const HistoryPolicyTable::Leaf& leaf) { return save_authors(snapshot, leaf.value(), write); });
   snapshot.table<LapseTable>().scan("", [&](const LapseTable::Leaf& leaf) {
     return save(kSavedLapse, SavedMoment{std::string(leaf.key()), leaf.value().index,
                                          static_cast<std::uint32_t>(leaf.value().time.count())});

@@ -79,6 +79,9 @@ class Transaction {
 
   /// The log index that this transaction's changes carry.
   Index index() const noexcept { return index_; }
+  /// The accessor ID that key history records for its changes; empty: unknown.
+  const base::Text& author() const noexcept { return author_; }
+  void set_author(std::string_view accessor) { author_ = accessor; }
 
   template <class Table>
   TreeView<typename Table::Leaf> table() const noexcept {
@@ -147,6 +150,7 @@ class Transaction {
   BusyRows busy_;
   Touched touched_;
   Aftermath aftermath_;
+  base::Text author_;
   std::string last_bumped_;  ///< a transaction moves one row again and again
   bool done_ = false;
 };

@@ -100,7 +100,8 @@ struct VirtualAddress {
 
 /// A history policy as it is stored.
 struct PolicyUsage : KvHistoryUsage {
-  std::uint64_t dropped = 0;  ///< values that were replaced at `oldest_index`; used only in reports
+  std::uint64_t dropped = 0;     ///< values that were replaced at `oldest_index`; used only in reports
+  model::LogTime oldest_time{};  ///< of `oldest_index`; 0: unknown
 };
 
 /// When the stored versions of a key were replaced.
@@ -108,6 +109,7 @@ struct KeyChanges {
   absl::InlinedVector<Index, 11>
       indexes;              ///< ascending; with the default limit, a put does not allocate here
   model::LogTime latest{};  ///< the time of the last one
+  base::Text author{};      ///< of the last one
 };
 
 /// When an instance of a service with a protection threshold stopped passing.

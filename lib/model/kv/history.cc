@@ -22,6 +22,8 @@ Status validate(const HistoryCommand& command) {
 }
 
 Status validate(const RollbackCommand& command) {
+  if (command.to != 0 && command.to_time)
+    return invalid_argument("a rollback takes an index or a time, not both");
   return command.key.empty() && !command.prefix ? invalid_argument("Missing key name") : Status();
 }
 
@@ -50,7 +52,11 @@ KeyVersion absent_version(std::string_view key, Index index) {
 
 KeyVersion to_row(const KeyVersionForm& form) {
   return {KvEntry::make(form.key, form.value, {.flags = form.flags, .modify_index = form.index}),
-          form.deleted, parse_log_time(form.time), form.replaced_index, parse_log_time(form.replaced_time)};
+          form.deleted,
+          parse_log_time(form.time),
+          form.replaced_index,
+          parse_log_time(form.replaced_time),
+          form.author};
 }
 
 }  // namespace discovery::model

@@ -43,6 +43,7 @@ void describe(Archive& archive, R& result) {
   archive.field("Locked", result.locked);
   archive.field("OldestIndex", result.oldest_index, {.omit_empty = true});
   archive.field("Dropped", result.dropped, {.omit_empty = true});
+  archive.field("Transactions", result.transactions, {.omit_empty = true});
 }
 
 }  // namespace discovery::inline v0
@@ -53,9 +54,13 @@ inline constexpr std::size_t kMaxHistoryPolicies = 128;
 inline constexpr std::uint64_t kMaxKeyVersions = 1'000;
 inline constexpr std::uint64_t kMinHistoryBytes = 1'024;
 inline constexpr std::uint64_t kMaxHistoryBytes = std::uint64_t{4} << 30;
-/// The keys that one rollback may examine, and the bytes that it may write.
+/// The keys that an atomic rollback may examine, and the bytes that one transaction of a rollback may write.
 inline constexpr std::size_t kMaxRollbackKeys = 100'000;
 inline constexpr std::size_t kMaxRollbackBytes = std::size_t{16} << 20;
+/// The same for a whole split rollback, and the bytes of the key names in its result.
+inline constexpr std::size_t kMaxSplitRollbackKeys = 2'000'000;
+inline constexpr std::size_t kMaxSplitRollbackBytes = std::size_t{1} << 30;
+inline constexpr std::size_t kMaxSplitRollbackNames = std::size_t{48} << 20;
 
 /// kConflict: the rollback lost its comparison on `key`.
 Status rollback_conflict(std::string_view key);
@@ -79,11 +84,12 @@ void describe(Archive& archive, const KeyVersion& version) {
   archive.field("Time", format_log_time(version.time), {.omit_empty = true});
   archive.field("ReplacedIndex", version.replaced_index);
   archive.field("ReplacedTime", format_log_time(version.replaced_time), {.omit_empty = true});
+  archive.field("Author", version.author, {.omit_empty = true});
 }
 
 /// A KeyVersion as it is decoded.
 struct KeyVersionForm {
-  std::string key, value, time, replaced_time;
+  std::string key, value, time, replaced_time, author;
   std::uint64_t flags = 0;
   bool deleted = false;
   Index index = 0, replaced_index = 0;
@@ -98,6 +104,7 @@ void describe(Archive& archive, KeyVersionForm& form) {
   archive.field("Time", form.time);
   archive.field("ReplacedIndex", form.replaced_index);
   archive.field("ReplacedTime", form.replaced_time);
+  archive.field("Author", form.author);
 }
 inline bool is_whole(const KeyVersionForm& form) { return !form.key.empty(); }
 KeyVersion to_row(const KeyVersionForm& form);

@@ -6,6 +6,7 @@
 
 #include <discovery/types.h>
 
+#include "lib/foundation/base/text.h"
 #include "lib/model/kv/kv_entry.h"
 
 namespace discovery::model {
@@ -20,6 +21,8 @@ struct KeyVersion {
   LogTime time{};
   Index replaced_index = 0;  ///< 0: this is the current state
   LogTime replaced_time{};
+  base::Text author{};       ///< the accessor ID of the caller who made it; empty: unknown
+  base::Text replaced_by{};  ///< the author of the next version
 
   /// Of the write or deletion; 0: the key has been absent for as long as the history reaches.
   Index index() const { return entry->modify_index(); }

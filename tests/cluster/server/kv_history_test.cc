@@ -216,10 +216,11 @@ TEST_CASE("a rollback's range shows any change, and its entry has the same resul
   log(model::KvOperation{Verb::kDelete, "a/k", ""});
   const state::Snapshot planned = machine.store().snapshot();
   const Result<state::RollbackPlan> plan = state::plan_rollback(planned, {"a/", true});
-  REQUIRE(model::feature_of(plan->transaction).level == 4);
+  REQUIRE(model::feature_of(plan->transactions.at(0)).level == 4);
   for (const model::KvOperation& write : writes) log(write);
-  CHECK(state::is_unchanged(machine.store().snapshot(), *plan->transaction.rollback) == unchanged);
-  CHECK(log(older_server ? model::TxnCommand{plan->transaction.operations} : plan->transaction) == wins);
+  CHECK(state::is_unchanged(machine.store().snapshot(), plan->range) == unchanged);
+  CHECK(log(older_server ? model::TxnCommand{plan->transactions.at(0).operations}
+                         : plan->transactions.at(0)) == wins);
   CHECK(machine.store().snapshot().table<state::KvTable>().find("a/k")->value() == (wins ? "1" : "x"));
 }
 

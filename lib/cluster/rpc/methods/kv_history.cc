@@ -1,10 +1,15 @@
 // The KVHistory RPC service, which Consul does not have.
 
+#include <algorithm>
+#include <chrono>
+#include <cstdint>
+#include <optional>
 #include <string>
 
 #include "lib/cluster/rpc/method_forms.h"
 #include "lib/cluster/rpc/methods/tables.h"
 #include "lib/model/kv/history.h"
+#include "lib/model/log/clock_entry.h"
 
 namespace discovery::rpc {
 
@@ -29,6 +34,17 @@ struct CommandFields<model::RollbackCommand> {
     archive.field("Partial", command.partial);
     archive.field("DryRun", command.dry_run);
     archive.field("Force", command.force);
+    archive.field("Split", command.split, {.omit_empty = true});
+    // In seconds. The bound keeps the time representable; no history reaches that far.
+    constexpr std::int64_t kMaxSeconds = model::ClockEntry::kMaxTime.count();
+    std::optional<std::int64_t> seconds;
+    if (command.to_time)
+      seconds = std::chrono::floor<std::chrono::seconds>(command.to_time->time_since_epoch()).count();
+    archive.field("ToTime", seconds, {.omit_empty = true});
+    if constexpr (!std::is_const_v<R>) {
+      if (seconds)
+        command.to_time.emplace(std::chrono::seconds(std::clamp(*seconds, -kMaxSeconds, kMaxSeconds)));
+    }
   }
 };
 

@@ -27,6 +27,8 @@ class LogClock {
   /// Call just before `command` is appended.
   void stamp(const model::Command& command);
   void on_commit(const state::Touched& touched);
+  /// Whether a policy of key history or protection exists, or may be on its way through the log.
+  bool has_policies() const { return enabled_ || written_ != model::LogTime::zero(); }
 
  private:
   void restart();

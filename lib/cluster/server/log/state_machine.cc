@@ -25,6 +25,7 @@
 #include "lib/cluster/state/txn.h"
 #include "lib/cluster/state/virtual_ips.h"
 #include "lib/model/catalog/prepared_query.h"
+#include "lib/model/log/author.h"
 #include "lib/model/mesh/intention.h"
 
 namespace discovery::server {
@@ -143,7 +144,8 @@ Applied StateMachine::apply(Index index, std::string_view entry) {
   std::vector<std::string> ignored;
   Result<model::Command> command = model::decode_command(entry, &ignored);
   unknown_fields_.insert(ignored.begin(), ignored.end());
-  return command.ok() ? apply(index, std::move(*command)) : undecodable(command.status());
+  return command.ok() ? apply(index, std::move(*command), model::author_of(entry))
+                      : undecodable(command.status());
 }
 
 std::optional<Applied> StateMachine::apply_if_quick(Index index, std::string_view entry) {
@@ -152,11 +154,13 @@ std::optional<Applied> StateMachine::apply_if_quick(Index index, std::string_vie
   Result<model::Command> command = model::decode_command(entry, &ignored);
   if (command.ok() && is_slow_to_apply(*command, store_)) return std::nullopt;
   unknown_fields_.insert(ignored.begin(), ignored.end());
-  return command.ok() ? apply(index, std::move(*command)) : undecodable(command.status());
+  return command.ok() ? apply(index, std::move(*command), model::author_of(entry))
+                      : undecodable(command.status());
 }
 
-Applied StateMachine::apply(Index index, model::Command&& command) {
+Applied StateMachine::apply(Index index, model::Command&& command, std::string_view author) {
   state::Transaction tx = store_.begin(index);
+  tx.set_author(author);
   Applied result = execute(tx, command);
   if (is_to_commit(result)) commit(tx);
   return result;
@@ -170,6 +174,7 @@ StateMachine::Draft StateMachine::draft_entry(Index index, std::string_view entr
     return draft;
   }
   draft.transaction = begin_on_heap(store_, index);
+  draft.transaction->set_author(model::author_of(entry));
   draft.result = execute(*draft.transaction, *command);
   if (!is_to_commit(draft.result)) draft.transaction.reset();
   return draft;

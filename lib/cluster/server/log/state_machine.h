@@ -43,7 +43,7 @@ class StateMachine {
   /// that is known here.
   Result<model::CommandResult> apply(Index index, std::string_view entry);
   /// The same of a command, which was not read from the log.
-  Result<model::CommandResult> apply(Index index, model::Command&& command);
+  Result<model::CommandResult> apply(Index index, model::Command&& command, std::string_view author = {});
 
   /// The same, unless that would take too long for the loop: then nothing is changed or returned.
   std::optional<Result<model::CommandResult>> apply_if_quick(Index index, std::string_view entry);

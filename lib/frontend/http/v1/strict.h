@@ -4,6 +4,7 @@
 /// Conventions of endpoints that Consul does not have: unknown parameters are refused, and invalid input is
 /// 400 wherever it is detected. Functions that return false have answered the request.
 
+#include <chrono>
 #include <initializer_list>
 #include <optional>
 #include <string>
@@ -19,7 +20,7 @@ namespace discovery::http::v1 {
 /// A URL parameter and the variable that receives it.
 struct BoundParam {
   std::string_view name;
-  std::variant<bool*, std::optional<Index>*> target;
+  std::variant<bool*, std::optional<Index>*, std::optional<std::chrono::system_clock::time_point>*> target;
 };
 
 /// Reads `own`, and the parameters of a blocking query into `read` if it is given.
