@@ -61,20 +61,23 @@ endif()
 
 discovery_module(foundation/nettle DEPENDS base)
 discovery_module(foundation/deflate DEPENDS base)
+discovery_module(foundation/logfile DEPENDS base)
 discovery_module(foundation/sim DEPENDS env)
 discovery_module(foundation/filter DEPENDS base codec)
 
 # The rest of lib/model: what only an agent evaluates.
 discovery_module(model NAME rules BACKEND FOLDERS acl commands config log mesh patterns queries DEPENDS base codec filter hcl model)
 
+discovery_module(audit BACKEND DEPENDS base codec hcl logfile model rules)
+
 discovery_module(cluster/raft DEPENDS base codec deflate env)
 discovery_module(cluster/gossip BACKEND DEPENDS base codec deflate env filter model nettle tls)
 discovery_module(cluster/state BACKEND DEPENDS base codec model)
-discovery_module(cluster/rpc BACKEND DEPENDS base codec env http2 model raft tls grpc)
+discovery_module(cluster/rpc BACKEND DEPENDS audit base codec env http2 model raft tls grpc)
 discovery_module(cluster/auth BACKEND DEPENDS base codec dial env filter hcl model tls)
 discovery_module(cluster/ca BACKEND DEPENDS base dial env hcl model state tls)
 discovery_module(cluster/query BACKEND DEPENDS base codec env filter model state)
-discovery_module(cluster/peering BACKEND DEPENDS base codec dial env grpc model state tls)
+discovery_module(cluster/peering BACKEND DEPENDS audit base codec dial env grpc model state tls)
 discovery_module(cluster/server BACKEND DEPENDS auth base ca codec env gossip http1 metrics model peering query raft state tls)
 discovery_module(cluster/client BACKEND DEPENDS auth base codec env gossip metrics model rpc)
 
@@ -82,23 +85,23 @@ discovery_module(agent/remote_mesh BACKEND DEPENDS base codec env model remote r
 discovery_module(agent/proxycfg BACKEND DEPENDS base codec env hcl model tls)
 discovery_module(agent/local BACKEND DEPENDS base codec dial env filter gossip hcl health http1 model probes proxycfg)
 discovery_module(agent/cloud DEPENDS base cloud_access codec dial env http1 tls)
-discovery_module(agent/config BACKEND DEPENDS base cloud dial env filter hcl local model)
+discovery_module(agent/config BACKEND DEPENDS audit base cloud dial env filter hcl local model)
 
-discovery_module(frontend/http BACKEND BATCH_PER_FOLDER DEPENDS base codec deflate env http1 metrics model)
+discovery_module(frontend/http BACKEND BATCH_PER_FOLDER DEPENDS audit base codec deflate env http1 metrics model)
 discovery_module(frontend/dns BACKEND DEPENDS base dns_wire env metrics model)
 
 if(DISCOVERY_BUILD_DAEMON)
   discovery_module(frontend/envoy BACKEND DEPENDS base codec deflate hcl model proxycfg)
-  discovery_module(frontend/xds BACKEND DEPENDS base codec env envoy filter grpc metrics model proxycfg)
+  discovery_module(frontend/xds BACKEND DEPENDS audit base codec env envoy filter grpc metrics model proxycfg)
   include(DiscoveryXds)
-  discovery_module(frontend/dataplane BACKEND DEPENDS base codec dns env envoy grpc model)
+  discovery_module(frontend/dataplane BACKEND DEPENDS audit base codec dns env envoy grpc model)
 endif()
 discovery_module(frontend/proxy BACKEND DEPENDS balance base codec dial env hcl model proxycfg remote remote_mesh tls)
 
-discovery_module(node BACKEND DEPENDS auth base ca client cloud codec dial dns env gossip grpc hcl health http http1 http2
-                 local metrics model nettle peering probes proxycfg raft rpc rules server stack tls)
+discovery_module(node BACKEND DEPENDS audit auth base ca client cloud codec dial dns env gossip grpc hcl health http http1 http2
+                 local logfile metrics model nettle peering probes proxycfg raft rpc rules server stack tls)
 
 # A separate object, so that only hosts that use the simulator link it.
 set_source_files_properties(embedded/simulation.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
-discovery_module(embedded BACKEND DEPENDS api base cloud config dial env filter health local metrics model node probes proxy proxycfg
+discovery_module(embedded BACKEND DEPENDS api audit base cloud config dial env filter health local metrics model node probes proxy proxycfg
                  raft remote rpc sim stack tls)

@@ -20,9 +20,10 @@ import sys
 import tempfile
 
 # The folders of lib/ and their modules, from the bottom up. A layer with one module has no subfolder for it.
-LAYERS = {"foundation": "base nettle deflate balance env sim codec metrics hcl filter".split(),
+LAYERS = {"foundation": "base nettle deflate balance env sim codec metrics hcl filter logfile".split(),
           "net": "tls ssl_loaded ssl_linked http1 http2 grpc dial".split(),
           "model": ["model"],
+          "audit": ["audit"],
           "cluster": "raft gossip state rpc auth ca query peering server client".split(),
           "agent": "stack health probes remote remote_mesh proxycfg local cloud config".split(),
           "frontend": "http dns envoy xds dataplane proxy".split(),
@@ -37,7 +38,7 @@ LAYERS = {"foundation": "base nettle deflate balance env sim codec metrics hcl f
 # "public" is include/discovery.
 ROOMS = ["public", *(module for modules in LAYERS.values() for module in modules), "daemon"]
 # The front ends ask through the model's interfaces and know nothing of what answers.
-RESTRICTED = {"http": {"public", "base", "deflate", "env", "http1", "codec", "metrics", "model", "http"},
+RESTRICTED = {"http": {"public", "base", "deflate", "env", "http1", "codec", "metrics", "model", "audit", "http"},
               "dns": {"public", "base", "env", "http1", "codec", "metrics", "model", "dns"},
               "c_api": {"public", "base", "c_api"},
               # It speaks to another agent, and so has nothing to do with the state of this one.

@@ -5,13 +5,16 @@
 #include <exception>
 #include <system_error>
 
+#include "lib/agent/local/remedy.h"
 #include "lib/foundation/env/log_tap.h"
 
 namespace discovery {
 
 Status ConsoleLog::open(LogFile::Options options) {
   Result<LogFile> file = LogFile::open(std::move(options));
-  if (!file.ok()) return file.status();
+  if (!file.ok())
+    return agent::with_remedy(file.status(),
+                              "set log_file (-log-file) to a file in a directory that this user can write");
   const std::lock_guard lock(mutex_);
   file_.emplace(*std::move(file));
   return {};

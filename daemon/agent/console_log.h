@@ -7,8 +7,8 @@
 
 #include <discovery/env.h>
 
-#include "daemon/agent/log_file.h"
 #include "daemon/agent/syslog.h"
+#include "lib/foundation/logfile/log_file.h"
 
 namespace discovery {
 

@@ -16,12 +16,13 @@ class GrpcServices {
  public:
   explicit GrpcServices(const node::GrpcParts& parts)
       : xds_({parts.env, parts.server, parts.backend, parts.directory, parts.manager, parts.metrics,
-              parts.view, &parts.loops}),
+              parts.view, &parts.loops, parts.audit}),
         dns_(parts.env, parts.server, parts.dns) {
     if (parts.view.read)
       dataplane_.emplace(
           parts.env, parts.server, parts.backend,
-          dataplane::Context{parts.limited_backend, parts.view, parts.manager.settings().datacenter});
+          dataplane::Context{parts.limited_backend, parts.view, parts.manager.settings().datacenter},
+          parts.audit);
   }
 
  private:

@@ -3,6 +3,7 @@
 #include "lib/model/catalog/protection.h"
 
 #include <cmath>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -23,11 +24,11 @@ class ProtectionSet final : public RequestCommand {
  public:
   ProtectionSet() : RequestCommand("SERVICE") {}
   std::string_view usage() const override {
-    return "Usage: discoveryd protection set -threshold=SHARE [options] SERVICE\n"
+    return "Usage: discoveryd protection set [options] SERVICE\n"
            "\n"
-           "  While fewer than SHARE of the service's instances pass their checks, DNS and health\n"
-           "  queries also return those that passed most recently, up to that share. It applies\n"
-           "  to instances that fail from now on.\n"
+           "  While too few of the service's instances pass their checks, lookups and proxies also\n"
+           "  use those that passed most recently, up to the threshold. It applies to instances\n"
+           "  that fail from now on. Omitted options keep their current values.\n"
            "\n"
            "      $ discoveryd protection set -threshold=0.5 web\n";
   }
@@ -37,25 +38,30 @@ class ProtectionSet final : public RequestCommand {
                "How long an instance may be returned after its checks last passed. Default: 15m."},
               false, [this](const std::string& value) {
                 const auto parsed = base::parse_go_duration(value);
-                if (parsed.ok()) policy_.max_duration = *parsed;
+                if (parsed.ok()) max_duration_ = *parsed;
                 return parsed.status();
               });
-    flags.add(
-        {"threshold", "share", "Share of the instances to keep available, above 0 and at most 1. Required."},
-        false, [this](const std::string& value) {
-          const auto share = base::parse_go_float(value);
-          const bool valid = share.ok() && std::isfinite(*share);
-          if (valid) policy_.threshold = *share;
-          return valid ? Status() : invalid_argument("expected a share such as 0.5");
-        });
+    flags.add({"threshold", "share",
+               "Share of the instances to keep available, above 0 and at most 1. Required at first."},
+              false, [this](const std::string& value) {
+                const auto share = base::parse_go_float(value);
+                const bool valid = share.ok() && std::isfinite(*share);
+                if (valid) threshold_ = *share;
+                return valid ? Status() : invalid_argument("expected a share such as 0.5");
+              });
     RequestCommand::declare(flags);
   }
 
  private:
   Status execute(Context& context, ApiClient& client, const std::string& service) override {
-    policy_.service = service;
+    const auto existing = fetch<ProtectionRows>(client, {.path = protection_path(service)});
+    if (!existing.ok()) return existing.status();
+    ProtectionPolicy policy = existing->empty() ? ProtectionPolicy() : existing->front().status.policy;
+    policy.service = service;
+    policy.threshold = threshold_.value_or(policy.threshold);
+    policy.max_duration = max_duration_.value_or(policy.max_duration);
     const auto done =
-        fetch(client, {.method = "PUT", .path = protection_path(service), .body = codec::to_json(policy_)});
+        fetch(client, {.method = "PUT", .path = protection_path(service), .body = codec::to_json(policy)});
     if (!done.ok()) return done.status();
     context.out << "Success! Set the protection threshold of service: " << service << '\n';
     const auto rows = fetch<ProtectionRows>(client, {.path = protection_path(service)});
@@ -67,7 +73,8 @@ class ProtectionSet final : public RequestCommand {
     return {};
   }
 
-  ProtectionPolicy policy_;
+  std::optional<double> threshold_;
+  std::optional<Duration> max_duration_;
 };
 
 class ProtectionDelete final : public RequestCommand {

@@ -7,6 +7,7 @@
 #include "lib/agent/local/local_agent.h"
 #include "lib/agent/remote/options.h"
 #include "lib/api/option_checks.h"
+#include "lib/audit/entry.h"
 #include "lib/embedded/agent_config.h"
 #include "lib/embedded/cluster_views.h"
 #include "lib/foundation/base/strings.h"
@@ -103,17 +104,21 @@ Result<agent::Config> LocalStack::reread_config() {
 
 Status LocalStack::reload() {
   Result<agent::Config> config = reread_config();
-  return config.ok() ? agent_->reconfigure(*std::move(config)) : config.status();
+  const std::shared_ptr<audit::Entry> entry = agent_->begin_audit({"agent.reload"}, {});
+  Status status = config.ok() ? agent_->reconfigure(*std::move(config)) : config.status();
+  if (entry) entry->finish(status);
+  return status;
 }
 
 void LocalStack::leave(UniqueFunction<void()> done) {
   if (has_left_) return done();
   awaiting_leave_.push_back(std::move(done));
   if (awaiting_leave_.size() > 1) return;
-  agent_->control().leave({}).then([this](const Result<Unit>&) {
-    has_left_ = true;
-    for (auto& waiter : std::exchange(awaiting_leave_, {})) waiter();
-  });
+  audit::recorded(agent_->begin_audit({"agent.leave"}, {}), agent_->control().leave({}))
+      .then([this](const Result<Unit>&) {
+        has_left_ = true;
+        for (auto& waiter : std::exchange(awaiting_leave_, {})) waiter();
+      });
 }
 
 void LocalStack::request(http1::ClientRequest request, const Call& call, Responded done) {
@@ -134,7 +139,14 @@ void LocalStack::request(http1::ClientRequest request, const Call& call, Respond
                         });
 }
 
-agent::NodeAgent& LocalStack::node_agent() { return dynamic_cast<agent::NodeAgent&>(*parts().local); }
+LocalStack::Done LocalStack::audited(model::Activity activity, const Call& call, Done done) {
+  std::shared_ptr<audit::Entry> entry = agent_->begin_audit(std::move(activity), call);
+  if (!entry) return done;
+  return [entry = std::move(entry), done = std::move(done)](Result<Unit> result) mutable {
+    entry->finish(result);
+    done(std::move(result));
+  };
+}
 
 std::unique_ptr<Views> LocalStack::make_views() {
   const agent::NodeAgent& own = node_agent();
@@ -144,16 +156,22 @@ std::unique_ptr<Views> LocalStack::make_views() {
 }
 
 void LocalStack::register_services(std::vector<model::ServiceSpec> specs, const Call& call, Done done) {
+  model::Activity activity{"agent.service.register", specs.empty() ? "" : specs.front().service.id.str()};
+  for (std::size_t at = 1; at < specs.size(); ++at)
+    activity.changes.push_back({activity.operation, specs[at].service.id.str()});
+  done = audited(std::move(activity), call, std::move(done));
   node_agent().register_owned(std::move(specs), call, std::move(done));
 }
 
-void LocalStack::deregister_service(const std::string& id, const Call& /*call*/, Done done) {
-  node_agent().deregister_owned(id, std::move(done));
+void LocalStack::deregister_service(const std::string& id, const Call& call, Done done) {
+  node_agent().deregister_owned(id, audited({"agent.service.deregister", id}, call, std::move(done)));
 }
 
 void LocalStack::set_maintenance(const std::string& id, bool enable, const std::string& reason,
-                                 const Call& /*call*/, Done done) {
-  node_agent().set_owned_maintenance(id, enable, reason, std::move(done));
+                                 const Call& call, Done done) {
+  const char* const operation =
+      enable ? "agent.service.maintenance.enable" : "agent.service.maintenance.disable";
+  node_agent().set_owned_maintenance(id, enable, reason, audited({operation, id}, call, std::move(done)));
 }
 
 void LocalStack::release_service(const std::string& id) { node_agent().release_owned(id); }

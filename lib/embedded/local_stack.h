@@ -8,10 +8,6 @@
 #include "lib/api/mode_stack.h"
 #include "lib/node/agent_stack.h"
 
-namespace discovery::agent {
-class NodeAgent;
-}  // namespace discovery::agent
-
 namespace discovery::api {
 
 /// An agent in this process: embedded, client or server. It runs the same node::AgentStack as the daemon.
@@ -45,7 +41,9 @@ class LocalStack final : public ModeStack {
   void release_service(const std::string& id) override;
 
  private:
-  agent::NodeAgent& node_agent();
+  agent::NodeAgent& node_agent() { return agent_->node_agent(); }
+  /// `done`, which first records its result in the audit log.
+  Done audited(model::Activity activity, const Call& call, Done done);
   Status check_addresses(const agent::Config& config);
   Result<agent::Config> reread_config();
 

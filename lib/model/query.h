@@ -336,6 +336,10 @@ struct ListProtections {
   std::string service{};  ///< empty: all
 };
 
+/// The OIDC auth methods that a login page offers, with only their name, type and display name. Answer:
+/// AclRecords, by name.
+struct ListLoginMethods {};
+
 using QueryVariant =
     std::variant<GetKey, ListKeysWithValues, ListKeys, ListNodes, ListServices, ListServiceInstances,
                  ListServiceHealth, GetNodeServices, FindNodeByAddress, ListNodeChecks, ListServiceChecks,
@@ -346,7 +350,7 @@ using QueryVariant =
                  GetTopology, GetVirtualAddress, ListExportedServices, GetPreparedQuery, ListPreparedQueries,
                  ExecutePreparedQuery, ExplainPreparedQuery, GetAutopilotConfig, ListFederationStates,
                  ListPeerings, GetAclRecord, ListAclRecords, GetIdentity, ListUpstreams, ListPeeredServices,
-                 ListTrustBundles, ListKeyVersions, ListHistoryPolicies, ListProtections>;
+                 ListTrustBundles, ListKeyVersions, ListHistoryPolicies, ListProtections, ListLoginMethods>;
 struct Query : base::LargeVariant<QueryVariant> {
   using LargeVariant::LargeVariant;
 };

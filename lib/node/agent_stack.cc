@@ -14,6 +14,7 @@
 #include "lib/agent/local/node_events.h"
 #include "lib/agent/stack/program_backend.h"
 #include "lib/agent/stack/stack.h"
+#include "lib/audit/audited_backend.h"
 #include "lib/cluster/ca/guarded_leaves.h"
 #include "lib/cluster/ca/leaves.h"
 #include "lib/cluster/server/server.h"
@@ -22,11 +23,14 @@
 #include "lib/frontend/http/api.h"
 #include "lib/node/agent_mesh.h"
 #include "lib/node/agent_tokens.h"
+#include "lib/node/audit_trail.h"
+#include "lib/node/audited_agent.h"
 #include "lib/node/backups.h"
 #include "lib/node/cluster_member.h"
 #include "lib/node/control.h"
 #include "lib/node/data_dir.h"
 #include "lib/node/definitions.h"
+#include "lib/node/doctor.h"
 #include "lib/node/front_ends.h"
 #include "lib/node/gauges.h"
 #include "lib/node/grpc_parts.h"
@@ -77,10 +81,11 @@ Result<Inputs> read_inputs(const Config& config, const AgentTls& tls) {
 class WholeAgent final : public AgentStack {
  public:
   WholeAgent(env::Env& env, Config config, const std::string& node_id, AgentHost host,
-             std::shared_ptr<void> data_dir_lock, Inputs inputs)
+             std::shared_ptr<void> data_dir_lock, Inputs inputs, std::unique_ptr<AuditTrail> audit)
       : env_(env),
         host_(std::move(host)),
         data_dir_lock_(std::move(data_dir_lock)),
+        audit_(std::move(audit)),
         config_(std::move(config)),
         initial_(std::move(inputs)),
         identity_(make_identity(config_, node_id)),
@@ -93,7 +98,8 @@ class WholeAgent final : public AgentStack {
         state_(role_->state()),
         chain_(config_, metrics_, state_, components_.admission),
         agent_options_(local_agent_options()),
-        program_(config_.server ? chain_.rate_limited() : state_, program_token(config_.acl.tokens)),
+        audited_state_(config_.server ? chain_.rate_limited() : state_, {audit_->log(), "cpp"}),
+        program_(audited_state_, program_token(config_.acl.tokens)),
         agent_(std::make_unique<agent::NodeAgent>(env, state_, identity_, agent_options_)),
         guarded_(*agent_, callers(), config_.node_name, config_.acl.conceal),
         events_(std::make_unique<agent::NodeEvents>(agent::NodeEvents::Parts{
@@ -101,6 +107,8 @@ class WholeAgent final : public AgentStack {
             [this](const auto& fits) { return agent_->any_service(fits); }, send_event(),
             [this] { return chain_.admit_event(); }, forward_event()})),
         guarded_events_(*events_, callers()),
+        audited_agent_(*agent_, std::bind_front(&WholeAgent::begin_audit, this)),
+        audited_events_(*events_, std::bind_front(&WholeAgent::begin_audit, this)),
         comparing_(env.make_timer()),
         parting_(env.make_timer()),
         pools_(make_pools()),
@@ -118,9 +126,9 @@ class WholeAgent final : public AgentStack {
         front_ends_(
             {env, loops_, config_, tls_, grpc_, {api_, state_, components_.server, chain_.http_limits()}}),
         gauges_(env, metrics_, components_.server, [this] { return front_ends_.http_counters(); }),
-        backups_(env, metrics_,
-                 {config_.snapshot_dir, config_.datacenter, config_.node_name,
-                  [this](bool stale) { return role_->save_state(stale); }}),
+        backups_(env, metrics_, config_, [this](bool stale) { return role_->save_state(stale); }),
+        doctor_({env, config_, identity_, metrics_, tls_, state_, control_, components_.server, pools_.get(),
+                 [this] { return backups_.health(); }, [this] { return audit_->health(); }}),
         watches_(env, api_, *events_, agent_options_.checker.tls, agent_options_.checker.tls_unverified,
                  config_.proxies),
         listeners_({env, config_, tls_, metrics_, chain_.rate_limited(), front_ends_, host_.dns_over_udp,
@@ -132,6 +140,7 @@ class WholeAgent final : public AgentStack {
   /// out through the API, so these are destroyed before it.
   ~WholeAgent() override {
     loops_.stop();
+    audit_->detach();
     grpc_services_.reset();
     stop_accepting();
     role_->detach();
@@ -168,6 +177,7 @@ class WholeAgent final : public AgentStack {
     facts_.dns = listeners_.dns_endpoints();
     if (Status status = role_->join(pools_.get(), grpc_); !status.ok()) return status;
     facts_.encrypted = pools_ && pools_->encrypted();
+    doctor_.start();
     return {};
   }
 
@@ -184,11 +194,12 @@ class WholeAgent final : public AgentStack {
   }
 
   Parts parts() override {
+    const bool audited = audit_->log() != nullptr;
     return {
         .env = &env_,
         .backend = &program_,
-        .local = agent_.get(),
-        .events = events_.get(),
+        .local = audited ? static_cast<model::LocalAgent*>(&audited_agent_) : agent_.get(),
+        .events = audited ? static_cast<model::EventBus*>(&audited_events_) : events_.get(),
         .metrics = &metrics_,
         .ends_with_process = components_.server != nullptr && (config_.dev_mode || config_.data_dir.empty()),
         .max_value_size = config_.limits.kv_max_value_size,
@@ -198,6 +209,11 @@ class WholeAgent final : public AgentStack {
   std::string http_address() const override { return first_of(facts_.http); }
   std::string dns_address() const override { return first_of(facts_.dns); }
   model::AgentControl& control() override { return control_; }
+  agent::NodeAgent& node_agent() override { return *agent_; }
+  std::shared_ptr<audit::Entry> begin_audit(model::Activity activity, const Call& call) override {
+    const std::string& token = call.token.empty() ? program_token(config_.acl.tokens) : call.token;
+    return audit::begin({audit_->log(), "cpp"}, {token, call.datacenter}, std::move(activity));
+  }
   const AgentFacts& facts() const override { return facts_; }
   const dns::Zone& zone() const override { return listeners_.zone(); }
   http1::Handler& http_api() override { return api_; }
@@ -235,7 +251,8 @@ class WholeAgent final : public AgentStack {
                 [this](bool allow) {
                   if (mesh_) mesh_->manager().set_default_allow(allow);
                 },
-            .leave_pools = std::bind_front(&WholeAgent::leave_pools, this)};
+            .leave_pools = std::bind_front(&WholeAgent::leave_pools, this),
+            .audit = audit_->log()};
   }
 
   std::unique_ptr<Pools> make_pools() {
@@ -253,11 +270,12 @@ class WholeAgent final : public AgentStack {
 
   /// The links that need all members constructed.
   void connect_parts() {
+    audit_->attach(state_, metrics_);
     if (host_.add_grpc_services) {
       const model::ServerView view = config_.server ? components_.server->view() : model::ServerView();
-      grpc_services_ = host_.add_grpc_services({env_, grpc_, state_, mesh_->proxies(), mesh_->manager(),
-                                                metrics_, chain_.rate_limited(), view,
-                                                [this] { return listeners_.dns_setup(); }, loops_});
+      grpc_services_ = host_.add_grpc_services(
+          {env_, grpc_, state_, mesh_->proxies(), mesh_->manager(), metrics_, chain_.rate_limited(), view,
+           [this] { return listeners_.dns_setup(); }, loops_, audit_->log()});
     }
     tls_.on_checks_changed([this](const AgentTls::ForChecks& own) {
       const health::Checker::Options& usual = agent_options_.checker;
@@ -313,7 +331,9 @@ class WholeAgent final : public AgentStack {
             &timings_,
             nullptr,
             [this] { return chain_.admit_transaction(); },
-            [this] { return cluster_status(); }};
+            [this] { return cluster_status(); },
+            audit_->log(),
+            [this](const Call& call) { return doctor_.diagnose(call); }};
   }
 
   /// The part of readiness that needs no token.
@@ -415,6 +435,7 @@ class WholeAgent final : public AgentStack {
   env::Env& env_;
   const AgentHost host_;
   const std::shared_ptr<void> data_dir_lock_;  // outlives all that may write there
+  const std::unique_ptr<AuditTrail> audit_;    // outlives all requests
   Config config_;
   Inputs initial_;  // until start()
   const agent::AgentIdentity identity_;
@@ -428,11 +449,14 @@ class WholeAgent final : public AgentStack {
   model::Backend& state_;
   RequestChain chain_;
   const agent::NodeAgent::Options agent_options_;
+  audit::AuditedBackend audited_state_;
   ProgramBackend program_;
   std::unique_ptr<agent::NodeAgent> agent_;
   agent::GuardedAgent guarded_;
   std::unique_ptr<agent::NodeEvents> events_;
   agent::GuardedEvents guarded_events_;
+  AuditedAgent audited_agent_;
+  AuditedEvents audited_events_;
   const std::unique_ptr<env::Timer> comparing_, parting_;
   std::unique_ptr<Pools> pools_;  // null: it is in none
   std::unique_ptr<mesh::Leaves> leaves_;
@@ -445,6 +469,7 @@ class WholeAgent final : public AgentStack {
   FrontEnds front_ends_;
   Gauges gauges_;
   Backups backups_;
+  Doctor doctor_;
   Watches watches_;
   std::shared_ptr<void> grpc_services_;
   Listeners listeners_;
@@ -463,8 +488,11 @@ Result<std::unique_ptr<AgentStack>> AgentStack::create(env::Env& env, Config con
   if (Status status = load_tokens(env, config); !status.ok()) return status;
   const Result<std::string> node_id = find_node_id(env, config);
   if (!node_id.ok()) return node_id.status();
-  return std::unique_ptr<AgentStack>(std::make_unique<WholeAgent>(
-      env, std::move(config), *node_id, std::move(host), *std::move(lock), *std::move(inputs)));
+  Result<std::unique_ptr<AuditTrail>> audit = AuditTrail::open(env, config);
+  if (!audit.ok()) return audit.status();
+  return std::unique_ptr<AgentStack>(std::make_unique<WholeAgent>(env, std::move(config), *node_id,
+                                                                  std::move(host), *std::move(lock),
+                                                                  *std::move(inputs), *std::move(audit)));
 }
 
 }  // namespace discovery::node

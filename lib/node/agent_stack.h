@@ -9,9 +9,17 @@
 #include "lib/agent/local/config.h"
 #include "lib/agent/stack/stack.h"
 #include "lib/frontend/dns/zone.h"
+#include "lib/model/activity.h"
 #include "lib/model/agent/agent_control.h"
 #include "lib/net/http1/handler.h"
 #include "lib/node/agent_host.h"
+
+namespace discovery::agent {
+class NodeAgent;
+}  // namespace discovery::agent
+namespace discovery::audit {
+class Entry;
+}  // namespace discovery::audit
 
 namespace discovery::node {
 
@@ -34,6 +42,9 @@ class AgentStack : public Stack {
   static Result<std::unique_ptr<AgentStack>> create(env::Env& env, agent::Config config, AgentHost host = {});
 
   virtual model::AgentControl& control() = 0;
+  virtual agent::NodeAgent& node_agent() = 0;
+  /// The audit entry for a call by the host program that bypasses parts(); null without an audit log.
+  virtual std::shared_ptr<audit::Entry> begin_audit(model::Activity activity, const Call& call) = 0;
   /// What it is after start().
   virtual const AgentFacts& facts() const = 0;
   /// How it answers DNS now.

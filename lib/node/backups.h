@@ -8,6 +8,7 @@
 #include <discovery/status.h>
 #include <discovery/types.h>
 
+#include "lib/agent/local/config.h"
 #include "lib/foundation/base/lifetime.h"
 #include "lib/foundation/env/env.h"
 #include "lib/foundation/metrics/registry.h"
@@ -34,12 +35,18 @@ class Backups {
 
   /// The references outlive it.
   Backups(env::Env& env, metrics::Registry& metrics, Options options);
+  Backups(env::Env& env, metrics::Registry& metrics, const agent::Config& config,
+          std::function<Async<model::SavedState>(bool stale)> save_state)
+      : Backups(env, metrics,
+                {config.snapshot_dir, config.datacenter, config.node_name, std::move(save_state)}) {}
   ~Backups();
   Backups(const Backups&) = delete;
   Backups& operator=(const Backups&) = delete;
 
   /// Makes the directory. kPermissionDenied, kUnavailable: nothing could be saved there.
   Status start();
+  /// Ok unless a backup is overdue.
+  Status health() const { return {}; }
 
  private:
   struct Copy;

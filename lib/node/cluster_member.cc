@@ -161,10 +161,12 @@ ClusterMember::Answering::Answering(env::Env& env, server::Server& server, Clust
       calls(env, shedding, guarded,
             {.datacenter = member.parts_.config.datacenter,
              .default_allow = default_policies(member.parts_.config).intention_allow,
-             .count_unknown_field = member.parts_.count_unknown_field}),
+             .count_unknown_field = member.parts_.count_unknown_field,
+             .audit = member.parts_.audit}),
       snapshots(env, guarded, {.max_archive_bytes = agent::snapshot_limit(member.parts_.config)},
-                member.parts_.count_unknown_field),
-      subscriptions(env, *member.datacenters_, guarded, member.parts_.count_unknown_field) {}
+                member.parts_.count_unknown_field, member.parts_.audit),
+      subscriptions(env, *member.datacenters_, guarded, member.parts_.count_unknown_field,
+                    member.parts_.audit) {}
 
 model::Backend& ClusterMember::attach(server::Server& server) {
   server_ = &server;
@@ -226,7 +228,7 @@ void ClusterMember::set_pools(Pools* pools) {
   if (pools_ == nullptr) return;
   if (parts_.config.auto_encrypt.allow_tls || parts_.config.auto_config.authorizes)
     admissions_ = std::make_unique<Admissions>(Admissions::Parts{
-        parts_.env, parts_.config, parts_.tls, *server_, *pools_, parts_.count_unknown_field});
+        parts_.env, parts_.config, parts_.tls, *server_, *pools_, parts_.count_unknown_field, parts_.audit});
   begin_cluster();
 }
 

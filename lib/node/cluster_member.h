@@ -60,6 +60,7 @@ class ClusterMember final : public server::Neighbours, public rpc::ServerCalls {
     std::function<void(Status)> broken{};         ///< the disk has failed, or the log cannot be read
     std::function<void()> announce_leader{};      ///< tells all agents that this server leads
     std::function<void()> count_unknown_field{};  ///< see rpc::UnknownFields
+    audit::Log* audit = nullptr;  ///< for requests at the server port; null: they are not recorded
   };
 
   explicit ClusterMember(Parts parts);

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "lib/agent/cloud/entry.h"
+#include "lib/audit/entry.h"
 #include "lib/foundation/base/and_then.h"
 #include "lib/foundation/base/backoff.h"
 #include "lib/foundation/base/encoding.h"
@@ -135,7 +136,15 @@ void Admissions::on_answer(const model::Answer& authority) {
 }
 
 void Admissions::accept(std::unique_ptr<env::Stream> stream) {
-  calls_.answer(std::move(stream), std::bind_front(&Admissions::admit, this));
+  auto admit_recorded = [this, source = stream->remote().address](const rpc::Application& application) {
+    if (parts_.audit == nullptr) return admit(application);
+    // The proof of auto_config is a JWT, and no token.
+    const auto token = application.configures ? std::nullopt : std::optional(application.proof);
+    const auto entry = std::make_shared<audit::Entry>(audit::Origin{parts_.audit, "rpc", source}, token);
+    entry->describe({application.configures ? "agent.auto-config" : "agent.auto-encrypt", application.node});
+    return audit::recorded(entry, admit(application));
+  };
+  calls_.answer(std::move(stream), std::move(admit_recorded));
 }
 
 template <class T, class Next>

@@ -9,6 +9,7 @@
 #include <string>
 
 #include "lib/agent/local/config.h"
+#include "lib/audit/log.h"
 #include "lib/cluster/rpc/enrolment.h"
 #include "lib/cluster/server/server.h"
 #include "lib/foundation/base/lifetime.h"
@@ -29,6 +30,7 @@ class Admissions final : private model::Sink {
     server::Server& server;
     const Pools& pools;
     std::function<void()> count_unknown_field{};  ///< see rpc::UnknownFields
+    audit::Log* audit = nullptr;                  ///< null: applications are not recorded
   };
 
   /// kInvalidArgument: auto_config.authorization.static would let nobody in.

@@ -2,6 +2,7 @@
 
 #include "lib/agent/proxycfg/directory.h"
 #include "lib/agent/proxycfg/manager.h"
+#include "lib/audit/log.h"
 #include "lib/foundation/env/loops.h"
 #include "lib/foundation/metrics/registry.h"
 #include "lib/frontend/dns/responder.h"
@@ -22,6 +23,7 @@ struct GrpcParts {
   model::ServerView view;
   std::function<dns::ResponderSetup()> dns;
   env::Loops& loops;
+  audit::Log* audit;  ///< null: there is no audit log
 };
 
 }  // namespace discovery::node

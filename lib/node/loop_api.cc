@@ -13,7 +13,8 @@ LoopApi::LoopApi(env::Loop& loop, const Parts& parts)
             .shared = parts.main.context().around.shared,
             .timings = &timings_,
             .default_token = &default_token_,
-            .admit_write = parts.main.context().around.admit_write}),
+            .admit_write = parts.main.context().around.admit_write,
+            .audit = parts.main.context().around.audit}),
       relay_(loop, parts.main) {}
 
 void LoopApi::handle(http1::Request& request, http1::Responder responder) {

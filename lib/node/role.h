@@ -8,6 +8,7 @@
 #include <discovery/status.h>
 
 #include "lib/agent/local/config.h"
+#include "lib/audit/log.h"
 #include "lib/cluster/server/requests/admission.h"
 #include "lib/frontend/http/api.h"
 #include "lib/net/grpc/server.h"
@@ -36,6 +37,7 @@ class Role {
     std::function<void(bool allow)> set_intention_default;
     /// Leaves the gossip pools if the host wants that, and calls `done` within `grace`.
     std::function<void(Duration grace, UniqueFunction<void()> done)> leave_pools;
+    audit::Log* audit = nullptr;  ///< null: there is no audit log
   };
 
   /// For the operator endpoints, metrics and serving loops. Valid until stop().

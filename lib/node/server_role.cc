@@ -57,9 +57,10 @@ class ServerRole final : public Role {
     if (Status status = pools != nullptr ? pools->start() : Status(); !status.ok()) return status;
     if (cluster_) cluster_->set_pools(pools);
     if (accepts_peers(parts_.config)) {
-      peering_service_.emplace(parts_.env, grpc, state_, [this] {
-        return server_->leader() != nullptr ? server_->leader()->peerings() : nullptr;
-      });
+      peering_service_.emplace(
+          parts_.env, grpc, state_,
+          [this] { return server_->leader() != nullptr ? server_->leader()->peerings() : nullptr; },
+          parts_.audit);
       peering_certificate_.emplace(
           PeeringCertificate::Parts{parts_.env, parts_.config, parts_.tls, state_,
                                     [this] { return server_->access().server_token(); }});
@@ -99,7 +100,8 @@ class ServerRole final : public Role {
     if (!ClusterMember::wanted(parts_.config) || parts_.host.make_log) return nullptr;
     return std::make_unique<ClusterMember>(
         ClusterMember::Parts{parts_.env, parts_.config, parts_.identity, parts_.tls, parts_.host.broken,
-                             parts_.announce_leader, [this] { parts_.metrics.add(unknown_fields_); }});
+                             parts_.announce_leader, [this] { parts_.metrics.add(unknown_fields_); },
+                             parts_.config.audit.rpc_enabled ? parts_.audit : nullptr});
   }
 
   std::unique_ptr<server::ReplicatedLog> make_log() const {

@@ -3,7 +3,7 @@
 #include <string>
 #include <string_view>
 
-#include "daemon/agent/log_file.h"
+#include "daemon/agent/console_log.h"
 #include "daemon/agent/pid_file.h"
 #include "tests/daemon/config_fixture.h"
 
@@ -77,7 +77,7 @@ TEST_CASE("a file that the daemon cannot create names its key") {
   CHECK(remedy_in(PidFile::create(path).status().message()).starts_with("set pid_file"));
   LogFile::Options options;
   options.path = path;
-  CHECK(remedy_in(LogFile::open(options).status().message()).starts_with("set log_file"));
+  CHECK(remedy_in(ConsoleLog(Level::kInfo, false).open(options).message()).starts_with("set log_file"));
 }
 
 }  // namespace

@@ -1,4 +1,4 @@
-#include "daemon/agent/log_file.h"
+#include "lib/foundation/logfile/log_file.h"
 
 #include <algorithm>
 #include <chrono>

@@ -17,6 +17,7 @@ using C = agent::Config;
 using D = Draft;
 using agent::AclConfig;
 using agent::AclTokensConfig;
+using agent::AuditConfig;
 using agent::AutoConfig;
 using agent::AutoEncryptConfig;
 using agent::AutopilotConfig;
@@ -26,6 +27,7 @@ using agent::LimitsConfig;
 using agent::PoolConfig;
 using agent::PortsConfig;
 using agent::RequestLimitsConfig;
+using agent::SnapshotS3Config;
 using agent::SoaConfig;
 using agent::TelemetryConfig;
 using agent::TlsConfig;
@@ -111,7 +113,8 @@ constexpr Effect kLater = Effect::kLater;
 constexpr std::string_view kNoCirconus =
     "Circonus is not supported; use statsd, statsite, DogStatsD or Prometheus";
 
-constexpr std::string_view kExpiryGauges = "certificate expiry is reported by gauges, without thresholds";
+constexpr std::string_view kExpiryGauges =
+    "certificate expiry is always reported, at the warning and critical thresholds";
 constexpr std::string_view kAsksNobody = "this agent never checks for updates";
 constexpr std::string_view kNothingKept =
     "a server sees each change at once, a client agent after acl.token_ttl";
@@ -132,6 +135,21 @@ constexpr AgentKey kKeys[] = {
     at<&C::alt_domain>("alt_domain"),
     at<&C::data_dir>("data_dir"),
     at<&C::snapshot_dir>("snapshot_dir"),
+    at<&C::snapshot_interval>("snapshot_interval"),
+    at<&C::snapshot_retain>("snapshot_retain"),
+    at<&C::snapshot_s3, &SnapshotS3Config::bucket>("snapshot_s3.bucket"),
+    at<&C::snapshot_s3, &SnapshotS3Config::region>("snapshot_s3.region"),
+    at<&C::snapshot_s3, &SnapshotS3Config::endpoint>("snapshot_s3.endpoint"),
+    at<&C::snapshot_s3, &SnapshotS3Config::key_prefix>("snapshot_s3.key_prefix"),
+    at<&C::snapshot_s3, &SnapshotS3Config::force_path_style>("snapshot_s3.force_path_style"),
+    at<&C::snapshot_s3, &SnapshotS3Config::access_key_id>("snapshot_s3.access_key_id"),
+    at<&C::snapshot_s3, &SnapshotS3Config::secret_access_key>("snapshot_s3.secret_access_key"),
+    at<&C::snapshot_s3, &SnapshotS3Config::ca_file>("snapshot_s3.ca_file"),
+    at<&C::snapshot_s3, &SnapshotS3Config::server_side_encryption>("snapshot_s3.server_side_encryption"),
+    at<&C::snapshot_s3, &SnapshotS3Config::kms_key>("snapshot_s3.kms_key"),
+    at<&C::audit, &AuditConfig::enabled>("audit.enabled"),
+    at<&C::audit, &AuditConfig::rpc_enabled>("audit.rpc_enabled"),
+    at<&C::audit, &AuditConfig::sink>("audit.sink"),
     at<&C::pid_file>("pid_file"),
 
     // What part it plays.
@@ -521,8 +539,10 @@ constexpr AgentKey kKeys[] = {
           "there are no namespaces or partitions"),
     later("telemetry.certificate.enabled", Type::kBool, kExpiryGauges),
     later("telemetry.certificate.cache_duration", Type::kDuration, kExpiryGauges),
-    later("telemetry.certificate.critical_threshold_days", Type::kInt, kExpiryGauges),
-    later("telemetry.certificate.warning_threshold_days", Type::kInt, kExpiryGauges),
+    at<&C::telemetry, &TelemetryConfig::certificate_critical_days>(
+        "telemetry.certificate.critical_threshold_days"),
+    at<&C::telemetry, &TelemetryConfig::certificate_warning_days>(
+        "telemetry.certificate.warning_threshold_days"),
     later("telemetry.certificate.info_threshold_days", Type::kInt, kExpiryGauges),
     later("telemetry.certificate.exclude_auto_renewable", Type::kBool, kExpiryGauges),
     always_on("telemetry.retry_failed_connection",
@@ -574,7 +594,6 @@ constexpr AgentKey kKeys[] = {
     later("experiments", Type::kStrings),
     later("feature_gates.bootstrap", Type::kAny, "the features behind Consul's gates are not supported"),
     later("snapshot_agent", Type::kAny),
-    enterprise("audit", Type::kAny),
     enterprise("global_registry", Type::kAny),
     enterprise("license_poll_base_time", Type::kString),
     enterprise("license_poll_max_time", Type::kString),

@@ -7,6 +7,7 @@
 #include "lib/agent/config/explain.h"
 #include "lib/agent/config/syslog_facility.h"
 #include "lib/agent/config/validate_network.h"
+#include "lib/audit/sink.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/foundation/base/uuid.h"
 #include "lib/foundation/env/loops.h"
@@ -438,7 +439,12 @@ Result<std::vector<std::string>> validate(const Config& config) {
   if (Status status = check_ca_provider(config); !status.ok()) return status;
   if (Status status = check_enrolment(config); !status.ok()) return status;
   if (Status status = check_tls(config); !status.ok()) return status;
+  if (Status status = config.audit.enabled ? audit::read_sink(config.audit.sink).status() : Status();
+      !status.ok())
+    return status;
   Warnings warnings;
+  if (!config.audit.enabled && !config.audit.sink.is_null())
+    warnings.emplace_back("audit.sink has no effect without audit.enabled = true");
   if (Status status = check_identity(config, warnings); !status.ok()) return status;
   if (Status status = check_ports(config.ports); !status.ok()) return status;
   if (Status status = check_addresses(config, warnings); !status.ok()) return status;

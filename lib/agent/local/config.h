@@ -138,6 +138,25 @@ struct TelemetryConfig {
   std::string statsite_address;             ///< the same of TCP
   std::string dogstatsd_addr;               ///< the same of UDP, for who understands tags
   std::vector<std::string> dogstatsd_tags;  ///< of all that is sent there: "name:value"
+  int certificate_warning_days = 30;        ///< before a certificate expires
+  int certificate_critical_days = 7;
+};
+
+struct AuditConfig {
+  bool enabled = false;
+  bool rpc_enabled = true;  ///< whether requests at the server port are recorded
+  hcl::Value sink;          ///< see audit::read_sink()
+};
+
+/// S3-compatible storage for scheduled backups. Empty members take their defaults.
+struct SnapshotS3Config {
+  std::string bucket;  ///< empty: it is not used
+  std::string region, endpoint, key_prefix;
+  bool force_path_style = false;
+  std::string access_key_id, secret_access_key;  ///< empty: the usual sources of AWS credentials
+  std::string ca_file;
+  bool server_side_encryption = false;
+  std::string kms_key;
 };
 
 /// Tokens that the agent uses itself, or makes known to the servers; any text, not only UUIDs.
@@ -282,7 +301,10 @@ struct Config {
   Duration server_rejoin_age_max{};  ///< a server that was down for longer refuses to start; 0: no limit
   AutopilotConfig autopilot{};
   std::string raft_log_store = "wal";  ///< "wal" or "boltdb": files of its own; "leveldb": a LevelDB
-  std::string snapshot_dir;            ///< ours: where the state is saved every hour; empty: nowhere
+  std::string snapshot_dir;            ///< ours: where scheduled backups go; empty: to no directory
+  SnapshotS3Config snapshot_s3{};
+  Duration snapshot_interval = std::chrono::hours(1);
+  int snapshot_retain = 30;  ///< backups per server
 
   std::string bind_addr = "0.0.0.0";                    ///< of the ports between agents
   std::string advertise_addr, advertise_addr_wan;       ///< where others find this agent; empty: bind_addr
@@ -340,6 +362,7 @@ struct Config {
   std::vector<std::string> config_entries;  ///< that a new cluster begins with, each a JSON object
   std::string ca_config;  ///< of a new authority: a JSON object, see model::first_ca_config()
   TelemetryConfig telemetry{};
+  AuditConfig audit{};
   bool enable_debug = false;
 
   bool leave_on_terminate = true;        ///< whether SIGTERM means to leave the cluster in good order

@@ -219,6 +219,26 @@ class Builder {
     return !unreachable_.contains(key) && std::any_of(list.begin(), list.end(), is_healthy);
   }
 
+  /// A target without a healthy instance fails over to one that has some, even if it has protected instances.
+  void prefer_failover(const Upstream& upstream) {
+    for (const auto& [name, node] : upstream.chain->nodes) {
+      if (node.type != "resolver" || node.failover.empty()) continue;
+      std::vector<std::string> ids = node.failover;
+      ids.push_back(node.target);
+      const auto usable = [&](const std::string& id) { return is_usable(upstream, id); };
+      if (std::none_of(ids.begin(), ids.end(), usable)) continue;
+      for (const std::string& id : ids) {
+        InstancesPtr& list = instances_.at(upstream.targets.at(id));
+        if (usable(id) ||
+            std::none_of(list->begin(), list->end(), [](const auto& row) { return row.is_protected; }))
+          continue;
+        model::CheckServiceNodes unprotected = *list;
+        for (model::CheckServiceNode& row : unprotected) row.is_protected = false;
+        list = std::make_shared<const model::CheckServiceNodes>(std::move(unprotected));
+      }
+    }
+  }
+
   /// The last known instances of a datacenter that cannot be reached count only while there are no others.
   void drop_lost_targets(Upstream& upstream) {
     std::map<std::string, bool> replaceable;
@@ -266,6 +286,7 @@ class Builder {
     if (upstream.chain) add_targets(upstream);
     drop_malformed_chain(upstream);
     if (upstream.chain && !unreachable_.empty()) drop_lost_targets(upstream);
+    if (upstream.chain) prefer_failover(upstream);
   }
 
   void add_upstreams(const std::set<std::string>& services) {

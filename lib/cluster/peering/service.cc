@@ -3,6 +3,7 @@
 #include <memory>
 #include <utility>
 
+#include "lib/audit/audited_backend.h"
 #include "lib/cluster/peering/channel.h"
 #include "lib/cluster/peering/importer.h"
 #include "lib/cluster/peering/manager.h"
@@ -31,8 +32,11 @@ class AcceptedChannel final : public Channel {
     if (call_ != nullptr) call_->set_paused(paused);
   }
   void close(StatusCode code, std::string_view reason) override {
+    close_code_ = code;
     if (call_ != nullptr) call_->finish(code, reason);
   }
+  /// kOk while it is open.
+  StatusCode close_code() const { return close_code_; }
 
   void set_authorized() {
     if (call_ != nullptr) call_->set_authorized();
@@ -45,6 +49,7 @@ class AcceptedChannel final : public Channel {
 
  private:
   grpc::ServerCall* call_;
+  StatusCode close_code_ = StatusCode::kOk;
 };
 
 std::unique_ptr<env::Timer> limit_wait(env::Env& env, grpc::ServerCall& call) {
@@ -56,8 +61,9 @@ std::unique_ptr<env::Timer> limit_wait(env::Env& env, grpc::ServerCall& call) {
 
 class StreamHandler final : public grpc::CallHandler {
  public:
-  StreamHandler(env::Env& env, grpc::ServerCall& call, Service::FindManager manager)
+  StreamHandler(env::Env& env, grpc::ServerCall& call, Service::FindManager manager, audit::Log* log)
       : manager_(std::move(manager)),
+        origin_{log, "grpc", call.remote_address(), call.path()},
         channel_(std::make_shared<AcceptedChannel>(call)),
         waiting_(limit_wait(env, call)) {}
   ~StreamHandler() override { channel_->on_call_ended(); }
@@ -75,6 +81,7 @@ class StreamHandler final : public grpc::CallHandler {
     if (open == nullptr)
       return channel_->close(StatusCode::kInvalidArgument, "the first message must be Open");
     manager->accept(*open, channel_);
+    if (origin_.log != nullptr) record(open->peering_id);
     channel_->set_authorized();  // without effect if the manager has closed it
   }
   void on_half_close() override { channel_->close(StatusCode::kOk, {}); }
@@ -83,15 +90,28 @@ class StreamHandler final : public grpc::CallHandler {
   }
 
  private:
+  /// A peer logs in with the secret of its stream.
+  void record(const std::string& peering_id) const {
+    audit::Entry entry(origin_, std::nullopt);
+    entry.describe({"peering.connect", peering_id});
+    const StatusCode code = channel_->close_code();
+    entry.finish_as(code == StatusCode::kOk                 ? "ok"
+                    : code == StatusCode::kPermissionDenied ? "denied"
+                                                            : "failed",
+                    {});
+  }
+
   const Service::FindManager manager_;
+  const audit::Origin origin_;
   const std::shared_ptr<AcceptedChannel> channel_;
   const std::unique_ptr<env::Timer> waiting_;
 };
 
 class ExchangeHandler final : public grpc::RequestHandler {
  public:
-  ExchangeHandler(env::Env& env, grpc::ServerCall& served, model::Backend& backend)
-      : RequestHandler(env, served), backend_(backend) {}
+  ExchangeHandler(env::Env& env, grpc::ServerCall& served, model::Backend& backend, audit::Log* log)
+      : RequestHandler(env, served),
+        backend_(backend, {log, "grpc", served.remote_address(), served.path()}) {}
 
  private:
   void on_request(std::string_view bytes) override {
@@ -109,19 +129,20 @@ class ExchangeHandler final : public grpc::RequestHandler {
         }));
   }
 
-  model::Backend& backend_;
+  audit::AuditedBackend backend_;
   base::Lifetime lifetime_;
 };
 
 }  // namespace
 
-Service::Service(env::Env& env, grpc::Server& server, model::Backend& backend, const FindManager& manager)
+Service::Service(env::Env& env, grpc::Server& server, model::Backend& backend, const FindManager& manager,
+                 audit::Log* audit)
     : server_(server) {
-  server_.add_method(std::string(kStreamMethod), [&env, manager](grpc::ServerCall& call) {
-    return std::make_unique<StreamHandler>(env, call, manager);
+  server_.add_method(std::string(kStreamMethod), [&env, manager, audit](grpc::ServerCall& call) {
+    return std::make_unique<StreamHandler>(env, call, manager, audit);
   });
-  server_.add_method(std::string(kExchangeMethod), [&env, &backend](grpc::ServerCall& call) {
-    return std::make_unique<ExchangeHandler>(env, call, backend);
+  server_.add_method(std::string(kExchangeMethod), [&env, &backend, audit](grpc::ServerCall& call) {
+    return std::make_unique<ExchangeHandler>(env, call, backend, audit);
   });
 }
 

@@ -6,6 +6,10 @@
 #include "lib/model/backend.h"
 #include "lib/net/grpc/server.h"
 
+namespace discovery::audit {
+class Log;
+}  // namespace discovery::audit
+
 namespace discovery::peering {
 
 class Manager;
@@ -17,7 +21,8 @@ class Service {
   using FindManager = std::function<Manager*()>;
 
   /// The references outlive it.
-  Service(env::Env& env, grpc::Server& server, model::Backend& backend, const FindManager& manager);
+  Service(env::Env& env, grpc::Server& server, model::Backend& backend, const FindManager& manager,
+          audit::Log* audit = nullptr);
   ~Service();
   Service(const Service&) = delete;
   Service& operator=(const Service&) = delete;

@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "lib/audit/audited_backend.h"
 #include "lib/cluster/rpc/grpc_connection.h"
 #include "lib/cluster/rpc/grpc_metadata.h"
 #include "lib/cluster/rpc/health_events.h"
@@ -82,6 +83,10 @@ struct TransferRequest {
   const std::unique_ptr<env::Timer> keeper;  ///< its callback owns this, so that the loop's end frees it
 };
 
+audit::Origin origin_of(audit::Log* log, const grpc::ServerCall& call) {
+  return {log, "grpc", call.remote_address(), call.path()};
+}
+
 }  // namespace
 
 /// A call with one request and one response.
@@ -100,6 +105,7 @@ class GrpcService::Unary : public grpc::RequestHandler {
   }
 
   GrpcService& owner_;
+  audit::AuditedBackend backend_{owner_.backend_, origin_of(owner_.audit_, call())};
   base::Lifetime lifetime_;
 
  private:
@@ -133,16 +139,15 @@ class GrpcService::PeeringMethod final : public Unary {
   }
 
   void apply(const model::Command& command, const Call& options) {
-    owner_.backend_.apply(command, options)
-        .then(lifetime_.guard([this](const Result<model::Outcome>& outcome) {
-          outcome.ok() ? respond(encode_peering_outcome(*outcome))
-                       : finish_with_failure(call(), outcome.status());
-        }));
+    backend_.apply(command, options).then(lifetime_.guard([this](const Result<model::Outcome>& outcome) {
+      outcome.ok() ? respond(encode_peering_outcome(*outcome))
+                   : finish_with_failure(call(), outcome.status());
+    }));
   }
 
   void run_query(const model::Query& query, model::Read read) {
     read.call.stop = stop_.get_token();
-    owner_.backend_.query(query, std::move(read))
+    backend_.query(query, std::move(read))
         .then(lifetime_.guard([this, query](const Result<model::Answer>& answer) {
           if (!answer.ok()) return finish_with_failure(call(), answer.status());
           add_query_metadata(call(), answer->meta);
@@ -159,7 +164,7 @@ class GrpcService::PublicWrite final : public Unary {
 
  private:
   void serve(std::string_view message) override {
-    model::public_grpc::apply_write(owner_.backend_, call().path(), message, token())
+    model::public_grpc::apply_write(backend_, call().path(), message, token())
         .then(lifetime_.guard([this](const Result<std::string>& response) {
           if (response.ok()) return respond(*response);
           call().finish(grpc::failure_status(model::public_grpc::failure_code(response.status())),
@@ -179,13 +184,15 @@ class GrpcService::LeadershipTransfer final : public Unary {
     reader.field(1, id);
     if (!reader.ok()) return call().finish(grpc::StatusCode::kInvalidArgument, kMalformedRequest);
     owner_.unknown_fields_.note_numbers("OperatorService/TransferLeader", reader.unread());
-    owner_.cluster_.transfer_leadership(std::move(id), {.token = token()})
-        .then(lifetime_.guard([this](const Result<Unit>& done) {
-          if (!done.ok()) return call().finish(grpc::StatusCode::kUnknown, done.status().message());
-          std::string success;
-          codec::ProtobufWriter(success).field(1, true);
-          respond(success);
-        }));
+    const Call caller{.token = token()};
+    audit::perform(origin_of(owner_.audit_, call()), caller, {"raft.transfer-leader", id}, [&] {
+      return owner_.cluster_.transfer_leadership(id, caller);
+    }).then(lifetime_.guard([this](const Result<Unit>& done) {
+      if (!done.ok()) return call().finish(grpc::StatusCode::kUnknown, done.status().message());
+      std::string success;
+      codec::ProtobufWriter(success).field(1, true);
+      respond(success);
+    }));
   }
 };
 
@@ -217,7 +224,8 @@ class GrpcService::Subscriber final : public grpc::RequestHandler, private model
     read.consistency = Consistency::kStale;  // any server will do
     read.call.token = request.token;
     read.call.datacenter = request.datacenter;
-    watch_ = owner_.backend_.watch(std::move(query), std::move(read), *this);
+    watch_ = audit::AuditedBackend(owner_.backend_, origin_of(owner_.audit_, call()))
+                 .watch(std::move(query), std::move(read), *this);
   }
 
   void on_writable() override { show(); }
@@ -281,10 +289,11 @@ class GrpcService::Subscriber final : public grpc::RequestHandler, private model
 };
 
 GrpcService::GrpcService(env::Env& env, model::Backend& backend, ClusterCalls& cluster,
-                         std::function<void()> count_unknown_field)
+                         std::function<void()> count_unknown_field, audit::Log* audit)
     : env_(env),
       backend_(backend),
       cluster_(cluster),
+      audit_(audit),
       unknown_fields_(env, std::move(count_unknown_field)),
       workers_(env.make_workers(std::size_t{1} << 20)),
       server_(env, kServerPortOptions) {

@@ -11,6 +11,10 @@
 #include "lib/model/backend.h"
 #include "lib/net/grpc/server.h"
 
+namespace discovery::audit {
+class Log;
+}  // namespace discovery::audit
+
 namespace discovery::rpc {
 
 /// What Consul's agents ask over gRPC on the servers' port: subscriptions to the health of services, from
@@ -23,7 +27,7 @@ class GrpcService {
  public:
   /// All of it outlives this.
   GrpcService(env::Env& env, model::Backend& backend, ClusterCalls& cluster,
-              std::function<void()> count_unknown_field = nullptr);
+              std::function<void()> count_unknown_field = nullptr, audit::Log* audit = nullptr);
   ~GrpcService();
   GrpcService(const GrpcService&) = delete;
   GrpcService& operator=(const GrpcService&) = delete;
@@ -47,6 +51,7 @@ class GrpcService {
   env::Env& env_;
   model::Backend& backend_;
   ClusterCalls& cluster_;
+  audit::Log* const audit_;
   UnknownFields unknown_fields_;
   const std::unique_ptr<env::Workers> workers_;  ///< encode the events of large services
   std::size_t subscribers_ = 0;

@@ -10,6 +10,8 @@
 #include <utility>
 #include <vector>
 
+#include "lib/audit/audited_backend.h"
+#include "lib/cluster/rpc/audited_calls.h"
 #include "lib/cluster/rpc/methods.h"
 #include "lib/cluster/rpc/reply_encoder.h"
 #include "lib/cluster/rpc/server_methods.h"
@@ -119,6 +121,12 @@ class Service::Caller : public std::enable_shared_from_this<Caller> {
   }
 
  private:
+  /// `method` is a name from the tables.
+  audit::Origin origin(std::string_view method) const {
+    return {service_.options_.audit, "rpc", stream_->remote().address, method};
+  }
+  audit::AuditedBackend backend(std::string_view method) const { return {service_.backend_, origin(method)}; }
+
   /// False: all callers together send too much.
   bool count_incoming() {
     service_.incoming_->remove(std::exchange(incoming_, reader_.size()));
@@ -150,12 +158,12 @@ class Service::Caller : public std::enable_shared_from_this<Caller> {
       return fail(unknown_method(head_.method), Then::kClose);
     }
     std::vector<std::string> skipped;
-    method->serve(service_.server_, {arguments, &skipped},
-                  [weak = weak_from_this()](Result<std::string> reply) {
-                    const auto self = weak.lock();
-                    if (!self || self->ended_) return;
-                    reply.ok() ? self->answer({}, *std::move(reply)) : self->fail(reply.status());
-                  });
+    AuditedCalls server(service_.server_, origin(method->name));
+    method->serve(server, {arguments, &skipped}, [weak = weak_from_this()](Result<std::string> reply) {
+      const auto self = weak.lock();
+      if (!self || self->ended_) return;
+      reply.ok() ? self->answer({}, *std::move(reply)) : self->fail(reply.status());
+    });
     service_.unknown_fields_.note(method->name, skipped);
   }
 
@@ -189,7 +197,8 @@ class Service::Caller : public std::enable_shared_from_this<Caller> {
     }
     std::string().swap(message_);
     const bool has_token = !acl::is_anonymous(read.call.token);
-    service_.backend_.query(std::move(question->query), std::move(read))
+    backend(method.name)
+        .query(std::move(question->query), std::move(read))
         .then([weak = weak_from_this(), method = &method, has_token,
                showing = std::move(showing)](const Result<model::Answer>& answered) {
           const auto self = weak.lock();
@@ -229,7 +238,8 @@ class Service::Caller : public std::enable_shared_from_this<Caller> {
     if (!wanted.ok()) return fail(bad_arguments(wanted.status()), Then::kClose);
     std::string().swap(message_);
     const Losing losing = losing_of(wanted->command);
-    service_.backend_.apply(std::move(wanted->command), std::move(wanted->call))
+    backend(method.name)
+        .apply(std::move(wanted->command), std::move(wanted->call))
         .then([weak = weak_from_this(), method = &method, losing](const Result<model::Outcome>& outcome) {
           const auto self = weak.lock();
           if (!self || self->ended_) return;
@@ -315,7 +325,8 @@ class Service::Caller : public std::enable_shared_from_this<Caller> {
     Call call;
     call.token = std::move(renewal.token);
     call.datacenter = std::move(renewal.datacenter);
-    service_.backend_.renew_session(std::move(renewal.session), std::move(call))
+    backend("Session.Renew")
+        .renew_session(std::move(renewal.session), std::move(call))
         .then([weak = weak_from_this()](Result<model::SessionPtr> session) {
           const auto self = weak.lock();
           if (!self || self->ended_) return;

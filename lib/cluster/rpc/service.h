@@ -14,6 +14,10 @@
 #include "lib/foundation/env/env.h"
 #include "lib/model/backend.h"
 
+namespace discovery::audit {
+class Log;
+}  // namespace discovery::audit
+
 namespace discovery::rpc {
 
 /// Answers calls of Consul's RPC methods (methods.h) from a Backend: the server's side. On each stream one
@@ -33,6 +37,7 @@ class Service {
     std::size_t max_outgoing_bytes = std::size_t{512} << 20;  ///< of all answers that callers have not taken
     Duration max_wait = std::chrono::minutes(10);             ///< of a blocking query
     std::function<void()> count_unknown_field{};              ///< see UnknownFields
+    audit::Log* audit = nullptr;                              ///< null: calls are not recorded
   };
 
   /// All of it outlives the service.

@@ -8,6 +8,7 @@
 
 #include "lib/cluster/raft/snapshot.h"
 #include "lib/cluster/raft/wire.h"
+#include "lib/cluster/rpc/audited_calls.h"
 #include "lib/cluster/rpc/port.h"
 #include "lib/cluster/rpc/received.h"
 #include "lib/foundation/codec/msgpack.h"
@@ -149,17 +150,20 @@ class Snapshots::Session : public std::enable_shared_from_this<Session> {
     return call;
   }
 
+  AuditedCalls server() const {
+    return {owner_.server_, {owner_.audit_, "rpc", stream_->remote().address, "Snapshot"}};
+  }
+
   void save() {
     timer_->cancel();
-    owner_.server_.save_state(call(), head_.stale)
-        .then([weak = weak_from_this()](Result<model::SavedState> saved) {
-          const auto self = weak.lock();
-          if (!self) return;
-          if (!saved.ok()) return self->answer(saved.status());
-          self->bytes_ = std::move(saved->archive);
-          self->more_ = std::move(saved->more);
-          self->answer({}, saved->index, saved->known_leader);
-        });
+    server().save_state(call(), head_.stale).then([weak = weak_from_this()](Result<model::SavedState> saved) {
+      const auto self = weak.lock();
+      if (!self) return;
+      if (!saved.ok()) return self->answer(saved.status());
+      self->bytes_ = std::move(saved->archive);
+      self->more_ = std::move(saved->more);
+      self->answer({}, saved->index, saved->known_leader);
+    });
   }
 
   void restore() {
@@ -171,7 +175,8 @@ class Snapshots::Session : public std::enable_shared_from_this<Session> {
         return self->next_piece();
       };
     }
-    owner_.server_.restore_state(std::move(archive), call())
+    server()
+        .restore_state(std::move(archive), call())
         .then([weak = weak_from_this()](const Result<Unit>& restored) {
           if (const auto self = weak.lock()) self->answer(restored.status());
         });
@@ -238,8 +243,12 @@ class Snapshots::Session : public std::enable_shared_from_this<Session> {
 };
 
 Snapshots::Snapshots(env::Env& env, ServerCalls& server, const Limits& limits,
-                     std::function<void()> count_unknown_field)
-    : env_(env), server_(server), limits_(limits), unknown_fields_(env, std::move(count_unknown_field)) {}
+                     std::function<void()> count_unknown_field, audit::Log* audit)
+    : env_(env),
+      server_(server),
+      limits_(limits),
+      audit_(audit),
+      unknown_fields_(env, std::move(count_unknown_field)) {}
 
 Snapshots::~Snapshots() = default;
 

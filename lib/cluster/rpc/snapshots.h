@@ -15,6 +15,10 @@
 #include "lib/cluster/rpc/unknown_fields.h"
 #include "lib/foundation/env/env.h"
 
+namespace discovery::audit {
+class Log;
+}  // namespace discovery::audit
+
 namespace discovery::rpc {
 
 /// Saves and restores whole states for others, each over a connection of its own: a request, and an archive
@@ -31,7 +35,7 @@ class Snapshots {
 
   /// All of it outlives this.
   Snapshots(env::Env& env, ServerCalls& server, const Limits& limits,
-            std::function<void()> count_unknown_field = nullptr);
+            std::function<void()> count_unknown_field = nullptr, audit::Log* audit = nullptr);
   ~Snapshots();
   Snapshots(const Snapshots&) = delete;
   Snapshots& operator=(const Snapshots&) = delete;
@@ -45,6 +49,7 @@ class Snapshots {
   env::Env& env_;
   ServerCalls& server_;
   const Limits limits_;
+  audit::Log* const audit_;
   UnknownFields unknown_fields_;
   std::uint64_t last_number_ = 0;
   std::map<std::uint64_t, std::shared_ptr<Session>> sessions_;

@@ -137,9 +137,17 @@ model::CheckServiceNodes accepted_instances(const model::ServiceQuery& wanted,
     result.index.fixed = std::max(result.index.fixed, health.index.resolve(snapshot));
   auto nodes = std::get<model::CheckServiceNodes>(std::move(health.value));
   std::erase_if(nodes, [&wanted](const model::CheckServiceNode& node) {
-    return !model::is_healthy(wanted, node.checks) || !model::matches_tags(wanted, *node.service) ||
+    return !(node.is_protected || model::is_healthy(wanted, node.checks)) ||
+           !model::matches_tags(wanted, *node.service) ||
            (wanted.service_meta && !node.service->meta.contains_all(*wanted.service_meta));
   });
+  // Healthy instances elsewhere are a better guess than failing ones here.
+  const model::QueryFailoverOptions& failover = wanted.failover;
+  const bool can_fail_over = failover.nearest_n > 0 ||
+                             (failover.datacenters && !failover.datacenters->empty()) ||
+                             (failover.targets && !failover.targets->empty());
+  const auto is_healthy = [&wanted](const auto& node) { return model::is_healthy(wanted, node.checks); };
+  if (can_fail_over && std::none_of(nodes.begin(), nodes.end(), is_healthy)) nodes.clear();
   return nodes;
 }
 

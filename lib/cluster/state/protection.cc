@@ -29,6 +29,12 @@ Health instance_health(const State& state, std::string_view node, std::string_vi
   return worst;
 }
 
+/// Whether gossip reports the node as failed.
+bool has_failed(const Snapshot& snapshot, std::string_view node) {
+  const auto* check = snapshot.table<CheckTable>().find(table_key({node, model::kSerfHealth}));
+  return check != nullptr && check->value()->status != model::kPassing;
+}
+
 std::string_view first_key_part(std::string_view row) { return row.substr(0, row.find('\0')); }
 
 /// Wakes the readers of a service's health. `service` is in lower case.
@@ -74,6 +80,7 @@ std::vector<std::string> expired_lapses(const State& state, model::LogTime now) 
 ProtectionStatus assess_protection(const Snapshot& snapshot, const ProtectionPolicy& policy,
                                    std::set<const model::ServiceInstance*>* chosen = nullptr) {
   struct Candidate {
+    bool node_failed;
     Health health;
     Lapse lapse;
     const model::ServiceInstance* instance;
@@ -83,22 +90,25 @@ ProtectionStatus assess_protection(const Snapshot& snapshot, const ProtectionPol
   const std::string prefix = table_key({policy.service, ""});
   snapshot.table<InstanceTable>().scan(prefix, [&](const InstanceTable::Leaf& leaf) {
     const model::ServiceInstance& instance = *leaf.value();
-    const Health health =
-        instance_health(snapshot, first_key_part(leaf.key().substr(prefix.size())), instance.id);
+    const std::string_view node = first_key_part(leaf.key().substr(prefix.size()));
+    const Health health = instance_health(snapshot, node, instance.id);
     if (health == Health::kMaintenance) return;
     ++status.instances;
     if (health == Health::kPassing) return void(++status.passing);
     const auto* lapse = snapshot.table<LapseTable>().find(leaf.key());
     // An older lapse belongs to a deregistered instance with the same ID.
     if (lapse != nullptr && lapse->value().index > instance.index.create)
-      candidates.push_back({health, lapse->value(), &instance});
+      candidates.push_back({has_failed(snapshot, node), health, lapse->value(), &instance});
   });
   constexpr double kRoundingError = 1e-12;  // 0.07 * 100 is above 7
-  const auto wanted = static_cast<std::uint64_t>(
-      std::ceil(policy.threshold * static_cast<double>(status.instances) * (1 - kRoundingError)));
-  // Warnings first, because DNS returns those anyway.
+  // Instances that are starting or have long been down carried no traffic, so none is shifted from them.
+  const auto recently_passing = static_cast<double>(status.passing + candidates.size());
+  const auto wanted =
+      static_cast<std::uint64_t>(std::ceil(policy.threshold * recently_passing * (1 - kRoundingError)));
+  // Warnings come before critical instances, because DNS returns those anyway.
   std::stable_sort(candidates.begin(), candidates.end(), [](const Candidate& a, const Candidate& b) {
-    return std::tie(a.health, b.lapse.index) < std::tie(b.health, a.lapse.index);
+    return std::tie(a.node_failed, a.health, b.lapse.index) <
+           std::tie(b.node_failed, b.health, a.lapse.index);
   });
   for (const Candidate& candidate : candidates) {
     if (status.passing + status.protected_instances >= wanted) break;
@@ -123,6 +133,9 @@ Status change_protection(Transaction& tx, const model::ProtectionCommand& comman
     tx.put<ProtectionTable>(service, command.policy);
   }
   touch_protected(tx, service);
+  // Readers of the service's proxies depend on the service itself only while it has a policy.
+  if (tx.table<ConnectTable>().any(table_key({service, ""}))) tx.bump(mesh_row(service));
+  tx.touched().add(Topic::kMeshService, service);
   tx.touched().add(Topic::kProtection);
   return {};
 }
@@ -164,6 +177,21 @@ bool ProtectedInstances::contains(const model::ServiceInstance& instance) {
       assess_protection(snapshot_, policy->value(), &instances_);
   }
   return instances_.contains(&instance);
+}
+
+bool ProtectedInstances::contains_sidecar(const model::ServiceNode& row, const model::Checks& checks) {
+  const model::ServiceInstance& proxy = *row.service;
+  if (snapshot_.table<LapseTable>().empty() || proxy.kind != model::kConnectProxy || !proxy.proxy)
+    return false;
+  const auto fails_itself = [](const model::CheckPtr& check) {
+    return check->status != model::kPassing && !check->service_id.empty() && check->type != "alias";
+  };
+  if (std::any_of(checks.begin(), checks.end(), fails_itself)) return false;
+  const auto* destination =
+      snapshot_.table<ServiceTable>().find(table_key({row.node->name, proxy.proxy->destination_service_id}));
+  return destination != nullptr &&
+         base::equal_ignoring_case(destination->value()->name, proxy.proxy->destination_service_name) &&
+         contains(*destination->value());
 }
 
 model::Protections active_protections(const Snapshot& snapshot) {

@@ -31,6 +31,8 @@ class ProtectedInstances {
   explicit ProtectedInstances(const Snapshot& snapshot) : snapshot_(snapshot) {}
   /// `instance` is a record of the snapshot.
   bool contains(const model::ServiceInstance& instance);
+  /// Whether `row` is the proxy of a protected instance, and fails only the checks that it shares with it.
+  bool contains_sidecar(const model::ServiceNode& row, const model::Checks& checks);
 
  private:
   const Snapshot& snapshot_;

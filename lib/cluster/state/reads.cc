@@ -231,13 +231,21 @@ Evaluation read(const model::ListServiceHealth& query, const Snapshot& snapshot)
   model::CheckServiceNodes rows;
   rows.reserve(selection.rows.size());
   ProtectedInstances protection(snapshot);
+  const std::string service = lower(query.service);
+  const bool protects_sidecars = query.role == model::ServiceRole::kConnect &&
+                                 snapshot.table<ProtectionTable>().find(service) != nullptr;
+  if (protects_sidecars) {
+    selection.touched.add(Topic::kService, service);
+    selection.index.fixed = std::max(selection.index.fixed, snapshot.index(service_row(service)));
+  }
   for (model::ServiceNode& row : selection.rows) {
     std::vector<CheckPtr> checks;
     append_checks(snapshot, row.node->name, "", checks);
     append_checks(snapshot, row.node->name, row.service->id, checks);
     const bool passing = std::all_of(checks.begin(), checks.end(),
                                      [](const CheckPtr& check) { return check->status == model::kPassing; });
-    const bool is_protected = !passing && protection.contains(*row.service);
+    const bool is_protected = !passing && (protection.contains(*row.service) ||
+                                           (protects_sidecars && protection.contains_sidecar(row, checks)));
     if (!passing && !is_protected && !model::meets_health(query, checks)) continue;
     rows.push_back({std::move(row.node), std::move(row.service), std::move(checks), is_protected});
   }
@@ -474,6 +482,19 @@ Evaluation read(const model::ListFederationStates& query, const Snapshot& snapsh
 
 Evaluation read(const model::GetAclRecord& query, const Snapshot& snapshot) {
   Evaluation result{get_acl_record(snapshot, query), {snapshot.index(acl_row(query.kind))}, {}};
+  result.touched.add(Topic::kAcl);
+  return result;
+}
+
+Evaluation read(const model::ListLoginMethods&, const Snapshot& snapshot) {
+  Evaluation result{model::AclRecords{}, {snapshot.index(acl_row(model::AclKind::kAuthMethod))}, {}};
+  for (const model::AclRecord& record : list_acl_records(snapshot, {.kind = model::AclKind::kAuthMethod})) {
+    const model::AuthMethod& method = *std::get<model::AuthMethodPtr>(record);
+    if (method.type != model::kOidc) continue;
+    std::get<model::AclRecords>(result.value)
+        .emplace_back(std::make_shared<const model::AuthMethod>(model::AuthMethod{
+            .name = method.name, .type = method.type, .display_name = method.display_name}));
+  }
   result.touched.add(Topic::kAcl);
   return result;
 }

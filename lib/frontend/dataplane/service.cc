@@ -4,6 +4,7 @@
 #include <optional>
 #include <utility>
 
+#include "lib/audit/audited_backend.h"
 #include "lib/foundation/base/lifetime.h"
 #include "lib/model/mesh/public_grpc.h"
 #include "lib/net/grpc/request_handler.h"
@@ -41,11 +42,13 @@ class Service::Handler final : public grpc::RequestHandler {
   }
 
   void evaluate() {
-    method_.evaluate(service_.context_, request_)
+    method_.evaluate(model::public_grpc::is_write(method_.path) ? writing_ : service_.context_, request_)
         .then(lifetime_.guard([this](const Result<std::string>& response) { respond(response); }));
   }
 
   void respond(const Result<std::string>& response) {
+    if (!response.ok() && origin_.log != nullptr && !model::public_grpc::is_write(method_.path))
+      audit::Entry(origin_, request_.token).finish(response.status());
     if (!response.ok())
       return call().finish(grpc::failure_status(model::public_grpc::failure_code(response.status())),
                            response.status().message());
@@ -56,14 +59,18 @@ class Service::Handler final : public grpc::RequestHandler {
 
   const Service& service_;
   const Method& method_;
+  const audit::Origin origin_{service_.audit_, "grpc", call().remote_address(), method_.path};
+  audit::AuditedBackend audited_{service_.context_.backend, origin_};
+  const Context writing_{audited_, service_.context_.server, service_.context_.datacenter};
   Request request_;
   std::optional<std::string> sent_;
   const std::unique_ptr<env::Timer> timer_ = service_.env_.make_timer();
   base::Lifetime lifetime_;
 };
 
-Service::Service(env::Env& env, grpc::Server& server, model::Backend& tokens, Context context)
-    : env_(env), server_(server), tokens_(tokens), context_(std::move(context)) {
+Service::Service(env::Env& env, grpc::Server& server, model::Backend& tokens, Context context,
+                 audit::Log* audit)
+    : env_(env), server_(server), tokens_(tokens), context_(std::move(context)), audit_(audit) {
   for (const Method& method : server_methods())
     server_.add_method(std::string(method.path), [this, &method](grpc::ServerCall& call) {
       return std::make_unique<Handler>(*this, method, call);

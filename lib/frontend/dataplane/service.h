@@ -3,6 +3,10 @@
 #include "lib/frontend/dataplane/methods.h"
 #include "lib/net/grpc/server.h"
 
+namespace discovery::audit {
+class Log;
+}  // namespace discovery::audit
+
 namespace discovery::dataplane {
 
 /// Serves server_methods() while it exists. Threads: the loop's.
@@ -12,7 +16,8 @@ class Service {
   static constexpr Duration kStreamInterval = std::chrono::seconds(1);
 
   /// `tokens` resolves tokens, without rate limits. The references outlive it.
-  Service(env::Env& env, grpc::Server& server, model::Backend& tokens, Context context);
+  Service(env::Env& env, grpc::Server& server, model::Backend& tokens, Context context,
+          audit::Log* audit = nullptr);
   ~Service();
   Service(const Service&) = delete;
   Service& operator=(const Service&) = delete;
@@ -24,6 +29,7 @@ class Service {
   grpc::Server& server_;
   model::Backend& tokens_;
   const Context context_;
+  audit::Log* const audit_;
 };
 
 }  // namespace discovery::dataplane

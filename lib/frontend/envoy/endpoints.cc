@@ -99,7 +99,8 @@ InstanceEndpoint endpoint_of(const model::CheckServiceNode& instance, std::strin
   InstanceEndpoint endpoint{address.host, address.port, service.weights.passing};
   for (const model::CheckPtr& check : instance.checks) {
     if (check->status == model::kPassing) continue;
-    if (only_passing || model::is_failing(check->status)) endpoint.healthy = false;
+    if (!instance.is_protected && (only_passing || model::is_failing(check->status)))
+      endpoint.healthy = false;
     if (check->status == model::kWarning) endpoint.weight = service.weights.warning;
   }
   if (endpoint.weight < 1) endpoint.healthy = false;

@@ -12,6 +12,7 @@
 #include "lib/frontend/http/context.h"
 #include "lib/frontend/http/path.h"
 #include "lib/frontend/http/rendering.h"
+#include "lib/frontend/http/request_audit.h"
 #include "lib/frontend/http/request_log.h"
 #include "lib/net/http1/owned_request.h"
 
@@ -184,12 +185,16 @@ void Api::handle(http1::Request& message, http1::Responder responder) {
     return answer_nowhere(request, std::move(responder));
   }
 
+  request.tail = request.path.substr(match.route->pattern.size());
+  if (context_.around.audit != nullptr)
+    responder = audit_request(request, *match.route, std::move(responder));
   const bool pretty = context_.options.pretty || request.params.has("pretty");
   Reply reply(context_, std::move(responder), pretty, accepts_gzip(request.headers.accept_encoding));
   if (problem == Params::Problem::kBadEscape) return std::move(reply).empty(500);
   if (problem == Params::Problem::kTooMany)
-    return std::move(reply).over_limit(400, "query_parameters", "Too many query parameters");
-  request.tail = request.path.substr(match.route->pattern.size());
+    return std::move(reply).over_limit(
+        400, "query_parameters",
+        "Too many query parameters (limit " + std::to_string(Params::kMaxParams) + ")");
   dispatch(request, *match.route, std::move(reply));
 }
 
@@ -240,10 +245,11 @@ void Api::answer_if_permitted(Request& request, const Route& route, Reply reply)
   }
   auto held = std::make_unique<http1::OwnedRequest>(request.message);
   who.then([this, &route, access, name, path = std::string(request.path), held = std::move(held),
-            reply = std::move(reply)](const Result<model::Answer>& answer) mutable {
+            entry = request.audit, reply = std::move(reply)](const Result<model::Answer>& answer) mutable {
     if (Status permitted = permit(answer, route.needs, access, name); !permitted.ok())
       return std::move(reply).fail(permitted);
     Request again(context_, held->message());
+    again.audit = entry;
     again.path = path;
     again.tail = again.path.substr(route.pattern.size());
     (void)again.params.parse(split_target(again.message.target).query);

@@ -26,12 +26,17 @@
 #include "lib/model/acl/rule_index.h"
 #include "lib/model/agent/agent_control.h"
 #include "lib/model/agent/event.h"
+#include "lib/model/agent/finding.h"
 #include "lib/model/agent/local_agent.h"
 #include "lib/model/backend.h"
 #include "lib/model/cluster/history.h"
 #include "lib/model/mesh/leaf.h"
 #include "lib/model/mesh/proxy_status.h"
 #include "lib/net/http1/message.h"
+
+namespace discovery::audit {
+class Log;
+}  // namespace discovery::audit
 
 namespace discovery::http {
 
@@ -73,6 +78,9 @@ struct Surroundings {
   const std::string* default_token = nullptr;  ///< replaces that of `control`
   std::function<Status()> admit_write{};       ///< fails while the server sheds writes
   std::function<Status()> readiness{};         ///< for GET /v1/status/ready; only on the main loop
+  audit::Log* audit = nullptr;                 ///< null: there is no audit log
+  /// For GET /v1/operator/doctor; only on the main loop.
+  std::function<Async<std::vector<model::Finding>>(Call)> diagnose{};
 };
 
 /// What all endpoints of one API work with. Threads: the loop's.

@@ -317,6 +317,7 @@ void show(Request& request, Reply reply, model::Query query, ReadParams params, 
     *request.watched = {std::move(query), std::move(params.read), &view};
     return std::move(reply).empty();
   }
+  request.note_read(query);
   Showing showing = begin_showing(request, query, params, view);
   showing.refusal = refusal;
   ask_and_show(std::move(reply), std::move(query), std::move(params.read), std::move(showing));
@@ -324,6 +325,7 @@ void show(Request& request, Reply reply, model::Query query, ReadParams params, 
 
 void show(Request& request, Reply reply, model::Query query, ReadParams params,
           const SupplementedView& view) {
+  request.note_read(query);
   Showing showing = begin_showing(request, query, params, view.view);
   model::Read besides;
   besides.accept_last_known = params.read.accept_last_known;

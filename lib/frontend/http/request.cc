@@ -1,8 +1,10 @@
 #include "lib/frontend/http/request.h"
 
 #include <algorithm>
+#include <utility>
 #include <vector>
 
+#include "lib/audit/entry.h"
 #include "lib/foundation/base/strings.h"
 
 namespace discovery::http {
@@ -92,6 +94,21 @@ std::string Request::token() const {
 Call Request::call() const {
   const std::string_view spelled_out = params.get("datacenter");
   return {.token = token(), .datacenter = std::string(spelled_out.empty() ? params.get("dc") : spelled_out)};
+}
+
+Async<model::Outcome> Request::apply(model::Command&& command, Call caller) const {
+  if (!audit) return context.backend.apply(std::move(command), std::move(caller));
+  audit->describe(model::activity_of(command));
+  return audit::recorded(audit, context.backend.apply(std::move(command), std::move(caller)));
+}
+
+void Request::note_read(const model::Query& query) const {
+  if (!audit) return;
+  if (std::optional<model::Activity> read = model::secret_read_of(query)) audit->describe(*std::move(read));
+}
+
+void Request::note_target(std::string_view target) const {
+  if (audit) audit->activity().target = target;
 }
 
 }  // namespace discovery::http

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <string_view>
 
@@ -9,6 +10,10 @@
 #include "lib/frontend/http/context.h"
 #include "lib/frontend/http/params.h"
 #include "lib/net/http1/message.h"
+
+namespace discovery::audit {
+class Entry;
+}  // namespace discovery::audit
 
 namespace discovery::http {
 
@@ -45,6 +50,7 @@ struct Request {
   Params params{};
   /// Set if the request describes a watch of a stream: show() then fills this in instead of reading.
   WatchedRead* watched = nullptr;
+  std::shared_ptr<audit::Entry> audit{};  ///< null: there is no audit log
 
   /// The token: the first of `?token`, X-Consul-Token, `Authorization: Bearer` and the agent's default one
   /// that is there.
@@ -53,6 +59,13 @@ struct Request {
   std::string_view own_token() const;
   /// Who asks, and with `?datacenter` or `?dc` where.
   Call call() const;
+
+  /// Backend::apply(), recorded in the audit log by the command's declaration.
+  Async<model::Outcome> apply(model::Command&& command, Call caller) const;
+  /// Tells the audit log of a query before it runs. It is recorded if it reads secrets.
+  void note_read(const model::Query& query) const;
+  /// Tells the audit log of a target that is not in the URL.
+  void note_target(std::string_view target) const;
 };
 
 /// The token of requests that name none.

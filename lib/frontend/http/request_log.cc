@@ -11,6 +11,7 @@
 #include "lib/foundation/base/strings.h"
 #include "lib/foundation/env/log_tap.h"
 #include "lib/frontend/http/path.h"
+#include "lib/frontend/http/relayed_exchange.h"
 #include "lib/model/acl/acl.h"
 
 namespace discovery::http {
@@ -63,18 +64,18 @@ std::string without_token(std::string_view target) {
 }
 
 /// Passes an answer on and ends with it. Texts are made when there is something to tell, which is rare.
-class LoggedExchange final : public http1::Exchange {
+class LoggedExchange final : public RelayedExchange {
  public:
   LoggedExchange(const Request& request, http1::Responder responder)
-      : context_(request.context),
+      : RelayedExchange(std::move(responder)),
+        context_(request.context),
         env_(context_.env),
         method_(request.message.method),
         target_(request.message.target),
         token_(context_.options.acl_enabled ? request.token() : ""),
         address_(request.message.remote_address),
         port_(request.message.remote_port),
-        began_(env_.log().wants(Level::kDebug) ? std::optional(env_.clock().monotonic()) : std::nullopt),
-        responder_(std::move(responder)) {}
+        began_(env_.log().wants(Level::kDebug) ? std::optional(env_.clock().monotonic()) : std::nullopt) {}
 
   void send(http1::Response&& response) override {
     if (response.status >= 400 && !response.body.empty() && method_ != "GET") {
@@ -84,31 +85,9 @@ class LoggedExchange final : public http1::Exchange {
     lacking && lacking->name.size() <= kLongestName ? explain(std::move(response), *lacking)
                                                     : pass_on(std::move(response));
   }
-  void start_stream(http1::Response&& head) override {
-    stream_.emplace(std::move(*responder_).start_stream(std::move(head)));
-  }
-  void write(http1::Body&& piece, UniqueFunction<void(Status)> done) override {
-    stream_->write(std::move(piece), std::move(done));
-  }
-  void finish() override {
-    std::move(*stream_).finish();
-    end();
-  }
-  void abandon() noexcept override { end(); }
-  void on_disconnect(UniqueFunction<void()> callback) override {
-    stream_ ? stream_->on_disconnect(std::move(callback)) : responder_->on_disconnect(std::move(callback));
-  }
-  void read_body(http1::BodyCallback done) override { responder_->read_body(std::move(done)); }
-  bool disconnected() const noexcept override { return responder_->disconnected(); }
-  bool on_connection_end(std::weak_ptr<http1::EndListener> listener) override {
-    return responder_->on_connection_end(std::move(listener));
-  }
 
  private:
-  void pass_on(http1::Response&& response) {
-    std::move(*responder_).send(std::move(response));
-    end();
-  }
+  void pass_on(http1::Response&& response) { RelayedExchange::send(std::move(response)); }
 
   /// Whoever has a token may know its policies; of the anonymous one's only the log is told.
   void explain(http1::Response&& response, const acl::Use& lacking) {
@@ -147,7 +126,7 @@ class LoggedExchange final : public http1::Exchange {
         });
   }
 
-  void end() noexcept {
+  void end() noexcept override {
     const std::unique_ptr<LoggedExchange> self(this);
     if (!began_) return;
     tell(Level::kDebug, "Request finished", "latency",
@@ -167,8 +146,6 @@ class LoggedExchange final : public http1::Exchange {
   const std::string address_;
   const std::uint16_t port_;
   const std::optional<Duration> began_;  ///< if the end is to be told
-  std::optional<http1::Responder> responder_;
-  std::optional<http1::ResponseStream> stream_;
 };
 
 }  // namespace

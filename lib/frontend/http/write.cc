@@ -6,7 +6,7 @@
 namespace discovery::http {
 
 void apply(Request& request, Reply reply, model::Command&& command, Call call, Outcomes outcomes) {
-  request.context.backend.apply(std::move(command), std::move(call))
+  request.apply(std::move(command), std::move(call))
       .then([reply = std::move(reply), outcomes](Result<model::Outcome> outcome) mutable {
         if (!outcome.ok()) return std::move(reply).fail(outcome.status());
         std::move(reply).json(outcomes == Outcomes::kDone || outcome->result ? "true" : "false");

@@ -15,7 +15,8 @@ namespace {
 std::uint32_t usable_weight(const model::CheckServiceNode& row, bool only_passing) {
   std::int64_t weight = std::max<std::int64_t>(row.service->weights.passing, 1);
   for (const model::CheckPtr& check : row.checks) {
-    if (model::is_failing(check->status) || (only_passing && check->status != model::kPassing)) return 0;
+    const bool fails = model::is_failing(check->status) || (only_passing && check->status != model::kPassing);
+    if (fails && !row.is_protected) return 0;
     if (check->status == model::kWarning) weight = row.service->weights.warning;
   }
   return static_cast<std::uint32_t>(std::clamp<std::int64_t>(weight, 0, UINT16_MAX));

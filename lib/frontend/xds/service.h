@@ -10,6 +10,10 @@
 #include "lib/model/agent/server_view.h"
 #include "lib/net/grpc/server.h"
 
+namespace discovery::audit {
+class Log;
+}  // namespace discovery::audit
+
 namespace discovery::xds {
 
 struct StreamContext;
@@ -29,6 +33,7 @@ class Service {
     model::ServerView view{};  ///< for proxies that are only in the catalog
     /// Where resources are built; null: on `env`. They must be stopped before the service is destroyed.
     env::Loops* loops = nullptr;
+    audit::Log* audit = nullptr;  ///< null: streams are not recorded
   };
 
   explicit Service(const Parts& parts);

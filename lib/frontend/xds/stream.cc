@@ -4,6 +4,7 @@
 #include <chrono>
 #include <utility>
 
+#include "lib/audit/entry.h"
 #include "lib/foundation/base/backoff.h"
 #include "lib/foundation/env/log_tap.h"
 #include "lib/frontend/envoy/json.h"
@@ -121,6 +122,7 @@ void Stream::on_identity(const Result<model::Answer>& answer) {
   denied_at_.reset();
   if (!node_id_) return;
   if (!caller || service_ || caller->accessor != acl::kAnonymous) call_.set_authorized();
+  if (service_ && !std::exchange(recorded_, true)) record({});
   if (caller && !permissions_)
     permissions_.emplace(context_.backend, token_,
                          [this](const Result<acl::IdentityPtr>&) { check_token(); });
@@ -134,8 +136,16 @@ void Stream::on_identity(const Result<model::Answer>& answer) {
   report_outcome();
 }
 
+/// A proxy's configuration has the private key of its service.
+void Stream::record(const Status& result) const {
+  const audit::Origin origin{context_.audit, "grpc", call_.remote_address(), call_.path()};
+  if (const auto entry = audit::begin(origin, {.token = token_}, {"xds.stream", node_id_.value_or("")}))
+    entry->finish(result);
+}
+
 void Stream::on_denial(const Status& denial) {
   const Duration now = context_.env.clock().monotonic();
+  if (!denied_at_) record(denial);
   if (!denied_at_) denied_at_ = now;
   const Duration elapsed = now - *denied_at_;
   const bool may_hold_listeners = state_->holds(kListeners) || state_->holds(kClusters);
@@ -263,6 +273,7 @@ void Stream::set_causes(const std::array<bool, kCauseNames.size()>& causes) {
 }
 
 void Stream::fail(const Status& status) {
+  if (!closed_ && !denied_at_ && acl::is_denial(status)) record(status);
   switch (status.code()) {
     case Code::kUnauthenticated:
       return close(grpc::StatusCode::kUnauthenticated, "unauthenticated: " + status.message());

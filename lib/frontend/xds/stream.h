@@ -73,6 +73,7 @@ class Stream : public grpc::CallHandler {
   void fail(const Status& status);
   void read_node(std::string_view message);
   void on_identity(const Result<model::Answer>& answer);
+  void record(const Status& result) const;
   void on_denial(const Status& denial);
   void schedule_check(Duration delay);
   void schedule_retry();
@@ -96,7 +97,8 @@ class Stream : public grpc::CallHandler {
   std::array<bool, kCauseNames.size()> causes_{};
   std::optional<model::PermissionWatch> permissions_;
   std::optional<Duration> denied_at_;
-  bool asked_ = false;  ///< a request has arrived
+  bool recorded_ = false;  ///< the audit log has the start of this stream
+  bool asked_ = false;     ///< a request has arrived
   bool retry_due_ = false;
   std::uint64_t retries_ = 0;
   std::unique_ptr<env::Timer> retry_timer_;

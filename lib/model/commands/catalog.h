@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <string>
 #include <string_view>
 
 #include "lib/model/catalog/prepared_query.h"
@@ -24,12 +25,34 @@ inline Feature check_feature(const HealthCheck& check) {
   return names_session ? Feature{2, "session checks"} : Feature{};
 }
 
+/// "node", or "node/id" for a service instance or a check.
+inline std::string catalog_target(std::string_view node, std::string_view id) {
+  return id.empty() ? std::string(node) : std::string(node).append("/").append(id);
+}
+
+inline std::string_view id_or_name(const ServiceInstance& service) {
+  return service.id.empty() ? service.name.view() : service.id.view();
+}
+inline std::string_view id_or_name(const HealthCheck& check) {
+  return check.check_id.empty() ? check.name.view() : check.check_id.view();
+}
+
 /// Validation has moved `check` to `checks` by the time that the command is logged.
 template <>
 struct Traits<RegisterCommand> : Validated, WrittenLocally, AcquiresNoLock, AlwaysLogged, Shed {
   static constexpr std::string_view kTimer = "catalog.register";
   static Status permit(const RegisterCommand& command, const WriteCheck& check) {
     return permit_registration(command, check);
+  }
+  static Activity activity(const RegisterCommand& command) {
+    Activity activity{"catalog.register", command.node};
+    const auto add = [&](const char* operation, const auto& record) {
+      activity.changes.push_back({operation, catalog_target(command.node, id_or_name(record))});
+    };
+    if (command.service) add("service.set", *command.service);
+    if (command.check) add("check.set", *command.check);
+    for (const HealthCheck& check : command.checks) add("check.set", check);
+    return activity;
   }
   static Feature feature(const RegisterCommand& command) {
     Feature found = command.service ? service_feature(*command.service) : Feature{};
@@ -54,6 +77,12 @@ struct Traits<DeregisterCommand>
   static Status permit(const DeregisterCommand& command, const WriteCheck& check) {
     return permit_deregistration(command, check);
   }
+  static Activity activity(const DeregisterCommand& command) {
+    if (!command.service_id.empty())
+      return {"service.delete", catalog_target(command.node, command.service_id)};
+    return {command.check_id.empty() ? "node.delete" : "check.delete",
+            catalog_target(command.node, command.check_id)};
+  }
   static bool ends_sessions(const DeregisterCommand& /*command*/) { return true; }
 };
 
@@ -67,6 +96,11 @@ struct Traits<UpdateCoordinatesCommand> : ValidatedWithState,
                                           NeverStamped,
                                           RateLimited,
                                           Untimed {
+  static Activity activity(const UpdateCoordinatesCommand& command) {
+    return {.operation = "coordinate.update",
+            .target = command.updates.empty() ? std::string() : std::string(command.updates.front().node),
+            .routine = true};
+  }
   static Status permit(const UpdateCoordinatesCommand& command, const WriteCheck& check) {
     for (const NodeCoordinate& update : command.updates) {
       if (Status status = check.write(Resource::kNode, update.node); !status.ok()) return status;
@@ -80,6 +114,9 @@ struct Traits<ProtectionCommand> : Administrative, Validated, WrittenLocally, Al
   static Status permit(const ProtectionCommand& command, const WriteCheck& check) {
     return check.write(Resource::kService, command.policy.service);
   }
+  static Activity activity(const ProtectionCommand& command) {
+    return {command.deletes ? "protection.delete" : "protection.set", command.policy.service};
+  }
   static Feature feature(const ProtectionCommand& command) {
     return command.deletes ? Feature{} : Feature{3, "protection thresholds"};
   }
@@ -88,6 +125,11 @@ struct Traits<ProtectionCommand> : Administrative, Validated, WrittenLocally, Al
 template <>
 struct Traits<PreparedQueryCommand>
     : Administrative, ValidatedWithState, KnownToConsul, WrittenLocally, NeverStamped {
+  static Activity activity(const PreparedQueryCommand& command) {
+    const PreparedQuery& query = *command.query;
+    return {command.deletes ? "query.delete" : "query.set",
+            query.name.empty() && !query.id.empty() ? abbreviated(query.id) : query.name};
+  }
   static Status permit(const PreparedQueryCommand& command, const WriteCheck& check) {
     if (!command.deletes) {
       if (Status status = write(*command.query, check); !status.ok()) return status;

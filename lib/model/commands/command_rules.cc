@@ -46,6 +46,10 @@ Status commands::WriteCheck::permit(const TxnOperation& operation) const {
   return std::visit([&](const auto& one) { return permit_operation(one, *this); }, operation);
 }
 
+Activity activity_of(const Command& command) {
+  return with_command_traits(command, [](auto traits, const auto& one) { return traits.activity(one); });
+}
+
 Feature feature_of(const Command& command) {
   return with_command_traits(command, [](auto traits, const auto& one) { return traits.feature(one); });
 }

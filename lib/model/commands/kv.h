@@ -4,7 +4,10 @@
 /// Declarations of the commands for keys, their history, sessions and transactions.
 
 #include <algorithm>
+#include <array>
+#include <string>
 #include <string_view>
+#include <utility>
 #include <variant>
 
 #include "lib/model/commands/catalog.h"
@@ -36,11 +39,36 @@ inline Status permit_operation(const KvOperation& operation, const WriteCheck& c
   }
 }
 
+/// `verb` is the caller's text.
+inline Activity::Change change_of(std::string_view kind, std::string_view verb, std::string target) {
+  const std::string_view known = name_of(parse_verb(verb));
+  return {std::string(kind).append(".").append(known.empty() ? "unknown" : known), std::move(target)};
+}
+inline Activity::Change change_of(const KvOperation& one) {
+  return {std::string("kv.").append(one.verb == Verb::kUnknown ? "unknown" : name_of(one.verb)), one.key};
+}
+inline Activity::Change change_of(const NodeOperation& one) {
+  return change_of("node", one.verb, one.node.name.str());
+}
+inline Activity::Change change_of(const ServiceOperation& one) {
+  return change_of("service", one.verb, catalog_target(one.node, id_or_name(one.service)));
+}
+inline Activity::Change change_of(const CheckOperation& one) {
+  return change_of("check", one.verb, catalog_target(one.check.node, id_or_name(one.check)));
+}
+inline Activity::Change change_of(const SessionOperation& one) {
+  return change_of("session", one.verb, one.session.id.str());
+}
+
 template <>
 struct Traits<KvOperation> : Validated, KnownToConsul, WrittenLocally, EndsNoSession, AlwaysLogged {
   static constexpr std::string_view kTimer = "kvs.apply";
   static Status permit(const KvOperation& command, const WriteCheck& check) {
     return check.write_keys(command.key, command.verb == Verb::kDeleteTree);
+  }
+  static Activity activity(const KvOperation& command) {
+    Activity::Change change = change_of(command);
+    return {std::move(change.operation), std::move(change.target)};
   }
   static bool acquires_lock(const KvOperation& command) { return command.verb == Verb::kLock; }
   static ClockUse clock_use(const KvOperation& command) {
@@ -57,6 +85,14 @@ template <>
 struct Traits<TxnCommand> : ValidatedWithState, WrittenLocally, AlwaysLogged, StampedIfAnyPolicy, Shed {
   static constexpr std::string_view kTimer = "txn.apply";
   static Status permit(const TxnCommand& /*command*/, const WriteCheck& /*check*/) { return {}; }
+  static Activity activity(const TxnCommand& command) {
+    Activity activity{"txn"};
+    for (const TxnOperation& operation : command.operations) {
+      if (!only_reads(operation))
+        activity.changes.push_back(std::visit([](const auto& one) { return change_of(one); }, operation));
+    }
+    return activity;
+  }
   static Feature feature(const TxnCommand& command) {
     return command.rollback ? Feature{4, "rollbacks"} : first_feature(command.operations, feature_in);
   }
@@ -94,6 +130,10 @@ struct Traits<SessionCommand> : ValidatedWithState,
     if (command.verb == SessionVerb::kCreate) return check.write(Resource::kSession, command.session.node);
     return permit_destroy(command.session.id, check);
   }
+  static Activity activity(const SessionCommand& command) {
+    if (command.verb == SessionVerb::kDestroy) return {"session.delete", command.session.id.str()};
+    return {.operation = "session.create", .target = command.session.node.str(), .makes_id = true};
+  }
   static bool ends_sessions(const SessionCommand& command) { return command.verb == SessionVerb::kDestroy; }
 };
 
@@ -103,12 +143,19 @@ struct Traits<ReapTombstonesCommand> : Administrative,
                                        NeedsWrite<Resource::kOperator>,
                                        KnownToConsul,
                                        WrittenLocally,
-                                       NeverStamped {};
+                                       NeverStamped {
+  static Activity activity(const ReapTombstonesCommand& /*command*/) { return {"tombstones.reap"}; }
+};
 
 template <>
 struct Traits<HistoryCommand> : Administrative, Validated, WrittenLocally, AlwaysStamped {
   static Status permit(const HistoryCommand& command, const WriteCheck& check) {
     return check.write_keys(command.policy.prefix, command.verb != HistoryVerb::kPurgeKey);
+  }
+  static Activity activity(const HistoryCommand& command) {
+    constexpr std::array kNames{"history.policy.set", "history.policy.delete", "history.purge",
+                                "history.purge-tree"};
+    return {kNames.at(static_cast<std::size_t>(command.verb)), command.policy.prefix};
   }
   static Feature feature(const HistoryCommand& command) {
     if (command.leaves_markers) return {4, "purge markers of key history"};
@@ -118,7 +165,15 @@ struct Traits<HistoryCommand> : Administrative, Validated, WrittenLocally, Alway
 
 /// The leader logs a TxnCommand instead, whose rules then apply.
 template <>
-struct Traits<RollbackCommand> : Administrative, Validated, KnownToConsul, WrittenLocally, NeverStamped {
+struct Traits<RollbackCommand> : Administrative, Validated, WrittenLocally, NeverStamped {
+  static Activity activity(const RollbackCommand& command) {
+    return {command.prefix ? "kv.rollback-tree" : "kv.rollback", command.key, command.dry_run};
+  }
+  /// An older leader would ignore the time, and undo the latest change instead.
+  static Feature feature(const RollbackCommand& command) {
+    if (command.to_time) return {6, "rollbacks to a time"};
+    return command.split ? Feature{6, "split rollbacks"} : Feature{};
+  }
   static Status permit(const RollbackCommand& command, const WriteCheck& check) {
     return check.write_keys(command.key, command.prefix);
   }

@@ -12,6 +12,7 @@
 #include "lib/model/config/shape.h"
 #include "lib/model/mesh/authority.h"
 #include "lib/model/mesh/intention.h"
+#include "lib/model/mesh/peering.h"
 
 namespace discovery::model::commands {
 
@@ -19,6 +20,11 @@ template <>
 struct Traits<ConfigEntryCommand> : Administrative, ValidatedWithState, NeverStamped {
   static Status permit(const ConfigEntryCommand& command, const WriteCheck& check) {
     return may_write(check.caller, *command.entry->kind, command.entry->name);
+  }
+  static Activity activity(const ConfigEntryCommand& command) {
+    const bool deletes = command.verb == ConfigVerb::kDelete || command.verb == ConfigVerb::kDeleteIfIndex;
+    return {deletes ? "config.delete" : "config.set",
+            std::string(command.entry->kind->name) + "/" + command.entry->name};
   }
   static Feature feature(const ConfigEntryCommand& command) {
     if (const Feature found = gateway_feature(*command.entry); found.level > 0) return found;
@@ -62,6 +68,13 @@ struct Traits<ConfigEntryCommand> : Administrative, ValidatedWithState, NeverSta
 template <>
 struct Traits<IntentionCommand>
     : Administrative, ValidatedWithState, KnownToConsul, WrittenInPrimary, NeverStamped {
+  static Activity activity(const IntentionCommand& command) {
+    const IntentionChange& change = *command.change;
+    const bool deletes = change.verb == IntentionVerb::kDelete || change.verb == IntentionVerb::kDeleteAll;
+    return {.operation = deletes ? "intention.delete" : "intention.set",
+            .target = change.destination.empty() ? change.id : change.source + " -> " + change.destination,
+            .makes_id = true};
+  }
   static Status permit(const IntentionCommand& command, const WriteCheck& check) {
     const IntentionChange& change = *command.change;
     std::string destination = change.destination;
@@ -80,6 +93,11 @@ struct Traits<IntentionCommand>
 template <>
 struct Traits<AuthorityCommand>
     : Administrative, ValidatedWithState, KnownToConsul, WrittenLocally, NeverStamped {
+  static Activity activity(const AuthorityCommand& command) {
+    const AuthorityVerb verb = command.change->verb;
+    if (verb == AuthorityVerb::kSign) return {"ca.sign"};
+    return {verb == AuthorityVerb::kSignIntermediate ? "ca.sign-intermediate" : "ca.configuration.set"};
+  }
   /// The CA checks the permission for the identity in a signing request.
   static Status permit(const AuthorityCommand& command, const WriteCheck& check) {
     return command.change->verb == AuthorityVerb::kSign ? Status() : check.write(Resource::kOperator);
@@ -92,7 +110,11 @@ struct Traits<VirtualAddressCommand> : Administrative,
                                        NeedsWrite<Resource::kMesh>,
                                        KnownToConsul,
                                        WrittenLocally,
-                                       NeverStamped {};
+                                       NeverStamped {
+  static Activity activity(const VirtualAddressCommand& command) {
+    return {"virtual-ip.set", command.service};
+  }
+};
 
 template <>
 struct Traits<PeeringCommand> : Administrative,
@@ -100,6 +122,24 @@ struct Traits<PeeringCommand> : Administrative,
                                 NeedsWrite<Resource::kPeering>,
                                 KnownToConsul,
                                 WrittenLocally,
-                                NeverStamped {};
+                                NeverStamped {
+  static Activity activity(const PeeringCommand& command) {
+    const PeeringChange& change = *command.change;
+    const std::string& name = change.peering.name;
+    switch (change.verb) {
+      case PeeringVerb::kGenerateToken:
+        return {"peering.generate-token", name};
+      case PeeringVerb::kEstablish:
+        return {"peering.establish", name};
+      case PeeringVerb::kMarkDeleted:
+      case PeeringVerb::kDelete:
+        return {"peering.delete", name};
+      case PeeringVerb::kExchangeSecret:
+        return {"peering.exchange-secret", change.secret ? change.secret->peering_id : name};
+      default:
+        return {"peering.set", name};
+    }
+  }
+};
 
 }  // namespace discovery::model::commands

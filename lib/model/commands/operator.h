@@ -3,6 +3,7 @@
 /// \file
 /// Declarations of the commands for the cluster itself.
 
+#include "lib/model/cluster/federation.h"
 #include "lib/model/commands/traits.h"
 
 namespace discovery::model::commands {
@@ -16,7 +17,9 @@ struct Traits<AutopilotCommand> : ValidatedWithState,
                                   MaySkipLog,
                                   NeverStamped,
                                   Unlimited,
-                                  Untimed {};
+                                  Untimed {
+  static Activity activity(const AutopilotCommand& /*command*/) { return {"autopilot.set"}; }
+};
 
 template <>
 struct Traits<FederationStateCommand> : Administrative,
@@ -24,7 +27,12 @@ struct Traits<FederationStateCommand> : Administrative,
                                         NeedsWrite<Resource::kOperator>,
                                         KnownToConsul,
                                         WrittenInPrimary,
-                                        NeverStamped {};
+                                        NeverStamped {
+  static Activity activity(const FederationStateCommand& command) {
+    return {command.deletes ? "federation-state.delete" : "federation-state.set",
+            command.state ? command.state->datacenter : ""};
+  }
+};
 
 template <>
 struct Traits<SystemMetadataCommand> : Administrative,
@@ -32,6 +40,8 @@ struct Traits<SystemMetadataCommand> : Administrative,
                                        NeedsWrite<Resource::kOperator>,
                                        KnownToConsul,
                                        WrittenLocally,
-                                       NeverStamped {};
+                                       NeverStamped {
+  static Activity activity(const SystemMetadataCommand& command) { return {"metadata.set", command.key}; }
+};
 
 }  // namespace discovery::model::commands

@@ -1,14 +1,15 @@
 #pragma once
 
 /// \file
-/// The declaration of a command: validation, permission, feature level, and how a server handles it. All are
-/// thread-safe and do not block.
+/// The declaration of a command: validation, permission, audit record, feature level, and how a server
+/// handles it. All are thread-safe and do not block.
 
 #include <concepts>
 #include <string_view>
 
 #include <discovery/status.h>
 
+#include "lib/model/activity.h"
 #include "lib/model/command_rules.h"
 #include "lib/model/commands/write_check.h"
 
@@ -27,6 +28,8 @@ concept Declared = requires(C& command, const WriteCheck& check) {
   { Traits<C>::validate(command) } -> std::same_as<Status>;
   // Whether the caller may write; kPermissionDenied if not.
   { Traits<C>::permit(command, check) } -> std::same_as<Status>;
+  // What the audit log says of it. It runs before validation, on whatever a caller has sent.
+  { Traits<C>::activity(command) } -> std::same_as<Activity>;
   // What every server must support before the command is logged.
   { Traits<C>::feature(command) } -> std::same_as<Feature>;
   // Whether a secondary datacenter forwards it to the primary; an error if it refuses it.

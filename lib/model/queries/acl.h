@@ -44,6 +44,12 @@ struct Traits<ListAclRecords> : LeaderRead, FilterRows<AclRecords>, NoConcealedN
   static Status permit(const ListAclRecords&, const AclCheck& check) { return check.read(Resource::kAcl); }
 };
 
+/// It is public, because a caller whose token has expired needs it most.
+template <>
+struct Traits<ListLoginMethods> : NoArguments, AnyCaller, Unfiltered, NoConcealedName, Cheap {
+  static Serving serving(const ListLoginMethods& /*query*/) { return {.is_public = true}; }
+};
+
 /// The result describes only the caller.
 template <>
 struct Traits<GetIdentity> : LeaderRead, NoArguments, AnyCaller, Unfiltered, NoConcealedName, Cheap {};

@@ -584,6 +584,16 @@ constexpr QueryMethod resolve(std::string_view name) {
           &AllRecords<Record, true>::read};
 }
 
+Result<Question> read_login_methods(Received received) {
+  ReadOptions options;
+  ArgumentReader reader(received);
+  if (!reader.read(options)) return reader.status();
+  return Question{model::ListLoginMethods{}, to_read(std::move(options)), {}};
+}
+void write_login_methods(std::string& out, const model::Query& /*query*/, const model::Read& read) {
+  codec::append_msgpack(out, to_options(read));
+}
+
 constexpr QueryMethod kAclQueryMethods[] = {
     list<AuthMethod>("ACL.AuthMethodList"),
     get<AuthMethod>("ACL.AuthMethodRead"),
@@ -591,6 +601,9 @@ constexpr QueryMethod kAclQueryMethods[] = {
      write_rights_held, nullptr, "ACL support disabled"},
     list<BindingRule>("ACL.BindingRuleList"),
     get<BindingRule>("ACL.BindingRuleRead"),
+    {"ACL.LoginMethodList", kIndexOf<model::ListLoginMethods, model::Query>, nullptr, read_login_methods,
+     write_login_methods, &AllRecords<AuthMethod, false>::write,
+     &AllRecords<AuthMethod, false>::read},  // ours
     list<AclPolicy, true>("ACL.PolicyBatchRead"),
     list<AclPolicy>("ACL.PolicyList"),
     get<AclPolicy>("ACL.PolicyRead"),

@@ -111,6 +111,7 @@ void Leader::begin() {
 void Leader::on_commit(Index index, const state::Touched& touched, const state::Aftermath& aftermath) {
   upkeep_.on_commit(touched);
   clock_.on_commit(touched);
+  protections_.on_commit(touched);
   for (const state::Aftermath::Eviction& eviction : aftermath.evictions) evictions_.report(index, eviction);
   if (peerings_) peerings_->on_commit(touched);
   if (options_.primary) {

@@ -21,6 +21,7 @@
 #include "lib/cluster/server/leader/coordinate_batch.h"
 #include "lib/cluster/server/leader/federation_pruner.h"
 #include "lib/cluster/server/leader/membership.h"
+#include "lib/cluster/server/leader/protection_reporter.h"
 #include "lib/cluster/server/leader/session_timers.h"
 #include "lib/cluster/server/leader/upkeep.h"
 #include "lib/cluster/server/log/log_clock.h"
@@ -137,6 +138,7 @@ class Leader {
   Upkeep upkeep_;
   LogClock clock_{env_, state_, std::bind_front(&Leader::propose, this)};
   EvictionReporter evictions_{env_, options_.metrics};
+  ProtectionReporter protections_{env_, state_};
   std::optional<Membership> membership_;
   std::optional<CoordinateBatch> coordinates_;
   std::optional<FederationPruner> pruner_;

@@ -108,6 +108,7 @@ void show_one(Request& request, Reply reply, model::GetAclRecord query) {
       "Requested " + std::string(to_string(query.kind)) + " does not exist: ACL not found";
   const Request& asked = request;
   params.read.filter.clear();
+  request.note_read(query);
   ask(asked.context, std::move(reply), std::move(query), params.read,
       [refusal](Reply held, const Result<model::Answer>& answer) {
         if (!answer.ok()) return fail_with_meta(std::move(held), answer.status());
@@ -155,6 +156,7 @@ void show_token(Request& request, Reply reply, model::GetAclRecord query) {
   if (query.id.empty() && query.secret.empty()) return fail_with_meta(std::move(reply), missing);
   const bool expanded = query.expanded;
   params.read.filter.clear();
+  request.note_read(query);
   ask(request.context, std::move(reply), std::move(query), params.read,
       [missing, expanded, &context = request.context](Reply held, const Result<model::Answer>& answer) {
         if (!answer.ok()) return fail_with_meta(std::move(held), answer.status());
@@ -184,7 +186,7 @@ void change(const Request& request, Reply reply, AclChange asked) {
   const bool bootstraps = asked.verb == model::AclVerb::kBootstrap;
   const bool directs = asked.verb == model::AclVerb::kBeginLogin;
   model::AclCommand command{std::make_shared<const AclChange>(std::move(asked))};
-  request.context.backend.apply(std::move(command), request.call())
+  request.apply(std::move(command), request.call())
       .then([reply = std::move(reply), kind, deletes, directs,
              bootstraps](const Result<model::Outcome>& outcome) mutable {
         if (!outcome.ok()) {

@@ -158,6 +158,7 @@ void agent_service_register(Request& request, Reply reply) {
   const std::string_view replace = request.params.get("replace-existing-checks");
   spec.replace_existing_checks =
       request.params.has("replace-existing-checks") && (replace.empty() || replace == "true");
+  request.note_target(spec.service.id.empty() ? spec.service.name : spec.service.id);
   finish(std::move(reply), request.context.agent.register_service(std::move(spec), caller(request)),
          kBadRequest);
 }
@@ -179,6 +180,7 @@ void agent_check_register(Request& request, Reply reply) {
   if (!status.empty() && !model::is_check_status(status)) return std::move(reply).text(400, kBadStatus);
   if (refuse_check(reply, body, kBadStatus)) return;
   model::CheckSpec spec = to_spec(std::move(body));
+  request.note_target(spec.id.empty() ? spec.name : spec.id);
   finish(std::move(reply), request.context.agent.register_check(std::move(spec), caller(request)),
          kBadRequest);
 }

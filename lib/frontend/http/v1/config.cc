@@ -96,7 +96,7 @@ void delete_entry(Request& request, Reply reply) {
       model::make_config_entry(*kind, is_mesh ? std::string(kind->only_name) : path.name));
   const auto verb = read_cas(request, *entry, ConfigVerb::kDelete, ConfigVerb::kDeleteIfIndex);
   if (!verb.ok()) return std::move(reply).fail(verb.status());
-  request.context.backend.apply(model::ConfigEntryCommand{*verb, std::move(entry)}, call_of_all(request))
+  request.apply(model::ConfigEntryCommand{*verb, std::move(entry)}, call_of_all(request))
       .then([reply = std::move(reply),
              compares = *verb == ConfigVerb::kDeleteIfIndex](const Result<model::Outcome>& outcome) mutable {
         if (!outcome.ok()) return std::move(reply).fail(outcome.status());

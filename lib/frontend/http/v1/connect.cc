@@ -104,7 +104,7 @@ void configure(Request& request, Reply reply) {
   auto change = std::make_shared<model::AuthorityChange>();
   change->verb = model::AuthorityVerb::kConfigure;
   change->config = std::move(body.config);
-  request.context.backend.apply(model::AuthorityCommand{std::move(change)}, request.call())
+  request.apply(model::AuthorityCommand{std::move(change)}, request.call())
       .then([reply = std::move(reply)](const Result<model::Outcome>& outcome) mutable {
         if (!outcome.ok()) return std::move(reply).fail(outcome.status(), {.invalid_argument = 400});
         std::move(reply).empty();

@@ -113,7 +113,7 @@ void coordinate_update(Request& request, Reply reply) {
     return std::move(reply).fail(status);
   model::UpdateCoordinatesCommand command;
   command.updates.push_back({std::move(body.node), std::move(body.segment), std::move(body.coordinate)});
-  request.context.backend.apply(std::move(command), request.call())
+  request.apply(std::move(command), request.call())
       .then([reply = std::move(reply)](const Result<model::Outcome>& outcome) mutable {
         if (!outcome.ok()) return std::move(reply).fail(outcome.status());
         std::move(reply).empty();

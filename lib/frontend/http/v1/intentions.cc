@@ -198,7 +198,7 @@ Status check_tenancy(const IntentionBody& body) {
 void change(Request& request, Reply reply, IntentionChange change) {
   const bool shows_id = change.verb == IntentionVerb::kCreate || change.verb == IntentionVerb::kUpdate;
   model::IntentionCommand command{std::make_shared<const IntentionChange>(std::move(change))};
-  request.context.backend.apply(std::move(command), {.token = request.token()})
+  request.apply(std::move(command), {.token = request.token()})
       .then([reply = std::move(reply), shows_id](const Result<model::Outcome>& outcome) mutable {
         if (!outcome.ok()) return std::move(reply).fail(outcome.status());
         std::string json = shows_id ? show_id(outcome->id, reply.style()) : "true";

@@ -162,7 +162,7 @@ bool read_number(const Request& request, Reply& reply, std::string_view name, st
 void lock(Request& request, Reply reply, model::KvOperation command, std::string_view parameter) {
   command.verb = parameter == "acquire" ? model::Verb::kLock : model::Verb::kUnlock;
   command.session = request.params.get(parameter);
-  request.context.backend.apply(std::move(command), request.call())
+  request.apply(std::move(command), request.call())
       .then([reply = std::move(reply)](Result<model::Outcome> outcome) mutable {
         if (!outcome.ok()) return fail_applied(std::move(reply), outcome.status(), "raft apply failed: ");
         std::move(reply).json(outcome->result ? "true" : "false");

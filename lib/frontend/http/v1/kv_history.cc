@@ -110,6 +110,8 @@ void history_rollback(Request& request, Reply reply) {
   std::optional<Index> to;
   if (!parse_strictly(request, reply,
                       {{"to", &to},
+                       {"time", &command.to_time},
+                       {"split", &command.split},
                        {"cas", &command.if_unchanged_since},
                        {"recurse", &command.prefix},
                        {"partial", &command.partial},
@@ -120,7 +122,7 @@ void history_rollback(Request& request, Reply reply) {
   if (!request.message.body.empty() || request.message.body_too_large)
     return std::move(reply).text(400, "A rollback takes URL parameters and no body");
   command.to = to.value_or(0);
-  request.context.backend.apply(std::move(command), request.call())
+  request.apply(std::move(command), request.call())
       .then([reply = std::move(reply)](const Result<model::Outcome>& outcome) mutable {
         if (!outcome.ok()) return fail_strictly(std::move(reply), outcome.status());
         std::string json;

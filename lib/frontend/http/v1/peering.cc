@@ -147,7 +147,7 @@ std::shared_ptr<model::PeeringChange> peering_request(model::PeeringVerb verb, s
 
 void send_peering_request(Request& request, Reply reply, std::shared_ptr<const model::PeeringChange> change) {
   const model::PeeringVerb verb = change->verb;
-  request.context.backend.apply(model::PeeringCommand{std::move(change)}, {.token = request.token()})
+  request.apply(model::PeeringCommand{std::move(change)}, {.token = request.token()})
       .then([verb, reply = std::move(reply)](const Result<model::Outcome>& outcome) mutable {
         if (!outcome.ok()) return std::move(reply).fail(outcome.status());
         if (verb == model::PeeringVerb::kMarkDeleted) return std::move(reply).empty();

@@ -202,6 +202,7 @@ void resolve(Request& request, Reply reply, std::string_view id_or_name, bool ex
   } else {
     params.read.near.clear();
   }
+  request.note_read(query);
   Resolving resolving{
       .context = request.context,
       .read = params.read,
@@ -229,7 +230,7 @@ void create(Request& request, Reply reply) {
     return std::move(reply).text(500, "ID must be empty when creating a new prepared query");
   model::PreparedQueryCommand command;
   command.query = std::make_shared<const model::PreparedQuery>(std::move(query));
-  request.context.backend.apply(std::move(command), request.call())
+  request.apply(std::move(command), request.call())
       .then([reply = std::move(reply)](const Result<model::Outcome>& outcome) mutable {
         if (!outcome.ok()) return fail_applied(std::move(reply), outcome.status(), kApplyFailed);
         std::string json = show_id(outcome->id, reply.style());
@@ -248,7 +249,7 @@ void change(Request& request, Reply reply, model::PreparedQuery query, bool dele
   model::PreparedQueryCommand command;
   command.deletes = deletes;
   command.query = std::make_shared<const model::PreparedQuery>(std::move(query));
-  request.context.backend.apply(std::move(command), request.call())
+  request.apply(std::move(command), request.call())
       .then([reply = std::move(reply)](const Result<model::Outcome>& outcome) mutable {
         if (!outcome.ok()) return fail_applied(std::move(reply), outcome.status(), kApplyFailed);
         std::move(reply).empty();

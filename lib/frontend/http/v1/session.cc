@@ -89,7 +89,7 @@ void session_create(Request& request, Reply reply) {
                                          "Too many sessions are bound to this connection");
     }
   }
-  context.backend.apply(std::move(command), request.call())
+  request.apply(std::move(command), request.call())
       .then([making = Making{context, std::move(reply), std::move(bound)}](
                 Result<model::Outcome> outcome) mutable {
         env::Env& env = making.context.env;
@@ -108,7 +108,7 @@ void session_destroy(Request& request, Reply reply) {
   command.verb = model::SessionVerb::kDestroy;
   command.session.id = request.tail;
   request.context.bound_sessions.forget(request.tail);
-  request.context.backend.apply(std::move(command), request.call())
+  request.apply(std::move(command), request.call())
       .then([reply = std::move(reply)](const Result<model::Outcome>& outcome) mutable {
         if (!outcome.ok()) return fail_applied(std::move(reply), outcome.status(), kRefused);
         std::move(reply).json("true");

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "lib/foundation/base/go_number.h"
+#include "lib/foundation/base/go_time.h"
 #include "lib/foundation/base/strings.h"
 
 namespace discovery::http::v1 {
@@ -20,6 +21,12 @@ bool bind_param(std::string_view text, std::optional<Index>& target) {
   const auto value = base::parse_go_uint(text);
   if (value.ok()) target = *value;
   return value.ok();
+}
+
+bool bind_param(std::string_view text, std::optional<std::chrono::system_clock::time_point>& target) {
+  const auto value = base::parse_timestamp(text);
+  if (value) target.emplace(*value);
+  return value.has_value();
 }
 
 Status bind_params(const Request& request, std::initializer_list<BoundParam> own, ReadParams* read) {
@@ -58,7 +65,7 @@ void fail_strictly(Reply reply, const Status& failure) {
 }
 
 void apply_setting(Request& request, Reply reply, model::Command command) {
-  request.context.backend.apply(std::move(command), request.call())
+  request.apply(std::move(command), request.call())
       .then([reply = std::move(reply)](const Result<model::Outcome>& outcome) mutable {
         if (!outcome.ok()) return fail_strictly(std::move(reply), outcome.status());
         std::move(reply).json("true");

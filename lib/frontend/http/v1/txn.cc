@@ -6,6 +6,7 @@
 #include <string_view>
 #include <utility>
 
+#include "lib/audit/entry.h"
 #include "lib/foundation/codec/json_writer.h"
 #include "lib/frontend/http/read.h"
 #include "lib/frontend/http/rendering.h"
@@ -91,7 +92,9 @@ void read(Request& request, Reply reply, model::TxnOperations operations) {
   params.read.near.clear();
   const bool has_token = !acl::is_anonymous(params.read.call.token);
   ask(request.context, std::move(reply), model::ReadTxn{std::move(operations)}, std::move(params.read),
-      [&context = request.context, has_token](Reply held, Result<model::Answer> answer) {
+      [&context = request.context, has_token, entry = request.audit](Reply held,
+                                                                     Result<model::Answer> answer) {
+        if (entry) entry->finish(answer);
         if (!answer.ok()) return std::move(held).fail(answer.status());
         answer->meta.index = 1;  // a transaction is not waited for
         show(context, std::move(held), {std::move(answer->shared), answer->meta, has_token});
@@ -111,7 +114,7 @@ void write(Request& request, Reply reply, model::TxnOperations operations) {
     if (node != nullptr && node->node.datacenter.empty())
       node->node.datacenter = call.datacenter.empty() ? request.context.options.datacenter : call.datacenter;
   }
-  request.context.backend.apply(model::TxnCommand{std::move(operations)}, std::move(call))
+  request.apply(model::TxnCommand{std::move(operations)}, std::move(call))
       .then([&context = request.context, reply = std::move(reply)](Result<model::Outcome> outcome) mutable {
         if (!outcome.ok()) return std::move(reply).fail(outcome.status());
         if (!outcome->details) return std::move(reply).text(500, "the transaction's results are missing");

@@ -2,12 +2,10 @@
 
 #include <chrono>
 #include <cstdint>
-#include <cstdio>
 #include <functional>
-#include <memory>
 #include <string>
 #include <string_view>
-#include <vector>
+#include <utility>
 
 #include <discovery/status.h>
 #include <discovery/types.h>
@@ -30,32 +28,47 @@ class LogFile {
     Duration max_age = std::chrono::hours(24);
     int max_files = 0;  ///< older ones go when a new one is begun; 0: none does, less: all
     Clock clock = [] { return std::chrono::system_clock::now(); };
+    unsigned mode = 0640;  ///< of new files
+    bool waits = true;     ///< for the reader of a pipe; otherwise a full pipe is an error
   };
 
   /// Removes old files and appends to the active one. kPermissionDenied, kUnavailable, naming the file.
   static Result<LogFile> open(Options options);
 
-  /// Writes a whole line, before it in a new file if it is time for one. A line that cannot be written is
-  /// lost.
-  void write(std::string_view line);
+  /// Appends whole lines and removes what it wrote from `lines`. It starts a new file first if the current
+  /// one is due or was moved away. After an error a regular file ends with a whole line. kUnavailable,
+  /// kPermissionDenied.
+  Status append(std::string_view& lines);
+  /// Appends a line, which is lost if it cannot be written.
+  void write(std::string_view line) { (void)append(line); }
   /// The file that is being written.
   const std::string& current() const noexcept { return current_; }
 
  private:
-  struct Close {
-    void operator()(std::FILE* file) const { std::fclose(file); }
+  /// An open file descriptor, or -1.
+  struct Descriptor {
+    explicit Descriptor(int open = -1) : number(open) {}
+    Descriptor(Descriptor&& other) noexcept : number(std::exchange(other.number, -1)) {}
+    Descriptor& operator=(Descriptor&& other) noexcept {
+      std::swap(number, other.number);
+      return *this;
+    }
+    ~Descriptor();
+    int number;
   };
 
   explicit LogFile(Options options);
   Status begin();
+  void follow_path();
   void rotate();
+  Status failure(std::string_view action, int error) const;
   void prune() const;
 
   Options options_;
   std::string prefix_;     // of the files' names, up to the number
   std::string extension_;  // with its dot
   std::string current_;
-  std::unique_ptr<std::FILE, Close> file_;
+  Descriptor file_;
   std::chrono::system_clock::time_point begun_{};
   std::int64_t written_ = 0;
 };
