@@ -221,5 +221,28 @@ def proxies(start_proxy=catalog_envoy):
         mesh.leads(upstream, "db-1")
 
 
+def audit():
+    log = Run.folder / "audit.json"
+
+    def recorded(*wanted):
+        until(f"a line with {wanted}", lambda: sum(
+            (row["interface"], row["operation"], row["target"], row["result"]) == ("grpc", *wanted)
+            for row in map(json.loads, log.read_text().splitlines())), 1)
+
+    with step("logins and refusals are recorded", needed=True):
+        agent = Agent(acl=True, audit={"enabled": True, "sink": {"main": {"path": str(log)}}})
+        client, bearer = Client(agent), api.Issuer(agent).bearer("web")
+        token = decode(client.call(api.LOGIN, {1: "pods", 2: bearer}, "")[1][0])[2][0].decode()
+        recorded("acl.login", "pods", "ok")
+        client.status(api.SIGN, {1: csr(agent.spiffe("db"))}, token)
+        recorded("ca.sign", "db", "denied")
+        client.status(api.FEATURES, token="unknown-token")
+        recorded("read", "", "denied")
+    with step("a proxy's stream is recorded"):
+        mesh.Instance(agent, "web-1", token=token).envoy()
+        recorded("xds.stream", "web-1-sidecar-proxy", "ok")
+        expect("secrets in the log", [text for text in (token, bearer, "unknown-token") if text in log.read_text()], [])
+
+
 if __name__ == "__main__":
-    sys.exit(main({"methods": methods, "tls": tls_and_limits, "proxies": proxies}))
+    sys.exit(main({"methods": methods, "tls": tls_and_limits, "proxies": proxies, "audit": audit}))

@@ -155,7 +155,9 @@ def scenario():
     cli("kv history-policy set -max-versions=50 app/")
     cli("kv history-policy set -max-age=1h app/")
     assert cli("kv history-policy list").splitlines()[1].split()[:3] == ["app/", "50", "1h0m0s"]
+    cli("protection set -threshold=0.9 -max-duration=2h web")
     cli("protection set -threshold=0.3 web")
+    assert cli("protection list").splitlines()[1].split()[:3] == ["web", "0.3", "2h0m0s"]
     report(range(10), "passing")
     assert dig("TXT") == dig("A")
     report(range(9), "critical")

@@ -9,14 +9,14 @@ import subprocess
 import sys
 
 from harness.agent import DAEMON
-from harness.cluster import SERVERS, call, healthy_leader, run, start_server, wait_for
+from harness.cluster import DEFAULT_DENY, ROOT_TOKEN, SERVERS, call, healthy_leader, run, start_agent, start_server, wait_for
 
 OLD_PROGRAM = os.path.abspath(sys.argv[1])
 OLD, FIRST, SECOND = SERVERS
 
 
 def cli(arguments, address=FIRST, code=0):
-    environment = {**os.environ, "CONSUL_HTTP_ADDR": f"{address}:8500"}
+    environment = {**os.environ, "CONSUL_HTTP_ADDR": f"{address}:8500", "CONSUL_HTTP_TOKEN": ROOT_TOKEN}
     done = subprocess.run([DAEMON, *arguments.split()], env=environment, capture_output=True, text=True, check=False)
     assert done.returncode == code, done
     return done.stdout + done.stderr
@@ -68,11 +68,37 @@ def check_lock(prefix):
     return entry["LockIndex"]
 
 
+def check_authors():
+    """The old version reads a log and a snapshot that have authors."""
+    address, path = "127.0.0.2", "kv-history/versions/a"
+
+    def start(program):
+        process = start_agent("alone", address, "-server", "-bootstrap", DEFAULT_DENY, join=(), program=program)
+        wait_for("a leader", lambda: call(address, "acl/token/self"))
+        return process
+
+    process = start(DAEMON)
+    for arguments in ("history-policy set /", "put a 1", "put a 2", "delete a"):
+        cli(f"kv {arguments}", address)
+    versions = call(address, path)
+    assert len(versions) == 3 and all(version.pop("Author") for version in versions)
+    cli("snapshot save authors.snap", address)
+    process.kill()
+    process.wait()
+    process = start(OLD_PROGRAM)
+    assert call(address, path) == versions
+    cli("snapshot restore authors.snap", address)
+    assert call(address, path) == versions
+    process.kill()
+
+
 def scenario():
+    check_authors()
     old = start_server(OLD, program=OLD_PROGRAM)
     for address in (FIRST, SECOND):
         start_server(address)
     assert not check_purge("mixed/")
+    assert "Unknown parameter" in cli("kv rollback -to=1s mixed/port", OLD, code=1)
     check_lock("mixed/")
 
     old.terminate()

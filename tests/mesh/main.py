@@ -19,6 +19,7 @@ SCENARIOS = {
     "bootstrap": sidecars.bootstrap,
     "envoy": sidecars.envoy_sidecars,
     "mixed": sidecars.mixed_proxies,
+    "protection": sidecars.protection,
     "routing": sidecars.routing,
     "resolving": sidecars.resolving,
     "intentions": sidecars.layer_7_intentions,

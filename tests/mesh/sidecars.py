@@ -496,3 +496,38 @@ def restarts():
         leads(web.to["api"], 503)
         api.sidecar.start()
         leads(web.to["api"], "api-1", within=60)
+
+
+def protection():
+    with step("both kinds of sidecar reach two instances", needed=True):
+        agent = Agent()
+        callers = [Instance(agent, "web-1", ["db"]).builtin(), Instance(agent, "web-2", ["db"]).envoy()]
+        first, second, spare = (Instance(agent, name).builtin() for name in ("db-1", "db-2", "spare-1"))
+        healthy(*callers, first, second, spare)
+
+    def all_lead_to(*outcomes):
+        for caller in callers:
+            leads(caller.to["db"], *outcomes)
+
+    with step("a protected instance gets traffic"):
+        all_lead_to("db-1", "db-2")
+        agent.put("/v1/protection/db", {"Threshold": 0.5})
+        first.turn("fail")
+        all_lead_to("db-2")
+        second.turn("fail")
+        until("the protected sidecar", lambda: [(row["Service"]["ID"], row.get("Protected")) for row in agent.get(
+            "/v1/health/connect/db?passing")], [("db-2-sidecar-proxy", True)])
+        agent.put("/v1/protection/db", {"Threshold": 1})
+        all_lead_to("db-1", "db-2")
+    with step("a healthy failover target comes first"):
+        agent.configure("service-resolver", "db", Failover={"*": {"Service": "spare"}})
+        all_lead_to("spare-1")
+        spare.turn("fail")
+        all_lead_to("db-1", "db-2")
+        agent.unconfigure("service-resolver", "db")
+    with step("a sidecar that is down itself is not protected"):
+        first.sidecar.stop()
+        all_lead_to("db-2")
+    with step("deleting the threshold ends it"):
+        agent.value("DELETE", "/v1/protection/db")
+        all_lead_to(CUT)

@@ -99,8 +99,10 @@ void LogFile::rotate() {
 Status LogFile::append(std::string_view& lines) {
   follow_path();
   const bool full = options_.max_bytes > 0 && written_ >= options_.max_bytes;
+  const bool due = full || options_.clock() - begun_ >= options_.max_age;
   // An empty file is kept: on a full disk, a series of them would displace all that have content.
-  if (written_ > 0 && (full || options_.clock() - begun_ >= options_.max_age)) rotate();
+  if (due && written_ == 0) begun_ = options_.clock();
+  if (due && written_ > 0) rotate();
   if (Status status = file_.number < 0 ? begin() : Status(); !status.ok()) return status;
   std::size_t done = 0;
   Status status;

@@ -294,6 +294,99 @@ TEST_CASE("a rollback works up to its limits and names the one that it exceeds",
   CHECK(world.contents().size() == state::kMaxWriteTxnRows);
 }
 
+/// 40 deleted values of 1 MiB, which take three transactions to restore.
+struct LargeDeletion : HistoryWorld {
+  explicit LargeDeletion(std::uint64_t max_bytes) : HistoryWorld({.prefix = "a/", .max_bytes = max_bytes}) {
+    for (int number = 10; number < 50; ++number)
+      request.to = put("a/" + std::to_string(number), value)->index;
+    remove_tree("a/");
+  }
+  const std::string value = std::string(std::size_t{1} << 20, 'v');
+  KvRollback request{.key = "a/", .prefix = true, .split = true};
+};
+
+TEST_CASE("a split rollback uses several transactions, and names the index after an interruption",
+          "[history]") {
+  LargeDeletion world(64 << 20);
+  KvRollback other = world.request;
+  other.split = false;
+  CHECK_THAT(world.roll_back(other).status().message(), Catch::Contains("a split rollback"));
+  other.split = other.dry_run = true;
+  CHECK(world.result_of(other).transactions == 3);
+
+  // This write comes between the plan and its transactions.
+  std::optional<Result<model::Outcome>> outcome;
+  world.server->apply(model::RollbackCommand{world.request}, {}).then([&](auto result) { outcome = result; });
+  int turns = GENERATE(range(0, 4));
+  world.simulation.run_until([&] { return outcome.has_value() || turns-- == 0; }, 1s);
+  const Index written = world.put("a/49", "concurrent")->index;
+  REQUIRE(world.simulation.run_until([&] { return outcome.has_value(); }, 1s));
+  if (!outcome->ok()) {
+    CHECK(outcome->status().code() == Code::kUnknownOutcome);
+    CHECK_THAT(outcome->status().message(), Catch::EndsWith("index " + std::to_string(world.request.to)));
+    CHECK(world.entry("a/49")->modify_index() == written);
+  }
+  REQUIRE(world.roll_back(world.request).ok());
+  const auto entries = world.rows<model::KvEntries>(model::ListKeysWithValues{"a/"});
+  CHECK(std::count_if(entries.begin(), entries.end(),
+                      [&](const auto& one) { return one->value() == world.value; }) == 40);
+}
+
+TEST_CASE("a split rollback does not evict the history that it needs", "[history]") {
+  LargeDeletion world(48 << 20);
+  for (int number = 10; number < 50; ++number)
+    REQUIRE(world.put("a/" + std::to_string(number), world.value + "x").ok());
+  const std::string refusal = world.roll_back(world.request).status().message();
+  REQUIRE_THAT(refusal, Catch::Contains("raise the MaxBytes"));
+  REQUIRE(world.enable({.prefix = "a/", .max_bytes = std::stoull(refusal.substr(refusal.rfind(' ')))}).ok());
+  CHECK(world.result_of(world.request).set.size() == 40);
+}
+
+TEST_CASE("a rollback to a time restores the state at the end of that second", "[history]") {
+  HistoryWorld world;
+  std::vector<std::pair<std::chrono::system_clock::time_point, HistoryWorld::Contents>> states;
+  std::mt19937 random(GENERATE(1U, 2U, 3U));
+  for (int step = 0; step < 8; ++step) {
+    const std::string key = "a/" + std::to_string(random() % 4);
+    REQUIRE((random() % 3 == 0 ? world.remove(key) : world.put(key, std::to_string(step))).ok());
+    world.simulation.run_for(2s);
+    states.emplace_back(world.machine.clock().wall(), world.contents());
+    world.simulation.run_for(2s);
+  }
+  const auto& [time, contents] = states.at(random() % states.size());
+  world.result_of({.key = "a/", .prefix = true, .to_time = time});
+  CHECK(world.contents() == contents);
+}
+
+TEST_CASE("a rollback to a time that the history does not cover is refused", "[history]") {
+  HistoryWorld world({"other/"});
+  const auto now = [&] {
+    world.simulation.run_for(2s);
+    const auto time = world.machine.clock().wall();
+    world.simulation.run_for(2s);
+    return time;
+  };
+  const auto refusal = [&](const char* key, auto time) {
+    return world.roll_back({.key = key, .prefix = key == std::string("a/"), .to_time = time})
+        .status()
+        .message();
+  };
+  const auto before_policy = now();
+  REQUIRE(world.put("a/k", "1").ok());
+  REQUIRE(world.enable({"a/"}).ok());
+  const auto before_change = now();
+  REQUIRE(world.put("a/k", "2").ok());
+  CHECK_THAT(refusal("a/", before_policy), Catch::Contains("after the requested time"));
+  CHECK_THAT(refusal("a/k", before_policy), Catch::Contains("after the requested time"));
+  CHECK_THAT(refusal("a/", now() + 1h), Catch::Contains("in the future"));
+  CHECK_THAT(world.roll_back({.key = "a/k", .to = 3, .to_time = now()}).status().message(),
+             Catch::Contains("not both"));
+  CHECK(world.result_of({.key = "a/k", .dry_run = true, .to_time = before_change}).set == Keys{"a/k"});
+  // The purge leaves a value whose time is unknown.
+  REQUIRE(world.purge("a/k").ok());
+  CHECK_THAT(refusal("a/", before_change), Catch::Contains("starts at index"));
+}
+
 /// After a partial rollback, each key is as it was `then`, or is unchanged and reported.
 void check_partial(HistoryWorld& world, Index to, const HistoryWorld::Contents& then) {
   const HistoryWorld::Contents before = world.contents();

@@ -1,3 +1,4 @@
+#include <algorithm>
 #include <cmath>
 #include <string>
 
@@ -67,7 +68,54 @@ TEST_CASE("protection skips instances in maintenance, deregistered or never pass
   REQUIRE(world.apply(model::DeregisterCommand{"", "d", "web", "", ""}).ok());
   CHECK(world.served() == "b!c!");
   world.report("dwxyz", "critical");
-  CHECK(world.served() == "a!b!c!");
+  CHECK(world.served() == "b!c!");
+}
+
+TEST_CASE("new instances do not bring a failed one back", "[protection]") {
+  ProtectionWorld world;
+  world.report("a", "critical");
+  world.report("stuvwxyz", "critical");
+  CHECK(world.served() == "bcdef");
+}
+
+TEST_CASE("instances on failed nodes are protected last", "[protection]") {
+  ProtectionWorld world;
+  world.report("abcd", "critical");
+  world.report("ef", "critical", "serfHealth", "");
+  CHECK(world.served() == "b!c!d!");
+}
+
+TEST_CASE("the start and the end of protection are logged once", "[protection]") {
+  ProtectionWorld world;
+  const auto logged = [&](const char* text) {
+    world.simulation.run_for(1s);
+    const auto& lines = world.machine.log_lines();
+    return std::count_if(lines.begin(), lines.end(),
+                         [text](const auto& line) { return line.message.find(text) != std::string::npos; });
+  };
+  world.report("abcd", "critical");
+  CHECK(logged(R"(protection of service "web" is active: 2 of 6)") == 1);
+  world.report("e", "critical");
+  CHECK(logged("is active") == 1);
+  CHECK(logged("has ended") == 0);
+  world.simulation.run_for(2min);
+  CHECK(logged(R"(protection of service "web" has ended)") == 1);
+}
+
+TEST_CASE("prepared queries return protected instances, unless they can fail over", "[protection]") {
+  ProtectionWorld world;
+  const auto found = [&](std::int64_t nearest) {
+    auto query = std::make_shared<model::PreparedQuery>();
+    query->service = {.service = "web", .failover = {.nearest_n = nearest}, .only_passing = true};
+    const auto answer = world.ask(model::ExecutePreparedQuery{.id_or_name = "q", .given = query});
+    return std::get<model::QueryExecutions>(answer->value()).at(0)->nodes.size();
+  };
+  world.report("abcde", "critical");
+  CHECK(found(0) == 3);
+  CHECK(found(1) == 3);
+  world.report("f", "critical");
+  CHECK(found(0) == 3);
+  CHECK(found(1) == 0);
 }
 
 TEST_CASE("protection ends after its duration and wakes blocking queries", "[protection]") {

@@ -1,0 +1,237 @@
+#!/usr/bin/env python3
+"""The audit log and the authors of key history, in a cluster with ACLs. Needs root.
+
+    tests/e2e/audit.py
+"""
+
+import base64
+import datetime
+import json
+import os
+import pathlib
+import subprocess
+import time
+import urllib.parse
+
+from closed_doors import routes
+from harness.agent import DAEMON
+from harness.check import eventually, expect, until
+from harness.cluster import DEFAULT_DENY, ROOT_TOKEN, SERVERS, call, healthy_leader, run, start_agent, start_server, wait_for
+from harness.network import attempt, connect, exchange
+from harness.process import run as command
+
+ROUTES = routes()
+CLIENT, SINGLE = "127.0.0.1", "127.0.0.2"
+ANONYMOUS = "00000000-0000-0000-0000-000000000002"
+VALUE = "a-private-value"
+PEERING = "-hcl=ports { grpc_tls = 8503 }"
+# They take POST or PUT, and change nothing.
+READS = ("/v1/acl/templated-policy/preview/", "/v1/agent/connect/authorize", "/v1/discovery-chain/", "/v1/internal/acl/authorize",
+         "/v1/session/renew/", "/v1/txn", "/v1/watch/")
+
+
+def audited(path, extra=""):
+    return f'-hcl=audit {{ enabled = true sink "main" {{ path = "{os.path.abspath(path)}" {extra} }} }}'
+
+
+def ask(method, path, body=None, token=ROOT_TOKEN, address=CLIENT):
+    return attempt(address, method, f"/v1/{path}", body, {"X-Consul-Token": token})
+
+
+def lines(name, **wanted):
+    """Python also ends lines at U+0085 and U+2028."""
+    text = pathlib.Path(name).read_text(encoding="utf-8")
+    rows = [json.loads(line) for line in text[:text.rfind("\n") + 1].splitlines()]
+    return [row for row in rows if wanted.items() <= row.items()]
+
+
+def line(name="client.audit", **wanted):
+    found = eventually(f"a line with {wanted} in {name}", lambda: lines(name, **wanted))
+    expect(f"lines with {wanted}", len(found), 1, seen=found)
+    return found[0]
+
+
+def cli(*arguments, token=ROOT_TOKEN):
+    return command(DAEMON, *arguments, CONSUL_HTTP_TOKEN=token)
+
+
+def check_writes(leader):
+    policy = call(CLIENT, "acl/policy", {"Name": "app", "Rules": 'key_prefix "app/" { policy = "write" }'})
+    token = call(CLIENT, "acl/token", {"Description": "deploy", "Policies": [{"ID": policy["ID"]}]})
+    secret, accessor = token["SecretID"], token["AccessorID"]
+    expect("the new token", line(operation="acl.token.set", id=accessor)["description"], "deploy")
+    cli("kv", "history-policy", "set", "app/")
+    ask("PUT", "kv/app/a", VALUE)
+    wait_for("the token works", lambda: ask("GET", "kv/app/a", token=secret).status == 200)
+    ask("DELETE", f"kv/app/?recurse&token={secret}")
+    deletion = line(operation="kv.delete-tree", target="app/", accessor=accessor, interface="http", source=CLIENT, result="ok")
+    line(f"{leader}.audit", operation="kv.delete-tree", accessor=accessor, interface="rpc", index=deletion["index"])
+    version = call(CLIENT, "kv-history/versions/app/a")[0]
+    expect("who deleted the key", (version["Author"], version["Index"]), (accessor, deletion["index"]))
+    expect("the command shows the author", accessor in cli("kv", "history", "app/a"))
+
+    ask("PUT", "kv/other", VALUE, secret)
+    line(operation="kv.set", target="other", result="denied", permission="key:write")
+    ask("GET", "kv/unreadable", token="")
+    line(operation="read", target="unreadable", result="denied", accessor=ANONYMOUS)
+    ask("PUT", "kv/app/cas?cas=99", VALUE)
+    line(operation="kv.cas", result="conflict")
+    ask("PUT", "kv/app/stranger", VALUE, "not-a-token")
+    line(target="app/stranger", result="denied", accessor="unknown")
+    encoded = base64.b64encode(VALUE.encode()).decode()
+    for key in ("app/t", "other"):
+        ask("PUT", "txn", [{"KV": {"Verb": "set", "Key": key, "Value": encoded}}, {"KV": {"Verb": "get", "Key": key}}], secret)
+    line(operation="txn", result="ok", changes=[{"operation": "kv.set", "target": "app/t"}])
+    line(operation="txn", result="denied", permission="key:write")
+    ask("PUT", "txn", [{"KV": {"Verb": "check-index", "Key": "checked", "Index": 1}}], secret)
+    line(request="PUT /v1/txn", operation="read", target="checked", result="denied")
+    ask("PUT", "agent/service/register", {"Name": "web", "Meta": {"password": VALUE}})
+    line(operation="agent.service.register", target="web", result="ok")
+    forged = 'x"}\n{"result":"forged"}\u0085\u2028'
+    ask("PUT", "txn", [{"KV": {"Verb": "set", "Key": forged}}])
+    line(changes=[{"operation": "kv.set", "target": forged}])
+    ask("GET", "kv/app/t")
+    expect("ordinary reads", lines("client.audit", target="app/t"), [])
+    return secret
+
+
+def check_secrets(leader, secret):
+    key = base64.b64encode(os.urandom(32)).decode()
+    query = ask("POST", "query", {"Name": "q", "Service": {"Service": "web"}, "Token": secret}).value["ID"]
+    peering = ask("POST", "peering/token", {"PeerName": "p", "ServerExternalAddresses": ["127.0.0.1:1"]}).value["PeeringToken"]
+    for method, path, body, operation in (
+            ("GET", "acl/tokens", None, "acl.token.list"), ("GET", f"acl/token/{secret}", None, "acl.token.read"),
+            ("DELETE", f"acl/token/{secret}", None, "acl.token.delete"), ("GET", f"query/{query}", None, "query.read"),
+            ("GET", "connect/ca/configuration", None, "ca.configuration.read"), ("GET", "snapshot", None, "snapshot.save"),
+            ("GET", "agent/connect/ca/leaf/web", None, "ca.leaf.read"),
+            ("GET", "config/inline-certificate", None, "config.list"),
+            ("POST", "operator/keyring", {"Key": key}, "keyring.install"),
+            ("PUT", "agent/token/dns", {"Token": secret}, "agent.token"),
+            ("POST", "acl/login", {"AuthMethod": "none", "BearerToken": VALUE}, "acl.login")):
+        ask(method, path, body)
+        line(operation=operation)
+    line(f"{leader}.audit", operation="snapshot.save", request="Snapshot", result="ok")
+    everything = "".join(path.read_text() for path in pathlib.Path().glob("*.audit"))
+    for text in (ROOT_TOKEN, secret, "not-a-token", key, query, peering, VALUE, base64.b64encode(VALUE.encode()).decode()):
+        expect(f"{text} is in a log", text not in everything)
+
+
+def check_all_routes():
+    """Each write and each refusal makes exactly one line."""
+    start, expected = len(lines("client.audit")), []
+    for pattern, methods in ROUTES:
+        for method in methods:
+            status = attempt(CLIENT, method, pattern + "x" * pattern.endswith("/"), None, {"X-Consul-Token": "x"}).status
+            if status == 403 or (method != "GET" and pattern not in READS):
+                expected.append(f"{method} {pattern}")
+    expect("most routes are recorded", len(expected) > 100)
+    until("their lines", lambda: sorted(row["request"] for row in lines("client.audit")[start:] if row["operation"] == "read"
+                                        or not row["request"].startswith("GET") or row["result"] == "denied"), sorted(expected))
+
+
+def check_rollbacks(servers, secret):
+    """By time and in parts, through a client agent; the authors survive a restart and a restore."""
+    cli("kv", "history-policy", "set", "-max-bytes=200000000", "app/")
+    connection = connect(CLIENT)
+    for number in range(40):
+        exchange(connection, "PUT", f"/v1/kv/app/big/{number}?token={ROOT_TOKEN}", b"%500000d" % number)
+    good = int(time.time()) + 1
+    eventually("a later second", lambda: time.time() > good + 1.1)
+    cli("kv", "delete", "-recurse", "app/big/")
+    cli("kv", "put", "app/big/new", "x")
+    moment = datetime.datetime.fromtimestamp(good, datetime.timezone(datetime.timedelta(hours=2))).isoformat()
+    refusal = ask("PUT", "kv-history/rollback/app/big/?recurse&time=" + urllib.parse.quote(moment))
+    expect("without a split", refusal.status == 400 and "split" in refusal.text, seen=refusal)
+    output = cli("kv", "rollback", "-recurse", "-split", f"-to={moment}", "app/big/", token=secret)
+    expect("the result", "40 set, 1 deleted, in 2 transactions" in output, seen=output)
+    expect("a value", ask("GET", "kv/app/big/39?raw").body == b"%500000d" % 39)
+    rollback = line(operation="kv.rollback-tree", result="ok")
+    expect("its author", call(CLIENT, "kv-history/versions/app/big/new")[0]["Author"], rollback["accessor"])
+
+    cli("kv", "delete", "-recurse", "app/big/")
+    cli("kv", "purge-history", "-recurse", "app/big/")
+    history = call(CLIENT, "kv-history/versions/app/?recurse")
+    expect("all versions have authors", all("Author" in version for version in history))
+    for address, process in servers.items():
+        process.terminate()
+        process.wait()
+        start_server(address, DEFAULT_DENY)
+    until("the history after a restart", lambda: call(CLIENT, "kv-history/versions/app/?recurse"), history, 60)
+    cli("snapshot", "save", "state.snap")
+    cli("snapshot", "restore", "state.snap")
+    expect("the history after a restore", call(CLIENT, "kv-history/versions/app/?recurse"), history)
+    line(operation="snapshot.restore", result="ok")
+
+
+def gauge(name):
+    return next((row["Value"] for row in call(SINGLE, "agent/metrics")["Gauges"] if row["Name"].endswith(name)), None)
+
+
+def start_single(name, *flags):
+    process = start_agent(name, SINGLE, "-dev", *flags, join=())
+    wait_for("the agent", lambda: call(SINGLE, "status/leader"))
+    return process
+
+
+def put_all(keys):
+    connection = connect(SINGLE)
+    for key in keys:
+        expect("a write", exchange(connection, "PUT", f"/v1/kv/{key}").status, 200)
+
+
+def check_rotation():
+    process = start_single("rotating", audited("rotated/audit.json", "rotate_bytes = 2000 rotate_max_files = 3"))
+    put_all(range(200))
+    line("rotated/audit.json", target="199")
+    files = sorted(pathlib.Path("rotated").iterdir())
+    expect("files", [(path.stat().st_size < 2500, path.stat().st_mode & 0o777) for path in files], [(True, 0o600)] * 4)
+    targets = [int(row["target"]) for path in files for row in lines(path)]
+    expect("the latest lines", targets, list(range(targets[0], 200)))
+    os.rename("rotated/audit.json", "moved.json")
+    put_all(["last"])
+    process.terminate()
+    process.wait()
+    expect("after the file was moved, and at the stop", [row["target"] for row in lines("rotated/audit.json")], ["last"])
+
+
+def check_full_disk():
+    os.mkdir("small")
+    command("mount", "-t", "tmpfs", "-o", "size=64k", "tmpfs", "small")
+    start_single("full", audited("small/audit.json"))
+    count = 5000
+    put_all(f"{number}/{'k' * 4000}" for number in range(count))
+    until("the gauge", lambda: gauge("audit.failing"), 1)
+    expect("errors in the agent's log", pathlib.Path("full.log").read_text().count("No space left"), 1)
+    expect("the file ends with a whole line", pathlib.Path("small/audit.json").read_bytes().endswith(b"}\n"))
+    command("mount", "-o", "remount,size=64m", "small")
+    gap = line("small/audit.json", operation="audit.gap")
+    put_all(["after"])
+    line("small/audit.json", target="after")
+    written = [row["target"].split("/")[0] for row in lines("small/audit.json", operation="kv.set")]
+    expect("the lines before the gap", written, [*map(str, range(count - int(gap["target"].split()[0]))), "after"])
+    until("the gauge", lambda: gauge("audit.failing"), 0)
+    command("umount", "-l", "small")
+
+
+def check_bad_path():
+    done = subprocess.run([DAEMON, "agent", "-dev", audited("/proc/none/audit.json")], capture_output=True, text=True, timeout=20,
+                          check=False)
+    expect("an agent that cannot open its log", done.returncode == 1 and "audit.sink" in done.stdout + done.stderr, seen=done)
+
+
+def scenario():
+    check_bad_path()
+    servers = {address: start_server(address, DEFAULT_DENY, PEERING, audited(f"{address}.audit")) for address in SERVERS}
+    start_agent("client", CLIENT, DEFAULT_DENY, audited("client.audit"), "-hcl=performance { event_loops = 2 }")
+    check_rotation()
+    check_full_disk()
+    leader = healthy_leader()
+    wait_for("the client", lambda: call(CLIENT, "catalog/nodes"))
+    secret = check_writes(leader)
+    check_secrets(leader, secret)
+    check_all_routes()
+    check_rollbacks(servers, secret)
+
+
+if __name__ == "__main__":
+    run(scenario)
