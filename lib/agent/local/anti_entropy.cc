@@ -21,7 +21,10 @@ Status outcome_of(const Result<model::Outcome>& outcome, bool removal) {
   // A cluster's first leader takes requests a moment before it has created the initial tokens.
   if (status.message().find("ACL system must be bootstrapped") != std::string::npos)
     return {Code::kUnavailable, status.message()};
-  return removal && status.code() == Code::kNotFound ? Status() : status;
+  // Servers give the second answer to a token that may not write the node.
+  const bool absent =
+      status.code() == Code::kNotFound || status.message().find("Unknown check ID '") != std::string::npos;
+  return removal && absent ? Status() : status;
 }
 
 Status transaction_status(const Result<model::Outcome>& outcome) {

@@ -293,17 +293,24 @@ Async<Unit> NodeAgent::update_check(std::string id, std::string status, std::str
   });
 }
 
+Result<SyncUnit*> NodeAgent::switch_maintenance(const std::string& id, bool enable,
+                                                const std::string& reason) {
+  Result<SyncUnit*> unit = state_.set_maintenance(id, enable, reason, now());
+  if (!unit.ok() || enable) return unit;
+  for (SyncUnit* other : state_.end_central_maintenance(id)) sync_.push(*other);
+  return unit;
+}
+
 Async<Unit> NodeAgent::set_service_maintenance(std::string id, bool enable, std::string reason, Call) {
   return change([this, id = std::move(id), enable, reason = std::move(reason)]() -> Result<SyncUnit*> {
     if (id.empty()) return invalid_argument("Missing service ID");
-    return state_.set_maintenance(id, enable, reason, now());
+    return switch_maintenance(id, enable, reason);
   });
 }
 
 Async<Unit> NodeAgent::set_node_maintenance(bool enable, std::string reason, Call) {
-  return change([this, enable, reason = std::move(reason)] {
-    return state_.set_maintenance({}, enable, reason, now());
-  });
+  return change(
+      [this, enable, reason = std::move(reason)] { return switch_maintenance({}, enable, reason); });
 }
 
 Async<model::CheckHistory> NodeAgent::check_history(std::string id, Call) {

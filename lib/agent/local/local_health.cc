@@ -24,6 +24,11 @@ std::string default_reason(std::string_view what) {
          ", but no reason was provided. This is a default message.";
 }
 
+std::string maintenance_id(std::string_view service_id) {
+  return service_id.empty() ? std::string(kNodeMaintenance)
+                            : std::string(kServiceMaintenance) + std::string(service_id);
+}
+
 /// The order of states, from best to worst.
 int badness(const model::HealthCheck& check) {
   if (check.check_id == kNodeMaintenance || std::string_view(check.check_id).starts_with(kServiceMaintenance))
@@ -123,8 +128,7 @@ Result<SyncUnit*> LocalState::set_maintenance(std::string_view service_id, bool 
   if (!of_node && (found == units_.end() || !found->second.service)) {
     return unknown_service(service_id);
   }
-  const std::string id =
-      of_node ? std::string(kNodeMaintenance) : std::string(kServiceMaintenance) + std::string(service_id);
+  const std::string id = maintenance_id(service_id);
   if (!enable) return deregister_check(id);
   if (const auto there = checks_.find(id); there != checks_.end() && there->second.record) return nullptr;
   SyncUnit& unit = this->unit(service_id);
@@ -136,6 +140,27 @@ Result<SyncUnit*> LocalState::set_maintenance(std::string_view service_id, bool 
   spec.token = unit.token;
   add_check(unit, spec, Shape::kMaintenance, now);
   return &unit;
+}
+
+std::vector<SyncUnit*> LocalState::end_central_maintenance(std::string_view service_id) {
+  std::vector<SyncUnit*> changed;
+  const auto end = [&](SyncUnit& owner) {
+    const auto [entry, added] = checks_.try_emplace(maintenance_id(owner.id));
+    auto& [id, check] = *entry;
+    if (!added) return;  // the agent's own check, or its pending removal, has this ID
+    check.service_id = owner.id;
+    check.token = owner.token;
+    owner.checks.insert(id);
+    mark_dirty(owner, id, check);
+    changed.push_back(&owner);
+  };
+  end(unit(service_id));
+  if (service_id.empty()) return changed;
+  for (auto& [id, other] : units_) {
+    if (other.service && other.service->proxy && other.service->proxy->destination_service_id == service_id)
+      end(other);
+  }
+  return changed;
 }
 
 std::string LocalState::consequence(const OwnCheck& check, std::string_view status) const {

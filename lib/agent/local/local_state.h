@@ -181,6 +181,9 @@ class LocalState {
   /// Takes a service (by its id) or the node (empty) out of service with a critical check, or lets it back.
   Result<SyncUnit*> set_maintenance(std::string_view service_id, bool enable, std::string_view reason,
                                     Duration now);
+  /// Schedules the removal of central maintenance from the node (empty ID), or from a service and its
+  /// sidecars, and returns the units to push. The agent does not track it, so it may not exist.
+  std::vector<SyncUnit*> end_central_maintenance(std::string_view service_id);
   Result<SyncUnit*> update_check(std::string_view id, std::string_view status, std::string_view output,
                                  Duration now);
   /// What a run, or another's state, has shown of a check; fine if it is gone. Without a health the state

@@ -34,6 +34,11 @@ bool same_service(const model::ServiceInstance& local, const model::ServiceInsta
   return local.same_content(own);
 }
 
+/// Maintenance that an operator started in the catalog instead of on this agent (ui/src/maintenance.tsx).
+bool is_central_maintenance(const HealthCheck& check) {
+  return check.type == "central-maintenance" && check.is_maintenance();
+}
+
 /// `remote` is equal but perhaps for the output.
 bool same_without_output(const HealthCheck& local, HealthCheck remote) {
   remote.output = local.output;
@@ -232,7 +237,7 @@ void LocalState::reconcile_checks(const model::Checks& remote, std::uint64_t sin
 void LocalState::reconcile_check(const HealthCheck& remote, std::uint64_t since) {
   const auto found = checks_.find(remote.check_id);
   if (found == checks_.end()) {
-    if (remote.check_id == model::kSerfHealth) return;
+    if (remote.check_id == model::kSerfHealth || is_central_maintenance(remote)) return;
     const auto owner = units_.find(remote.service_id);
     const bool goes_anyway = !remote.service_id.empty() && owner != units_.end() && !owner->second.service;
     if (goes_anyway) return;

@@ -121,6 +121,35 @@ TEST_CASE("The server's own service and the gossip's check are left alone", "[an
   CHECK(f.catalog.commands_of<DeregisterCommand>().empty());
 }
 
+TEST_CASE("Central maintenance stays until the agent is told to end it", "[anti_entropy]") {
+  Fixture f;
+  f.agent->sync_after_start();
+  f.ok(f.agent->register_service(service_of("web", 1), {}));
+  const auto add = [&](const std::string& id, const char* service, const char* type) {
+    auto& check = f.catalog.checks[id];
+    check.check_id = id;
+    check.service_id = service;
+    check.status = "critical";
+    check.type = type;
+  };
+  add("_node_maintenance", "", "central-maintenance");
+  add("_service_maintenance:web", "web", "central-maintenance");
+  add("_service_maintenance:stray", "", "maintenance");
+  add("impostor", "", "central-maintenance");
+  f.world.run_for(10min);
+  CHECK(f.catalog.checks.size() == 2);
+
+  f.ok(f.agent->set_service_maintenance("web", false, {}, {}));
+  CHECK_FALSE(f.catalog.checks.contains("_service_maintenance:web"));
+  CHECK(f.catalog.checks.contains("_node_maintenance"));
+  f.ok(f.agent->set_node_maintenance(false, {}, {}));
+  CHECK(f.catalog.checks.empty());
+
+  add("_node_maintenance", "", "central-maintenance");
+  f.world.run_for(10min);
+  CHECK(f.catalog.checks.size() == 1);
+}
+
 TEST_CASE("Addresses that only the servers give are no difference", "[anti_entropy]") {
   Fixture f;
   f.agent->sync_after_start();
