@@ -14,6 +14,7 @@
 #include "lib/frontend/http/v1/reads.h"
 #include "lib/frontend/http/v1/routes.h"
 #include "lib/frontend/http/v1/ui_summaries.h"
+#include "lib/model/acl/acl.h"
 #include "lib/model/config/config_entry.h"
 #include "lib/model/mesh/intention.h"
 
@@ -312,6 +313,32 @@ void ui_exported_services(Request& request, Reply reply) {
             });
 }
 
+void render_login_methods(std::string& out, const model::Value& value, codec::JsonStyle style) {
+  codec::JsonWriter writer(out, style);
+  writer.begin_array();
+  for (const model::AclRecord& record : std::get<model::AclRecords>(value)) {
+    const model::AuthMethod& method = *std::get<model::AuthMethodPtr>(record);
+    writer.element();
+    writer.begin_object();
+    writer.field("Name", method.name);
+    writer.field("DisplayName", method.display_name);
+    writer.field("Kind", method.type);
+    writer.end_object();
+  }
+  writer.end_array();
+}
+
+constexpr View kLoginMethods{.render = render_login_methods, .shows_consistency = false};
+
+/// GET /v1/internal/ui/oidc-auth-methods: what the login dialog offers. It needs no token.
+void ui_oidc_auth_methods(Request& request, Reply reply) {
+  if (!request.context.options.acl_enabled) return std::move(reply).text(401, "ACL support disabled");
+  ReadParams params;
+  if (!parse_common_read(request, reply, params)) return;
+  params.read.filter.clear();
+  show(request, std::move(reply), model::ListLoginMethods{}, std::move(params), kLoginMethods);
+}
+
 /// GET /v1/internal/ui/metrics-proxy/: there is none.
 void ui_metrics_proxy(Request& request, Reply reply) {
   std::move(reply).text(
@@ -326,6 +353,7 @@ constexpr Route kUiRoutes[] = {
     {"/v1/internal/ui/metrics-proxy/", kGet, ui_metrics_proxy},
     {"/v1/internal/ui/node/", kGet, ui_node},
     {"/v1/internal/ui/nodes", kGet, ui_nodes},
+    {"/v1/internal/ui/oidc-auth-methods", kGet, ui_oidc_auth_methods},
     {"/v1/internal/ui/service-topology/", kGet, ui_service_topology},
     {"/v1/internal/ui/services", kGet, ui_services},
 };
