@@ -133,13 +133,17 @@ void write_service(codec::JsonWriter& writer, const Source& source, const Servic
   Tally tally;
   Words tags;
   Words meta;
+  Words failing_nodes;
   for (const model::CheckServiceNode* instance : row.instances) {
     Condition worst = Condition::kPassing;
     for (const model::CheckPtr& check : instance->checks) {
       const Condition condition = condition_of(*check);
       worst = std::max(worst, condition);
       tally.note_flapping(source, *check);
-      if (condition != Condition::kPassing) tally.note_trouble(source, *check);
+      if (condition == Condition::kPassing) continue;
+      tally.note_trouble(source, *check);
+      if (check->service_id.empty() && failing_nodes.size() < kMaxWords)
+        failing_nodes.insert(std::string(check->node));
     }
     ++tally.counts[static_cast<std::size_t>(worst)];
     for (const model::Text& tag : instance->service->tags) {
@@ -152,6 +156,7 @@ void write_service(codec::JsonWriter& writer, const Source& source, const Servic
   if (const auto& proxy = row.instances.front()->service->proxy)
     writer.field("proxy_for", proxy->destination_service_name, {.omit_empty = true});
   tally.write(writer);
+  write_words(writer, "failing_nodes", failing_nodes);
   write_words(writer, "tags", tags);
   write_words(writer, "meta", meta);
   writer.end_object();
