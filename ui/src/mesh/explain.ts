@@ -1,5 +1,5 @@
 // Checks each condition for a connection between two services. `connect explain` applies the same rules
-// (daemon/mesh/explanation.cc), and the browser tests compare the two.
+// (daemon/mesh/explanation.cc), except checkBehindSidecars(), and the browser tests compare the two.
 
 import { encodePath, message, read } from "../api";
 import { live } from "../live";
@@ -51,6 +51,8 @@ export class Explainer {
   private readonly visited = new Set<string>();
   /** The service names of the destination's proxies. */
   private readonly receivers = new Set<string>();
+  /** The sidecars of each target that receive traffic. */
+  private readonly sidecars = new Map<Target, Instance[]>();
   private upstream?: Upstream;
   private callsWithEnvoy = false;
 
@@ -165,7 +167,8 @@ export class Explainer {
       this.add("ok", "route", (target === targets[0] ? "Resolves to " : "Fails over to ") + describeTarget(target));
       if (!(await (target.Peer ? this.checkPeer(target.Service, target.Peer) : this.checkHealth(target)))) continue;
       this.soften(first, "note");
-      return this.checkIntention(target);
+      const served = await this.checkBehindSidecars(target);
+      return (await this.checkIntention(target)) && served;
     }
     await this.checkIntention(targets[0]);
     return false;
@@ -181,7 +184,25 @@ export class Explainer {
     const failures = instances.map((instance) => failingCheck(instance, target.Subset?.OnlyPassing) || (dialed ? unusableAddress(instance) : "")).filter(Boolean);
     for (const failure of failures.slice(0, MAX_FAILURES_SHOWN)) this.add("note", "health", failure);
     const healthy = instances.length - failures.length;
-    return this.add(healthy ? "ok" : "fail", "health", `${healthy} of ${instances.length} instances of ${name} are healthy`);
+    const areSidecars = instances.every(({ Service }) => Service.Kind === "connect-proxy");
+    if (areSidecars) this.sidecars.set(target, instances.filter((instance) => !failingCheck(instance, target.Subset?.OnlyPassing)));
+    return this.add(healthy ? "ok" : "fail", "health", `${healthy} of ${instances.length} ${areSidecars ? "sidecars" : "instances"} of ${name} are healthy`);
+  }
+
+  /** A sidecar without an alias check stays healthy when its instance fails. It then receives traffic, and nothing fails over. */
+  private async checkBehindSidecars(target: Target) {
+    const sidecars = this.sidecars.get(target);
+    const instances = sidecars && (await this.get<Instance[]>("health", "health/service/" + target.Service, { dc: target.Datacenter ?? datacenter }));
+    if (!instances) return true;
+    const failures = sidecars.flatMap(({ Node, Service: { Proxy } }) => {
+      const behind = instances.filter((one) => one.Node.Node === Node.Node && (!Proxy?.DestinationServiceID || one.Service.ID === Proxy.DestinationServiceID));
+      const candidates = behind.length > 0 ? behind : instances;
+      return candidates.length > 0 && candidates.every((one) => failingCheck(one)) ? [failingCheck(candidates[0])] : [];
+    });
+    if (failures.length === 0) return true;
+    const passing = instances.filter((one) => !failingCheck(one)).length;
+    const text = `${passing} of ${instances.length} instances of ${target.Service} are healthy, and ${failures.length} of ${sidecars.length} healthy sidecars forward to a failing one. Give each sidecar an alias check. ${failures[0]}`;
+    return this.add(failures.length === sidecars.length ? "fail" : "warn", "health", text);
   }
 
   private async checkPeer(service: string, peer: string) {
