@@ -113,6 +113,11 @@ export function Waiting() {
   );
 }
 
+/** Shown beside a button while its request is pending. Without a leader, that takes several seconds. */
+export function Progress() {
+  return <span class="progress" role="status">Waiting for the servers…</span>;
+}
+
 export function Problem({ text }: { text: string }) {
   return (
     <p class="problem" role="alert">

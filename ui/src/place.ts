@@ -1,7 +1,7 @@
 // Where the page is: the address says all that can be sent to somebody else.
 
 const root = document.documentElement.dataset;
-const home = root.path ?? "/ui/";
+export const home = root.path ?? "/ui/";
 
 export interface Place {
   datacenter: string;
@@ -64,6 +64,12 @@ export function keyAddress(key: string) {
 }
 export function folderAddress(folder: string) {
   return folder ? to("kv", ...folder.split("/")) : to("kv");
+}
+
+/** Carries the current search over to another address. */
+export function withSearch(address: string) {
+  const q = here().query.get("q");
+  return q ? address + (address.includes("?") ? "&" : "?") + new URLSearchParams({ q }) : address;
 }
 
 const listeners = new Set<() => void>();

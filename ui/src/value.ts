@@ -14,14 +14,24 @@ export function toBase64(bytes: Uint8Array): string {
   return btoa(raw);
 }
 
-/** The text that bytes are in UTF-8; null if they are none, or hold what a text field would change. */
+/** Whether there are line ends, and all of them are CRLF. */
+export function usesCrlf(bytes: Uint8Array) {
+  return bytes.includes(10) && bytes.every((byte, at) => byte !== 10 || bytes[at - 1] === 13);
+}
+
+/** UTF-8 text with LF line ends, as a text field holds it. Null if fromText() could not restore the bytes, as with mixed line ends. */
 export function toText(bytes: Uint8Array): string | null {
   try {
-    const text = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(bytes);
+    const decoded = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(bytes);
+    const text = usesCrlf(bytes) ? decoded.replace(/\r\n/g, "\n") : decoded;
     return /[\0-\x08\x0b-\x1f]/.test(text) ? null : text;
   } catch {
     return null;
   }
+}
+
+export function fromText(text: string, crlf: boolean): Uint8Array {
+  return new TextEncoder().encode(crlf ? text.replace(/\n/g, "\r\n") : text);
 }
 
 export function toHex(bytes: Uint8Array): string {

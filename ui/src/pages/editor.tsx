@@ -3,11 +3,11 @@ import { undoAction } from "../bulk";
 import { KeyHistory } from "../history/key";
 import { Mark } from "../icons";
 import { formatJson } from "../json";
-import { Copy, Dialog, Problem, Waiting, attempt, say } from "../parts";
-import { folderAddress, go, here, keyAddress, to } from "../place";
+import { Copy, Dialog, Problem, Progress, Waiting, attempt, say } from "../parts";
+import { folderAddress, go, here, keyAddress, to, withSearch } from "../place";
 import { erase, move, write } from "../store";
 import type { Entry } from "../store";
-import { fromHex, kindOf, problemOf, toBase64, toBytes, toHex, toText } from "../value";
+import { fromHex, fromText, kindOf, problemOf, toBase64, toBytes, toHex, toText, usesCrlf } from "../value";
 import type { Kind } from "../value";
 import { View } from "../view";
 import { CodeEditor, Diff } from "../widgets/code";
@@ -19,8 +19,8 @@ const KINDS: [Kind, string][] = [["text", "Text"], ["json", "JSON"], ["yaml", "Y
 function textOf(bytes: Uint8Array, kind: Kind) {
   return kind === "binary" ? toHex(bytes) : (toText(bytes) ?? toHex(bytes));
 }
-function bytesOf(text: string, kind: Kind) {
-  return kind === "binary" ? fromHex(text) : new TextEncoder().encode(text);
+function bytesOf(text: string, kind: Kind, crlf = false) {
+  return kind === "binary" ? fromHex(text) : fromText(text, crlf);
 }
 
 function Kinds({ kind, choose, binaryOnly }: { kind: Kind; choose: (kind: Kind) => void; binaryOnly: boolean }) {
@@ -40,6 +40,9 @@ interface State {
   draft: string | null;
   /** The version that the draft goes out from; null: there was no such key. */
   base: Entry | null;
+  /** The draft is saved with CRLF line ends. */
+  crlf: boolean;
+  saving: boolean;
   /** The draft has been written, and nothing typed since. */
   saved: boolean;
   /** What was written last, as long as its news is on the way: it is no one else's change. */
@@ -50,7 +53,7 @@ interface State {
 }
 
 export class Editor extends View<{ name: string }, State> {
-  state: State = { draft: null, base: null, saved: false, written: null, kind: null, asked: "", name: this.props?.name ?? "" };
+  state: State = { draft: null, base: null, crlf: false, saving: false, saved: false, written: null, kind: null, asked: "", name: this.props?.name ?? "" };
 
   private get now() {
     return this.see<Entry>("key", this.props.name).rows.get("key") ?? null;
@@ -67,15 +70,23 @@ export class Editor extends View<{ name: string }, State> {
   }
 
   private type(draft: string, kind: Kind) {
-    if (this.state.draft === null) this.setState({ draft, kind, base: this.now });
+    if (this.state.draft === null) this.setState({ draft, kind, base: this.now, crlf: usesCrlf(toBytes(this.now?.Value ?? null)) });
     else this.setState({ draft, saved: false });
   }
 
-  private save(kind: Kind) {
-    const { draft, base } = this.state;
-    const bytes = draft === null ? null : bytesOf(draft, kind);
-    if (!bytes) return;
-    attempt(async () => {
+  private convert(from: Kind, kind: Kind) {
+    const { draft, crlf } = this.state;
+    if (draft === null) return this.setState({ kind });
+    const bytes = bytesOf(draft, from, crlf) ?? new Uint8Array();
+    this.setState({ kind, draft: textOf(bytes, kind), crlf: usesCrlf(bytes) });
+  }
+
+  private async save(kind: Kind) {
+    const { draft, base, crlf, saving } = this.state;
+    const bytes = draft === null ? null : bytesOf(draft, kind, crlf);
+    if (!bytes || saving) return;
+    this.setState({ saving: true });
+    await attempt(async () => {
       if (await write(this.props.name, bytes, base?.ModifyIndex ?? 0, base?.Flags ?? 0)) {
         this.setState({ saved: this.state.draft === draft, written: toBase64(bytes) });
         say("Saved");
@@ -83,6 +94,7 @@ export class Editor extends View<{ name: string }, State> {
         say("Not saved: someone else has changed this key. Compare the versions and choose one.");
       }
     });
+    this.setState({ saving: false });
   }
 
   private erase(entry: Entry) {
@@ -125,7 +137,7 @@ export class Editor extends View<{ name: string }, State> {
 
   render() {
     const { name } = this.props;
-    const { draft, base, saved, written, asked } = this.state;
+    const { draft, base, saved, saving, written, asked } = this.state;
     const feed = this.see<Entry>("key", name);
     const entry = feed.rows.get("key") ?? null;
     if (!feed.ready) return <div class="pane">{feed.error ? <Problem text={feed.error} /> : <Waiting />}</div>;
@@ -140,11 +152,11 @@ export class Editor extends View<{ name: string }, State> {
         {this.permission("key", "write", name).value === false && <span class="badge">read-only</span>}
       </div>,
       feed.error && <Problem text={feed.error} />,
-      !missing && <Tabs tabs={[{ title: "Value", href: keyAddress(name), current: !showsHistory }, { title: "History", href: keyAddress(name) + "?history", current: showsHistory }]} />,
+      !missing && <Tabs tabs={[{ title: "Value", href: withSearch(keyAddress(name)), current: !showsHistory }, { title: "History", href: withSearch(keyAddress(name) + "?history"), current: showsHistory }]} />,
     ];
     if (showsHistory) {
       const create = () => {
-        this.setState({ draft: "", base: null, kind: "text" });
+        this.setState({ draft: "", base: null, crlf: false, kind: "text" });
         go(keyAddress(name), true);
       };
       return (
@@ -158,13 +170,14 @@ export class Editor extends View<{ name: string }, State> {
     const bytes = toBytes(entry?.Value ?? null);
     const kind = this.state.kind ?? kindOf(name, bytes);
     const text = draft ?? textOf(bytes, kind);
+    const crlf = kind !== "binary" && (draft === null ? usesCrlf(bytes) : this.state.crlf);
     const problem = text ? problemOf(kind, text) : null;
     const overtaken = dirty && !this.isOwn(entry) && entry?.ModifyIndex !== base?.ModifyIndex;
     return (
       <div class="pane editor">
         {head}
         <div class="tools">
-          <Kinds kind={kind} binaryOnly={draft === null && toText(bytes) === null} choose={(next) => this.setState(draft === null ? { kind: next } : { kind: next, draft: textOf(bytesOf(draft, kind) ?? new Uint8Array(), next) })} />
+          <Kinds kind={kind} binaryOnly={draft === null && toText(bytes) === null} choose={(next) => this.convert(kind, next)} />
           {writable && text && kind === "json" && !problem && <button type="button" onClick={() => attempt(async () => this.type(formatJson(text), kind))}>Format</button>}
           <span class="gap" />
           {writable && entry && <button onClick={() => this.setState({ asked: "move", name })}>Move</button>}
@@ -179,11 +192,12 @@ export class Editor extends View<{ name: string }, State> {
         <CodeEditor key="value" label="Value" plain={kind === "text" || kind === "binary"} text={text} readOnly={!writable} invalid={problem !== null} onText={(next) => this.type(next, kind)} onSave={() => dirty && !overtaken && written === null && this.save(kind)} />
         <div class="editor-foot">
           <span class={problem ? "bad" : "soft"} role="status">
-            {problem ?? `${size(bytesOf(text, kind)?.length ?? 0)}${entry?.Flags ? `, flags ${entry.Flags}` : ""}`}
+            {problem ?? `${size(bytesOf(text, kind, crlf)?.length ?? 0)}${crlf ? ", CRLF line ends" : ""}${entry?.Flags ? `, flags ${entry.Flags}` : ""}`}
           </span>
           <span class="gap" />
+          {saving && <Progress key="progress" />}
           {dirty && <button onClick={() => this.setState({ draft: null, kind: null })}>Discard</button>}
-          <button class="primary" hidden={!writable} disabled={!dirty || overtaken || written !== null || (kind === "binary" && problem !== null)} onClick={() => this.save(kind)}>
+          <button class="primary" hidden={!writable} disabled={!dirty || saving || overtaken || written !== null || (kind === "binary" && problem !== null)} onClick={() => this.save(kind)}>
             {problem && dirty ? "Save anyway" : "Save"}
           </button>
         </div>
@@ -217,22 +231,24 @@ export class Editor extends View<{ name: string }, State> {
   }
 }
 
-export class NewKey extends View<{ folder: string }, { name: string; text: string; kind: Kind }> {
-  state = { name: this.props?.folder ?? "", text: "", kind: "text" as Kind };
+export class NewKey extends View<{ folder: string }, { name: string; text: string; kind: Kind; saving: boolean }> {
+  state = { name: this.props?.folder ?? "", text: "", kind: "text" as Kind, saving: false };
 
-  private readonly save = () => {
-    const { name, text, kind } = this.state;
+  private readonly save = async () => {
+    const { name, text, kind, saving } = this.state;
     const bytes = bytesOf(text, kind);
-    if (!name || !bytes) return;
-    attempt(async () => {
+    if (!name || !bytes || saving) return;
+    this.setState({ saving: true });
+    await attempt(async () => {
       if (!(await write(name, bytes, 0, 0))) return say(`The key ${name} already exists.`, { label: "Show it", run: () => go(keyAddress(name)) });
       go(name.endsWith("/") ? folderAddress(name) : keyAddress(name), true);
       say(`${name} created`);
     });
+    this.setState({ saving: false });
   };
 
   render() {
-    const { name, text, kind } = this.state;
+    const { name, text, kind, saving } = this.state;
     const denied = name !== "" && this.permission("key", "write", name).value === false;
     const problem = denied ? "Your token cannot write this key." : text ? problemOf(kind, text) : null;
     return (
@@ -258,8 +274,9 @@ export class NewKey extends View<{ folder: string }, { name: string; text: strin
         <div class="editor-foot">
           <span class={problem ? "bad" : "soft"} role="status">{problem ?? ""}</span>
           <span class="gap" />
+          {saving && <Progress key="progress" />}
           <a class="button" href={folderAddress(this.props.folder)}>Cancel</a>
-          <button class="primary" disabled={!name || denied || (kind === "binary" && problem !== null)} onClick={this.save}>Create</button>
+          <button class="primary" disabled={!name || saving || denied || (kind === "binary" && problem !== null)} onClick={this.save}>Create</button>
         </div>
       </div>
     );

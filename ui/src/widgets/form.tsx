@@ -3,7 +3,7 @@
 import { h, Component } from "preact";
 import type { Child } from "preact";
 import { message } from "../api";
-import { Dialog, Problem } from "../parts";
+import { Dialog, Problem, Progress } from "../parts";
 
 export const valueOf = (event: Event) => (event.target as HTMLInputElement).value;
 export const splitList = (text: string) => text.split(/[\s,]+/).filter(Boolean);
@@ -13,6 +13,7 @@ interface FieldProps {
   value?: string;
   onText: (text: string) => void;
   type?: string;
+  step?: string;
   placeholder?: string;
   list?: string;
   required?: boolean;
@@ -98,6 +99,7 @@ export class FormDialog extends Component<FormProps, { error?: string; busy?: bo
               </button>
             )}
             <span class="gap" />
+            {busy && <Progress key="progress" />}
             <button key="cancel" type="button" onClick={onClose}>Cancel</button>
             {onSubmit && <button key="submit" class="primary" disabled={busy}>{verb}</button>}
           </div>
