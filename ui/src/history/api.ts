@@ -11,6 +11,7 @@ export interface Policy {
   MaxBytes: number;
   Versions: number;
   Bytes: number;
+  OldestIndex: number;
 }
 
 export interface Version {
@@ -20,9 +21,13 @@ export interface Version {
   Deleted: boolean;
   Index: number;
   Time?: string;
+  /** The accessor ID of the token that wrote or deleted it. */
+  Author?: string;
 }
 
 export interface Rollback {
+  To: number;
+  Transactions?: number;
   Set: string[] | null;
   Deleted: string[] | null;
   Skipped?: string[] | null;

@@ -10,6 +10,7 @@ import { Table } from "../widgets/table";
 import { plural, shortDuration, size } from "../words";
 import { POLICIES, historyPath, policyFor, timeOf } from "./api";
 import type { Policy, Version } from "./api";
+import { Author } from "./author";
 import { FolderRollback } from "./folder_rollback";
 
 const MIB = 1024 * 1024;
@@ -57,6 +58,7 @@ export class FolderHistory extends View<{ folder: string }, { deletedOnly?: bool
     const path = historyPath("versions", folder) + "?recurse";
     const polled = this.read<Version[]>(path + "&keys&stale");
     const changes = [...(polled.value ?? [])].sort((a, b) => b.Index - a.Index);
+    const hasAuthors = changes.some(({ Author }) => Author);
     return (
       <div key="enabled" class="stack">
         <p class="soft more">
@@ -64,7 +66,7 @@ export class FolderHistory extends View<{ folder: string }, { deletedOnly?: bool
         </p>
         <div class="tools">
           {changes.length > 0 && this.can("key", "write-prefix", folder) && [
-            <DialogButton key="rollback" label="Roll back folder" dialog={(close) => <FolderRollback folder={folder} changes={changes} onClose={close} />} />,
+            <DialogButton key="rollback" label="Roll back folder" dialog={(close) => <FolderRollback folder={folder} policy={policy} changes={changes} onClose={close} />} />,
             <Confirm key="purge" label="Purge history" action={() => remove(path)}>All earlier versions and deleted keys under <code>{folder || "/"}</code> are deleted permanently. Current values stay.</Confirm>,
           ]}
           {this.policyButtons(policy.Prefix, policy)}
@@ -75,8 +77,13 @@ export class FolderHistory extends View<{ folder: string }, { deletedOnly?: bool
           source={polled}
           items={changes.filter(({ Deleted }) => Deleted || !deletedOnly)}
           id={({ Key }) => Key}
-          columns={["Key", "Last change", "Index"]}
-          cells={(one) => [[<a href={keyAddress(one.Key) + "?history"}>{one.Key}</a>, " ", one.Deleted && <span class="badge critical">deleted</span>], timeOf(one), one.Index]}
+          columns={["Key", "Last change", ...(hasAuthors ? ["By"] : []), "Index"]}
+          cells={(one) => [
+            [<a href={keyAddress(one.Key) + "?history"}>{one.Key}</a>, " ", one.Deleted && <span class="badge critical">deleted</span>],
+            timeOf(one),
+            ...(hasAuthors ? [one.Author ? <Author id={one.Author} /> : <span class="soft">unknown</span>] : []),
+            one.Index,
+          ]}
         />
       </div>
     );

@@ -4,13 +4,14 @@ import { h } from "preact";
 import { put, remove } from "../api";
 import { say } from "../parts";
 import { folderAddress } from "../place";
-import { toBytes, toHex, toText } from "../value";
+import { toBytes, toHex, toText, usesCrlf } from "../value";
 import { View } from "../view";
 import { Diff } from "../widgets/code";
 import { Confirm, FormDialog } from "../widgets/form";
 import { LoadState } from "../widgets/page";
 import { POLICIES, historyPath, policyFor, timeOf } from "./api";
 import type { Policy, Version } from "./api";
+import { Author } from "./author";
 
 const PAGE_SIZE = 10;
 
@@ -19,9 +20,15 @@ function textOf(version?: Version) {
   return toText(bytes) ?? toHex(bytes);
 }
 
+const lineEnds = ({ Value }: Version) => (usesCrlf(toBytes(Value)) ? "CRLF" : "LF");
+
 function change(from: Version | undefined, to: Version) {
-  const flags = from && !from.Deleted && !to.Deleted && from.Flags !== to.Flags;
-  return [flags && <p class="soft">Flags: {from.Flags} → {to.Flags}</p>, textOf(from) !== textOf(to) && <Diff before={textOf(from)} after={textOf(to)} />];
+  const replaces = from && !from.Deleted && !to.Deleted;
+  return [
+    replaces && from.Flags !== to.Flags && <p class="soft">Flags: {from.Flags} → {to.Flags}</p>,
+    replaces && lineEnds(from) !== lineEnds(to) && <p class="soft">Line ends: {lineEnds(from)} → {lineEnds(to)}</p>,
+    textOf(from) !== textOf(to) && <Diff before={textOf(from)} after={textOf(to)} />,
+  ];
 }
 
 interface State {
@@ -49,7 +56,7 @@ export class KeyHistory extends View<{ name: string }, State> {
     const { limit = PAGE_SIZE, rollback } = this.state;
     const polled = this.read<Version[]>(historyPath("versions", name) + "?stale");
     // The oldest version may only record that the key did not exist yet.
-    const versions = (polled.value ?? []).filter((version, i, all) => !version.Deleted || i < all.length - 1);
+    const versions = (polled.value ?? []).filter((version, i, all) => !version.Deleted || version.Author || i < all.length - 1);
     const writable = this.can("key", "write", name);
     const item = (version: Version, i: number) => (
       <li key={version.Index}>
@@ -61,6 +68,7 @@ export class KeyHistory extends View<{ name: string }, State> {
           <span class="gap" />
           {writable && i > 0 && !version.Deleted && <button onClick={() => this.setState({ rollback: { current: versions[0], target: version } })}>Roll back to this</button>}
         </div>
+        {version.Author && <p class="soft">{version.Deleted ? "Deleted" : "Written"} by <Author id={version.Author} /></p>}
         {change(versions[i + 1], version)}
       </li>
     );
