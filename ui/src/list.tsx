@@ -30,6 +30,8 @@ interface Props<T> {
   sorted?: string;
   onSort?: (by: string) => void;
   tree?: boolean;
+  /** Rows as low as those of a tree. */
+  dense?: boolean;
 }
 
 const ROW_REM = 2.75;
@@ -73,7 +75,7 @@ export class List<T> extends Component<Props<T>, { from: number; at: number }> {
     this.setState({});
   }
   private get step() {
-    return Math.round((this.props.tree ? TREE_ROW_REM : ROW_REM) * this.rem);
+    return Math.round((this.props.tree || this.props.dense ? TREE_ROW_REM : ROW_REM) * this.rem);
   }
   private readonly scroll = () => {
     const from = Math.floor((this.body?.scrollTop ?? 0) / this.step);

@@ -5,9 +5,11 @@ import { deleteFolder, importAll } from "../bulk";
 import { FolderHistory } from "../history/folder";
 import { Icon } from "../icons";
 import { stringifyWithFlags } from "../json";
+import { KeySearch } from "../key_search";
 import { List } from "../list";
 import { Command, Copy, Dialog, Problem, attempt, say } from "../parts";
-import { folderAddress, go, here, keyAddress, to } from "../place";
+import { folderAddress, go, here, keyAddress, note, to, withSearch } from "../place";
+import { Search } from "../search";
 import { quotedUrl } from "../shell";
 import { MAX_MOVED, download, list, move, readExport, toExport } from "../store";
 import type { Entry, Exported } from "../store";
@@ -186,22 +188,28 @@ export class Keys extends View<{}, { open: string[]; at: string; asked: Asked; f
   render() {
     const { key, folder, create } = chosen();
     const top = this.see<number>("keys", "");
-    const leaves = this.leaves("", 1, []);
+    const search = here().query.get("q") ?? "";
+    const searches = search.trim() !== "";
+    const leaves = searches ? [] : this.leaves("", 1, []);
+    const leftOut = searches ? 0 : ["", ...this.state.open].reduce((sum, one) => sum + this.see("keys", one).leftOut, 0);
     const isEmpty = top.ready && top.rows.size === 0;
     return (
-      <section class={"page filled keys" + (key || create ? " has-key" : "")}>
+      <section class={"page filled keys" + (key || create ? " has-key" : "") + (searches ? " searches" : "")}>
         <header class="page-head">
           <h1 tabIndex={-1}>Key/Value</h1>
           <span class="gap" />
-          <a class="button quiet-link narrow-only" href={folderAddress(folder)}>
-            <Icon of="back" /> All keys
+          <a class="button quiet-link narrow-only" href={withSearch(folderAddress(folder))}>
+            <Icon of="back" /> {searches ? "Results" : "All keys"}
           </a>
+          <Search label="Search key names" value={search} onText={(q) => note({ q })} suggest={() => []} />
           {!create && (this.can("key", "write", folder) || (isEmpty && loggedIn())) && <a class="button primary" href={to("kv", ...folder.split("/").filter(Boolean), "create")}>New key</a>}
         </header>
         <Filtered when={top.filtered} />
         {top.error && <Problem text={top.error} />}
-        <div class={isEmpty ? "split no-tree" : "split"}>
-          {!isEmpty && (
+        {leftOut > 0 && <p class="soft intro">The tree leaves out {plural(leftOut, "entry", "entries")} of large folders. Search finds every key.</p>}
+        <div class={isEmpty && !searches ? "split no-tree" : "split"}>
+          {searches && <KeySearch key="search" text={search} current={key} />}
+          {!isEmpty && !searches && (
             <List
               label="Keys"
               kind="tree"
