@@ -20,16 +20,11 @@ export function headers(secret = localStorage.getItem(SECRET)): Record<string, s
 export function loggedIn() {
   return localStorage.getItem(SECRET) !== null;
 }
-/** The page begins anew, so that nothing stays of what somebody else was shown. */
-export async function logIn(secret: string) {
-  if (!/^[\x20-\x7e]+$/.test(secret)) throw new Error("This is not a token's secret ID.");
-  await call("GET", "acl/token/self?stale", undefined, { secret });
-  localStorage.setItem(SECRET, secret);
-  location.reload();
-}
-export function logOut() {
-  localStorage.removeItem(SECRET);
-  location.reload();
+
+/** Null forgets the token. The page must be loaded anew afterwards, so that nothing stays of what somebody else was shown. */
+export function keepToken(secret: string | null) {
+  if (secret === null) localStorage.removeItem(SECRET);
+  else localStorage.setItem(SECRET, secret);
 }
 
 export class Refusal extends Error {
@@ -88,7 +83,7 @@ export function encodePath(text: string) {
 export interface Self {
   Config: { Datacenter: string; PrimaryDatacenter?: string; NodeName: string; NodeID: string; Server: boolean; Version: string };
   DebugConfig?: { DNSPort?: number; DNSDomain?: string };
-  Member?: { Addr?: string };
+  Member?: { Addr?: string; Tags?: Record<string, string> };
   Stats?: Record<string, Record<string, string>>;
 }
 

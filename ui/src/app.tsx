@@ -15,6 +15,7 @@ import { Dialog, Notes } from "./parts";
 import { aclEnabled } from "./permissions";
 import { datacenter, go, here, isLocal, onMove, startMoving, to } from "./place";
 import { SLOW_MS } from "./poll";
+import { finishOidcLogin, isOidcCallback } from "./session";
 import { View } from "./view";
 import { PageHead } from "./widgets/page";
 
@@ -182,5 +183,5 @@ async function start() {
   render(<App />, root);
   live.start();
 }
-
-start();
+if (isOidcCallback) finishOidcLogin();
+else start();

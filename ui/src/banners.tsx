@@ -2,12 +2,13 @@
 
 import { h } from "preact";
 import { loggedIn } from "./api";
-import { Mark } from "./icons";
+import { Icon, Mark } from "./icons";
 import { LoginButton } from "./login";
 import type { Outage } from "./outage";
 import { When } from "./parts";
 import { aclEnabled, defaultDeny } from "./permissions";
 import { datacenter, to } from "./place";
+import { sessionFailure } from "./session";
 import { View } from "./view";
 import { timeOfDay } from "./words";
 
@@ -34,7 +35,7 @@ function OutageBanner({ outage: { cause, detail, asOf } }: { outage: Outage }) {
   );
 }
 
-export class Banners extends View {
+export class Banners extends View<object, { dismissed?: boolean }> {
   render() {
     const outage = this.outage();
     // The agent refuses this check, like every write, from an origin that it does not trust.
@@ -42,6 +43,13 @@ export class Banners extends View {
     return (
       <div class="banners">
         {outage && <OutageBanner outage={outage} />}
+        {sessionFailure && !this.state.dismissed && (
+          <div class="banner critical" key="session">
+            <Mark of="critical" quiet />
+            <p role="alert">{sessionFailure}</p>
+            <button class="quiet" aria-label="Dismiss" onClick={() => this.setState({ dismissed: true })}><Icon of="close" /></button>
+          </div>
+        )}
         {defaultDeny && !loggedIn() && (
           <div class="banner warning" key="login">
             <Mark of="warning" quiet />
