@@ -2,7 +2,7 @@
 
 import { h } from "preact";
 import type { Child } from "preact";
-import { isRedundantSidecar } from "./health";
+import { failingShare, isRedundantSidecar } from "./health";
 import { Mark } from "./icons";
 import { List } from "./list";
 import type { Column } from "./list";
@@ -35,14 +35,25 @@ interface Props<R> {
   /** The conditions that rows can have, with their names. */
   states: [Condition, string][];
   selectors: string[];
+  /** The selectors of addresses that rows do not carry. The agent searches these. */
+  addresses?: string[];
   empty: Child;
 }
 
 const SORTS: Record<string, (a: Item<BaseRow>, b: Item<BaseRow>) => number> = {
   name: (a, b) => (a.text < b.text ? -1 : 1),
-  state: (a, b) => BADNESS[b.condition] - BADNESS[a.condition] || (a.text < b.text ? -1 : 1),
+  state: (a, b) => BADNESS[b.condition] - BADNESS[a.condition] || failingShare(b.row) - failingShare(a.row) || (a.text < b.text ? -1 : 1),
   since: (a, b) => (b.row.since ?? 0) - (a.row.since ?? 0) || SORTS.state(a, b),
 };
+
+/** The word of a search that may be an IP address or its start. */
+const addressIn = (text: string) => (isExpression(text) ? "" : (text.toLowerCase().split(/\s+/).find((word) => /^\d+\.[\d.]*$|^[\da-f]*:[\da-f:]*$/.test(word)) ?? ""));
+
+/** A complete IPv4 address must not match a longer one. */
+function addressFilter(selectors: string[], address: string) {
+  const test = /^(\d+\.){3}\d+$/.test(address) ? `== "${address}"` : `matches "^${address.replace(/\./g, "[.]")}"`;
+  return selectors.map((selector) => `${selector} ${test}`).join(" or ");
+}
 
 export class Browse<R extends BaseRow> extends View<Props<R>, { asked: string }> {
   state = { asked: isExpression(here().query.get("q") ?? "") ? (here().query.get("q") ?? "") : "" };
@@ -72,7 +83,7 @@ export class Browse<R extends BaseRow> extends View<Props<R>, { asked: string }>
     feed.rows.forEach((row, name) => {
       let item = this.made.get(row);
       if (!item) {
-        const text = [name, row.kind ?? "", ...(row.tags ?? []), ...(row.meta ?? [])].join(" ").toLowerCase();
+        const text = [name, row.address ?? "", row.kind ?? "", ...(row.tags ?? []), ...(row.meta ?? [])].join(" ").toLowerCase();
         item = { name, row, condition: this.props.condition(row), text };
         this.made.set(row, item);
       }
@@ -91,7 +102,7 @@ export class Browse<R extends BaseRow> extends View<Props<R>, { asked: string }>
   };
 
   render() {
-    const { topic, title, one, page, columns, cells, states, empty } = this.props;
+    const { topic, title, one, page, columns, cells, states, addresses, empty } = this.props;
     const query = here().query;
     const text = query.get("q") ?? "";
     const only = query.get("state") ?? "";
@@ -99,7 +110,9 @@ export class Browse<R extends BaseRow> extends View<Props<R>, { asked: string }>
     const feed = this.see<R>(topic, this.state.asked);
     const all = this.itemsOf(feed);
     const test = isExpression(text) ? () => true : wordTest(text);
-    const matching = all.filter((item) => test(item.text));
+    const address = addressIn(text);
+    const located = addresses && address ? this.see<R>(topic, addressFilter(addresses, address)) : undefined;
+    const matching = all.filter((item) => test(located?.rows.has(item.name) ? `${item.text} ${address}` : item.text));
     const found = text || query.has("sidecars") ? matching : matching.filter((item) => !isRedundantSidecar(item.row, feed.rows));
     const counts: Record<string, number> = {};
     for (const item of found) counts[item.condition] = (counts[item.condition] ?? 0) + 1;
@@ -111,7 +124,7 @@ export class Browse<R extends BaseRow> extends View<Props<R>, { asked: string }>
       <section class="page filled">
         <header class="page-head">
           <h1 tabIndex={-1}>{title}</h1>
-          <Search label="Search by name, tag, metadata or filter" value={text} onText={(q) => note({ q })} suggest={this.suggest} />
+          <Search label="Search by name, address, tag, metadata or filter" value={text} onText={(q) => note({ q })} suggest={this.suggest} />
         </header>
         <div class="chips" role="group" aria-label="Show only">
           <button aria-pressed={only ? "false" : "true"} onClick={() => note({ state: "" })}>
@@ -128,9 +141,10 @@ export class Browse<R extends BaseRow> extends View<Props<R>, { asked: string }>
         </div>
         <Filtered when={feed.filtered} />
         {feed.error && <Problem text={feed.error} />}
+        {!feed.error && located?.error && <Problem text={located.error} />}
         {feed.error && !feed.ready ? null : isEmpty ? (
           empty
-        ) : !feed.ready && all.length === 0 ? (
+        ) : (!feed.ready && all.length === 0) || (located && !located.ready && !located.error && shown.length === 0) ? (
           <Waiting />
         ) : shown.length === 0 ? (
           <Empty title={`No matching ${one}s`}>

@@ -15,6 +15,11 @@ export function serviceCondition({ passing, warning, critical, maintenance }: Ta
   return warning ? "warning" : maintenance ? "maintenance" : "passing";
 }
 
+/** The share of instances, or of checks, that do not pass. Maintenance is not a failure. */
+export function failingShare({ passing = 0, warning = 0, critical = 0, maintenance = 0 }: Tally) {
+  return (warning + critical) / (passing + warning + critical + maintenance || 1);
+}
+
 export function serviceState(condition: Condition) {
   return condition === "critical" ? "down" : SPOKEN[condition];
 }

@@ -1,6 +1,6 @@
 // What the overview reports: failing services and nodes, worst first, and a one-line summary of them.
 
-import { isFlapping, serviceCondition } from "./health";
+import { failingShare, isFlapping, serviceCondition } from "./health";
 import type { ServiceRow } from "./rows";
 import { total } from "./parts";
 import { to } from "./place";
@@ -25,11 +25,18 @@ export interface Issue {
   output?: string;
   since?: number;
   flappingUntil?: number;
+  /** Of a service: how much of it fails, plus 1 while protection is active. */
+  severity?: number;
+  /** Of a service: the failing nodes that it is listed under, instead of in a row of its own. */
+  foldedUnder?: string[];
 }
 
 const KINDS = ["server", "node", "service"]; // causes before their effects
 
-export function findIssues(services: ReadonlyMap<string, ServiceRow>, checks: FailingCheck[], failedServers: string[]): Issue[] {
+/** A service that has lost this much keeps its own row, whatever the cause. */
+const SEVERE = 0.5;
+
+export function findIssues(services: ReadonlyMap<string, ServiceRow>, checks: FailingCheck[], failedServers: string[], isProtected: (service: string) => boolean): Issue[] {
   const ofService = new Map<string, FailingCheck>();
   const ofNode = new Map<string, FailingCheck>();
   for (const check of checks.sort((a, b) => BADNESS[a.condition] - BADNESS[b.condition])) {
@@ -45,10 +52,15 @@ export function findIssues(services: ReadonlyMap<string, ServiceRow>, checks: Fa
     if (condition === "passing" && !isFlapping(row.flapping_until)) continue;
     const check = ofService.get(name);
     const summary = `${row.passing ?? 0} of ${plural(total(row), "instance")} passing`;
-    const output = check ? `${check.name} on ${check.node}: ${check.output}` : condition === "passing" ? "" : "Caused by a node check";
-    issues.push({ kind: "service", name, href: to("services", name), condition, summary, output, since: row.since, flappingUntil: row.flapping_until });
+    const nodes = row.failing_nodes ?? [];
+    const output = check ? `${check.name} on ${check.node}: ${check.output}` : condition === "passing" ? "" : `Caused by a node check${nodes.length ? " on " + nodes.join(", ") : ""}`;
+    const severity = failingShare(row) + Number(isProtected(name));
+    const folds = !check && severity < SEVERE && Boolean(row.passing) && nodes.length > 0 && nodes.every((node) => ofNode.has(node) || failedServers.includes(node));
+    issues.push({ kind: "service", name, href: to("services", name), condition, summary, output, since: row.since, flappingUntil: row.flapping_until, severity, foldedUnder: folds ? nodes : undefined });
   }
-  return issues.sort((a, b) => BADNESS[b.condition] - BADNESS[a.condition] || KINDS.indexOf(a.kind) - KINDS.indexOf(b.kind) || (b.since ?? 0) - (a.since ?? 0) || (a.name < b.name ? -1 : 1));
+  return issues.sort(
+    (a, b) => BADNESS[b.condition] - BADNESS[a.condition] || KINDS.indexOf(a.kind) - KINDS.indexOf(b.kind) || (b.severity ?? 0) - (a.severity ?? 0) || (b.since ?? 0) - (a.since ?? 0) || (a.name < b.name ? -1 : 1),
+  );
 }
 
 const STATES: Record<Condition, string> = { critical: "down", degraded: "degraded", warning: "with warnings", maintenance: "in maintenance", passing: "flapping" };

@@ -44,7 +44,7 @@ export class ProtectionNotice extends ProtectionView {
     return (
       <p class="conflict intro" role="status">
         <Mark of="warning" quiet /> <b>Protection is active.</b> Passing instances: {Passing} of {Instances}, below the threshold of {percentOf(Threshold)}%.
-        DNS and health queries also return {plural(Protected, "failing instance")}{Until && ` until ${timeOfDay(Date.parse(Until))}`}. Mesh proxies and prepared queries do not use them.
+        Lookups also return {plural(Protected, "failing instance")}{Until && ` until ${timeOfDay(Date.parse(Until))}`}.
       </p>
     );
   }
@@ -62,7 +62,7 @@ class ProtectionEditor extends Component<{ service: string; current?: Protection
     };
     return (
       <FormDialog title={"Protect " + service} onSubmit={save} onClose={onClose}>
-        <p>When fewer instances pass than the threshold, DNS and health queries also return those that passed most recently. Statuses do not change.</p>
+        <p>When fewer instances pass than the threshold, lookups also return those that passed most recently. Statuses do not change.</p>
         <div class="fields">
           <Field label="Threshold (%)" required value={percent} onText={(text) => this.setState({ percent: text })} />
           <Field label="Maximum duration" required value={duration} onText={(text) => this.setState({ duration: text })} />

@@ -72,6 +72,13 @@ export interface NodeDetail {
   FlappingUntil: Record<string, number>;
 }
 
+export interface Member {
+  Name: string;
+  Addr: string;
+  Status: number;
+  Tags: Record<string, string>;
+}
+
 export function pairs(meta: Record<string, string> | null) {
   return Object.entries(meta ?? {}).map(([name, value]) => `${name}=${value}`);
 }

@@ -1,6 +1,8 @@
 import { h } from "preact";
 import { loggedIn, whoIsIt } from "../api";
 import type { Self } from "../api";
+import { DOCTOR_MS, Findings, needsAction, readFindings } from "../doctor";
+import type { Finding } from "../doctor";
 import { Flapping, ServiceBadge, isRedundantSidecar, serviceCondition, serviceState } from "../health";
 import { Mark } from "../icons";
 import { LoginForm } from "../login";
@@ -10,11 +12,12 @@ import { datacenter, datacenterAddress, go, isLocal, localDatacenter, to } from 
 import type { Loadable } from "../poll";
 import { findIssues, summarize } from "../problems";
 import type { FailingCheck, Issue } from "../problems";
-import { ProtectionBadge } from "../protection";
+import { PROTECTIONS, ProtectionBadge } from "../protection";
+import type { Protection } from "../protection";
 import { quotedUrl } from "../shell";
 import { View } from "../view";
 import { Facts, LoadState, PageHead } from "../widgets/page";
-import { plural } from "../words";
+import { BADNESS, plural } from "../words";
 import type { Autopilot } from "./cluster";
 import type { ServiceRow } from "../rows";
 
@@ -77,17 +80,33 @@ export class Overview extends View<{}, { self: Self | null }> {
   }
 
   /** Green only if the data is current and complete. */
-  private headline(found: Issue[], source: Loadable, visible: number) {
+  private headline(found: Issue[], source: Loadable, visible: number, findings: Finding[]) {
     const outage = this.outage();
     if (outage || source.error) return [<Mark of="critical" quiet />, "Current health is unknown"];
     if (!source.ready || outage === undefined) return "Overview";
-    if (found.length > 0) return [<Mark of={found[0].condition === "passing" ? "warning" : found[0].condition} quiet />, summarize(found)];
+    const urgent = findings.filter(needsAction);
+    if (found.length + urgent.length > 0) {
+      const conditions = [...found.slice(0, 1).map(({ condition }) => (condition === "passing" ? "warning" : condition)), ...urgent.map(({ Severity }) => (Severity === "critical" ? "critical" : "warning"))];
+      const text = [summarize(found), urgent.length > 0 && plural(urgent.length, "cluster warning")].filter(Boolean).join(", ");
+      return [<Mark of={conditions.sort((a, b) => BADNESS[b] - BADNESS[a])[0]} quiet />, text];
+    }
     if (visible === 0) return "No services are visible";
     if (source.filtered || (aclEnabled && !loggedIn())) return "No problems in what you can read";
     return [<Mark of="passing" quiet />, "All checks are passing"];
   }
 
-  private wrong(found: Issue[]) {
+  private affected(services: Issue[]) {
+    if (services.length === 0) return null;
+    return (
+      <details class="affected">
+        <summary>{plural(services.length, "service")} affected</summary>
+        <ul>{services.map(({ name, href, summary }) => <li key={name}><a href={href}>{name}</a> <span class="soft">{summary}</span></li>)}</ul>
+      </details>
+    );
+  }
+
+  private wrong(all: Issue[]) {
+    const found = all.filter(({ foldedUnder }) => !foldedUnder);
     return (
       <div>
         <h2 class="section">{this.outage() ? "Last known problems" : "Problems"}</h2>
@@ -102,6 +121,7 @@ export class Overview extends View<{}, { self: Self | null }> {
                   <span class="soft">{summary}</span>
                 </div>
                 <p class="said" title={output}>{output}</p>
+                {kind !== "service" && this.affected(all.filter(({ foldedUnder }) => foldedUnder?.includes(name)))}
               </div>
               <When at={since} />
             </li>
@@ -151,16 +171,23 @@ export class Overview extends View<{}, { self: Self | null }> {
     const servers = Object.values(this.read<Autopilot>("operator/autopilot/state?stale").value?.Servers ?? {});
     const failed = servers.filter((server) => server.NodeStatus === "failed").map((server) => server.Name);
     const rows = new Map([...services.rows].filter(([, row]) => !isRedundantSidecar(row, services.rows)));
-    const found = findIssues(rows, [...critical.rows.values(), ...warning.rows.values()], failed);
+    const checks = [...critical.rows.values(), ...warning.rows.values()];
+    const protections = (checks.length > 0 && this.read<Protection[]>(PROTECTIONS).value) || [];
+    const active = new Set(protections.filter(({ Active }) => Active).map(({ Service }) => Service.toLowerCase()));
+    const found = findIssues(rows, checks, failed, (name) => active.has(name.toLowerCase()));
+    const doctor = isLocal && this.can("operator", "read") ? this.poll("doctor", readFindings, DOCTOR_MS) : undefined;
+    const findings = doctor?.value ?? [];
     const { self } = this.state;
     const leader = this.outage() ? "unknown" : this.read<string>("status/leader").value;
     const onlyItself = isLocal && !aclEnabled && services.ready && services.rows.size <= 1;
     return (
       <section class="page overview">
         <header class="page-head">
-          <h1 tabIndex={-1}>{this.headline(found, source, rows.size)}</h1>
+          <h1 tabIndex={-1}>{this.headline(found, source, rows.size, findings)}</h1>
         </header>
         <LoadState of={source} />
+        <Findings findings={findings} />
+        {doctor?.error && !this.outage() && <p class="soft intro" key="unchecked">The cluster could not be checked for warnings: {doctor.error}</p>}
         <div class="tiles" hidden={counts.error !== null}>
           {TILES.map(([key, title, page]) => (
             <a key={key} href={to(page)}>
@@ -178,6 +205,7 @@ export class Overview extends View<{}, { self: Self | null }> {
               facts={{
                 Name: self && <a href={datacenterAddress(localDatacenter, "nodes", self.Config.NodeName)}>{self.Config.NodeName}</a>,
                 Datacenter: localDatacenter,
+                Version: self?.Member?.Tags?.discoveryd,
                 "API version": self && "Consul " + self.Config.Version,
                 [isLocal ? "Leader" : `Leader of ${datacenter}`]: servers.find((server) => server.Address === leader)?.Name ?? leader,
               }}

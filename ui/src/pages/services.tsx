@@ -50,6 +50,7 @@ export function Services() {
       condition={serviceCondition}
       states={[["critical", "Down"], ["degraded", "Degraded"], ["warning", "Warning"], ["maintenance", "Maintenance"], ["passing", "Passing"]]}
       selectors={SELECTORS}
+      addresses={["Node.Address", "Service.Address"]}
       empty={
         <Empty title="No services to show">
           <p>With ACLs, listing a service needs read permission on the service and on its node.</p>
