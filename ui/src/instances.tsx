@@ -48,7 +48,7 @@ function Details({ instance, sidecar }: { instance: Instance; sidecar?: Instance
       <Words title="Tagged addresses" words={Object.entries(Service.TaggedAddresses ?? {}).map(([tag, { Address, Port }]) => `${tag}: ${Address} port ${Port}`)} />
       <Words title="Tags" words={Service.Tags ?? []} />
       <Words title="Metadata" words={pairs(Service.Meta)} />
-      <Maintenance node={Node.Node} service={Service} checks={instance.Checks} />
+      <Maintenance node={Node.Node} service={Service} checks={instance.Checks} sidecar={sidecar} />
     </div>
   );
 }
