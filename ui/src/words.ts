@@ -27,6 +27,11 @@ export function exact(ms: number) {
   return exactly.format(ms);
 }
 
+const calendar = new Intl.DateTimeFormat(undefined, { dateStyle: "medium", timeStyle: "short" });
+export function day(ms: number) {
+  return calendar.format(ms);
+}
+
 const clock = new Intl.DateTimeFormat(undefined, { timeStyle: "medium" });
 export function timeOfDay(ms: number) {
   return clock.format(ms);

@@ -2,14 +2,16 @@
 
 import { h, Component } from "preact";
 import { get, loggedIn, put, remove } from "../api";
+import { live } from "../live";
 import { LoginForm } from "../login";
-import { Command, Copy, Dialog, Empty, Problem, Waiting, Words, attempt, say } from "../parts";
+import { Command, Copy, Dialog, Empty, Problem, Progress, Waiting, Words, attempt, say } from "../parts";
 import { aclEnabled, authorize } from "../permissions";
 import type { Permission } from "../permissions";
 import { View } from "../view";
 import { splitList } from "../widgets/form";
+import { NamePicker } from "../widgets/name_picker";
 import { Facts } from "../widgets/page";
-import { exact, plural } from "../words";
+import { day, exact, plural } from "../words";
 
 /** A token, a policy or a role. What is not named here goes back to the agent as it came. */
 interface Grant {
@@ -26,6 +28,7 @@ interface Grant {
   Datacenters?: string[];
   Local?: boolean;
   AuthMethod?: string;
+  CreateTime?: string;
   ExpirationTTL?: string;
   ExpirationTime?: string;
   ModifyIndex?: number;
@@ -84,6 +87,12 @@ function carried({ Policies = [], Roles = [], ServiceIdentities = [], NodeIdenti
   ];
 }
 
+function lifetime({ CreateTime, ExpirationTime }: Grant) {
+  const time = (text: string) => <time dateTime={text} title={exact(Date.parse(text))}>{day(Date.parse(text))}</time>;
+  const expiry = ExpirationTime ? [Date.parse(ExpirationTime) < live.now() ? "expired " : "expires ", time(ExpirationTime)] : "never expires";
+  return CreateTime && <div class="lifetime soft">Created {time(CreateTime)}, {expiry}</div>;
+}
+
 /** What a form says; it goes nowhere by itself, least of all into the address. */
 function submitted(event: Event) {
   event.preventDefault();
@@ -91,7 +100,7 @@ function submitted(event: Event) {
   return (name: string) => String(data.get(name) ?? "");
 }
 
-class Editor extends Component<{ kind: Kind; grant: Grant; writable: boolean; onClose: () => void }, { error?: string; secret?: string; deleting?: boolean }> {
+class Editor extends View<{ kind: Kind; grant: Grant; writable: boolean; onClose: () => void }, { error?: string; secret?: string; deleting?: boolean; saving?: boolean }> {
   // Preact reuses the elements of a closed editor, and with them what was typed.
   private readonly formKey = Math.random();
 
@@ -106,7 +115,7 @@ class Editor extends Component<{ kind: Kind; grant: Grant; writable: boolean; on
     if (idOf(grant) && (await get<Grant>(this.path())).ModifyIndex !== grant.ModifyIndex) throw new Error("Someone else has changed it. Open it again.");
     const changed = { ...grant };
     for (const field of kind.fields) {
-      if (isLinks(field)) Object.assign(changed, { [field]: splitList(value(field)).map((word) => LISTS[field].parse(word, grant)) });
+      if (isLinks(field)) Object.assign(changed, { [field]: [...new Set(splitList(value(field)))].map((word) => LISTS[field].parse(word, grant)) });
       else changed[field] = value(field);
     }
     if (value("Local")) changed.Local = true;
@@ -117,9 +126,21 @@ class Editor extends Component<{ kind: Kind; grant: Grant; writable: boolean; on
     else onClose();
   }
 
+  private readonly submit = async (event: Event) => {
+    const value = submitted(event);
+    if (this.state.saving) return;
+    this.setState({ saving: true, error: "" });
+    await this.save(value).catch(this.failed);
+    this.setState({ saving: false });
+  };
+
   private field(field: Field) {
     const { grant, writable } = this.props;
     const list = isLinks(field) ? LISTS[field] : null;
+    if (field === "Policies" || field === "Roles") {
+      const known = [...this.see<Grant>(field.toLowerCase()).rows.values()].map(nameOf);
+      return <NamePicker key={field} label={field} name={field} initial={LISTS[field].show(grant) ?? []} known={known} readOnly={!writable} />;
+    }
     const text = (list ? list.show(grant)?.join(", ") : grant[field]) ?? "";
     return (
       <label key={field}>
@@ -135,7 +156,7 @@ class Editor extends Component<{ kind: Kind; grant: Grant; writable: boolean; on
 
   render() {
     const { kind, grant, writable, onClose } = this.props;
-    const { error, secret, deleting } = this.state;
+    const { error, secret, deleting, saving } = this.state;
     const clone = () => put<Grant>(this.path() + "/clone", "{}").then(({ SecretID }) => this.setState({ secret: SecretID }), this.failed);
     const erase = () => (deleting ? remove(this.path()).then(onClose, this.failed) : this.setState({ deleting: true }));
     return (
@@ -143,20 +164,21 @@ class Editor extends Component<{ kind: Kind; grant: Grant; writable: boolean; on
         {secret ? (
           <Command title="Secret ID of the new token" text={secret} />
         ) : (
-          <form key={this.formKey} onSubmit={(event: Event) => this.save(submitted(event)).catch(this.failed)}>
+          <form key={this.formKey} onSubmit={this.submit}>
             {kind.fields.map((field) => this.field(field))}
             {kind.one === "token" && !idOf(grant) && [
               <label>Expires after<input name="ExpirationTTL" placeholder="Never, or a duration such as 8h" /></label>,
               <label class="checkbox"><input name="Local" type="checkbox" /> Valid in this datacenter only</label>,
             ]}
             {grant.AccessorID && (
-              <Facts facts={{ "Accessor ID": <code>{grant.AccessorID}</code>, "Secret ID": writable && <Copy text={grant.SecretID ?? ""} what="the secret ID" />, Scope: grant.Local ? "local" : "global", "Auth method": grant.AuthMethod, Expires: grant.ExpirationTime && exact(Date.parse(grant.ExpirationTime)) }} />
+              <Facts facts={{ "Accessor ID": <code>{grant.AccessorID}</code>, "Secret ID": writable && <Copy text={grant.SecretID ?? ""} what="the secret ID" />, Scope: grant.Local ? "local" : "global", "Auth method": grant.AuthMethod, Created: grant.CreateTime && exact(Date.parse(grant.CreateTime)), Expires: grant.ExpirationTime && exact(Date.parse(grant.ExpirationTime)) }} />
             )}
             {error && <Problem text={error} />}
             <div class="buttons" hidden={!writable}>
+              {saving && <Progress key="progress" />}
               {grant.AccessorID && <button type="button" onClick={clone}>Clone</button>}
               {idOf(grant) && <button type="button" class="danger" onClick={erase}>{deleting ? "Confirm delete" : "Delete"}</button>}
-              <button class="primary">Save</button>
+              <button class="primary" disabled={saving}>Save</button>
             </div>
           </form>
         )}
@@ -184,9 +206,13 @@ class Grants extends View<{ kind: Kind; search: string }, { open?: Grant }> {
         <ul class="sessions">
           {grants.slice(0, MOST_SHOWN).map((grant) => (
             <li key={idOf(grant)} class="session-head">
-              <b class="cut">{nameOf(grant)}</b>
-              <span class="soft cut">{carried(grant).join(", ")}</span>
-              <span class="gap" />
+              <div class="grant">
+                <div class="session-head">
+                  <b class="cut">{nameOf(grant)}</b>
+                  <span class="soft cut">{carried(grant).join(", ")}</span>
+                </div>
+                {lifetime(grant)}
+              </div>
               <button class="quiet" aria-label={`${verb} ${nameOf(grant)}`} onClick={() => edit(grant)}>{verb}</button>
             </li>
           ))}
