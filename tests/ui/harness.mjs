@@ -62,6 +62,12 @@ export async function submit(page, name) {
   await gone(page, "dialog");
 }
 
+/** Passes the agent's JSON responses for `url` through `edit`. */
+export function editResponse(page, url, edit) {
+  // A request may still be under way when the test ends.
+  return page.route(url, (route) => route.fetch().then(async (response) => route.fulfill({ response, json: edit(await response.json()) })).catch(() => {}));
+}
+
 export async function assertAccessible(page) {
   if (!(await page.evaluate(() => "axe" in window))) await page.evaluate(axe);
   const { violations } = await page.evaluate(() => window.axe.run(document, { resultTypes: ["violations"] }));

@@ -106,4 +106,23 @@ export default {
     await submit(page, "Confirm delete");
     await gone(page, "tr", "${value.job}");
   },
+
+  async "tokens: policies and roles are suggested, and the list shows creation and expiry"({ dc1 }) {
+    await dc1.put("acl/role", { Name: "on-call" });
+    const page = await visit(dc1, "acls");
+    await press(page, "New token");
+    await fill(page, { Description: "picked", Policies: "read-o", "Expires after": "8h" });
+    await button(page, "Add builtin/global-read-only").waitFor();
+    assert.equal(await button(page, "Add global-management").count(), 0);
+    await page.getByLabel("Policies", { exact: true }).press("Enter");
+    for (const name of ["Add on-call", "Add global-management", "Remove global-management"]) await press(page, name);
+    await assertAccessible(page);
+    await press(page, "Save");
+    await shows(page, "dialog pre");
+    const token = (await dc1.get("acl/tokens")).find(({ Description }) => Description === "picked");
+    assert.deepEqual([...token.Policies, ...token.Roles].map(({ Name }) => Name), ["builtin/global-read-only", "on-call"]);
+    await shows(page, ".grant", /^picked.*Created .*, expires /);
+    const times = await page.locator(".grant", { hasText: "picked" }).locator("time").evaluateAll((all) => all.map(({ dateTime }) => dateTime));
+    assert.deepEqual(times, [token.CreateTime, token.ExpirationTime]);
+  },
 };

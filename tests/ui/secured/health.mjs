@@ -31,9 +31,6 @@ export default {
     await press(page, "End maintenance");
     await submit(page, "End maintenance");
     await gone(page, ".checks", "new disk");
-    await navigate(page, "services/mail");
-    await press(page, "Start maintenance");
-    await shows(page, "dialog pre", "maint -enable -service=mail-1");
   },
 
   async "a flapping check is marked while it passes"({ dc1 }) {

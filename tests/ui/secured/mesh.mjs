@@ -175,4 +175,19 @@ export default {
     await navigate(page, "peers/partner/shipping");
     await shows(page, "tr", "shipping-2");
   },
+
+  async "troubleshoot: a healthy sidecar does not hide that its instances fail"({ partner }) {
+    const add = (Service, Status) => partner.put("catalog/register", { Node: "lone", Address: "10.4.0.1", Service, Check: { CheckID: Service.Service, ServiceID: Service.Service, Name: "Alive", Status } });
+    const sidecar = (name, Upstreams) => add({ Kind: "connect-proxy", Service: name + "-proxy", Port: 21000, Proxy: { DestinationServiceName: name, DestinationServiceID: name, Upstreams } }, "passing");
+    await sidecar("front", [{ DestinationName: "back", LocalBindPort: 9000 }]);
+    await sidecar("back");
+    await add({ Service: "back" }, "critical");
+    const page = await visit(partner, "../partner/troubleshoot?source=front&destination=back");
+    await shows(page, ".verdict", "front cannot reach back");
+    await shows(page, ".decisive", /0 of 1 instances of back are healthy.*alias check/);
+    await add({ Service: "back" }, "passing");
+    await page.reload();
+    await shows(page, ".verdict", "front can reach back");
+    await partner.put("catalog/deregister", { Node: "lone" });
+  },
 };

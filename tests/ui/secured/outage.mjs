@@ -65,4 +65,13 @@ export default {
     assert.equal(await page.locator(".troubles li", { hasText: "payments" }).locator("time").count(), 0);
     assert.equal(await page.locator(".trouble", { hasText: "replayed" }).count(), 0);
   },
+
+  // This leaves the cluster without the server, so it comes last.
+  async "doctor: a killed server shows on the overview"({ dc1, servers }) {
+    const page = await visit(dc1, "cluster");
+    await shows(page, ".page", "4 of 4 agents run discoveryd");
+    await servers[2].kill();
+    await navigate(page, "overview");
+    await shows(page, ".finding:not(.advice)", "failure-tolerance");
+  },
 };

@@ -7,9 +7,15 @@ import access from "./access.mjs";
 import bulk from "./bulk.mjs";
 import health from "./health.mjs";
 import history from "./history.mjs";
+import keys from "./keys.mjs";
+import maintenance from "./maintenance.mjs";
 import mesh from "./mesh.mjs";
+import oidc from "./oidc.mjs";
 import outage from "./outage.mjs";
+import overview from "./overview.mjs";
 import pages, { PAGES } from "./pages.mjs";
+
+const TESTS = { ...health, ...overview, ...access, ...oidc, ...mesh, ...history, ...keys, ...bulk, ...maintenance, ...pages, ...outage };
 
 async function withShop(work) {
   const cluster = new Cluster();
@@ -23,7 +29,7 @@ async function withShop(work) {
 }
 
 /** These tests provoke refusals and outages, and Chromium logs each failed request. */
-export const runSecuredTests = () => withShop((cluster) => runTests({ ...health, ...access, ...mesh, ...history, ...bulk, ...pages, ...outage }, cluster, /Failed to load resource/));
+export const runSecuredTests = () => withShop((cluster) => runTests(TESTS, cluster, /Failed to load resource/));
 
 async function photograph(page, folder, name) {
   await loaded(page);
