@@ -7,6 +7,7 @@
 #include "daemon/cli/acl_draft.h"
 #include "daemon/cli/commands.h"
 #include "daemon/cli/data_source.h"
+#include "daemon/cli/output.h"
 #include "lib/foundation/base/strings.h"
 
 namespace discovery::cli {
@@ -32,6 +33,7 @@ class AclList final : public AclCommand {
     if (!body.ok()) return fail(context, what, body.status());
     const Result<rapidjson::Document> records = parse_reply(*body);
     if (!records.ok()) return fail(context, what, records.status());
+    if (format_.is_json() && records->IsNull()) return print_json_list(context, nullptr);
     return print(context, *body, show_acl_list(kind_, *records, with_meta_));
   }
 
@@ -130,7 +132,7 @@ class AclBootstrap final : public Command {
            "  from its error to the file acl-bootstrap-reset in the leader's data directory.\n";
   }
   void declare(FlagSet& flags) override {
-    flags.add({"format", "pretty|json", "Output format. Default: pretty."}, format_);
+    format_.declare(flags);
     http_.declare(flags);
   }
   int run(Context& context, const std::vector<std::string>& args) override {
@@ -149,14 +151,14 @@ class AclBootstrap final : public Command {
     if (!body.ok()) return fail(context, "Failed ACL bootstrapping: ", body.status());
     const Result<rapidjson::Document> token = parse_reply(*body);
     if (!token.ok()) return fail(context, "Failed ACL bootstrapping: ", token.status());
-    context.out << (format_ == "json" ? *lay_out(*body, true) : show_acl(AclKind::kToken, *token, false))
-                << '\n';
+    if (format_.is_json()) return print_json_text(context, *body);
+    context.out << show_acl(AclKind::kToken, *token, false) << '\n';
     return kExitSuccess;
   }
 
  private:
   HttpOptions http_;
-  std::string format_ = "pretty";
+  OutputFormat format_;
 };
 
 class AclSetAgentToken final : public Command {

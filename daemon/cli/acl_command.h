@@ -8,6 +8,7 @@
 #include "daemon/cli/acl_records.h"
 #include "daemon/cli/command.h"
 #include "daemon/cli/http_options.h"
+#include "daemon/cli/output.h"
 #include "daemon/cli/reply.h"
 
 namespace discovery::cli {
@@ -31,7 +32,6 @@ class AclCommand : public Command {
 
   int run(Context& context, const std::vector<std::string>& args) final {
     if (!args.empty()) return fail_too_many(context, "0", args.size());
-    if (format_ != "pretty" && format_ != "json") return fail(context, "Unknown format: " + format_);
     if (Status status = check(); !status.ok()) return fail(context, status.message());
     Result<ApiClient> client = http_.connect(context.env);
     if (!client.ok()) return fail(context, client.status().message());
@@ -45,7 +45,7 @@ class AclCommand : public Command {
   virtual int run(Context& context, ApiClient& client) = 0;
 
   void declare_format(FlagSet& flags) {
-    flags.add({"format", "pretty|json", "Output format. Default: pretty."}, format_);
+    format_.declare(flags);
     flags.add({"meta", "", "Also show hashes and indexes."}, with_meta_);
   }
 
@@ -97,15 +97,15 @@ class AclCommand : public Command {
     return print(context, *body, show_acl(kind_, *record, with_meta_));
   }
   int print(Context& context, const std::string& json, const std::string& pretty) const {
-    const std::string text = format_ == "json" ? *lay_out(json, true) : pretty;
-    if (!text.empty()) context.out << text << '\n';
+    if (format_.is_json()) return print_json_text(context, json);
+    if (!pretty.empty()) context.out << pretty << '\n';
     return kExitSuccess;
   }
 
   const AclKind kind_;
   const AclKindText& text_;
   std::string id_, name_;
-  std::string format_ = "pretty";
+  OutputFormat format_;
   bool with_meta_ = false;
 
  private:

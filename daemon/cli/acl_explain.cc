@@ -7,9 +7,11 @@
 #include "daemon/cli/acl_records.h"
 #include "daemon/cli/commands.h"
 #include "daemon/cli/http_options.h"
+#include "daemon/cli/output.h"
 #include "daemon/cli/reply.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/foundation/codec/json_reader.h"
+#include "lib/foundation/codec/json_writer.h"
 #include "lib/model/acl/authorizer.h"
 #include "lib/model/acl/explain.h"
 #include "lib/model/acl/rules.h"
@@ -37,6 +39,13 @@ Result<Wish> parse_wish(std::string_view text) {
       "\" is not a permission; use the form of a denial, such as key:read or service:write");
 }
 
+struct AclDecision {
+  bool allowed = false;
+  std::string permission{}, name{}, default_policy{};
+  std::string rule{}, policy{};  ///< that decide; empty if the default policy does
+  std::string granting_rule{};   ///< empty if it is allowed
+};
+
 class AclExplain final : public Command {
  public:
   std::string_view usage() const override {
@@ -49,6 +58,7 @@ class AclExplain final : public Command {
   }
   void declare(FlagSet& flags) override {
     flags.add({"accessor-id", "id", "The token's accessor ID, or a unique prefix. Required."}, id_);
+    format_.declare(flags);
     http_.declare(flags);
   }
 
@@ -70,13 +80,14 @@ class AclExplain final : public Command {
     if (!body.ok()) return fail(context, "Error reading token: ", body.status());
     const Result<rapidjson::Document> token = parse_reply(*body);
     if (!token.ok()) return fail(context, "Error reading token: ", token.status());
-    explain(context, *token, *wish, name);
+    const AclDecision decision = decide(*token, *wish, name);
+    if (format_.is_json()) return print_json_text(context, as_json(decision));
+    print(context, decision);
     return kExitSuccess;
   }
 
  private:
-  static void explain(Context& context, const rapidjson::Value& token, const Wish& wish,
-                      const std::string& name) {
+  static AclDecision decide(const rapidjson::Value& token, const Wish& wish, const std::string& name) {
     acl::Rules rules;
     std::vector<std::string> policies;  // of each rule
     const rapidjson::Value* const all = find_member(token, "ExpandedPolicies");
@@ -89,24 +100,49 @@ class AclExplain final : public Command {
     const std::string otherwise = text_of(token, "AgentACLDefaultPolicy");
     using Default = acl::Authorizer::Default;
     const acl::Authorizer rights(rules, otherwise == "allow" ? Default::kAllow : Default::kDeny);
-    const bool allowed = rights.allows(wish.resource, wish.access, name);
-    context.out << (allowed ? "Allowed: " : "Denied: ") << acl::to_string(wish.resource) << ':'
-                << acl::to_string(wish.access);
-    if (!name.empty()) context.out << " on " << base::go_quote(name);
+    AclDecision decision{
+        .allowed = rights.allows(wish.resource, wish.access, name),
+        .permission =
+            std::string(acl::to_string(wish.resource)).append(":").append(acl::to_string(wish.access)),
+        .name = name,
+        .default_policy = otherwise};
     if (const acl::Rule* rule = acl::deciding_rule(rules, wish.resource, name)) {
-      context.out << "\nBecause of: " << acl::to_string(*rule)
-                  << "\nIn the policy: " << policies[static_cast<std::size_t>(rule - rules.data())] << '\n';
-    } else {
-      context.out << "\n"
-                     "No rule matches, and the default policy is "
-                  << otherwise << '\n';
+      decision.rule = acl::to_string(*rule);
+      decision.policy = policies[static_cast<std::size_t>(rule - rules.data())];
     }
-    if (!allowed)
-      context.out << "This would allow it: "
-                  << acl::to_string(acl::smallest_rule(wish.resource, wish.access, name)) << '\n';
+    if (!decision.allowed)
+      decision.granting_rule = acl::to_string(acl::smallest_rule(wish.resource, wish.access, name));
+    return decision;
+  }
+
+  static void print(Context& context, const AclDecision& decision) {
+    context.out << (decision.allowed ? "Allowed: " : "Denied: ") << decision.permission;
+    if (!decision.name.empty()) context.out << " on " << base::go_quote(decision.name);
+    if (decision.rule.empty()) {
+      context.out << "\nNo rule matches, and the default policy is " << decision.default_policy << '\n';
+    } else {
+      context.out << "\nBecause of: " << decision.rule << "\nIn the policy: " << decision.policy << '\n';
+    }
+    if (!decision.allowed) context.out << "This would allow it: " << decision.granting_rule << '\n';
+  }
+
+  static std::string as_json(const AclDecision& decision) {
+    std::string json;
+    codec::JsonWriter writer(json);
+    writer.begin_object();
+    writer.field("Allowed", decision.allowed);
+    writer.field("Permission", decision.permission);
+    writer.field("Name", decision.name);
+    writer.field("Rule", decision.rule);
+    writer.field("Policy", decision.policy);
+    writer.field("DefaultPolicy", decision.default_policy);
+    writer.field("GrantingRule", decision.granting_rule);
+    writer.end_object();
+    return json;
   }
 
   HttpOptions http_;
+  OutputFormat format_;
   std::string id_;
 };
 
@@ -126,6 +162,7 @@ class AclLearn final : public Command {
   void declare(FlagSet& flags) override {
     flags.add({"duration", "duration", "How long to record. Default: 1m."}, duration_);
     flags.add({"accessor-id", "id", "Record only tokens with this accessor ID prefix."}, id_);
+    format_.declare(flags);
     http_.declare(flags);
   }
 
@@ -147,6 +184,9 @@ class AclLearn final : public Command {
         !status.ok())
       return fail(context, "Error recording permissions: ", status);
     std::erase_if(policies, [this](const auto& policy) { return !policy.first.starts_with(id_); });
+    if (format_.is_json())
+      return print_json_text(context, codec::to_json(policies),
+                             policies.empty() ? kExitFailure : kExitSuccess);
     if (policies.empty()) return fail(context, "No matching token used a permission within " + duration_);
     for (const auto& [accessor, rules] : policies) context.out << "# Token " << accessor << '\n' << rules;
     return kExitSuccess;
@@ -154,6 +194,7 @@ class AclLearn final : public Command {
 
  private:
   HttpOptions http_;
+  OutputFormat format_;
   std::string duration_ = "1m", id_;
 };
 

@@ -5,6 +5,7 @@
 
 #include "daemon/cli/commands.h"
 #include "daemon/cli/http_options.h"
+#include "daemon/cli/output.h"
 #include "daemon/cli/reply.h"
 
 namespace discovery::cli {
@@ -139,7 +140,10 @@ class Info final : public Command {
            "  Shows the agent's internal state, for troubleshooting.\n";
   }
 
-  void declare(FlagSet& flags) override { http_.declare(flags); }
+  void declare(FlagSet& flags) override {
+    format_.declare(flags);
+    http_.declare(flags);
+  }
 
   int run(Context& context, const std::vector<std::string>& args) override {
     if (!args.empty()) return fail_too_many(context, "0", args.size());
@@ -151,6 +155,7 @@ class Info final : public Command {
     if (!reply.ok()) return fail(context, "Error querying agent: ", reply.status());
     const rapidjson::Value* const stats = find_member(*reply, "Stats");
     if (stats == nullptr || !stats->IsObject()) return fail(context, "Agent did not provide stats");
+    if (format_.is_json()) return print_json(context, *stats);
     std::map<std::string, KeyValues> groups;
     for (const auto& group : stats->GetObject()) {
       const std::string name = group.name.GetString();
@@ -165,6 +170,7 @@ class Info final : public Command {
 
  private:
   HttpOptions http_;
+  OutputFormat format_;
 };
 
 }  // namespace

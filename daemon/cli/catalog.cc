@@ -6,8 +6,10 @@
 #include "daemon/cli/data_source.h"
 #include "daemon/cli/format.h"
 #include "daemon/cli/http_options.h"
+#include "daemon/cli/output.h"
 #include "daemon/cli/reply.h"
 #include "lib/foundation/base/strings.h"
+#include "lib/foundation/codec/json_writer.h"
 
 namespace discovery::cli {
 namespace {
@@ -21,7 +23,10 @@ void add_node_meta(Query& query, const KeyValues& node_meta) {
 /// What the three listings share: connect, ask, read the answer, say which step failed.
 class Listing : public Command {
  public:
-  void declare(FlagSet& flags) override { http_.declare(flags); }
+  void declare(FlagSet& flags) override {
+    format_.declare(flags);
+    http_.declare(flags);
+  }
 
   int run(Context& context, const std::vector<std::string>& args) final {
     if (!args.empty()) return fail_too_many(context, "0", args.size());
@@ -33,6 +38,7 @@ class Listing : public Command {
     if (!body.ok()) return fail(context, failure(), body.status());
     const Result<rapidjson::Document> reply = parse_reply(*body);
     if (!reply.ok()) return fail(context, failure(), reply.status());
+    if (format_.is_json()) return print_as_json(context, *reply);
     print(context, *reply);
     return kExitSuccess;
   }
@@ -43,8 +49,12 @@ class Listing : public Command {
   /// What stands before the cause if the request fails, e.g. "Error listing nodes: ".
   virtual std::string failure() const = 0;
   virtual void print(Context& context, const rapidjson::Document& reply) const = 0;
+  virtual int print_as_json(Context& context, const rapidjson::Document& reply) const {
+    return print_json_list(context, &reply);
+  }
 
   HttpOptions http_;
+  OutputFormat format_;
 };
 
 class CatalogDatacenters final : public Listing {
@@ -180,6 +190,11 @@ class CatalogServices final : public Listing {
       if (tags_) rows.back().push_back(join(tags, ","));
     }
     context.out << base::trim(columns(rows, kGap)) << '\n';
+  }
+
+  int print_as_json(Context& context, const rapidjson::Document& reply) const override {
+    return print_json_text(context,
+                           codec::to_json(node_.empty() ? services_in(reply) : services_of_node(reply)));
   }
 
   using Tags = std::map<std::string, std::vector<std::string>>;

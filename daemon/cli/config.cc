@@ -7,6 +7,7 @@
 #include "daemon/cli/commands.h"
 #include "daemon/cli/data_source.h"
 #include "daemon/cli/http_options.h"
+#include "daemon/cli/output.h"
 #include "daemon/cli/reply.h"
 #include "daemon/cli/review.h"
 #include "lib/foundation/base/strings.h"
@@ -109,13 +110,14 @@ class ConfigRead final : public Command {
   std::string_view usage() const override {
     return "Usage: discoveryd config read [options] -kind KIND -name NAME\n"
            "\n"
-           "  Prints a config entry as JSON.\n"
+           "  Prints a config entry as JSON, in either format.\n"
            "\n"
            "      $ discoveryd config read -kind proxy-defaults -name global\n";
   }
 
   void declare(FlagSet& flags) override {
     entry_.declare(flags);
+    format_.declare(flags);
     http_.declare(flags);
   }
 
@@ -130,14 +132,12 @@ class ConfigRead final : public Command {
     Result<rapidjson::Document> entry = parse_reply(*body);
     if (!entry.ok()) return fail(context, failed, entry.status());
     if (entry->IsObject()) entry->RemoveMember("Hash");  // what is printed can be written again
-    const Result<std::string> text = lay_out(to_text(*entry), true);
-    if (!text.ok()) return fail(context, failed, text.status());
-    context.out << *text << '\n';
-    return kExitSuccess;
+    return print_json(context, *entry);
   }
 
  private:
   HttpOptions http_;
+  OutputFormat format_;
   EntryFlags entry_;
 };
 
@@ -146,12 +146,13 @@ class ConfigList final : public Command {
   std::string_view usage() const override {
     return "Usage: discoveryd config list [options] -kind KIND\n"
            "\n"
-           "  Lists the names of all config entries of a kind.\n";
+           "  Lists the names of all config entries of a kind; with -format=json, the whole entries.\n";
   }
 
   void declare(FlagSet& flags) override {
     flags.add({"kind", "kind", "Kind of the entries, such as service-defaults."}, kind_);
     flags.add({"filter", "expression", "Filter expression."}, filter_);
+    format_.declare(flags);
     http_.declare(flags);
   }
 
@@ -167,6 +168,7 @@ class ConfigList final : public Command {
     if (!body.ok()) return fail(context, failed, body.status());
     const Result<rapidjson::Document> entries = parse_reply(*body);
     if (!entries.ok()) return fail(context, failed, entries.status());
+    if (format_.is_json()) return print_json_list(context, &*entries);
     if (!entries->IsArray()) return kExitSuccess;
     for (const rapidjson::Value& entry : entries->GetArray()) {
       const std::string name = text_of(entry, "Name");
@@ -177,6 +179,7 @@ class ConfigList final : public Command {
 
  private:
   HttpOptions http_;
+  OutputFormat format_;
   std::string kind_, filter_;
 };
 

@@ -7,6 +7,7 @@
 #include "daemon/cli/commands.h"
 #include "daemon/cli/data_source.h"
 #include "daemon/cli/http_options.h"
+#include "daemon/cli/output.h"
 #include "daemon/cli/reply.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/foundation/codec/json_writer.h"
@@ -37,7 +38,10 @@ class ConnectCaGetConfig final : public Command {
            "  if one was supplied.\n";
   }
 
-  void declare(FlagSet& flags) override { http_.declare(flags); }
+  void declare(FlagSet& flags) override {
+    format_.declare(flags);
+    http_.declare(flags);
+  }
 
   int run(Context& context, const std::vector<std::string>& args) override {
     if (!args.empty()) return fail_too_many(context, "0", args.size());
@@ -45,6 +49,7 @@ class ConnectCaGetConfig final : public Command {
     if (!client.ok()) return fail(context, client.status().message());
     const Result<std::string> body = client->call({.path = kPath});
     if (!body.ok()) return fail(context, "Error querying CA configuration: ", body.status());
+    if (format_.is_json()) return print_json_text(context, *body);
     const Result<std::string> json = lay_out(*body, true);
     if (!json.ok()) return fail(context, "Error querying CA configuration: ", json.status());
     context.out << with_tabs(base::trim(*json)) << '\n';
@@ -53,6 +58,7 @@ class ConnectCaGetConfig final : public Command {
 
  private:
   HttpOptions http_;
+  OutputFormat format_;
 };
 
 class ConnectCaSetConfig final : public Command {

@@ -8,6 +8,7 @@
 #include "daemon/cli/data_source.h"
 #include "daemon/cli/format.h"
 #include "daemon/cli/http_options.h"
+#include "daemon/cli/output.h"
 #include "daemon/cli/reply.h"
 #include "daemon/cli/review.h"
 #include "lib/foundation/base/strings.h"
@@ -159,7 +160,10 @@ class IntentionCheck final : public Command {
            "  and exits with 1. Exits with 2 on an error.\n";
   }
 
-  void declare(FlagSet& flags) override { http_.declare(flags); }
+  void declare(FlagSet& flags) override {
+    format_.declare(flags);
+    http_.declare(flags);
+  }
 
   int run(Context& context, const std::vector<std::string>& args) override {
     constexpr int kExitError = 2;
@@ -178,12 +182,14 @@ class IntentionCheck final : public Command {
     }
     const rapidjson::Value* const allowed = find_member(*answer, "Allowed");
     const bool allows = allowed != nullptr && allowed->IsTrue();
+    if (format_.is_json()) return print_json(context, *answer, allows ? kExitSuccess : kExitFailure);
     context.out << (allows ? "Allowed" : "Denied") << '\n';
     return allows ? kExitSuccess : kExitFailure;
   }
 
  private:
   HttpOptions http_;
+  OutputFormat format_;
 };
 
 class IntentionGet final : public Command {
@@ -194,7 +200,10 @@ class IntentionGet final : public Command {
            "  Shows the details of an intention.\n";
   }
 
-  void declare(FlagSet& flags) override { http_.declare(flags); }
+  void declare(FlagSet& flags) override {
+    format_.declare(flags);
+    http_.declare(flags);
+  }
 
   int run(Context& context, const std::vector<std::string>& args) override {
     const std::optional<ApiRequest> request = request_for(args);
@@ -212,6 +221,7 @@ class IntentionGet final : public Command {
       return fail(context, "Error reading the intention: ", unexpected_response(*response));
     const Result<rapidjson::Document> intention = parse_reply(response->body);
     if (!intention.ok()) return fail(context, "Error reading the intention: ", intention.status());
+    if (format_.is_json()) return print_json(context, *intention);
     show(context, *intention);
     return kExitSuccess;
   }
@@ -238,6 +248,7 @@ class IntentionGet final : public Command {
   }
 
   HttpOptions http_;
+  OutputFormat format_;
 };
 
 class IntentionDelete final : public Command {
@@ -274,7 +285,10 @@ class IntentionList final : public Command {
            "  Lists all intentions in order of precedence.\n";
   }
 
-  void declare(FlagSet& flags) override { http_.declare(flags); }
+  void declare(FlagSet& flags) override {
+    format_.declare(flags);
+    http_.declare(flags);
+  }
 
   int run(Context& context, const std::vector<std::string>& args) override {
     constexpr int kExitNone = 2;
@@ -285,7 +299,9 @@ class IntentionList final : public Command {
     if (!body.ok()) return fail(context, "Failed to retrieve the intentions list: ", body.status());
     const Result<rapidjson::Document> list = parse_reply(*body);
     if (!list.ok()) return fail(context, "Failed to retrieve the intentions list: ", list.status());
-    if (!list->IsArray() || list->Empty()) {
+    const bool none = !list->IsArray() || list->Empty();
+    if (format_.is_json()) return print_json_list(context, &*list, none ? kExitNone : kExitSuccess);
+    if (none) {
       fail(context, "There are no intentions.");
       return kExitNone;
     }
@@ -300,6 +316,7 @@ class IntentionList final : public Command {
 
  private:
   HttpOptions http_;
+  OutputFormat format_;
 };
 
 class IntentionMatch final : public Command {
@@ -315,6 +332,7 @@ class IntentionMatch final : public Command {
     flags.add({"destination", "", "Match the service as the destination. This is the default."},
               by_destination_);
     flags.add({"source", "", "Match the service as the source."}, by_source_);
+    format_.declare(flags);
     http_.declare(flags);
   }
 
@@ -331,6 +349,7 @@ class IntentionMatch final : public Command {
     const Result<rapidjson::Document> matches = parse_reply(*body);
     if (!matches.ok()) return fail(context, "Error matching the connection: ", matches.status());
     const rapidjson::Value* const list = find_member(*matches, args[0].c_str());
+    if (format_.is_json()) return print_json_list(context, list);
     if (list == nullptr || !list->IsArray()) return kExitSuccess;
     for (const rapidjson::Value& one : list->GetArray()) context.out << label(one) << '\n';
     return kExitSuccess;
@@ -338,6 +357,7 @@ class IntentionMatch final : public Command {
 
  private:
   HttpOptions http_;
+  OutputFormat format_;
   bool by_source_ = false, by_destination_ = false;
 };
 

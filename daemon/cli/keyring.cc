@@ -6,6 +6,7 @@
 
 #include "daemon/cli/commands.h"
 #include "daemon/cli/http_options.h"
+#include "daemon/cli/output.h"
 #include "daemon/cli/reply.h"
 #include "lib/foundation/base/encoding.h"
 #include "lib/foundation/codec/json_writer.h"
@@ -52,6 +53,7 @@ class Keyring final : public Command {
         relay_factor_);
     flags.add({"remove", "key", "Remove a non-primary key from all members."}, remove_);
     flags.add({"use", "key", "Make this the primary key. It must be installed on all members."}, use_);
+    format_.declare(flags);
     http_.declare(flags);
   }
 
@@ -74,6 +76,8 @@ class Keyring final : public Command {
     }
     if (count == 0) return fail_with_help(context, *this);
     if (count > 1) return fail(context, "Only a single action is allowed");
+    if (format_.is_json() && wanted != nullptr)
+      return fail(context, "-format=json applies only to -list and -list-primary");
     constexpr int kMaxRelays = 5;
     if (relay_factor_ < 0 || relay_factor_ > kMaxRelays)
       return fail(context, "Error parsing relay factor: Relay factor must be in range: [0, 5]");
@@ -98,11 +102,13 @@ class Keyring final : public Command {
 
  private:
   int list(Context& context, ApiClient& client, const ApiRequest& request) const {
-    context.out << "==> Gathering installed " << (list_ ? "" : "primary ") << "encryption keys...\n";
+    if (!format_.is_json())
+      context.out << "==> Gathering installed " << (list_ ? "" : "primary ") << "encryption keys...\n";
     const Result<std::string> body = client.call(request);
     if (!body.ok()) return fail(context, "error: ", body.status());
     const Result<rapidjson::Document> reply = parse_reply(*body);
     if (!reply.ok()) return fail(context, "error: ", reply.status());
+    if (format_.is_json()) return print_json_list(context, &*reply);
     if (!reply->IsArray()) return kExitSuccess;
     for (const rapidjson::Value& pool : reply->GetArray()) print(context, pool);
     return kExitSuccess;
@@ -123,6 +129,7 @@ class Keyring final : public Command {
   }
 
   HttpOptions http_;
+  OutputFormat format_;
   std::string install_, use_, remove_;
   bool list_ = false, list_primary_ = false, local_only_ = false;
   int relay_factor_ = 0;

@@ -4,6 +4,7 @@
 #include "daemon/cli/data_source.h"
 #include "daemon/cli/format.h"
 #include "daemon/cli/http_options.h"
+#include "daemon/cli/output.h"
 #include "daemon/cli/reply.h"
 #include "lib/foundation/base/encoding.h"
 #include "lib/foundation/base/strings.h"
@@ -33,7 +34,7 @@ class KvGet final : public Command {
            "\n"
            "  Prints the value of a key, or an error if there is no such key. With -recurse it\n"
            "  prints \"key:value\" of every key under a prefix, with -keys only their names; the\n"
-           "  prefix may then be left out.\n"
+           "  prefix may then be left out. With -format=json, values are in base64.\n"
            "\n"
            "      $ discoveryd kv get config/port\n"
            "      $ discoveryd kv get -recurse config/\n";
@@ -47,6 +48,7 @@ class KvGet final : public Command {
     flags.add({"separator", "text",
                "With -keys, list keys only up to the first separator after the prefix. Default: \"/\"."},
               separator_);
+    format_.declare(flags);
     http_.declare(flags);
   }
 
@@ -65,6 +67,7 @@ class KvGet final : public Command {
     }
     const Result<rapidjson::Document> reply = fetch(*client, request);
     if (!reply.ok()) return fail(context, "Error querying Consul agent: ", reply.status());
+    if (format_.is_json() && (keys_ || recurse_)) return print_json_list(context, &*reply);
     if (keys_) {
       for (const std::string& name : texts_in(*reply)) context.out << name << '\n';
       return kExitSuccess;
@@ -86,6 +89,7 @@ class KvGet final : public Command {
     const bool none = !reply.IsArray() || reply.Empty();
     if (none && !recurse_) return fail(context, "Error! No key exists at: " + key);
     if (none) return kExitSuccess;
+    if (format_.is_json()) return print_json(context, reply[0]);
     for (const rapidjson::Value& entry : reply.GetArray()) {
       const Result<std::string> value = value_of(entry, base64_);
       if (!value.ok()) return fail(context, "Error rendering KV pair: ", value.status());
@@ -115,6 +119,7 @@ class KvGet final : public Command {
   }
 
   HttpOptions http_;
+  OutputFormat format_;
   bool base64_ = false, detailed_ = false, keys_ = false, recurse_ = false;
   std::string separator_ = "/";
 };

@@ -6,6 +6,7 @@
 #include "daemon/cli/data_source.h"
 #include "daemon/cli/http_options.h"
 #include "daemon/cli/kv_import_file.h"
+#include "daemon/cli/output.h"
 #include "daemon/cli/reply.h"
 #include "lib/foundation/codec/json_writer.h"
 
@@ -18,11 +19,15 @@ class KvExport final : public Command {
     return "Usage: discoveryd kv export [options] [PREFIX]\n"
            "\n"
            "  Prints the keys that start with a prefix, or all, as JSON that \"kv import\" reads.\n"
+           "  The output is the same in either format.\n"
            "\n"
            "      $ discoveryd kv export config/ > config.json\n";
   }
 
-  void declare(FlagSet& flags) override { http_.declare(flags); }
+  void declare(FlagSet& flags) override {
+    format_.declare(flags);
+    http_.declare(flags);
+  }
 
   int run(Context& context, const std::vector<std::string>& args) override {
     if (args.size() > 1) return fail_too_many(context, "1", args.size());
@@ -63,6 +68,7 @@ class KvExport final : public Command {
   }
 
   HttpOptions http_;
+  OutputFormat format_;
 };
 
 class KvImport final : public Command {

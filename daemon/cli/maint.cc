@@ -5,13 +5,43 @@
 
 #include "daemon/cli/commands.h"
 #include "daemon/cli/http_options.h"
+#include "daemon/cli/output.h"
 #include "daemon/cli/reply.h"
 #include "lib/foundation/base/strings.h"
+#include "lib/foundation/codec/json_writer.h"
 
 namespace discovery::cli {
 namespace {
 
 constexpr std::string_view kServiceCheck = "_service_maintenance:";
+
+/// The node or a service in maintenance mode.
+struct Maintenance {
+  bool is_node = false;
+  std::string id, reason;
+};
+
+std::vector<Maintenance> find_maintenance(const rapidjson::Value& checks, const std::string& node) {
+  std::vector<Maintenance> entries;
+  if (!checks.IsObject()) return entries;
+  for (const auto& member : checks.GetObject()) {
+    const std::string id = text_of(member.value, "CheckID");
+    const bool is_node = id == "_node_maintenance";
+    if (!is_node && !id.starts_with(kServiceCheck)) continue;
+    entries.push_back(
+        {is_node, is_node ? node : text_of(member.value, "ServiceID"), text_of(member.value, "Notes")});
+  }
+  return entries;
+}
+
+std::string maintenance_json(const std::vector<Maintenance>& entries) {
+  std::vector<KeyValues> rows;
+  rows.reserve(entries.size());
+  for (const Maintenance& entry : entries)
+    rows.push_back(
+        {{"Type", entry.is_node ? "node" : "service"}, {"ID", entry.id}, {"Reason", entry.reason}});
+  return codec::to_json(rows);
+}
 
 class Maint final : public Command {
  public:
@@ -30,6 +60,7 @@ class Maint final : public Command {
     flags.add({"enable", "", "Enable maintenance mode."}, enable_);
     flags.add({"reason", "text", "Reason for the maintenance. Needs -enable."}, reason_);
     flags.add({"service", "id", "Apply to this service of the agent instead of the node."}, service_);
+    format_.declare(flags);
     http_.declare(flags);
   }
 
@@ -40,6 +71,8 @@ class Maint final : public Command {
     if (!enable_ && !disable_ && !service_.empty()) {
       return fail(context, "Service requires either -enable or -disable");
     }
+    if (format_.is_json() && (enable_ || disable_))
+      return fail(context, "-format=json applies only to the list, not to -enable or -disable");
     Result<ApiClient> client = http_.connect(context.env);
     if (!client.ok()) return fail(context, client.status().message());
     return enable_ || disable_ ? change(context, *client) : list(context, *client);
@@ -68,7 +101,7 @@ class Maint final : public Command {
     return kExitSuccess;
   }
 
-  static int list(Context& context, ApiClient& client) {
+  int list(Context& context, ApiClient& client) const {
     const auto ask = [&client](const char* path) -> Result<rapidjson::Document> {
       const Result<std::string> body = client.call({.path = path});
       if (!body.ok()) return body.status();
@@ -78,23 +111,19 @@ class Maint final : public Command {
     if (!self.ok()) return fail(context, "Error querying Consul agent: ", self.status());
     const Result<rapidjson::Document> checks = ask("/v1/agent/checks");
     if (!checks.ok()) return fail(context, "Error getting checks: ", checks.status());
-    if (!checks->IsObject()) return kExitSuccess;
-    for (const auto& member : checks->GetObject()) {
-      const std::string id = text_of(member.value, "CheckID");
-      if (id == "_node_maintenance") {
-        const rapidjson::Value* const config = find_member(*self, "Config");
-        context.out << "Node:\n  Name:   " << (config == nullptr ? "" : text_of(*config, "NodeName"));
-      } else if (id.starts_with(kServiceCheck)) {
-        context.out << "Service:\n  ID:     " << text_of(member.value, "ServiceID");
-      } else {
-        continue;
-      }
-      context.out << "\n  Reason: " << text_of(member.value, "Notes") << "\n\n";
+    const rapidjson::Value* const config = find_member(*self, "Config");
+    const std::vector<Maintenance> entries =
+        find_maintenance(*checks, config == nullptr ? "" : text_of(*config, "NodeName"));
+    if (format_.is_json()) return print_json_text(context, maintenance_json(entries));
+    for (const Maintenance& entry : entries) {
+      context.out << (entry.is_node ? "Node:\n  Name:   " : "Service:\n  ID:     ") << entry.id
+                  << "\n  Reason: " << entry.reason << "\n\n";
     }
     return kExitSuccess;
   }
 
   HttpOptions http_;
+  OutputFormat format_;
   bool enable_ = false, disable_ = false;
   std::string reason_, service_;
 };

@@ -10,7 +10,9 @@
 #include "daemon/cli/commands.h"
 #include "daemon/cli/format.h"
 #include "daemon/cli/http_options.h"
+#include "daemon/cli/output.h"
 #include "daemon/cli/reply.h"
+#include "lib/foundation/codec/json_writer.h"
 
 namespace discovery::cli {
 namespace {
@@ -19,7 +21,8 @@ constexpr int kExitNoMatch = 2;
 
 struct Member {
   std::string name, address, status;
-  KeyValues tags;
+  KeyValues tags;       ///< with the defaults that the table shows
+  KeyValues announced;  ///< as the member sent them
 };
 
 std::string status_name(std::uint64_t status) {
@@ -39,7 +42,7 @@ Member read_member(const rapidjson::Value& value) {
   const std::string shown = host.find(':') == std::string::npos ? host : "[" + host + "]";
   member.address = shown + ":" + std::to_string(number_of(value, "Port"));
   member.status = status_name(number_of(value, "Status"));
-  member.tags = pairs_of(value, "Tags");
+  member.tags = member.announced = pairs_of(value, "Tags");
   std::string& partition = member.tags["ap"];
   if (partition.empty()) partition = "default";
   std::string& segment = member.tags["segment"];
@@ -51,9 +54,13 @@ Member read_member(const rapidjson::Value& value) {
   return member;
 }
 
-std::vector<std::string> short_row(const Member& member) {
+std::string member_type(const Member& member) {
   const std::string role = tag_of(member, "role");
-  const std::string type = role == "consul" ? "server" : role == "node" ? "client" : "unknown";
+  return role == "consul" ? "server" : role == "node" ? "client" : "unknown";
+}
+
+std::vector<std::string> short_row(const Member& member) {
+  const std::string type = member_type(member);
   if (type == "unknown") return {member.name, member.address, member.status, type, "", "", "", "", ""};
   const std::string build = tag_of(member, "build");
   return {member.name,
@@ -73,12 +80,36 @@ std::vector<std::string> detailed_row(const Member& member) {
   return {member.name, member.address, member.status, join(tags, ",")};
 }
 
+std::string members_json(const std::vector<Member>& members) {
+  std::string json;
+  codec::JsonWriter writer(json);
+  writer.begin_array();
+  for (const Member& member : members) {
+    const std::string build = tag_of(member, "build");
+    writer.element();
+    writer.begin_object();
+    writer.field("Name", member.name);
+    writer.field("Address", member.address);
+    writer.field("Status", member.status);
+    writer.field("Type", member_type(member));
+    writer.field("Datacenter", tag_of(member, "dc"));
+    writer.field("Build", build.substr(0, build.find(':')));
+    writer.field("DiscoverydVersion", tag_of(member, "discoveryd"));
+    writer.field("Tags", member.announced);
+    writer.end_object();
+  }
+  writer.end_array();
+  return json;
+}
+
 class Members final : public Command {
  public:
   std::string_view usage() const override {
     return "Usage: discoveryd members [options]\n"
            "\n"
-           "  Lists the cluster members that the agent knows.\n";
+           "  Lists the cluster members that the agent knows. Build is the version of Consul that a member\n"
+           "  speaks as. Its release is the tag \"discoveryd\", which -detailed and -format=json show;\n"
+           "  members without it run Consul, or discoveryd before 0.3.\n";
   }
 
   void declare(FlagSet& flags) override {
@@ -91,6 +122,7 @@ class Members final : public Command {
                "expression. Default: \".*\"."},
               status_);
     flags.add({"wan", "", "List the WAN pool."}, wan_);
+    format_.declare(flags);
     http_.declare(flags);
   }
 
@@ -116,19 +148,20 @@ class Members final : public Command {
         if (re2::RE2::PartialMatch(member.status, wanted)) members.push_back(std::move(member));
       }
     }
-    if (members.empty()) return kExitNoMatch;
-    print(context, std::move(members));
-    return kExitSuccess;
-  }
-
- private:
-  void print(Context& context, std::vector<Member> members) const {
     std::sort(members.begin(), members.end(), [](const Member& a, const Member& b) {
       const auto rank = [](const Member& member) {  // servers come first
         return std::tuple(tag_of(member, "role") != "consul", tag_of(member, "segment"), member.name);
       };
       return rank(a) < rank(b);
     });
+    const int exit_code = members.empty() ? kExitNoMatch : kExitSuccess;
+    if (format_.is_json()) return print_json_text(context, members_json(members), exit_code);
+    if (!members.empty()) print(context, members);
+    return exit_code;
+  }
+
+ private:
+  void print(Context& context, const std::vector<Member>& members) const {
     std::vector<std::vector<std::string>> rows;
     if (detailed_) {
       rows.push_back({"Node", "Address", "Status", "Tags"});
@@ -142,6 +175,7 @@ class Members final : public Command {
   }
 
   HttpOptions http_;
+  OutputFormat format_;
   bool detailed_ = false, wan_ = false;
   std::string filter_, segment_, status_ = ".*";
 };

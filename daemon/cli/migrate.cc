@@ -9,9 +9,11 @@
 #include "daemon/cli/http_options.h"
 #include "daemon/cli/migration_losses.h"
 #include "daemon/cli/migration_plan.h"
+#include "daemon/cli/output.h"
 #include "daemon/cli/reply.h"
 #include "lib/agent/cloud/entry.h"
 #include "lib/foundation/base/strings.h"
+#include "lib/foundation/codec/json_writer.h"
 #include "lib/model/agent/consul_version.h"
 #include "lib/model/mesh/vault_config.h"
 
@@ -21,6 +23,41 @@ namespace {
 using Obstacles = std::vector<std::string>;
 
 constexpr std::uint64_t kLeft = 3;  ///< the status of a member
+
+/// The findings of a check. As text they are printed at once, since a check may take long.
+class MigrationReport {
+ public:
+  /// `text` is null if the findings are only collected.
+  explicit MigrationReport(std::ostream* text) : text_(text) {}
+
+  /// `level` is "ok", "note", "WARN", "STOP" or "LOST".
+  void add(std::string_view level, const std::string& topic, const std::string& what = {}) {
+    constexpr std::size_t kLevelWidth = 6;
+    findings_.push_back({{"Level", base::to_lower(level)}, {"Topic", topic}, {"Text", what}});
+    if (text_ == nullptr) return;
+    *text_ << level << std::string(kLevelWidth - level.size(), ' ') << topic << (what.empty() ? "" : ": ")
+           << what << '\n';
+  }
+
+  std::string json(const MigrationPlan& plan, bool clear) const {
+    using Way = MigrationPlan::Way;
+    std::string json;
+    codec::JsonWriter writer(json);
+    writer.begin_object();
+    writer.field("Ready", clear);
+    writer.field("Plan", std::string_view(plan.way == Way::kUnknown   ? "unknown"
+                                          : plan.way == Way::kRolling ? "rolling"
+                                                                      : "snapshot"));
+    writer.field("Reason", plan.reason);
+    writer.field("Findings", findings_);
+    writer.end_object();
+    return json;
+  }
+
+ private:
+  std::ostream* const text_;
+  std::vector<KeyValues> findings_;
+};
 
 /// What is at a JSON pointer, as JSON; empty: nothing.
 std::string json_at(const rapidjson::Value& root, const char* pointer) {
@@ -65,19 +102,22 @@ void look_at_health(const rapidjson::Value& state, Obstacles& found) {
         "not all servers are healthy; fix those that `operator autopilot state` reports first");
 }
 
-void advise_on_peering(Context& context, const rapidjson::Value& peering) {
+void advise_on_peering(MigrationReport& report, const rapidjson::Value& peering) {
   const std::string name = text_of(peering, "Name"), state = text_of(peering, "State");
   if (state != "ACTIVE") {
-    context.out << "WARN  peerings: " << name << " is " << state
-                << ", not ACTIVE: it will not learn of the new servers until it connects\n";
+    report.add(
+        "WARN", "peerings",
+        name + " is " + state + ", not ACTIVE: it will not learn of the new servers until it connects");
   }
   const rapidjson::Value* const addresses = find_member(peering, "PeerServerAddresses");
   if (addresses != nullptr && !texts_in(*addresses).empty()) {
-    context.out << "note  peerings: the new servers must reach " << name << " at "
-                << join(texts_in(*addresses), ", ") << ", or at the external addresses in its token\n";
+    report.add("note", "peerings",
+               "the new servers must reach " + name + " at " + join(texts_in(*addresses), ", ") +
+                   ", or at the external addresses in its token");
   } else {
-    context.out << "note  peerings: set ports.grpc_tls on the new servers and let " << name
-                << " reach it; external addresses in its token must lead to them\n";
+    report.add("note", "peerings",
+               "set ports.grpc_tls on the new servers and let " + name +
+                   " reach it; external addresses in its token must lead to them");
   }
 }
 
@@ -91,11 +131,11 @@ void look_at_authority(const rapidjson::Value& config, Obstacles& found) {
   if (!usable.ok()) found.push_back("the Vault settings cannot be used: " + usable.message());
 }
 
-void advise_on_authority(Context& context, const rapidjson::Value& config) {
+void advise_on_authority(MigrationReport& report, const rapidjson::Value& config) {
   if (text_of(config, "Provider") != "vault") return;
-  context.out
-      << "note  certificate authority: VAULT_* environment variables are not read, and the files that "
-         "the settings name must exist on the new servers\n";
+  report.add("note", "certificate authority",
+             "VAULT_* environment variables are not read, and the files that the settings name must exist on "
+             "the new servers");
 }
 
 void look_at_extensions(const rapidjson::Value& entry, Obstacles& found) {
@@ -116,7 +156,7 @@ struct Concern {
   void (*look)(const rapidjson::Value& answer, Obstacles& found);  ///< of a list: at each row
   const char* unused = nullptr;  ///< what a refusal says where the feature is off
   /// Prints what the answer, or each row of a list, requires, without stopping the migration.
-  void (*advise)(Context& context, const rapidjson::Value& row) = nullptr;
+  void (*advise)(MigrationReport& report, const rapidjson::Value& row) = nullptr;
 };
 constexpr Concern kConcerns[] = {
     {"configuration", "/v1/agent/self", look_at_agent},
@@ -147,9 +187,9 @@ Obstacles obstacles(const Result<rapidjson::Document>& answer, const Concern& co
 }
 
 /// Prints the verdict; true if nothing was found.
-bool report_concern(Context& context, const char* title, const Obstacles& found) {
-  if (found.empty()) context.out << "ok    " << title << '\n';
-  for (const std::string& what : found) context.out << "STOP  " << title << ": " << what << '\n';
+bool report_concern(MigrationReport& report, const char* title, const Obstacles& found) {
+  if (found.empty()) report.add("ok", title);
+  for (const std::string& what : found) report.add("STOP", title, what);
   return found.empty();
 }
 
@@ -216,10 +256,10 @@ void note_own_servers(const rapidjson::Value& members, MigrationPlan& plan) {
                          join(names, ", "));
 }
 
-MigrationPlan report_versions(Context& context, ApiClient& client) {
+MigrationPlan report_versions(MigrationReport& report, ApiClient& client) {
   const Result<rapidjson::Document> members = fetch_document(client, {.path = "/v1/agent/members"});
   if (!members.ok()) {
-    report_concern(context, "versions", {"cannot be checked: " + members.status().message()});
+    report_concern(report, "versions", {"cannot be checked: " + members.status().message()});
     return {};
   }
   // A server without a WAN pool refuses this, and is not federated.
@@ -231,14 +271,14 @@ MigrationPlan report_versions(Context& context, ApiClient& client) {
                      federated ? agent_versions(*wan, own->GetString()) : std::vector<AgentVersion>());
   note_own_servers(*members, plan);
   const bool known = plan.way != MigrationPlan::Way::kUnknown;
-  report_concern(context, "versions", known ? Obstacles() : Obstacles{"the token may not see any server"});
-  for (const std::string& note : plan.notes) context.out << "note  versions: " << note << '\n';
-  for (const std::string& warning : plan.warnings) context.out << "WARN  versions: " << warning << '\n';
+  report_concern(report, "versions", known ? Obstacles() : Obstacles{"the token may not see any server"});
+  for (const std::string& note : plan.notes) report.add("note", "versions", note);
+  for (const std::string& warning : plan.warnings) report.add("WARN", "versions", warning);
   return plan;
 }
 
 /// True if nothing would be lost. The snapshot holds every secret, so it stays in memory.
-bool report_losses(Context& context, ApiClient& client) {
+bool report_losses(MigrationReport& report, ApiClient& client) {
   std::string archive;
   const Result<ApiResponse> saved = client.stream({.path = "/v1/snapshot"}, [&](std::string_view piece) {
     archive += piece;
@@ -247,9 +287,9 @@ bool report_losses(Context& context, ApiClient& client) {
   const Status fetched = !saved.ok() || saved->status == kOk ? saved.status() : unexpected_response(*saved);
   const Result<std::vector<std::string>> losses = fetched.ok() ? migration_losses(archive) : fetched;
   if (!losses.ok())
-    return report_concern(context, "stored data", {"cannot be checked: " + losses.status().message()});
-  if (losses->empty()) return report_concern(context, "stored data", {});
-  for (const std::string& loss : *losses) context.out << "LOST  stored data: " << loss << '\n';
+    return report_concern(report, "stored data", {"cannot be checked: " + losses.status().message()});
+  if (losses->empty()) return report_concern(report, "stored data", {});
+  for (const std::string& loss : *losses) report.add("LOST", "stored data", loss);
   return false;
 }
 
@@ -275,7 +315,10 @@ class MigrateCheck final : public Command {
            "  of every datacenter, with a management token. It changes nothing, and exits with 1 if it\n"
            "  finds an obstacle or anything would be lost.\n";
   }
-  void declare(FlagSet& flags) override { http_.declare(flags); }
+  void declare(FlagSet& flags) override {
+    format_.declare(flags);
+    http_.declare(flags);
+  }
 
   int run(Context& context, const std::vector<std::string>& args) override {
     if (!args.empty()) return fail_too_many(context, "0", args.size());
@@ -289,24 +332,28 @@ class MigrateCheck final : public Command {
     if (!client.ok()) return fail(context, client.status().message());
     if (const auto there = client->send({.path = "/v1/status/leader"}); !there.ok())
       return fail(context, there.status().message());
-    const MigrationPlan plan = report_versions(context, *client);
+    MigrationReport report(format_.is_json() ? nullptr : &context.out);
+    const MigrationPlan plan = report_versions(report, *client);
     bool clear = plan.way != MigrationPlan::Way::kUnknown;
-    clear = report_concern(context, "permissions", hidden_from_token(*client)) && clear;
+    clear = report_concern(report, "permissions", hidden_from_token(*client)) && clear;
     for (const Concern& concern : kConcerns) {
       const Result<rapidjson::Document> answer = fetch_document(*client, {.path = concern.path});
-      clear = report_concern(context, concern.title, obstacles(answer, concern)) && clear;
+      clear = report_concern(report, concern.title, obstacles(answer, concern)) && clear;
       if (concern.advise == nullptr || !answer.ok()) continue;
-      if (answer->IsObject()) concern.advise(context, *answer);
+      if (answer->IsObject()) concern.advise(report, *answer);
       if (!answer->IsArray()) continue;
-      for (const rapidjson::Value& row : answer->GetArray()) concern.advise(context, row);
+      for (const rapidjson::Value& row : answer->GetArray()) concern.advise(report, row);
     }
-    clear = report_losses(context, *client) && clear;
+    clear = report_losses(report, *client) && clear;
+    const int exit_code = clear ? kExitSuccess : kExitFailure;
+    if (format_.is_json()) return print_json_text(context, report.json(plan, clear), exit_code);
     print_plan(context, plan, clear);
-    return clear ? kExitSuccess : kExitFailure;
+    return exit_code;
   }
 
  private:
   HttpOptions http_;
+  OutputFormat format_;
 };
 
 }  // namespace

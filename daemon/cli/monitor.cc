@@ -5,6 +5,7 @@
 
 #include "daemon/cli/commands.h"
 #include "daemon/cli/http_options.h"
+#include "daemon/cli/output.h"
 
 namespace discovery::cli {
 namespace {
@@ -19,8 +20,9 @@ class Monitor final : public Command {
   }
 
   void declare(FlagSet& flags) override {
-    flags.add({"log-json", "", "Print logs as JSON lines."}, json_);
+    flags.add({"log-json", "", "Print logs as JSON lines, as -format=json does."}, json_);
     flags.add({"log-level", "level", "Log level: trace, debug, info, warn or err. Default: info."}, level_);
+    format_.declare(flags);
     http_.declare(flags);
   }
 
@@ -29,7 +31,7 @@ class Monitor final : public Command {
     Result<ApiClient> client = http_.connect(context.env);
     if (!client.ok()) return fail(context, client.status().message());
     ApiRequest request{.path = "/v1/agent/monitor", .query = {{"loglevel", level_}}};
-    if (json_) request.query.emplace_back("logjson", "");
+    if (json_ || format_.is_json()) request.query.emplace_back("logjson", "");
     // Whoever interrupts has seen enough; that is no failure.
     const auto previous = std::signal(SIGINT, [](int) { std::_Exit(kExitSuccess); });
     const Result<ApiResponse> response = client->stream(request, [this, &context](std::string_view lines) {
@@ -42,13 +44,15 @@ class Monitor final : public Command {
       return fail(context, "Error starting monitor: ", unexpected_response(*response));
     }
     if (!response.ok() && !started_) return fail(context, "Error starting monitor: ", response.status());
-    context.out << "\nRemote side ended the monitor! This usually means that the\n"
-                   "remote side has exited or crashed.\n";
+    std::ostream& out = format_.is_json() ? context.err : context.out;
+    out << "\nRemote side ended the monitor! This usually means that the\n"
+           "remote side has exited or crashed.\n";
     return kExitFailure;
   }
 
  private:
   HttpOptions http_;
+  OutputFormat format_;
   bool json_ = false, started_ = false;
   std::string level_ = "INFO";
 };

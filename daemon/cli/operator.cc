@@ -8,6 +8,7 @@
 #include "daemon/cli/commands.h"
 #include "daemon/cli/format.h"
 #include "daemon/cli/http_options.h"
+#include "daemon/cli/output.h"
 #include "daemon/cli/reply.h"
 #include "lib/foundation/base/go_number.h"
 #include "lib/foundation/base/go_time.h"
@@ -62,9 +63,12 @@ class AutopilotGetConfig final : public OperatorCommand {
   }
 
  private:
+  void declare_own(FlagSet& flags) override { format_.declare(flags); }
+
   int run(Context& context, ApiClient& client) override {
     const Result<rapidjson::Document> config = get(client, kConfigurationPath);
     if (!config.ok()) return fail(context, "Error querying Autopilot configuration: ", config.status());
+    if (format_.is_json()) return print_json(context, *config);
     for (const char* member :
          {"CleanupDeadServers", "LastContactThreshold", "MaxTrailingLogs", "MinQuorum",
           "ServerStabilizationTime", "RedundancyZoneTag", "DisableUpgradeMigration", "UpgradeVersionTag"}) {
@@ -76,6 +80,8 @@ class AutopilotGetConfig final : public OperatorCommand {
     }
     return kExitSuccess;
   }
+
+  OutputFormat format_;
 };
 
 class AutopilotSetConfig final : public OperatorCommand {
@@ -166,20 +172,12 @@ class AutopilotState final : public OperatorCommand {
   }
 
  private:
-  void declare_own(FlagSet& flags) override {
-    flags.add({"format", "pretty|json", "Output format. Default: pretty."}, format_);
-  }
+  void declare_own(FlagSet& flags) override { format_.declare(flags); }
 
   int run(Context& context, ApiClient& client) override {
-    if (format_ != "pretty" && format_ != "json") return fail(context, "Unknown format: " + format_);
     const Result<std::string> body = client.call({.path = "/v1/operator/autopilot/state"});
     if (!body.ok()) return fail(context, "Error querying Autopilot state: ", body.status());
-    if (format_ == "json") {
-      const Result<std::string> json = lay_out(*body, true);
-      if (!json.ok()) return fail(context, "Error querying Autopilot state: ", json.status());
-      context.out << *json << '\n';
-      return kExitSuccess;
-    }
+    if (format_.is_json()) return print_json_text(context, *body);
     const Result<rapidjson::Document> state = parse_reply(*body);
     if (!state.ok()) return fail(context, "Error querying Autopilot state: ", state.status());
     context.out << "Healthy:                      " << truth_of(*state, "Healthy") << '\n'
@@ -198,10 +196,13 @@ class AutopilotState final : public OperatorCommand {
   }
 
   static void print(Context& context, const std::string& id, const rapidjson::Value& server) {
+    const std::string release = text_of(server, "DiscoverydVersion");
     context.out << "   " << id << '\n'
                 << "      Name:            " << text_of(server, "Name") << '\n'
                 << "      Address:         " << text_of(server, "Address") << '\n'
                 << "      Version:         " << text_of(server, "Version") << '\n'
+                << "      Release:         "
+                << (release.empty() ? "Consul, or discoveryd before 0.3" : "discoveryd " + release) << '\n'
                 << "      Status:          " << text_of(server, "Status") << '\n'
                 << "      Node Type:       " << text_of(server, "NodeType") << '\n'
                 << "      Node Status:     " << text_of(server, "NodeStatus") << '\n'
@@ -215,7 +216,7 @@ class AutopilotState final : public OperatorCommand {
       context.out << "         " << base::go_quote(key) << ": " << base::go_quote(value) << '\n';
   }
 
-  std::string format_ = "pretty";
+  OutputFormat format_;
 };
 
 class RaftListPeers final : public OperatorCommand {
@@ -227,6 +228,8 @@ class RaftListPeers final : public OperatorCommand {
   }
 
  private:
+  void declare_own(FlagSet& flags) override { format_.declare(flags); }
+
   int run(Context& context, ApiClient& client) override {
     const Result<rapidjson::Document> reply = get(client, "/v1/operator/raft/configuration");
     if (!reply.ok())
@@ -234,6 +237,7 @@ class RaftListPeers final : public OperatorCommand {
     std::vector<std::vector<std::string>> rows{
         {"Node", "ID", "Address", "State", "Voter", "RaftProtocol", "Commit Index", "Trails Leader By"}};
     const rapidjson::Value* const servers = find_member(*reply, "Servers");
+    if (format_.is_json()) return print_json_list(context, servers);
     if (servers == nullptr || !servers->IsArray()) return kExitSuccess;
     std::uint64_t last = 0;
     for (const rapidjson::Value& server : servers->GetArray()) {
@@ -251,6 +255,8 @@ class RaftListPeers final : public OperatorCommand {
     context.out << columns(rows) << '\n';
     return kExitSuccess;
   }
+
+  OutputFormat format_;
 };
 
 class RaftRemovePeer final : public OperatorCommand {
@@ -326,16 +332,21 @@ class UsageInstances final : public OperatorCommand {
     flags.add({"all-datacenters", "", "Include all datacenters."}, all_datacenters_);
     flags.add({"billable", "", "Show only services outside the mesh, and nodes."}, billable_);
     flags.add({"connect", "", "Show only mesh services."}, connect_);
+    format_.declare(flags);
   }
 
   int run(Context& context, ApiClient& client) override {
     if (billable_ && connect_) return fail(context, "Cannot specify both -billable and -connect flags");
+    if (format_.is_json() && (billable_ || connect_))
+      return fail(context, "-format=json prints all counts; remove -billable and -connect");
     Query query;
     if (all_datacenters_) query.emplace_back("global", "");
     const Result<rapidjson::Document> reply = get(client, "/v1/operator/usage", std::move(query));
     if (!reply.ok()) return fail(context, "Error fetching usage information: ", reply.status());
     const rapidjson::Value* const usage = find_member(*reply, "Usage");
-    if (usage == nullptr || !usage->IsObject()) return kExitSuccess;
+    const bool has_usage = usage != nullptr && usage->IsObject();
+    if (format_.is_json()) return print_json_text(context, has_usage ? to_text(*usage) : "{}");
+    if (!has_usage) return kExitSuccess;
     if (!connect_) show_plain(context, *usage);
     if (!billable_) show_mesh(context, *usage);
     return kExitSuccess;
@@ -403,6 +414,7 @@ class UsageInstances final : public OperatorCommand {
     print(context, "Connect Services", table);
   }
 
+  OutputFormat format_;
   bool all_datacenters_ = false, billable_ = false, connect_ = false;
 };
 

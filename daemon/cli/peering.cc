@@ -7,6 +7,7 @@
 #include "daemon/cli/commands.h"
 #include "daemon/cli/format.h"
 #include "daemon/cli/http_options.h"
+#include "daemon/cli/output.h"
 #include "daemon/cli/reply.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/foundation/codec/json_writer.h"
@@ -23,8 +24,6 @@ class PeeringCommand : public Command {
   }
   int run(Context& context, const std::vector<std::string>& args) final {
     if (!args.empty()) return fail_too_many(context, "0", args.size());
-    if (format_ != "pretty" && format_ != "json")
-      return fail(context, "Invalid format, valid formats are {pretty|json}");
     Result<ApiClient> client = http_.connect(context.env);
     if (!client.ok()) return fail(context, client.status().message());
     return run(context, *client);
@@ -37,20 +36,18 @@ class PeeringCommand : public Command {
   void declare_name(FlagSet& flags) {
     flags.add({"name", "name", "Local name of the peer. Required."}, name_);
   }
-  void declare_format(FlagSet& flags) {
-    flags.add({"format", "pretty|json", "Output format. Default: pretty."}, format_);
-  }
+  void declare_format(FlagSet& flags) { format_.declare(flags); }
   static int fail_without(Context& context, std::string_view flag) {
     return fail(context, "Missing the required -" + std::string(flag) + " flag");
   }
   std::string path() const { return "/v1/peering/" + escape_path(name_); }
-  bool wants_json() const { return format_ == "json"; }
+  bool wants_json() const { return format_.is_json(); }
 
   std::string name_;
 
  private:
   HttpOptions http_;
-  std::string format_ = "pretty";
+  OutputFormat format_;
 };
 
 std::size_t count_of(const rapidjson::Value& peering, const char* services) {

@@ -9,8 +9,10 @@
 
 #include "daemon/cli/commands.h"
 #include "daemon/cli/http_options.h"
+#include "daemon/cli/output.h"
 #include "daemon/cli/reply.h"
 #include "lib/foundation/base/strings.h"
+#include "lib/foundation/codec/json_writer.h"
 #include "lib/model/catalog/records.h"
 
 namespace discovery::cli {
@@ -70,6 +72,7 @@ class Rtt final : public Command {
 
   void declare(FlagSet& flags) override {
     flags.add({"wan", "", "Use WAN coordinates."}, wan_);
+    format_.declare(flags);
     http_.declare(flags);
   }
 
@@ -100,8 +103,9 @@ class Rtt final : public Command {
     for (const Located& a : places[0]) {
       for (const Located& b : places[1]) {
         if (a.network != b.network) continue;
-        context.out << "Estimated " << nodes[0] << " <-> " << nodes[1]
-                    << " rtt: " << in_milliseconds(model::estimate_rtt(a.coordinate, b.coordinate))
+        const Duration rtt = model::estimate_rtt(a.coordinate, b.coordinate);
+        if (format_.is_json()) return print_json_text(context, as_json(nodes, rtt));
+        context.out << "Estimated " << nodes[0] << " <-> " << nodes[1] << " rtt: " << in_milliseconds(rtt)
                     << " ms (using " << (wan_ ? "WAN" : "LAN") << " coordinates)\n";
         return kExitSuccess;
       }
@@ -111,6 +115,18 @@ class Rtt final : public Command {
   }
 
  private:
+  std::string as_json(const std::vector<std::string>& nodes, Duration rtt) const {
+    std::string json;
+    codec::JsonWriter writer(json);
+    writer.begin_object();
+    writer.field("From", nodes[0]);
+    writer.field("To", nodes[1]);
+    writer.field("Pool", std::string_view(wan_ ? "WAN" : "LAN"));
+    writer.field("Milliseconds", std::chrono::duration<double, std::milli>(rtt).count());
+    writer.end_object();
+    return json;
+  }
+
   /// As the lists have it.
   Result<std::string> own_name(ApiClient& client) const {
     const Result<std::string> body = client.call({.path = "/v1/agent/self"});
@@ -140,6 +156,7 @@ class Rtt final : public Command {
   }
 
   HttpOptions http_;
+  OutputFormat format_;
   bool wan_ = false;
 };
 

@@ -5,6 +5,7 @@
 #include "daemon/cli/commands.h"
 #include "daemon/cli/format.h"
 #include "daemon/cli/http_options.h"
+#include "daemon/cli/output.h"
 #include "daemon/cli/reply.h"
 #include "lib/foundation/base/go_time.h"
 #include "lib/foundation/codec/json_writer.h"
@@ -172,6 +173,11 @@ class SessionInfo final : public SessionCommand {
            "  Shows the details of a session.\n";
   }
 
+  void declare(FlagSet& flags) override {
+    format_.declare(flags);
+    SessionCommand::declare(flags);
+  }
+
  private:
   int run_on(Context& context, ApiClient& client, const std::string& id) override {
     const Result<std::string> body = client.call({.path = path("info", id)});
@@ -180,6 +186,7 @@ class SessionInfo final : public SessionCommand {
     if (!list.ok()) return fail(context, "Error querying Consul agent: ", list.status());
     if (!list->IsArray() || list->Empty()) return fail_unknown(context, id);
     const rapidjson::Value& session = (*list)[0];
+    if (format_.is_json()) return print_json(context, session);
     constexpr std::size_t kGap = 6;
     context.out << columns({{"ID", text_of(session, "ID")},
                             {"Name", or_dash(text_of(session, "Name"))},
@@ -194,6 +201,8 @@ class SessionInfo final : public SessionCommand {
                 << '\n';
     return kExitSuccess;
   }
+
+  OutputFormat format_;
 };
 
 class SessionList final : public Command {
@@ -206,6 +215,7 @@ class SessionList final : public Command {
 
   void declare(FlagSet& flags) override {
     flags.add({"node", "name", "List only the sessions of this node."}, node_);
+    format_.declare(flags);
     http_.declare(flags);
   }
 
@@ -218,6 +228,7 @@ class SessionList final : public Command {
     if (!body.ok()) return fail(context, "Error querying Consul agent: ", body.status());
     const Result<rapidjson::Document> list = parse_reply(*body);
     if (!list.ok()) return fail(context, "Error querying Consul agent: ", list.status());
+    if (format_.is_json()) return print_json_list(context, &*list);
     std::vector<std::vector<std::string>> rows = {{"ID", "Name", "Node", "Behavior", "TTL", "LockDelay"}};
     if (!list->IsArray() || list->Empty()) return kExitSuccess;
     for (const rapidjson::Value& session : list->GetArray()) {
@@ -231,6 +242,7 @@ class SessionList final : public Command {
 
  private:
   HttpOptions http_;
+  OutputFormat format_;
   std::string node_;
 };
 

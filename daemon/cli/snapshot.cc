@@ -11,6 +11,7 @@
 #include "daemon/cli/commands.h"
 #include "daemon/cli/format.h"
 #include "daemon/cli/http_options.h"
+#include "daemon/cli/output.h"
 #include "daemon/cli/reply.h"
 #include "daemon/cli/snapshot_file.h"
 #include "lib/foundation/codec/json_writer.h"
@@ -218,7 +219,7 @@ class SnapshotInspect final : public Command {
   }
 
   void declare(FlagSet& flags) override {
-    flags.add({"format", "format", "Output format: pretty or json. Default: pretty."}, format_);
+    format_.declare(flags);
     flags.add({"kvdepth", "number", "Prefix depth for grouping keys. Default: 2."}, kv_depth_);
     flags.add({"kvdetails", "", "Show space used per key prefix."}, kv_details_);
     flags.add({"kvfilter", "prefix", "Show only keys with this prefix."}, kv_filter_);
@@ -232,9 +233,7 @@ class SnapshotInspect final : public Command {
     if (!snapshot.ok()) return fail(context, "Error reading snapshot: ", snapshot.status());
     if (Status counted = count(snapshot->state); !counted.ok())
       return fail(context, "Error extracting snapshot data: ", counted);
-    if (format_ != "pretty" && format_ != "json")
-      return fail(context, "Error outputting enhanced snapshot data: Unknown format: " + format_);
-    context.out << (format_ == "json" ? as_json(snapshot->meta) : as_tables(snapshot->meta)) << '\n';
+    context.out << (format_.is_json() ? as_json(snapshot->meta) : as_tables(snapshot->meta)) << '\n';
     return kExitSuccess;
   }
 
@@ -351,7 +350,7 @@ class SnapshotInspect final : public Command {
 
   static constexpr std::uint8_t kKeyType = 2;
 
-  std::string format_ = "pretty";
+  OutputFormat format_;
   bool kv_details_ = false;
   int kv_depth_ = 2;
   std::string kv_filter_;

@@ -4,6 +4,7 @@
 #include <discovery/version.h>
 
 #include "daemon/cli/commands.h"
+#include "daemon/cli/output.h"
 #include "lib/model/agent/consul_version.h"
 
 namespace discovery::cli {
@@ -59,18 +60,15 @@ class Version final : public Command {
            "  Prints the version of this program and of its protocol.\n";
   }
 
-  void declare(FlagSet& flags) override {
-    flags.add({"format", "pretty|json", "Output format. Default: pretty."}, format_);
-  }
+  void declare(FlagSet& flags) override { format_.declare(flags); }
 
   int run(Context& context, const std::vector<std::string>&) override {
-    if (format_ != "pretty" && format_ != "json") return fail(context, "Unknown format: " + format_);
-    context.out << (format_ == "json" ? json() : pretty()) << '\n';
+    context.out << (format_.is_json() ? json() : pretty()) << '\n';
     return kExitSuccess;
   }
 
  private:
-  std::string format_ = "pretty";
+  OutputFormat format_;
 };
 
 }  // namespace

@@ -11,6 +11,7 @@
 
 #include "daemon/cli/commands.h"
 #include "daemon/cli/http_options.h"
+#include "daemon/cli/output.h"
 #include "daemon/cli/program.h"
 #include "daemon/cli/reply.h"
 #include "lib/foundation/codec/json_writer.h"
@@ -139,6 +140,7 @@ class Watch final : public Command {
                "What to watch: key, keyprefix, services, nodes, service, checks, event, agent_service, "
                "connect_roots or connect_leaf."},
               type_);
+    format_.declare(flags);
     http_.declare(flags);
   }
 
@@ -253,6 +255,7 @@ class Watch final : public Command {
   }
 
   HttpOptions http_;
+  OutputFormat format_;  ///< results are JSON in either format
   std::string type_, key_, prefix_, service_, tag_, passing_, state_, name_, filter_;
   bool shell_ = true;
 };

@@ -5,12 +5,29 @@
 
 #include "daemon/cli/commands.h"
 #include "daemon/cli/http_options.h"
+#include "daemon/cli/output.h"
 #include "daemon/mesh/explanation.h"
 #include "daemon/mesh/proxy_lookup.h"
 #include "lib/cluster/ca/certificates.h"
+#include "lib/foundation/base/strings.h"
+#include "lib/foundation/codec/json_writer.h"
 
 namespace discovery::cli {
 namespace {
+
+struct GradeWording {
+  std::string_view label, verdict;
+  int exit_code;
+};
+
+const GradeWording& wording_of(Finding::Grade grade) {
+  static constexpr std::array<GradeWording, 5> kByGrade{{{"ok", " can reach ", 0},
+                                                         {"note", " can reach ", 0},
+                                                         {"WARN", " may not always reach ", 2},
+                                                         {"ERROR", " could not be traced to ", 1},
+                                                         {"FAIL", " cannot reach ", 2}}};
+  return kByGrade[static_cast<std::size_t>(grade)];
+}
 
 class ConnectExplain final : public Command {
  public:
@@ -24,7 +41,10 @@ class ConnectExplain final : public Command {
            "  Exits with 0 if no problem was found, 2 if some or all requests may fail, and 1 if it\n"
            "  cannot tell.\n";
   }
-  void declare(FlagSet& flags) override { http_.declare(flags); }
+  void declare(FlagSet& flags) override {
+    format_.declare(flags);
+    http_.declare(flags);
+  }
 
   int run(Context& context, const std::vector<std::string>& args) override {
     if (args.size() != 2)
@@ -36,31 +56,45 @@ class ConnectExplain final : public Command {
         explain_connection([&](const ApiRequest& request) { return get_json(*client, request); }, args[0],
                            args[1], mesh::format_time(now));
 
-    struct Wording {
-      std::string_view label, verdict;
-      int exit_code;
-    };
-    constexpr std::array<Wording, 5> kByGrade{{{"ok", " can reach ", 0},
-                                               {"note", " can reach ", 0},
-                                               {"WARN", " may not always reach ", 2},
-                                               {"ERROR", " could not be traced to ", 1},
-                                               {"FAIL", " cannot reach ", 2}}};
-    std::size_t worst = 0;
+    Finding::Grade worst = Finding::Grade::kGood;
+    for (const Finding& finding : findings) worst = std::max(worst, finding.grade);
+    const GradeWording& outcome = wording_of(worst);
+    if (format_.is_json())
+      return print_json_text(context, as_json(args, outcome, findings), outcome.exit_code);
     for (const Finding& finding : findings) {
-      const auto grade = static_cast<std::size_t>(finding.grade);
-      worst = std::max(worst, grade);
       std::string text = finding.text;
       std::replace_if(
           text.begin(), text.end(), [](unsigned char c) { return c < ' '; }, ' ');
-      context.out << std::left << std::setw(7) << kByGrade[grade].label << std::setw(13) << finding.topic
-                  << text << '\n';
+      context.out << std::left << std::setw(7) << wording_of(finding.grade).label << std::setw(13)
+                  << finding.topic << text << '\n';
     }
-    context.out << '\n' << args[0] << kByGrade[worst].verdict << args[1] << '\n';
-    return kByGrade[worst].exit_code;
+    context.out << '\n' << args[0] << outcome.verdict << args[1] << '\n';
+    return outcome.exit_code;
   }
 
  private:
+  static std::string as_json(const std::vector<std::string>& services, const GradeWording& outcome,
+                             const std::vector<Finding>& findings) {
+    std::vector<KeyValues> rows;
+    rows.reserve(findings.size());
+    for (const Finding& finding : findings) {
+      rows.push_back({{"Level", base::to_lower(wording_of(finding.grade).label)},
+                      {"Topic", finding.topic},
+                      {"Text", finding.text}});
+    }
+    std::string json;
+    codec::JsonWriter writer(json);
+    writer.begin_object();
+    writer.field("Source", services[0]);
+    writer.field("Destination", services[1]);
+    writer.field("Level", base::to_lower(outcome.label));
+    writer.field("Findings", rows);
+    writer.end_object();
+    return json;
+  }
+
   HttpOptions http_;
+  OutputFormat format_;
 };
 
 }  // namespace

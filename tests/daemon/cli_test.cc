@@ -185,7 +185,7 @@ TEST_CASE("cli: version", "[cli]") {
             "      \"Default\": 2,\n      \"Min\": 2,\n      \"Max\": 3\n   }\n}\n");
   const auto bad = run_cli({"version", "-format=xml"});
   CHECK(bad.code == 1);
-  CHECK(bad.err == "Unknown format: xml\n");
+  CHECK(bad.err.starts_with("invalid value \"xml\" for flag -format: must be pretty or json\n"));
 }
 
 TEST_CASE("cli: the agent gets its own arguments", "[cli]") {

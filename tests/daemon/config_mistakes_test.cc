@@ -323,7 +323,7 @@ const std::vector<Words>& command_lines() {
       {{"services", "register", "-port=many", "-name=x"}, "invalid value \"many\"", "-port"},
       {{"services", "register", "/no/such.hcl"}, "no such file or directory", "/no/such.hcl"},
       {{"services", "deregister"}, "requires at least one argument or -id", "-id"},
-      {{"version", "-format=xml"}, "Unknown format: xml", "format"},
+      {{"version", "-format=xml"}, "must be pretty or json", "-format"},
   };
   return kWords;
 }
