@@ -1,6 +1,8 @@
 /// \file
 /// The program `discoveryd`: the agent, and the commands that talk to one.
 
+#include <unistd.h>
+
 #include <csignal>
 #include <cstdlib>
 #include <iostream>
@@ -25,7 +27,7 @@ int main(int argc, char** argv) {
     const char* const value = std::getenv(name.c_str());  // NOLINT(concurrency-mt-unsafe): nobody sets any
     return value == nullptr ? std::nullopt : std::optional<std::string>(value);
   };
-  discovery::cli::Context context{std::cin, std::cout, std::cerr, env};
+  discovery::cli::Context context{std::cin, std::cout, std::cerr, env, isatty(STDERR_FILENO) == 1};
   const int code = discovery::cli::run(args, context, [](std::span<const std::string> agent_args) {
     return discovery::run_agent(agent_args);
   });

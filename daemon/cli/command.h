@@ -31,6 +31,7 @@ struct Context {
   std::ostream& out;
   std::ostream& err;
   Environment env;
+  bool err_is_terminal = false;
 };
 
 /// One command, made for one run: its flags are its members.

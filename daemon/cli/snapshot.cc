@@ -2,7 +2,9 @@
 
 #include <algorithm>
 #include <array>
+#include <atomic>
 #include <cstdio>
+#include <filesystem>
 #include <map>
 #include <string>
 #include <utility>
@@ -12,6 +14,7 @@
 #include "daemon/cli/format.h"
 #include "daemon/cli/http_options.h"
 #include "daemon/cli/output.h"
+#include "daemon/cli/progress.h"
 #include "daemon/cli/reply.h"
 #include "daemon/cli/snapshot_file.h"
 #include "lib/foundation/codec/json_writer.h"
@@ -41,6 +44,66 @@ Result<std::string> read_snapshot_file(const std::string& path) {
   }
 }
 
+/// As Consul's tables show sizes.
+std::string size_text(std::uint64_t bytes) {
+  constexpr std::array kUnits{"B", "KB", "MB", "GB", "TB"};
+  if (bytes == 0) return "0";
+  auto value = static_cast<double>(bytes);
+  std::size_t unit = 0;
+  for (; value >= 1024 && unit + 1 < kUnits.size(); ++unit) value /= 1024;
+  std::array<char, 32> text{};
+  std::snprintf(text.data(), text.size(), "%.1f", value);
+  std::string shown = text.data();
+  if (shown.ends_with(".0")) shown.resize(shown.size() - 2);
+  return shown + kUnits[unit];
+}
+
+/// Stores a verified snapshot at `path` and returns its index. Errors start with the step that failed.
+Result<std::string> download_snapshot(Context& context, ApiClient& client, const std::string& path) {
+  const auto failed = [](const char* step, const Status& cause) {
+    return Status(cause.code(), step + cause.message());
+  };
+  std::atomic<std::uint64_t> received = 0;
+  std::atomic<bool> complete = false;
+  const ProgressLine progress(context, [&]() -> std::string {
+    if (received == 0) return "Waiting for the snapshot";
+    return (complete ? "Verifying " : "Received ") + size_text(received);
+  });
+  SnapshotDownload file(path);
+  const Result<ApiResponse> saved = client.stream({.path = "/v1/snapshot"}, [&](std::string_view piece) {
+    received += piece.size();
+    return file.append(piece);
+  });
+  if (!file.status().ok()) return failed("Error writing snapshot file: ", file.status());
+  if (!saved.ok()) return failed("Error saving snapshot: ", saved.status());
+  if (saved->status != kOk) return failed("Error saving snapshot: ", unexpected_response(*saved));
+  complete = true;
+  if (const Status read = file.verify(); !read.ok()) return failed("Error verifying snapshot file: ", read);
+  if (const Status written = file.commit(); !written.ok())
+    return failed("Error writing snapshot file: ", written);
+  return saved->index;
+}
+
+/// Sends `archive`, which is read from `path`, to be restored.
+Result<ApiResponse> upload_snapshot(Context& context, ApiClient& client, const base::ChunkSource& archive,
+                                    const std::string& path) {
+  std::error_code no_size;  // a pipe has none
+  const std::uint64_t total = std::filesystem::file_size(path, no_size);
+  std::atomic<std::uint64_t> sent = 0;
+  std::atomic<bool> complete = false;
+  const ProgressLine progress(context, [&]() -> std::string {
+    if (complete) return "Waiting for the servers to restore " + size_text(sent);
+    return "Sent " + size_text(sent) + (no_size ? "" : " of " + size_text(total));
+  });
+  const auto counted = [&] {
+    Result<std::string_view> block = archive();
+    if (block.ok()) sent += block->size();
+    complete = block.ok() && block->empty();
+    return block;
+  };
+  return client.send({.method = "PUT", .path = "/v1/snapshot", .body_source = counted});
+}
+
 class SnapshotSave final : public Command {
  public:
   std::string_view usage() const override {
@@ -66,17 +129,9 @@ class SnapshotSave final : public Command {
     if (!client.ok()) return fail(context, client.status().message());
     const Result<std::string> path = append_.empty() ? args[0] : extended(*client, args[0]);
     if (!path.ok()) return fail(context, "Error fetching version and datacenter: ", path.status());
-    SnapshotDownload file(*path);
-    const Result<ApiResponse> saved =
-        client->stream({.path = "/v1/snapshot"}, [&](std::string_view piece) { return file.append(piece); });
-    if (!file.status().ok()) return fail(context, "Error writing snapshot file: ", file.status());
-    if (!saved.ok()) return fail(context, "Error saving snapshot: ", saved.status());
-    if (saved->status != kOk) return fail(context, "Error saving snapshot: ", unexpected_response(*saved));
-    if (const Status read = file.verify(); !read.ok())
-      return fail(context, "Error verifying snapshot file: ", read);
-    if (Status written = file.commit(); !written.ok())
-      return fail(context, "Error writing snapshot file: ", written);
-    context.out << "Saved and verified snapshot to index " << saved->index << '\n';
+    const Result<std::string> index = download_snapshot(context, *client, *path);
+    if (!index.ok()) return fail(context, index.status().message());
+    context.out << "Saved and verified snapshot to index " << *index << '\n';
     return kExitSuccess;
   }
 
@@ -122,10 +177,9 @@ class SnapshotRestore final : public Command {
     if (!has_file(context, args)) return kExitFailure;
     Result<ApiClient> client = http_.connect(context.env);
     if (!client.ok()) return fail(context, client.status().message());
-    Result<base::ChunkSource> archive = open_snapshot_file(args[0]);
+    const Result<base::ChunkSource> archive = open_snapshot_file(args[0]);
     if (!archive.ok()) return fail(context, "Error opening snapshot file: ", archive.status());
-    const Result<ApiResponse> restored =
-        client->send({.method = "PUT", .path = "/v1/snapshot", .body_source = *std::move(archive)});
+    const Result<ApiResponse> restored = upload_snapshot(context, *client, *archive, args[0]);
     if (!restored.ok()) return fail(context, "Error restoring snapshot: ", restored.status());
     if (restored->status != kOk)
       return fail(context, "Error restoring snapshot: ", unexpected_response(*restored));
@@ -192,20 +246,6 @@ std::string record_name(std::uint8_t type) {
                                                     "RaftLogVerifierCheckpoint",
                                                     "Resource"};
   return type < kNames.size() ? std::string(kNames[type]) : "Unknown(" + std::to_string(type) + ")";
-}
-
-/// As Consul's tables show sizes.
-std::string size_text(std::uint64_t bytes) {
-  constexpr std::array kUnits{"B", "KB", "MB", "GB", "TB"};
-  if (bytes == 0) return "0";
-  auto value = static_cast<double>(bytes);
-  std::size_t unit = 0;
-  for (; value >= 1024 && unit + 1 < kUnits.size(); ++unit) value /= 1024;
-  std::array<char, 32> text{};
-  std::snprintf(text.data(), text.size(), "%.1f", value);
-  std::string shown = text.data();
-  if (shown.ends_with(".0")) shown.resize(shown.size() - 2);
-  return shown + kUnits[unit];
 }
 
 class SnapshotInspect final : public Command {
