@@ -12,6 +12,7 @@
 #include "lib/foundation/base/strings.h"
 #include "lib/foundation/env/asio_env.h"
 #include "lib/foundation/env/env.h"
+#include "lib/model/errors.h"
 #include "lib/net/dial/opening.h"
 #include "lib/net/http1/client.h"
 #include "lib/net/tls/connection.h"
@@ -265,8 +266,11 @@ Result<std::string> ApiClient::call(const ApiRequest& request) {
 void ApiClient::cancel() { impl_->cancel(); }
 
 Status unexpected_response(const ApiResponse& response) {
-  return {Code::kFailedPrecondition, "Unexpected response code: " + std::to_string(response.status) + " (" +
-                                         std::string(base::trim(response.body)) + ")"};
+  // Each agent that forwards a request puts this before the server's message.
+  std::string_view message = base::trim(response.body);
+  while (message.starts_with(model::kRelayedFailure)) message.remove_prefix(model::kRelayedFailure.size());
+  return {Code::kFailedPrecondition,
+          "Unexpected response code: " + std::to_string(response.status) + " (" + std::string(message) + ")"};
 }
 
 std::string escape_path(std::string_view path) { return base::percent_encode(path, "$&+,/:;=@"); }
