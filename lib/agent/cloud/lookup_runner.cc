@@ -1,11 +1,9 @@
 #include "lib/agent/cloud/lookup_runner.h"
 
-#include <algorithm>
 #include <utility>
 
 #include "lib/agent/cloud/aws.h"
 #include "lib/agent/cloud/kubernetes.h"
-#include "lib/foundation/base/go_time.h"
 
 namespace discovery::cloud {
 
@@ -14,12 +12,7 @@ std::unique_ptr<Provider> make_provider(Lookup& lookup) {
 }
 
 LookupRunner::LookupRunner(env::Env& env, Entry entry, Variables variables)
-    : env_(env),
-      entry_(std::move(entry)),
-      variables_(std::move(variables)),
-      dialer_(env),
-      timer_(env.make_timer()),
-      workers_(env.make_waiting_workers(1)) {
+    : env_(env), entry_(std::move(entry)), variables_(std::move(variables)), steps_(env) {
   warn(entry_.warnings);
 }
 
@@ -30,61 +23,27 @@ void LookupRunner::warn(const std::vector<std::string>& warnings) {
 
 void LookupRunner::run(Done done) {
   done_ = std::move(done);
-  deadline_ = env_.clock().monotonic() + kLookupTimeout;
   lookup_ = std::make_unique<Lookup>(entry_, variables_, env_);
   provider_ = make_provider(*lookup_);
-  advance([this] { return provider_->start(); });
-}
-
-void LookupRunner::advance(UniqueFunction<Step()> step) {
-  auto work = [this, step = std::move(step)]() mutable {
-    step_ = step();
-    if (!step_.is_last()) return;
-    result_ = lookup_->result(step_.status);
+  const auto conclude = [this](const Status& outcome) {
+    Result<Addresses> result = lookup_->result(outcome);
     provider_.reset();  // freeing a trust store takes milliseconds
+    if (!result.ok()) return result.status();
+    found_ = *std::move(result);
+    return Status();
   };
-  const Status started = workers_->run(std::move(work), [this] { schedule(); });
-  if (!started.ok()) timer_->start(Duration::zero(), [this, started] { finish(started); });
+  steps_.run({.first = [this] { return provider_->start(); },
+              .conclude = conclude,
+              .done = [this](const Status& outcome) { finish(outcome); },
+              .timeout = kLookupTimeout});
 }
 
-void LookupRunner::schedule() {
-  timer_->start(step_.delay + env_.random().below(step_.jitter), [this] {
-    if (step_.is_last()) return finish(std::move(result_));
-    step_.next ? send() : run_program();
-  });
-}
-
-void LookupRunner::run_program() {
-  process_ = env_.spawn(std::move(step_.program), [this](Result<env::ProcessResult> result) {
-    process_.reset();
-    advance([this, result = std::move(result)] { return step_.after_program(result); });
-  });
-}
-
-void LookupRunner::send() {
-  const Duration left = deadline_ - env_.clock().monotonic();
-  if (left <= Duration::zero())
-    return finish(Status(Code::kDeadlineExceeded, "the API is slow or throttled: no result within " +
-                                                      base::format_go_duration(kLookupTimeout)));
-  Request& request = step_.request;
-  request.target.timeout = std::min(request.target.timeout, left);
-  http1::HeaderBlock headers;
-  headers.add("User-Agent", "libdiscovery");
-  const health::WebWorld world{
-      .env = env_, .dialer = dialer_, .tls = request.tls, .proxies = request.proxies};
-  request_ = std::make_unique<health::WebRequest>(
-      world, request.target, std::move(headers), request.body, [this](Response response) {
-        request_.reset();
-        advance([this, response = std::move(response)] { return step_.next(response); });
-      });
-}
-
-void LookupRunner::finish(Result<Addresses> result) {
+void LookupRunner::finish(const Status& outcome) {
   warn(lookup_->warnings);
-  step_ = Status();
   provider_.reset();
   lookup_.reset();
-  if (!result.ok()) result = prefixed(entry_.redacted(), result.status());
+  Result<Addresses> result = std::exchange(found_, {});
+  if (!outcome.ok()) result = prefixed(entry_.redacted(), outcome);
   Done done = std::move(done_);
   done(std::move(result));  // may destroy this
 }

@@ -6,6 +6,7 @@
 #include <discovery/async.h>
 
 #include "lib/agent/cloud/lookup.h"
+#include "lib/agent/cloud/step_runner.h"
 
 namespace discovery::cloud {
 
@@ -29,28 +30,18 @@ class LookupRunner {
   void run(Done done);
 
  private:
-  void advance(UniqueFunction<Step()> step);
-  void schedule();
-  void send();
-  void run_program();
-  void finish(Result<Addresses> result);
+  void finish(const Status& outcome);
   void warn(const std::vector<std::string>& warnings);
 
   env::Env& env_;
   const Entry entry_;
   const Variables variables_;
-  health::Dialer dialer_;
   Done done_;
-  Duration deadline_{};
-  // The worker owns these four while a step runs.
+  // The worker owns these three while a step runs.
   std::unique_ptr<Lookup> lookup_;
   std::unique_ptr<Provider> provider_;
-  Step step_{Status()};
-  Result<Addresses> result_{Addresses()};
-  std::unique_ptr<health::WebRequest> request_;
-  std::unique_ptr<env::Process> process_;
-  std::unique_ptr<env::Timer> timer_;
-  std::unique_ptr<env::Workers> workers_;  // last, so that it is destroyed first
+  Addresses found_;
+  StepRunner steps_;  // last, so that it is destroyed first
 };
 
 }  // namespace discovery::cloud
