@@ -72,6 +72,9 @@ std::string aws_host(const std::string& service, const std::string& region, bool
   const Partition& partition =
       *std::find_if(std::begin(kPartitions), std::end(kPartitions),
                     [&](const Partition& each) { return region.starts_with(each.prefix); });
+  if (service == "s3")
+    return std::string(fips ? "s3-fips." : "s3.") + (dual_stack ? "dualstack." : "") + region + "." +
+           partition.domain;
   const bool always_fips = region.starts_with("us-gov-") && service != "ecs" && !dual_stack;
   return service + (fips && !always_fips ? "-fips." : ".") + region + "." +
          (dual_stack ? partition.dual_stack_domain : partition.domain);

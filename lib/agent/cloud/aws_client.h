@@ -12,7 +12,7 @@
 
 namespace discovery::cloud {
 
-/// The standard host name of "ec2", "ecs" or "sts" in a region. Pure.
+/// The standard host name of "ec2", "ecs", "s3" or "sts" in a region. Pure.
 std::string aws_host(const std::string& service, const std::string& region, bool fips, bool dual_stack);
 
 /// "&name=value" for the body of a Query API call, encoded as the SDKs do. Pure.
@@ -33,6 +33,10 @@ class AwsClient {
   const AwsProfile& profile() const { return profile_; }
   /// The variable AWS_`NAME`, or else the profile's `name`.
   std::string setting(const std::string& name) const;
+  /// The base URL of a service: the entry's endpoint, a configured one, or the standard one of `region`.
+  Result<health::Url> service_url(const std::string& service) const;
+  const std::shared_ptr<const tls::Context>& tls_context() const { return tls_; }
+  int max_attempts() const { return max_attempts_; }
 
   /// Calls an action of "ec2" or "sts" with form fields, or of "ecs" with JSON. The request is signed once
   /// `credentials` are set. REQUIRES: `region` is set.
@@ -49,7 +53,6 @@ class AwsClient {
 
  private:
   bool enabled(const std::string& name) const;
-  Result<health::Url> service_url(const std::string& service) const;
   Result<health::Url> instance_metadata_url() const;
   Request metadata_request(const char* method, const health::Url& url) const;
   Step fetch_text(const std::string& context, const Request& request, const OnText& next);

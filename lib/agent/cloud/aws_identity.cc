@@ -108,8 +108,8 @@ Step AwsIdentity::find_credentials() {
     return use_credentials(title, keys);
   }
   if (!unsupported.empty())
-    return invalid_argument(
-        unsupported + "; use an access key or the role of the instance, task or pod, or join by a DNS name");
+    return invalid_argument(unsupported + "; use an access key or the role of the instance, task or pod" +
+                            (lookup_.entry["provider"].empty() ? "" : ", or join by a DNS name"));
 
   if (!client_.setting("web_identity_token_file").empty()) return from_web_identity();
   if (!variables[kFullUri].empty() || !variables[kRelativeUri].empty()) return from_container();

@@ -82,6 +82,8 @@ class Lookup {
   /// Sends `request`, with retries and exponential backoff, and passes the last response to `next`. A
   /// response that is too large arrives as kResourceExhausted.
   Step send(const Request& request, const Step::Next& next, int attempt = 1);
+  /// Restarts the count towards kMaxRequests, for a transfer that has a bound of its own.
+  void reset_request_count() { requests_ = 0; }
 
   /// Records an IP address; `port` 0 selects the entry's port, if it has one. False if `ip` is no address.
   bool add_address(const std::string& ip, std::uint16_t port = 0);

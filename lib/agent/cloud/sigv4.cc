@@ -34,17 +34,23 @@ void sign_request(health::WebTarget& target, std::string_view body, const AwsCre
   target.headers.emplace_back("X-Amz-Date", timestamp);
   if (!credentials.session_token.empty())
     target.headers.emplace_back("X-Amz-Security-Token", credentials.session_token);
+  const std::string payload_hash = base::sha256_hex(body);
+  if (service == "s3") target.headers.emplace_back("X-Amz-Content-Sha256", payload_hash);
 
   std::map<std::string, std::string> headers{{"host", target.url.authority}};
   for (const auto& [name, value] : target.headers) headers[base::to_lower(name)] = value;
+  const std::size_t mark = target.url.target.find('?');
+  const std::string path = target.url.target.substr(0, mark);
+  const std::string query = mark == std::string::npos ? "" : target.url.target.substr(mark + 1);
   // All services but S3 encode the path a second time.
-  std::string canonical = target.method + "\n" + base::percent_encode(target.url.target, "/") + "\n\n";
+  std::string canonical =
+      target.method + "\n" + (service == "s3" ? path : base::percent_encode(path, "/")) + "\n" + query + "\n";
   std::string names;
   for (const auto& [name, value] : headers) {
     canonical += name + ":" + value + "\n";
     names += (names.empty() ? "" : ";") + name;
   }
-  canonical += "\n" + names + "\n" + base::sha256_hex(body);
+  canonical += "\n" + names + "\n" + payload_hash;
 
   const std::string scope = timestamp.substr(0, 8) + "/" + region + "/" + service + "/aws4_request";
   std::string key = "AWS4" + credentials.secret_access_key;
