@@ -391,6 +391,26 @@ void set_node(Members& out, const agent::Config& config, const agent::AgentIdent
   out.set("VersionPrerelease", "");
 }
 
+void set_backups(Members& out, const agent::Config& config) {
+  const agent::SnapshotS3Config& s3 = config.snapshot_s3;
+  if (config.snapshot_dir.empty() && s3.bucket.empty()) return;
+  out.set("SnapshotInterval", config.snapshot_interval);
+  out.set("SnapshotRetain", config.snapshot_retain);
+  if (s3.bucket.empty()) return out.set("SnapshotDir", config.snapshot_dir);
+  Members shown;
+  shown.hide("AccessKeyID");
+  shown.set("Bucket", s3.bucket);
+  shown.set("CAFile", s3.ca_file);
+  shown.set("Endpoint", s3.endpoint);
+  shown.set("ForcePathStyle", s3.force_path_style);
+  shown.set("KeyPrefix", s3.key_prefix);
+  shown.set("KMSKey", s3.kms_key);
+  shown.set("Region", s3.region);
+  shown.hide("SecretAccessKey");
+  shown.set("ServerSideEncryption", s3.server_side_encryption);
+  out.set("SnapshotS3", shown);
+}
+
 void set_checks(Members& out, const agent::Config& config) {
   out.set("CheckOutputMaxSize", config.check_output_max_size);
   out.set("CheckUpdateInterval", config.check_update_interval);
@@ -415,6 +435,7 @@ std::string runtime_config_json(const agent::Config& config, const agent::AgentI
   set_telemetry(out, config.telemetry);
   set_log(out, config);
   set_checks(out, config);
+  set_backups(out, config);
   return out.to_json();
 }
 

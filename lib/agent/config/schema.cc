@@ -376,6 +376,7 @@ bool is_secret(std::string_view path) {
   if (path.starts_with("retry_join") || path.starts_with("start_join")) return true;  // provider entries
   const std::size_t dot = path.rfind('.');
   const std::string_view name = dot == std::string_view::npos ? path : path.substr(dot + 1);
+  if (path == "snapshot_s3" || name == "access_key_id" || name == "secret_access_key") return true;
   return name.ends_with("token") || name.starts_with("circonus_api");
 }
 

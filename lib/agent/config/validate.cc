@@ -6,6 +6,7 @@
 
 #include "lib/agent/config/explain.h"
 #include "lib/agent/config/syslog_facility.h"
+#include "lib/agent/config/validate_backups.h"
 #include "lib/agent/config/validate_network.h"
 #include "lib/audit/sink.h"
 #include "lib/foundation/base/strings.h"
@@ -454,6 +455,7 @@ Result<std::vector<std::string>> validate(const Config& config) {
   if (Status status = check_telemetry(config.telemetry); !status.ok()) return status;
   if (Status status = check_gossip(config); !status.ok()) return status;
   if (Status status = check_endpoints(config); !status.ok()) return status;
+  if (Status status = check_backups(config, warnings); !status.ok()) return status;
   if (Status status = check_config_entries(config); !status.ok()) return status;
   if (config.enable_script_checks && !config.acl.enabled &&
       config.http_config.allow_write_http_from.empty()) {
