@@ -1,75 +1,52 @@
 #include "lib/node/backups.h"
 
 #include <algorithm>
-#include <charconv>
 #include <chrono>
-#include <cstdint>
 #include <string_view>
 #include <utility>
-#include <vector>
 
-#include "lib/cluster/raft/snapshot.h"
-#include "lib/cluster/raft/spool.h"
-#include "lib/foundation/base/encoding.h"
+#include "lib/agent/cloud/step_runner.h"
+#include "lib/foundation/base/backoff.h"
+#include "lib/foundation/base/go_time.h"
+#include "lib/model/errors.h"
+#include "lib/node/backup_store.h"
 
 namespace discovery::node {
 namespace {
 
-constexpr std::string_view kBackupExtension = ".snap";
+/// Keeps the names of consecutive backups apart.
+constexpr Duration kShortestBackupPause = std::chrono::seconds(1);
 
-struct BackupFile {
-  std::uint64_t unix_seconds = 0;
-  std::string path;
-  bool names_node = false;  ///< versions before 0.3 wrote no node name
-};
-
-/// The files of this agent and those without a node name, the oldest first. Blocks.
-std::vector<BackupFile> list_backups(env::Files& files, const std::string& directory, std::string_view prefix,
-                                     const std::string& suffix) {
-  std::vector<BackupFile> found;
-  const auto names = files.list(directory);
-  if (!names.ok()) return found;
-  for (const std::string_view name : *names) {
-    if (!name.starts_with(prefix) || !name.ends_with(kBackupExtension)) continue;
-    const std::string_view stem = name.substr(0, name.size() - kBackupExtension.size());
-    std::uint64_t seconds = 0;
-    const auto [end, error] =
-        std::from_chars(stem.data() + prefix.size(), stem.data() + stem.size(), seconds);
-    const std::string_view node(end, stem.data() + stem.size());
-    if (error == std::errc() && (node.empty() || node == suffix))
-      found.push_back({seconds, std::string(directory).append("/").append(name), !node.empty()});
-  }
-  std::stable_sort(found.begin(), found.end(),
-                   [](const BackupFile& a, const BackupFile& b) { return a.unix_seconds < b.unix_seconds; });
-  return found;
-}
-
-std::uint64_t backup_time(env::Env& env) {
-  const auto since_epoch =
-      std::chrono::duration_cast<std::chrono::seconds>(env.clock().wall().time_since_epoch());
-  return static_cast<std::uint64_t>(std::max<std::int64_t>(since_epoch.count(), 0));
+std::unique_ptr<BackupStore> make_backup_store(env::Env& env, const agent::Config& config,
+                                               const BackupNames& names, const std::atomic<bool>& stopping) {
+  if (!config.snapshot_dir.empty())
+    return make_directory_store(env.files(), config.snapshot_dir, names, stopping);
+  const agent::SnapshotS3Config& s3 = config.snapshot_s3;
+  if (s3.bucket.empty()) return nullptr;
+  cloud::S3Settings settings{.bucket = s3.bucket,
+                             .region = s3.region,
+                             .endpoint = s3.endpoint,
+                             .force_path_style = s3.force_path_style,
+                             .access_key_id = s3.access_key_id,
+                             .secret_access_key = s3.secret_access_key,
+                             .ca_file = s3.ca_file,
+                             .encryption = !s3.kms_key.empty()         ? "aws:kms"
+                                           : s3.server_side_encryption ? "AES256"
+                                                                       : "",
+                             .kms_key = s3.kms_key};
+  return make_bucket_store(env, std::move(settings), s3.key_prefix, names, cloud::Variables::of_process());
 }
 
 }  // namespace
 
-struct Backups::Copy {
-  model::SavedState saved;  ///< with the piece that is written next
-  std::uint64_t unix_seconds = 0;
-  std::string path;
-  std::string identical;  ///< the path of a backup at the same index, if one was saved
-  bool skipped = false;   ///< because that is still intact
-  std::unique_ptr<env::File> file{};
-  Status status{};
-};
-
-Backups::Backups(env::Env& env, metrics::Registry& metrics, Options options)
+Backups::Backups(env::Env& env, metrics::Registry& metrics, const agent::Config& config, SaveState save_state)
     : env_(env),
       metrics_(metrics),
-      options_(std::move(options)),
-      prefix_("discovery-" + options_.datacenter + "-"),
-      suffix_("-" + base::percent_encode(options_.node)),
-      timer_(env.make_timer()),
-      disk_(env.make_waiting_workers(1)) {}
+      save_state_(std::move(save_state)),
+      interval_(config.snapshot_interval),
+      retain_(static_cast<std::size_t>(config.snapshot_retain)),
+      names_(config.datacenter, config.node_name),
+      store_(make_backup_store(env, config, names_, stopping_)) {}
 
 Backups::~Backups() {
   lifetime_.end();
@@ -77,116 +54,231 @@ Backups::~Backups() {
 }
 
 Status Backups::start() {
-  if (options_.directory.empty()) return {};
-  if (Status made = env_.files().make_directory(options_.directory); !made.ok())
-    return {made.code(), "snapshot_dir: " + std::string(made.message())};
-  std::uint64_t latest = 0;
-  for (const BackupFile& file : list_backups(env_.files(), options_.directory, prefix_, suffix_)) {
-    if (file.names_node && file.unix_seconds <= backup_time(env_)) latest = file.unix_seconds;
-  }
-  last_success_ = metrics_.series(metrics::Kind::kGauge, "snapshot.last_success");
-  metrics_.set(last_success_, static_cast<double>(latest));
-  timer_->start(kInterval, [this] { save(/*stale=*/false); });
+  if (!store_) return {};
+  if (Status status = store_->prepare(); !status.ok()) return status;
+  last_success_gauge_ = metrics_.declare(metrics::Kind::kGauge, "snapshot.last_success");
+  failure_counter_ = metrics_.declare(metrics::Kind::kCounter, "snapshot.failures");
+  metrics_.set(metrics_.declare(metrics::Kind::kGauge, "snapshot.interval"),
+               std::chrono::duration<double>(interval_).count());
+  started_ = env_.clock().monotonic();
+  timer_ = env_.make_timer();
+  runner_ = std::make_unique<cloud::StepRunner>(env_);
+  timer_->start(Duration::zero(), [this] { attempt(); });
   return {};
+}
+
+Status Backups::health() const {
+  if (!runner_) return {};
+  const Duration grace = last_error_.ok() ? kGrace : Duration::zero();
+  const std::chrono::seconds success(last_success_);
+  const Duration late = last_success_ == 0 ? env_.clock().monotonic() - started_
+                                           : env_.clock().wall().time_since_epoch() - success - 2 * interval_;
+  if (late < grace) return {};
+  return {Code::kUnavailable, "the backup to " + std::string(store_->setting()) +
+                                  " is overdue; last success: " +
+                                  (last_success_ == 0 ? "none known" : base::format_timestamp(success)) +
+                                  "; last error: " + (last_error_.ok() ? "none" : last_error_.message())};
+}
+
+void Backups::on_store(std::function<cloud::Step()> operation, Then then) {
+  runner_->run({.first = std::move(operation),
+                .conclude = [this](const Status& outcome) { return store_->redact(outcome); },
+                .done = std::move(then)});
+}
+
+void Backups::list(const Then& then) {
+  listed_.clear();
+  on_store([this] { return store_->list(listed_); }, then);
+}
+
+/// Listing comes first, so that no archive is made for storage that is down.
+void Backups::attempt() {
+  list([this](const Status& listed) {
+    if (!listed.ok()) return fail(listed);
+    resumed_ ? save(/*stale=*/false) : resume_schedule();
+  });
+}
+
+void Backups::resume_schedule() {
+  constexpr int kMaxVerified = 3;
+  resumed_ = true;
+  std::erase_if(listed_, [now = unix_now()](const BackupName& name) {
+    return !name.names_node || name.unix_seconds > now;
+  });
+  std::sort(listed_.begin(), listed_.end(),
+            [](const BackupName& a, const BackupName& b) { return a.unix_seconds < b.unix_seconds; });
+  verify_newest(kMaxVerified);
+}
+
+/// A name proves nothing: the agent may have stopped before it verified the upload.
+void Backups::verify_newest(int tries_left) {
+  if (listed_.empty() || tries_left == 0) {
+    set_last_success(0);
+    return save(/*stale=*/false);
+  }
+  name_ = std::move(listed_.back());
+  listed_.pop_back();
+  on_store([this] { return store_->verify(name_.text); },
+           [this, tries_left](const Status& verified) {
+             if (!verified.ok()) {
+               warn("verify " + store_->locate(name_.text), verified);
+               return verify_newest(tries_left - 1);
+             }
+             set_last_success(name_.unix_seconds);
+             const Duration age =
+                 env_.clock().wall().time_since_epoch() - std::chrono::seconds(last_success_);
+             timer_->start(std::clamp(interval_ - age, Duration::zero(), interval_), [this] { attempt(); });
+           });
 }
 
 void Backups::save(bool stale) {
-  options_.save_state(stale).then(lifetime_.guard([this, stale](Result<model::SavedState> saved) {
+  attempt_started_ = env_.clock().monotonic();
+  save_state_(stale).then(lifetime_.guard([this, stale](Result<model::SavedState> saved) {
     // A follower of a Consul leader cannot confirm its state. In contact with that leader it is recent
     // enough.
     if (saved.status().code() == Code::kNotLeader && !stale) return save(/*stale=*/true);
+    if (saved.status().message().find(model::no_leader().message()) != std::string::npos)
+      return wait_for_leader(saved.status(), kLeaderPoll);
     if (!saved.ok()) return fail(saved.status());
-    if (stale && !saved->known_leader) return fail({Code::kUnavailable, "No cluster leader"});
-    const std::uint64_t now = backup_time(env_);
-    std::string path = options_.directory + "/" + prefix_ + std::to_string(now) + suffix_;
-    path += kBackupExtension;
-    std::string identical = saved->index == saved_index_ ? saved_path_ : std::string();
-    write(std::make_shared<Copy>(Copy{*std::move(saved), now, std::move(path), std::move(identical)}));
+    if (stale && !saved->known_leader) {
+      // The archive was made in vain, which only a small state can afford often.
+      const bool small = !saved->more && saved->archive.size() <= model::SavedState::kPieceBytes;
+      return wait_for_leader(model::no_leader(), small ? kLeaderPoll : std::min(interval_, kMaxRetry));
+    }
+    leader_deadline_.reset();
+    saved_ = *std::move(saved);
+    name_ = names_.at(unix_now());
+    store_unless_unchanged();
   }));
 }
 
-void Backups::write(const std::shared_ptr<Copy>& copy) {
-  const Status begun =
-      disk_->run([this, &raw = *copy] { raw.status = write_piece(raw); }, [this, copy] { go_on(copy); });
-  if (!begun.ok()) fail(begun);
+void Backups::wait_for_leader(const Status& why, Duration delay) {
+  const Duration now = env_.clock().monotonic();
+  if (!leader_deadline_) leader_deadline_ = now + kLeaderPatience;
+  if (now >= *leader_deadline_) {
+    report(why);
+    leader_deadline_ = now + kMaxRetry;
+  }
+  timer_->start(delay, [this] { save(/*stale=*/false); });
 }
 
-/// On the worker's thread. The file gets its name with the last piece, and goes after a failure.
-Status Backups::write_piece(Copy& copy) {
-  env::Files& files = env_.files();
-  const std::string unfinished = options_.directory + "/" + prefix_ + "unfinished" + suffix_ + ".tmp";
-  Status status = copy.status;
-  if (!copy.file) {
-    if (!copy.identical.empty()) {
-      const auto earlier = files.open(copy.identical, env::Files::Access::kRead);
-      copy.skipped = earlier.ok() && verify(**earlier).ok();
-      if (copy.skipped) return {};
-    }
-    auto file = files.open(unfinished, env::Files::Access::kWrite);
-    if (!file.ok()) return file.status();
-    copy.file = *std::move(file);
-    status = copy.file->truncate(0);
-  }
-  if (status.ok()) status = copy.file->append(copy.saved.archive);
-  if (status.ok() && copy.saved.more) {
-    copy.file->give_way();
-    return {};
-  }
-  if (status.ok()) status = copy.file->sync();
-  if (status.ok()) status = verify(*copy.file);
-  if (status.ok()) status = files.rename(unfinished, copy.path);
-  copy.file.reset();
-  if (!status.ok()) {
-    (void)files.remove(unfinished);
-    return status;
-  }
-  // Files with a future date are from a time when the clock was different, and so older than the rest.
-  std::vector<BackupFile> others = list_backups(files, options_.directory, prefix_, suffix_);
-  std::erase_if(others, [&](const BackupFile& file) { return file.path == copy.path; });
-  std::stable_partition(others.begin(), others.end(),
-                        [&](const BackupFile& file) { return file.unix_seconds > copy.unix_seconds; });
-  for (std::size_t at = 0; at + kKept <= others.size(); ++at) (void)files.remove(others[at].path);
-  return {};
+void Backups::store_unless_unchanged() {
+  if (previous_name_.empty() || saved_.index != previous_index_) return append(0);
+  on_store([this] { return store_->verify(previous_name_); },
+           [this](const Status& verified) {
+             if (!verified.ok()) {
+               warn("verify " + store_->locate(previous_name_), verified);
+               return append(0);
+             }
+             succeed();
+             finish();
+           });
 }
 
-/// On the worker's thread.
-Status Backups::verify(const env::File& file) const {
-  const base::ChunkSource chunks = raft::read_chunks(file, file.size());
-  raft::ArchiveVerifier verifier;
-  while (!stopping_) {
-    const Result<std::string_view> chunk = chunks();
-    if (!chunk.ok()) return chunk.status();
-    if (Status status = verifier.add(*chunk, chunk->empty()); !status.ok() || chunk->empty()) return status;
-  }
-  return {Code::kCancelled, "the agent is stopping"};
+/// In slices, because a server without disk space returns the whole archive as one piece.
+void Backups::append(std::size_t offset) {
+  const std::string_view slice =
+      std::string_view(saved_.archive).substr(offset, model::SavedState::kPieceBytes);
+  const std::size_t end = offset + slice.size();
+  const bool last = end == saved_.archive.size() && !saved_.more;
+  on_store([this, slice, last] { return store_->append(name_.text, slice, last); },
+           [this, end, last](const Status& appended) {
+             if (!appended.ok()) return abandon(appended);
+             if (!last) return end < saved_.archive.size() ? append(end) : fetch_piece();
+             previous_index_ = saved_.index;
+             previous_name_ = name_.text;
+             succeed();
+             env_.log().write(Level::kInfo, "agent", "saved a snapshot to " + store_->locate(name_.text));
+             retain_ == 0 ? finish() : apply_retention();
+           });
 }
 
-void Backups::go_on(const std::shared_ptr<Copy>& copy) {
-  if (copy->file) {
-    return copy->saved.more().then(lifetime_.guard([this, copy](Result<std::string> piece) {
-      copy->status = piece.status();
-      copy->saved.archive = piece.ok() ? *std::move(piece) : std::string();
-      if (copy->saved.archive.empty()) copy->saved.more = nullptr;
-      write(copy);
-    }));
-  }
-  if (!copy->status.ok()) return fail(copy->status);
-  if (!copy->skipped) {
-    saved_index_ = copy->saved.index;
-    saved_path_ = copy->path;
-    env_.log().write(Level::kInfo, "agent", "saved a snapshot to " + copy->path);
-  }
-  succeed();
+void Backups::fetch_piece() {
+  saved_.more().then(lifetime_.guard([this](Result<std::string> piece) {
+    if (!piece.ok()) return abandon(piece.status());
+    saved_.archive = *std::move(piece);
+    if (saved_.archive.empty()) saved_.more = nullptr;
+    append(0);
+  }));
+}
+
+void Backups::abandon(const Status& why) {
+  on_store([this] { return store_->discard(); },
+           [this, why](const Status& discarded) {
+             if (!discarded.ok()) warn("remove the failed backup", discarded);
+             fail(why);
+           });
 }
 
 void Backups::succeed() {
-  metrics_.set(last_success_, static_cast<double>(backup_time(env_)));
-  timer_->start(kInterval, [this] { save(/*stale=*/false); });
+  saved_ = {};
+  set_last_success(unix_now());
+  last_error_ = {};
+  retries_ = 0;
+}
+
+void Backups::apply_retention() {
+  list([this](const Status& listed) {
+    constexpr int kMaxFailedDeletes = 10;
+    if (!listed.ok()) {
+      warn("list old backups", listed);
+      return finish();
+    }
+    listed_ = expired_backups(std::move(listed_), name_, retain_);
+    std::reverse(listed_.begin(), listed_.end());
+    remove_expired(kMaxFailedDeletes);
+  });
+}
+
+/// One that cannot be deleted, because of an object lock for example, must not keep the others.
+void Backups::remove_expired(int failures_left) {
+  if (listed_.empty() || failures_left == 0) return finish();
+  on_store([this] { return store_->remove(listed_.back().text); },
+           [this, failures_left](const Status& removed) {
+             if (!removed.ok()) warn("delete " + store_->locate(listed_.back().text), removed);
+             listed_.pop_back();
+             remove_expired(removed.ok() ? failures_left : failures_left - 1);
+           });
+}
+
+void Backups::finish() {
+  on_store([this] { return store_->remove_leftovers(); },
+           [this](const Status& removed) {
+             if (!removed.ok()) warn("remove unfinished backups", removed);
+             const Duration elapsed = env_.clock().monotonic() - attempt_started_;
+             timer_->start(std::max(interval_ - elapsed, kShortestBackupPause), [this] { attempt(); });
+           });
 }
 
 void Backups::fail(const Status& why) {
-  env_.log().write(Level::kError, "agent", "failed to save a snapshot to snapshot_dir: " + why.message());
-  timer_->start(kRetry, [this] { save(/*stale=*/false); });
+  saved_ = {};
+  report(why);
+  const base::Backoff backoff{kFirstRetry, kMaxRetry};
+  timer_->start(std::min(backoff.delay(retries_++), interval_), [this] { attempt(); });
+}
+
+void Backups::report(const Status& why) {
+  last_error_ = why;
+  set_last_success(last_success_);  // the gauge has no value until the store was searched, or that has failed
+  metrics_.add(failure_counter_);
+  env_.log().write(Level::kError, "agent",
+                   "failed to save a snapshot to " + std::string(store_->setting()) + ": " + why.message());
+}
+
+void Backups::warn(const std::string& action, const Status& why) {
+  env_.log().write(Level::kWarn, "agent",
+                   std::string(store_->setting()) + ": cannot " + action + ": " + why.message());
+}
+
+void Backups::set_last_success(std::uint64_t unix_seconds) {
+  last_success_ = unix_seconds;
+  metrics_.set(last_success_gauge_, static_cast<double>(unix_seconds));
+}
+
+std::uint64_t Backups::unix_now() const {
+  const auto since_epoch =
+      std::chrono::duration_cast<std::chrono::seconds>(env_.clock().wall().time_since_epoch());
+  return static_cast<std::uint64_t>(std::max<std::int64_t>(since_epoch.count(), 0));
 }
 
 }  // namespace discovery::node

@@ -13,6 +13,8 @@
 namespace discovery::node {
 namespace {
 
+constexpr std::size_t kRetainedBackups = 30;
+
 /// A directory, and a state that changes before each backup unless it is `idle`.
 struct BackupSite {
   env::Simulation world{1};
@@ -23,13 +25,17 @@ struct BackupSite {
   Index index = 1;
   bool idle = false, known_leader = true;
   Status confirmation;
+  agent::Config config;
 
   std::unique_ptr<Backups> start(const std::string& name) {
     const auto save = [this](bool stale) -> Async<model::SavedState> {
       if (!stale && !confirmation.ok()) return confirmation;
       return model::SavedState{archive, idle ? index : ++index, nullptr, known_leader};
     };
-    auto backups = std::make_unique<Backups>(machine, registry, Backups::Options{"/b", "dc1", name, save});
+    config.snapshot_dir = "/b";
+    config.datacenter = "dc1";
+    config.node_name = name;
+    auto backups = std::make_unique<Backups>(machine, registry, config, save);
     REQUIRE(backups->start().ok());
     return backups;
   }
@@ -39,6 +45,7 @@ struct BackupSite {
         std::ranges::count_if(names(), [&](const std::string& name) { return name.ends_with(ending); }));
   }
   double last_success() { return registry.series(metrics::Kind::kGauge, "snapshot.last_success")->level; }
+  double failures() { return registry.series(metrics::Kind::kCounter, "snapshot.failures")->total.sum; }
 };
 
 TEST_CASE("servers that share a directory rotate their own backups and those without a name",
@@ -48,26 +55,28 @@ TEST_CASE("servers that share a directory rotate their own backups and those wit
   for (const char* name :
        {"discovery-dc1-1600000000.snap", "discovery-dc1-east-1600000000.snap", "notes.snap"})
     REQUIRE(site.machine.files().replace(std::string("/b/") + name, "old").ok());
-  site.world.run_for(29h + 10min);
+  site.world.run_for(28h + 10min);
   CHECK(site.count("dc1-1600000000.snap") == 1);
   site.world.run_for(5h);
   CHECK(site.count("dc1-1600000000.snap") == 0);
-  CHECK(site.count("-1-a.snap") == Backups::kKept);
-  CHECK(site.names().size() == 2 * Backups::kKept + 2);
+  CHECK(site.count("-1-a.snap") == kRetainedBackups);
+  CHECK(site.names().size() == 2 * kRetainedBackups + 2);
 }
 
 TEST_CASE("backups with a future date are rotated out first, and count as no success", "[node][backups]") {
   BackupSite site;
   const auto backups = site.start("a");
-  for (std::size_t i = 0; i < Backups::kKept; ++i)
+  for (std::size_t i = 0; i < kRetainedBackups; ++i)
     REQUIRE(site.machine.files()
                 .replace("/b/discovery-dc1-" + std::to_string(9'000'000'000 + i) + ".snap", "")
                 .ok());
-  site.world.run_for(3h + 1min);
+  site.world.run_for(2h + 1min);
   CHECK(site.count("-a.snap") == 3);
-  CHECK(site.names().size() == Backups::kKept);
+  CHECK(site.names().size() == kRetainedBackups);
   REQUIRE(site.machine.files().replace("/b/discovery-dc1-9000000000-b.snap", "").ok());
-  site.start("b");
+  site.confirmation = {Code::kUnavailable, "no state"};
+  const auto other = site.start("b");
+  site.world.run_for(1s);
   CHECK(site.last_success() == 0);
 }
 
@@ -83,7 +92,10 @@ TEST_CASE("an incomplete archive replaces no backup and is no success", "[node][
   site.world.run_for(3h);
   CHECK(site.names() == good);
   CHECK(site.last_success() == succeeded);
+  CHECK(site.failures() > 0);
+  site.registry.set(site.registry.series(metrics::Kind::kGauge, "snapshot.last_success"), 0);
   backups = site.start("a");
+  site.world.run_for(1s);
   CHECK(site.last_success() == Approx(succeeded).epsilon(0).margin(1));
 }
 
@@ -107,11 +119,42 @@ TEST_CASE("a follower that cannot confirm its state saves it only while it knows
   site.confirmation = {Code::kNotLeader, "node is not the leader"};
   site.known_leader = false;
   const auto backups = site.start("a");
-  site.world.run_for(61min);
+  site.world.run_for(1h);
   CHECK(site.names().empty());
+  CHECK(site.failures() == 12);
   site.known_leader = true;
-  site.world.run_for(Backups::kRetry);
+  site.world.run_for(Backups::kLeaderPoll + 1s);
   CHECK(site.names().size() == 1);
+}
+
+TEST_CASE("restarts neither delay nor hasten backups", "[node][backups]") {
+  BackupSite site;
+  site.config.snapshot_interval = 10min;
+  site.config.snapshot_retain = 0;
+  for (int life = 0; life < 135; ++life) {
+    const auto backups = site.start("a");
+    site.world.run_for(3min);
+  }
+  CHECK(site.names().size() == 41);
+}
+
+TEST_CASE("a backup is overdue after two intervals, or if the first one fails", "[node][backups]") {
+  BackupSite site;
+  site.confirmation = {Code::kUnavailable, "out of order"};
+  const auto backups = site.start("a");
+  CHECK(backups->health().ok());
+  site.world.run_for(1s);
+  CHECK_THAT(backups->health().message(),
+             Catch::EndsWith("last success: none known; last error: out of order"));
+  site.confirmation = {};
+  site.world.run_for(1min);
+  CHECK(backups->health().ok());
+  site.confirmation = {Code::kUnavailable, "broken again"};
+  site.world.run_for(115min);
+  CHECK(backups->health().ok());
+  site.world.run_for(10min);
+  CHECK_THAT(backups->health().message(),
+             Catch::Contains("last success: 20") && Catch::EndsWith("broken again"));
 }
 
 TEST_CASE("every server takes scheduled backups under default deny", "[node][backups]") {
@@ -121,7 +164,7 @@ TEST_CASE("every server takes scheduled backups under default deny", "[node][bac
     config.acl.default_policy = "deny";
   });
   fleet.await_leader();
-  fleet.world.run_for(61min);
+  fleet.world.run_for(1min);
   for (std::size_t at = 0; at < 3; ++at) {
     env::Files& disk = fleet.machine(at).files();
     const std::vector<std::string> names = *disk.list("/backups");

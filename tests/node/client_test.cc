@@ -166,7 +166,11 @@ TEST_CASE("the state is saved each hour, whole or not at all", "[node][snapshots
   Fleet fleet(4, 1, [](agent::Config& config) { config.snapshot_dir = "/backups"; });
   fleet.await_leader();
   fill_with_noise(fleet);
+  fleet.world.run_for(1min);
   env::SimFiles& disk = fleet.machine(0).sim_files();
+  const std::vector<std::string> first = *disk.list("/backups");
+  REQUIRE(first.size() == 1);
+  REQUIRE(disk.remove("/backups/" + first.front()).ok());
   env::FileFaults full;
   full.capacity = 0;
   disk.set_faults(full);
@@ -174,7 +178,7 @@ TEST_CASE("the state is saved each hour, whole or not at all", "[node][snapshots
   fleet.world.run_for(61min);
   CHECK(disk.list("/backups")->empty());
   disk.set_faults({});
-  fleet.world.run_for(61min);
+  fleet.world.run_for(6min);
   const auto names = disk.list("/backups");
   REQUIRE(names->size() == 1);
   CHECK(raft::read_archive(*disk.read("/backups/" + names->front(), std::string::npos)).ok());
