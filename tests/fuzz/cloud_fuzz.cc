@@ -7,6 +7,7 @@
 #include <string>
 
 #include "lib/agent/cloud/aws_profile.h"
+#include "lib/agent/cloud/s3_client.h"
 #include "tests/agent/cloud/dialogue.h"
 
 namespace discovery::cloud {
@@ -25,6 +26,29 @@ void converse(Dialogue& dialogue, const std::string& entry, int status, const st
   if (entry.ends_with("SECRET") && error.find("SECRET") != std::string::npos) std::abort();
 }
 
+/// Each S3 call that reads a response ends well, or with one line of error that does not hold the secret.
+void converse_with_s3(env::Env& env, int status, const std::string& text) {
+  const S3Settings settings{
+      .bucket = "b", .region = "r", .access_key_id = "ID", .secret_access_key = "SECRET"};
+  const Variables variables([](const char*) -> const char* { return nullptr; });
+  S3Client client(settings, variables, env);
+  S3Upload upload{"key", "id"};
+  const S3Client::Next finished = [] { return Status(); };
+  const http1::ClientResponse response{
+      .status = status, .headers = {{"Content-Range", text}, {"ETag", text}}, .body = text};
+  for (Step step : {client.list(
+                        "", [](const std::string&) {}, finished),
+                    client.list_uploads("", [](const std::vector<S3Upload>&) { return Status(); }),
+                    client.read(
+                        "key", [](std::string_view, bool) { return Status(); }, finished),
+                    client.begin_upload(upload, finished), client.upload_part(upload, "part", finished),
+                    client.complete_upload(upload, finished)}) {
+    for (int i = 0; i < 4 && step.next; ++i) step = step.next(response);
+    const std::string error = client.redact(step.status).message();
+    if (error.find('\n') != std::string::npos || error.find("SECRET") != std::string::npos) std::abort();
+  }
+}
+
 void fuzz(const std::string& text) {
   if (const Result<Entry> entry = parse_entry(text); entry.ok()) {
     if (entry->redacted().find("provider=") == std::string::npos) std::abort();
@@ -32,6 +56,7 @@ void fuzz(const std::string& text) {
   const std::string aws = "provider=aws tag_key=k tag_value=v ";
   const std::string keys = "region=r access_key_id=ID secret_access_key=SECRET";
   Dialogue dialogue;
+  for (const int status : {200, 206, 403}) converse_with_s3(dialogue.machine, status, text);
   dialogue.write("/home/.kube/config", kubeconfig_with(""));
   for (const int status : {200, 400}) {
     for (const std::string& entry :
