@@ -120,7 +120,7 @@ def settings(_):
     for key, value in [("bucket", "s3://b"), ("bucket", "a/b"), ("bucket", ".."), ("region", "EU West"), ("endpoint", "ftp://h"),
                        ("endpoint", "https://u:top-SECRET@h"), ("key_prefix", "/a"), ("key_prefix", "a//b"),
                        ("key_prefix", "a/../b"), ("key_prefix", "a\n"), ("key_prefix", "a" * 600), ("access_key_id", ""),
-                       ("secret_access_key", ""), ("secret_access_key", ["top-SECRET"]), ("secret_access_key", "top-SECRET\n"),
+                       ("secret_access_key", ""), ("secret_access_key", ["top-SECRET", "b"]), ("secret_access_key", "top-SECRET\n"),
                        ("server_side_encryption", "rot13"), ("kms_key", "a b"), ("force_path_style", "maybe")]:
         wrong.append(({"snapshot_s3": {**s3, key: value}}, key))
     wrong.append(({"snapshot_s3": {**s3, "endpoint": "http://127.0.0.1", "ca_file": "ca.pem"}}, "ca_file"))
@@ -162,13 +162,13 @@ def directory(_):
 def retention(bucket):
     prefix = "a b+c/é%20&/"
     foreign = [prefix + name for name in ("discovery-dc1-1600000000.snap", "discovery-dc1-1600000000-n1.snap.keep", "notes",
-                                          "discovery-dc2-1600000000-n%201.snap", "discovery-dc1-old/1600000000-n%201.snap",
-                                          *(f"discovery-dc1-150000000{at}-other-n%201.snap" for at in range(9)))]
-    foreign.append("discovery-dc1-1600000000-n%201.snap")
-    for key in foreign + [f"{prefix}discovery-dc1-160000000{at}-n%201.snap" for at in range(7)]:
+                                          "discovery-dc2-1600000000-n%2B1.snap", "discovery-dc1-old/1600000000-n%2B1.snap",
+                                          *(f"discovery-dc1-150000000{at}-other-n%2B1.snap" for at in range(9)))]
+    foreign.append("discovery-dc1-1600000000-n%2B1.snap")
+    for key in foreign + [f"{prefix}discovery-dc1-160000000{at}-n%2B1.snap" for at in range(7)]:
         bucket.write(key, b"no archive")
     target = bucket.settings(key_prefix=prefix[:-1], kms_key="alias/backups")
-    server = Server("rotating", node="n 1", snapshot_s3=target, snapshot_retain=2)
+    server = Server("rotating", node="n+1", snapshot_s3=target, snapshot_retain=2)
     server.await_backups(3)
 
     def newest(count):
@@ -221,7 +221,7 @@ def multipart(bucket):
     server = Server("large", **target)
     expect("the second part is sent", reached.wait(60))
     server.put("/v1/kv/while-storage-hangs", 1)
-    expect("the agent stops while storage hangs", server.end(signal.SIGTERM), 0)
+    expect("the agent stops while storage hangs, with the status of one that has not left", server.end(signal.SIGTERM), 1)
     release.set()
     expect("unfinished uploads", len(bucket.uploads()), 2)
 
@@ -319,9 +319,10 @@ def transports(bucket):
     proxy = Proxy(bucket)
     role = {"AccessKeyId": bucket.access_key_id, "SecretAccessKey": bucket.secret_access_key}
     proxy.fault = lambda _, path, __: path == "/role" and (200, {}, json.dumps(role).encode())
-    variables = {"AWS_ENDPOINT_URL_S3": "http://s3.test", "AWS_REGION": REGION, "HTTP_PROXY": proxy.endpoint,
+    variables = {"AWS_REGION": REGION, "HTTP_PROXY": proxy.endpoint,
                  "AWS_CONTAINER_CREDENTIALS_FULL_URI": f"{proxy.endpoint}/role"}
-    for name, path_style, url in (("hosted", False, "http://backups.s3.test/"), ("path", True, "http://s3.test/backups/")):
+    for name, path_style, url in (("hosted", False, "http://backups.s3.test/"), ("path", True, "http://storage/backups/")):
+        variables["AWS_ENDPOINT_URL_S3"] = "http://storage" if path_style else "http://s3.test"  # moto guesses the style
         os.environ.update(variables)
         server = Server(name, snapshot_s3={"bucket": "backups", "key_prefix": name, "force_path_style": path_style})
         for variable in variables:
