@@ -80,6 +80,7 @@ discovery_module(cluster/client BACKEND DEPENDS auth base codec env gossip metri
 
 discovery_module(agent/remote_mesh BACKEND DEPENDS base codec env model remote rules)
 discovery_module(agent/proxycfg BACKEND DEPENDS base codec env hcl model tls)
+discovery_module(agent/diagnosis DEPENDS base)
 discovery_module(agent/local BACKEND DEPENDS base codec dial env filter gossip hcl health http1 model probes proxycfg)
 discovery_module(agent/cloud DEPENDS base cloud_access codec dial env http1 tls)
 discovery_module(agent/config BACKEND DEPENDS base cloud dial env filter hcl local model)
@@ -95,7 +96,7 @@ if(DISCOVERY_BUILD_DAEMON)
 endif()
 discovery_module(frontend/proxy BACKEND DEPENDS balance base codec dial env hcl model proxycfg remote remote_mesh tls)
 
-discovery_module(node BACKEND DEPENDS auth base ca client cloud codec dial dns env gossip grpc hcl health http http1 http2
+discovery_module(node BACKEND DEPENDS auth base ca client cloud codec diagnosis dial dns env gossip grpc hcl health http http1 http2
                  local metrics model nettle peering probes proxycfg raft rpc rules server stack tls)
 
 # A separate object, so that only hosts that use the simulator link it.

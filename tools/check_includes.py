@@ -24,7 +24,7 @@ LAYERS = {"foundation": "base nettle deflate balance env sim codec metrics hcl f
           "net": "tls ssl_loaded ssl_linked http1 http2 grpc dial".split(),
           "model": ["model"],
           "cluster": "raft gossip state rpc auth ca query peering server client".split(),
-          "agent": "stack health probes remote remote_mesh proxycfg local cloud config".split(),
+          "agent": "stack health probes remote remote_mesh proxycfg diagnosis local cloud config".split(),
           "frontend": "http dns envoy xds dataplane proxy".split(),
           "node": ["node"],
           "resolver": ["resolver"],
@@ -43,7 +43,7 @@ RESTRICTED = {"http": {"public", "base", "deflate", "env", "http1", "codec", "me
               # It speaks to another agent, and so has nothing to do with the state of this one.
               "remote": {"public", "base", "env", "tls", "http1", "codec", "model", "dial", "remote"}}
 # Pure code: whole rooms, and single files of others (beginnings of paths).
-PURE_ROOMS = {"balance", "codec", "hcl", "filter", "model", "state", "envoy"}
+PURE_ROOMS = {"balance", "codec", "hcl", "filter", "model", "state", "envoy", "diagnosis"}
 PURE_FILES = ("lib/net/http1/parser", "lib/frontend/dns/message", "lib/frontend/dns/wire", "lib/frontend/dns/answer", "lib/frontend/dns/encoded_answer", "lib/agent/health/grpc_health",
               "lib/net/grpc/framing", *("lib/frontend/xds/" + name for name in ("delta_state", "messages", "sotw_state")),
               *("lib/cluster/rpc/" + name for name in ("arguments", "method", "yamux")),
