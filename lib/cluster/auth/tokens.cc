@@ -142,7 +142,8 @@ Result<acl::IdentityPtr> Tokens::take(const std::string& secret, const Result<mo
   const Code code = records.status().code();
   if (code == Code::kUnavailable || code == Code::kDeadlineExceeded) {
     Known* const extended = options_.down_policy.ends_with("-cache") ? find(secret) : nullptr;
-    return extended == nullptr ? while_down() : renew(*extended, *extended->identity);
+    if (extended == nullptr) return while_down(records.status());
+    return renew(*extended, *extended->identity);
   }
   auto before = known_.extract(secret);  // holds its rights, which may be the same again
   if (!records.ok()) return records.status();
@@ -184,10 +185,15 @@ acl::IdentityPtr Tokens::uncached(acl::Identity identity) {
   return uncached_->bind(std::move(identity));
 }
 
-acl::IdentityPtr Tokens::while_down() {
+Result<acl::IdentityPtr> Tokens::while_down(const Status& cause) {
   const bool allow =
       options_.down_policy.ends_with("-cache") ? options_.default_allow : options_.down_policy == "allow";
-  return uncached(identities_.make(std::string(acl::kDownPolicyAccessor), {}, allow));
+  if (allow) return uncached(identities_.make(std::string(acl::kDownPolicyAccessor), {}, true));
+  // Other agents learn from the text alone that this is an outage.
+  const bool recognized = model::code_of_failure(cause.message(), false) == Code::kUnavailable;
+  return Status(Code::kUnavailable, "cannot verify the ACL token: " +
+                                        std::string(recognized ? "" : "No cluster leader has answered: ") +
+                                        cause.message());
 }
 
 Tokens::Known* Tokens::find(const std::string& secret) {

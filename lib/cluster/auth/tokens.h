@@ -14,6 +14,7 @@
 #include "lib/model/acl/identity.h"
 #include "lib/model/answer.h"
 #include "lib/model/backend.h"
+#include "lib/model/errors.h"
 
 namespace discovery::auth {
 
@@ -81,11 +82,12 @@ class Tokens {
   Tokens(env::Env& env, model::Backend& keepers, Identities& identities, Options options)
       : env_(env), keepers_(keepers), identities_(identities), options_(std::move(options)) {}
 
-  /// Null if everybody may do everything. kUnauthenticated, kPermissionDenied.
+  /// Null if everybody may do everything. kUnauthenticated, kPermissionDenied; see also while_down().
   Async<acl::IdentityPtr> identify(const std::string& secret);
 
-  /// The identity that `acl.down_policy` gives a token that is not cached.
-  acl::IdentityPtr while_down();
+  /// The identity that `acl.down_policy` gives a token that is not cached. If the policy denies, the result
+  /// is kUnavailable with the `cause`, so that an outage is not mistaken for a missing permission.
+  Result<acl::IdentityPtr> while_down(const Status& cause = model::no_leader());
   bool is_recovery_token(const std::string& secret) const;
   void set_recovery_token(std::string secret) { options_.agent_recovery = std::move(secret); }
   /// Replaces these options, and revokes all identities.
