@@ -4,6 +4,7 @@
 #include <array>
 #include <charconv>
 #include <map>
+#include <optional>
 #include <string_view>
 #include <system_error>
 #include <tuple>
@@ -55,26 +56,20 @@ void check_versions(const std::vector<AgentFacts>& agents, Problems& problems) {
   }
 }
 
-bool has(const AgentFacts& agent, Symptom symptom) { return find(agent.conditions, symptom) != nullptr; }
-
-RaftFacts infer_raft(const std::vector<AgentFacts>& agents) {
-  RaftFacts raft{.has_leader = false};
-  std::size_t voters = 0, live_voters = 0;
-  for (const AgentFacts& agent : agents) {
-    if (!agent.server) continue;
-    const bool votes = !agent.read_replica && !has(agent, Symptom::kNonVoter);
-    const bool follows = agent.alive && !has(agent, Symptom::kNoLeader);
-    raft.members.push_back({agent.name, votes, follows && !has(agent, Symptom::kUnhealthy)});
-    raft.has_leader = raft.has_leader || follows;
-    voters += votes ? 1 : 0;
-    live_voters += votes && agent.alive ? 1 : 0;
+Problem describe_missing_leader(const ClusterFacts& cluster) {
+  if (std::ranges::none_of(cluster.agents, &AgentFacts::server)) {
+    return {"leader", Severity::kCritical, "", "This agent knows no server.",
+            "Check retry_join, the gossip port and the gossip key, or run `discoveryd join`."};
   }
-  raft.has_leader = raft.has_leader && 2 * live_voters > voters;
-  return raft;
+  const std::string& failure = cluster.raft.failure;
+  return {"leader", Severity::kCritical, "",
+          failure.empty() ? "No leader is known, so writes and consistent reads fail."
+                          : "This agent reaches no leader (" + printable(failure) + ").",
+          "Start the stopped servers, and check the RPC port and the certificates. If a majority of the "
+          "servers is lost for good, recover with peers.json."};
 }
 
-void check_servers(const std::vector<AgentFacts>& agents, const RaftFacts& raft, Time now,
-                   Problems& problems) {
+void check_servers(const std::vector<AgentFacts>& agents, const RaftFacts& raft, Problems& problems) {
   std::map<std::string_view, const RaftMember*> unmatched;
   for (const RaftMember& member : raft.members) unmatched.emplace(member.name, &member);
   const auto report_down = [&problems](std::string_view name) {
@@ -88,10 +83,17 @@ void check_servers(const std::vector<AgentFacts>& agents, const RaftFacts& raft,
     const RaftMember* const member = entry.empty() ? nullptr : entry.mapped();
     if (!agent.alive) report_down(agent.name);
     if (!agent.alive || !raft.has_leader) continue;  // without a leader no server counts as healthy
-    if (member != nullptr && !member->healthy)
-      problems.push_back(describe_condition({Symptom::kUnhealthy}, agent.name, now));
-    if ((member == nullptr || !member->votes) && !agent.read_replica)
-      problems.push_back(describe_condition({Symptom::kNonVoter}, agent.name, now));
+    if (member != nullptr && !member->healthy) {
+      problems.push_back({"server", Severity::kWarning, printable(agent.name), "The server is unhealthy.",
+                          "Check its log, disk, certificate and connection to the leader; `discoveryd "
+                          "operator autopilot state` shows how far it lags.",
+                          1});
+    }
+    if ((member == nullptr || !member->votes) && !agent.read_replica) {
+      problems.push_back({"non-voter", Severity::kWarning, printable(agent.name), "The server has no vote.",
+                          "It is promoted after autopilot's server_stabilization_time if it stays healthy "
+                          "and supports the features in use. Stop no other server until then."});
+    }
   }
   for (const auto& [name, member] : unmatched) report_down(name);
 }
@@ -128,15 +130,13 @@ void check_quorum(const std::vector<AgentFacts>& agents, const RaftFacts& raft, 
 
 void report_conditions(const std::vector<AgentFacts>& agents, Time now, Problems& problems) {
   const bool servers_have_acls = std::ranges::any_of(agents, [](const AgentFacts& agent) {
-    return agent.server && agent.acls && !has(agent, Symptom::kRpcWithoutAcls);
+    return agent.server && agent.acls && find(agent.conditions, Symptom::kRpcWithoutAcls) == nullptr;
   });
   std::map<Symptom, const Condition*> shared;
   for (const AgentFacts& agent : agents) {
     if (!agent.alive) continue;
     for (const Condition& condition : agent.conditions) {
       const Symptom symptom = condition.symptom;
-      if (symptom == Symptom::kNoLeader || symptom == Symptom::kUnhealthy || symptom == Symptom::kNonVoter)
-        continue;  // see check_servers()
       // A client agent applies the servers' ACLs, whatever its own settings.
       if ((symptom == Symptom::kOpenApi || symptom == Symptom::kRemoteScripts) && !agent.server &&
           servers_have_acls)
@@ -177,16 +177,12 @@ Problems abridge(Problems all) {
 
 std::vector<Problem> diagnose(const ClusterFacts& cluster, Time now) {
   Problems problems;
-  const RaftFacts raft = cluster.raft ? *cluster.raft : infer_raft(cluster.agents);
-  if (raft.has_leader) {
-    check_quorum(cluster.agents, raft, problems);
-  } else if (std::ranges::any_of(cluster.agents, &AgentFacts::server)) {
-    problems.push_back(describe_condition({Symptom::kNoLeader, Severity::kCritical}, "", now));
+  if (cluster.raft.has_leader) {
+    check_quorum(cluster.agents, cluster.raft, problems);
   } else {
-    problems.push_back({"leader", Severity::kCritical, "", "This agent knows no server.",
-                        "Check retry_join, the gossip port and the gossip key, or run `discoveryd join`."});
+    problems.push_back(describe_missing_leader(cluster));
   }
-  check_servers(cluster.agents, raft, now, problems);
+  check_servers(cluster.agents, cluster.raft, problems);
   check_versions(cluster.agents, problems);
   report_conditions(cluster.agents, now, problems);
   std::sort(problems.begin(), problems.end(), [](const Problem& a, const Problem& b) {

@@ -4,7 +4,6 @@
 /// The rules by which an agent judges its datacenter. Pure and thread-safe.
 
 #include <cstddef>
-#include <optional>
 #include <string>
 #include <vector>
 
@@ -38,11 +37,12 @@ struct RaftMember {
 struct RaftFacts {
   bool has_leader = true;
   std::vector<RaftMember> members{};
+  std::string failure{};  ///< why a client agent could not ask a server
 };
 
 struct ClusterFacts {
   std::vector<AgentFacts> agents{};
-  std::optional<RaftFacts> raft{};  ///< nothing on a client agent, which infers it from `agents`
+  RaftFacts raft{};
 };
 
 /// A problem is listed for so many nodes; one more entry counts the rest.

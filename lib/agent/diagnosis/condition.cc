@@ -11,9 +11,9 @@ namespace discovery::diagnosis {
 namespace {
 
 /// By Symptom. Other releases read these codes, so none may change its meaning.
-constexpr std::array<std::string_view, 18> kCodes = {
-    "cert",      "ca",       "issued", "root", "signer", "disk", "backup",   "audit",  "leader",
-    "unhealthy", "nonvoter", "api",    "http", "rpc",    "acl",  "hostname", "gossip", "script"};
+constexpr std::array<std::string_view, 15> kCodes = {"cert", "ca",     "issued",   "root",   "signer",
+                                                     "disk", "backup", "audit",    "api",    "http",
+                                                     "rpc",  "acl",    "hostname", "gossip", "script"};
 static_assert(kCodes.size() == static_cast<std::size_t>(Symptom::kRemoteScripts) + 1);
 
 constexpr std::array<std::string_view, 3> kSeverityCodes = {"a", "w", "c"};

@@ -14,7 +14,7 @@ struct Wording {
 };
 
 /// By Symptom. The message of a certificate is continued by its expiry.
-constexpr std::array<Wording, 18> kWordings = {{
+constexpr std::array<Wording, 15> kWordings = {{
     {"certificate", "The agent's TLS certificate",
      "Issue a new one with `discoveryd tls cert create`, replace cert_file and key_file, and send the agent "
      "SIGHUP."},
@@ -32,15 +32,6 @@ constexpr std::array<Wording, 18> kWordings = {{
      "The agent's log has the cause. Check the backup target's space, permissions and credentials, and run "
      "`discoveryd snapshot save` meanwhile."},
     {"audit", "The audit log cannot be written", "Check the space and permissions of the audit log's path."},
-    {"leader", "No leader is known, so writes and consistent reads fail",
-     "Start the stopped servers, and check the servers' RPC port and certificates. If a majority is lost for "
-     "good, recover with peers.json."},
-    {"server", "The server is unhealthy",
-     "Check its log, disk, certificate and connection to the leader; `discoveryd operator autopilot state` "
-     "shows how far it lags."},
-    {"non-voter", "The server has no vote",
-     "It is promoted after autopilot's server_stabilization_time if it stays healthy and supports the "
-     "features in use. Stop no other server until then."},
     {"setting", "The API accepts callers from the network without a token",
      "Enable ACLs with default_policy = \"deny\", or keep client_addr on loopback."},
     {"setting", "The API is served to the network without TLS", "Expose only the https and grpc_tls ports."},

@@ -28,13 +28,13 @@ std::optional<Severity> judge(Symptom kind, seconds lifetime, seconds left, Expi
   return condition ? std::optional(condition->severity) : std::nullopt;
 }
 
-/// Healthy servers s0, s1, ... and then the client agent c, as a server sees them.
+/// Healthy servers s0, s1, ... and then the client agent c.
 ClusterFacts cluster_of(unsigned servers) {
-  ClusterFacts cluster{.raft = RaftFacts{}};
+  ClusterFacts cluster;
   for (unsigned i = 0; i < servers; ++i) {
     const std::string name = "s" + std::to_string(i);
     cluster.agents.push_back({.name = name, .release = "0.3.0", .server = true, .expect = servers});
-    cluster.raft->members.push_back({name});
+    cluster.raft.members.push_back({name});
   }
   cluster.agents.push_back({.name = "c", .release = "0.3.0"});
   return cluster;
@@ -48,11 +48,6 @@ Lines summary(const ClusterFacts& cluster) {
                     (problem.node.empty() ? "" : " " + problem.node));
   }
   return lines;
-}
-
-Lines summary_at_client(ClusterFacts cluster) {
-  cluster.raft.reset();
-  return summary(cluster);
 }
 
 std::string risks(const Exposure& exposure) { return encode_conditions(check_settings(exposure), 512); }
@@ -142,36 +137,40 @@ TEST_CASE("Any set of conditions survives the tag", "[diagnosis]") {
 
 TEST_CASE("A healthy cluster has no problem, and an unwise number of voters is a setting", "[diagnosis]") {
   CHECK(summary(cluster_of(3)).empty());
-  CHECK(summary_at_client(cluster_of(5)).empty());
+  CHECK(summary(cluster_of(5)).empty());
   CHECK(summary(cluster_of(1)) == Lines{"advice setting"});
   CHECK(summary(cluster_of(2)) == Lines{"warning setting"});
   CHECK(summary(cluster_of(4)) == Lines{"advice setting"});
 }
 
-TEST_CASE("Servers and client agents agree on what is wrong with the servers", "[diagnosis]") {
+TEST_CASE("What is wrong with the servers is named", "[diagnosis]") {
   ClusterFacts cluster = cluster_of(3);
   Lines expected = {"warning failure-tolerance", "warning server s2"};
-  SECTION("one is down") { cluster.agents[2].alive = cluster.raft->members[2].healthy = false; }
-  SECTION("one is unhealthy") {
-    cluster.raft->members[2].healthy = false;
-    cluster.agents[2].conditions = {{GENERATE(Symptom::kUnhealthy, Symptom::kNoLeader)}};
-  }
+  SECTION("one is down") { cluster.agents[2].alive = cluster.raft.members[2].healthy = false; }
+  SECTION("one is unhealthy") { cluster.raft.members[2].healthy = false; }
   SECTION("one was removed") {
     cluster.agents.erase(cluster.agents.begin() + 2);
-    cluster.raft->members.pop_back();
+    cluster.raft.members.pop_back();
     expected.pop_back();
   }
   SECTION("one has no vote") {
-    cluster.raft->members[2].votes = false;
-    cluster.agents[2].conditions = {{Symptom::kNonVoter}};
+    cluster.raft.members[2].votes = false;
     expected.back() = "warning non-voter s2";
   }
   SECTION("the quorum is lost") {
-    cluster.raft->has_leader = cluster.agents[1].alive = cluster.agents[2].alive = false;
+    cluster.raft.has_leader = cluster.agents[1].alive = cluster.agents[2].alive = false;
     expected = {"critical leader", "warning server s1", "warning server s2"};
   }
   CHECK(summary(cluster) == expected);
-  CHECK(summary_at_client(cluster) == expected);
+}
+
+TEST_CASE("A client agent says why it reaches no leader", "[diagnosis]") {
+  ClusterFacts cluster = cluster_of(3);
+  cluster.raft = {.has_leader = false, .failure = "certificate has expired"};
+  REQUIRE(summary(cluster) == Lines{"critical leader"});
+  CHECK_THAT(diagnose(cluster, kNow)[0].message, Catch::Contains("certificate has expired"));
+  cluster.agents.erase(cluster.agents.begin(), cluster.agents.begin() + 3);
+  CHECK(diagnose(cluster, kNow).at(0).message == "This agent knows no server.");
 }
 
 TEST_CASE("Missing servers are reported, and a read replica is not", "[diagnosis]") {
@@ -180,7 +179,6 @@ TEST_CASE("Missing servers are reported, and a read replica is not", "[diagnosis
   CHECK(summary(cluster).empty());
   cluster.agents[0].expect = 5;
   CHECK(summary(cluster) == Lines{"warning failure-tolerance"});
-  CHECK(summary_at_client(cluster_of(0)) == Lines{"critical leader"});
 }
 
 TEST_CASE("Agents behind the newest release are named", "[diagnosis]") {
@@ -233,7 +231,7 @@ TEST_CASE("A problem is logged at its start, when it worsens, as a reminder and 
 
 TEST_CASE("An election is not logged as a problem, but an outage is", "[diagnosis]") {
   Journal journal;
-  const std::vector<Problem> problems = {describe_condition({Symptom::kNoLeader}, "", kNow)};
+  const std::vector<Problem> problems = diagnose({.raft = {.has_leader = false}}, kNow);
   CHECK(journal.update(problems, seconds(0)).empty());
   CHECK(journal.update({}, seconds(5)).empty());
   CHECK(journal.update(problems, seconds(10)).empty());
