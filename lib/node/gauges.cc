@@ -6,6 +6,9 @@
 #include <cstdlib>
 #include <utility>
 
+#include <discovery/version.h>
+
+#include "lib/model/agent/consul_version.h"
 #include "lib/node/host_facts.h"
 #include "lib/node/server_metrics.h"
 
@@ -108,7 +111,10 @@ void Gauges::collect() {
   set("api.http.refused_answers", static_cast<double>(http.refused_answers));
   set("api.http.out_of_memory",
       static_cast<double>(http.out_of_memory + (server_ != nullptr ? server_->refused_for_memory() : 0)));
-  set("version", 1);
+  const metrics::Labels versions = {{"version", std::string(model::kConsulVersion)},
+                                    {"pre_release", ""},
+                                    {"discoveryd", std::string(version())}};
+  registry_.set(registry_.series(metrics::Kind::kGauge, "version", versions), 1);
 }
 
 void Gauges::collect_server() {

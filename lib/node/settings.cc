@@ -8,6 +8,8 @@
 #include <string_view>
 #include <utility>
 
+#include <discovery/version.h>
+
 #include "lib/foundation/base/encoding.h"
 #include "lib/frontend/dns/zone.h"
 #include "lib/model/agent/consul_version.h"
@@ -58,6 +60,7 @@ gossip::PoolAgent pool_agent(const Config& config, const std::string& node_id) {
   const auto port = [](int number) { return static_cast<std::uint16_t>(std::max(number, 0)); };
   gossip::PoolAgent agent{.name = config.node_name, .datacenter = config.datacenter, .id = node_id};
   agent.build = std::string(kConsulVersion) + ":";
+  agent.release = version();
   agent.server = config.server;
   agent.tls = has_certificate(config.tls.complete(config.tls.internal_rpc));
   if (config.advertise_reconnect_timeout > Duration::zero())

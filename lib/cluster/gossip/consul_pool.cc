@@ -115,6 +115,7 @@ base::Labels pool_tags(const PoolAgent& agent, PoolKind pool) {
                     {"vsn_min", "2"},
                     {"vsn_max", "3"},
                     {"build", agent.build}};
+  if (!agent.release.empty()) tags.set(kReleaseTag, agent.release);
   if (!agent.server) {
     if (agent.reconnect_timeout) tags.set("rc_tm", base::format_go_duration(*agent.reconnect_timeout));
     return tags;
@@ -151,6 +152,7 @@ std::optional<PoolAgent> read_server(std::string_view name, const base::Labels& 
   agent.datacenter = tag(tags, "dc");
   agent.id = tag(tags, "id");
   agent.build = tag(tags, "build");
+  agent.release = tag(tags, kReleaseTag);
   agent.acls = tag(tags, "acls");
   agent.bootstrap = tags.find("bootstrap") != nullptr;
   agent.voter = tags.find("nonvoter") == nullptr && tags.find("read_replica") == nullptr;

@@ -37,7 +37,11 @@ struct PoolAgent {
   std::map<std::string, int> features{};  ///< "fs": 1
   /// @}
   std::string acls = "0";  ///< 0 off, 1 on
+  std::string release{};   ///< of discoveryd, "0.3.0"; empty for Consul and releases before that
 };
+
+/// The tag with PoolAgent::release.
+inline constexpr std::string_view kReleaseTag = "discoveryd";
 
 /// The name that an agent has in a pool: in the WAN pool with its datacenter's.
 std::string pool_name(const PoolAgent& agent, PoolKind pool);

@@ -4,10 +4,12 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "lib/foundation/base/go_number.h"
 #include "lib/foundation/base/go_time.h"
@@ -102,7 +104,21 @@ std::string render_health(const model::ClusterState& cluster, codec::JsonStyle s
   return json;
 }
 
-std::string render_state(const model::ClusterState& cluster, codec::JsonStyle style) {
+/// The gossip tag `discoveryd` of the servers that have it, by node ID.
+using Releases = std::map<std::string, std::string>;
+
+Releases releases_of(const std::vector<model::Member>& members) {
+  Releases releases;
+  for (const model::Member& member : members) {
+    const base::Text* const id = member.tags.find("id");
+    const base::Text* const release = member.tags.find("discoveryd");
+    if (id != nullptr && release != nullptr) releases[id->str()] = release->str();
+  }
+  return releases;
+}
+
+std::string render_state(const model::ClusterState& cluster, const Releases& releases,
+                         codec::JsonStyle style) {
   std::string json;
   codec::JsonWriter writer(json, style);
   writer.begin_object();
@@ -129,6 +145,8 @@ std::string render_state(const model::ClusterState& cluster, codec::JsonStyle st
     writer.field("Status", std::string_view(server.leads ? "leader" : server.votes ? "voter" : "non-voter"));
     writer.field("Meta", server.meta);
     writer.field("NodeType", std::string_view("voter"));
+    const auto release = releases.find(server.id);
+    writer.field("DiscoverydVersion", release == releases.end() ? std::string() : release->second);
     writer.end_object();
   }
   writer.end_object();
@@ -171,10 +189,18 @@ void autopilot_health(Request& request, Reply reply) {
 
 /// GET /v1/operator/autopilot/state: the same, by ID, with what each is to the others.
 void autopilot_state(Request& request, Reply reply) {
-  with_cluster(request, std::move(reply), [](Reply answer, const model::ClusterState& cluster) {
-    std::string json = render_state(cluster, answer.style());
-    std::move(answer).json(std::move(json));
-  });
+  with_cluster(
+      request, std::move(reply),
+      [&context = request.context, call = request.call()](Reply answer, const model::ClusterState& cluster) {
+        const bool remote = !call.datacenter.empty() && call.datacenter != context.options.datacenter;
+        context.agent.members(remote, R"(Tags.role == "consul")", call)
+            .then([cluster,
+                   held = std::move(answer)](const Result<std::vector<model::Member>>& servers) mutable {
+              std::string json =
+                  render_state(cluster, servers.ok() ? releases_of(*servers) : Releases(), held.style());
+              std::move(held).json(std::move(json));
+            });
+      });
 }
 
 constexpr Route kOperatorAutopilotRoutes[] = {
