@@ -8,6 +8,7 @@
 
 #include "lib/foundation/base/strings.h"
 #include "lib/model/mesh/spiffe.h"
+#include "lib/node/certificates.h"
 #include "lib/node/settings.h"
 
 namespace discovery::node {
@@ -138,6 +139,9 @@ Result<AgentTls::Setup> AgentTls::load(const agent::Config& config) const {
   if (status.ok() && config.enable_agent_tls_for_checks)
     status = load_for_checks(config, config.server_name, setup.checks);
   if (!status.ok()) return status;
+  setup.certificates = configured_certificates(config);
+  if (auto issued = read_validity(diagnosis::Symptom::kIssuedCertificate, issued_.identity))
+    setup.certificates.push_back(*std::move(issued));
   return setup;
 }
 

@@ -8,7 +8,9 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
+#include "lib/agent/diagnosis/self_check.h"
 #include "lib/agent/local/config.h"
 #include "lib/cluster/rpc/port.h"
 #include "lib/cluster/rpc/server_connection.h"
@@ -45,6 +47,7 @@ class AgentTls final : public rpc::Port::Guard {
     std::string datacenter, domain;
     ForChecks checks;
     Duration https_handshake_timeout = kHandshakeTimeout;  ///< zero or less: none
+    std::vector<diagnosis::Certificate> certificates;      ///< as they were when the contexts were made
   };
   /// What comes from the mesh's authority, in PEM.
   struct Issued {
@@ -76,6 +79,9 @@ class AgentTls final : public rpc::Port::Guard {
 
   /// When the certificate that the agent currently presents for RPC expires; nothing if it presents none.
   std::optional<std::chrono::system_clock::time_point> certificate_expiry() const;
+
+  /// The certificates in use and their CAs.
+  const std::vector<diagnosis::Certificate>& certificates() const noexcept { return setup_.certificates; }
 
   bool serves_https() const noexcept { return setup_.https != nullptr || setup_.awaits_certificate; }
   PortTls https() const;

@@ -1,12 +1,17 @@
 #pragma once
 
+#include <chrono>
 #include <functional>
-#include <utility>
+#include <memory>
+#include <optional>
 #include <vector>
 
 #include <discovery/async.h>
 #include <discovery/status.h>
 
+#include "lib/agent/diagnosis/cluster_check.h"
+#include "lib/agent/diagnosis/journal.h"
+#include "lib/agent/diagnosis/self_check.h"
 #include "lib/agent/local/config.h"
 #include "lib/cluster/server/server.h"
 #include "lib/foundation/env/env.h"
@@ -17,7 +22,8 @@
 
 namespace discovery::node {
 
-/// Looks for problems of the agent and its cluster. Threads: the loop's.
+/// Collects the facts for the rules of lib/agent/diagnosis, and passes the results on to gossip, the log and
+/// the metrics. Threads: the loop's. Blocks: for one statvfs() of the data directory per check.
 class Doctor {
  public:
   /// The references outlive it. The backend, the server and the pools end first, after which the loop runs no
@@ -36,16 +42,32 @@ class Doctor {
     std::function<Status()> audit_health;
   };
 
-  explicit Doctor(Parts parts) : parts_(std::move(parts)) {}
+  static constexpr Duration kInterval = std::chrono::seconds(5);
 
-  /// Call it once the agent has joined its pools.
-  void start() {}
-  Async<std::vector<model::Finding>> diagnose(const Call& /*call*/) {
-    return Status(Code::kFailedPrecondition, parts_.config.node_name + " has no checks");
-  }
+  explicit Doctor(Parts parts);
+
+  /// Checks now and every kInterval. Call it once the agent has joined its pools.
+  void start();
+  /// The findings of the whole datacenter. A client agent asks a server with the caller's token, and reports
+  /// a failure of that as a finding. Checks no permission. kInvalidArgument for another datacenter.
+  Async<std::vector<model::Finding>> diagnose(const Call& call);
 
  private:
+  void check();
+  /// Checks this agent, announces the result, and returns its facts followed by those of the others.
+  std::vector<diagnosis::AgentFacts> survey(bool includes_others);
+  std::vector<diagnosis::Condition> check_self();
+  std::optional<diagnosis::Condition> check_disk();
+  std::vector<diagnosis::Certificate> certificates();
+  void report(const std::vector<diagnosis::Problem>& problems);
+  diagnosis::Time now() const;
+
   const Parts parts_;
+  diagnosis::Journal journal_;
+  std::optional<diagnosis::Severity> disk_severity_;
+  model::AuthorityPtr authority_;  ///< from which `mesh_certificates_` were read
+  std::vector<diagnosis::Certificate> mesh_certificates_;
+  const std::unique_ptr<env::Timer> timer_;
 };
 
 }  // namespace discovery::node

@@ -221,6 +221,12 @@ std::uint64_t open_files() {
   return count;
 }
 
+std::optional<diagnosis::DiskSpace> disk_space(const std::string& path) {
+  struct statvfs disk {};
+  if (statvfs(path.c_str(), &disk) != 0) return std::nullopt;
+  return diagnosis::DiskSpace{disk.f_bavail * disk.f_frsize, disk.f_blocks * disk.f_frsize};
+}
+
 ProcessFacts process_facts() {
   ProcessFacts facts;
   std::ifstream file("/proc/self/statm");

@@ -2,7 +2,10 @@
 
 #include <chrono>
 #include <cstdint>
+#include <optional>
 #include <string>
+
+#include "lib/agent/diagnosis/self_check.h"
 
 namespace discovery::node {
 
@@ -19,6 +22,9 @@ struct ProcessFacts {
   std::uint64_t max_files = 0;  ///< it may have open
 };
 ProcessFacts process_facts();
+
+/// The size of the file system that holds `path`, and what an unprivileged user has left of it.
+std::optional<diagnosis::DiskSpace> disk_space(const std::string& path);
 
 /// "amd64", "arm64", or what the system calls it.
 std::string architecture();

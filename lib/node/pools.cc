@@ -8,6 +8,7 @@
 #include "lib/foundation/base/encoding.h"
 #include "lib/foundation/base/ip_address.h"
 #include "lib/foundation/base/strings.h"
+#include "lib/node/exposure.h"
 #include "lib/node/settings.h"
 
 namespace discovery::node {
@@ -82,13 +83,31 @@ class Door {
   Duration quiet_until_{};
 };
 
+base::Labels without_conditions(base::Labels tags) {
+  if (tags.find(Pools::kConditionsTag) == nullptr) return tags;
+  std::vector<base::Labels::value_type> items(tags.begin(), tags.end());
+  std::erase_if(items, [](const auto& item) { return item.first.view() == Pools::kConditionsTag; });
+  return base::Labels(std::move(items));
+}
+
+/// `tags` with as many of the conditions as fit.
+base::Labels with_conditions(base::Labels tags, const std::vector<diagnosis::Condition>& conditions) {
+  constexpr std::size_t kFramingBytes = 6;  // MessagePack's headers of the map, the key and the value
+  tags = without_conditions(std::move(tags));
+  const std::size_t used = gossip::encode_tags(tags).size() + Pools::kConditionsTag.size() + kFramingBytes;
+  const std::size_t room = std::max(gossip::SwimOptions::kMaxMeta, used) - used;
+  if (const std::string value = diagnosis::encode_conditions(conditions, room); !value.empty())
+    tags.set(Pools::kConditionsTag, value);
+  return tags;
+}
+
 model::Member to_model(const Member& from) {
   model::Member member;
   const env::Endpoint at = gossip::to_endpoint(from.address);
   member.name = from.name.str();
   member.address = at.address;
   member.port = at.port;
-  member.tags = from.tags();
+  member.tags = without_conditions(from.tags());
   member.status = static_cast<int>(from.status);
   member.protocol_min = from.versions[0];
   member.protocol_max = from.versions[1];
@@ -138,6 +157,11 @@ Status Pools::open(Part& part) {
   const std::vector<std::string> keys = options.keys;
   if (const auto keyring = gossip::Keyring::create(keys); !keyring.ok())
     return invalid_argument("Failed to configure keyring: " + keyring.status().message());
+  if (part.kind == PoolKind::kLan) {
+    // Known from the start, so they need no announcement of their own.
+    const auto risks = diagnosis::check_settings(exposure_of(parts_.config, !keys.empty()));
+    options.serf.tags = with_conditions(std::move(options.serf.tags), risks);
+  }
   options.serf.swim.admit = Door(parts_.env, parts_.config, part.kind, parts_.member == nullptr, options);
   auto pool = gossip::Pool::start(parts_.env, std::move(options),
                                   [this, &part](const gossip::SerfEvent& event) { take(part, event); });
@@ -357,6 +381,16 @@ Status Pools::fire(std::string name, std::string payload) {
   return lan_.pool
       ->act([&](Serf& serf, Time now) { return serf.fire(now, std::move(name), std::move(payload), false); })
       .status();
+}
+
+void Pools::announce(const std::vector<diagnosis::Condition>& conditions) {
+  const auto self = lan_members().find(std::string_view(parts_.config.node_name));
+  if (self == lan_members().end() || self->second.status != Member::Status::kAlive || lan_.left ||
+      !leaving_.empty())
+    return;
+  const base::Labels before = self->second.tags();
+  const base::Labels tags = with_conditions(before, conditions);
+  if (tags != before) lan_.pool->act([&](Serf& serf, Time now) { return serf.set_tags(now, tags).ok(); });
 }
 
 Async<Unit> Pools::join(std::string address, bool wan) {

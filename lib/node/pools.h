@@ -14,6 +14,7 @@
 #include <discovery/status.h>
 
 #include "lib/agent/cloud/joiner.h"
+#include "lib/agent/diagnosis/condition.h"
 #include "lib/agent/local/config.h"
 #include "lib/agent/local/own_requests.h"
 #include "lib/cluster/gossip/consul_pool.h"
@@ -83,6 +84,11 @@ class Pools {
   }
   /// How many members of its datacenter's pool are alive; of one role, if that is not empty.
   std::size_t members_alive(std::string_view role = {}) const;
+  /// Tells the datacenter what is wrong with this agent, in the tag kConditionsTag. Sends nothing if the tag
+  /// stays the same or the agent is leaving. REQUIRES: start().
+  void announce(const std::vector<diagnosis::Condition>& conditions);
+  /// members() omits this tag, because reading it takes operator:read.
+  static constexpr std::string_view kConditionsTag = "doctor";
   /// Fires a user event in the datacenter's pool. kInvalidArgument with Serf's text.
   Status fire(std::string name, std::string payload);
   /// The datacenter's pool; null before start().

@@ -27,6 +27,7 @@ constexpr std::array kRouteFamilies{
     v1::kv_routes,
     v1::kv_history_routes,
     v1::operator_autopilot_routes,
+    v1::operator_doctor_routes,
     v1::operator_keyring_routes,
     v1::operator_raft_routes,
     v1::operator_usage_routes,

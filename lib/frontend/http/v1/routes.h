@@ -65,6 +65,7 @@ std::span<const Route> intentions_routes();
 std::span<const Route> kv_routes();
 std::span<const Route> kv_history_routes();
 std::span<const Route> operator_autopilot_routes();
+std::span<const Route> operator_doctor_routes();
 std::span<const Route> operator_keyring_routes();
 std::span<const Route> operator_raft_routes();
 std::span<const Route> operator_usage_routes();
