@@ -111,6 +111,7 @@ constexpr std::array kCommands{
     Entry{"connect redirect-traffic", Kind::kCommand, "Redirects traffic through a transparent proxy",
           &make_connect_redirect_traffic},
     Entry{"debug", Kind::kCommand, "Records an agent's state, metrics and log", &make_debug},
+    Entry{"doctor", Kind::kCommand, "Finds problems in the cluster and names their remedies", &make_doctor},
     Entry{"event", Kind::kCommand, "Sends an event to the nodes of a datacenter", &make_event},
     Entry{"exec", Kind::kUnavailable, "agents never run remote commands; use ssh, or event with a watch"},
     Entry{"force-leave", Kind::kCommand, "Marks a failed member as left", &make_force_leave},

@@ -53,6 +53,9 @@ std::unique_ptr<Command> make_connect_ca_set_config();
 // debug.cc
 std::unique_ptr<Command> make_debug();
 
+// doctor.cc
+std::unique_ptr<Command> make_doctor();
+
 // event.cc
 std::unique_ptr<Command> make_event();
 
