@@ -1,3 +1,4 @@
+#include <chrono>
 #include <string>
 #include <vector>
 
@@ -5,8 +6,10 @@
 #include "daemon/cli/commands.h"
 #include "lib/agent/config/host.h"
 #include "lib/agent/config/load.h"
+#include "lib/agent/diagnosis/problem.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/model/config/envoy_checks.h"
+#include "lib/node/certificates.h"
 #include "lib/node/definitions.h"
 #include "lib/node/watch_plan.h"
 
@@ -30,13 +33,27 @@ void warn_of_proxy_settings(const agent::Config& config, const node::Definitions
   }
 }
 
+/// Fails if a certificate has expired; otherwise returns a warning for each that expires soon.
+Result<std::vector<std::string>> check_expiry(const agent::Config& config) {
+  const auto now = std::chrono::floor<std::chrono::seconds>(std::chrono::system_clock::now());
+  std::vector<std::string> warnings;
+  for (const diagnosis::Condition& condition : diagnosis::check_certificates(
+           node::configured_certificates(config), node::expiry_thresholds(config), now)) {
+    const diagnosis::Problem problem = diagnosis::describe_condition(condition, "", now);
+    warnings.push_back(problem.message + " " + problem.remedy);
+    if (condition.expires <= now) return invalid_argument(warnings.back());
+  }
+  return warnings;
+}
+
 class Validate final : public Command {
  public:
   std::string_view usage() const override {
     return "Usage: discoveryd validate [options] FILE_OR_DIRECTORY ...\n"
            "\n"
            "  Checks configuration files without starting an agent: syntax, keys, values, and the\n"
-           "  definitions of services and checks.\n";
+           "  definitions of services and checks. It warns of certificates that expire soon, and\n"
+           "  fails if one has expired.\n";
   }
 
   void declare(FlagSet& flags) override {
@@ -65,7 +82,10 @@ class Validate final : public Command {
     if (!watches.ok()) {
       return fail(context, "Config validation failed: ", watches.status());
     }
+    const Result<std::vector<std::string>> expiring = check_expiry(loaded->config);
+    if (!expiring.ok()) return fail(context, "Config validation failed: ", expiring.status());
     if (quiet_) return kExitSuccess;
+    for (const std::string& warning : *expiring) warn(context, warning);
     for (const std::string& warning : loaded->warnings) context.err << warning << '\n';
     warn_of_proxy_settings(loaded->config, *definitions, context.err);
     context.out << "Configuration is valid!\n";
