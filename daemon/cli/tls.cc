@@ -79,6 +79,15 @@ Status save_pair(Context& context, const std::string& stem, const Result<KeyPair
   return status.ok() ? save_new(context, stem + "-key.pem", pair->private_key) : status;
 }
 
+/// Replaces the files of a pair. An agent refuses to reload while only one of them is new.
+Status replace_pair(Context& context, const std::string& stem, const Result<KeyPair>& pair) {
+  if (!pair.ok()) return pair.status();
+  Status status = env::PosixFiles().replace(stem + "-key.pem", pair->private_key);
+  if (status.ok()) status = env::PosixFiles().replace(stem + ".pem", pair->certificate);
+  if (status.ok()) context.out << "==> Saved " << stem << ".pem\n==> Saved " << stem << "-key.pem\n";
+  return status;
+}
+
 int exit_by(Context& context, const Status& status) {
   return status.ok() ? kExitSuccess : fail(context, status.message());
 }
@@ -138,6 +147,7 @@ class TlsCertCreate final : public Command {
     flags.add({"domain", "name", "The cluster's DNS domain. Default: consul."}, domain_);
     flags.add({"key", "path", "CA key. Default: DOMAIN-agent-ca-key.pem."}, key_);
     flags.add({"node", "name", "With -server, add the name NODE.server.DC.DOMAIN."}, node_);
+    flags.add({"output", "stem", "Write STEM.pem and STEM-key.pem, replacing existing files."}, output_);
     flags.add({"server", "", "Create a server certificate."}, server_);
   }
   int run(Context& context, const std::vector<std::string>& args) override {
@@ -154,6 +164,11 @@ class TlsCertCreate final : public Command {
     const std::string role = server_ ? "server" : client_ ? "client" : "cli";
     hosts_.insert(hosts_.begin(), role + "." + datacenter_ + "." + domain_);
     if (!node_.empty()) hosts_.push_back(node_ + "." + hosts_.front());
+    if (!output_.empty()) {
+      const Result<std::string> old = base::decode_pem_file(read_bytes(output_ + ".pem"));
+      if (old.ok() && *old == *ca) return fail(context, "-output would replace the CA");
+      return exit_by(context, replace_pair(context, output_, certify({*ca, *key}, hosts_, days_)));
+    }
     const std::string stem = datacenter_ + "-" + role + "-" + domain_ + "-";
     int number = 0;
     while (is_taken(stem + std::to_string(number) + ".pem")) ++number;
@@ -162,7 +177,7 @@ class TlsCertCreate final : public Command {
   }
 
  private:
-  std::string ca_, key_, node_, datacenter_ = "dc1", domain_ = "consul";
+  std::string ca_, key_, node_, output_, datacenter_ = "dc1", domain_ = "consul";
   std::vector<std::string> hosts_;
   int days_ = kCertificateDays;
   bool server_ = false, client_ = false, cli_ = false;
@@ -176,7 +191,7 @@ class Secure final : public Command {
            "  Generates the files of a secured cluster: a certificate authority, certificates, a\n"
            "  gossip key, the initial management token, and configurations with a default-deny ACL\n"
            "  policy. Each SERVER is an IP address and gets a directory in DIR; client agents share\n"
-           "  one.\n"
+           "  one. Each directory has a recovery.token, which reloads its agent during an outage.\n"
            "\n"
            "      $ discoveryd secure /etc/discoveryd/cluster 10.0.0.1 10.0.0.2 10.0.0.3\n";
   }
@@ -218,24 +233,26 @@ class Secure final : public Command {
       status =
           write_agent(context, root + "/client", *authority, {"client." + datacenter_ + ".consul"}, "", "");
     for (std::size_t i = 0; status.ok() && i < servers_.size(); ++i) {
-      status = write_agent(
-          context, root + "/server-" + std::to_string(i + 1), *authority,
-          {"server." + datacenter_ + ".consul", servers_[i]},
-          "server = true\nbootstrap_expect = " + std::to_string(servers_.size()) + "\nbind_addr = \"" +
-              servers_[i] + "\"\n",
-          "  tokens {\n    initial_management = \"" + token + "\"\n    agent = \"" + token + "\"\n  }\n");
+      status = write_agent(context, root + "/server-" + std::to_string(i + 1), *authority,
+                           {"server." + datacenter_ + ".consul", servers_[i]},
+                           "server = true\nbootstrap_expect = " + std::to_string(servers_.size()) +
+                               "\nbind_addr = \"" + servers_[i] + "\"\n",
+                           "    initial_management = \"" + token + "\"\n    agent = \"" + token + "\"\n");
     }
     return status;
   }
 
   Status write_agent(Context& context, const std::string& folder, const KeyPair& authority,
                      std::vector<std::string> hosts, std::string config, const std::string& tokens) const {
+    env::SystemRandom random;
+    const std::string recovery = env::random_uuid(random);
     config += "datacenter = \"" + datacenter_ + "\"\nretry_join = [";
     for (const std::string& server : servers_)
       config += (config.ends_with('[') ? "" : ", ") + base::go_quote(server);
     config += "]\nencrypt = \"" + gossip_key_ + "\"\nports { https = 8501 }\n";
     config += "acl {\n  enabled = true\n  default_policy = \"deny\"\n  conceal = true\n";
-    config += "  enable_token_persistence = true\n" + tokens + "}\n";
+    config += "  enable_token_persistence = true\n  tokens {\n" + tokens;
+    config += "    agent_recovery = \"" + recovery + "\"\n  }\n}\n";
     config += "http_config {\n  refuse_browser_writes = true\n}\n";
     config += "tls {\n  defaults {\n    ca_file = " + base::go_quote(folder + "/ca.pem");
     config += "\n    cert_file = " + base::go_quote(folder + "/agent.pem");
@@ -247,6 +264,7 @@ class Secure final : public Command {
     if (status.ok()) status = save_new(context, folder + "/ca.pem", authority.certificate);
     if (status.ok())
       status = save_pair(context, folder + "/agent", certify(authority, std::move(hosts), kCertificateDays));
+    if (status.ok()) status = save_new(context, folder + "/recovery.token", recovery + "\n");
     return status.ok() ? save_new(context, folder + "/agent.hcl", config) : status;
   }
 
