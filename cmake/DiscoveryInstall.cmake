@@ -59,7 +59,8 @@ if(DISCOVERY_BUILD_DAEMON)
   endif()
   configure_file("${PROJECT_SOURCE_DIR}/packaging/discoveryd.service.in" "${PROJECT_BINARY_DIR}/discoveryd.service" @ONLY)
   install(FILES "${PROJECT_BINARY_DIR}/discoveryd.service" DESTINATION lib/systemd/system COMPONENT daemon)
-  install(FILES "${PROJECT_SOURCE_DIR}/packaging/prometheus-alerts.yml" DESTINATION "${CMAKE_INSTALL_DATADIR}/discoveryd" COMPONENT daemon)
+  install(FILES "${PROJECT_SOURCE_DIR}/packaging/prometheus-alerts.yml" "${PROJECT_SOURCE_DIR}/packaging/grafana-dashboard.json"
+          DESTINATION "${CMAKE_INSTALL_DATADIR}/discoveryd" COMPONENT daemon)
 endif()
 
 # --- what finds the library ---------------------------------------------------------------------------------------------

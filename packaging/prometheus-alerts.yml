@@ -21,6 +21,29 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The next server failure stops writes."
+      - alert: DiscoverydNonVoter
+        expr: max by (job) (consul_doctor_severity{check="non-voter"}) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "A server has no vote. Run `discoveryd doctor`."
+      - alert: DiscoverydMixedVersions
+        expr: max by (job) (consul_doctor_severity{check="version"}) > 0
+        for: 6h
+        labels: {severity: warning}
+        annotations:
+          summary: "Agents run different versions. Run `discoveryd doctor`."
+      - alert: DiscoverydDiskLow
+        expr: consul_doctor_severity{check="disk"} == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The disk of the data directory is nearly full."
+      - alert: DiscoverydDiskCritical
+        expr: consul_doctor_severity{check="disk"} == 2
+        labels: {severity: critical}
+        annotations:
+          summary: "The disk of the data directory is about to fill up."
       - alert: DiscoverydDiskFull
         expr: consul_raft_disk_full == 1
         labels: {severity: critical}
@@ -62,18 +85,18 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "A client agent exceeds limits.rpc_rate."
-      - alert: DiscoverydAgentCertificateExpiring
-        expr: consul_agent_tls_cert_expiry < 6 * 3600
+      - alert: DiscoverydCertificateExpiring
+        expr: consul_doctor_severity{check="certificate"} == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A certificate of the agent, its CA or the mesh CA expires soon. Run `discoveryd doctor`."
+      - alert: DiscoverydCertificateCritical
+        expr: consul_doctor_severity{check="certificate"} == 2
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "The agent's TLS certificate expires within six hours."
-      - alert: DiscoverydMeshCaExpiring
-        expr: consul_mesh_active_root_ca_expiry < 30 * 86400 or consul_mesh_active_signing_ca_expiry < 30 * 86400
-        for: 1h
-        labels: {severity: warning}
-        annotations:
-          summary: "A CA certificate of the mesh expires within 30 days."
+          summary: "A certificate has expired or is about to. Run `discoveryd doctor`."
       - alert: DiscoverydPeeringUnhealthy
         expr: consul_peering_healthy == 0
         for: 5m
@@ -85,12 +108,20 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Too few instances of {{ $labels.service }} pass their checks; failing ones are served for a limited time."
+      # The second term covers an agent that has had no success since its start.
       - alert: DiscoverydBackupOverdue
-        expr: time() - consul_snapshot_last_success > 2 * 3600
-        for: 90m # the value is 0 for the first hour after a start
+        expr: >-
+          time() - (consul_snapshot_last_success > 0) > 2 * consul_snapshot_interval
+          or max without (check) (consul_doctor_severity{check="backup"}) > 0
+        for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "The server has stopped saving verified backups to snapshot_dir."
+          summary: "The server has stopped saving verified backups."
+      - alert: DiscoverydAuditLogFailing
+        expr: consul_audit_failing == 1 or increase(consul_audit_dropped[10m]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "The audit log cannot be written, or has dropped events."
       - alert: DiscoverydFileDescriptorsLow
         expr: consul_runtime_open_files / consul_runtime_max_files > 0.9
         for: 5m
