@@ -83,7 +83,7 @@ discovery_module(cluster/client BACKEND DEPENDS auth base codec env gossip metri
 
 discovery_module(agent/remote_mesh BACKEND DEPENDS base codec env model remote rules)
 discovery_module(agent/proxycfg BACKEND DEPENDS base codec env hcl model tls)
-discovery_module(agent/diagnosis DEPENDS base)
+discovery_module(agent/diagnosis DEPENDS base model)
 discovery_module(agent/local BACKEND DEPENDS base codec dial env filter gossip hcl health http1 model probes proxycfg)
 discovery_module(agent/cloud DEPENDS base cloud_access codec dial env http1 tls)
 discovery_module(agent/config BACKEND DEPENDS audit base cloud dial env filter hcl local model)

@@ -66,13 +66,11 @@ std::vector<diagnosis::Certificate> mesh_certificates(const model::CaRoot& root)
 }
 
 std::vector<model::Finding> to_findings(const std::vector<diagnosis::Problem>& problems) {
-  using Severity = model::Finding::Severity;
   std::vector<model::Finding> findings;
+  findings.reserve(problems.size());
   for (const diagnosis::Problem& problem : problems) {
-    const Severity severity = problem.severity == diagnosis::Severity::kCritical  ? Severity::kCritical
-                              : problem.severity == diagnosis::Severity::kWarning ? Severity::kWarning
-                                                                                  : Severity::kAdvice;
-    findings.push_back({std::string(problem.check), severity, problem.node, problem.message, problem.remedy});
+    findings.push_back(
+        {std::string(problem.check), problem.severity, problem.node, problem.message, problem.remedy});
   }
   return findings;
 }

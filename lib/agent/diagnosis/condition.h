@@ -12,12 +12,11 @@
 #include <string_view>
 #include <vector>
 
+#include "lib/model/agent/finding.h"
+
 namespace discovery::diagnosis {
 
 using Time = std::chrono::sys_seconds;
-
-/// In ascending order.
-enum class Severity : std::uint8_t { kAdvice, kWarning, kCritical };
 
 /// "advice", "warning" or "critical".
 std::string_view to_string(Severity severity);
