@@ -182,6 +182,7 @@ Async<acl::IdentityPtr> AccessControl::resolve(const std::string& secret, bool f
   Result<acl::IdentityPtr> who = identify(secret);
   if (who.status().code() != Code::kUnauthenticated) return who;
   if (!has_tokens()) return primarys_.identify(secret);
+  if (state::find_token_by_secret(state_.snapshot(), secret)) return who;  // it has expired
   return follows ? leaders_.identify(secret) : std::move(who);
 }
 
