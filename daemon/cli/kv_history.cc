@@ -163,7 +163,7 @@ class KvRollbackCommand final : public RequestCommand {
 
   Status execute(Context& context, ApiClient& client, const std::string& key) override {
     ApiRequest request = history_request("PUT", "rollback", key, recurse_);
-    if (age_) time_ = context.env.clock().wall().time_since_epoch() - *age_;
+    if (age_) time_ = std::chrono::system_clock::now().time_since_epoch() - *age_;
     if (time_) request.query.emplace_back("time", base::format_timestamp(*time_));
     if (split_) request.query.emplace_back("split", "");
     if (to_) request.query.emplace_back("to", std::to_string(*to_));
