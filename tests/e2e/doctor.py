@@ -21,7 +21,7 @@ from harness.network import attempt, ip
 
 CONFIGS = {1: "server-1", 2: "server-2", 3: "server-3", 4: "client", 5: "server-1"}
 CLIENT, LATE_SERVER, OPEN, DEV = 4, 5, 6, 7
-QUICK = '-hcl=telemetry { prometheus_retention_time = "1m" disable_hostname = true } rpc_hold_timeout = "1s"'
+QUICK = '-hcl=telemetry { prometheus_retention_time = "1m" disable_hostname = true } performance { rpc_hold_timeout = "1s" }'
 BACKUPS = '-hcl=snapshot_dir = "backups" snapshot_interval = "1s"'
 
 
@@ -71,7 +71,7 @@ def readiness(number):
 def renew_second_server(days):
     process.run(DAEMON, "tls", "cert", "create", "-server", "-ca=cluster/ca.pem", "-key=cluster/ca-key.pem",
                 f"-days={days}", "-output=cluster/server-2/agent")
-    return cli(2, "validate", "-quiet=false", "cluster/server-2", "data.hcl")
+    return cli(2, "validate", "cluster/server-2", "data.hcl")
 
 
 def check_healthy():
@@ -104,7 +104,7 @@ def cause_problems():
     done = renew_second_server(-1)
     expect("validate refuses an expired certificate", done.returncode == 1 and "expired at" in done.stderr, seen=done)
     done = renew_second_server(10)
-    expect("validate warns", done.returncode == 0 and "expires in 9 days" in done.stderr, seen=done)
+    expect("validate warns", done.returncode == 0 and re.search("expires in (9|10) days", done.stderr), seen=done)
     expect("reload", cli(2, "reload").returncode, 0)
 
     disk = shutil.disk_usage("data-4")

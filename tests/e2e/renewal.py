@@ -10,7 +10,7 @@ import subprocess
 import textwrap
 
 from guides import CLIENT, SERVERS, follow, make_hosts, processes, shell
-from harness.agent import ROOT
+from harness.agent import DAEMON, ROOT
 from harness.cluster import run, wait_for
 
 GUIDE = pathlib.Path(ROOT, "docs/security.md").read_text()
@@ -34,11 +34,11 @@ def outcome(host, command):
 def restart(host):
     """Forces new connections, and so new handshakes."""
     [pid] = processes(host)
-    command = pathlib.Path(f"/proc/{pid}/cmdline").read_text().split("\0")[:-1]
+    arguments = pathlib.Path(f"/proc/{pid}/cmdline").read_text().split("\0")[1:-1]
     os.kill(pid, signal.SIGKILL)
     wait_for("the agent to exit", lambda: not processes(host))
     with open(f"{host}.log", "a") as log:
-        subprocess.Popen(["nsenter", f"--net=/run/netns/{host}", *command], stdout=log, stderr=log)
+        subprocess.Popen(["nsenter", f"--net=/run/netns/{host}", DAEMON, *arguments], stdout=log, stderr=log)
 
 
 def await_health(host):
