@@ -19,7 +19,7 @@ from harness.check import eventually, expect, until
 from harness.cluster import run
 from harness.network import attempt, ip
 
-CONFIGS = {1: "server-1", 2: "server-2", 3: "server-3", 4: "client", 5: "server-1"}
+CONFIGS = {1: "server-1", 2: "server-2", 3: "server-3", 4: "client", 5: "client"}
 CLIENT, LATE_SERVER, OPEN, DEV = 4, 5, 6, 7
 QUICK = '-hcl=telemetry { prometheus_retention_time = "1m" disable_hostname = true } performance { rpc_hold_timeout = "1s" }'
 BACKUPS = '-hcl=snapshot_dir = "backups" snapshot_interval = "1s"'
@@ -110,34 +110,33 @@ def cause_problems():
     disk = shutil.disk_usage("data-4")
     pathlib.Path("data-4/filler").write_bytes(bytes(disk.free - disk.total * 7 // 100))
 
-    expect("promotion is put off", cli(1, "operator", "autopilot", "set-config", "-server-stabilization-time=1h").returncode, 0)
-    start(LATE_SERVER)
+    start(LATE_SERVER, "-server")  # with a client's certificate it gets no log, and so no vote
 
     os.rename("backups", "moved")
     pathlib.Path("backups").touch()
 
     key = re.search(r'encrypt = "(.*)"', pathlib.Path("cluster/client/agent.hcl").read_text())[1]
     tags = ("role=node", "dc=dc1", "build=1.16.4:", "discoveryd=0.2.0")
-    old = process.Piped("old", [f"{BUILD}/tests/gossip_member", "old", "9301", key, *tags], stdin=subprocess.PIPE)
+    old = process.Piped("old", [f"{BUILD}/tests/gossip_member", "old", "9301", key, "lan", *tags], stdin=subprocess.PIPE)
     old.process.stdin.write("join 10.0.0.1:8301\n")
     old.process.stdin.flush()
 
 
 def check_problems():
     expected = {("warning", "certificate", "n2"), ("warning", "disk", "n4"), ("warning", "non-voter", "n5"),
-                ("warning", "backup", "n3"), ("warning", "version", "old")}
+                ("warning", "backup", "n3"), ("warning", "version", "old"), ("warning", "server", "n5")}
     for number in (1, CLIENT):
         until(f"n{number} names all problems", lambda number=number: findings(number), expected, within=30)
     status, text = doctor(1)
     expect("each has a remedy", (status, len(re.findall(r"^warning: .*\n  \S", text, re.M))), (2, len(expected)), seen=text)
     for number, check in ((2, "certificate"), (3, "backup"), (CLIENT, "disk")):
-        expect(f"the gauge and log of {check}", (severity(number, check), logged(number, "problem found", check)), (1, 1))
-    expect("the gauges of the cluster", [severity(1, check) for check in ("non-voter", "version", "disk")], [1, 1, 0])
+        until(f"the gauge and log of {check}", lambda n=number, c=check: (severity(n, c), logged(n, "problem found", c)), (1, 1))
+    until("the gauges of the cluster", lambda: [severity(1, check) for check in ("non-voter", "version", "disk")], [1, 1, 0])
     expect("members hides findings", not any("doctor" in member["Tags"] for member in get(1, "agent/members").value))
 
     os.remove("data-4/filler")
     expect("the disk has room again", ("warning", "disk", "n4") not in findings(CLIENT))
-    expect("the end is logged", logged(CLIENT, "problem resolved", "disk"), 1)
+    until("the end is logged", lambda: logged(CLIENT, "problem resolved", "disk"), 1)
 
 
 def check_outage(agents):
