@@ -55,6 +55,7 @@ class KvHistory final : public RequestCommand {
                         at_);
     flags.add({"diff", "", "Show each change as a unified diff."}, diff_);
     flags.add({"recurse", "", "Show all keys with this prefix that have history."}, recurse_);
+    format_.declare(flags);
     RequestCommand::declare(flags);
   }
 
@@ -63,8 +64,12 @@ class KvHistory final : public RequestCommand {
 
   Status execute(Context& context, ApiClient& client, const std::string& key) override {
     if (at_ && (diff_ || recurse_)) return invalid_argument("Cannot combine -at with -diff or -recurse");
-    const auto versions = fetch<Versions>(client, history_request("GET", "versions", key, recurse_));
+    if (format_.is_json() && (at_ || diff_))
+      return invalid_argument("Cannot combine -format=json with -at or -diff");
+    std::string json;
+    const auto versions = fetch<Versions>(client, history_request("GET", "versions", key, recurse_), &json);
     if (!versions.ok()) return versions.status();
+    if (format_.is_json() && (recurse_ || !versions->empty())) return print_answer(context, json);
     if (versions->empty())
       return {Code::kNotFound,
               "No history exists at: " + key + (recurse_ ? "" : " (for a prefix, use -recurse)")};
@@ -114,6 +119,7 @@ class KvHistory final : public RequestCommand {
     context.out << columns(rows) << '\n';
   }
 
+  OutputFormat format_;
   std::optional<Index> at_;
   bool diff_ = false, recurse_ = false;
 };
@@ -136,6 +142,7 @@ class KvRollbackCommand final : public RequestCommand {
 
   void declare(FlagSet& flags) override {
     flags.add({"dry-run", "", "Only print what would change."}, dry_run_);
+    format_.declare(flags);
     flags.add({"force", "", "Also change keys that a session has locked."}, force_);
     add_optional_number(
         flags, {"modify-index", "index", "Fail if any of the keys has changed after this index."}, cas_);
@@ -171,10 +178,12 @@ class KvRollbackCommand final : public RequestCommand {
     if (partial_) request.query.emplace_back("partial", "");
     if (dry_run_) request.query.emplace_back("dry-run", "");
     if (force_) request.query.emplace_back("force", "");
-    const auto result = fetch<KvRollbackResult>(client, request);
+    std::string json;
+    const auto result = fetch<KvRollbackResult>(client, request, &json);
     if (!result.ok() && !split_ && result.status().message().find("a split rollback") != std::string::npos)
       return {result.status().code(), result.status().message() + "; -split allows that"};
     if (!result.ok()) return result.status();
+    if (format_.is_json()) return print_answer(context, json);
     print_keys(context, *result);
     print_summary(context, *result, key);
     return {};
@@ -212,6 +221,7 @@ class KvRollbackCommand final : public RequestCommand {
       context.out << "Locked keys would make this rollback fail: -partial skips them, -force changes them.\n";
   }
 
+  OutputFormat format_;
   std::optional<Index> to_, cas_;
   std::optional<Duration> time_, age_;
   bool dry_run_ = false, force_ = false, partial_ = false, recurse_ = false, split_ = false;
@@ -319,10 +329,17 @@ class HistoryPolicyList final : public RequestCommand {
            "  Lists the prefixes that have history, with their limits and usage.\n";
   }
 
+  void declare(FlagSet& flags) override {
+    format_.declare(flags);
+    RequestCommand::declare(flags);
+  }
+
  private:
   Status execute(Context& context, ApiClient& client, const std::string& /*argument*/) override {
-    const auto policies = fetch<model::HistoryPolicies>(client, {.path = "/v1/kv-history/policies"});
+    std::string json;
+    const auto policies = fetch<model::HistoryPolicies>(client, {.path = "/v1/kv-history/policies"}, &json);
     if (!policies.ok()) return policies.status();
+    if (format_.is_json()) return print_answer(context, json);
     std::vector<std::vector<std::string>> rows{
         {"Prefix", "MaxVersions", "MaxAge", "MaxBytes", "Versions", "Bytes", "OldestIndex"}};
     for (const auto& [policy, versions, bytes, oldest_index] : *policies) {
@@ -333,6 +350,8 @@ class HistoryPolicyList final : public RequestCommand {
     context.out << columns(rows) << '\n';
     return {};
   }
+
+  OutputFormat format_;
 };
 
 }  // namespace

@@ -103,10 +103,17 @@ class ProtectionList final : public RequestCommand {
            "  Lists the services that have a protection threshold, and whether it is active.\n";
   }
 
+  void declare(FlagSet& flags) override {
+    format_.declare(flags);
+    RequestCommand::declare(flags);
+  }
+
  private:
   Status execute(Context& context, ApiClient& client, const std::string& /*argument*/) override {
-    const auto services = fetch<ProtectionRows>(client, {.path = "/v1/protection"});
+    std::string json;
+    const auto services = fetch<ProtectionRows>(client, {.path = "/v1/protection"}, &json);
     if (!services.ok()) return services.status();
+    if (format_.is_json()) return print_answer(context, json);
     std::vector<std::vector<std::string>> rows{
         {"Service", "Threshold", "MaxDuration", "Instances", "Passing", "Protected", "State"}};
     for (const auto& [status, until] : *services) {
@@ -118,6 +125,8 @@ class ProtectionList final : public RequestCommand {
     context.out << columns(rows) << '\n';
     return {};
   }
+
+  OutputFormat format_;
 };
 
 }  // namespace

@@ -6,6 +6,7 @@
 
 #include "daemon/cli/command.h"
 #include "daemon/cli/http_options.h"
+#include "daemon/cli/output.h"
 #include "lib/foundation/codec/json_reader.h"
 
 namespace discovery::cli {
@@ -32,14 +33,21 @@ class RequestCommand : public Command {
  protected:
   virtual Status execute(Context& context, ApiClient& client, const std::string& argument) = 0;
 
-  /// Sends a request and decodes its JSON answer.
+  /// Prints an answer that fetch() has decoded, for -format=json.
+  static Status print_answer(Context& context, std::string_view json) {
+    return print_json_text(context, json) == kExitSuccess ? Status()
+                                                          : Status(Code::kInternal, "invalid JSON");
+  }
+
+  /// Sends a request and decodes its JSON answer, whose text goes to `json` if that is given.
   template <class T = bool>
-  static Result<T> fetch(ApiClient& client, const ApiRequest& request) {
+  static Result<T> fetch(ApiClient& client, const ApiRequest& request, std::string* json = nullptr) {
     const Result<ApiResponse> response = client.send(request);
     if (!response.ok()) return response.status();
     if (response->status == kNotFound)
       return Status(Code::kNotFound, "The agent does not support this command; it needs a newer discoveryd");
     if (response->status != kOk) return unexpected_response(*response);
+    if (json != nullptr) *json = response->body;
     T value{};
     if (Status status = codec::from_json(response->body, value, {.ignore_unknown_fields = true});
         !status.ok())

@@ -28,6 +28,7 @@ std::span<const JsonValue> elements(const JsonValue& array) {
 
 /// Empty if the instance gets traffic.
 std::string failing_check(const JsonValue& instance, bool only_passing) {
+  if (child(instance, "Protected").IsTrue()) return {};
   constexpr std::size_t kMaxOutput = 120;
   for (const JsonValue& check : elements(child(instance, "Checks"))) {
     const std::string status = text_of(check, "Status");
