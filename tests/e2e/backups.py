@@ -120,7 +120,8 @@ def settings(_):
     for key, value in [("bucket", "s3://b"), ("bucket", "a/b"), ("bucket", ".."), ("region", "EU West"), ("endpoint", "ftp://h"),
                        ("endpoint", "https://u:top-SECRET@h"), ("key_prefix", "/a"), ("key_prefix", "a//b"),
                        ("key_prefix", "a/../b"), ("key_prefix", "a\n"), ("key_prefix", "a" * 600), ("access_key_id", ""),
-                       ("secret_access_key", ""), ("secret_access_key", ["top-SECRET", "b"]), ("secret_access_key", "top-SECRET\n"),
+                       ("secret_access_key", ""), ("secret_access_key", ["top-SECRET", "b"]),
+                       ("secret_access_key", "top-SECRET\n"),
                        ("server_side_encryption", "rot13"), ("kms_key", "a b"), ("force_path_style", "maybe")]:
         wrong.append(({"snapshot_s3": {**s3, key: value}}, key))
     wrong.append(({"snapshot_s3": {**s3, "endpoint": "http://127.0.0.1", "ca_file": "ca.pem"}}, "ca_file"))

@@ -65,7 +65,8 @@ def every_reading_command_has_the_flag(_):
 
 
 def start(folder, *flags):
-    agent = Agent(["-dev", "-node=n1", *flags], pathlib.Path(folder, "agent.log"))
+    with pathlib.Path(folder, "agent.log").open("w") as log:
+        agent = Agent(["-dev", "-node=n1", *flags], log)
     eventually("the node is registered", lambda: b"n1" in cli(agent.port, "catalog", "nodes").stdout)
     return agent.port
 
