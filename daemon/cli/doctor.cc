@@ -8,6 +8,7 @@
 
 #include "daemon/cli/commands.h"
 #include "daemon/cli/http_options.h"
+#include "daemon/cli/output.h"
 #include "lib/agent/diagnosis/problem.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/foundation/codec/json_reader.h"
@@ -87,13 +88,12 @@ class Doctor final : public Command {
 
   void declare(FlagSet& flags) override {
     flags.add({"advice", "", "Also print advice, which does not change the exit status."}, advice_);
-    flags.add({"format", "pretty|json", "Output format. Default: pretty."}, format_);
+    format_.declare(flags);
     http_.declare(flags);
   }
 
   int run(Context& context, const std::vector<std::string>& args) override {
     if (!args.empty()) return fail_too_many(context, "0", args.size());
-    if (format_ != "pretty" && format_ != "json") return fail(context, "Unknown format: " + format_);
     Result<ApiClient> client = http_.connect(context.env);
     if (!client.ok()) return fail(context, client.status().message());
     const Result<ApiResponse> response = ask_for_findings(*client);
@@ -111,8 +111,8 @@ class Doctor final : public Command {
 
  private:
   void print(Context& context, const DoctorReport& report) const {
-    if (format_ == "json") {
-      context.out << codec::to_json(report) << '\n';
+    if (format_.is_json()) {
+      print_json_text(context, codec::to_json(report));
       return;
     }
     using diagnosis::printable;
@@ -124,7 +124,7 @@ class Doctor final : public Command {
   }
 
   HttpOptions http_;
-  std::string format_ = "pretty";
+  OutputFormat format_;
   bool advice_ = false;
 };
 

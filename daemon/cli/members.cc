@@ -132,7 +132,7 @@ class Members final : public Command {
     if (!wanted.ok()) return fail(context, "Failed to compile status regexp: " + wanted.error());
     Result<ApiClient> client = http_.connect(context.env);
     if (!client.ok()) return fail(context, client.status().message());
-    ApiRequest request{.path = "/v1/agent/members"};
+    ApiRequest request{.path = "/v1/agent/members", .query = {{"releases", ""}}};
     if (!segment_.empty()) request.query.emplace_back("segment", segment_);
     if (wan_) request.query.emplace_back("wan", "1");
     if (!filter_.empty()) request.query.emplace_back("filter", filter_);

@@ -175,7 +175,8 @@ class AutopilotState final : public OperatorCommand {
   void declare_own(FlagSet& flags) override { format_.declare(flags); }
 
   int run(Context& context, ApiClient& client) override {
-    const Result<std::string> body = client.call({.path = "/v1/operator/autopilot/state"});
+    const Result<std::string> body =
+        client.call({.path = "/v1/operator/autopilot/state", .query = {{"releases", ""}}});
     if (!body.ok()) return fail(context, "Error querying Autopilot state: ", body.status());
     if (format_.is_json()) return print_json_text(context, *body);
     const Result<rapidjson::Document> state = parse_reply(*body);

@@ -7,6 +7,7 @@
 
 #include "lib/agent/cloud/step_runner.h"
 #include "lib/foundation/base/backoff.h"
+#include "lib/foundation/base/go_number.h"
 #include "lib/foundation/base/go_time.h"
 #include "lib/model/errors.h"
 #include "lib/node/backup_store.h"
@@ -46,7 +47,12 @@ Backups::Backups(env::Env& env, metrics::Registry& metrics, const agent::Config&
       interval_(config.snapshot_interval),
       retain_(static_cast<std::size_t>(config.snapshot_retain)),
       names_(config.datacenter, config.node_name),
-      store_(make_backup_store(env, config, names_, stopping_)) {}
+      epoch_path_(config.data_dir.empty() ? "" : config.data_dir + "/backup-epoch"),
+      store_(make_backup_store(env, config, names_, stopping_)) {
+  if (!store_ || epoch_path_.empty()) return;
+  const auto raft_files = env.files().list(config.data_dir + "/raft");
+  if (!raft_files.ok() || raft_files->empty()) epoch_ = unix_now();
+}
 
 Backups::~Backups() {
   lifetime_.end();
@@ -56,6 +62,7 @@ Backups::~Backups() {
 Status Backups::start() {
   if (!store_) return {};
   if (Status status = store_->prepare(); !status.ok()) return status;
+  if (Status status = load_epoch(); !status.ok()) return status;
   last_success_gauge_ = metrics_.declare(metrics::Kind::kGauge, "snapshot.last_success");
   failure_counter_ = metrics_.declare(metrics::Kind::kCounter, "snapshot.failures");
   metrics_.set(metrics_.declare(metrics::Kind::kGauge, "snapshot.interval"),
@@ -64,6 +71,18 @@ Status Backups::start() {
   timer_ = env_.make_timer();
   runner_ = std::make_unique<cloud::StepRunner>(env_);
   timer_->start(Duration::zero(), [this] { attempt(); });
+  return {};
+}
+
+Status Backups::load_epoch() {
+  constexpr std::size_t kMaxDigits = 32;
+  if (epoch_path_.empty()) return {};
+  if (epoch_ != 0) return env_.files().replace(epoch_path_, std::to_string(epoch_));
+  const Result<std::string> stored = env_.files().read(epoch_path_, kMaxDigits);
+  if (stored.status().code() == Code::kNotFound) return {};
+  const Result<std::uint64_t> epoch = stored.ok() ? base::parse_go_uint(*stored) : stored.status();
+  if (!epoch.ok()) return {epoch.status().code(), epoch_path_ + ": " + epoch.status().message()};
+  epoch_ = *epoch;
   return {};
 }
 
@@ -224,6 +243,9 @@ void Backups::apply_retention() {
       warn("list old backups", listed);
       return finish();
     }
+    // A clock that was set back since then must not suspend retention.
+    if (name_.unix_seconds >= epoch_)
+      std::erase_if(listed_, [this](const BackupName& name) { return name.unix_seconds < epoch_; });
     listed_ = expired_backups(std::move(listed_), name_, retain_);
     std::reverse(listed_.begin(), listed_.end());
     remove_expired(kMaxFailedDeletes);

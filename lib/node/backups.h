@@ -44,7 +44,7 @@ class Backups {
   /// As Server::save_state(). kNotLeader: it cannot confirm that its state is current.
   using SaveState = std::function<Async<model::SavedState>(bool stale)>;
 
-  /// `env` and `metrics` outlive it.
+  /// `env` and `metrics` outlive it. Construct it before the server opens its data directory.
   Backups(env::Env& env, metrics::Registry& metrics, const agent::Config& config, SaveState save_state);
   ~Backups();
   Backups(const Backups&) = delete;
@@ -62,6 +62,7 @@ class Backups {
 
   void on_store(std::function<cloud::Step()> operation, Then then);
   void list(const Then& then);
+  Status load_epoch();
   void attempt();
   void resume_schedule();
   void verify_newest(int tries_left);
@@ -87,6 +88,10 @@ class Backups {
   const Duration interval_;
   const std::size_t retain_;  ///< 0: all
   const BackupNames names_;
+  const std::string epoch_path_;  ///< empty without a data directory
+  /// Unix time at which the data directory was new. Earlier archives may be the only copies of a lost
+  /// cluster.
+  std::uint64_t epoch_ = 0;
   metrics::Series* last_success_gauge_ = nullptr;
   metrics::Series* failure_counter_ = nullptr;
 

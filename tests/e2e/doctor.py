@@ -85,9 +85,9 @@ def check_healthy():
     expect("another datacenter is refused", get(1, "operator/doctor?dc=dc2").status, 400)
 
     release = json.loads(process.run(DAEMON, "version", "-format=json"))["Discoveryd"]
-    servers = get(CLIENT, "operator/autopilot/state").value["Servers"].values()
+    servers = get(CLIENT, "operator/autopilot/state?releases").value["Servers"].values()
     expect("the servers' releases", [server["DiscoverydVersion"] for server in servers], [release] * 3)
-    expect("the members' releases", [member["Tags"]["discoveryd"] for member in get(1, "agent/members").value], [release] * 4)
+    expect("the members' releases", [member["Tags"]["discoveryd"] for member in get(1, "agent/members?releases").value], [release] * 4)
     expect("the gauge's label", f'discoveryd="{release}"' in get(1, "agent/metrics?format=prometheus").text)
 
 
@@ -132,7 +132,7 @@ def check_problems():
     for number, check in ((2, "certificate"), (3, "backup"), (CLIENT, "disk")):
         until(f"the gauge and log of {check}", lambda n=number, c=check: (severity(n, c), logged(n, "problem found", c)), (1, 1))
     until("the gauges of the cluster", lambda: [severity(1, check) for check in ("non-voter", "version", "disk")], [1, 1, 0])
-    expect("members hides findings", not any("doctor" in member["Tags"] for member in get(1, "agent/members").value))
+    expect("members hides findings", not any("doctor" in member["Tags"] for member in get(1, "agent/members?releases").value))
 
     os.remove("data-4/filler")
     expect("the disk has room again", ("warning", "disk", "n4") not in findings(CLIENT))

@@ -12,6 +12,7 @@ ADDRESS = "127.0.0.1"
 CONFIG = """-hcl=
 telemetry { prometheus_retention_time = "10m" disable_hostname = true }
 snapshot_dir = "backups"
+audit { enabled = true sink "file" { type = "file" format = "json" path = "audit.json" } }
 tls { defaults {
   ca_file = "consul-agent-ca.pem"
   cert_file = "dc1-server-consul-0.pem"

@@ -173,8 +173,8 @@ TEST_CASE("Without copies of tokens the primary is asked, and down_policy says w
 
   fleet.isolate(far);
   fleet.world.run_for(40s);
-  CHECK(fleet.reads(far, seen.secret) == (policy == "deny" ? Code::kPermissionDenied : Code::kOk));
-  CHECK(fleet.reads(far, unseen.secret) == (policy == "allow" ? Code::kOk : Code::kPermissionDenied));
+  CHECK(fleet.reads(far, seen.secret) == (policy == "deny" ? Code::kUnavailable : Code::kOk));
+  CHECK(fleet.reads(far, unseen.secret) == (policy == "allow" ? Code::kOk : Code::kUnavailable));
 }
 
 TEST_CASE("Nothing is logged that a server has not said that it understands", "[cluster]") {

@@ -209,8 +209,8 @@ TEST_CASE("a client agent learns from the servers what a token may do", "[node][
   CHECK(fleet.put(client, "a", "1").status().code() == Code::kPermissionDenied);
   fleet.isolate(client);
   fleet.world.run_for(2min);
-  CHECK(may(root) == (down_policy == "deny" ? Code::kPermissionDenied : Code::kOk));
-  CHECK(may("stranger") == Code::kPermissionDenied);
+  CHECK(may(root) == (down_policy == "deny" ? Code::kUnavailable : Code::kOk));
+  CHECK(may("stranger") == Code::kUnavailable);
 }
 
 TEST_CASE("the default policy counts for strangers while servers are away, and never for recovery",

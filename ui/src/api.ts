@@ -90,7 +90,7 @@ export interface Self {
 let self: Promise<Self> | null = null;
 /** Who the agent is; asked once. */
 export function whoIsIt(): Promise<Self> {
-  self ??= get<Self>("agent/self").catch((error) => {
+  self ??= get<Self>("agent/self?releases").catch((error) => {
     self = null;
     throw error;
   });

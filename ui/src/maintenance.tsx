@@ -58,7 +58,7 @@ class MaintenanceDialog extends View<Props & { enable: boolean; onClose: () => v
     if (sidecar && this.permission("service", "write", sidecar.Service).value === false) return `Your token cannot write the sidecar ${sidecar.Service}.`;
     if (!this.enable) return serf && maintenanceOf(checks, service)?.Type !== CENTRAL ? "It was started on the node's agent, which would restore it." : "";
     if (!isLocal) return serf?.Status === "passing" ? "Only the agents of its datacenter know whether its agent supports central maintenance." : "";
-    const members = this.read<Member[]>("agent/members", SLOW_MS);
+    const members = this.read<Member[]>("agent/members?releases", SLOW_MS);
     if (!members.value) return members.error ?? undefined;
     const member = members.value.find(({ Name }) => Name.toLowerCase() === node.toLowerCase());
     return member?.Status === ALIVE && !member.Tags.discoveryd ? "Its agent is Consul or older than discoveryd 0.3, and would undo maintenance that is started here." : "";

@@ -67,7 +67,7 @@ Async<acl::IdentityPtr> ClientBackend::identify(const std::string& secret) {
     defaults_.await().then([this, secret, done = std::move(done)](const Result<Unit>& known) mutable {
       if (known.ok()) return tokens_.identify(secret).then(std::move(done));
       if (!acls_enabled_here_ || known.status().code() == Code::kCancelled) return done(known.status());
-      done(tokens_.while_down());
+      done(tokens_.while_down(known.status()));
     });
   });
 }

@@ -158,7 +158,7 @@ TEST_CASE_METHOD(ConnectedProxy, "a stream waits while its token cannot be resol
     tokens.identify("secret").then(
         [this](Result<acl::IdentityPtr> substitute) { agent.caller = std::move(substitute); });
     run();
-    REQUIRE(agent.caller.ok());
+    REQUIRE(agent.caller.status().code() == Code::kUnavailable);
   }
   publish();
   run(100);

@@ -39,7 +39,7 @@ export default {
     await until(async () => (await dc1.get("health/connect/spool")).length === 1);
     const page = await visit(dc1, "services/spool", { token: SecretID });
     let version;
-    await editResponse(page, "**/v1/agent/members", (members) => members.map((member) => ({ ...member, Tags: { ...member.Tags, discoveryd: version } })));
+    await editResponse(page, "**/v1/agent/members*", (members) => members.map((member) => ({ ...member, Tags: { ...member.Tags, discoveryd: version } })));
     await shows(page, ".facts", "spool-sidecar-proxy");
     await press(page, "Start maintenance");
     await shows(page, "dialog", /older than discoveryd 0.3.*maint -enable -service=spool/);

@@ -54,7 +54,7 @@ export default {
     await assertAccessible(page);
 
     const versions = { "server-1": "0.10.0", "server-2": "0.10.0", "server-3": "0.9.1" };
-    await editResponse(page, "**/v1/agent/members", (members) => members.map((member) => ({ ...member, Tags: { ...member.Tags, discoveryd: versions[member.Name] } })));
+    await editResponse(page, "**/v1/agent/members*", (members) => members.map((member) => ({ ...member, Tags: { ...member.Tags, discoveryd: versions[member.Name] } })));
     await navigate(page, "cluster");
     await shows(page, ".page", "2 of 4 agents run discoveryd 0.10.0");
     assert.deepEqual(await page.getByRole("table", { name: "members" }).locator(".badge").allTextContents(), ["Consul or before 0.3", "0.9.1"]);

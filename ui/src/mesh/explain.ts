@@ -34,7 +34,8 @@ interface ProxyStatus {
 const MAX_FAILURES_SHOWN = 5;
 const MAX_OUTPUT = 120;
 
-function failingCheck({ Service, Checks }: Instance, onlyPassing = false) {
+function failingCheck({ Service, Checks, Protected }: Instance, onlyPassing = false) {
+  if (Protected) return "";
   const check = Checks.find(({ Status }) => Status !== "passing" && (Status !== "warning" || onlyPassing));
   return check ? `${Service.ID}: check "${check.Name}" is ${check.Status}: ${check.Output.slice(0, MAX_OUTPUT)}` : "";
 }

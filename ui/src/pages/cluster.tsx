@@ -73,9 +73,9 @@ export class Cluster extends View {
 
   render() {
     // Only the leader knows the current position of every log.
-    const state = this.read<Autopilot>("operator/autopilot/state" + (this.outage()?.cause === "leader" ? "?stale" : ""));
+    const state = this.read<Autopilot>("operator/autopilot/state?releases" + (this.outage()?.cause === "leader" ? "&stale" : ""));
     const servers = Object.values(state.value?.Servers ?? {});
-    const members = isLocal ? this.read<Member[]>("agent/members") : undefined;
+    const members = isLocal ? this.read<Member[]>("agent/members?releases") : undefined;
     const newest = newestOf([...servers.map((server) => server.DiscoverydVersion), ...(members?.value ?? []).map((member) => member.Tags.discoveryd)]);
     // An older leader reports no versions of servers, but gossip has them.
     const versionOf = ({ Name, DiscoverydVersion }: Server) => DiscoverydVersion || members?.value?.find((member) => member.Name === Name)?.Tags.discoveryd;

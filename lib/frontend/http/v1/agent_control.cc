@@ -29,6 +29,13 @@ model::AgentControl* control_of(const Request& request, Reply& reply) {
   return control;
 }
 
+/// The tag with the member's release is shown only for `?releases`, so that other responses equal Consul's.
+void hide_release(model::Member& member) {
+  std::vector<model::Labels::value_type> tags(member.tags.begin(), member.tags.end());
+  if (std::erase_if(tags, [](const auto& tag) { return tag.first == "discoveryd"; }) > 0)
+    member.tags = model::Labels(std::move(tags));
+}
+
 /// GET /v1/agent/self: who this agent is.
 void agent_self(Request& request, Reply reply) {
   model::AgentSelf self = request.context.agent.self();
@@ -37,6 +44,7 @@ void agent_self(Request& request, Reply reply) {
     self.runtime_config = control->runtime_config();
     self.coordinate = control->coordinate();
   }
+  if (!request.params.has("releases")) hide_release(self.member);
   std::string json;
   append_self(json, self, request.context.options.coordinates, reply.style());
   std::move(reply).json(std::move(json));
@@ -54,12 +62,14 @@ void agent_members(Request& request, Reply reply) {
   using Listing = model::LocalAgent::Listing;
   const OwnList asked(request, wan ? Listing::kWanMembers : Listing::kMembers);
   asked.agent.members(wan, asked.filter, asked.call)
-      .then([reply = std::move(reply), asked](Result<std::vector<model::Member>> members) mutable {
+      .then([reply = std::move(reply), asked,
+             releases = request.params.has("releases")](Result<std::vector<model::Member>> members) mutable {
         if (!members.ok()) return std::move(reply).fail(members.status());
         std::string json;
         codec::JsonWriter writer(json, reply.style());
         writer.begin_array();
-        for (const model::Member& member : *members) {
+        for (model::Member& member : *members) {
+          if (!releases) hide_release(member);
           writer.element();
           writer.value(member);
         }

@@ -145,8 +145,8 @@ std::string render_state(const model::ClusterState& cluster, const Releases& rel
     writer.field("Status", std::string_view(server.leads ? "leader" : server.votes ? "voter" : "non-voter"));
     writer.field("Meta", server.meta);
     writer.field("NodeType", std::string_view("voter"));
-    const auto release = releases.find(server.id);
-    writer.field("DiscoverydVersion", release == releases.end() ? std::string() : release->second);
+    if (const auto release = releases.find(server.id); release != releases.end())
+      writer.field("DiscoverydVersion", release->second);
     writer.end_object();
   }
   writer.end_object();
@@ -191,7 +191,12 @@ void autopilot_health(Request& request, Reply reply) {
 void autopilot_state(Request& request, Reply reply) {
   with_cluster(
       request, std::move(reply),
-      [&context = request.context, call = request.call()](Reply answer, const model::ClusterState& cluster) {
+      [&context = request.context, call = request.call(), releases = request.params.has("releases")](
+          Reply answer, const model::ClusterState& cluster) {
+        if (!releases) {
+          std::string json = render_state(cluster, {}, answer.style());
+          return std::move(answer).json(std::move(json));
+        }
         const bool remote = !call.datacenter.empty() && call.datacenter != context.options.datacenter;
         context.agent.members(remote, R"(Tags.role == "consul")", call)
             .then([cluster,
