@@ -78,7 +78,7 @@ def check_healthy():
     for number in (1, 2, 3, CLIENT, DEV):
         until(f"n{number} finds nothing", lambda number=number: doctor(number), (0, ""))
         until(f"n{number} is ready, without a token", lambda number=number: readiness(number), 200)
-    expect("JSON", doctor(1, "-format=json"), (0, '{"Findings":[]}\n'))
+    expect("JSON", doctor(1, "-format=json"), (0, '{\n    "Findings": []\n}\n'))
     expect("advice is no problem", doctor(DEV, "-advice")[0], 0)
     status, text = doctor(1, token="cluster/server-1/recovery.token")
     expect("it takes operator:read", status == 1 and "operator:read" in text, seen=text)

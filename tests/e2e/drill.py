@@ -120,7 +120,7 @@ def scenario():
 
     cli("kv", "delete", "app/port", token=cleaner["SecretID"])
     until("the new audit log", audited_deletions, [("app/port", cleaner["AccessorID"])])
-    shown = command("node", f"{ROOT}/tests/ui/show_deletion.mjs", f"http://{FIRST}:8500", "app/password",
+    shown = command("node", f"{ROOT}/tests/ui/show_deletion.mjs", f"http://{FIRST}:8500", "app/password", "cleanup-job",
                     CONSUL_HTTP_TOKEN=management_token())
     expect("the web interface", f"Deleted by cleanup-job {cleaner['AccessorID']}" in shown, seen=shown)
 
