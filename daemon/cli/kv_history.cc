@@ -169,17 +169,17 @@ class KvRollbackCommand final : public RequestCommand {
   }
 
   Status execute(Context& context, ApiClient& client, const std::string& key) override {
-    ApiRequest request = history_request("PUT", "rollback", key, recurse_);
     if (age_) time_ = std::chrono::system_clock::now().time_since_epoch() - *age_;
-    if (time_) request.query.emplace_back("time", base::format_timestamp(*time_));
-    if (split_) request.query.emplace_back("split", "");
-    if (to_) request.query.emplace_back("to", std::to_string(*to_));
-    if (cas_) request.query.emplace_back("cas", std::to_string(*cas_));
-    if (partial_) request.query.emplace_back("partial", "");
-    if (dry_run_) request.query.emplace_back("dry-run", "");
-    if (force_) request.query.emplace_back("force", "");
+    if (split_ && !dry_run_ && !to_) {
+      // If the leader dies, no answer names the index, and a plain repetition would undo the finished part.
+      const auto plan = fetch<KvRollbackResult>(client, request_for(key, /*dry_run=*/true));
+      if (!plan.ok()) return plan.status();
+      to_ = plan->to;
+      time_.reset();
+      context.err << "If this rollback is interrupted, repeat it with -to=" << *to_ << '\n';
+    }
     std::string json;
-    const auto result = fetch<KvRollbackResult>(client, request, &json);
+    const auto result = fetch<KvRollbackResult>(client, request_for(key, dry_run_), &json);
     if (!result.ok() && !split_ && result.status().message().find("a split rollback") != std::string::npos)
       return {result.status().code(), result.status().message() + "; -split allows that"};
     if (!result.ok()) return result.status();
@@ -187,6 +187,18 @@ class KvRollbackCommand final : public RequestCommand {
     print_keys(context, *result);
     print_summary(context, *result, key);
     return {};
+  }
+
+  ApiRequest request_for(const std::string& key, bool dry_run) const {
+    ApiRequest request = history_request("PUT", "rollback", key, recurse_);
+    if (time_) request.query.emplace_back("time", base::format_timestamp(*time_));
+    if (split_) request.query.emplace_back("split", "");
+    if (to_) request.query.emplace_back("to", std::to_string(*to_));
+    if (cas_) request.query.emplace_back("cas", std::to_string(*cas_));
+    if (partial_) request.query.emplace_back("partial", "");
+    if (dry_run) request.query.emplace_back("dry-run", "");
+    if (force_) request.query.emplace_back("force", "");
+    return request;
   }
 
   static void print_keys(Context& context, const KvRollbackResult& result) {

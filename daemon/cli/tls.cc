@@ -165,8 +165,11 @@ class TlsCertCreate final : public Command {
     hosts_.insert(hosts_.begin(), role + "." + datacenter_ + "." + domain_);
     if (!node_.empty()) hosts_.push_back(node_ + "." + hosts_.front());
     if (!output_.empty()) {
-      const Result<std::string> old = base::decode_pem_file(read_bytes(output_ + ".pem"));
-      if (old.ok() && *old == *ca) return fail(context, "-output would replace the CA");
+      const auto holds = [this](const char* suffix, const std::string& pem) {
+        const Result<std::string> old = base::decode_pem_file(read_bytes(output_ + suffix));
+        return old.ok() && *old == pem;
+      };
+      if (holds(".pem", *ca) || holds("-key.pem", *key)) return fail(context, "-output would replace the CA");
       return exit_by(context, replace_pair(context, output_, certify({*ca, *key}, hosts_, days_)));
     }
     const std::string stem = datacenter_ + "-" + role + "-" + domain_ + "-";

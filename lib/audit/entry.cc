@@ -9,6 +9,9 @@
 namespace discovery::audit {
 namespace {
 
+/// Bounds the line that a caller without any permission can cause.
+constexpr std::size_t kMaxRefusedChanges = 128;
+
 bool is_refusal(const Status& status) {
   return acl::is_denial(status) && status.message().find("ACL support disabled") == std::string::npos;
 }
@@ -42,6 +45,8 @@ void Entry::finish_as(std::string_view result, std::string error) {
     if (activity.operation.empty()) activity.operation = "read";
     if (activity.may_name_secret && result != "ok" && !activity.target.empty())
       activity.target = model::abbreviated(activity.target);
+    if ((result == "denied" || result == "failed") && activity.changes.size() > kMaxRefusedChanges)
+      activity.changes.resize(kMaxRefusedChanges);
     event_.result = result;
     event_.error = std::move(error);
     identify();

@@ -161,6 +161,7 @@ class WholeAgent final : public AgentStack {
     if (!zone.ok()) return zone.status();
     listeners_.set_zone(*std::move(zone));
     tls_.use(std::move(initial_.tls));
+    if (Status status = backups_.load_epoch(); !status.ok()) return status;
     if (Status status = role_->start(); !status.ok()) return status;
     if (Status status = agent_->load(); !status.ok()) return status;
     registrar_.apply(std::move(initial_.definitions), false);

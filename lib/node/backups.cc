@@ -47,12 +47,9 @@ Backups::Backups(env::Env& env, metrics::Registry& metrics, const agent::Config&
       interval_(config.snapshot_interval),
       retain_(static_cast<std::size_t>(config.snapshot_retain)),
       names_(config.datacenter, config.node_name),
-      epoch_path_(config.data_dir.empty() ? "" : config.data_dir + "/backup-epoch"),
-      store_(make_backup_store(env, config, names_, stopping_)) {
-  if (!store_ || epoch_path_.empty()) return;
-  const auto raft_files = env.files().list(config.data_dir + "/raft");
-  if (!raft_files.ok() || raft_files->empty()) epoch_ = unix_now();
-}
+      server_(config.server),
+      data_dir_(config.dev_mode ? "" : config.data_dir),
+      store_(make_backup_store(env, config, names_, stopping_)) {}
 
 Backups::~Backups() {
   lifetime_.end();
@@ -62,7 +59,6 @@ Backups::~Backups() {
 Status Backups::start() {
   if (!store_) return {};
   if (Status status = store_->prepare(); !status.ok()) return status;
-  if (Status status = load_epoch(); !status.ok()) return status;
   last_success_gauge_ = metrics_.declare(metrics::Kind::kGauge, "snapshot.last_success");
   failure_counter_ = metrics_.declare(metrics::Kind::kCounter, "snapshot.failures");
   metrics_.set(metrics_.declare(metrics::Kind::kGauge, "snapshot.interval"),
@@ -76,12 +72,21 @@ Status Backups::start() {
 
 Status Backups::load_epoch() {
   constexpr std::size_t kMaxDigits = 32;
-  if (epoch_path_.empty()) return {};
-  if (epoch_ != 0) return env_.files().replace(epoch_path_, std::to_string(epoch_));
-  const Result<std::string> stored = env_.files().read(epoch_path_, kMaxDigits);
+  if (!server_) return {};
+  const std::string path = data_dir_ + "/backup-epoch";
+  const auto has_state = [this] {
+    const auto raft_files = env_.files().list(data_dir_ + "/raft");
+    return raft_files.ok() && !raft_files->empty();
+  };
+  if (data_dir_.empty() || !has_state()) {
+    epoch_ = unix_now();
+    return data_dir_.empty() ? Status() : env_.files().replace(path, std::to_string(epoch_));
+  }
+  if (!store_) return {};
+  const Result<std::string> stored = env_.files().read(path, kMaxDigits);
   if (stored.status().code() == Code::kNotFound) return {};
   const Result<std::uint64_t> epoch = stored.ok() ? base::parse_go_uint(*stored) : stored.status();
-  if (!epoch.ok()) return {epoch.status().code(), epoch_path_ + ": " + epoch.status().message()};
+  if (!epoch.ok()) return {epoch.status().code(), path + ": " + epoch.status().message()};
   epoch_ = *epoch;
   return {};
 }
@@ -93,8 +98,7 @@ Status Backups::health() const {
   const Duration late = last_success_ == 0 ? env_.clock().monotonic() - started_
                                            : env_.clock().wall().time_since_epoch() - success - 2 * interval_;
   if (late < grace) return {};
-  return {Code::kUnavailable, "the backup to " + std::string(store_->setting()) +
-                                  " is overdue; last success: " +
+  return {Code::kUnavailable, std::string(store_->setting()) + "; last success: " +
                                   (last_success_ == 0 ? "none known" : base::format_timestamp(success)) +
                                   "; last error: " + (last_error_.ok() ? "none" : last_error_.message())};
 }
@@ -121,8 +125,8 @@ void Backups::attempt() {
 void Backups::resume_schedule() {
   constexpr int kMaxVerified = 3;
   resumed_ = true;
-  std::erase_if(listed_, [now = unix_now()](const BackupName& name) {
-    return !name.names_node || name.unix_seconds > now;
+  std::erase_if(listed_, [this, now = unix_now()](const BackupName& name) {
+    return !name.names_node || name.unix_seconds < epoch_ || name.unix_seconds > now;
   });
   std::sort(listed_.begin(), listed_.end(),
             [](const BackupName& a, const BackupName& b) { return a.unix_seconds < b.unix_seconds; });
@@ -146,7 +150,8 @@ void Backups::verify_newest(int tries_left) {
              set_last_success(name_.unix_seconds);
              const Duration age =
                  env_.clock().wall().time_since_epoch() - std::chrono::seconds(last_success_);
-             timer_->start(std::clamp(interval_ - age, Duration::zero(), interval_), [this] { attempt(); });
+             attempt_started_ = env_.clock().monotonic() - std::clamp(age, Duration::zero(), interval_);
+             apply_retention();  // a lower limit may have to make room for the next backup
            });
 }
 
@@ -208,7 +213,7 @@ void Backups::append(std::size_t offset) {
              previous_name_ = name_.text;
              succeed();
              env_.log().write(Level::kInfo, "agent", "saved a snapshot to " + store_->locate(name_.text));
-             retain_ == 0 ? finish() : apply_retention();
+             apply_retention();
            });
 }
 
@@ -237,15 +242,18 @@ void Backups::succeed() {
 }
 
 void Backups::apply_retention() {
+  if (retain_ == 0) return finish();
   list([this](const Status& listed) {
     constexpr int kMaxFailedDeletes = 10;
     if (!listed.ok()) {
       warn("list old backups", listed);
       return finish();
     }
-    // A clock that was set back since then must not suspend retention.
-    if (name_.unix_seconds >= epoch_)
-      std::erase_if(listed_, [this](const BackupName& name) { return name.unix_seconds < epoch_; });
+    if (name_.unix_seconds < epoch_) {
+      warn("delete old backups", {Code::kFailedPrecondition, "the clock is behind the time in backup-epoch"});
+      return finish();
+    }
+    std::erase_if(listed_, [this](const BackupName& name) { return name.unix_seconds < epoch_; });
     listed_ = expired_backups(std::move(listed_), name_, retain_);
     std::reverse(listed_.begin(), listed_.end());
     remove_expired(kMaxFailedDeletes);

@@ -44,11 +44,15 @@ class Backups {
   /// As Server::save_state(). kNotLeader: it cannot confirm that its state is current.
   using SaveState = std::function<Async<model::SavedState>(bool stale)>;
 
-  /// `env` and `metrics` outlive it. Construct it before the server opens its data directory.
+  /// `env` and `metrics` outlive it.
   Backups(env::Env& env, metrics::Registry& metrics, const agent::Config& config, SaveState save_state);
   ~Backups();
   Backups(const Backups&) = delete;
   Backups& operator=(const Backups&) = delete;
+
+  /// Records when a server's state was new, also if backups are off. Call it before the server opens its data
+  /// directory.
+  Status load_epoch();
 
   /// Makes the directory, or reads the CA file. Errors name the setting. Storage that is down is no error.
   Status start();
@@ -62,7 +66,6 @@ class Backups {
 
   void on_store(std::function<cloud::Step()> operation, Then then);
   void list(const Then& then);
-  Status load_epoch();
   void attempt();
   void resume_schedule();
   void verify_newest(int tries_left);
@@ -88,7 +91,8 @@ class Backups {
   const Duration interval_;
   const std::size_t retain_;  ///< 0: all
   const BackupNames names_;
-  const std::string epoch_path_;  ///< empty without a data directory
+  const bool server_;
+  const std::string data_dir_;  ///< empty: the state ends with the process
   /// Unix time at which the data directory was new. Earlier archives may be the only copies of a lost
   /// cluster.
   std::uint64_t epoch_ = 0;

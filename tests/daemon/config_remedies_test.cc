@@ -1,5 +1,6 @@
 // A remedy belongs to the check that failed, whatever words the message or the user's values contain.
 
+#include <algorithm>
 #include <string>
 #include <string_view>
 
@@ -34,6 +35,8 @@ TEST_CASE("each configuration error has the remedy of its own check") {
       {R"(client_addr = "unix:///x")",
        "put unix:// paths into addresses.http, addresses.https, addresses.grpc or addresses.grpc_tls"},
       {R"(telemetry { prometheus_retention_time = "-1s" })", "use a duration of 0s or more"},
+      {"telemetry { certificate { warning_threshold_days = -1 } }",
+       "use 0 to report only certificates that have expired"},
       {"retry_interval = 30", R"(write a duration in quotes, such as "300ms", "10s", "5m" or "72h")"},
       {R"(service = [{ name = "a" }, { name = "b" }])", R"(use "services" for several services)"},
       // The message states the limit.
@@ -48,6 +51,13 @@ TEST_CASE("each configuration error has the remedy of its own check") {
   CAPTURE(hcl, message);
   CHECK_FALSE(message.empty());
   CHECK(remedy_in(message) == remedy);
+}
+
+TEST_CASE("backups on a client agent with ACLs get a warning") {
+  const testing::TemporaryDirectory directory;
+  const auto warnings = testing::warnings_of({"-data-dir", directory.path(), "-hcl=acl { enabled = true }",
+                                              "-hcl=snapshot_dir = \"" + directory.path() + "/backups\""});
+  CHECK(std::ranges::any_of(warnings, [](const auto& text) { return text.ends_with("only on servers"); }));
 }
 
 TEST_CASE("the place stands between the message and the remedy") {

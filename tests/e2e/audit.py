@@ -27,7 +27,7 @@ VALUE = "a-private-value"
 PEERING = "-hcl=ports { grpc_tls = 8503 }"
 # They take POST or PUT, and change nothing.
 READS = ("/v1/acl/templated-policy/preview/", "/v1/agent/connect/authorize", "/v1/discovery-chain/", "/v1/internal/acl/authorize",
-         "/v1/session/renew/", "/v1/txn", "/v1/watch/")
+         "/v1/session/renew/", "/v1/watch/")
 
 
 def audited(path, extra=""):
@@ -90,6 +90,15 @@ def check_writes(leader):
     forged = 'x"}\n{"result":"forged"}\u0085\u2028'
     ask("PUT", "txn", [{"KV": {"Verb": "set", "Key": forged}}])
     line(changes=[{"operation": "kv.set", "target": forged}])
+    ask("PUT", "txn", [{"KV": {"Verb": "set", "Key": "many"}}] * 200)
+    line(operation="txn", result="failed", error="HTTP 413")
+    ask("PUT", "catalog/register", {"Node": "n" * 100_000, "Address": "192.0.2.1", "Checks": [{"Name": "c"}] * 5000}, "")
+    large = line(operation="catalog.register", accessor=ANONYMOUS)
+    expect("a refused request makes a short line", len(json.dumps(large)) < 20_000)
+    ask("PUT", "txn", [{"KV": {"Verb": "get", "Key": "app/t"}}])
+    ask("PUT", f"agent/token/{secret}", {})
+    line(operation="agent.token", result="failed")
+    expect("transactions that only read", len(lines("client.audit", operation="txn", result="ok")), 2)
     ask("GET", "kv/app/t")
     expect("ordinary reads", lines("client.audit", target="app/t"), [])
     return secret
@@ -109,7 +118,7 @@ def check_secrets(leader, secret):
             ("PUT", "agent/token/dns", {"Token": secret}, "agent.token"),
             ("POST", "acl/login", {"AuthMethod": "none", "BearerToken": VALUE}, "acl.login")):
         ask(method, path, body)
-        line(operation=operation)
+        line(operation=operation, **({"result": "ok"} if operation == "agent.token" else {}))
     line(f"{leader}.audit", operation="snapshot.save", request="Snapshot", result="ok")
     everything = "".join(path.read_text() for path in pathlib.Path().glob("*.audit"))
     for text in (ROOT_TOKEN, secret, "not-a-token", key, query, peering, VALUE, base64.b64encode(VALUE.encode()).decode()):
@@ -142,8 +151,10 @@ def check_rollbacks(servers, secret):
     moment = datetime.datetime.fromtimestamp(good, datetime.timezone(datetime.timedelta(hours=2))).isoformat()
     refusal = ask("PUT", "kv-history/rollback/app/big/?recurse&time=" + urllib.parse.quote(moment))
     expect("without a split", refusal.status == 400 and "split" in refusal.text, seen=refusal)
-    output = cli("kv", "rollback", "-recurse", "-split", f"-to={moment}", "app/big/", token=secret)
-    expect("the result", "40 set, 1 deleted, in 2 transactions" in output, seen=output)
+    output = subprocess.run([DAEMON, "kv", "rollback", f"-token={secret}", "-recurse", "-split", f"-to={moment}", "app/big/"],
+                            capture_output=True, text=True, timeout=60, check=False)
+    expect("the result", "40 set, 1 deleted, in 2 transactions" in output.stdout, seen=output)
+    expect("the index to repeat it with", "repeat it with -to=" in output.stderr, seen=output.stderr)
     expect("a value", ask("GET", "kv/app/big/39?raw").body == b"%500000d" % 39)
     rollback = line(operation="kv.rollback-tree", result="ok")
     expect("its author", call(CLIENT, "kv-history/versions/app/big/new")[0]["Author"], rollback["accessor"])
@@ -194,6 +205,22 @@ def check_rotation():
     expect("after the file was moved, and at the stop", [row["target"] for row in lines("rotated/audit.json")], ["last"])
 
 
+def check_pipe():
+    os.mkfifo("pipe")
+    reader = os.open("pipe", os.O_RDONLY | os.O_NONBLOCK)
+    process = start_single("piped", audited("pipe", "rotate_bytes = 100"))
+    os.set_blocking(reader, True)
+    with open("piped.json", "wb") as copy:
+        cat = subprocess.Popen(["cat"], stdin=reader, stdout=copy)
+    os.close(reader)
+    for key in range(20):
+        put_all([key])
+        line("piped.json", target=str(key))
+    process.terminate()
+    process.wait()
+    cat.wait()
+
+
 def check_full_disk():
     os.mkdir("small")
     command("mount", "-t", "tmpfs", "-o", "size=64k", "tmpfs", "small")
@@ -224,6 +251,7 @@ def scenario():
     servers = {address: start_server(address, DEFAULT_DENY, PEERING, audited(f"{address}.audit")) for address in SERVERS}
     start_agent("client", CLIENT, DEFAULT_DENY, audited("client.audit"), "-hcl=performance { event_loops = 2 }")
     check_rotation()
+    check_pipe()
     check_full_disk()
     leader = healthy_leader()
     wait_for("the client", lambda: call(CLIENT, "catalog/nodes"))

@@ -18,6 +18,7 @@ import time
 
 from harness.agent import DAEMON
 from harness.cluster import SERVERS, call, healthy_leader, run, start_agent, start_server, wait_for
+from harness.network import attempt
 
 CLIENT = "127.0.0.1"
 OLD_PROGRAMS = [os.path.abspath(path) for path in sys.argv[1:]]
@@ -53,6 +54,19 @@ def check_protected():
     assert [(row.get("Protected"), row["Checks"][0]["Status"]) for row in rows] == [
         (True, "critical"), (True, "critical"), (None, "passing")]
     assert "active until" in cli("protection list")
+
+
+def check_prepared_query():
+    """Its failover finds nothing, so protection is all that is left."""
+    query = {"Name": "near", "Service": {"Service": "db", "Failover": {"NearestN": 3}}}
+    assert attempt(CLIENT, "POST", "/v1/query", json.dumps(query)).status == 200
+    cli("protection set -threshold=1 db")
+    for status in ("passing", "critical"):
+        assert call(CLIENT, "catalog/register", {"Node": "db", "Address": "192.0.2.99", "Service": {"Service": "db"},
+                                                 "Check": {"Name": "db", "ServiceID": "db", "Status": status}})
+    assert [row.get("Protected") for row in call(CLIENT, "query/near/execute")["Nodes"]] == [True]
+    cli("protection delete db")
+    assert not call(CLIENT, "query/near/execute")["Nodes"]
 
 
 def check_one_key():
@@ -162,6 +176,7 @@ def scenario():
     assert dig("TXT") == dig("A")
     report(range(9), "critical")
     check_protected()
+    check_prepared_query()
     check_one_key()
     check_checks()
 

@@ -67,6 +67,15 @@ def renew_after_expiry():
     await_health(CLIENT)
 
 
+def keep_ca():
+    """-output overwrites neither the CA's certificate nor its key."""
+    for ca, key in (("x.pem", "other-key.pem"), ("other.pem", "x-key.pem")):
+        shell(FIRST, f"cp /etc/discoveryd/cluster/ca.pem {ca}; cp /etc/discoveryd/cluster/ca-key.pem {key}")
+        refusal = outcome(FIRST, f"discoveryd tls cert create -client -ca={ca} -key={key} -output=x")
+        assert "would replace the CA" in refusal, refusal
+        shell(FIRST, f"cmp /etc/discoveryd/cluster/ca.pem {ca}; cmp /etc/discoveryd/cluster/ca-key.pem {key}; rm {ca} {key}")
+
+
 def replace_agent_ca():
     add, remove = blocks("The agents' CA")
     old = (CLUSTER / "ca.pem").read_text()
@@ -114,7 +123,8 @@ def scenario():
     for host in (*SERVERS, CLIENT):
         shell(host, "export CONSUL_HTTP_TOKEN_FILE=/etc/discoveryd/cluster/management.token")
     await_health(FIRST)
-    for procedure in (renew_after_expiry, replace_agent_ca, rotate_mesh_root, replace_management_token, recover_management_token):
+    for procedure in (keep_ca, renew_after_expiry, replace_agent_ca, rotate_mesh_root, replace_management_token,
+                      recover_management_token):
         procedure()
         print(f"ok: {procedure.__name__}", flush=True)
 

@@ -11,10 +11,17 @@
 namespace discovery::model::commands {
 namespace {
 
+struct Named {
+  template <class C>
+  static Activity activity(const C& /*command*/) {
+    return {"test"};
+  }
+};
+
 /// One named rule for each member of a declaration.
 using AllRules =
     std::tuple<ValidatedWithState, NeedsWrite<Resource::kOperator>, KnownToConsul, WrittenLocally,
-               EndsNoSession, AcquiresNoLock, AlwaysLogged, NeverStamped, RateLimited, Untimed>;
+               EndsNoSession, AcquiresNoLock, AlwaysLogged, NeverStamped, RateLimited, Untimed, Named>;
 constexpr std::size_t kRuleCount = std::tuple_size_v<AllRules>;
 
 struct Omitted {};

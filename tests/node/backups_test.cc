@@ -36,6 +36,7 @@ struct BackupSite {
     config.datacenter = "dc1";
     config.node_name = name;
     auto backups = std::make_unique<Backups>(machine, registry, config, save);
+    REQUIRE(backups->load_epoch().ok());
     REQUIRE(backups->start().ok());
     return backups;
   }
@@ -155,6 +156,43 @@ TEST_CASE("a backup is overdue after two intervals, or if the first one fails", 
   site.world.run_for(10min);
   CHECK_THAT(backups->health().message(),
              Catch::Contains("last success: 20") && Catch::EndsWith("broken again"));
+}
+
+TEST_CASE("a server that has lost its state keeps the earlier backups", "[node][backups]") {
+  BackupSite site;
+  site.config.snapshot_retain = 3;
+  auto backups = site.start("a");
+  site.world.run_for(4h + 10min);
+  const std::vector<std::string> lost = site.names();
+  backups.reset();
+  site.config.server = true;
+  SECTION("without a data directory") {}
+  SECTION("if it first starts without backups") {
+    env::Files& disk = site.machine.files();
+    site.config.data_dir = "/data";
+    site.config.snapshot_dir.clear();
+    REQUIRE(disk.make_directory("/data/raft").ok());
+    REQUIRE(Backups(site.machine, site.registry, site.config, nullptr).load_epoch().ok());
+    REQUIRE(disk.replace("/data/raft/log", "entries").ok());
+  }
+  backups = site.start("a");
+  site.world.run_for(1s);
+  CHECK(site.names().size() == 4);
+  site.world.run_for(10h);
+  CHECK(site.names().size() == 6);
+  CHECK_THAT(site.names(), Catch::Contains(lost));
+}
+
+TEST_CASE("a lower retention applies even if no new backup succeeds", "[node][backups]") {
+  BackupSite site;
+  auto backups = site.start("a");
+  site.world.run_for(7h + 10min);
+  const std::string newest = std::ranges::max(site.names());
+  site.config.snapshot_retain = 1;
+  site.confirmation = {Code::kUnavailable, "no space"};
+  backups = site.start("a");
+  site.world.run_for(2h);
+  CHECK(site.names() == std::vector{newest});
 }
 
 TEST_CASE("every server takes scheduled backups under default deny", "[node][backups]") {

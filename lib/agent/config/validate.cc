@@ -270,6 +270,14 @@ Status check_limits(const Config& config, Warnings& warnings) {
 }
 
 Status check_telemetry(const agent::TelemetryConfig& telemetry) {
+  for (const auto& [key, days] : {std::pair("warning", telemetry.certificate_warning_days),
+                                  std::pair("critical", telemetry.certificate_critical_days)}) {
+    if (days < 0) {
+      return invalid_config(
+          "telemetry.certificate." + std::string(key) + "_threshold_days cannot be negative",
+          "use 0 to report only certificates that have expired");
+    }
+  }
   for (const auto& [key, address] : {std::pair("statsd_address", &telemetry.statsd_address),
                                      std::pair("statsite_address", &telemetry.statsite_address),
                                      std::pair("dogstatsd_addr", &telemetry.dogstatsd_addr)}) {

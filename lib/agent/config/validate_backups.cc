@@ -100,6 +100,9 @@ Status check_backups(const agent::Config& config, std::vector<std::string>& warn
   if (config.snapshot_retain < 0)
     return invalid_config("snapshot_retain cannot be " + std::to_string(config.snapshot_retain),
                           "use the number of backups to keep, or 0 to keep all");
+  if (!config.server && config.acl.enabled && !config.snapshot_dir.empty())
+    warnings.emplace_back(
+        "snapshot_dir on a client agent needs acl:write for its token; set it only on servers");
   const SnapshotS3Config& s3 = config.snapshot_s3;
   if (!has_any_s3_key(s3)) {
     const agent::Config defaults;

@@ -120,8 +120,12 @@ void check_quorum(const std::vector<AgentFacts>& agents, const RaftFacts& raft, 
   } else if (voters == 1) {
     problems.push_back({"setting", Severity::kAdvice, "", "A single server tolerates no failure.",
                         "Run three or five servers in production."});
+  } else if (voters == 2) {
+    problems.push_back({"failure-tolerance", Severity::kWarning, "",
+                        "Only two servers vote; the next failure stops writes.",
+                        "Add a third server, or restart the one that autopilot has removed."});
   } else if (voters % 2 == 0) {
-    problems.push_back({"setting", voters == 2 ? Severity::kWarning : Severity::kAdvice, "",
+    problems.push_back({"setting", Severity::kAdvice, "",
                         std::to_string(voters) + " voters tolerate no more failures than " +
                             std::to_string(voters - 1) + ".",
                         "Run an odd number of servers, usually three or five."});

@@ -157,8 +157,9 @@ std::vector<SyncUnit*> LocalState::end_central_maintenance(std::string_view serv
   end(unit(service_id));
   if (service_id.empty()) return changed;
   for (auto& [id, other] : units_) {
-    if (other.service && other.service->proxy && other.service->proxy->destination_service_id == service_id)
-      end(other);
+    // A proxy that was registered separately needs a permission of its own.
+    if (!other.sidecar || !other.service || !other.service->proxy) continue;
+    if (other.service->proxy->destination_service_id == service_id) end(other);
   }
   return changed;
 }

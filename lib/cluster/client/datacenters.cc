@@ -52,6 +52,8 @@ struct Datacenters::Failover {
   FailoverTargets order;
   Meta meta;
   model::QueryExecution found;
+  /// The local query without its failover, which returns protected instances; null once it was asked.
+  model::PreparedQueryPtr last_resort{};
   std::size_t asked = 0;
   Async<model::Answer>::Callback done{};
 };
@@ -153,6 +155,12 @@ Async<model::Answer> Datacenters::fail_over(model::ExecutePreparedQuery query, m
   read.call.timeout = kFailoverPatience;
   auto failover = std::make_shared<Failover>(
       Failover{std::move(query), std::move(read), std::move(order), answer.meta, found});
+  if (const auto& options = found.executed->service.failover;
+      options.nearest_n > 0 || options.datacenters || options.targets) {
+    auto local = std::make_shared<model::PreparedQuery>(*found.executed);
+    local->service.failover = {};
+    failover->last_resort = std::move(local);
+  }
   failover->found.nodes.clear();
   failover->found.ties.clear();
   return Async<model::Answer>::pending([this, failover](Async<model::Answer>::Callback done) {
@@ -163,7 +171,18 @@ Async<model::Answer> Datacenters::fail_over(model::ExecutePreparedQuery query, m
 
 void Datacenters::ask_next(const std::shared_ptr<Failover>& failover) {
   model::QueryExecution& found = failover->found;
-  if (!found.nodes.empty() || failover->asked == failover->order.size()) {
+  const bool exhausted = failover->asked == failover->order.size();
+  if (found.nodes.empty() && exhausted && failover->last_resort) {
+    failover->query.given = std::exchange(failover->last_resort, nullptr);
+    failover->read.call.datacenter = options_.own;
+    return query(failover->query, failover->read).then([this, failover](const Result<model::Answer>& answer) {
+      if (answer.status().code() == Code::kCancelled) return failover->done(answer);
+      const auto local = answer.ok() ? std::get<model::QueryExecutions>(answer->value()).front() : nullptr;
+      if (local && !local->nodes.empty()) failover->found = *local;
+      ask_next(failover);
+    });
+  }
+  if (!found.nodes.empty() || exhausted) {
     found.failovers = static_cast<std::int64_t>(failover->asked);
     found.by_client = false;
     return failover->done(

@@ -215,6 +215,28 @@ class RollbackPlanner {
   std::size_t total_bytes_ = 0, name_bytes_ = 0, skipped_bytes_ = 0;
 };
 
+/// An interrupted rollback must be repeatable, so its own writes may not evict the versions that it restores.
+Status check_repeatable(const Snapshot& snapshot, const PolicyUsage& usage, const KvRollbackResult& result,
+                        std::uint64_t added_bytes) {
+  const auto too_low = [&](const char* limit, std::uint64_t needed) {
+    return invalid_argument("this rollback could evict the history that it restores; first raise the " +
+                            std::string(limit) + " of " + base::go_quote(usage.policy.prefix) + " to " +
+                            std::to_string(needed));
+  };
+  const std::uint64_t bytes = max_bytes_to_keep(snapshot, usage, result.to, added_bytes);
+  if (bytes > usage.policy.max_bytes) return too_low("MaxBytes", bytes);
+  std::uint64_t versions = 0;
+  for (const std::vector<std::string>* keys : {&result.set, &result.deleted}) {
+    for (const std::string& key : *keys) {
+      const auto later = std::ranges::count_if(versions_of(snapshot, key), [&](const model::KeyVersion& one) {
+        return one.replaced_index > result.to;
+      });
+      versions = std::max(versions, static_cast<std::uint64_t>(later) + 1);
+    }
+  }
+  return versions > usage.policy.max_versions ? too_low("MaxVersions", versions) : Status();
+}
+
 /// The condition of an ordinary check-and-set.
 bool still_holds(const Transaction& tx, const model::KvOperation& write) {
   const model::KvEntry* const entry = tx.table<KvTable>().find(write.key);
@@ -252,12 +274,10 @@ Result<RollbackPlan> plan_rollback(const Snapshot& snapshot, const KvRollback& r
   }
   if (planner.transactions() < 2) return plan;
   plan.result.transactions = planner.transactions();
-  // An interrupted rollback must be repeatable, so its first transactions may not evict what the others need.
-  const std::uint64_t needed = max_bytes_to_keep(snapshot, *usage, *to, planner.history_bytes_before_last());
-  if (needed <= usage->policy.max_bytes) return plan;
-  return invalid_argument(
-      "this rollback could evict the history that it restores; first raise the MaxBytes of " +
-      base::go_quote(usage->policy.prefix) + " to " + std::to_string(needed));
+  if (Status status = check_repeatable(snapshot, *usage, plan.result, planner.history_bytes_before_last());
+      !status.ok())
+    return status;
+  return plan;
 }
 
 bool is_unchanged(const Snapshot& snapshot, const model::RollbackRange& range) {

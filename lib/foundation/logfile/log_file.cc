@@ -87,12 +87,12 @@ void LogFile::follow_path() {
 }
 
 void LogFile::rotate() {
+  std::error_code ignored;  // the log then continues in the same file
+  // A link, device or pipe stays open: the reader of a pipe would take its closing for the end.
+  if (!fs::is_regular_file(fs::symlink_status(current_, ignored))) return;
   file_ = Descriptor();
   const auto number = std::chrono::nanoseconds(options_.clock().time_since_epoch()).count();
-  std::error_code ignored;  // the log then continues in the same file
-  // Never a device or link, such as /dev/stdout.
-  if (fs::is_regular_file(fs::symlink_status(current_, ignored)))
-    fs::rename(current_, prefix_ + std::to_string(number) + extension_, ignored);
+  fs::rename(current_, prefix_ + std::to_string(number) + extension_, ignored);
   prune();
 }
 

@@ -21,7 +21,7 @@ struct NamedRoute {
 };
 
 /// The exceptions to two rules: GET is an ordinary read, and another method is a write named after its route.
-constexpr std::array<NamedRoute, 17> kNamedRoutes{{
+constexpr std::array<NamedRoute, 16> kNamedRoutes{{
     {"/v1/acl/templated-policy/preview/", Method::kPost, ""},
     {"/v1/agent/connect/authorize", Method::kPost, ""},
     {"/v1/agent/connect/ca/leaf/", Method::kGet, "ca.leaf.read"},
@@ -37,14 +37,13 @@ constexpr std::array<NamedRoute, 17> kNamedRoutes{{
     {"/v1/session/renew/", Method::kPut, ""},
     {"/v1/snapshot", Method::kGet, "snapshot.save"},
     {"/v1/snapshot", Method::kPut, "snapshot.restore"},
-    {"/v1/txn", Method::kPut, ""},  // one that writes is a command
     {"/v1/watch/", Method::kPost, ""},
 }};
 
 /// Their tails are IDs that may admit a caller.
 bool has_sensitive_tail(const Route& route) {
-  constexpr std::array<std::string_view, 4> kPatterns{"/v1/acl/token/", "/v1/internal/ui/live/", "/v1/query/",
-                                                      "/v1/watch/"};
+  constexpr std::array<std::string_view, 5> kPatterns{"/v1/acl/token/", "/v1/agent/token/",
+                                                      "/v1/internal/ui/live/", "/v1/query/", "/v1/watch/"};
   return std::find(kPatterns.begin(), kPatterns.end(), route.pattern) != kPatterns.end();
 }
 

@@ -47,7 +47,8 @@ struct Traits<RegisterCommand> : Validated, WrittenLocally, AcquiresNoLock, Alwa
   static Activity activity(const RegisterCommand& command) {
     Activity activity{"catalog.register", command.node};
     const auto add = [&](const char* operation, const auto& record) {
-      activity.changes.push_back({operation, catalog_target(command.node, id_or_name(record))});
+      // Without the node, whose name would be copied for each of any number of checks.
+      activity.changes.push_back({operation, std::string(id_or_name(record))});
     };
     if (command.service) add("service.set", *command.service);
     if (command.check) add("check.set", *command.check);

@@ -135,11 +135,11 @@ TEST_CASE("Any set of conditions survives the tag", "[diagnosis]") {
   }
 }
 
-TEST_CASE("A healthy cluster has no problem, and an unwise number of voters is a setting", "[diagnosis]") {
+TEST_CASE("A healthy cluster has no problem, and an unwise number of voters is reported", "[diagnosis]") {
   CHECK(summary(cluster_of(3)).empty());
   CHECK(summary(cluster_of(5)).empty());
   CHECK(summary(cluster_of(1)) == Lines{"advice setting"});
-  CHECK(summary(cluster_of(2)) == Lines{"warning setting"});
+  CHECK(summary(cluster_of(2)) == Lines{"warning failure-tolerance"});
   CHECK(summary(cluster_of(4)) == Lines{"advice setting"});
 }
 

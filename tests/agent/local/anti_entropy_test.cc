@@ -150,6 +150,29 @@ TEST_CASE("Central maintenance stays until the agent is told to end it", "[anti_
   CHECK(f.catalog.checks.size() == 1);
 }
 
+TEST_CASE("Ending central maintenance covers a nested sidecar, but no other proxy", "[anti_entropy]") {
+  Fixture f;
+  f.agent->sync_after_start();
+  auto web = service_of("web", 1);
+  web.sidecar.emplace();
+  f.ok(f.agent->register_service(web, {}));
+  auto other = service_of("other", 2);
+  other.service.kind = f.catalog.services.at("web-sidecar-proxy").kind;
+  other.service.proxy = f.catalog.services.at("web-sidecar-proxy").proxy;
+  f.ok(f.agent->register_service(other, {}));
+  for (const std::string service : {"web", "web-sidecar-proxy", "other"}) {
+    auto& check = f.catalog.checks["_service_maintenance:" + service];
+    check.check_id = "_service_maintenance:" + service;
+    check.service_id = service;
+    check.status = "critical";
+    check.type = "central-maintenance";
+  }
+  f.ok(f.agent->set_service_maintenance("web", false, {}, {}));
+  f.world.run_for(10min);
+  CHECK_FALSE(f.catalog.checks.contains("_service_maintenance:web-sidecar-proxy"));
+  CHECK(f.catalog.checks.contains("_service_maintenance:other"));
+}
+
 TEST_CASE("Addresses that only the servers give are no difference", "[anti_entropy]") {
   Fixture f;
   f.agent->sync_after_start();

@@ -342,6 +342,16 @@ TEST_CASE("a split rollback does not evict the history that it needs", "[history
   CHECK(world.result_of(world.request).set.size() == 40);
 }
 
+TEST_CASE("a split rollback does not push a restored version beyond MaxVersions", "[history]") {
+  LargeDeletion world(256 << 20);
+  REQUIRE(world.enable({.prefix = "a/", .max_versions = 1, .max_bytes = 256 << 20}).ok());
+  CHECK_THAT(world.roll_back(world.request).status().message(),
+             Catch::EndsWith(R"(MaxVersions of "a/" to 2)"));
+  REQUIRE(world.enable({.prefix = "a/", .max_versions = 2, .max_bytes = 256 << 20}).ok());
+  CHECK(world.result_of(world.request).set.size() == 40);
+  CHECK(world.result_of(world.request).set.empty());
+}
+
 TEST_CASE("a rollback to a time restores the state at the end of that second", "[history]") {
   HistoryWorld world;
   std::vector<std::pair<std::chrono::system_clock::time_point, HistoryWorld::Contents>> states;

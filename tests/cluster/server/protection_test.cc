@@ -4,6 +4,7 @@
 
 #include <catch2/catch.hpp>
 
+#include "lib/model/catalog/prepared_query.h"
 #include "tests/cluster/server/server_world.h"
 
 namespace discovery::server {

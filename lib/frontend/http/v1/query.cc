@@ -51,6 +51,7 @@ void describe(Archive& archive, const HealthRow& shown) {
   checks.reserve(shown.row.checks.size());
   for (const model::CheckPtr& check : shown.row.checks) checks.push_back({*check});
   archive.field("Checks", checks, {.null_if_empty = true});
+  if (shown.row.is_protected) archive.field("Protected", shown.row.is_protected);
 }
 
 /// What was asked to be executed or explained, and how its answer is shown. Not by show(): each client is

@@ -70,6 +70,7 @@ void show(Context& context, Reply reply, Showing showing) {
 }
 
 void read(Request& request, Reply reply, model::TxnOperations operations) {
+  if (request.audit) request.audit->describe({});  // an ordinary read, despite its method
   ReadParams params;
   if (Status status = parse_read(request, params); !status.ok()) return std::move(reply).refuse(status);
   if (auto errors = model::find_missing_keys(operations); !errors.empty()) {  // before a server is asked
