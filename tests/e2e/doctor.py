@@ -87,7 +87,8 @@ def check_healthy():
     release = json.loads(process.run(DAEMON, "version", "-format=json"))["Discoveryd"]
     servers = get(CLIENT, "operator/autopilot/state?releases").value["Servers"].values()
     expect("the servers' releases", [server["DiscoverydVersion"] for server in servers], [release] * 3)
-    expect("the members' releases", [member["Tags"]["discoveryd"] for member in get(1, "agent/members?releases").value], [release] * 4)
+    members = get(1, "agent/members?releases").value
+    expect("the members' releases", [member["Tags"]["discoveryd"] for member in members], [release] * 4)
     expect("the gauge's label", f'discoveryd="{release}"' in get(1, "agent/metrics?format=prometheus").text)
 
 
