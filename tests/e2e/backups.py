@@ -166,7 +166,8 @@ def retention(bucket):
                                           "discovery-dc2-1600000000-n%2B1.snap", "discovery-dc1-old/1600000000-n%2B1.snap",
                                           *(f"discovery-dc1-150000000{at}-other-n%2B1.snap" for at in range(9)))]
     foreign.append("discovery-dc1-1600000000-n%2B1.snap")
-    for key in foreign + [f"{prefix}discovery-dc1-160000000{at}-n%2B1.snap" for at in range(7)]:
+    earlier = [f"{prefix}discovery-dc1-160000000{at}-n%2B1.snap" for at in range(7)]
+    for key in foreign + earlier:
         bucket.write(key, b"no archive")
     target = bucket.settings(key_prefix=prefix[:-1], kms_key="alias/backups")
     server = Server("rotating", node="n+1", snapshot_s3=target, snapshot_retain=2)
@@ -175,8 +176,15 @@ def retention(bucket):
     def newest(count):
         return [url.removeprefix("s3://backups/") for url in server.saved()[-count:]]
 
-    eventually("only this server's old backups are deleted",
-               lambda: set(bucket.keys("a b") + bucket.keys("discovery")) == {*foreign, *newest(2)})
+    def stored_keys():
+        return set(bucket.keys("a b") + bucket.keys("discovery"))
+
+    eventually("backups from before the data directory stay", lambda: stored_keys() == {*foreign, *earlier, *newest(2)})
+    server.kill(signal.SIGTERM)
+    pathlib.Path("rotating/backup-epoch").write_text("1")
+    server = Server("rotating", node="n+1", snapshot_s3=target, snapshot_retain=2)
+    server.await_backups(2)
+    eventually("only this server's old backups are deleted", lambda: stored_keys() == {*foreign, *newest(2)})
     stored = bucket.client.get_object(Bucket=bucket.name, Key=newest(1)[0])
     expect("encryption", (stored["ServerSideEncryption"], stored["SSEKMSKeyId"]), ("aws:kms", "alias/backups"))
     expect("failures", server.metric("failures"), 0)
