@@ -107,9 +107,9 @@ class Members final : public Command {
   std::string_view usage() const override {
     return "Usage: discoveryd members [options]\n"
            "\n"
-           "  Lists the cluster members that the agent knows. Build is the version of Consul that a member\n"
-           "  speaks as. Its release is the tag \"discoveryd\", which -detailed and -format=json show;\n"
-           "  members without it run Consul, or discoveryd before 0.3.\n";
+           "  Lists the cluster members that the agent knows. Build is the version of Consul that a\n"
+           "  member speaks as. Its release is the tag \"discoveryd\", which -detailed and -format=json\n"
+           "  show; members without it run Consul, or discoveryd before 0.3.\n";
   }
 
   void declare(FlagSet& flags) override {

@@ -29,7 +29,7 @@ TEST_CASE("members", "[cli]") {
           "one    [::1]:8301     alive   server   1.10.11  2         dc1  default    <all>\n"
           "alien  10.0.0.3:7946  alive   unknown                                     \n"
           "two    10.0.0.2:8301  failed  client   1.10.11  2         dc1  default    <default>\n");
-    CHECK(agent.only_line() == "GET /v1/agent/members");
+    CHECK(agent.only_line() == "GET /v1/agent/members?releases");
   }
   SECTION("with all tags, of one status, of the wide pool") {
     const auto run = run_cli(agent, {"members", "-detailed", "-status=al.*", "-wan", "-filter=Name==one"});
@@ -37,7 +37,7 @@ TEST_CASE("members", "[cli]") {
         run.out ==
         "Node  Address     Status  Tags\n"
         "one   [::1]:8301  alive   ap=default,build=1.10.11:,dc=dc1,id=i,role=consul,segment=<all>,vsn=2\n");
-    CHECK(agent.only_line() == "GET /v1/agent/members?wan=1&filter=Name%3D%3Done");
+    CHECK(agent.only_line() == "GET /v1/agent/members?releases&wan=1&filter=Name%3D%3Done");
   }
   SECTION("none") {
     const auto run = run_cli(agent, {"members", "-status=left"});

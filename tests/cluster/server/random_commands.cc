@@ -686,6 +686,7 @@ std::vector<query::Question> all_questions() {
   out.push_back({model::ListFederationStates{"dc1"}});
   out.push_back({model::ListPeerings{}});
   out.push_back({model::ListAclRecords{.kind = model::AclKind::kPolicy}});
+  out.push_back({model::ListLoginMethods{}});
   out.push_back({model::GetAclRecord{.kind = model::AclKind::kPolicy, .id = std::string(kPeeringIds[0])}});
   out.push_back({model::ListPeerings{"East"}});
   out.push_back({model::GetSession{std::string(kSessions[0])}});
