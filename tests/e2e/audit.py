@@ -228,7 +228,9 @@ def check_full_disk():
     count = 5000
     put_all(f"{number}/{'k' * 4000}" for number in range(count))
     until("the gauge", lambda: gauge("audit.failing"), 1)
-    expect("errors in the agent's log", pathlib.Path("full.log").read_text().count("No space left"), 1)
+    log = pathlib.Path("full.log")
+    until("the writer's error and the doctor's finding", lambda: log.read_text().count("No space left"), 2)
+    expect("the writer's errors", log.read_text().count("No space left on device; requests continue"), 1)
     expect("the file ends with a whole line", pathlib.Path("small/audit.json").read_bytes().endswith(b"}\n"))
     command("mount", "-o", "remount,size=64m", "small")
     gap = line("small/audit.json", operation="audit.gap")

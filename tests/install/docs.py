@@ -8,6 +8,7 @@ or types gets a namespace, and a block of statements becomes a function body tha
 In shell blocks, the subcommands and flags of discoveryd must appear in its --help.
 """
 import glob
+import itertools
 import os
 import re
 import subprocess
@@ -83,7 +84,8 @@ def check_commands(discoveryd):
                 if "<subcommand>" not in helps[name]:
                     break
             seen += 1
-            flags = {word.lstrip("-").split("=")[0] for word in words[at + 2:] if word.startswith("-")} - {"help"}
+            arguments = itertools.takewhile(lambda word: word != "|", words[at + 2:])
+            flags = {word.lstrip("-").split("=")[0] for word in arguments if word.startswith("-")} - {"help"}
             unknown = sorted(flag for flag in flags if f"-{flag}" not in helps[name])
             if not helps[name] or unknown:
                 print(f"{path}:{line + offset}: discoveryd does not know \"{name}\" {unknown}", file=sys.stderr)

@@ -336,6 +336,7 @@ void ui_oidc_auth_methods(Request& request, Reply reply) {
   ReadParams params;
   if (!parse_common_read(request, reply, params)) return;
   params.read.filter.clear();
+  params.read.min_index = 0;  // a made-up token would escape the limit on anonymous blocking queries
   show(request, std::move(reply), model::ListLoginMethods{}, std::move(params), kLoginMethods);
 }
 
