@@ -10,6 +10,7 @@
 #include "lib/audit/audited_backend.h"
 #include "lib/cluster/rpc/grpc_connection.h"
 #include "lib/cluster/rpc/grpc_metadata.h"
+#include "lib/cluster/rpc/health_differences.h"
 #include "lib/cluster/rpc/health_events.h"
 #include "lib/cluster/rpc/peering_calls.h"
 #include "lib/foundation/base/lifetime.h"
@@ -199,8 +200,10 @@ class GrpcService::LeadershipTransfer final : public Unary {
 /// One subscription.
 class GrpcService::Subscriber final : public grpc::RequestHandler, private model::Sink {
  public:
-  Subscriber(GrpcService& owner, grpc::ServerCall& call)
-      : RequestHandler(owner.env_, call, kServerPortPolicy.max_message_bytes), owner_(owner) {
+  Subscriber(GrpcService& owner, grpc::ServerCall& call, std::shared_ptr<HealthDifferences> differences)
+      : RequestHandler(owner.env_, call, kServerPortPolicy.max_message_bytes),
+        owner_(owner),
+        differences_(std::move(differences)) {
     ++owner_.subscribers_;
   }
   ~Subscriber() override { --owner_.subscribers_; }
@@ -255,7 +258,10 @@ class GrpcService::Subscriber final : public grpc::RequestHandler, private model
       call().finish(grpc::StatusCode::kAborted, "a snapshot was restored, subscribe again");
       return false;
     }
-    events_ = std::make_shared<HealthEvents>(std::exchange(shown_, latest_), *latest_, resumes_);
+    std::optional<model::Answer> before = std::exchange(shown_, latest_);
+    model::Answer after = *latest_;
+    if (before) differences_->reduce(*before, after);
+    events_ = std::make_shared<HealthEvents>(std::move(before), std::move(after), resumes_);
     return true;
   }
 
@@ -279,6 +285,7 @@ class GrpcService::Subscriber final : public grpc::RequestHandler, private model
   }
 
   GrpcService& owner_;
+  const std::shared_ptr<HealthDifferences> differences_;
   bool resumes_ = false;
   base::Lifetime lifetime_;
   std::optional<model::Answer> latest_;
@@ -297,7 +304,10 @@ GrpcService::GrpcService(env::Env& env, model::Backend& backend, ClusterCalls& c
       unknown_fields_(env, std::move(count_unknown_field)),
       workers_(env.make_workers(std::size_t{1} << 20)),
       server_(env, kServerPortOptions) {
-  add_method<Subscriber>("/subscribe.StateChangeSubscription/Subscribe");
+  server_.add_method("/subscribe.StateChangeSubscription/Subscribe",
+                     [this, differences = std::make_shared<HealthDifferences>()](grpc::ServerCall& call) {
+                       return std::make_unique<Subscriber>(*this, call, differences);
+                     });
   add_method<LeadershipTransfer>(kTransferPath);
   add_method<PeeringMethod>("/hashicorp.consul.internal.peering.PeeringService/");
   add_method<PeeringMethod>("/hashicorp.consul.internal.peerstream.PeerStreamService/");

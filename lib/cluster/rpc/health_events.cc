@@ -6,6 +6,7 @@
 #include <string_view>
 #include <vector>
 
+#include "lib/cluster/rpc/health_differences.h"
 #include "lib/cluster/rpc/message.h"
 #include "lib/cluster/rpc/reply_encoder.h"
 #include "lib/foundation/codec/protobuf.h"
@@ -85,7 +86,6 @@ std::string HealthEvents::snapshot_piece(Index index) {
   return piece;
 }
 
-/// Records of the state are shared and never change, so a changed record has another address.
 Result<std::string> HealthEvents::changes(Index index) const {
   std::vector<std::pair<const model::CheckServiceNode*, bool>> changed;
   const InstancesByName before = by_name(*shown_);
@@ -94,9 +94,7 @@ Result<std::string> HealthEvents::changes(Index index) const {
     if (!now.contains(name)) changed.emplace_back(row, true);
   for (const auto& [name, row] : now) {
     const auto old = before.find(name);
-    const bool same = old != before.end() && old->second->node == row->node &&
-                      old->second->service == row->service && old->second->checks == row->checks;
-    if (!same) changed.emplace_back(row, false);
+    if (old == before.end() || !same_records(*old->second, *row)) changed.emplace_back(row, false);
   }
   std::vector<std::string> events;
   std::size_t bytes = 0;

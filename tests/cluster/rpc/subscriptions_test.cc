@@ -1,3 +1,5 @@
+#include <algorithm>
+#include <random>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -6,6 +8,7 @@
 
 #include "lib/cluster/rpc/grpc.h"
 #include "lib/cluster/rpc/grpc_connection.h"
+#include "lib/cluster/rpc/health_differences.h"
 #include "lib/cluster/rpc/health_events.h"
 #include "lib/cluster/rpc/reply_encoder.h"
 #include "lib/foundation/codec/protobuf.h"
@@ -158,6 +161,44 @@ TEST_CASE("A large service is sent in pieces, and too many changes need a new sn
   CHECK(events_in(sent).back().end_of_snapshot == 1);
   CHECK(HealthEvents(none, all, false).next().status().code() == Code::kResourceExhausted);
   CHECK(HealthEvents(all, all, false).next()->empty());
+}
+
+TEST_CASE("Reduced answers give the same events as whole ones", "[rpc][subscriptions]") {
+  std::mt19937 random(GENERATE(1U, 2U, 3U));
+  Calls calls;
+  const auto change = [&] {
+    const auto number = random() % 200;
+    const std::string node = (number % 2 == 0 ? "n" : "N") + std::to_string(number);
+    if (random() % 4 == 0) {
+      REQUIRE(calls.world.apply(model::DeregisterCommand{{}, node, {}, {}, {}}).ok());
+    } else {
+      REQUIRE(calls.world.add(node, "web", {std::to_string(random())}).ok());
+    }
+  };
+  HealthDifferences differences;
+  model::Answer before = *calls.world.ask(server::health("web"));
+  for (const std::size_t changes : {0U, 3U, 400U, 1U, 1U, 2U, 0U, 10U, 32U, 100U, 5U}) {
+    for (std::size_t count = 0; count < changes; ++count) change();
+    const model::Answer after = *calls.world.ask(server::health("web"));
+    model::Answer old_rows = before, new_rows = after;
+    differences.reduce(old_rows, new_rows);
+    CHECK(*HealthEvents(old_rows, new_rows, false).next() == *HealthEvents(before, after, false).next());
+    if (2 * changes <= HealthDifferences::kMaxDifferent)
+      CHECK(model::value_rows(new_rows.value()) <= changes);
+
+    model::Answer again = after;
+    differences.reduce(before, again);
+    CHECK(again.shared == new_rows.shared);
+    before = after;
+
+    auto shuffled = std::get<model::CheckServiceNodes>(after.value());
+    std::shuffle(shuffled.begin(), shuffled.begin() + std::min<std::ptrdiff_t>(std::ssize(shuffled), 20),
+                 random);
+    old_rows = after;
+    new_rows.shared = std::make_shared<const model::SharedAnswer>(std::move(shuffled));
+    differences.reduce(old_rows, new_rows);
+    CHECK(HealthEvents(old_rows, new_rows, false).next()->empty());
+  }
 }
 
 TEST_CASE("A subscriber sees a change that follows a large instance", "[rpc][subscriptions]") {
