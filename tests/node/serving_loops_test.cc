@@ -62,6 +62,19 @@ TEST_CASE_METHOD(ServingFleet, "a deposed leader's loops serve only stale reads"
   CHECK(stale.header("X-Consul-KnownLeader") == "false");
 }
 
+TEST_CASE_METHOD(ServingFleet, "a leader's loops confirm a quorum for each consistent read", "[loops]") {
+  for (const char* value : {"1", "2", "3", "4", "5"}) {
+    begin(request(leader, "GET", "kv/a?raw&consistent"));
+    REQUIRE(put(follower, "a", value).ok());
+    CHECK(read(leader, "kv/a?raw&consistent").body == value);
+  }
+  isolate(leader);
+  const auto answer = begin(request(leader, "GET", "kv/a?raw&consistent"));
+  CHECK(read(leader, "kv/a?raw").body == "5");  // the lease still holds
+  REQUIRE(eventually([&] { return answer->has_value(); }));
+  CHECK((**answer)->status == 500);
+}
+
 TEST_CASE_METHOD(ServingFleet, "a read cache stops answering when the lease expires", "[loops]") {
   CHECK(read(leader, "kv/a?raw").body == "old");
   isolate(leader);

@@ -337,7 +337,8 @@ void Core::handle(Message& message, ReadRequest& request) {
 }
 
 /// A read is answered once a majority has answered heartbeats that were sent after it came. There is one such
-/// round at a time, for all reads that came before it left.
+/// round at a time, for all reads that came before it left. It goes to those who have confirmed the previous
+/// one, which under load is the fastest quorum. If one of them fails, the periodic heartbeats end the round.
 void Core::serve_reads() {
   if (reads_.empty()) return;
   const std::uint64_t confirmed = configuration().quorum([&](const Server& server) {
@@ -348,8 +349,11 @@ void Core::serve_reads() {
   for (; !reads_.empty() && reads_.front().round <= confirmed; reads_.pop_front())
     answer_read(reads_.front(), reads_.front().index);
   if (reads_.empty() || reads_.back().round == round_ || confirmed < round_) return;
-  ++round_;
-  send_heartbeats();
+  const std::uint64_t previous = round_++;
+  for (const Progress& each : followers_) {
+    if (each.round == previous)
+      post({options_.id, each.id(), hard_.term, {.sent = now_, .round = round_}, AppendRequest{}}, 0);
+  }
 }
 
 void Core::answer_read(const Read& read, Index index) {

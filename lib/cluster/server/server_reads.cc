@@ -59,7 +59,8 @@ Async<model::Answer> Server::query_on_loop(model::Query&& query, model::Read&& r
   // Blocking queries stay with the leader, which learns of a commit first.
   const bool suits_follower =
       serving.follower_reads && read.consistency != Consistency::kStale && read.min_index == 0;
-  if (!leader_ && follower_reads_ && suits_follower && follower_reads_->available())
+  if (!leader_ && follower_reads_ && suits_follower && follower_reads_->leader_serves_read_index() &&
+      follower_reads_->available())
     return query_as_follower(std::move(query), std::move(read));
   return query_for_caller(std::move(query), std::move(read));
 }

@@ -345,6 +345,25 @@ TEST_CASE("Reads wait for the next leader, and who has led before learns what be
   CHECK(world.agreed("one two three "));
 }
 
+TEST_CASE("Continuous reads survive the loss of any follower", "[raft][node]") {
+  const std::size_t servers = GENERATE(3U, 5U);
+  World world(servers, 9);
+  world.write("one");
+  const std::size_t leader = world.await_leader();
+  const env::SimEnv& machine = *world.places[leader].machine;
+  for (std::size_t step = 1; step < servers; ++step) {
+    const env::SimEnv& follower = *world.places[(leader + step) % servers].machine;
+    for (int read = 0; read < 20; ++read) REQUIRE(world.barrier(leader).ok());
+    world.simulation.block(machine, follower);
+    const Duration began = world.simulation.now();
+    for (int read = 0; read < 20; ++read) REQUIRE(world.barrier(leader).ok());
+    CHECK(world.simulation.now() - began < 200ms);  // one heartbeat interval, once
+    world.simulation.unblock(machine, follower);
+    world.simulation.run_for(2s);
+  }
+  CHECK(world.leader() == leader);
+}
+
 TEST_CASE("A command for which there is no memory comes again, and once", "[raft][node]") {
   World world(1);
   for (const char* word : {"one", "large", "two"}) world.write(word);

@@ -12,8 +12,12 @@ bool FollowerReads::leader_serves_read_index() const {
   return core.role() == raft::Role::kFollower && autopilot_.feature_level_of(core.leader()) > 0;
 }
 
+bool FollowerReads::has_barrier() const {
+  return log_.node().core().role() == raft::Role::kLeader || leader_serves_read_index();
+}
+
 bool FollowerReads::available() {
-  if (queued_.size() >= kMaxQueued || !leader_serves_read_index()) return false;
+  if (queued_.size() >= kMaxQueued || !has_barrier()) return false;
   if (lagging_ && env_.clock().monotonic() >= probe_at_) schedule_round();
   return !lagging_;
 }
@@ -29,7 +33,7 @@ void FollowerReads::schedule_round() {
 
 void FollowerReads::begin_round() {
   in_round_.swap(queued_);
-  if (!leader_serves_read_index()) return end_round(Outcome::kForward);
+  if (!has_barrier()) return end_round(Outcome::kForward);
   timer_->start(kTimeout, [this] { end_round(Outcome::kForward); });
   log_.node().barrier(kTimeout, [this, life = lifetime_.token(), round = round_](const Status& passed) {
     if (!life.expired() && round == round_) end_round(passed.ok() ? Outcome::kCurrent : Outcome::kForward);

@@ -14,7 +14,8 @@
 namespace discovery::server {
 
 /// Holds a follower's reads until it has applied the leader's read index (section 6.4 of the Raft
-/// dissertation). One round serves all reads that arrived before it began. Threads: the loop's.
+/// dissertation). One round serves all reads that arrived before it began. A leader's serving loops use the
+/// same rounds for consistent reads. Threads: the loop's.
 class FollowerReads {
  public:
   enum class Outcome : std::uint8_t {
@@ -50,6 +51,7 @@ class FollowerReads {
   }
 
  private:
+  bool has_barrier() const;
   void schedule_round();
   void begin_round();
   void end_round(Outcome outcome);

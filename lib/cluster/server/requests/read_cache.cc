@@ -16,7 +16,12 @@ bool ReadCache::covers(const model::Query& query, const model::Read& read) const
 }
 
 bool ReadCache::needs_read_index(const model::Query& query, const model::Read& read) const {
-  return server_.published_.follows && read.consistency != Consistency::kStale && is_plain(query, read);
+  if (read.consistency == Consistency::kStale) return false;
+  if (server_.published_.follows) return is_plain(query, read);
+  if (read.consistency != Consistency::kConsistent) return false;
+  const Duration lease = server_.published_.lease_until;
+  const bool leads_others = lease != Duration::zero() && lease != Duration::max();
+  return leads_others && is_plain(query, read);
 }
 
 void ReadCache::await_read_index(UniqueFunction<void(bool)> done) const {

@@ -39,7 +39,8 @@ class ReadCache {
   /// The arguments are unchanged on return. REQUIRES: covers().
   std::optional<model::Answer> find(model::Query& query, model::Read& read);
 
-  /// Whether this is a follower, where the read may run as a stale one after await_read_index().
+  /// Whether the read may run as a stale one after await_read_index(): at a follower, or a consistent one at
+  /// a leader.
   bool needs_read_index(const model::Query& query, const model::Read& read) const;
   /// Calls `done` with whether the state has all that was committed before. Threads: the main loop's.
   void await_read_index(UniqueFunction<void(bool)> done) const;
