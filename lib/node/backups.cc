@@ -66,7 +66,8 @@ Status Backups::start() {
   started_ = env_.clock().monotonic();
   timer_ = env_.make_timer();
   runner_ = std::make_unique<cloud::StepRunner>(env_);
-  timer_->start(Duration::zero(), [this] { attempt(); });
+  const bool before_epoch = unix_now() < epoch_;
+  timer_->start(before_epoch ? kShortestBackupPause : Duration::zero(), [this] { attempt(); });
   return {};
 }
 
@@ -79,7 +80,7 @@ Status Backups::load_epoch() {
     return raft_files.ok() && !raft_files->empty();
   };
   if (data_dir_.empty() || !has_state()) {
-    epoch_ = unix_now();
+    epoch_ = unix_now() + 1;  // a predecessor may have saved an archive in this second
     return data_dir_.empty() ? Status() : env_.files().replace(path, std::to_string(epoch_));
   }
   if (!store_) return {};

@@ -55,7 +55,7 @@ def fill():
     token = management_token()
     cli("acl", "policy", "create", "-name=app", '-rules=key_prefix "app/" { policy = "write" }')
     cleaner = json.loads(cli("acl", "token", "create", "-description=cleanup-job", "-policy-name=app", "-format=json"))
-    cli("kv", "history-policy", "set", "app/")
+    until("all servers have reported their feature level", lambda: cli("kv", "history-policy", "set", "app/") is not None)
     for key in ("password", "port", "name"):
         cli("kv", "put", f"app/{key}", f"value of {key}")
     assert call(FIRST, "catalog/register", {"Node": "host", "Address": "192.0.2.1", "Service": {"Service": "web"}}, token=token)

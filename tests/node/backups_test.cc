@@ -162,7 +162,8 @@ TEST_CASE("a server that has lost its state keeps the earlier backups", "[node][
   BackupSite site;
   site.config.snapshot_retain = 3;
   auto backups = site.start("a");
-  site.world.run_for(4h + 10min);
+  site.world.run_for(4h);
+  site.world.run_for(GENERATE(as<Duration>(), 200ms, 10min));  // also in the second of the last backup
   const std::vector<std::string> lost = site.names();
   backups.reset();
   site.config.server = true;
@@ -176,7 +177,7 @@ TEST_CASE("a server that has lost its state keeps the earlier backups", "[node][
     REQUIRE(disk.replace("/data/raft/log", "entries").ok());
   }
   backups = site.start("a");
-  site.world.run_for(1s);
+  site.world.run_for(2s);
   CHECK(site.names().size() == 4);
   site.world.run_for(10h);
   CHECK(site.names().size() == 6);
