@@ -387,11 +387,13 @@ const tests = {
     const services = await page.evaluate(async () => Object.keys(await (await fetch("/v1/catalog/services")).json()).length);
     if (services >= 10_000) await page.getByText(/^Of \S+ services/).waitFor({ timeout: 60_000 });
     const session = await page.context().newCDPSession(page);
-    const heap = async () => {
-      await session.send("HeapProfiler.collectGarbage");
-      await session.send("HeapProfiler.collectGarbage"); // what the first has let go of
-      return (await session.send("Runtime.getHeapUsage")).usedSize;
-    };
+    // A render between the collection and the reading adds 2 MB of garbage. Retained memory is in every sample.
+    const heap = () =>
+      best(8, async () => {
+        await session.send("HeapProfiler.collectGarbage");
+        await session.send("HeapProfiler.collectGarbage"); // what the first has let go of
+        return (await session.send("Runtime.getHeapUsage")).usedSize;
+      });
     const churn = (count) =>
       each(Array.from({ length: count }, (_, at) => at), (at) =>
         agent.put("/v1/catalog/register", { Node: "churn", Address: "10.0.0.7", Service: { Service: `churn-${at % 50}` }, Checks: [{ CheckID: `c${at % 50}`, ServiceID: `churn-${at % 50}`, Status: at % 3 ? "critical" : "passing", Output: `run ${at}` }] }),
