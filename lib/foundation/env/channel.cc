@@ -11,7 +11,8 @@ void Channel::send(Task task) {
     queued_.push_back(std::move(task));
     if (std::exchange(scheduled_, true)) return;
   }
-  post_drain();
+  if (!sender_.on_loop()) return post_drain();
+  sender_.post([self = shared_from_this()] { self->post_drain(); });
 }
 
 void Channel::close() {

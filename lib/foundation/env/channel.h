@@ -9,18 +9,21 @@
 
 namespace discovery::env {
 
-/// Carries tasks to an event loop, in order. Tasks that arrive while it has others cost no wake-up.
+/// Carries tasks from one event loop to another, in order. The receiver is woken after the sender has run the
+/// callbacks that are ready, so that all tasks from them share one wake-up.
 class Channel : public std::enable_shared_from_this<Channel> {
  public:
   using Task = UniqueFunction<void()>;
   /// After running tasks for this long, the receiver serves its sockets and timers.
   static constexpr Duration kTimeSlice = std::chrono::microseconds(500);
 
-  /// `receiver` exists until close().
-  explicit Channel(Env& receiver) : receiver_(receiver) {}
+  /// Both exist until close().
+  Channel(Env& sender, Env& receiver) : sender_(sender), receiver_(receiver) {}
 
   /// Threads: any.
   void send(Task task);
+  /// Wakes the receiver now, for a sender that is about to block.
+  void flush() { post_drain(); }
   /// Destroys queued and later tasks without running them. REQUIRES: no other thread uses the channel.
   void close();
 
@@ -28,6 +31,7 @@ class Channel : public std::enable_shared_from_this<Channel> {
   void post_drain();
   void drain();
 
+  Env& sender_;
   Env& receiver_;
   bool closed_ = false;
   std::vector<Task> batch_;  // the receiver's

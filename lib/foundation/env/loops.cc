@@ -48,8 +48,8 @@ Loop::Loop(Env& main, std::size_t number) : main_(main), number_(number) {
     own_env_ = real->make_sibling();
     env_ = own_env_.get();
   }
-  inbound_ = std::make_shared<Channel>(*env_);
-  outbound_ = std::make_shared<Channel>(main_);
+  inbound_ = std::make_shared<Channel>(main_, *env_);
+  outbound_ = std::make_shared<Channel>(*env_, main_);
   if (own_env_) thread_ = base::spawn_thread([this] { run(); });
 }
 
@@ -71,6 +71,7 @@ void Loop::run_and_wait(Task task) {
   if (!thread_.joinable()) return task();
   std::packaged_task<void()> packaged(std::move(task));
   std::future<void> done = packaged.get_future();
+  inbound_->flush();
   env_->post(std::move(packaged));
   done.get();
 }
