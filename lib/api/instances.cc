@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <string_view>
 #include <tuple>
-#include <unordered_map>
 #include <utility>
 
 #include <discovery/registry.h>
@@ -26,37 +25,6 @@ std::uint32_t weight_of(const model::Weights& weights, Health health) {
   const std::int64_t weight = health == Health::kPassing ? weights.passing : weights.warning;
   return static_cast<std::uint32_t>(std::clamp<std::int64_t>(weight, 0, 65535));
 }
-
-/// Made from the same records.
-bool same_row(const model::CheckServiceNode& a, const model::CheckServiceNode& b) {
-  return a.node == b.node && a.service == b.service && a.checks == b.checks &&
-         a.is_protected == b.is_protected;
-}
-
-bool same_instance(const model::CheckServiceNode& a, const model::CheckServiceNode& b) {
-  return a.service->id == b.service->id && a.node->name == b.node->name;
-}
-
-/// Finds the rows of one list in an earlier one.
-class RowFinder {
- public:
-  explicit RowFinder(const model::CheckServiceNodes& rows) : rows_(rows) {}
-  /// The place of the row of the same instance; past the end if there is none.
-  std::size_t find(const model::CheckServiceNode& row);
-
- private:
-  using Key = std::pair<std::string_view, std::string_view>;
-  struct Hash {
-    std::size_t operator()(const Key& key) const noexcept {
-      return std::hash<std::string_view>()(key.first) * 31 + std::hash<std::string_view>()(key.second);
-    }
-  };
-  static Key key(const model::CheckServiceNode& row) { return {row.node->name, row.service->id}; }
-
-  const model::CheckServiceNodes& rows_;
-  std::size_t at_ = 0;                                // behind the last one that was found
-  std::unordered_map<Key, std::size_t, Hash> index_;  // made when it is needed
-};
 
 }  // namespace
 
@@ -90,44 +58,6 @@ Instance to_instance(const model::CheckServiceNode& row) {
   for (const auto& [tag, at] : row.service->tagged_addresses)
     instance.tagged_addresses[tag] = {at.address, to_port(at.port)};
   return instance;
-}
-
-std::size_t RowFinder::find(const model::CheckServiceNode& row) {
-  // Both lists are in the same order, but for what came or went in between.
-  constexpr std::size_t kReach = 16;
-  for (std::size_t i = at_; i < rows_.size() && i < at_ + kReach; ++i) {
-    if (same_instance(row, rows_[i])) return (at_ = i + 1) - 1;
-  }
-  if (index_.empty()) {
-    for (std::size_t i = 0; i < rows_.size(); ++i) index_.emplace(key(rows_[i]), i);
-  }
-  const auto found = index_.find(key(row));
-  if (found == index_.end()) return rows_.size();
-  at_ = found->second + 1;
-  return found->second;
-}
-
-std::shared_ptr<const Instances> InstanceViews::next(const model::CheckServiceNodes& rows) {
-  Instances instances;
-  instances.reserve(rows.size());
-  RowFinder finder(rows_);
-  for (const model::CheckServiceNode& row : rows) {
-    const std::size_t found = finder.find(row);
-    const std::shared_ptr<const Instance> before = found < rows_.size() ? (*view_)[found] : nullptr;
-    if (before && same_row(row, rows_[found])) {
-      instances.push_back(before);
-      continue;
-    }
-    Instance fresh = to_instance(row);
-    if (before && fresh == *before) {
-      instances.push_back(before);
-    } else {
-      instances.push_back(std::make_shared<const Instance>(std::move(fresh)));
-    }
-  }
-  rows_ = rows;
-  view_ = std::make_shared<const Instances>(std::move(instances));
-  return view_;
 }
 
 }  // namespace discovery::api

@@ -10,6 +10,7 @@
 #include "lib/api/registered_service.h"
 #include "lib/api/service_conversion.h"
 #include "lib/api/watch_source.h"
+#include "lib/model/catalog/instance_views.h"
 #include "lib/model/catalog/prepared_query.h"
 
 namespace discovery::inline v0 {
@@ -180,7 +181,7 @@ Async<View<Instances>> Registry::find(std::string service, Lookup lookup) {
   model::ListServiceHealth query = to_query(std::move(service), lookup);
   return api::read_view<Instances>(
       *core_, std::move(query), to_read(std::move(lookup)), [](const model::Value& value) {
-        return api::InstanceViews().next(std::get<model::CheckServiceNodes>(value));
+        return model::InstanceViews().next(std::get<model::CheckServiceNodes>(value), api::to_instance);
       });
 }
 
@@ -190,8 +191,8 @@ Watch<Instances> Registry::watch(std::string service, Lookup lookup) {
       return direct->watch_instances(service, lookup, std::move(callback));
     });
   }
-  auto convert = [views = api::InstanceViews()](const model::Value& value) mutable {
-    return views.next(std::get<model::CheckServiceNodes>(value));
+  auto convert = [views = model::InstanceViews()](const model::Value& value) mutable {
+    return views.next(std::get<model::CheckServiceNodes>(value), api::to_instance);
   };
   model::ListServiceHealth query = to_query(std::move(service), lookup);
   return api::make_watch<Instances>(core_, std::move(query), to_read(std::move(lookup)), std::move(convert));
@@ -203,14 +204,14 @@ Async<View<Instances>> Registry::execute(std::string prepared_query, Read read) 
       [](const model::Answer& answer) -> Result<View<Instances>> {
         const model::CheckServiceNodes* rows = nodes_of(answer.value());
         if (rows == nullptr) return Status(Code::kNotFound, "Query not found");
-        return View<Instances>{api::meta_of(answer), api::InstanceViews().next(*rows)};
+        return View<Instances>{api::meta_of(answer), model::InstanceViews().next(*rows, api::to_instance)};
       });
 }
 
 Watch<Instances> Registry::watch_query(std::string prepared_query, Read read) {
-  auto convert = [views = api::InstanceViews()](const model::Value& value) mutable {
+  auto convert = [views = model::InstanceViews()](const model::Value& value) mutable {
     const model::CheckServiceNodes* rows = nodes_of(value);
-    return views.next(rows == nullptr ? model::CheckServiceNodes() : *rows);
+    return views.next(rows == nullptr ? model::CheckServiceNodes() : *rows, api::to_instance);
   };
   return api::make_watch<Instances>(core_, model::ExecutePreparedQuery{std::move(prepared_query)},
                                     api::to_model(std::move(read)), std::move(convert));

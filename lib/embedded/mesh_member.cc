@@ -38,8 +38,9 @@ std::optional<MeshPeerService> find_peer_service(const proxycfg::Snapshot& snaps
         upstream.definition.destination_peer != wanted.destination_peer)
       continue;
     proxy::Warnings ignored;
+    proxy::EndpointCache unused;
     const proxy::Target target =
-        proxy::resolve_routes(snapshot, upstream, {}, {}, ignored)->front().targets.front();
+        proxy::resolve_routes(snapshot, upstream, {}, {}, ignored, unused)->front().targets.front();
     if (target.uris.empty()) return MeshPeerService();
     MeshPeerService found{
         {target.uris.begin(), target.uris.end()}, target.sni, snapshot.config->peers.at(target.peer).pem()};

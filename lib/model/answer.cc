@@ -59,6 +59,8 @@ std::size_t value_bytes(const Value& value) {
           return rows.services.size() * sizeof(ServicePtr);
         } else if constexpr (std::is_same_v<std::decay_t<decltype(rows)>, TxnResults>) {
           return rows.rows.size() * sizeof(TxnRow) + rows.errors.size() * sizeof(TxnError);
+        } else if constexpr (std::is_same_v<std::decay_t<decltype(rows)>, CheckServiceNodes>) {
+          return rows.empty() ? 0 : rows.size() * row_bytes(rows.front());
         } else {
           std::size_t bytes = 0;
           for (const auto& row : rows) bytes += row_bytes(row);

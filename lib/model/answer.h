@@ -13,7 +13,8 @@
 
 namespace discovery::model {
 
-/// About how many bytes a value takes beside the records that it shares with the state. Visits the rows.
+/// About how many bytes a value takes beside the records that it shares with the state. Visits the rows,
+/// except those of a health list.
 std::size_t value_bytes(const Value& value);
 /// How many rows a value has: entries of a list, instances of a node.
 std::size_t value_rows(const Value& value);
@@ -23,8 +24,17 @@ std::size_t value_rows(const Value& value);
 /// safe.
 class SharedAnswer {
  public:
-  /// The forms that front ends keep here: what HTTP sends, plain and compressed, and what RPC does.
-  enum class Form : std::uint8_t { kJson, kJsonPretty, kJsonGzip, kJsonPrettyGzip, kMessage, kCount };
+  /// The forms that front ends keep here: what HTTP sends, plain and compressed, what RPC does, and the
+  /// name under which RPC callers know it.
+  enum class Form : std::uint8_t {
+    kJson,
+    kJsonPretty,
+    kJsonGzip,
+    kJsonPrettyGzip,
+    kMessage,
+    kVersion,
+    kCount
+  };
   using Bytes = std::shared_ptr<const std::string>;
 
   /// What answers take in memory, their forms included, summed over those that share the sum. Threads: any.

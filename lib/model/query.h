@@ -364,7 +364,6 @@ using Names = std::vector<std::string>;
 using Nodes = std::vector<NodePtr>;
 using Checks = std::vector<CheckPtr>;
 using ServiceNodes = std::vector<ServiceNode>;
-using CheckServiceNodes = std::vector<CheckServiceNode>;
 using Coordinates = std::vector<CoordinatePtr>;
 using Sessions = std::vector<SessionPtr>;
 using Authorities = std::vector<AuthorityPtr>;

@@ -32,7 +32,8 @@ void plan_with(const std::string& input) {
   proxycfg::Snapshot snapshot{std::make_shared<proxycfg::ProxyConfig>(
       proxycfg::ProxyConfig{.service = service, .upstreams = {upstream}})};
   snapshot.instances[{}] = std::make_shared<model::CheckServiceNodes>();
-  for (const auto& [address, listener] : make_plan(snapshot).listeners) {
+  EndpointCache cache;
+  for (const auto& [address, listener] : make_plan(snapshot, cache).listeners) {
     if (!listener.local && listener.routes.empty() && listener.refusal.empty()) std::abort();
   }
 }

@@ -232,7 +232,7 @@ class Builder {
         if (usable(id) ||
             std::none_of(list->begin(), list->end(), [](const auto& row) { return row.is_protected; }))
           continue;
-        model::CheckServiceNodes unprotected = *list;
+        std::vector<model::CheckServiceNode> unprotected = list->to_vector();
         for (model::CheckServiceNode& row : unprotected) row.is_protected = false;
         list = std::make_shared<const model::CheckServiceNodes>(std::move(unprotected));
       }

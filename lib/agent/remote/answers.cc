@@ -90,7 +90,9 @@ class Decoder {
         read_list<ServiceNodeForm>(body_, [](ServiceNodeForm& form) { return to_row(std::move(form)); }));
   }
   Decoded operator()(const model::ListServiceHealth&) const {
-    return as_value(read_list<HealthForm>(body_, [](HealthForm& form) { return to_row(std::move(form)); }));
+    auto rows = read_list<HealthForm>(body_, [](HealthForm& form) { return to_row(std::move(form)); });
+    if (!rows.ok()) return rows.status();
+    return model::Value(model::CheckServiceNodes(*std::move(rows)));
   }
   Decoded operator()(const model::GetNodeServices&) const {
     NodeForm form;

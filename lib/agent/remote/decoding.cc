@@ -35,7 +35,9 @@ void Decoding::decode_edits(const std::shared_ptr<const model::Query>& query,
                             std::shared_ptr<const model::SharedAnswer> before,
                             std::vector<model::ListEdit> edits,
                             const std::shared_ptr<const std::string>& rows, Done done) {
-  const bool is_long = rows->size() > kLongBody || model::value_rows(before->value()) > kLongList;
+  const bool copies_rows = !std::holds_alternative<model::CheckServiceNodes>(before->value());
+  const bool is_long =
+      rows->size() > kLongBody || (copies_rows && model::value_rows(before->value()) > kLongList);
   auto work = [decoder = decoder_, query, before = std::move(before), edits = std::move(edits), rows] {
     Result<model::Value> inserted = decoder(*query, 200, *rows);
     return inserted.ok() ? apply_edits(before->value(), edits, *std::move(inserted)) : inserted;

@@ -44,26 +44,6 @@ void describe(Archive& archive, LineHead& head) {
   archive.field("ended", head.ended);
 }
 
-/// Empty if the edits do not fit the lists.
-template <class List>
-std::optional<List> edit_list(const List& before, const std::vector<model::ListEdit>& edits, List inserted) {
-  List after;
-  after.reserve(before.size() + inserted.size());
-  std::size_t from = 0;
-  std::size_t taken = 0;
-  for (const model::ListEdit& edit : edits) {
-    if (edit.at < from || edit.at > before.size() || edit.removed > before.size() - edit.at ||
-        edit.inserted > inserted.size() - taken)
-      return std::nullopt;
-    while (from < edit.at) after.push_back(before[from++]);
-    for (std::size_t i = 0; i < edit.inserted; ++i) after.push_back(std::move(inserted[taken++]));
-    from += edit.removed;
-  }
-  if (taken != inserted.size()) return std::nullopt;
-  while (from < before.size()) after.push_back(before[from++]);
-  return after;
-}
-
 /// The texts of the elements of a valid JSON array; none for null.
 std::vector<std::string_view> json_elements(std::string_view array) {
   std::vector<std::string_view> elements;
@@ -161,7 +141,7 @@ Result<model::Value> apply_edits(const model::Value& before, const std::vector<m
       [&]<class List>(const List& rows) -> Result<model::Value> {
         if constexpr (model::EditableList<List>) {
           if (List* const added = std::get_if<List>(&inserted)) {
-            if (std::optional<List> after = edit_list(rows, edits, std::move(*added)))
+            if (std::optional<List> after = model::edit_list(rows, edits, *added))
               return model::Value(*std::move(after));
           }
         }
@@ -174,7 +154,7 @@ std::string apply_edits_to_json(std::string_view before, const std::vector<model
                                 std::string_view inserted) {
   std::string json = "[";
   json.reserve(before.size() + inserted.size());
-  const auto rows = edit_list(json_elements(before), edits, json_elements(inserted));
+  const auto rows = model::edit_list(json_elements(before), edits, json_elements(inserted));
   for (const std::string_view row : rows.value_or(std::vector<std::string_view>())) {
     if (json.size() > 1) json += ',';
     json += row;

@@ -23,7 +23,7 @@ void Exporter::enqueue(Task task, const std::string& key) {
 }
 
 void Exporter::on_commit(const state::Touched& touched) {
-  for (const auto& [topic, name] : touched) {
+  for (const auto& [topic, name, instance] : touched) {
     switch (topic) {
       case state::Topic::kService:
         if (name == model::kConsulService) enqueue(Task::kAddresses);
@@ -115,8 +115,9 @@ void Exporter::update_rules(const state::Snapshot& snapshot) {
 }
 
 void Exporter::update_gateways(const state::Snapshot& snapshot) {
-  model::CheckServiceNodes gateways = mesh_gateways(snapshot, mesh_.datacenter);
-  for (model::CheckServiceNode& gateway : gateways) gateway = exported_row(gateway);
+  model::CheckServiceNodes gateways;
+  for (const model::CheckServiceNode& gateway : mesh_gateways(snapshot, mesh_.datacenter))
+    gateways.push_back(exported_row(gateway));
   std::string trust_domain = own_bundle(snapshot).value_or(model::TrustBundle()).trust_domain;
   if (trust_domain == mesh_.trust_domain && encode_instances(gateways) == encode_instances(mesh_.gateways))
     return;

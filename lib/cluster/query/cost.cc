@@ -107,6 +107,13 @@ Cost cost_of(const model::Query& query, const SnapshotSizes& sizes) {
   return imported == 0 ? local : Cost{local.rows + imported, std::max(local.each, Cost::kHealth)};
 }
 
+Cost with_shaping(Cost cost, const Question& question) {
+  if (!question.filter.empty()) cost.each += Cost::kFilter;
+  if (question.filter.view().find("matches") != std::string::npos) cost.each += Cost::kPattern;
+  if (!question.near.empty()) cost.each += Cost::kDistance;
+  return cost;
+}
+
 }  // namespace
 
 bool takes_long(const model::Query& query, const state::Snapshot& snapshot) {
@@ -118,10 +125,11 @@ bool takes_long(const Question& question, const state::Snapshot& snapshot) {
   Cost cost = cost_of(question.query, sizes);
   if (std::holds_alternative<model::ListServices>(question.query) && !question.filter.empty())
     cost.rows += sizes.rows(Table::kInstances);
-  if (!question.filter.empty()) cost.each += Cost::kFilter;
-  if (question.filter.view().find("matches") != std::string::npos) cost.each += Cost::kPattern;
-  if (!question.near.empty()) cost.each += Cost::kDistance;
-  return cost.exceeds_budget();
+  return with_shaping(cost, question).exceeds_budget();
+}
+
+bool takes_long(const Question& question, std::size_t instances) {
+  return with_shaping({instances, Cost::kHealth}, question).exceeds_budget();
 }
 
 }  // namespace discovery::query

@@ -37,6 +37,13 @@ void sort_list(std::vector<Row>& rows, const model::Coordinate& from, const stat
   rows = std::move(sorted);
 }
 
+void sort_list(model::CheckServiceNodes& rows, const model::Coordinate& from,
+               const state::Snapshot& snapshot) {
+  std::vector<model::CheckServiceNode> sorted = rows.to_vector();
+  sort_list(sorted, from, snapshot);
+  rows = std::move(sorted);
+}
+
 }  // namespace
 
 void sort_by_distance(model::Value& value, std::string_view near, const state::Snapshot& snapshot) {

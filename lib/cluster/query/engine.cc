@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "lib/cluster/query/evaluation.h"
+#include "lib/cluster/query/health_update.h"
 #include "lib/cluster/query/shared_question.h"
 #include "lib/cluster/state/kv.h"
 #include "lib/cluster/state/kv_neighbors.h"
@@ -28,6 +29,19 @@ state::Touched wake_subjects(const model::Query& query, state::Touched subjects,
   if (const auto* const entries = std::get_if<model::ListKeysWithValues>(&query))
     state::watch_neighbors(entries->prefix, store.snapshot(), subjects);
   return subjects;
+}
+
+/// True of a health list whose successor has taken over most of its rows.
+bool is_quickly_freed(const model::SharedAnswer& answer) {
+  using Form = model::SharedAnswer::Form;
+  constexpr std::size_t kMaxRows = 512, kMaxFormBytes = std::size_t{256} << 10;
+  const auto* const rows = std::get_if<model::CheckServiceNodes>(&answer.value());
+  if (rows == nullptr || rows->unshared_rows() > kMaxRows) return false;
+  for (unsigned form = 0; form < static_cast<unsigned>(Form::kCount); ++form) {
+    const model::SharedAnswer::Bytes bytes = answer.find(static_cast<Form>(form));
+    if (bytes && bytes->size() > kMaxFormBytes) return false;
+  }
+  return true;
 }
 
 }  // namespace
@@ -79,6 +93,19 @@ bool Engine::takes_long(const Shared& shared) const {
   return query::takes_long(shared.question, store_.snapshot());
 }
 
+/// Afterwards the question has no previous answer, and a current one if that could be derived from it.
+void Engine::catch_up(Shared& shared) {
+  const AnswerPtr previous = std::exchange(shared.previous, nullptr);
+  if (!previous) return;
+  std::optional<Evaluated> updated = update_health(shared.question, *previous, shared.index,
+                                                   std::exchange(shared.changed, {}), store_.snapshot());
+  if (!updated) return;
+  ++statistics_.evaluations;
+  ++statistics_.updates;
+  shared.answer = make_long_answer(*updated);
+  shared.index = std::move(updated->index);
+}
+
 Status Engine::refresh(Shared& shared) {
   Result<Evaluated> evaluated = evaluate(shared.question, store_, std::atomic<bool>(false));
   ++statistics_.evaluations;
@@ -104,10 +131,16 @@ Result<model::Answer> Engine::answer_now(Shared& shared, const Meta& meta) {
 
 Engine::Shared& Engine::shared_for(const model::Query& query, const model::Read& read) {
   std::string key = model::canonical(query, read);
-  if (const auto found = shared_.find(key); found != shared_.end()) return *found->second;
-  auto shared = std::make_shared<Shared>(*this, std::move(key), query, read);
-  const std::string_view canonical = shared->canonical;
-  return *shared_.emplace(canonical, std::move(shared)).first->second;
+  auto found = shared_.find(key);
+  if (found == shared_.end()) {
+    auto shared = std::make_shared<Shared>(*this, std::move(key), query, read);
+    const std::string_view canonical = shared->canonical;
+    found = shared_.emplace(canonical, std::move(shared)).first;
+  }
+  Shared& shared = *found->second;
+  if (read.min_index != 0 && std::holds_alternative<model::ListServiceHealth>(query))
+    shared.keeps_previous = true;
+  return shared;
 }
 
 void Engine::forget(Shared& shared) {
@@ -127,7 +160,7 @@ void Engine::keep(Shared& shared) {
     shared.overtaken = true;
     return;
   }
-  if (!shared.answer) return forget(shared);
+  if (!shared.answer && !shared.previous) return forget(shared);
   if (shared.idle) {
     idle_.splice(idle_.end(), idle_, *shared.idle);
   } else {
@@ -174,6 +207,7 @@ Async<model::Answer> Engine::query(model::Query query, model::Read read, const M
   }
   Shared& shared = shared_for(query, read);
   std::weak_ptr<Shared> known = shared.weak_from_this();
+  catch_up(shared);
   if (shared.answer || (!shared.flight && !takes_long(shared))) {
     const Index min_index = read.min_index;
     Result<model::Answer> answer = answer_now(shared, meta);
@@ -199,7 +233,7 @@ struct Engine::Disposal {
   void operator()(const model::SharedAnswer* answer) const {
     std::unique_ptr<const model::SharedAnswer> doomed(answer);
     Engine* engine = guard->engine;
-    if (engine == nullptr || !guard->env.on_loop()) return;
+    if (engine == nullptr || !guard->env.on_loop() || is_quickly_freed(*answer)) return;
     doomed->leave_ledger();
     // Refused, it is freed here.
     (void)engine->workers_->run([doomed = std::move(doomed)]() mutable { doomed.reset(); }, nullptr);
@@ -295,6 +329,7 @@ void Engine::on_restore(std::uint64_t epoch) {
     waiter.min_index = 0;  // indexes of another epoch say nothing
     waiter.meta.epoch = epoch;
   }
+  for (const auto& [canonical, shared] : shared_) shared->needs_evaluation = true;
   registry_.notify_all();
 }
 
@@ -320,6 +355,7 @@ void Engine::wait(const Asked& asked, Done done) {
   std::shared_ptr<Shared> found = known.lock();
   Shared& shared = found ? *found : shared_for(query, read);
   found.reset();  // the engine has it
+  catch_up(shared);
   if (!shared.answer && (shared.flight || takes_long(shared)))
     return wait_for_flight(shared, read, meta, std::move(done));
   Result<model::Answer> answer = answer_now(shared, meta);  // a commit may have come since
@@ -418,7 +454,8 @@ void Engine::wake() {
 }
 
 void Engine::wake(Shared& shared) {
-  if (shared.flight) return;
+  if (shared.flight || shared.waiters.empty()) return;
+  catch_up(shared);
   if (!shared.answer && takes_long(shared)) return launch_or_queue(shared);
   const Result<model::Answer> answer = answer_now(shared, Meta());
   std::vector<std::uint64_t> woken;
@@ -462,6 +499,7 @@ void Engine::on_timer() {
   while (!deadlines_.empty() && deadlines_.begin()->first <= now) {
     Waiter& waiter = *deadlines_.begin()->second.front();
     Shared& shared = *waiter.shared;
+    catch_up(shared);
     if (shared.answer || (!shared.flight && !takes_long(shared))) {
       finish(waiter, answer_now(shared, waiter.meta));
       continue;

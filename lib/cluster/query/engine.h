@@ -4,7 +4,7 @@
 /// Answers queries from the state: at once, or when the answer moves. Equal questions are evaluated once and
 /// share one answer with its rendered bytes, whoever asks and however many wait: ten thousand watchers of a
 /// service cost one evaluation a change. A kept answer is thrown away by the first commit that touches what
-/// it was made from.
+/// it was made from. The exception is the health of a watched service, which is updated (health_update.h).
 ///
 /// What takes long is evaluated by a worker, on a snapshot of its own, while the loop goes on (a flight). Its
 /// answer counts for all who had asked before the flight began; and if no commit has touched it meanwhile,
@@ -55,6 +55,7 @@ struct Limits {
 struct Statistics {
   std::uint64_t evaluations = 0;
   std::uint64_t long_evaluations = 0;  ///< those of them that a worker made
+  std::uint64_t updates = 0;           ///< those of them that read only the changed instances
   std::uint64_t shared = 0;            ///< answered without an evaluation
   std::uint64_t wakeups = 0;
   std::uint64_t refused = 0;  ///< because too many wait, or workers had too much to do
@@ -106,6 +107,7 @@ class Engine {
   using AnswerPtr = std::shared_ptr<const model::SharedAnswer>;
 
   bool takes_long(const Shared& shared) const;
+  void catch_up(Shared& shared);
   Status refresh(Shared& shared);
   Result<model::Answer> answer_now(Shared& shared, const Meta& meta);
   Shared& shared_for(const model::Query& query, const model::Read& read);

@@ -45,6 +45,8 @@ Result<Evaluated> evaluate(const Question& question, const state::Store& store,
 bool takes_long(const Question& question, const state::Snapshot& snapshot);
 /// The same of a query whose rows nothing shapes.
 bool takes_long(const model::Query& query, const state::Snapshot& snapshot);
+/// The same for reading the health of this many instances.
+bool takes_long(const Question& question, std::size_t instances);
 
 /// What the answer may depend on, known before it is: at least the subjects that evaluating it would name.
 state::Touched interests(const Question& question);

@@ -55,13 +55,14 @@ ServiceDefaults filtered_record(const model::ConfigEntryPtr& entry) {
   return row;
 }
 
-template <class Row>
-Status filter_list(std::vector<Row>& rows, std::string_view expression, const std::atomic<bool>& stop) {
+template <class List>
+Status filter_list(List& rows, std::string_view expression, const std::atomic<bool>& stop) {
   using Record = std::remove_cvref_t<decltype(filtered_record(rows.front()))>;
   Result<filter::Filter> filter = filter::Filter::compile(expression, filter::schema_of<Record>());
   if (!filter.ok()) return filter.status();
   Status failure;
-  std::erase_if(rows, [&](const Row& row) {
+  using std::erase_if;
+  erase_if(rows, [&](const auto& row) {
     if (stop.load(std::memory_order_relaxed)) return true;
     Result<bool> match = filter->matches(filtered_record(row));
     if (!match.ok()) failure = match.status();

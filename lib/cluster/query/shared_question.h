@@ -11,6 +11,7 @@
 #include <stop_token>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "lib/cluster/query/engine.h"
 
@@ -86,17 +87,27 @@ class Engine::Shared final : public state::Watcher, public std::enable_shared_fr
   Shared(const Shared&) = delete;
   Shared& operator=(const Shared&) = delete;
 
+  void on_change(const state::Subject& subject) override {
+    if (!keeps_previous || subject.instance.empty() || changed.size() == kMaxChanges) {
+      needs_evaluation = true;
+    } else {
+      changed.push_back(subject);
+    }
+  }
+
   void on_touched() override {
     overtaken = true;
     if (answer) {
       answer->supersede();
-      answer.reset();
+      previous = std::exchange(answer, nullptr);
     }
+    if (std::exchange(needs_evaluation, false) || changed.empty()) previous.reset();
+    if (!previous) changed.clear();
     if (flight) return;  // when it lands, it is seen what is left to do
-    if (waiters.empty()) {
-      engine.forget(*this);
-    } else {
+    if (!waiters.empty()) {
       engine.schedule_wake(*this);
+    } else if (!previous) {
+      engine.forget(*this);
     }
   }
 
@@ -111,6 +122,15 @@ class Engine::Shared final : public state::Watcher, public std::enable_shared_fr
   std::optional<std::list<Shared*>::iterator> idle;
   std::optional<std::list<Shared*>::iterator> to_launch;
   bool waking = false;
+
+  /// \name For update_health()
+  /// @{
+  static constexpr std::size_t kMaxChanges = 256;
+  bool keeps_previous = false;          ///< it is a health query, and a caller has blocked on it
+  AnswerPtr previous;                   ///< superseded by `changed` only; null while there is an answer
+  std::vector<state::Subject> changed;  ///< since `previous`
+  bool needs_evaluation = false;        ///< the current commit has changed more than that
+  /// @}
 
   std::shared_ptr<Flight> flight;
   std::unique_ptr<env::Timer> flight_end;  ///< ends a flight that takes too long

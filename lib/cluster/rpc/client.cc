@@ -10,6 +10,7 @@
 
 #include "lib/cluster/rpc/grpc_connection.h"
 #include "lib/cluster/rpc/grpc_metadata.h"
+#include "lib/cluster/rpc/health_versions.h"
 #include "lib/cluster/rpc/methods.h"
 #include "lib/cluster/rpc/peering_calls.h"
 #include "lib/cluster/rpc/sharing.h"
@@ -37,6 +38,7 @@ constexpr Duration kLeaderPatience = std::chrono::seconds(1);
 constexpr std::size_t kMaxVerifiedSnapshots = 64;
 /// Half of a server's limit of streams per connection, because it sees the end of a stream later.
 constexpr std::size_t kMaxCallsPerConnection = 8192;
+constexpr std::size_t kMaxRecentReceivedRows = std::size_t{32} << 10;
 
 bool says(const std::string& text, std::string_view phrase) { return text.find(phrase) != std::string::npos; }
 
@@ -98,6 +100,7 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
     /// The options of a gRPC call, whose `method` is a path; null for other calls.
     std::unique_ptr<model::Read> grpc{};
     ReplyDecoder::Format format{};  ///< `read` and `list`, for a large reply
+    std::shared_ptr<EditReceiver> edits{};
   };
 
   Impl(env::Env& env, Options options) : env_(env), options_(std::move(options)) {
@@ -286,6 +289,9 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
       };
       request.repeats = repeats && !has_second_part && read.consistency != Consistency::kConsistent;
     }
+    if (has_versions(*method))
+      request.edits = std::make_shared<EditReceiver>(versions_, sharing_key(query, read), query);
+    std::shared_ptr<EditReceiver> edits = request.edits;
     auto asked = std::make_shared<const model::Query>(std::move(query));
     request.format.list = method->list;
     request.format.read = [method, asked](std::string_view bytes) {
@@ -293,7 +299,7 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
     };
     call(std::move(request), read.call,
          [this, method, asked = std::move(asked), call_as = read.call, has_second_part,
-          done = std::move(done)](Ending ending) mutable {
+          edits = std::move(edits), done = std::move(done)](Ending ending) mutable {
            if (!ending.reply.ok()) return done(nothing_or_failure(*method, *asked, ending), false);
            Result<model::Answer> answer =
                ending.decoded ? Result<model::Answer>(std::get<model::Answer>(*std::move(ending.decoded)))
@@ -307,6 +313,10 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
            }
            answer->meta.epoch = 1;
            if (!ending.decoded) answer->reply_bytes = ending.reply->size();
+           if (Status status =
+                   edits ? edits->complete(ending.list.value_or(ListResponse()), *answer) : Status();
+               !status.ok())
+             return done(std::move(status), ending.again != 0);
            answer->shared->supersede();  // nobody will say when it is
            if (!has_second_part) return done(std::move(answer), ending.again != 0);
            add_configuration(*std::move(answer), call_as, std::move(done));
@@ -426,9 +436,11 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
       return;
     }
     calling.timer->cancel();
-    const RequestHead head{.method = calling.request.method,
-                           .repeats = calling.request.repeats,
-                           .wants_leader = calling.request.for_leader && now >= leader_until_};
+    const RequestHead head{
+        .method = calling.request.method,
+        .repeats = calling.request.repeats,
+        .wants_leader = calling.request.for_leader && now >= leader_until_,
+        .list = calling.request.edits ? std::optional(calling.request.edits->request()) : std::nullopt};
     calling.shortcut = calling.request.for_leader && !head.wants_leader && calling.server.empty() &&
                        !leader_.empty() && leader_ != servers_.front() &&
                        calling.until - now > 2 * kLeaderPatience;
@@ -534,6 +546,7 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
   std::string leader_;                ///< one of them, or empty
   Duration leader_until_{};
   LargeReplies large_replies_{env_};
+  RecentVersions versions_{env_, kMaxRecentReceivedRows};
   std::multimap<std::string, std::unique_ptr<ServerConnection>> connections_;
   std::map<std::string, std::unique_ptr<GrpcConnection>> grpc_connections_;
   std::uint64_t last_number_ = 0;

@@ -1,11 +1,10 @@
 #include "lib/cluster/rpc/health_differences.h"
 
 #include <algorithm>
-#include <string>
-#include <tuple>
+#include <optional>
 #include <utility>
 
-#include "lib/foundation/base/strings.h"
+#include "lib/model/list_edit.h"
 
 namespace discovery::rpc {
 namespace {
@@ -14,33 +13,19 @@ const model::CheckServiceNodes& rows_of(const model::SharedAnswer& answer) {
   return std::get<model::CheckServiceNodes>(answer.value());
 }
 
-/// The usual order of an answer. In any other order, some common rows are kept.
-std::pair<std::string, std::string> sort_key(const model::CheckServiceNode& row) {
-  return {base::to_lower(row.node->name), base::to_lower(row.service->id)};
-}
-
 }  // namespace
 
 HealthDifferences::Comparison HealthDifferences::compare(const Rows& before, const Rows& after) {
-  const model::CheckServiceNodes& first = rows_of(*before);
-  const model::CheckServiceNodes& second = rows_of(*after);
-  model::CheckServiceNodes old_rows, new_rows;
-  for (auto a = first.begin(), b = second.begin();;) {
-    std::tie(a, b) = std::mismatch(a, first.end(), b, second.end(), same_records);
-    if (a == first.end() && b == second.end()) break;
-    if (old_rows.size() + new_rows.size() == kMaxDifferent) return {before, after};
-    if (b == second.end() || (a != first.end() && sort_key(*a) <= sort_key(*b))) {
-      old_rows.push_back(*a++);
-    } else {
-      new_rows.push_back(*b++);
-    }
-  }
-  return {before, after, std::make_shared<const model::SharedAnswer>(std::move(old_rows)),
-          std::make_shared<const model::SharedAnswer>(std::move(new_rows))};
+  std::optional<model::HealthEdits> change = model::find_edits(rows_of(*before), rows_of(*after));
+  if (!change) return {before, after};
+  model::CheckServiceNodes removed;
+  for (const model::ListEdit& edit : change->edits)
+    removed.append(rows_of(*before), edit.at, edit.at + edit.removed);
+  return {before, after, std::make_shared<const model::SharedAnswer>(std::move(removed)),
+          std::make_shared<const model::SharedAnswer>(std::move(change->inserted))};
 }
 
 void HealthDifferences::reduce(model::Answer& before, model::Answer& after) {
-  if (std::max(rows_of(*before.shared).size(), rows_of(*after.shared).size()) > kMaxCompared) return;
   const auto is = [](const auto& weak, const Rows& rows) {
     return !weak.owner_before(rows) && !rows.owner_before(weak);
   };

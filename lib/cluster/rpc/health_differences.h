@@ -12,13 +12,9 @@ namespace discovery::rpc {
 /// same answers share one comparison. Pure. Threads: one at a time.
 class HealthDifferences {
  public:
-  /// Longer lists take too long for the event loop.
-  static constexpr std::size_t kMaxCompared = 16384;
-  /// Of both results together.
-  static constexpr std::size_t kMaxDifferent = 64;
   static constexpr std::size_t kMaxRemembered = 64;
 
-  /// Leaves both answers unchanged if a limit is exceeded.
+  /// Leaves both answers unchanged if model::find_edits() gives up.
   void reduce(model::Answer& before, model::Answer& after);
 
  private:
@@ -32,10 +28,5 @@ class HealthDifferences {
 
   std::deque<Comparison> recent_;  ///< the newest first
 };
-
-/// Records of the state are shared and never change, so a changed record has another address.
-inline bool same_records(const model::CheckServiceNode& a, const model::CheckServiceNode& b) {
-  return a.node == b.node && a.service == b.service && a.checks == b.checks;
-}
 
 }  // namespace discovery::rpc

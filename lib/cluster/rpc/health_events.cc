@@ -6,12 +6,12 @@
 #include <string_view>
 #include <vector>
 
-#include "lib/cluster/rpc/health_differences.h"
 #include "lib/cluster/rpc/message.h"
 #include "lib/cluster/rpc/reply_encoder.h"
 #include "lib/foundation/codec/protobuf.h"
 #include "lib/model/catalog/describe_records.h"
 #include "lib/model/catalog/protobuf_records.h"
+#include "lib/model/list_edit.h"
 #include "lib/net/grpc/framing.h"
 
 namespace discovery::rpc {
@@ -94,7 +94,7 @@ Result<std::string> HealthEvents::changes(Index index) const {
     if (!now.contains(name)) changed.emplace_back(row, true);
   for (const auto& [name, row] : now) {
     const auto old = before.find(name);
-    if (old == before.end() || !same_records(*old->second, *row)) changed.emplace_back(row, false);
+    if (old == before.end() || !model::same_records(*old->second, *row)) changed.emplace_back(row, false);
   }
   std::vector<std::string> events;
   std::size_t bytes = 0;

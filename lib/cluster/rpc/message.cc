@@ -15,8 +15,23 @@ constexpr std::size_t kMostRoom = std::size_t{64} << 10;
 
 }  // namespace
 
+template <class Archive, codec::Described<ListRequest> R>
+void describe(Archive& archive, R& request) {
+  archive.field("Base", request.base, {.omit_empty = true});
+  archive.field("Condition", request.condition);
+}
+
+template <class Archive, codec::Described<ListResponse> R>
+void describe(Archive& archive, R& response) {
+  archive.field("Base", response.base, {.omit_empty = true});
+  archive.field("Edits", response.edits, {.omit_empty = true});
+  archive.field("Rows", response.rows);
+  archive.field("Version", response.version);
+}
+
 template <class Archive, codec::Described<RequestHead> R>
 void describe(Archive& archive, R& head) {
+  archive.field("List", head.list, {.omit_empty = true});
   archive.field("MaxReply", head.max_reply_bytes, {.omit_empty = true});
   archive.field("Repeats", head.repeats, {.omit_empty = true});
   archive.field("Seq", head.number);
@@ -33,6 +48,7 @@ void describe(Archive& archive, R& head) {
   archive.field("EntryIndex", head.index, {.omit_empty = true});
   archive.field("Error", head.error);
   archive.field("Leader", head.leader, {.omit_empty = true});
+  archive.field("List", head.list, {.omit_empty = true});
   archive.field("Seq", head.number);
   archive.field("ServiceMethod", head.method);
   if constexpr (!std::is_const_v<R>) {

@@ -10,6 +10,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include <discovery/status.h>
 #include <discovery/types.h>
@@ -27,6 +28,20 @@ inline constexpr std::size_t kReplyPieceBytes = std::size_t{256} << 10;
 Status reply_too_large(std::size_t limit);
 Status no_memory_for_reply();
 
+/// \name Ours, since 0.3: see health_versions.h
+/// @{
+struct ListRequest {
+  std::string base{};          ///< the version that the caller has; empty: none
+  std::uint8_t condition = 0;  ///< 1: only passing instances; 2: no critical ones
+};
+struct ListResponse {
+  std::string version{};
+  std::uint64_t rows = 0;              ///< of that version
+  std::string base{};                  ///< the version that is edited; empty: the reply is the whole list
+  std::vector<std::uint64_t> edits{};  ///< the three numbers of each model::ListEdit
+};
+/// @}
+
 /// Who calls what.
 struct RequestHead {
   std::string method{};
@@ -37,6 +52,7 @@ struct RequestHead {
   bool repeats = false;
   bool wants_leader = false;          ///< ours, of a query: see ResponseHead::leader
   std::uint64_t max_reply_bytes = 0;  ///< ours, since 0.3: the caller's limit for a list of rows
+  std::optional<ListRequest> list{};
 };
 
 struct ResponseHead {
@@ -49,6 +65,7 @@ struct ResponseHead {
   Index index = 0;        ///< of the log entry that made a change
   Index again = 0;        ///< the query was asked again, beyond this index
   std::string leader{};   ///< his address, as far as the server knows it
+  std::optional<ListResponse> list{};
   /// @}
 };
 

@@ -127,11 +127,11 @@ void write_row(MsgpackWriter& writer, const Row& row) {
     writer.value(row);
   }
 }
-template <class Row>
-void write_rows(MsgpackWriter& writer, const std::vector<Row>& rows) {
+template <class List>
+void write_rows(MsgpackWriter& writer, const List& rows) {
   if (rows.empty()) return writer.null();
   writer.array(rows.size());
-  for (const Row& row : rows) write_row(writer, row);
+  for (const auto& row : rows) write_row(writer, row);
 }
 inline void write_rows(MsgpackWriter& writer, const model::ServiceTags& services) {
   writer.map(services.size());
@@ -142,11 +142,12 @@ inline void write_rows(MsgpackWriter& writer, const model::ServiceTags& services
 }
 
 /// Reads a list of `Form`s; false if it is none, or a row lacks its name.
-template <class Form, class Row>
-bool read_rows(MsgpackReader& reader, std::vector<Row>& rows) {
+template <class Form, class List>
+bool read_rows(MsgpackReader& reader, List& rows) {
+  using Row = typename List::value_type;
   std::vector<Form> forms;
   if (!reader.read(forms)) return false;
-  rows.reserve(forms.size());
+  if constexpr (requires { rows.reserve(0); }) rows.reserve(forms.size());
   for (Form& form : forms) {
     if (!is_whole(form)) return false;
     if constexpr (std::same_as<Form, Row>) {
@@ -176,7 +177,7 @@ void narrow(const model::Query&, const List&) {}
 inline void narrow(const model::Query& query, model::CheckServiceNodes& rows) {
   const auto* health = std::get_if<model::ListServiceHealth>(&query);
   if (health == nullptr) return;
-  std::erase_if(rows, [&](const model::CheckServiceNode& row) {
+  erase_if(rows, [&](const model::CheckServiceNode& row) {
     return !row.is_protected && !model::meets_health(*health, row.checks);
   });
 }
@@ -247,6 +248,10 @@ struct Name {
 template <class Row>
 void move_rows(std::vector<Row>& all, std::vector<Row>& more) {
   all.insert(all.end(), std::make_move_iterator(more.begin()), std::make_move_iterator(more.end()));
+}
+inline void move_rows(model::CheckServiceNodes& all, model::CheckServiceNodes& more) {
+  all.append(more, 0, more.size());
+  more.clear();
 }
 
 /// The ListReply of Rows.

@@ -99,6 +99,7 @@ class ServerConnection::Call final : public Ticket {
   void take_answer(ResponseHead head, DecodedReply reply, bool has_trailing_bytes) {
     Ending ending{std::string(), true, true, head.index};
     ending.leader = std::move(head.leader);
+    ending.list = std::move(head.list);
     // After a failure the server may have closed the stream.
     const bool is_clean = head.error.empty() && !has_trailing_bytes && connection_ == owner_.connections_;
     if (!std::holds_alternative<std::string>(reply)) {

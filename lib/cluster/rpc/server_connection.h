@@ -33,6 +33,7 @@ struct Ending {
   std::string leader{};                   ///< ResponseHead::leader
   Meta meta{};                            ///< of a gRPC response
   std::optional<DecodedReply> decoded{};  ///< a large reply, in place of the bytes in `reply`
+  std::optional<ListResponse> list{};     ///< ResponseHead::list
 };
 
 /// Calls to one server, each on a stream that it has to itself meanwhile, of one connection, which is opened

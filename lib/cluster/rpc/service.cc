@@ -26,6 +26,8 @@ constexpr std::size_t kMostAhead = std::size_t{64} << 10;
 constexpr std::size_t kMaxWriters = std::size_t{1} << 20;
 /// A reply that holds more memory is refused if it would fill over half of Options::max_outgoing_bytes.
 constexpr std::size_t kMaxHeldUnchecked = std::size_t{16} << 20;
+/// Rows share their records with the state, and consecutive versions share most rows.
+constexpr std::size_t kMaxRecentSentRows = std::size_t{512} << 10;
 
 /// Longer than that of callers, whose own pings then do for both.
 constexpr Duration kPingInterval = std::chrono::seconds(45);
@@ -173,6 +175,10 @@ class Service::Caller : public std::enable_shared_from_this<Caller> {
     add_scopes(arguments, skipped);
     service_.unknown_fields_.note(method.name, skipped);
     if (!question.ok()) return fail(bad_arguments(question.status()), Then::kClose);
+    if (head_.list && has_versions(method)) {
+      if (!edits_) edits_ = std::make_unique<EditSender>(service_.env_, service_.versions_, *head_.list);
+      edits_->narrow(question->query);
+    }
     model::Read& read = question->read;
     read.wait = std::min(read.wait, service_.options_.max_wait);
     Showing showing = std::move(question->showing);
@@ -215,19 +221,20 @@ class Service::Caller : public std::enable_shared_from_this<Caller> {
             bool reports_filtering) {
     const Index index = answered.meta.index;
     const bool goes_on = again_ != 0 && index > again_ && service_.env_.clock().monotonic() - asked_ >= kCalm;
-    const Index again = goes_on ? index : 0;
+    ResponseHead head{.again = goes_on ? index : 0};
+    if (edits_) head.list = edits_->shorten(answered);
     if (is_large_reply(*answered.shared)) {
       const auto write = [method = &method, showing](std::string& out, const model::Answer& shown) {
         method->write_reply(out, shown, showing);
       };
-      return answer_large({.again = again},
+      return answer_large(std::move(head),
                           {std::move(answered), write, method.list, method.summarises, reports_filtering});
     }
     if (!reports_filtering && answered.shared->filtered())
       answered.shared = std::make_shared<const model::SharedAnswer>(answered.value());
     std::string reply;
     method.write_reply(reply, answered, showing);
-    answer({.again = again}, std::move(reply));
+    answer(std::move(head), std::move(reply));
   }
 
   void change(const ChangeMethod& method, std::string_view arguments) {
@@ -354,7 +361,10 @@ class Service::Caller : public std::enable_shared_from_this<Caller> {
 
   void answer(ResponseHead head, std::string reply, Then then = Then::kGoOn) {
     again_ = head.again;
-    if (again_ == 0) std::string().swap(arguments_);
+    if (again_ == 0) {
+      std::string().swap(arguments_);
+      edits_.reset();
+    }
     head.method = again_ == 0 ? std::move(head_.method) : head_.method;
     head.number = head_.number;
     if (head_.wants_leader) head.leader = service_.leader();
@@ -407,6 +417,7 @@ class Service::Caller : public std::enable_shared_from_this<Caller> {
   std::string message_;  ///< the call, then the head of its answer
   std::string reply_;
   std::shared_ptr<ReplyEncoder> encoder_;  ///< of a large reply in progress
+  std::unique_ptr<EditSender> edits_;
   /// \name Of a query that repeats
   /// @{
   std::string arguments_;
@@ -432,6 +443,7 @@ Service::Service(env::Env& env, model::Backend& backend, ServerCalls& server, Op
       incoming_(std::make_shared<Ledger>(options_.max_incoming_bytes)),
       outgoing_(options_.max_outgoing_bytes),
       unknown_fields_(env, options_.count_unknown_field),
+      versions_(env, kMaxRecentSentRows),
       workers_(env.make_workers(kMaxWriters)) {}
 
 Service::~Service() {

@@ -8,6 +8,7 @@
 #include <memory>
 #include <string>
 
+#include "lib/cluster/rpc/health_versions.h"
 #include "lib/cluster/rpc/mux.h"
 #include "lib/cluster/rpc/server_methods.h"
 #include "lib/cluster/rpc/unknown_fields.h"
@@ -69,6 +70,7 @@ class Service {
   const std::shared_ptr<Ledger> incoming_;
   Ledger outgoing_;
   UnknownFields unknown_fields_;
+  RecentVersions versions_;
   const std::unique_ptr<env::Workers> workers_;
   std::uint64_t last_number_ = 0;
   bool draining_ = false;

@@ -40,13 +40,13 @@ std::vector<ServicePtr> services_of(const Transaction& tx, std::string_view node
 }
 
 /// Moves a service's row and tells its watches, for a change of what its instances show.
-void touch_service(Transaction& tx, const ServiceInstance& service) {
+void touch_service(Transaction& tx, std::string_view node, const ServiceInstance& service) {
   tx.bump(service_row(service.name));
-  tx.touched().add(Topic::kService, lower(service.name));
+  tx.touched().add({Topic::kService, lower(service.name), table_key({node, service.id})});
 }
 
 void touch_services_of(Transaction& tx, std::string_view node) {
-  for (const ServicePtr& service : services_of(tx, node)) touch_service(tx, *service);
+  for (const ServicePtr& service : services_of(tx, node)) touch_service(tx, node, *service);
 }
 
 // --- checks
@@ -95,7 +95,7 @@ void touch_services_behind(Transaction& tx, const HealthCheck& check) {
   if (check.service_id.empty()) {
     touch_services_of(tx, check.node);
   } else if (const auto* leaf = tx.table<ServiceTable>().find(table_key({check.node, check.service_id}))) {
-    touch_service(tx, *leaf->value());
+    touch_service(tx, check.node, *leaf->value());
   }
 }
 
@@ -147,7 +147,7 @@ Status ensure_check(Transaction& tx, const Node& node, HealthCheck check) {
   insert_check(tx, key, stored, before);
   if (before ? before->status != stored->status : stored->status != model::kPassing)
     tx.aftermath().moved.push_back({std::move(before), stored});
-  service != nullptr ? touch_service(tx, *service) : touch_services_of(tx, node.name);
+  service != nullptr ? touch_service(tx, node.name, *service) : touch_services_of(tx, node.name);
   touch_check(tx, *stored);
   return {};
 }
@@ -247,7 +247,7 @@ void erase_service(Transaction& tx, std::string_view node, const ServiceInstance
   if (!destination.empty()) tx.erase<ConnectTable>(table_key({destination, node, service.id}));
   count_instance(tx, service, -1);
   touch_mesh(tx, service);
-  touch_service(tx, service);
+  touch_service(tx, node, service);
   if (!tx.table<InstanceTable>().any(table_key({service.name, ""}))) {
     tx.drop(service_row(service.name));
     tx.bump(kExtinctionRow);
@@ -312,7 +312,7 @@ void ensure_service(Transaction& tx, const Node& node, ServiceInstance service) 
   insert_service(tx, key, node.name, stored);
   if (same_service) touch_mesh(tx, *before);  // it may have spoken for another until now
   touch_services_table(tx, node.name);
-  touch_service(tx, *stored);  // last: its checks touch it next, which costs nothing then
+  touch_service(tx, node.name, *stored);  // last: its checks touch it next, which costs nothing then
 }
 
 void delete_service(Transaction& tx, std::string_view node, const ServiceInstance& service) {

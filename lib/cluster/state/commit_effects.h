@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include <discovery/types.h>
@@ -51,6 +52,8 @@ enum class Topic : std::uint8_t {
 struct Subject {
   Topic topic;
   std::string name;  ///< empty for topics of a whole table
+  /// In a commit, of kService: the table key of the node and ID of the only instance that it concerns.
+  std::string instance{};
   friend bool operator==(const Subject&, const Subject&) = default;
   friend auto operator<=>(const Subject&, const Subject&) = default;
 };
@@ -59,6 +62,7 @@ struct Subject {
 class Touched {
  public:
   void add(Topic topic, std::string_view name = {});
+  void add(Subject subject) { subjects_.push_back(std::move(subject)); }
   /// Makes room for so many.
   void reserve(std::size_t count) { subjects_.reserve(count); }
   bool empty() const noexcept { return subjects_.empty(); }

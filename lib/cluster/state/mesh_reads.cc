@@ -277,7 +277,9 @@ void merge_central_config(Evaluation& evaluation, const Snapshot& snapshot) {
       row.node = std::move(node);
     }
   } else if (auto* healthy = std::get_if<model::CheckServiceNodes>(&evaluation.value)) {
-    for (model::CheckServiceNode& row : *healthy) merge(row.service);
+    std::vector<model::CheckServiceNode> rows = healthy->to_vector();
+    for (model::CheckServiceNode& row : rows) merge(row.service);
+    *healthy = std::move(rows);
   } else if (auto* node = std::get_if<model::NodeServices>(&evaluation.value)) {
     for (model::ServicePtr& service : node->services) merge(service);
   }

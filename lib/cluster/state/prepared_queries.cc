@@ -117,12 +117,11 @@ void sort_by_distance(model::QueryExecution& found, const Snapshot& snapshot) {
   }
   std::sort(order.begin(), order.end());
   model::CheckServiceNodes sorted;
-  sorted.reserve(order.size());
   found.ties.clear();
   for (std::size_t place = 0; place < order.size(); ++place) {
     if (place == 0 || order[place].first != order[place - 1].first) found.ties.push_back(0);
     ++found.ties.back();
-    sorted.push_back(std::move(found.nodes[order[place].second]));
+    sorted.push_back(found.nodes[order[place].second]);
   }
   found.nodes = std::move(sorted);
 }
@@ -136,7 +135,7 @@ model::CheckServiceNodes accepted_instances(const model::ServiceQuery& wanted,
   if (!candidates.peer.empty())
     result.index.fixed = std::max(result.index.fixed, health.index.resolve(snapshot));
   auto nodes = std::get<model::CheckServiceNodes>(std::move(health.value));
-  std::erase_if(nodes, [&wanted](const model::CheckServiceNode& node) {
+  erase_if(nodes, [&wanted](const model::CheckServiceNode& node) {
     return !(node.is_protected || model::is_healthy(wanted, node.checks)) ||
            !model::matches_tags(wanted, *node.service) ||
            (wanted.service_meta && !node.service->meta.contains_all(*wanted.service_meta));
@@ -284,7 +283,11 @@ Evaluation execute_prepared_query(const model::ExecutePreparedQuery& query, std:
   found->by_client = (near.empty() ? wanted.near : near) == "_ip";
   found->near = near_node(near.empty() ? wanted.near : near, query, snapshot, result.touched);
   sort_by_distance(*found, snapshot);
-  if (query.limit != 0 && found->nodes.size() > query.limit) found->nodes.resize(query.limit);
+  if (query.limit != 0 && found->nodes.size() > query.limit) {
+    model::CheckServiceNodes first;
+    first.append(found->nodes, 0, query.limit);
+    found->nodes = std::move(first);
+  }
   if (!query.given) found->executed = prepared;
   if (!found->near.empty()) {
     result.index.rows |= IndexRule::kCoordinates;

@@ -16,6 +16,7 @@
 #include "lib/cluster/state/mesh_reads.h"
 #include "lib/cluster/state/peerings.h"
 #include "lib/cluster/state/protection.h"
+#include "lib/cluster/state/service_reads.h"
 #include "lib/cluster/state/sessions.h"
 #include "lib/cluster/state/txn.h"
 #include "lib/cluster/state/usage.h"
@@ -36,113 +37,6 @@ using model::ServicePtr;
 NodePtr find_node(const Snapshot& snapshot, std::string_view name) {
   const auto* leaf = snapshot.table<NodeTable>().find(lower(name));
   return leaf == nullptr ? nullptr : leaf->value();
-}
-
-/// The node part of a table key, "node\0...": keys carry it in lower case already.
-std::string_view node_part(std::string_view key) { return key.substr(0, key.find('\0')); }
-
-bool has_tags(const ServiceInstance& service, const std::vector<std::string>& wanted) {
-  return std::all_of(wanted.begin(), wanted.end(), [&](const std::string& tag) {
-    return std::any_of(service.tags.begin(), service.tags.end(),
-                       [&](const model::Text& own) { return own.size() == tag.size() && lower(own) == tag; });
-  });
-}
-
-struct Selection {
-  std::vector<model::ServiceNode> rows;
-  IndexRule index;
-  Touched touched;
-};
-
-/// The instances that count as a service's in a role, with their nodes, in order of node and id.
-template <class Query>
-Selection select_instances(const Query& query, const Snapshot& snapshot, std::uint16_t rows_if_unknown) {
-  Selection selection;
-  const std::string service = lower(query.service);
-  std::vector<std::string> tags;
-  for (const std::string& tag : query.tags) tags.push_back(lower(tag));
-
-  const auto nodes = snapshot.table<NodeTable>();
-  const auto take = [&](std::string_view node_key, const ServicePtr& instance) {
-    if (!has_tags(*instance, tags)) return;
-    const auto* node = nodes.find(node_key);
-    if (node == nullptr || !node->value()->meta.contains_all(query.node_meta)) return;
-    selection.rows.push_back({node->value(), instance});
-  };
-
-  /// Takes the gateways that lead to the service.
-  const auto take_gateways = [&](std::string_view kind) {
-    selection.touched.add(Topic::kGatewaysTo);
-    selection.touched.add(Topic::kGatewaysTo, service);
-    Index& index = selection.index.fixed;
-    index = std::max(index, snapshot.index(kGatewayExtinctionRow));
-    std::string last;
-    for (const model::GatewayServicePtr& row : rows_to_service(snapshot, service)) {
-      if (row->gateway_kind != kind) continue;
-      index = std::max(index, row->index.modify);
-      const std::string gateway = lower(row->gateway);
-      if (std::exchange(last, gateway) == gateway) continue;  // on another port
-      const std::string prefix = table_key({gateway, ""});
-      snapshot.table<InstanceTable>().scan(prefix, [&](const InstanceTable::Leaf& leaf) {
-        take(node_part(leaf.key().substr(prefix.size())), leaf.value());
-      });
-      selection.touched.add(Topic::kService, gateway);
-      const Index own = snapshot.index(service_row(gateway));
-      index = std::max(index, own == 0 ? snapshot.index(kExtinctionRow) : own);
-    }
-  };
-
-  selection.index = {0, rows_if_unknown, service};
-  switch (query.role) {
-    case model::ServiceRole::kPlain: {
-      const std::string prefix = table_key({service, ""});
-      snapshot.table<InstanceTable>().scan(prefix, [&](const InstanceTable::Leaf& leaf) {
-        take(node_part(leaf.key().substr(prefix.size())), leaf.value());
-      });
-      selection.touched.add(Topic::kService, service);
-      break;
-    }
-    case model::ServiceRole::kConnect: {
-      const std::string prefix = table_key({service, ""});
-      selection.index.own = IndexRule::Own::kMesh;
-      std::set<std::string> names;
-      snapshot.table<ConnectTable>().scan(prefix, [&](const ConnectTable::Leaf& leaf) {
-        names.insert(lower(leaf.value()->name));
-        take(node_part(leaf.key().substr(prefix.size())), leaf.value());
-      });
-      selection.touched.add(Topic::kMeshService, service);
-      for (const std::string& name : names) {
-        selection.touched.add(Topic::kService, name);
-        selection.index.fixed = std::max(selection.index.fixed, snapshot.index(service_row(name)));
-      }
-      take_gateways(model::kTerminatingGateway);
-      break;
-    }
-    case model::ServiceRole::kIngress:
-      selection.index = {};
-      take_gateways(model::kIngressGateway);
-      break;
-    case model::ServiceRole::kAny:
-      snapshot.table<ServiceTable>().scan(
-          "", [&](const ServiceTable::Leaf& leaf) { take(node_part(leaf.key()), leaf.value()); });
-      selection.index.name.clear();
-      // Who lists all services tells which are behind gateways; for `*` that depends on what they speak.
-      selection.index.rows |= IndexRule::kGateways;
-      for (const model::GatewayServicePtr& any : rows_to_service(snapshot, "*")) {
-        if (any->gateway_kind == model::kIngressGateway) selection.index.rows |= IndexRule::kConfig;
-      }
-      for (const Topic topic : {Topic::kNodes, Topic::kServices, Topic::kChecks, Topic::kGateway})
-        selection.touched.add(topic);
-      break;
-  }
-  return selection;
-}
-
-void append_checks(const Snapshot& snapshot, std::string_view node, std::string_view service_id,
-                   std::vector<CheckPtr>& out) {
-  snapshot.table<ServiceCheckTable>().scan(
-      table_key({node, service_id, ""}),
-      [&](const ServiceCheckTable::Leaf& leaf) { out.push_back(leaf.value()); });
 }
 
 Evaluation read(const model::GetKey& query, const Snapshot& snapshot) { return read_key(query, snapshot); }
@@ -219,39 +113,10 @@ model::ServiceTags tags_by_service(const model::ServiceNodes& instances) {
 namespace {
 
 Evaluation read(const model::ListServiceInstances& query, const Snapshot& snapshot) {
-  Selection selection = select_instances(query, snapshot, IndexRule::kNodes | IndexRule::kServices);
-  Evaluation result{std::move(selection.rows), std::move(selection.index), std::move(selection.touched)};
-  if (query.merged) merge_central_config(result, snapshot);
-  return result;
+  return read_instances(query, snapshot);
 }
-
 Evaluation read(const model::ListServiceHealth& query, const Snapshot& snapshot) {
-  Selection selection =
-      select_instances(query, snapshot, IndexRule::kNodes | IndexRule::kServices | IndexRule::kChecks);
-  model::CheckServiceNodes rows;
-  rows.reserve(selection.rows.size());
-  ProtectedInstances protection(snapshot);
-  const std::string service = lower(query.service);
-  const bool protects_sidecars = query.role == model::ServiceRole::kConnect &&
-                                 snapshot.table<ProtectionTable>().find(service) != nullptr;
-  if (protects_sidecars) {
-    selection.touched.add(Topic::kService, service);
-    selection.index.fixed = std::max(selection.index.fixed, snapshot.index(service_row(service)));
-  }
-  for (model::ServiceNode& row : selection.rows) {
-    std::vector<CheckPtr> checks;
-    append_checks(snapshot, row.node->name, "", checks);
-    append_checks(snapshot, row.node->name, row.service->id, checks);
-    const bool passing = std::all_of(checks.begin(), checks.end(),
-                                     [](const CheckPtr& check) { return check->status == model::kPassing; });
-    const bool is_protected = !passing && (protection.contains(*row.service) ||
-                                           (protects_sidecars && protection.contains_sidecar(row, checks)));
-    if (!passing && !is_protected && !model::meets_health(query, checks)) continue;
-    rows.push_back({std::move(row.node), std::move(row.service), std::move(checks), is_protected});
-  }
-  Evaluation result{std::move(rows), std::move(selection.index), std::move(selection.touched)};
-  if (query.merged) merge_central_config(result, snapshot);
-  return result;
+  return read_health(query, snapshot);
 }
 
 Evaluation read(const model::GetNodeServices& query, const Snapshot& snapshot) {

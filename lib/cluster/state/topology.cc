@@ -143,9 +143,9 @@ class TopologyReader {
     for (auto& [name, neighbour] : neighbours.by_name) {
       neighbour.intention = decide(about, name, is_source, false);
       for (const auto role : {model::ServiceRole::kPlain, model::ServiceRole::kConnect}) {
-        for (model::CheckServiceNode& row : instances_of(name, role)) {
+        for (const model::CheckServiceNode& row : instances_of(name, role)) {
           if (seen.emplace(row.node->name.str(), row.service->id.str()).second)
-            neighbours.instances.push_back(std::move(row));
+            neighbours.instances.push_back(row);
         }
       }
     }
@@ -168,8 +168,7 @@ class TopologyReader {
     const model::Intentions about = intentions(true);
     if (meets_anybody_) add_allowed(found, callable_names(snapshot_), about, false);
     complete(found, about, false);
-    std::erase_if(found.instances,
-                  [&](const auto& row) { return !meets_anybody_ && !is_registered(found, row); });
+    erase_if(found.instances, [&](const auto& row) { return !meets_anybody_ && !is_registered(found, row); });
     std::set<std::string> with_instances;
     for (const auto& row : found.instances) with_instances.insert(row.service->name.str());
     for (auto& [name, neighbour] : found.by_name) {
@@ -223,9 +222,8 @@ class TopologyReader {
     for (const auto& row : found.instances) {
       if (is_transparent(row) || is_native(row)) free.insert(stands_for(row));
     }
-    std::erase_if(found.instances, [&](const auto& row) {
-      return !is_registered(found, row) && !free.contains(stands_for(row));
-    });
+    erase_if(found.instances,
+             [&](const auto& row) { return !is_registered(found, row) && !free.contains(stands_for(row)); });
     return found;
   }
 

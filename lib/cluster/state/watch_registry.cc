@@ -93,7 +93,9 @@ void WatchRegistry::notify(const Touched& touched) {
       collect_prefixes_of(subject.name, notifying_);
       collect_below(prefixes_, subject.name, notifying_);
     } else if (const auto at = tables_.find(subject); at != tables_.end()) {
+      const std::size_t first = notifying_.size();
       collect(*at, notifying_);
+      for (std::size_t i = first; i < notifying_.size(); ++i) notifying_[i]->on_change(subject);
     }
   }
   tell();

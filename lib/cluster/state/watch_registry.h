@@ -24,6 +24,8 @@ class Watcher {
   /// A commit changed at least one subject. Called once a commit, after the new version can be read. It may
   /// cancel any subscription, its own too, and must not subscribe.
   virtual void on_touched() = 0;
+  /// Called before on_touched() with each changed subject that is no key. It must not subscribe or cancel.
+  virtual void on_change(const Subject& /*subject*/) {}
 
  private:
   friend class WatchRegistry;
@@ -88,7 +90,7 @@ class WatchRegistry {
     static const Subject& of(const Subject& subject) noexcept { return subject; }
     template <class A, class B>
     bool operator()(const A& a, const B& b) const noexcept {
-      return of(a) == of(b);
+      return of(a).topic == of(b).topic && of(a).name == of(b).name;
     }
     template <class A>
     std::size_t operator()(const A& a) const noexcept {

@@ -62,6 +62,12 @@ struct Translation {
     (*this)(copy->nodes);
     found = std::move(copy);
   }
+  void operator()(model::CheckServiceNodes& list) {
+    if (std::none_of(list.begin(), list.end(), [this](const auto& row) { return is_far(row.node); })) return;
+    std::vector<model::CheckServiceNode> rows = list.to_vector();
+    (*this)(rows);
+    list = std::move(rows);
+  }
   template <class Row>
   void operator()(std::vector<Row>& rows) {
     for (Row& row : rows) (*this)(row);

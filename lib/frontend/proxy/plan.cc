@@ -59,8 +59,8 @@ void add_public_listener(Plan& plan, const model::ServiceInstance& service) {
     add_listener(plan, std::move(listener), port_or_socket(host, port, service.socket_path.str()));
 }
 
-void add_upstream_listener(Plan& plan, const proxycfg::Snapshot& snapshot,
-                           const proxycfg::Upstream& upstream) {
+void add_upstream_listener(Plan& plan, const proxycfg::Snapshot& snapshot, const proxycfg::Upstream& upstream,
+                           EndpointCache& cache) {
   const model::Upstream& definition = upstream.definition;
   ListenerPlan listener{.name = "upstream " + base::go_quote(definition.destination_name)};
   Settings settings(definition.config, listener.name, plan.warnings);
@@ -68,7 +68,7 @@ void add_upstream_listener(Plan& plan, const proxycfg::Snapshot& snapshot,
   listener.max_connections = limits.number("max_connections", kDefaultMaxConnections);
   auto routes =
       resolve_routes(snapshot, upstream, settings.milliseconds("connect_timeout_ms", kDefaultConnectTimeout),
-                     listener.name, plan.warnings);
+                     listener.name, plan.warnings, cache);
   listener.refusal = routes.status().message();
   if (routes.ok()) listener.routes = *std::move(routes);
   for (const char* compiled_into_chain : {"protocol", "mesh_gateway"}) settings.skip(compiled_into_chain);
@@ -120,11 +120,12 @@ void report_envoy_features(Plan& plan, const proxycfg::ProxyConfig& config) {
 
 }  // namespace
 
-Plan make_plan(const proxycfg::Snapshot& snapshot) {
+Plan make_plan(const proxycfg::Snapshot& snapshot, EndpointCache& cache) {
   Plan plan;
   add_public_listener(plan, *snapshot.config->service);
   for (const proxycfg::Upstream& upstream : snapshot.config->upstreams)
-    add_upstream_listener(plan, snapshot, upstream);
+    add_upstream_listener(plan, snapshot, upstream, cache);
+  cache.sweep();
   report_envoy_features(plan, *snapshot.config);
   plan.warnings.insert(snapshot.config->warnings.begin(), snapshot.config->warnings.end());
   for (const auto& [address, listener] : plan.listeners) {

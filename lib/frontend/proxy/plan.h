@@ -41,6 +41,6 @@ struct Plan {
 };
 
 /// REQUIRES: the snapshot is for Consumer::kBuiltIn.
-Plan make_plan(const proxycfg::Snapshot& snapshot);
+Plan make_plan(const proxycfg::Snapshot& snapshot, EndpointCache& cache);
 
 }  // namespace discovery::proxy

@@ -42,7 +42,7 @@ void Proxy::apply(const proxycfg::Snapshot& snapshot) {
       if (each) share_config(*each);
     }
   }
-  Plan plan = make_plan(snapshot);
+  Plan plan = make_plan(snapshot, endpoints_);
   for (const std::string& warning : plan.warnings) {
     if (!warnings_.contains(warning)) log(Level::kWarn, warning);
   }

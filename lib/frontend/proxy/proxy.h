@@ -62,6 +62,7 @@ class Proxy {
   env::Dealer dealer_{loops_};
   ProxyState state_;
   const std::function<void(const Status&)> failed_;
+  EndpointCache endpoints_;
   Warnings warnings_;  // already logged
   base::RateLimiter connection_warnings_{kMaxWarningsPerSecond, kMaxWarningsPerSecond};
   base::RateLimiter suppression_notices_{1, 1};

@@ -1,6 +1,7 @@
 #include "lib/frontend/proxy/routes.h"
 
 #include <algorithm>
+#include <optional>
 #include <utility>
 
 #include "lib/foundation/base/strings.h"
@@ -32,25 +33,42 @@ struct RouteResolver {
   const proxycfg::Upstream& upstream;
   const std::string& owner;
   Warnings& warnings;
+  EndpointCache& cache;
 
   void warn(const std::string& text) const { warnings.insert(owner + ": " + text); }
 
-  void add_endpoint(Instances& endpoints, const model::CheckServiceNode& row, bool only_passing,
-                    std::string_view service, std::string_view datacenter) const {
+  /// Sets `warned` if it has added a warning.
+  std::optional<Instance> endpoint(const model::CheckServiceNode& row, bool only_passing,
+                                   std::string_view service, std::string_view datacenter,
+                                   bool& warned) const {
     const std::uint32_t weight = usable_weight(row, only_passing);
-    if (weight == 0) return;
+    if (weight == 0) return std::nullopt;
     const std::string_view location = row.node->datacenter;
     model::ServiceAddress at =
         dialed_address(row, !location.empty() && location != snapshot.config->datacenter);
-    if (at.port <= 0 || at.port > UINT16_MAX || at.address.starts_with('/'))
-      return warn("the instance " + base::go_quote(row.service->id) + " has no TCP address and is left out");
-    endpoints.push_back(std::make_shared<const Instance>(Instance{.node = row.node->name.str(),
-                                                                  .id = row.service->id.str(),
-                                                                  .name = std::string(service),
-                                                                  .datacenter = std::string(datacenter),
-                                                                  .address = std::move(at.address),
-                                                                  .port = static_cast<std::uint16_t>(at.port),
-                                                                  .weight = weight}));
+    if (at.port <= 0 || at.port > UINT16_MAX || at.address.starts_with('/')) {
+      warn("the instance " + base::go_quote(row.service->id) + " has no TCP address and is left out");
+      warned = true;
+      return std::nullopt;
+    }
+    return Instance{.node = row.node->name.str(),
+                    .id = row.service->id.str(),
+                    .name = std::string(service),
+                    .datacenter = std::string(datacenter),
+                    .address = std::move(at.address),
+                    .port = static_cast<std::uint16_t>(at.port),
+                    .weight = weight};
+  }
+
+  std::shared_ptr<const Instances> usable(const proxycfg::InstanceKey& list, bool only_passing,
+                                          const model::ChainTarget& target) const {
+    EndpointCache::Entry& entry =
+        cache.entries[{list, only_passing, target.service, target.datacenter, snapshot.config->datacenter}];
+    if (entry.warned) entry = {};
+    entry.used = true;
+    return entry.views.next(*snapshot.instances.at(list), [&](const model::CheckServiceNode& row) {
+      return endpoint(row, only_passing, target.service, target.datacenter, entry.warned);
+    });
   }
 
   Target of_query(Duration timeout) const {
@@ -59,10 +77,13 @@ struct RouteResolver {
     for (const model::CheckServiceNode& row : *snapshot.instances.at(key)) {
       if (row.service->kind == model::kTerminatingGateway) {
         warn("a prepared query cannot be routed through a terminating gateway");
-      } else {
-        add_endpoint(*endpoints, row, false, proxycfg::represented_service(*row.service),
-                     row.node->datacenter.empty() ? key.datacenter : row.node->datacenter.view());
+        continue;
       }
+      bool warned = false;
+      if (auto found =
+              endpoint(row, false, proxycfg::represented_service(*row.service),
+                       row.node->datacenter.empty() ? key.datacenter : row.node->datacenter.view(), warned))
+        endpoints->push_back(std::make_shared<const Instance>(*std::move(found)));
     }
     return {.sni = key.service + ".default." + key.datacenter + ".query." +
                    snapshot.config->authority->trust_domain(),
@@ -70,16 +91,13 @@ struct RouteResolver {
             .endpoints = std::move(endpoints)};
   }
 
-  Instances endpoints_of(const std::string& id, const model::ChainTarget& target) const {
-    Instances endpoints;
-    for (const model::CheckServiceNode& row : *snapshot.instances.at(upstream.targets.at(id)))
-      add_endpoint(endpoints, row, target.only_passing, target.service, target.datacenter);
+  std::shared_ptr<const Instances> endpoints_of(const std::string& id,
+                                                const model::ChainTarget& target) const {
+    auto endpoints = usable(upstream.targets.at(id), target.only_passing, target);
     const auto gateways = upstream.gateways.find(id);
-    if (gateways == upstream.gateways.end() || endpoints.empty()) return endpoints;
-    endpoints.clear();
-    for (const model::CheckServiceNode& row : *snapshot.instances.at(gateways->second))
-      add_endpoint(endpoints, row, false, target.service, target.datacenter);
-    if (endpoints.empty())
+    if (gateways == upstream.gateways.end() || endpoints->empty()) return endpoints;
+    endpoints = usable(gateways->second, false, target);
+    if (endpoints->empty())
       warn(gateways->second.datacenter +
            " has no healthy mesh gateway with the service name \"mesh-gateway\"");
     return endpoints;
@@ -100,7 +118,7 @@ struct RouteResolver {
     imported_as.service = key.service;
     target.sni = imported->second.sni;
     target.uris = imported->second.uris;
-    target.endpoints = std::make_shared<const Instances>(endpoints_of(id, imported_as));
+    target.endpoints = endpoints_of(id, imported_as);
     return target;
   }
 
@@ -117,8 +135,7 @@ struct RouteResolver {
       const Duration timeout =
           node.connect_timeout > Duration::zero() ? node.connect_timeout : kDefaultConnectTimeout;
       route.targets.push_back(target.peer.empty()
-                                  ? Target{id, target.sni, policy, timeout,
-                                           std::make_shared<const Instances>(endpoints_of(id, target))}
+                                  ? Target{id, target.sni, policy, timeout, endpoints_of(id, target)}
                                   : of_peer(id, timeout));
       route.targets.back().policy = policy;
     }
@@ -146,10 +163,16 @@ struct RouteResolver {
 
 }  // namespace
 
+void EndpointCache::sweep() {
+  std::erase_if(entries, [](const auto& each) { return !each.second.used; });
+  for (auto& [key, entry] : entries) entry.used = false;
+}
+
 Result<std::vector<Route>> resolve_routes(const proxycfg::Snapshot& snapshot,
                                           const proxycfg::Upstream& upstream, Duration query_timeout,
-                                          const std::string& owner, Warnings& warnings) {
-  const RouteResolver resolver{snapshot, upstream, owner, warnings};
+                                          const std::string& owner, Warnings& warnings,
+                                          EndpointCache& cache) {
+  const RouteResolver resolver{snapshot, upstream, owner, warnings, cache};
   if (!upstream.definition.destination_peer.empty())
     return std::vector{Route{.targets = {resolver.of_peer("", query_timeout)}}};
   if (upstream.definition.destination_type == "prepared_query")

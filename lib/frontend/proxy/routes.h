@@ -3,6 +3,7 @@
 /// \file
 /// Where the connections to an upstream go. Pure.
 
+#include <map>
 #include <memory>
 #include <set>
 #include <string>
@@ -12,6 +13,7 @@
 
 #include "lib/agent/proxycfg/snapshot.h"
 #include "lib/frontend/proxy/settings.h"
+#include "lib/model/catalog/instance_views.h"
 
 namespace discovery::proxy {
 
@@ -35,11 +37,31 @@ struct Route {
   std::vector<Target> targets{};  ///< in the order of failover
 };
 
+/// The endpoints of the previous snapshot, so that only changed instances are converted.
+struct EndpointCache {
+  struct Key {
+    proxycfg::InstanceKey list;
+    bool only_passing;
+    std::string service, datacenter, own_datacenter;
+    auto operator<=>(const Key&) const = default;  // NOLINT(modernize-use-nullptr): a false finding
+  };
+  struct Entry {
+    model::InstanceViews views;
+    bool warned = false;  ///< all instances are converted again, to repeat the warnings that still apply
+    bool used = false;
+  };
+
+  /// Drops the entries that were not used since the previous call.
+  void sweep();
+
+  std::map<Key, Entry> entries;
+};
+
 /// Resolves an upstream of `snapshot`. `owner` starts each warning. `query_timeout` is the connect timeout of
 /// a prepared query or a peer's service; a chain has its own. kFailedPrecondition says why no connection is
 /// possible.
 Result<std::vector<Route>> resolve_routes(const proxycfg::Snapshot& snapshot,
                                           const proxycfg::Upstream& upstream, Duration query_timeout,
-                                          const std::string& owner, Warnings& warnings);
+                                          const std::string& owner, Warnings& warnings, EndpointCache& cache);
 
 }  // namespace discovery::proxy

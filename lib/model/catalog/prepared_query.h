@@ -97,7 +97,7 @@ bool is_healthy(const ServiceQuery& query, const std::vector<CheckPtr>& checks);
 /// What executing a query found.
 struct QueryExecution {
   std::string service{};
-  std::vector<CheckServiceNode> nodes{};
+  CheckServiceNodes nodes{};
   QueryDNSOptions dns{};
   std::string datacenter{};    ///< where they are; empty: in the one that was asked
   std::string peer{};          ///< or the cluster that they are imported from

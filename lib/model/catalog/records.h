@@ -16,6 +16,7 @@
 
 #include "lib/foundation/base/text.h"
 #include "lib/foundation/codec/describe.h"
+#include "lib/model/shared_list.h"
 
 namespace discovery::model {
 
@@ -328,6 +329,7 @@ struct CheckServiceNode {
   std::vector<CheckPtr> checks;  ///< the node's first, then the instance's
   bool is_protected = false;     ///< not passing, but kept in service by a protection threshold
 };
+using CheckServiceNodes = SharedList<CheckServiceNode>;
 
 /// A node with all that is on it: what the pages about nodes show.
 struct NodeDetail {

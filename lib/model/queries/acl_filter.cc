@@ -68,7 +68,7 @@ bool keep_visible(QueryExecutions& executions, const Reader& reader) {
     auto copy = std::make_shared<QueryExecution>(*execution);
     auto first = nodes.begin();
     for (std::size_t& tied : copy->ties) {
-      const auto end = first + static_cast<std::ptrdiff_t>(tied);
+      const auto end = std::next(first, static_cast<std::ptrdiff_t>(tied));
       tied = static_cast<std::size_t>(
           std::count_if(first, end, [&](const auto& row) { return reader.sees(row); }));
       first = end;

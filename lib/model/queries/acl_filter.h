@@ -112,6 +112,9 @@ requires requires(const Reader& reader, const Row& row) { reader.sees(row); }
 bool keep_visible(std::vector<Row>& rows, const Reader& reader) {
   return std::erase_if(rows, [&](const Row& row) { return !reader.sees(row); }) != 0;
 }
+inline bool keep_visible(CheckServiceNodes& rows, const Reader& reader) {
+  return erase_if(rows, [&](const CheckServiceNode& row) { return !reader.sees(row); }) != 0;
+}
 
 bool keep_services(Names& names, const Reader& reader);
 bool keep_visible(NodeServices& value, const Reader& reader);

@@ -13,6 +13,7 @@
 #include "lib/cluster/rpc/reply_encoder.h"
 #include "lib/foundation/codec/protobuf.h"
 #include "lib/model/catalog/protobuf_records.h"
+#include "lib/model/list_edit.h"
 #include "lib/net/http2/client.h"
 #include "tests/cluster/rpc/calls.h"
 #include "tests/cluster/rpc/captures.h"
@@ -183,19 +184,19 @@ TEST_CASE("Reduced answers give the same events as whole ones", "[rpc][subscript
     model::Answer old_rows = before, new_rows = after;
     differences.reduce(old_rows, new_rows);
     CHECK(*HealthEvents(old_rows, new_rows, false).next() == *HealthEvents(before, after, false).next());
-    if (2 * changes <= HealthDifferences::kMaxDifferent)
-      CHECK(model::value_rows(new_rows.value()) <= changes);
+    if (changes <= model::kMaxEditedRows) CHECK(model::value_rows(new_rows.value()) <= changes);
 
     model::Answer again = after;
     differences.reduce(before, again);
     CHECK(again.shared == new_rows.shared);
     before = after;
 
-    auto shuffled = std::get<model::CheckServiceNodes>(after.value());
+    auto shuffled = std::get<model::CheckServiceNodes>(after.value()).to_vector();
     std::shuffle(shuffled.begin(), shuffled.begin() + std::min<std::ptrdiff_t>(std::ssize(shuffled), 20),
                  random);
     old_rows = after;
-    new_rows.shared = std::make_shared<const model::SharedAnswer>(std::move(shuffled));
+    new_rows.shared =
+        std::make_shared<const model::SharedAnswer>(model::CheckServiceNodes(std::move(shuffled)));
     differences.reduce(old_rows, new_rows);
     CHECK(HealthEvents(old_rows, new_rows, false).next()->empty());
   }

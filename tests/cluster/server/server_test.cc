@@ -311,7 +311,7 @@ TEST_CASE("filters and distance shape rows", "[server]") {
   model::Read near;
   near.near = "one";
   const auto sorted = world.ask(health("web"), near);
-  REQUIRE(std::get<model::CheckServiceNodes>(sorted->value()).at(0).node->name == "n2");
+  REQUIRE(std::get<model::CheckServiceNodes>(sorted->value()).to_vector().at(0).node->name == "n2");
   REQUIRE(std::get<model::Coordinates>(world.ask(model::ListCoordinates{})->value()).size() == 3);
 }
 

@@ -29,8 +29,9 @@ TEST_CASE(
   const std::string id = upstream.chain->targets.begin()->first;
   upstream.targets[id] = db;
   Warnings warnings;
+  EndpointCache cache;
   const auto target = [&] {
-    return resolve_routes(snapshot, upstream, {}, "db", warnings)->at(0).targets.at(0);
+    return resolve_routes(snapshot, upstream, {}, "db", warnings, cache)->at(0).targets.at(0);
   };
   CHECK(target().endpoints->at(0)->address == "wan.db");
   upstream.gateways[id] = gateways;
@@ -40,6 +41,38 @@ TEST_CASE(
   snapshot.instances[gateways] = std::make_shared<model::CheckServiceNodes>();
   CHECK(target().endpoints->empty());
   CHECK(warnings.size() == 1);
+}
+
+TEST_CASE("endpoints are kept between snapshots, and a warning lasts as long as its instance") {
+  const proxycfg::InstanceKey db{.service = "db"};
+  proxycfg::Snapshot snapshot{
+      std::make_shared<proxycfg::ProxyConfig>(proxycfg::ProxyConfig{.datacenter = "dc1"})};
+  proxycfg::Upstream upstream;
+  upstream.chain = std::make_shared<model::DiscoveryChain>(
+      *model::compile_chain({"db", "dc1", "x.consul"}, [](auto, auto) { return nullptr; }));
+  upstream.targets[upstream.chain->targets.begin()->first] = db;
+  EndpointCache cache;
+  Warnings warnings;
+  const auto endpoints = [&](model::CheckServiceNodes rows) {
+    snapshot.instances[db] = std::make_shared<const model::CheckServiceNodes>(std::move(rows));
+    warnings.clear();
+    const auto routes = resolve_routes(snapshot, upstream, {}, "db", warnings, cache);
+    cache.sweep();
+    return *routes->at(0).targets.at(0).endpoints;
+  };
+  const model::CheckServiceNode first = one_instance("dc1", "a")->front(),
+                                second = one_instance("dc1", "b")->front();
+  const model::CheckServiceNode socket = one_instance("dc1", "/run/db.sock")->front();
+  const Instances before = endpoints({first});
+  CHECK(endpoints({first, second}).at(0) == before.at(0));
+  CHECK(endpoints({first, socket, second}).size() == 2);
+  CHECK(warnings.size() == 1);
+  CHECK(endpoints({first, socket}).size() == 1);
+  CHECK(warnings.size() == 1);
+  CHECK(endpoints({first}).size() == 1);
+  CHECK(warnings.empty());
+  cache.sweep();
+  CHECK(cache.entries.empty());
 }
 
 }  // namespace

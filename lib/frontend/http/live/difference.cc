@@ -36,8 +36,7 @@ bool shares_records(const Row& a, const Row& b) {
   } else if constexpr (std::same_as<Row, model::ServiceNode>) {
     return a.node == b.node && a.service == b.service;
   } else if constexpr (std::same_as<Row, model::CheckServiceNode>) {
-    return a.node == b.node && a.service == b.service && a.checks == b.checks &&
-           a.is_protected == b.is_protected;
+    return model::same_records(a, b);
   } else {
     return a.get() == b.get();
   }
@@ -110,12 +109,20 @@ std::optional<Difference> compare_lists(const List& before, const List& after, V
                   edits);
   if (!edits.empty() && inserted.size() == after.size()) return std::nullopt;
   List rows;
-  rows.reserve(inserted.size());
   for (const std::size_t at : inserted) rows.push_back(after[at]);
   return Difference{std::move(edits), model::Value(std::move(rows))};
 }
 
 }  // namespace
+
+std::optional<Difference> find_small_difference(const model::Value& before, const model::Value& after) {
+  const auto* const old_rows = std::get_if<model::CheckServiceNodes>(&before);
+  const auto* const new_rows = std::get_if<model::CheckServiceNodes>(&after);
+  if (old_rows == nullptr || new_rows == nullptr) return std::nullopt;
+  std::optional<model::HealthEdits> change = model::find_edits(*old_rows, *new_rows, new_rows->size() / 2);
+  if (!change) return std::nullopt;
+  return Difference{std::move(change->edits), model::Value(std::move(change->inserted))};
+}
 
 std::optional<Difference> find_difference(const model::Value& before, const model::Value& after,
                                           View::Render render) {

@@ -19,4 +19,8 @@ struct Difference {
 std::optional<Difference> find_difference(const model::Value& before, const model::Value& after,
                                           View::Render render);
 
+/// The same for two health lists that share most of their records, quickly enough for an event loop. Empty
+/// for any others. Pure.
+std::optional<Difference> find_small_difference(const model::Value& before, const model::Value& after);
+
 }  // namespace discovery::http::live

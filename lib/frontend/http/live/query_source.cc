@@ -19,11 +19,9 @@ constexpr Duration kListPace = std::chrono::milliseconds(1);
 /// Longer lists are compared on a worker.
 constexpr std::size_t kMaxRowsOnLoop = 64;
 
-/// Completes `line` with the way from `before`, which may be null, to `after`.
-std::string finish_line(std::string line, const model::SharedAnswer* before, const model::SharedAnswer& after,
-                        View::Render render) {
-  const std::optional<Difference> difference =
-      before == nullptr ? std::nullopt : find_difference(before->value(), after.value(), render);
+/// Completes `line` with `difference`, or else with all of `after`.
+std::string finish_line(std::string line, const std::optional<Difference>& difference,
+                        const model::SharedAnswer& after, View::Render render) {
   if (difference) {
     line += "\"edits\":[";
     for (const model::ListEdit& edit : difference->edits) {
@@ -95,14 +93,19 @@ std::optional<WatchSource::Piece> QuerySource::next(std::uint64_t version) {
   if (sent_.empty() || sent_.back().version != version_) sent_.push_back({version_, latest_.shared});
   if (sent_.size() > kMaxSent) sent_.erase(std::find_if_not(sent_.begin(), sent_.end(), is_base));
 
-  auto make = [line = members(), before, after = latest_.shared, render = view_.render] {
-    return finish_line(line, before.get(), *after, render);
+  const auto is_long = [](const model::Value& value) {
+    return model::value_rows(value) > kMaxRowsOnLoop || json_size(value, kLongGzip) > kLongGzip;
   };
-  const auto is_long = [](const std::shared_ptr<const model::SharedAnswer>& result) {
-    return result && (model::value_rows(result->value()) > kMaxRowsOnLoop ||
-                      json_size(result->value(), kLongGzip) > kLongGzip);
+  std::optional<Difference> small =
+      before ? find_small_difference(before->value(), latest_.value()) : std::nullopt;
+  const bool takes_long =
+      small ? is_long(small->inserted) : is_long(latest_.value()) || (before && is_long(before->value()));
+  auto make = [line = members(), small = std::move(small), before, after = latest_.shared,
+               render = view_.render] {
+    if (small || !before) return finish_line(line, small, *after, render);
+    return finish_line(line, find_difference(before->value(), after->value(), render), *after, render);
   };
-  if (is_long(before) || is_long(latest_.shared)) return Piece{nullptr, version_, std::move(make)};
+  if (takes_long) return Piece{nullptr, version_, std::move(make)};
   return Piece{std::make_shared<const std::string>(make()), version_};
 }
 

@@ -157,7 +157,7 @@ void write_gateway(codec::JsonWriter& writer, const model::GatewayInstances& ser
                    const std::vector<std::string>& zones) {
   model::CheckServiceNodes instances;
   for (const model::ServedService& service : services)
-    instances.insert(instances.end(), service.instances.begin(), service.instances.end());
+    instances.append(service.instances, 0, service.instances.size());
   ServiceSummaries summaries = summarize(instances);
   for (const model::ServedService& service : services) {
     const model::GatewayService& row = *service.row;
