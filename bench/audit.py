@@ -61,7 +61,7 @@ def main() -> int:
         logged = b"".join(path.read_bytes() for path in pathlib.Path(options.workdir).glob("audit*.json"))
     if b'"kv.set"' not in logged or b"audit.gap" in logged or any(row["errors"] for one in rounds for row in one.values()):
         sys.exit("some puts failed or were not recorded")
-    print("| audit log | puts/s | CPU us per put | rate relative to off (range) |\n| --- | --- | --- | --- |")
+    print("| Audit log | Puts per second | CPU per put, µs | Rate against off (range) |\n| --- | --: | --: | --- |")
     medians = {}
     for name in agents:
         ratios = [one[name]["rps"] / one["off"]["rps"] for one in rounds]

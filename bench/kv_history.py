@@ -59,7 +59,7 @@ def main() -> int:
             agents["baseline"] = start(options.baseline, None, options, stack)
         rounds = [{name: harness.load(agent, "history", puts, CONNECTIONS) for name, agent in agents.items()}
                   for _ in range(options.rounds)]
-    print("| history | puts/s | CPU us per put | rate relative to off (range) |\n| --- | --- | --- | --- |")
+    print("| Key history | Puts per second | CPU per put, µs | Rate against off (range) |\n| --- | --: | --: | --- |")
     missed = False
     for name in agents:
         if any(one[name]["errors"] for one in rounds):

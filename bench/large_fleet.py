@@ -141,7 +141,7 @@ def main() -> int:
     with workspace() as folder:
         os.chdir(folder)
         results = [measure(program, options) for program in options.programs]
-    print("| Measure |", " | ".join(options.programs), "|\n| --- |" + " --: |" * len(results))
+    print("| Measure |", " | ".join(map(os.path.basename, options.programs)), "|\n| --- |" + " --: |" * len(results))
     for label, row in zip(LABELS, zip(*results, strict=True), strict=True):
         print(f"| {label} |", " | ".join(f"{value:,.0f}" for value in row), "|")
     return int(results[0].elections > 0 or any(peer.p99_ms < TARGET * results[0].p99_ms for peer in results[1:2]))

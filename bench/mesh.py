@@ -59,7 +59,7 @@ def failover(program: str) -> Figures:
             if mesh.ask(web.to["api"]).outcome == "api-1":
                 last = time.monotonic()
         delays.append(last - began)
-    return {"ms to the last request": statistics.median(delays) * 1000}
+    return {"From a failed check to Envoy's last request, ms": statistics.median(delays) * 1000}
 
 
 async def follow(proxy_id: str, healthy: dict[str, int]) -> None:
@@ -108,8 +108,8 @@ async def measure_streams(agent: Any) -> Figures:
     for n in range(CHANGES):
         agent.put(f"/v1/agent/check/{'pass' if n % 2 else 'fail'}/shared-0")
         await all_see(9 + n % 2)
-    figures = {"CPU ms per change": (cpu_seconds(agent) - began) / CHANGES * 1000,
-               "KiB per proxy": (resident_kib(agent) - before) / PROXIES}
+    figures = {"CPU time for a change that 500 proxies get, ms": (cpu_seconds(agent) - began) / CHANGES * 1000,
+               "Memory per proxy, KiB": (resident_kib(agent) - before) / PROXIES}
     for task in tasks:
         task.cancel()
     return figures
@@ -158,8 +158,9 @@ def proxy(kind: str) -> Figures:
             samples.append(cpu_seconds(web.sidecar, db.sidecar) - began)
         return statistics.median(samples) * 1e6
 
-    return {"CPU us per round trip": cost(1, 4000, 200) / 4000, "CPU us per MB": cost(1, 500, 200_000) / 200,
-            "CPU us per connection": cost(300, 1, 200) / 300}
+    return {"Built-in proxy: CPU time per round trip, µs": cost(1, 4000, 200) / 4000,
+            "Built-in proxy: CPU time per megabyte, µs": cost(1, 500, 200_000) / 200,
+            "Built-in proxy: CPU time per connection, µs": cost(300, 1, 200) / 300}
 
 
 def compare(measure: Callable[[str], Figures], ours: str, theirs: str) -> None:
@@ -171,8 +172,8 @@ def compare(measure: Callable[[str], Figures], ours: str, theirs: str) -> None:
             with multiprocessing.get_context("fork").Pool(1) as pool:
                 results.append(pool.apply(measure_and_stop, (measure, subject)))
     for name, value in results[0].items():
-        print(f"{name:26} ours {value:9.1f}  {os.path.basename(theirs):7} {results[1][name]:9.1f}  "
-              f"ratio {value / results[1][name]:.3f}", flush=True)
+        peer = "Envoy" if theirs == "envoy" else "Consul"
+        print(f"| {name} | {value:,.1f} | {peer}: {results[1][name]:,.1f} | {results[1][name] / value:.1f} × |", flush=True)
 
 
 def measure_and_stop(measure: Callable[[str], Figures], subject: str) -> Figures:
@@ -188,6 +189,7 @@ def main() -> None:
     options = parser.parse_args()
     mesh.Run.agent, mesh.Run.envoy = options.agent, os.environ["ENVOY"]
     enter_own_namespaces()
+    print("| Measure | discoveryd | Peer | Ratio |\n| --- | --: | --: | --: |", flush=True)
     for measure in failover, streams, proxy:
         if not options.only or measure.__name__ in options.only:
             compare(measure, *(("builtin", "envoy") if measure is proxy else (options.agent, options.consul)))

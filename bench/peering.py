@@ -78,7 +78,7 @@ def measure(program: str, services: int) -> Figures:
     for service in range(services):
         reader.watch(service)
         indexes.append(reader.await_count(service, INSTANCES))
-    figures = {"first import, s": time.monotonic() - began, "first import, CPU s": cpu_seconds(east, west) - cpu}
+    figures = {"First import, s": time.monotonic() - began, "Its CPU time, s": cpu_seconds(east, west) - cpu}
 
     time.sleep(2)
     delays, cpu = [], cpu_seconds(east, west)
@@ -90,9 +90,9 @@ def measure(program: str, services: int) -> Figures:
         writer.register(service, 0, "passing" if passes else "critical")
         indexes[service] = reader.await_count(service, INSTANCES - 1 + passes)
         delays.append(time.monotonic() - began)
-    return {**figures, "change, median ms": statistics.median(delays) * 1000,
-            "change, CPU ms": (cpu_seconds(east, west) - cpu) / CHANGES * 1000,
-            "resident MiB": (resident_kib(east) + resident_kib(west)) / 1024}
+    return {**figures, "Delay of a change, ms": statistics.median(delays) * 1000,
+            "CPU time per change, ms": (cpu_seconds(east, west) - cpu) / CHANGES * 1000,
+            "Resident memory, MiB": (resident_kib(east) + resident_kib(west)) / 1024}
 
 
 def main() -> None:
@@ -101,6 +101,7 @@ def main() -> None:
     parser.add_argument("--consul", required=True, type=pathlib.Path)
     options = parser.parse_args()
     enter_own_namespaces()
+    print("| Services | Measure | discoveryd | Consul | Ratio |\n| --: | --- | --: | --: | --: |")
     for services in 1000, 100:
         results = []
         for side in "agent", "consul":
@@ -108,7 +109,7 @@ def main() -> None:
                 mesh.count_anew()
                 results.append(measure(str(getattr(options, side).resolve()), services))
         for name, ours in results[0].items():
-            print(f"{services} services: {name}: {ours:.2f}, Consul {results[1][name]:.2f}, ratio {ours / results[1][name]:.3f}")
+            print(f"| {services:,} | {name} | {ours:,.2f} | {results[1][name]:,.2f} | {results[1][name] / ours:.1f} × |")
 
 
 if __name__ == "__main__":
