@@ -272,7 +272,7 @@ TEST_CASE("datacenters answer for each other, the nearest first, and one that is
     const auto answer = fleet.wait_for(fleet.backend(client).query(model::ExecutePreparedQuery{"web"}, {}));
     REQUIRE(answer.ok());
     const auto& found = *std::get<model::QueryExecutions>(answer->value()).at(0);
-    return found.nodes.at(0).node->name + " in " + found.datacenter + " after " +
+    return found.nodes.to_vector().at(0).node->name + " in " + found.datacenter + " after " +
            std::to_string(found.failovers);
   };
   CHECK(execute() == "near in near after 1");

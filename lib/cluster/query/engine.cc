@@ -71,6 +71,7 @@ Engine::~Engine() {
     if (shared->flight) shared->flight->stop = true;
   }
   workers_.reset();
+  recording_.clear();
   for (const auto& [canonical, shared] : shared_) shared->flight.reset();
   while (!waiters_.empty()) {
     finish(waiters_.begin()->second, Status(Code::kCancelled, "the agent is shutting down"));
@@ -262,6 +263,10 @@ Status Engine::launch(Shared& shared) {
   // What is committed from now on may or may not be in its snapshot.
   shared.subscription = registry_.subscribe(interests(shared.question), shared);
   shared.overtaken = false;
+  if (shared.keeps_previous) {
+    flight->changes.emplace();
+    recording_.push_back(flight.get());
+  }
   if (!shared.flight_end) shared.flight_end = env_.make_timer();
   shared.flight_end->start(limits_.max_evaluation, [flight] { flight->stop = flight->too_long = true; });
   shared.flight = std::move(flight);
@@ -276,8 +281,24 @@ void Engine::launch_or_queue(Shared& shared) {
   shared.to_launch = to_launch_.insert(to_launch_.end(), &shared);
 }
 
+/// Updates the result of an overtaken flight. Otherwise steady writes would leave only whole evaluations.
+void Engine::catch_up_with(Flight& flight, Shared& shared) {
+  auto changed = changed_instances(flight.result->touched, *flight.changes);
+  if (!changed) return;
+  shared.previous = flight.answer;
+  shared.changed = *std::move(changed);
+  shared.index = flight.result->index;
+  catch_up(shared);
+  if (!shared.answer) return;
+  flight.answer = shared.answer;
+  flight.result->index = shared.index;
+  shared.overtaken = false;
+}
+
 void Engine::land(Shared& shared) {
   const std::shared_ptr<Flight> flight = std::move(shared.flight);
+  std::erase(recording_, flight.get());
+  if (shared.overtaken && flight->changes && flight->result.ok()) catch_up_with(*flight, shared);
   shared.flight_end.reset();
   if (flight->too_long && !flight->result.ok()) {
     ++statistics_.ended;
@@ -322,7 +343,12 @@ void Engine::land(Shared& shared) {
   }
 }
 
-void Engine::on_commit(const state::Touched& touched) { registry_.notify(touched); }
+void Engine::on_commit(const state::Touched& touched) {
+  for (Flight* const flight : recording_) {
+    if (flight->changes && !record_changes(touched, *flight->changes)) flight->changes.reset();
+  }
+  registry_.notify(touched);
+}
 
 void Engine::on_restore(std::uint64_t epoch) {
   for (auto& [id, waiter] : waiters_) {
@@ -330,6 +356,7 @@ void Engine::on_restore(std::uint64_t epoch) {
     waiter.meta.epoch = epoch;
   }
   for (const auto& [canonical, shared] : shared_) shared->needs_evaluation = true;
+  for (Flight* const flight : recording_) flight->changes.reset();
   registry_.notify_all();
 }
 

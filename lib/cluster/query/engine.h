@@ -119,6 +119,7 @@ class Engine {
   Status launch(Shared& shared);
   void launch_or_queue(Shared& shared);
   void land(Shared& shared);
+  void catch_up_with(Flight& flight, Shared& shared);
   AnswerPtr make_long_answer(Evaluated& evaluated);
 
   struct Asked;
@@ -152,7 +153,8 @@ class Engine {
   bool eviction_due_ = false;
   std::list<Shared*> to_wake_;
   bool wake_posted_ = false;
-  std::list<Shared*> to_launch_;  ///< those with waiters for whom there was no worker
+  std::list<Shared*> to_launch_;    ///< those with waiters for whom there was no worker
+  std::vector<Flight*> recording_;  ///< the flights that were launched with Flight::changes
   std::unordered_map<std::uint64_t, Waiter> waiters_;
   std::uint64_t next_waiter_ = 1;
   std::deque<std::uint64_t> to_cancel_;

@@ -3,7 +3,9 @@
 #include <algorithm>
 #include <atomic>
 #include <new>
+#include <set>
 #include <string>
+#include <string_view>
 #include <utility>
 
 #include "lib/cluster/state/service_reads.h"
@@ -30,13 +32,45 @@ std::size_t position_in(const model::CheckServiceNodes& rows, const std::string&
   return first;
 }
 
+bool is_recorded(const state::Subject& subject) {
+  return subject.topic == state::Topic::kService || subject.topic == state::Topic::kMeshService ||
+         subject.topic == state::Topic::kGatewaysTo;
+}
+
 }  // namespace
+
+bool record_changes(const state::Touched& commit, std::vector<state::Subject>& changes) {
+  constexpr std::size_t kMaxRecorded = 2048;
+  for (const state::Subject& subject : commit) {
+    if (!is_recorded(subject)) continue;
+    if (changes.size() == kMaxRecorded) return false;
+    changes.push_back(subject);
+  }
+  return true;
+}
+
+std::optional<std::vector<state::Subject>> changed_instances(const state::Touched& subjects,
+                                                             const std::vector<state::Subject>& changes) {
+  std::set<std::pair<state::Topic, std::string_view>> wanted;
+  for (const state::Subject& subject : subjects) {
+    if (!is_recorded(subject)) return std::nullopt;
+    wanted.emplace(subject.topic, subject.name);
+  }
+  std::vector<state::Subject> changed;
+  for (const state::Subject& change : changes) {
+    if (!wanted.contains({change.topic, change.name})) continue;
+    if (change.instance.empty()) return std::nullopt;
+    changed.push_back(change);
+  }
+  return changed;
+}
 
 std::optional<Evaluated> update_health(const Question& question, const model::SharedAnswer& previous,
                                        const state::IndexRule& index, std::vector<state::Subject> changed,
                                        const state::Snapshot& snapshot) try {
   const auto& query = std::get<model::ListServiceHealth>(question.query);
-  if (!question.near.empty()) return std::nullopt;
+  if (!question.near.empty() || !state::has_independent_rows(query, state::lower(query.service), snapshot))
+    return std::nullopt;
   Evaluated result{.index = index};
   std::vector<std::string> instances;
   for (state::Subject& subject : changed) {

@@ -15,4 +15,14 @@ std::optional<Evaluated> update_health(const Question& question, const model::Sh
                                        const state::IndexRule& index, std::vector<state::Subject> changed,
                                        const state::Snapshot& snapshot);
 
+/// \name For an evaluation in progress, whose subjects are not known yet. Pure.
+/// @{
+/// Appends the subjects of a commit that health answers can depend on. False if there are too many by now.
+bool record_changes(const state::Touched& commit, std::vector<state::Subject>& changes);
+/// Those of the recorded changes that concern an answer with these subjects. Empty unless each is of one
+/// instance.
+std::optional<std::vector<state::Subject>> changed_instances(const state::Touched& subjects,
+                                                             const std::vector<state::Subject>& changes);
+/// @}
+
 }  // namespace discovery::query

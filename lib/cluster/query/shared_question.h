@@ -71,6 +71,8 @@ struct Engine::Flight {
   Result<Evaluated> result =
       Status(Code::kInternal, "the query was not evaluated");  ///< written by the worker, then read here
   AnswerPtr answer;                                            ///< as `result`
+  /// The loop's: what commits have changed of services since it began. Empty: not recorded, or too much.
+  std::optional<std::vector<state::Subject>> changes;
 };
 
 /// One question, with its answer while that is true and all who wait for the next.
@@ -88,7 +90,7 @@ class Engine::Shared final : public state::Watcher, public std::enable_shared_fr
   Shared& operator=(const Shared&) = delete;
 
   void on_change(const state::Subject& subject) override {
-    if (!keeps_previous || subject.instance.empty() || changed.size() == kMaxChanges) {
+    if (!keeps_previous || flight || subject.instance.empty() || changed.size() == kMaxChanges) {
       needs_evaluation = true;
     } else {
       changed.push_back(subject);
@@ -102,7 +104,7 @@ class Engine::Shared final : public state::Watcher, public std::enable_shared_fr
       previous = std::exchange(answer, nullptr);
     }
     if (std::exchange(needs_evaluation, false) || changed.empty()) previous.reset();
-    if (!previous) changed.clear();
+    if (!previous) std::vector<state::Subject>().swap(changed);
     if (flight) return;  // when it lands, it is seen what is left to do
     if (!waiters.empty()) {
       engine.schedule_wake(*this);

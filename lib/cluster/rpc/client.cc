@@ -38,7 +38,7 @@ constexpr Duration kLeaderPatience = std::chrono::seconds(1);
 constexpr std::size_t kMaxVerifiedSnapshots = 64;
 /// Half of a server's limit of streams per connection, because it sees the end of a stream later.
 constexpr std::size_t kMaxCallsPerConnection = 8192;
-constexpr std::size_t kMaxRecentReceivedRows = std::size_t{32} << 10;
+constexpr std::size_t kMaxRecentReceivedBytes = std::size_t{16} << 20;
 
 bool says(const std::string& text, std::string_view phrase) { return text.find(phrase) != std::string::npos; }
 
@@ -546,7 +546,7 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
   std::string leader_;                ///< one of them, or empty
   Duration leader_until_{};
   LargeReplies large_replies_{env_};
-  RecentVersions versions_{env_, kMaxRecentReceivedRows};
+  RecentVersions versions_{env_, kMaxRecentReceivedBytes};
   std::multimap<std::string, std::unique_ptr<ServerConnection>> connections_;
   std::map<std::string, std::unique_ptr<GrpcConnection>> grpc_connections_;
   std::uint64_t last_number_ = 0;

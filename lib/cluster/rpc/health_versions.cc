@@ -1,11 +1,13 @@
 #include "lib/cluster/rpc/health_versions.h"
 
+#include <algorithm>
 #include <iterator>
 #include <optional>
 #include <utility>
 #include <vector>
 
 #include "lib/cluster/rpc/method_forms.h"
+#include "lib/model/catalog/describe_records.h"
 #include "lib/model/list_edit.h"
 
 namespace discovery::rpc {
@@ -17,13 +19,28 @@ constexpr std::size_t kMinVersionedRows = 16;
 /// The values of ListRequest::condition.
 constexpr std::uint8_t kPassingOnly = 1, kWithoutCritical = 2;
 
-std::optional<model::CheckServiceNodes> apply_response(const ListVersion& base, const ListResponse& response,
-                                                       const model::CheckServiceNodes& inserted) {
+std::size_t held_bytes(const ListVersion& version) {
+  return version.rows.size() * sizeof(model::CheckServiceNode) + version.reply_bytes;
+}
+
+std::size_t encoded_bytes(const model::CheckServiceNodes& rows, std::size_t first, std::size_t count) {
+  std::string encoded;
+  for (std::size_t at = first; at < first + count; ++at) codec::append_msgpack(encoded, rows[at]);
+  return encoded.size();
+}
+
+std::optional<ListVersion> apply_response(const ListVersion& base, const ListResponse& response,
+                                          const model::CheckServiceNodes& inserted) {
   if (base.name != response.base || response.edits.size() % 3 != 0) return std::nullopt;
   std::vector<model::ListEdit> edits;
   for (std::size_t at = 0; at < response.edits.size(); at += 3)
     edits.push_back({response.edits[at], response.edits[at + 1], response.edits[at + 2]});
-  return model::edit_list(base.rows, edits, inserted);
+  std::optional<model::CheckServiceNodes> rows = model::edit_list(base.rows, edits, inserted);
+  if (!rows || rows->size() != response.rows) return std::nullopt;
+  std::size_t bytes = base.reply_bytes + encoded_bytes(inserted, 0, inserted.size());
+  for (const model::ListEdit& edit : edits)
+    bytes -= std::min(bytes, encoded_bytes(base.rows, edit.at, edit.removed));
+  return ListVersion{response.version, *std::move(rows), bytes};
 }
 
 }  // namespace
@@ -36,15 +53,15 @@ ListVersionPtr RecentVersions::find(const std::string& key) const {
 void RecentVersions::put(const std::string& key, ListVersionPtr version) {
   if (const auto found = by_key_.find(key); found != by_key_.end()) erase(found->second);
   if (!version) return;
-  rows_ += version->rows.size();
+  bytes_ += held_bytes(*version);
   entries_.push_back({key, std::move(version), env_.clock().monotonic() + kLifetime});
   by_key_.emplace(entries_.back().key, std::prev(entries_.end()));
-  while (rows_ > max_rows_ && entries_.size() > 1) erase(entries_.begin());
+  while (bytes_ > max_bytes_ && entries_.size() > 1) erase(entries_.begin());
   if (!expiring_) expire();
 }
 
 void RecentVersions::erase(std::list<Entry>::iterator entry) {
-  rows_ -= entry->version->rows.size();
+  bytes_ -= held_bytes(*entry->version);
   by_key_.erase(entry->key);
   entries_.erase(entry);
 }
@@ -72,7 +89,7 @@ std::optional<ListResponse> EditSender::shorten(model::Answer& answer) {
     return std::to_string(env_.random().next());
   });
   base_ = recent_.find(*name);
-  if (!base_) base_ = std::make_shared<const ListVersion>(ListVersion{*name, rows});
+  if (!base_) base_ = std::make_shared<const ListVersion>(ListVersion{*name, rows, answer.reply_bytes});
   recent_.put(*name, base_);
 
   ListResponse response{.version = *name, .rows = rows.size()};
@@ -98,11 +115,10 @@ Status EditReceiver::complete(const ListResponse& response, model::Answer& answe
   recent_.put(key_, nullptr);
   if (!response.base.empty()) {
     const auto& inserted = std::get<model::CheckServiceNodes>(answer.value());
-    auto rows = base ? apply_response(*base, response, inserted) : std::nullopt;
-    if (!rows || rows->size() != response.rows) return makes_no_sense("the edits do not fit the list");
-    const std::size_t bytes = (base->reply_bytes * rows->size() + base->rows.size() / 2) / base->rows.size();
-    answer = make_answer(answer.meta, *std::move(rows), answer.shared->filtered());
-    answer.reply_bytes = bytes;
+    std::optional<ListVersion> whole = base ? apply_response(*base, response, inserted) : std::nullopt;
+    if (!whole) return makes_no_sense("the edits do not fit the list");
+    answer = make_answer(answer.meta, std::move(whole->rows), answer.shared->filtered());
+    answer.reply_bytes = whole->reply_bytes;
   }
   const auto& rows = std::get<model::CheckServiceNodes>(answer.value());
   if (response.version.empty() || rows.empty() || rows.size() != response.rows) return {};

@@ -24,7 +24,7 @@ namespace discovery::rpc {
 struct ListVersion {
   std::string name;  ///< random, so that only callers that were sent the list can name it
   model::CheckServiceNodes rows;
-  std::size_t reply_bytes = 0;  ///< about the size of the whole reply; only known to the caller
+  std::size_t reply_bytes = 0;  ///< the size of the whole reply; 0 if the records are the state's
 };
 using ListVersionPtr = std::shared_ptr<const ListVersion>;
 
@@ -33,9 +33,9 @@ class RecentVersions {
  public:
   static constexpr Duration kLifetime = std::chrono::seconds(5);
 
-  /// Beyond `max_rows` the oldest versions are dropped, except for the last one.
-  RecentVersions(env::Env& env, std::size_t max_rows)
-      : env_(env), max_rows_(max_rows), expiry_(env.make_timer()) {}
+  /// Beyond `max_bytes` the oldest versions are dropped, except for the last one.
+  RecentVersions(env::Env& env, std::size_t max_bytes)
+      : env_(env), max_bytes_(max_bytes), expiry_(env.make_timer()) {}
 
   /// Null if there is none.
   ListVersionPtr find(const std::string& key) const;
@@ -53,8 +53,8 @@ class RecentVersions {
   void expire();
 
   env::Env& env_;
-  const std::size_t max_rows_;
-  std::size_t rows_ = 0;
+  const std::size_t max_bytes_;
+  std::size_t bytes_ = 0;
   std::list<Entry> entries_;  ///< the oldest first
   std::unordered_map<std::string_view, std::list<Entry>::iterator> by_key_;
   const std::unique_ptr<env::Timer> expiry_;

@@ -26,8 +26,7 @@ constexpr std::size_t kMostAhead = std::size_t{64} << 10;
 constexpr std::size_t kMaxWriters = std::size_t{1} << 20;
 /// A reply that holds more memory is refused if it would fill over half of Options::max_outgoing_bytes.
 constexpr std::size_t kMaxHeldUnchecked = std::size_t{16} << 20;
-/// Rows share their records with the state, and consecutive versions share most rows.
-constexpr std::size_t kMaxRecentSentRows = std::size_t{512} << 10;
+constexpr std::size_t kMaxRecentSentBytes = std::size_t{16} << 20;
 
 /// Longer than that of callers, whose own pings then do for both.
 constexpr Duration kPingInterval = std::chrono::seconds(45);
@@ -443,7 +442,7 @@ Service::Service(env::Env& env, model::Backend& backend, ServerCalls& server, Op
       incoming_(std::make_shared<Ledger>(options_.max_incoming_bytes)),
       outgoing_(options_.max_outgoing_bytes),
       unknown_fields_(env, options_.count_unknown_field),
-      versions_(env, kMaxRecentSentRows),
+      versions_(env, kMaxRecentSentBytes),
       workers_(env.make_workers(kMaxWriters)) {}
 
 Service::~Service() {

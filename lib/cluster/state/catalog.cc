@@ -42,7 +42,9 @@ std::vector<ServicePtr> services_of(const Transaction& tx, std::string_view node
 /// Moves a service's row and tells its watches, for a change of what its instances show.
 void touch_service(Transaction& tx, std::string_view node, const ServiceInstance& service) {
   tx.bump(service_row(service.name));
-  tx.touched().add({Topic::kService, lower(service.name), table_key({node, service.id})});
+  Subject subject{Topic::kService, lower(service.name), table_key({node, service.id})};
+  Touched& touched = tx.touched();
+  if (touched.empty() || touched.end()[-1] != subject) touched.add(std::move(subject));
 }
 
 void touch_services_of(Transaction& tx, std::string_view node) {

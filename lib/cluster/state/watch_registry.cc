@@ -1,6 +1,7 @@
 #include "lib/cluster/state/watch_registry.h"
 
 #include <algorithm>
+#include <unordered_map>
 #include <utility>
 
 namespace discovery::state {
@@ -81,6 +82,9 @@ void WatchRegistry::collect_below(const Ordered& lists, std::string_view prefix,
 
 void WatchRegistry::notify(const Touched& touched) {
   if (size() == 0) return;
+  constexpr std::size_t kMaxListedChanges = 64;  // more of one subject are reported once, without an instance
+  std::unordered_map<const List*, std::size_t> counts;
+  std::vector<std::pair<const List*, const Subject*>> changes;
   for (const Subject& subject : touched) {
     if (subject.topic == Topic::kKey) {
       if (const auto at = keys_.find(subject.name); at != keys_.end()) collect(*at, notifying_);
@@ -93,10 +97,19 @@ void WatchRegistry::notify(const Touched& touched) {
       collect_prefixes_of(subject.name, notifying_);
       collect_below(prefixes_, subject.name, notifying_);
     } else if (const auto at = tables_.find(subject); at != tables_.end()) {
-      const std::size_t first = notifying_.size();
-      collect(*at, notifying_);
-      for (std::size_t i = first; i < notifying_.size(); ++i) notifying_[i]->on_change(subject);
+      if (counts[&*at]++ == 0) collect(*at, notifying_);
+      changes.emplace_back(&*at, &subject);
     }
+  }
+  for (auto [list, subject] : changes) {
+    std::size_t& count = counts[list];
+    if (count == 0) continue;
+    if (count > kMaxListedChanges) {
+      subject = &list->subject;
+      count = 0;
+    }
+    for (const Link* link = list->head.next; link != &list->head; link = link->next)
+      link->watcher->on_change(*subject);
   }
   tell();
 }

@@ -28,6 +28,19 @@ model::ServiceAddress dialed_address(const model::CheckServiceNode& row, bool wa
   return {std::string(best.host), best.port};
 }
 
+/// Keeps only the unaddressed rows that the views will not convert again for `rows`.
+void forget_changed(EndpointCache::Entry& entry, const model::CheckServiceNodes& rows) {
+  const model::CheckServiceNodes before = std::exchange(entry.rows, rows);
+  if (entry.unaddressed.empty()) return;
+  const std::optional<model::HealthEdits> change = model::find_edits(before, rows);
+  if (!change) return entry.unaddressed.clear();
+  for (const model::ListEdit& edit : change->edits) {
+    for (std::size_t at = edit.at; at < edit.at + edit.removed; ++at)
+      std::erase_if(entry.unaddressed,
+                    [&gone = before[at]](const auto& row) { return model::same_records(row, gone); });
+  }
+}
+
 struct RouteResolver {
   const proxycfg::Snapshot& snapshot;
   const proxycfg::Upstream& upstream;
@@ -37,18 +50,22 @@ struct RouteResolver {
 
   void warn(const std::string& text) const { warnings.insert(owner + ": " + text); }
 
-  /// Sets `warned` if it has added a warning.
+  void warn_of(const std::vector<model::CheckServiceNode>& unaddressed) const {
+    for (const model::CheckServiceNode& row : unaddressed)
+      warn("the instance " + base::go_quote(row.service->id) + " has no TCP address and is left out");
+  }
+
+  /// Adds the row to `unaddressed` if it is left out for its address.
   std::optional<Instance> endpoint(const model::CheckServiceNode& row, bool only_passing,
                                    std::string_view service, std::string_view datacenter,
-                                   bool& warned) const {
+                                   std::vector<model::CheckServiceNode>& unaddressed) const {
     const std::uint32_t weight = usable_weight(row, only_passing);
     if (weight == 0) return std::nullopt;
     const std::string_view location = row.node->datacenter;
     model::ServiceAddress at =
         dialed_address(row, !location.empty() && location != snapshot.config->datacenter);
     if (at.port <= 0 || at.port > UINT16_MAX || at.address.starts_with('/')) {
-      warn("the instance " + base::go_quote(row.service->id) + " has no TCP address and is left out");
-      warned = true;
+      unaddressed.push_back(row);
       return std::nullopt;
     }
     return Instance{.node = row.node->name.str(),
@@ -64,27 +81,31 @@ struct RouteResolver {
                                           const model::ChainTarget& target) const {
     EndpointCache::Entry& entry =
         cache.entries[{list, only_passing, target.service, target.datacenter, snapshot.config->datacenter}];
-    if (entry.warned) entry = {};
     entry.used = true;
-    return entry.views.next(*snapshot.instances.at(list), [&](const model::CheckServiceNode& row) {
-      return endpoint(row, only_passing, target.service, target.datacenter, entry.warned);
+    const model::CheckServiceNodes& rows = *snapshot.instances.at(list);
+    forget_changed(entry, rows);
+    auto endpoints = entry.views.next(rows, [&](const model::CheckServiceNode& row) {
+      return endpoint(row, only_passing, target.service, target.datacenter, entry.unaddressed);
     });
+    warn_of(entry.unaddressed);
+    return endpoints;
   }
 
   Target of_query(Duration timeout) const {
     const proxycfg::InstanceKey& key = upstream.targets.at("");
     auto endpoints = std::make_shared<Instances>();
+    std::vector<model::CheckServiceNode> unaddressed;
     for (const model::CheckServiceNode& row : *snapshot.instances.at(key)) {
       if (row.service->kind == model::kTerminatingGateway) {
         warn("a prepared query cannot be routed through a terminating gateway");
         continue;
       }
-      bool warned = false;
-      if (auto found =
-              endpoint(row, false, proxycfg::represented_service(*row.service),
-                       row.node->datacenter.empty() ? key.datacenter : row.node->datacenter.view(), warned))
+      if (auto found = endpoint(row, false, proxycfg::represented_service(*row.service),
+                                row.node->datacenter.empty() ? key.datacenter : row.node->datacenter.view(),
+                                unaddressed))
         endpoints->push_back(std::make_shared<const Instance>(*std::move(found)));
     }
+    warn_of(unaddressed);
     return {.sni = key.service + ".default." + key.datacenter + ".query." +
                    snapshot.config->authority->trust_domain(),
             .connect_timeout = timeout,

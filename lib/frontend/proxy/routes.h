@@ -47,7 +47,8 @@ struct EndpointCache {
   };
   struct Entry {
     model::InstanceViews views;
-    bool warned = false;  ///< all instances are converted again, to repeat the warnings that still apply
+    model::CheckServiceNodes rows;
+    std::vector<model::CheckServiceNode> unaddressed;  ///< those of `rows` that cause a warning
     bool used = false;
   };
 

@@ -24,7 +24,7 @@ struct VersionedCalls : Calls, model::Sink {
   VersionedCalls() {
     for (unsigned node = 0; node < 100; ++node) report(node, "passing");
   }
-  void report(unsigned node, const char* status) {
+  void report(unsigned node, const char* status, const std::string& output = {}) {
     model::RegisterCommand command;
     command.node = "n" + std::to_string(node);
     command.address = "10.0.0.9";
@@ -32,6 +32,7 @@ struct VersionedCalls : Calls, model::Sink {
     model::HealthCheck& check = command.checks.emplace_back();
     check.check_id = check.service_id = "web";
     check.status = status;
+    check.output = output;
     REQUIRE(world.apply(command).ok());
   }
   void on_answer(const model::Answer& answer) override { latest = answer; }
@@ -66,19 +67,19 @@ TEST_CASE_METHOD(VersionedCalls, "a watch over RPC receives only the changed ins
 
 TEST_CASE_METHOD(VersionedCalls, "a version that has expired leads to the whole list", "[rpc][versions]") {
   const model::Answer first = *ask(server::health("web"));
-  report(1, "critical");
+  report(1, "critical", std::string(4000, 'x'));
   const model::Answer second = *ask(server::health("web"));
   CHECK(model::find_edits(health_rows(first), health_rows(second), 1));
-  CHECK(second.reply_bytes == first.reply_bytes);
   world.simulation.run_for(2 * RecentVersions::kLifetime);
   const model::Answer third = *ask(server::health("web"));
   CHECK_FALSE(model::find_edits(health_rows(second), health_rows(third), 99));
+  CHECK(second.reply_bytes == Approx(third.reply_bytes).margin(8));
   CHECK(codec::to_json(health_rows(third)) == codec::to_json(health_rows(second)));
 }
 
 TEST_CASE_METHOD(VersionedCalls, "a server sends the whole list for a version that it lacks",
                  "[rpc][versions]") {
-  RecentVersions recent(other, 1000);
+  RecentVersions recent(other, 1 << 20);
   model::Answer answer = *world.ask(server::health("web"));
   const ListResponse response = EditSender(other, recent, {.base = "12345"}).shorten(answer).value();
   CHECK(response.base.empty());
@@ -88,7 +89,7 @@ TEST_CASE_METHOD(VersionedCalls, "a server sends the whole list for a version th
 
 TEST_CASE_METHOD(VersionedCalls, "a caller refuses edits that do not fit, and starts over",
                  "[rpc][versions]") {
-  RecentVersions recent(other, 1000);
+  RecentVersions recent(other, 1 << 20);
   model::Answer answer = *world.ask(server::health("web"));
   EditReceiver receiver(recent, "key", server::health("web"));
   REQUIRE(receiver.complete({.version = "a", .rows = 100}, answer).ok());
@@ -103,10 +104,10 @@ TEST_CASE_METHOD(VersionedCalls, "a caller refuses edits that do not fit, and st
   CHECK(recent.find("key") == nullptr);
 }
 
-TEST_CASE_METHOD(VersionedCalls, "recent versions are limited in rows and in time", "[rpc][versions]") {
-  RecentVersions recent(other, 250);
-  const auto version =
-      std::make_shared<const ListVersion>(ListVersion{"v", health_rows(*world.ask(server::health("web")))});
+TEST_CASE_METHOD(VersionedCalls, "recent versions are limited in bytes and in time", "[rpc][versions]") {
+  RecentVersions recent(other, 2'500'000);
+  const auto version = std::make_shared<const ListVersion>(
+      ListVersion{"v", health_rows(*world.ask(server::health("web"))), 1'000'000});
   for (const char* key : {"a", "b", "a", "c"}) recent.put(key, version);
   CHECK(recent.find("a"));
   CHECK_FALSE(recent.find("b"));

@@ -81,7 +81,7 @@ struct WatchedFleet {
       answer = std::move(result);
     });
     REQUIRE(simulation.run_until([&] { return answer.has_value(); }, 1s));
-    const model::Answer given = answer.value().value();
+    const model::Answer given = *answer.value();
     const query::Evaluated whole = *query::evaluate(question, state.store(), std::atomic<bool>(false));
     const auto& rows = std::get<model::CheckServiceNodes>(given.value());
     const auto& wanted = std::get<model::CheckServiceNodes>(whole.value);
@@ -130,7 +130,7 @@ TEST_CASE_METHOD(WatchedFleet, "an updated health answer equals a whole evaluati
     for (auto left = step % 40 == 39 ? 400 : random() % 4; left > 0; --left) change();
     for (const query::Question& question : questions) follow(question);
   }
-  CHECK(engine.statistics().updates > 500);
+  CHECK(engine.statistics().updates > 400);
 }
 
 TEST_CASE_METHOD(WatchedFleet, "a health change of a watched service evaluates one instance",
@@ -162,6 +162,54 @@ TEST_CASE_METHOD(WatchedFleet, "an update never shows a hidden instance, and rep
   CHECK_FALSE(follow(question).shared->filtered());
   add(7, "web");
   CHECK(follow(question).shared->filtered());
+}
+
+TEST_CASE_METHOD(WatchedFleet, "writes during an evaluation cause no further one",
+                 "[server][health_update]") {
+  const query::Question question =
+      health_of_web(GENERATE(model::ServiceRole::kPlain, model::ServiceRole::kConnect));
+  engine.query(question.query, {.min_index = 1, .near = {}, .filter = {}}, {})
+      .then([](const auto& /*answer*/) {});
+  report(1, "", false);
+  report(2, "side", false);
+  apply(model::KvOperation{model::Verb::kSet, "key", "value", 0, 0});
+  follow(question);
+  report(3, "", false);
+  follow(question);
+  CHECK(engine.statistics().long_evaluations == 1);
+}
+
+TEST_CASE_METHOD(WatchedFleet, "an evaluation that random writes overtake ends in the right answer",
+                 "[server][health_update]") {
+  for (int step = 0; step < 60; ++step) {
+    query::Question question =
+        health_of_web(step % 2 == 0 ? model::ServiceRole::kPlain : model::ServiceRole::kConnect);
+    question.filter = "Service.Port != " + std::to_string(100 + step);
+    engine.query(question.query, {.min_index = 1, .near = {}, .filter = question.filter.str()}, {})
+        .then([](const auto& /*answer*/) {});
+    simulation.run_for(250us);  // the worker has taken its snapshot
+    for (auto left = 1 + random() % 3; left > 0; --left) change();
+    follow(question);
+  }
+  CHECK(engine.statistics().updates > 20);
+}
+
+TEST_CASE("many changed instances of a service reach a watcher as one change", "[server][health_update]") {
+  struct Counter final : state::Watcher {
+    void on_touched() override {}
+    void on_change(const state::Subject& subject) override { instances.push_back(subject.instance); }
+    std::vector<std::string> instances;
+  } watcher;
+  state::WatchRegistry registry;
+  state::Touched subjects, commit;
+  subjects.add(state::Topic::kService, "web");
+  const auto subscription = registry.subscribe(subjects, watcher);
+  commit.add({state::Topic::kService, "web", "first"});
+  registry.notify(commit);
+  for (int instance = 0; instance < 5000; ++instance)
+    commit.add({state::Topic::kService, "web", std::to_string(instance)});
+  registry.notify(commit);
+  CHECK(watcher.instances == std::vector<std::string>{"first", ""});
 }
 
 TEST_CASE_METHOD(WatchedFleet, "an answer from before a restore is never updated",

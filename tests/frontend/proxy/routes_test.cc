@@ -67,7 +67,7 @@ TEST_CASE("endpoints are kept between snapshots, and a warning lasts as long as 
   CHECK(endpoints({first, second}).at(0) == before.at(0));
   CHECK(endpoints({first, socket, second}).size() == 2);
   CHECK(warnings.size() == 1);
-  CHECK(endpoints({first, socket}).size() == 1);
+  CHECK(endpoints({first, socket}) == before);
   CHECK(warnings.size() == 1);
   CHECK(endpoints({first}).size() == 1);
   CHECK(warnings.empty());
