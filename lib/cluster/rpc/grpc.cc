@@ -251,7 +251,7 @@ class GrpcService::Subscriber final : public grpc::RequestHandler, private model
     }
   }
 
-  /// False: there is nothing to send.
+  /// False: there is nothing left to send.
   bool begin_events() {
     if (!latest_ || (shown_ && shown_->shared == latest_->shared)) return false;
     if (shown_ && shown_->meta.epoch != latest_->meta.epoch) {
@@ -260,9 +260,18 @@ class GrpcService::Subscriber final : public grpc::RequestHandler, private model
     }
     std::optional<model::Answer> before = std::exchange(shown_, latest_);
     model::Answer after = *latest_;
-    if (before) differences_->reduce(*before, after);
+    const Index index = after.meta.index;
+    const auto encoded = before ? differences_->reduce(*before, after) : nullptr;
+    if (encoded && encoded->index == index) {
+      if (!encoded->frame.empty()) call().send_framed(encoded->frame);
+      return false;
+    }
     events_ = std::make_shared<HealthEvents>(std::move(before), std::move(after), resumes_);
-    return true;
+    if (!encoded || events_->is_large()) return true;
+    const Result<std::string> piece = events_->next();
+    if (piece.ok()) *encoded = {index, *piece};
+    send(piece);
+    return false;
   }
 
   void encode_on_worker() {

@@ -22,10 +22,12 @@ HealthDifferences::Comparison HealthDifferences::compare(const Rows& before, con
   for (const model::ListEdit& edit : change->edits)
     removed.append(rows_of(*before), edit.at, edit.at + edit.removed);
   return {before, after, std::make_shared<const model::SharedAnswer>(std::move(removed)),
-          std::make_shared<const model::SharedAnswer>(std::move(change->inserted))};
+          std::make_shared<const model::SharedAnswer>(std::move(change->inserted)),
+          std::make_shared<Encoded>()};
 }
 
-void HealthDifferences::reduce(model::Answer& before, model::Answer& after) {
+std::shared_ptr<HealthDifferences::Encoded> HealthDifferences::reduce(model::Answer& before,
+                                                                      model::Answer& after) {
   const auto is = [](const auto& weak, const Rows& rows) {
     return !weak.owner_before(rows) && !rows.owner_before(weak);
   };
@@ -38,9 +40,10 @@ void HealthDifferences::reduce(model::Answer& before, model::Answer& after) {
     recent_.push_front(compare(before.shared, after.shared));
     found = recent_.begin();
   }
-  if (!found->old_rows) return;
+  if (!found->old_rows) return nullptr;
   before.shared = found->old_rows;
   after.shared = found->new_rows;
+  return found->encoded;
 }
 
 }  // namespace discovery::rpc

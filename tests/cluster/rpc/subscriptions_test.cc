@@ -202,6 +202,19 @@ TEST_CASE("Reduced answers give the same events as whole ones", "[rpc][subscript
   }
 }
 
+TEST_CASE("Subscribers of one service get the same events", "[rpc][subscriptions]") {
+  Calls calls;
+  const Raw first(calls, capture("grpc/subscribe/client", "frame"));
+  const Raw second(calls, capture("grpc/subscribe/client", "frame"));
+  const std::size_t before = events_in(data_of(second.received)).size();
+  for (const char* node : {"n1", "n2", "n3"}) {
+    REQUIRE(calls.world.add(node, "consul").ok());
+    calls.world.simulation.run_for(1s);
+  }
+  CHECK(events_in(data_of(second.received)).size() == before + 3);
+  CHECK(data_of(first.received) == data_of(second.received));
+}
+
 TEST_CASE("A subscriber sees a change that follows a large instance", "[rpc][subscriptions]") {
   Calls calls;
   REQUIRE(calls.world.add("n1", "consul", model::Tags(20'000, "t")).ok());
