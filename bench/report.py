@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Measures the tables of docs/performance.md, writes them into it, and draws its plot. Needs root and an otherwise idle machine.
 
-    bench/report.py [SECTION...]      default: all sections, which takes about half an hour after the build
+    bench/report.py [SECTION...]      default: all sections, which takes about 20 minutes after the build
 
 `consul` (1.16.4), `go`, `nsd`, `wrk` and `gnuplot` must be on the PATH. A section stands between the comments <!-- NAME --> and
 <!-- end --> of the page. The exit status is 1 if a benchmark has failed; its section then stays as it was. A missed target is
@@ -45,11 +45,11 @@ def sections(consul: str) -> dict[str, list[str]]:
 
 
 def section_pattern(name: str) -> re.Pattern[str]:
-    return re.compile(f"(?<=<!-- {name} -->\n).*?(?=<!-- end -->)", re.DOTALL)
+    return re.compile(f"<!-- {name} -->(.*?)<!-- end -->", re.DOTALL)
 
 
 def write_section(name: str, text: str) -> None:
-    page, count = section_pattern(name).subn(lambda _: f"\n{text}\n\n", PAGE.read_text())
+    page, count = section_pattern(name).subn(lambda _: f"<!-- {name} -->\n\n{text}\n\n<!-- end -->", PAGE.read_text())
     if count != 1:
         sys.exit(f"{PAGE} must have one section <!-- {name} -->, but has {count}")
     PAGE.write_text(page)
@@ -57,7 +57,7 @@ def write_section(name: str, text: str) -> None:
 
 def measure(command: list[str]) -> str | None:
     """The tables that a benchmark prints, or None if it has failed. It may exit with 1 after them, for a missed target."""
-    done = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, check=False)
+    done = subprocess.run(command, capture_output=True, text=True, check=False)
     tables = "\n".join(re.findall(r"(?:^\|.*\n)+", done.stdout, re.MULTILINE)).strip()
     print(tables, flush=True)
     if done.returncode != 0 and (done.stderr or not tables):
@@ -80,7 +80,7 @@ def machine() -> str:
 
 
 def draw_plot() -> None:
-    bars = []
+    bars: list[str] = []
     for color, (name, (_, label)) in enumerate(PLOTTED.items()):
         for line in section_pattern(name).findall(PAGE.read_text())[0].strip().splitlines()[2:]:
             cells = [cell.strip() for cell in line.strip("|").split("|")]

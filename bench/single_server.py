@@ -78,7 +78,8 @@ def reads(rounds: int) -> None:
                                         ("Health of 10 instances", "health", "10 passing", "static http c16, body 16 kB"),
                                         ("Health of 100 instances", "health", "100 passing", "static http c16, body 160 kB")):
         own, peer = scenario(name, variant, [OURS, CONSUL], rounds, "--kinds=dev")
-        print(f"| {label} | {throughput(own)} | {throughput(limits[limit])} | {throughput(peer)} | {ratio(peer, own, 'cpu_us')} |")
+        print(f"| {label} | {throughput(own)} | {throughput(limits[limit])} | {throughput(peer)} "
+              f"| {ratio(peer, own, 'cpu_us')} |")
     own, peer = scenario("fanout", "service 10000", [OURS, CONSUL], 1, "--idle=1", "--fanout-rounds=5")
     minimal = median(limits["fan-out of one 16000 B answer to 10000"], "last_ms")
     print("\n| 10,000 blocking queries of 10 instances | discoveryd | Minimal server | Consul |\n| --- | --: | --: | --: |")
