@@ -1,7 +1,7 @@
 #include "lib/model/catalog/instance_views.h"
 
 #include <algorithm>
-#include <mutex>
+#include <atomic>
 #include <string_view>
 #include <unordered_map>
 #include <utility>
@@ -54,11 +54,23 @@ class InstancePool {
 
 }  // namespace
 
-/// The newest view that has no readers. The lock is only tried, so that no reader ever waits.
+/// Holds the view that was released last.
 struct InstanceViews::Released {
-  std::mutex mutex;
-  Instances instances;
-  std::uint64_t version = 0;  ///< 0: there is none
+  struct View {
+    Instances instances;
+    std::uint64_t version;
+  };
+
+  Released() = default;
+  Released(const Released&) = delete;
+  Released& operator=(const Released&) = delete;
+  ~Released() { exchange(nullptr); }
+
+  std::unique_ptr<View> exchange(std::unique_ptr<View> view) {
+    return std::unique_ptr<View>(slot.exchange(view.release(), std::memory_order_acq_rel));
+  }
+
+  std::atomic<View*> slot = nullptr;
 };
 
 std::shared_ptr<const Instances> InstanceViews::next(const CheckServiceNodes& rows, const Convert& convert) {
@@ -124,18 +136,11 @@ Instances InstanceViews::convert_all(const CheckServiceNodes& rows, const Conver
 }
 
 Instances InstanceViews::copy_of_view() {
-  Instances instances;
-  std::uint64_t version = 0;
-  if (released_) {
-    if (const std::unique_lock lock(released_->mutex, std::try_to_lock); lock) {
-      instances.swap(released_->instances);
-      version = std::exchange(released_->version, 0);
-    }
-  }
-  if (version == 0 || version_ - version > steps_.size()) return *view_;
-  for (std::size_t at = steps_.size() - (version_ - version); at < steps_.size(); ++at)
-    splice(instances, steps_[at].edits, steps_[at].inserted);
-  return instances;
+  const std::unique_ptr<Released::View> old = released_ ? released_->exchange(nullptr) : nullptr;
+  if (!old || version_ - old->version > steps_.size()) return *view_;
+  for (std::size_t at = steps_.size() - (version_ - old->version); at < steps_.size(); ++at)
+    splice(old->instances, steps_[at].edits, steps_[at].inserted);
+  return std::move(old->instances);
 }
 
 void InstanceViews::publish(Instances instances) {
@@ -147,16 +152,12 @@ void InstanceViews::publish(Instances instances) {
     return;
   }
   if (!released_) released_ = std::make_shared<Released>();
-  const auto release = [weak = std::weak_ptr(released_), version = version_](Instances* view) {
-    const std::unique_ptr<Instances> owned(view);
-    const std::shared_ptr<Released> released = weak.lock();
-    if (!released) return;
-    if (const std::unique_lock lock(released->mutex, std::try_to_lock); lock && released->version < version) {
-      released->instances.swap(*owned);
-      released->version = version;
-    }
+  const auto release = [weak = std::weak_ptr(released_)](Released::View* view) {
+    std::unique_ptr<Released::View> owned(view);
+    if (const std::shared_ptr<Released> released = weak.lock()) released->exchange(std::move(owned));
   };
-  view_ = std::shared_ptr<Instances>(new Instances(std::move(instances)), release);
+  const std::shared_ptr<Released::View> view(new Released::View{std::move(instances), version_}, release);
+  view_ = std::shared_ptr<const Instances>(view, &view->instances);
 }
 
 }  // namespace discovery::model
