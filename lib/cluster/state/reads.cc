@@ -31,7 +31,6 @@ using model::CheckPtr;
 using model::HealthCheck;
 using model::Labels;
 using model::NodePtr;
-using model::ServiceInstance;
 using model::ServicePtr;
 
 NodePtr find_node(const Snapshot& snapshot, std::string_view name) {

@@ -81,7 +81,7 @@ struct WatchedFleet {
       answer = std::move(result);
     });
     REQUIRE(simulation.run_until([&] { return answer.has_value(); }, 1s));
-    const model::Answer given = *answer.value();
+    model::Answer given = *answer.value();
     const query::Evaluated whole = *query::evaluate(question, state.store(), std::atomic<bool>(false));
     const auto& rows = std::get<model::CheckServiceNodes>(given.value());
     const auto& wanted = std::get<model::CheckServiceNodes>(whole.value);

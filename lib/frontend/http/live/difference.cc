@@ -108,9 +108,10 @@ std::optional<Difference> compare_lists(const List& before, const List& after, V
                    [&](std::size_t at) { return row_name(after[at]); }, equal},
                   edits);
   if (!edits.empty() && inserted.size() == after.size()) return std::nullopt;
-  List rows;
+  std::vector<typename List::value_type> rows;
+  rows.reserve(inserted.size());
   for (const std::size_t at : inserted) rows.push_back(after[at]);
-  return Difference{std::move(edits), model::Value(std::move(rows))};
+  return Difference{std::move(edits), model::Value(List(std::move(rows)))};
 }
 
 }  // namespace
