@@ -9,6 +9,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 namespace discovery::base {
@@ -86,5 +87,13 @@ std::string_view nearest(std::string_view name, std::span<const std::string_view
 
 /// Several errors as one message, as Consul lists them: "2 errors occurred:\n\t* ...\n\t* ...\n\n". Pure.
 std::string join_errors(std::span<const std::string> errors);
+
+/// The hash of a name in two parts, such as a node and a service ID.
+struct StringPairHash {
+  std::size_t operator()(const std::pair<std::string_view, std::string_view>& name) const noexcept {
+    const std::hash<std::string_view> hash;
+    return hash(name.first) * 31 + hash(name.second);
+  }
+};
 
 }  // namespace discovery::base

@@ -6,6 +6,8 @@
 #include <unordered_map>
 #include <utility>
 
+#include "lib/foundation/base/strings.h"
+
 namespace discovery::model {
 namespace {
 
@@ -29,11 +31,6 @@ void splice(std::vector<T>& list, const std::vector<ListEdit>& edits, const std:
 }
 
 using InstanceName = std::pair<std::string_view, std::string_view>;
-struct InstanceNameHash {
-  std::size_t operator()(const InstanceName& name) const noexcept {
-    return std::hash<std::string_view>()(name.first) * 31 + std::hash<std::string_view>()(name.second);
-  }
-};
 
 /// Hands out the objects of an earlier view for instances that are equal.
 class InstancePool {
@@ -49,7 +46,7 @@ class InstancePool {
   }
 
  private:
-  std::unordered_map<InstanceName, const std::shared_ptr<const Instance>*, InstanceNameHash> known_;
+  std::unordered_map<InstanceName, const std::shared_ptr<const Instance>*, base::StringPairHash> known_;
 };
 
 }  // namespace

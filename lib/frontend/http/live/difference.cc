@@ -1,11 +1,12 @@
 #include "lib/frontend/http/live/difference.h"
 
 #include <cstddef>
-#include <functional>
 #include <string>
 #include <string_view>
 #include <unordered_map>
 #include <utility>
+
+#include "lib/foundation/base/strings.h"
 
 namespace discovery::http::live {
 namespace {
@@ -20,13 +21,6 @@ RowName row_name(const model::CheckPtr& check) { return {check->node, check->che
 RowName row_name(const model::SessionPtr& session) { return {session->id, {}}; }
 RowName row_name(const model::ServiceNode& row) { return {row.node->name, row.service->id}; }
 RowName row_name(const model::CheckServiceNode& row) { return {row.node->name, row.service->id}; }
-
-struct RowNameHash {
-  std::size_t operator()(const RowName& name) const noexcept {
-    const std::hash<std::string_view> hash;
-    return hash(name.first) * 31 + hash(name.second);
-  }
-};
 
 /// Records are immutable, so rows that share them are equal.
 template <class Row>
@@ -65,7 +59,7 @@ std::vector<std::size_t> align_lists(const Lists& lists, std::vector<model::List
     edits.back().inserted += inserted;
     at += removed;
   };
-  std::unordered_map<RowName, std::size_t, RowNameHash> positions;  // filled when the lists first diverge
+  std::unordered_map<RowName, std::size_t, base::StringPairHash> positions;  // filled when the lists first diverge
   const auto find_old = [&](const RowName& name) {
     if (at == old_end || lists.old_name(at) == name) return at;
     if (positions.empty()) {
