@@ -134,12 +134,14 @@ constexpr auto kParts = [] {
 
 /// Decodes the groups at the head of `text` that are four letters each; gives how much of the text they are.
 std::size_t decode_plain_groups(std::string_view text, std::string& out) {
-  out.resize(text.size() / 4 * 3 + 4);  // they are written with some bytes too many
+  const std::size_t start = out.size();
+  out.resize(start + text.size() / 4 * 3 + 4);  // they are written with some bytes too many
+  char* const first = out.data() + start;
   std::size_t at = 0;
 #if defined(__x86_64__)
-  if (__builtin_cpu_supports("avx2")) at = decode_blocks(text, out.data());
+  if (__builtin_cpu_supports("avx2")) at = decode_blocks(text, first);
 #endif
-  for (char* to = out.data() + at / 4 * 3; at + 4 <= text.size(); at += 4, to += 3) {
+  for (char* to = first + at / 4 * 3; at + 4 <= text.size(); at += 4, to += 3) {
     const char* const from = text.data() + at;
     std::uint32_t bytes = kParts[0][byte_at(from)] | kParts[1][byte_at(from + 1)] |
                           kParts[2][byte_at(from + 2)] | kParts[3][byte_at(from + 3)];
@@ -147,7 +149,7 @@ std::size_t decode_plain_groups(std::string_view text, std::string& out) {
     if (std::endian::native == std::endian::big) bytes = __builtin_bswap32(bytes);
     std::memcpy(to, &bytes, sizeof bytes);
   }
-  out.resize(at / 4 * 3);
+  out.resize(start + at / 4 * 3);
   return at;
 }
 
@@ -186,6 +188,11 @@ std::string encode_base64(std::string_view bytes) {
 
 Result<std::string> decode_base64(std::string_view text) {
   std::string out;
+  if (Status status = append_decoded_base64(out, text); !status.ok()) return status;
+  return out;
+}
+
+Status append_decoded_base64(std::string& out, std::string_view text) {
   const std::size_t plain = decode_plain_groups(text, out);
   Letters letters(text, plain);
   while (!letters.done()) {
@@ -202,7 +209,7 @@ Result<std::string> decode_base64(std::string_view text) {
     }
     for (std::size_t i = 0; i + 1 < digits; ++i) out += static_cast<char>(bits >> (16 - 8 * i) & 0xFF);
   }
-  return out;
+  return {};
 }
 
 namespace {

@@ -31,6 +31,9 @@ std::string encode_base64(std::string_view bytes);
 /// Errors: kInvalidArgument with Go's text, "illegal base64 data at input byte 4". Pure and thread-safe.
 Result<std::string> decode_base64(std::string_view text);
 
+/// As decode_base64(), but appends to `out`. After an error, a part may have been appended.
+Status append_decoded_base64(std::string& out, std::string_view text);
+
 /// A part of a URL's path or query, percent-encoded (RFC 3986, section 2): as they are stay only letters,
 /// digits, "-_.~" and what is in `also_plain`. Pure and thread-safe.
 std::string percent_encode(std::string_view text, std::string_view also_plain = {});

@@ -7,6 +7,7 @@
 #define RAPIDJSON_NAMESPACE_END }
 
 #include <algorithm>
+#include <bit>
 #include <cstdint>
 #include <cstring>
 #include <string>
@@ -23,6 +24,46 @@ namespace discovery::codec {
 
 namespace rapidjson = codec_rapidjson;
 
+namespace {
+
+/// Valid UTF-8, followed by kPadding zero bytes. Selects the Transcoder below.
+struct PaddedUtf8 : rapidjson::UTF8<> {};
+constexpr std::size_t kPadding = sizeof(std::uint64_t);
+
+/// The number of bytes before the next quote, backslash or control character, which the padding also is.
+std::size_t plain_length(const char* text) {
+  static_assert(std::endian::native == std::endian::little);
+  constexpr std::uint64_t kOnes = 0x0101010101010101U, kTops = 0x80 * kOnes;
+  for (std::size_t at = 0;; at += kPadding) {
+    std::uint64_t word = 0;
+    std::memcpy(&word, text + at, sizeof word);
+    // A subtraction sets the top bit of the first byte that is too small. Its borrow only affects later ones.
+    const std::uint64_t small =
+        (word - ' ' * kOnes) | ((word ^ '"' * kOnes) - kOnes) | ((word ^ '\\' * kOnes) - kOnes);
+    if (const std::uint64_t found = small & ~word & kTops; found != 0)
+      return at + static_cast<std::size_t>(std::countr_zero(found)) / 8;
+  }
+}
+
+}  // namespace
+}  // namespace discovery::codec
+
+/// The parser calls this for a byte of a string that needs no decoding; it takes the whole run. RapidJSON 1.1's
+/// own SSE2 scan would accept the control characters 0x1A to 0x1F.
+template <>
+struct codec_rapidjson::Transcoder<discovery::codec::PaddedUtf8, discovery::codec::PaddedUtf8> {
+  using Stream = InsituStringStream;
+  static bool Transcode(Stream& in, Stream& out) {
+    const std::size_t length = discovery::codec::plain_length(in.src_);
+    if (out.dst_ != in.src_) std::memmove(out.dst_, in.src_, length);  // after an escape
+    in.src_ += length;
+    out.dst_ += length;
+    return true;
+  }
+  static bool Validate(Stream& in, Stream& out) { return Transcode(in, out); }
+};
+
+namespace discovery::codec {
 namespace {
 
 constexpr unsigned kParseFlags =
@@ -211,13 +252,13 @@ Result<Tree> parse_json(std::string_view text, const JsonReadOptions& options) {
   }
   if (!is_valid_utf8(text)) return parse_json(to_valid_utf8(text), options);
   std::vector<char> buffer;
-  buffer.reserve(text.size() + 1);
+  buffer.reserve(text.size() + kPadding);
   buffer.assign(text.begin(), text.end());
-  buffer.push_back('\0');
+  buffer.resize(text.size() + kPadding);
 
   TreeBuilder builder({buffer.data(), text.size()}, options.max_depth);
   Events events(builder, buffer.data(), text.find('\\') != std::string_view::npos);
-  rapidjson::Reader reader;
+  rapidjson::GenericReader<PaddedUtf8, rapidjson::UTF8<>> reader;
   rapidjson::InsituStringStream stream(buffer.data());
   const rapidjson::ParseResult result = reader.Parse<kParseFlags>(stream, events);
   if (result.Code() == rapidjson::kParseErrorStringUnicodeSurrogateInvalid) {

@@ -284,7 +284,9 @@ void MsgpackReader::next_name() {
 }
 
 std::vector<MsgpackReader::Member> MsgpackReader::take_members(std::uint64_t size) {
+  constexpr std::uint64_t kMaxReserved = 24;  // `size` is not verified yet
   std::vector<Member> members;
+  members.reserve(std::min(size, kMaxReserved));
   for (; ok() && size > 0; --size) {
     const std::string_view name = name_token();
     members.push_back({name, in_});
@@ -321,6 +323,10 @@ void MsgpackReader::note_unknown(const std::vector<Member>& members) {
 bool MsgpackReader::skip_unknown(std::string_view name) {
   if (skipped_ != nullptr && !MsgpackReader(in_).next_is_zero()) note_unknown({{name, in_}});
   return skip();
+}
+
+void MsgpackReader::ignore(std::string_view name) {
+  for (std::size_t looked = 0; go_to(name, looked);) skip();
 }
 
 void MsgpackReader::duration(std::string_view name, Duration& out, const FieldOptions&) {

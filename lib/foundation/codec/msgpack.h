@@ -188,6 +188,8 @@ class MsgpackReader {
   }
   void duration(std::string_view name, Duration& out, const FieldOptions& = {});
   void time(std::string_view name, std::string& out);
+  /// An expected member whose value is not needed. Naming it lets the record be read in one pass.
+  void ignore(std::string_view name);
   /// @}
 
  private:

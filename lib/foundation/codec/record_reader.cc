@@ -84,15 +84,15 @@ Opaque to_opaque(Value value) {
 }
 
 void RecordReader::bytes(std::string_view name, std::string& out, const FieldOptions& options) {
+  if (std::string decoded; append_bytes(name, decoded, options)) out = std::move(decoded);
+}
+
+bool RecordReader::append_bytes(std::string_view name, std::string& out, const FieldOptions& options) {
   const auto value = find(name, options.alias);
-  if (!value || value.kind() == Kind::kNull) return;
-  if (expect<std::vector<std::uint8_t>>(value, Kind::kString)) {
-    if (Result<std::string> decoded = base::decode_base64(value.text()); decoded.ok()) {
-      out = *std::move(decoded);
-    } else {
-      fail(decoded.status());
-    }
-  }
+  if (!value || value.kind() == Kind::kNull) return false;
+  if (!expect<std::vector<std::uint8_t>>(value, Kind::kString)) return false;
+  if (Status status = base::append_decoded_base64(out, value.text()); !status.ok()) fail(std::move(status));
+  return status_.ok();
 }
 
 void RecordReader::duration(std::string_view name, Duration& out, const FieldOptions& options) {

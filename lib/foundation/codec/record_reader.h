@@ -89,6 +89,8 @@ class RecordReader {
   template <class T>
   void field(std::string_view name, T& out, const FieldOptions& options = {});
   void bytes(std::string_view name, std::string& out, const FieldOptions& options = {});
+  /// As bytes(), but appends to `out`. False if the member is missing, null or invalid.
+  bool append_bytes(std::string_view name, std::string& out, const FieldOptions& options = {});
   void duration(std::string_view name, Duration& out, const FieldOptions& options = {});
   void time(std::string_view name, std::string& out) { field(name, out); }
   void pass_over(std::initializer_list<std::string_view> names);

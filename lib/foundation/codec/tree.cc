@@ -105,17 +105,4 @@ Tree TreeBuilder::finish(std::vector<char> owned) && {
   return std::move(tree_);
 }
 
-Tree::Node& TreeBuilder::add(Kind kind) {
-  Tree::Node& node = tree_.nodes_.emplace_back();
-  node.kind = kind;
-  node.end = static_cast<std::uint32_t>(tree_.nodes_.size());
-  return node;
-}
-
-void TreeBuilder::add_text(Kind kind, std::string_view text) {
-  Tree::Node& node = add(kind);
-  node.offset = static_cast<std::uint32_t>(text.data() - tree_.source_);
-  node.size = static_cast<std::uint32_t>(text.size());
-}
-
 }  // namespace discovery::codec

@@ -161,6 +161,19 @@ class TreeBuilder {
   const std::size_t max_depth_;
 };
 
+inline Tree::Node& TreeBuilder::add(Kind kind) {
+  Tree::Node& node = tree_.nodes_.emplace_back();
+  node.kind = kind;
+  node.end = static_cast<std::uint32_t>(tree_.nodes_.size());
+  return node;
+}
+
+inline void TreeBuilder::add_text(Kind kind, std::string_view text) {
+  Tree::Node& node = add(kind);
+  node.offset = static_cast<std::uint32_t>(text.data() - tree_.source_);
+  node.size = static_cast<std::uint32_t>(text.size());
+}
+
 inline Kind Value::kind() const { return tree_->nodes_[at_].kind; }
 inline bool Value::truth() const { return tree_->nodes_[at_].truth; }
 inline std::string_view Value::text() const {

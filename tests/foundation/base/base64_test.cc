@@ -36,6 +36,9 @@ TEST_CASE("base64 round trips bytes of every length and value") {
     const auto decoded = decode_base64(text);
     REQUIRE(decoded.ok());
     CHECK(*decoded == bytes);
+    std::string appended = "before";
+    CHECK(append_decoded_base64(appended, text).ok());
+    CHECK(appended == "before" + bytes);
   }
 }
 

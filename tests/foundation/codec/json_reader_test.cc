@@ -277,6 +277,24 @@ TEST_CASE("a control character in a string is refused wherever it stands") {
   }
 }
 
+TEST_CASE("every ASCII byte is kept or refused, at each place in a string") {
+  const std::string nonascii = "\xC2\xA2\xDC\x80";  // a quote, a backslash and a zero, with the top bit set
+  for (const bool after_escape : {false, true}) {
+    for (std::size_t before = 0; before < 18; ++before) {
+      for (int byte = 0; byte < 0x80; ++byte) {
+        CAPTURE(after_escape, before, byte);
+        const std::string plain = nonascii + std::string(before, '!') + static_cast<char>(byte) + "#]";
+        std::string read;
+        const Status status =
+            from_json((after_escape ? "\"\\t" : "\"") + plain + '"', read, {.allow_trailing_data = false});
+        REQUIRE(status.ok() == (byte >= 0x20 && byte != '"' && byte != '\\'));
+        if (status.ok()) REQUIRE(read == (after_escape ? "\t" : "") + plain);
+      }
+      CHECK(error((after_escape ? "\"\\t" : "\"") + std::string(before, 'a')) == "unexpected EOF");
+    }
+  }
+}
+
 TEST_CASE("what follows the value is ignored, or refused") {
   CHECK(read("{\"Number\":4} trailing").number == 4);
   CHECK(read("{\"Number\":4}{").number == 4);

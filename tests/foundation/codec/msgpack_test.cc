@@ -196,6 +196,30 @@ TEST_CASE("members may come in any order, and more than once") {
         std::map<std::string, int>{{"x", 2}, {"y", 3}});
 }
 
+struct WithIgnored {
+  int port = 0;
+};
+void describe(MsgpackReader& reader, WithIgnored& record) {
+  reader.ignore("I");
+  reader.field("P", record.port);
+}
+
+TEST_CASE("an ignored member may have any value and place, and is not reported") {
+  const std::string port = "\xA1P\x09", text = "\xA1I\xA1x", list = "\xA1I\x92\x01\x81\xA1P\x07";
+  for (const std::string& message :
+       {"\x81" + port, "\x82" + text + port, "\x82" + list + port, "\x83" + text + port + list}) {
+    WithIgnored record;
+    std::vector<std::string_view> skipped;
+    MsgpackReader reader(message);
+    reader.note_skipped(skipped);
+    CHECK(reader.read(record));
+    CHECK(record.port == 9);
+    CHECK(skipped.empty());
+    CHECK(reader.rest().empty());
+  }
+  CHECK(error<WithIgnored>("\x81\xA1I\x92\x01") == "msgpack: unexpected end");
+}
+
 TEST_CASE("members that say something and are not known are told of") {
   PackedPart part;
   std::vector<std::string_view> skipped;
