@@ -2,14 +2,19 @@
 #include "lib/cluster/rpc/method_forms.h"
 
 #include <algorithm>
+#include <memory>
 #include <utility>
 
 namespace discovery::rpc {
 namespace {
 
 /// What is written to keys is borrowed from the bytes that it was read from.
-void own_values(model::Command& command) {
-  const auto own = [](model::KvOperation& kv) { kv.value = std::string(kv.value.view()); };
+void share_values(model::Command& command, const std::shared_ptr<const std::string>& entry) {
+  const auto own = [&entry](model::KvOperation& kv) {
+    const std::string_view value = kv.value;
+    kv.value = value.empty() ? model::Payload()
+                             : model::Payload::share(entry, static_cast<std::size_t>(value.data() - entry->data()), value.size());
+  };
   if (auto* kv = std::get_if<model::KvOperation>(&command)) own(*kv);
   auto* txn = std::get_if<model::TxnCommand>(&command);
   if (txn == nullptr) return;
@@ -56,12 +61,12 @@ Result<Change> read_entry_as(EntryType type, Received received) {
     return reader.skip();
   });
   if (!good) return reader.status();
-  std::string entry(1, static_cast<char>(type));
-  entry += received.bytes;
-  Result<model::Command> command = model::decode_command(entry, received.skipped, kMostElements);
+  const auto entry = std::make_shared<std::string>(1, static_cast<char>(type));
+  *entry += received.bytes;
+  Result<model::Command> command = model::decode_command(*entry, received.skipped, kMostElements);
   if (!command.ok()) return invalid_argument(std::string(command.status().message()));
   change.command = *std::move(command);
-  own_values(change.command);
+  share_values(change.command, entry);
   return change;
 }
 
@@ -83,7 +88,10 @@ std::size_t append_members(std::string& out, std::string_view members) {
 void write_entry(std::string& out, const model::Command& command, const Call& call) {
   std::string members;
   const std::string entry = model::encode(command);
+  members.reserve(entry.size());
   const std::size_t count = append_members(members, std::string_view(entry).substr(1));
+  constexpr std::size_t kFieldBytes = 32;
+  out.reserve(out.size() + kFieldBytes + call.datacenter.size() + call.token.size() + members.size());
   MsgpackWriter writer = writer_of(out);
   writer.map(2 + count);
   writer.field("Datacenter", call.datacenter);

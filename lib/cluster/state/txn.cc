@@ -243,6 +243,7 @@ model::TxnResults apply_txn(Transaction& tx, const model::TxnCommand& command) {
   if (command.rollback) return apply_rollback(tx, command);
   model::TxnResults results;
   results.rows.reserve(command.operations.size());
+  tx.touched().reserve(command.operations.size());
   run(command.operations, results, Writer(tx, results.rows));
   return results;
 }

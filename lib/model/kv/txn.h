@@ -7,6 +7,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -17,6 +18,7 @@
 #include <discovery/types.h>
 
 #include "lib/foundation/base/large_variant.h"
+#include "lib/foundation/base/text.h"
 #include "lib/foundation/codec/describe.h"
 #include "lib/model/catalog/describe_records.h"
 #include "lib/model/catalog/records.h"
@@ -63,8 +65,15 @@ class Payload {
     payload.text_ = text;
     return payload;
   }
+  /// A part of a buffer that holds all values of a request. The buffer may grow until the payload is read.
+  static Payload share(std::shared_ptr<const std::string> buffer, std::size_t offset, std::size_t size) {
+    Payload payload;
+    payload.text_ = Part{std::move(buffer), offset, size};
+    return payload;
+  }
 
   std::string_view view() const noexcept {
+    if (const auto* part = std::get_if<Part>(&text_)) return part->view();
     const auto* owned = std::get_if<std::string>(&text_);
     return owned != nullptr ? *owned : *std::get_if<std::string_view>(&text_);
   }
@@ -73,7 +82,16 @@ class Payload {
   friend bool operator==(const Payload& a, const Payload& b) { return a.view() == b.view(); }
 
  private:
-  std::variant<std::string, std::string_view> text_;
+  struct Part {
+    std::shared_ptr<const std::string> buffer;
+    std::size_t offset, size;
+    /// Empty after a move, like an owned value.
+    std::string_view view() const noexcept {
+      return buffer ? std::string_view(buffer->data() + offset, size) : std::string_view();
+    }
+  };
+
+  std::variant<std::string, std::string_view, Part> text_;
 };
 
 /// Something done with a key, or with all keys below it: by itself a Command if it changes something, or as
@@ -97,11 +115,11 @@ void describe_verb(Archive& archive, std::string_view name, const KvOperation& o
 /// The same where it is read.
 template <class Archive>
 void describe_verb(Archive& archive, std::string_view name, KvOperation& operation) {
-  std::string text;
+  base::Text text;
   archive.field(name, text);
   operation.verb = parse_verb(text);
   operation.unknown_verb.clear();  // of an earlier member of that name
-  if (operation.verb == Verb::kUnknown) operation.unknown_verb = std::move(text);
+  if (operation.verb == Verb::kUnknown) operation.unknown_verb = text.view();
 }
 
 /// Something done with a node, which is found by its id when it is read, else by its name. Its modify index

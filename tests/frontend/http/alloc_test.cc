@@ -3,6 +3,7 @@
 
 #include <catch2/catch.hpp>
 
+#include "lib/frontend/http/v1/bodies.h"
 #include "tests/frontend/http/fakes.h"
 #include "tests/support/count_allocations.h"
 
@@ -53,6 +54,22 @@ TEST_CASE("reading one key allocates its name and its text, and nothing else") {
   const std::size_t before = count.allocations;
   for (std::size_t i = 0; i < kRounds; ++i) ask();
   CHECK(count.allocations == before + 2 * kRounds);
+}
+
+TEST_CASE("the values of a transaction share one allocation") {
+  const auto allocations_for = [](std::size_t keys) {
+    const std::string set = R"({"KV":{"Verb":"set","Key":"k","Value":")" + std::string(136, 'A') + R"("}})";
+    std::string body = "[" + set;
+    for (std::size_t i = 1; i < keys; ++i) body += "," + set;
+    body += "]";
+    const std::size_t before = count.allocations;
+    const auto operations = http::v1::read_operations(body, {});
+    const std::size_t made = count.allocations - before;
+    REQUIRE(operations.ok());
+    CHECK(operations->size() == keys);
+    return made;
+  };
+  CHECK(allocations_for(64) == allocations_for(1));
 }
 
 #endif

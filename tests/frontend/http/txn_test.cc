@@ -90,6 +90,27 @@ TEST_CASE("a transaction that changes something is a command") {
         std::chrono::seconds(10));
 }
 
+TEST_CASE("each operation keeps its own value, also with repeated members and after the others are gone") {
+  std::vector<model::KvOperation> kept;
+  {
+    auto operations = http::v1::read_operations(R"([
+        {"KV":{"Verb":"set","Key":"a","Value":"Zmlyc3Q="}},
+        {"KV":{"Verb":"set","Key":"b","Value":"bG9zdA==","Value":"bGFzdA=="}},
+        {"KV":{"Verb":"set","Key":"lost","Flags":1,"Value":"bG9zdA=="},"KV":{"Verb":"set","Key":"c"}},
+        {"KV":{"Verb":"set","Key":"lost","Value":"bG9zdA=="},"KV":null},
+        {"KV":{"Verb":"set","Key":"d","Value":"bG9zdA==","Value":null}},
+        {"KV":{"Value":"ZW5k","Key":"e","Verb":"set"}}])",
+                                                {});
+    REQUIRE(operations.ok());
+    for (const model::TxnOperation& operation : *operations)
+      kept.push_back(std::get<model::KvOperation>(operation));
+  }
+  std::string seen;
+  for (const model::KvOperation& kv : kept)
+    seen += kv.key + std::to_string(kv.flags) + "=" + std::string(kv.value.view()) + " ";
+  CHECK(seen == "a0=first b0=last c0= d0= e0=end ");
+}
+
 TEST_CASE("a transaction that fails is 409 and names its operations") {
   World world;
   world.backend.outcome = outcome(failure({{1, "key \"a\" exists"}, {2, "no"}}));

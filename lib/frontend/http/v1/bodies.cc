@@ -132,16 +132,20 @@ namespace {
 
 /// An operation on a key.
 struct KvBody {
-  model::KvOperation operation;
+  const std::shared_ptr<std::string>& values;  ///< of the whole transaction
+  const std::size_t offset = values->size();
+  bool present = false;
+  model::KvOperation operation{};
 };
 
 template <class Archive>
 void describe(Archive& archive, KvBody& body) {
+  body.present = true;
   model::describe_verb(archive, "Verb", body.operation);
   archive.field("Key", body.operation.key);
-  std::string value;
-  archive.bytes("Value", value);
-  body.operation.value = std::move(value);
+  body.values->resize(body.offset);  // an object with repeated members is read twice
+  archive.append_bytes("Value", *body.values);
+  body.operation.value = model::Payload::share(body.values, body.offset, body.values->size() - body.offset);
   archive.field("Flags", body.operation.flags);
   archive.field("Index", body.operation.index);
   archive.field("Session", body.operation.session);
@@ -150,15 +154,15 @@ void describe(Archive& archive, KvBody& body) {
 /// One operation: an object with one member, called after its kind, as {"KV": {...}}. The rare ones are
 /// large.
 struct OperationBody {
-  std::optional<KvBody> kv;
-  std::shared_ptr<const model::NodeOperation> node;
-  std::shared_ptr<const model::ServiceOperation> service;
-  std::shared_ptr<const model::CheckOperation> check;
+  KvBody kv;
+  std::shared_ptr<const model::NodeOperation> node{};
+  std::shared_ptr<const model::ServiceOperation> service{};
+  std::shared_ptr<const model::CheckOperation> check{};
 
   /// Of several the first counts, as Consul has it.
   void append_to(model::TxnOperations& operations) && {
-    if (kv) {
-      operations.emplace_back(std::move(kv->operation));
+    if (kv.present) {
+      operations.emplace_back(std::move(kv.operation));
     } else if (node) {
       operations.emplace_back(*node);
     } else if (service) {
@@ -175,7 +179,8 @@ void describe(Archive& archive, OperationBody& body) {
     form.reset();
     archive.field(kind, form);
   };
-  read_anew(model::kTxnKinds[0], body.kv);
+  if (std::exchange(body.kv.present, false)) body.kv.operation = {};
+  archive.field(model::kTxnKinds[0], body.kv);
   read_anew(model::kTxnKinds[1], body.node);
   read_anew(model::kTxnKinds[2], body.service);
   read_anew(model::kTxnKinds[3], body.check);
@@ -259,9 +264,11 @@ Result<model::TxnOperations> parse_operations(std::string_view body, const TxnLi
   const std::size_t count = list.size();
   const bool too_many = count > limits.max_operations;  // but what is no list of operations is said first
   if (!too_many) operations.reserve(count);
+  const auto values = std::make_shared<std::string>();
+  values->reserve(body.size() / 4 * 3);
   codec::Value element = count > 0 ? list.first() : list;
   for (std::size_t left = count; left > 0; --left, element = element.next()) {
-    OperationBody one;
+    OperationBody one{{values}};
     if (Status status = codec::read_json(element, one); !status.ok()) return undecodable(status);
     if (!too_many) std::move(one).append_to(operations);
   }
