@@ -71,12 +71,12 @@ void Log::release(Index index, std::size_t keep) {
 std::vector<Entry> Log::copy(Index from, Index to, std::size_t bytes) const {
   std::vector<Entry> entries;
   if (from < first_kept() || from > std::min(to, last_.index)) return entries;
-  auto at = kept_.begin() + static_cast<std::ptrdiff_t>(from - first_kept());
+  const auto first = kept_.begin() + static_cast<std::ptrdiff_t>(from - first_kept());
   const std::uint64_t limit = written_ - bytes_behind(from - 1) + bytes;
-  do {
-    entries.push_back(at->entry);
-    ++at;
-  } while (at != kept_.end() && at->entry.index <= to && at->end <= limit);
+  const auto end = std::find_if(first + 1, kept_.end(),
+                                [&](const Kept& kept) { return kept.entry.index > to || kept.end > limit; });
+  entries.reserve(static_cast<std::size_t>(end - first));
+  for (auto at = first; at != end; ++at) entries.push_back(at->entry);
   return entries;
 }
 

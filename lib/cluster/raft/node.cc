@@ -111,10 +111,10 @@ void Node::settle() {
   stats_.busy += now() - began;
 }
 
+/// Every message postpones a follower's deadline. An early wake-up costs less than moving the timer each time.
 void Node::arm() {
-  if (!broken_.ok() || core_->next_wake() == armed_) return;
+  if (!broken_.ok() || core_->next_wake() >= armed_) return;
   armed_ = core_->next_wake();
-  if (armed_ == kNever) return timer_->cancel();
   timer_->start(std::max(armed_ - now(), Duration::zero()), [this] {
     armed_ = kNever;
     report_followers();

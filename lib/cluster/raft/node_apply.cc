@@ -61,6 +61,7 @@ Status Node::restore_next() {
 /// is the node's own.
 Status Node::apply_commands(std::size_t& room) {
   std::vector<Accepted> commands;
+  commands.reserve(std::min(steps_.size(), room / kEntryCost + 1));
   auto waiting = waiting_.cbegin();
   for (const Step& step : steps_) {
     if (room == 0 || step.restore || step.entry.type != EntryType::kCommand) break;

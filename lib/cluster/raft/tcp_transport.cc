@@ -146,7 +146,7 @@ class TcpTransport::Link {
     const std::uint64_t work = completes ? snapshot->piece->total : size;
     const Duration timeout = timeout_ * static_cast<std::int64_t>(1 + work / kStatePerTimeout);
     asked_.push_back({std::move(answer), message.term, now + timeout});
-    if (asked_.size() == 1) watch();
+    watch();
     if (!output_) {
       output_ = std::make_unique<Output>();
       output_->add(std::string(1, kRaft));
@@ -199,10 +199,14 @@ class TcpTransport::Link {
     });
   }
 
+  /// Times the oldest request. Later ones are due later, so the timer moves only when it expires.
   void watch() {
-    if (asked_.empty()) return timer_->cancel();
-    const Time now = owner_.env_.clock().monotonic();
-    timer_->start(std::max(asked_.front().due - now, Duration::zero()), [this] { fail(false); });
+    if (asked_.empty() || std::exchange(watching_, true)) return;
+    const Time due = asked_.front().due;
+    timer_->start(std::max(due - owner_.env_.clock().monotonic(), Duration::zero()), [this, due] {
+      watching_ = false;
+      !asked_.empty() && asked_.front().due <= due ? fail(false) : watch();
+    });
   }
 
   void read() {
@@ -222,7 +226,6 @@ class TcpTransport::Link {
         input_.erase(0, scanner_.size());
         scanner_ = ValueScanner(kValues);
         failures_ = 0;
-        watch();
         if (answer) owner_.receive_(*std::move(answer));
         if (done_) return std::exchange(done_, nullptr)();
       }
@@ -239,6 +242,7 @@ class TcpTransport::Link {
     input_.clear();
     scanner_ = ValueScanner(kValues);
     timer_->cancel();
+    watching_ = false;
     no_call_before_ = owner_.env_.clock().monotonic() + kRedial.delay(failures_++);
     std::deque<Asked> lost = std::exchange(asked_, {});
     auto* vote =
@@ -263,6 +267,7 @@ class TcpTransport::Link {
   UniqueFunction<void()> done_;
   base::Lifetime lifetime_;
   const std::unique_ptr<env::Timer> timer_;
+  bool watching_ = false;
   bool dialing_ = false;
   Time no_call_before_{};
   std::uint64_t failures_ = 0;

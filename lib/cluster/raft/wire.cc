@@ -15,6 +15,8 @@ constexpr std::int64_t kProtocol = 3;
 constexpr std::int64_t kOldestProtocol = 2;
 constexpr std::string_view kUnsupported = "operation not supported with current protocol version";
 constexpr std::string_view kUnexpected = "unexpected command";
+/// Enough for a reply, with a node ID and an address.
+constexpr std::size_t kUsualReplyBytes = 192;
 /// Go's time.Time{} in its binary form.
 constexpr std::string_view kNoTime("\1\0\0\0\0\0\0\0\0\0\0\0\0\xff\xff", 15);
 
@@ -48,14 +50,17 @@ class MapWriter {
   codec::MsgpackWriter writer_;
 };
 
-void write_entry(std::string& out, const Entry& entry) {
-  MapWriter(out, 6)
-      .bytes("AppendedAt", kNoTime)
-      .bytes("Data", entry.data)
-      .bytes("Extensions", entry.extensions)
-      .number("Index", entry.index)
-      .number("Term", entry.term)
-      .number("Type", static_cast<std::uint64_t>(entry.type));
+struct SentEntry {
+  const Entry& entry;
+};
+void describe(codec::MsgpackWriter& writer, const SentEntry& sent) {
+  const Entry& entry = sent.entry;
+  writer.bytes("AppendedAt", kNoTime);
+  writer.bytes("Data", entry.data, {.null_if_empty = true});
+  writer.bytes("Extensions", entry.extensions, {.null_if_empty = true});
+  writer.field("Index", entry.index);
+  writer.field("Term", entry.term);
+  writer.field("Type", static_cast<std::uint64_t>(entry.type));
 }
 
 /// Writes the message of one kind behind what is in `out`.
@@ -79,7 +84,7 @@ struct RequestWriter {
     map.bytes("Addr", address);
     codec::MsgpackWriter& entries = map.value("Entries");
     request.heartbeat() ? entries.null() : entries.array(request.entries.size());
-    for (const Entry& entry : request.entries) write_entry(out, entry);
+    for (const Entry& entry : request.entries) entries.value(SentEntry{entry});
     map.bytes("ID", message.from)
         .bytes("Leader", address)
         .number("LeaderCommitIndex", request.commit)
@@ -245,16 +250,18 @@ struct AnswerFields {
   bool success = false, mismatch = false, granted = false, recorded = false;
   std::uint64_t outcome = 0;
   std::optional<std::uint64_t> received;
-  std::string text, id;
+  std::string_view text, id;
 };
 template <class Archive>
 void describe(Archive& archive, AnswerFields& answer) {
+  archive.ignore("Addr");
   archive.field("Granted", answer.granted);
   archive.field("ID", answer.id);
   archive.field("Index", answer.index);
   archive.field("LastLog", answer.last);
   archive.field("NoRetryBackoff", answer.mismatch);
   archive.field("Outcome", answer.outcome);
+  archive.ignore("ProtocolVersion");
   archive.field("Received", answer.received);
   archive.field("Recorded", answer.recorded);
   archive.field("Success", answer.success);
@@ -334,10 +341,11 @@ void fill_in(Request& /*request*/, const AnswerFields& /*fields*/) {}
 
 }  // namespace
 
-/// How an entry is read; written it is by write_entry().
+/// How an entry is read; it is written as a SentEntry.
 template <class Archive>
 void describe(Archive& archive, Entry& entry) {
   auto type = static_cast<std::uint8_t>(entry.type);
+  archive.ignore("AppendedAt");
   archive.field("Data", entry.data);
   archive.field("Extensions", entry.extensions);
   archive.field("Index", entry.index);
@@ -390,6 +398,7 @@ std::string encode_request(const Message& request, std::string_view address, std
 
 std::string encode_answer(const Message& answer, std::string_view address) {
   std::string out;
+  out.reserve(kUsualReplyBytes);
   codec::MsgpackWriter(out).raw("");
   std::visit(AnswerWriter{out, answer, address}, answer.body);
   return out;
@@ -424,8 +433,10 @@ Status decode_answer(std::string_view bytes, Message& answer, const std::set<std
   if (!error.empty()) return {Code::kUnavailable, std::move(error)};
   AnswerFields fields;
   if (Status status = codec::from_msgpack(bytes, fields); !status.ok()) return status;
-  if (!fields.id.empty() && fields.id != answer.from && members.contains(fields.id))
-    return {Code::kUnavailable, "server " + fields.id + " responded at the address of server " + answer.from};
+  if (!fields.id.empty() && fields.id != answer.from) {
+    if (const std::string id(fields.id); members.contains(id))
+      return {Code::kUnavailable, "server " + id + " responded at the address of server " + answer.from};
+  }
   answer.term = fields.term;
   std::visit([&](auto& body) { fill_in(body, fields); }, answer.body);
   return {};
