@@ -1,11 +1,13 @@
 #include "lib/foundation/env/worker_pool.h"
 
 #include <sched.h>
+#include <semaphore.h>
 #include <sys/resource.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
 #include <algorithm>
+#include <cerrno>
 #include <cstdint>
 #include <system_error>
 #include <utility>
@@ -39,6 +41,25 @@ void ask_for_long_slices() {
 
 }  // namespace
 
+/// Wakes one particular thread. A condition variable would need a third system call for each job, and
+/// libstdc++'s semaphore spins.
+class WorkerPool::Sleeper {
+ public:
+  Sleeper() noexcept { ::sem_init(&semaphore_, 0, 0); }
+  ~Sleeper() { ::sem_destroy(&semaphore_); }
+  Sleeper(const Sleeper&) = delete;
+  Sleeper& operator=(const Sleeper&) = delete;
+
+  void sleep() noexcept {
+    while (::sem_wait(&semaphore_) != 0 && errno == EINTR) {
+    }
+  }
+  void wake() noexcept { ::sem_post(&semaphore_); }
+
+ private:
+  sem_t semaphore_{};
+};
+
 WorkerPool::WorkerPool(unsigned threads, Priority priority)
     : max_threads_(threads == 0 ? usual_threads() : threads), priority_(priority) {}
 
@@ -48,24 +69,29 @@ WorkerPool::~WorkerPool() {
     const std::lock_guard lock(mutex_);
     stopping_ = true;
     dropped.swap(waiting_);
+    for (Sleeper* sleeper : sleepers_) sleeper->wake();
+    sleepers_.clear();
   }
-  wanted_.notify_all();
   for (std::thread& thread : threads_) thread.join();
 }
 
 bool WorkerPool::submit(const void* owner, UniqueFunction<void()> work, UniqueFunction<void()> completed) {
-  {
-    const std::lock_guard lock(mutex_);
-    if (idle_ <= waiting_.size() && threads_.size() < max_threads_ && !start_thread() && threads_.empty())
-      return false;
-    waiting_.push_back({owner, std::move(work), std::move(completed)});
-  }
-  wanted_.notify_one();
+  std::unique_lock lock(mutex_);
+  if (idle_ <= waiting_.size() && threads_.size() < max_threads_ && !start_thread() && threads_.empty())
+    return false;
+  waiting_.push_back({owner, std::move(work), std::move(completed)});
+  const std::size_t awake = idle_ - sleepers_.size();  // these look for a job before they sleep
+  if (sleepers_.empty() || waiting_.size() <= awake) return true;
+  Sleeper* const sleeper = sleepers_.back();
+  sleepers_.pop_back();
+  lock.unlock();
+  sleeper->wake();
   return true;
 }
 
 bool WorkerPool::start_thread() {
   try {
+    sleepers_.reserve(threads_.size() + 1);  // so that going to sleep cannot fail
     const base::SignalsBlocked blocked;
     threads_.emplace_back([this] { serve(); });
     return true;
@@ -87,10 +113,16 @@ void WorkerPool::retire(const void* owner) {
 void WorkerPool::serve() {
   if (priority_ != Priority::kUsual) yield_to_others();
   if (priority_ == Priority::kBackground) ask_for_long_slices();
+  Sleeper self;
   std::unique_lock lock(mutex_);
   ++idle_;
   while (true) {
-    wanted_.wait(lock, [this] { return stopping_ || !waiting_.empty(); });
+    while (!stopping_ && waiting_.empty()) {
+      sleepers_.push_back(&self);
+      lock.unlock();
+      self.sleep();
+      lock.lock();
+    }
     --idle_;
     if (stopping_) return;
     Job job = std::move(waiting_.front());

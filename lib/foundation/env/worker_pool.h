@@ -39,13 +39,15 @@ class WorkerPool {
     UniqueFunction<void()> completed;
   };
 
+  class Sleeper;
+
   bool start_thread();
   void serve();
 
   const std::size_t max_threads_;
   const Priority priority_;
   std::mutex mutex_;  ///< guards all below
-  std::condition_variable wanted_;
+  std::vector<Sleeper*> sleepers_;  ///< idle threads that wait; the last has the warmest cache
   std::condition_variable ended_;
   std::deque<Job> waiting_;
   std::map<const void*, std::size_t> running_;

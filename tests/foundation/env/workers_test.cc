@@ -138,6 +138,20 @@ TEST_CASE("threads are as many as configured, and none before there is work") {
   CHECK_FALSE(threads.contains(std::this_thread::get_id()));
 }
 
+TEST_CASE("no job is left waiting while a thread sleeps") {
+  WorkerPool pool(3);
+  for (int round = 0; round < 300; ++round) {
+    const int jobs = 1 + round % 3;
+    std::latch together(jobs);  // opens only if all run at once
+    std::atomic<int> completed = 0;
+    for (int i = 0; i < jobs; ++i) {
+      REQUIRE(pool.submit(
+          &pool, [&together] { together.arrive_and_wait(); }, [&completed] { ++completed; }));
+    }
+    while (completed < jobs) std::this_thread::yield();
+  }
+}
+
 TEST_CASE("a pool that goes with work waiting drops that work") {
   const auto held = std::make_shared<int>();
   std::atomic<bool> begun = false;
