@@ -125,6 +125,9 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
     grpc_connections_.clear();
   }
 
+  /// Built once, because every call takes a copy.
+  const Status stopping = gone();
+
   env::Env& env() const noexcept { return env_; }
   SharedWatches& watches() noexcept { return *watches_; }
   const Options& options() const noexcept { return options_; }
@@ -139,7 +142,7 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
     for (auto& [number, calling] : calls_) {
       const bool astray = calling.ticket && !is_server(calling.server);
       if (astray && calling.request.writes) {
-        calling.timer->start(kLastWord, [this, number = number] { finish(number, unanswered()); });
+        timer_of(calling).start(kLastWord, [this, number = number] { finish(number, unanswered()); });
       } else if (astray || !calling.ticket) {  // who waits for somebody to ask need not wait any more
         calling.ticket.reset();
         begin(number);
@@ -165,7 +168,6 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
                           : options_.timeout;
     start_clock(calling);
     calling.done = std::make_shared<Done>(std::move(done));
-    calling.timer = env_.make_timer();
     if (how.stop.stop_possible()) {
       calling.stop.emplace(how.stop, [weak = weak_from_this(), env = &env_, number] {
         env->post([weak, number] {
@@ -412,6 +414,12 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
     std::unique_ptr<ServerConnection::Ticket> ticket{};
   };
 
+  /// Only a call that is held or retried needs one.
+  env::Timer& timer_of(Calling& calling) {
+    if (!calling.timer) calling.timer = env_.make_timer();
+    return *calling.timer;
+  }
+
   void complete(Call& call_as) const {
     if (call_as.datacenter.empty()) call_as.datacenter = options_.datacenter;
   }
@@ -431,11 +439,11 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
       calling.request.repeats = false;  // it would repeat the shorter wait
     }
     if (servers_.empty()) {  // set_servers() begins anew
-      calling.timer->start(std::max(std::min(calling.hold_until, calling.until) - now, Duration::zero()),
+      timer_of(calling).start(std::max(std::min(calling.hold_until, calling.until) - now, Duration::zero()),
                            [this, number] { finish(number, {Status(Code::kUnavailable, options_.nobody)}); });
       return;
     }
-    calling.timer->cancel();
+    if (calling.timer) calling.timer->cancel();
     const RequestHead head{
         .method = calling.request.method,
         .repeats = calling.request.repeats,
@@ -518,7 +526,7 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
     const Duration pause = kCallBackoff.jittered(calling.retries++, env_.random());
     if (now + pause >= std::min(calling.hold_until, calling.until)) return finish(number, std::move(ending));
     calling.ticket.reset();
-    calling.timer->start(pause, [this, number] { begin(number); });
+    timer_of(calling).start(pause, [this, number] { begin(number); });
   }
 
   /// From here on it is as a call that was just made.
@@ -570,7 +578,7 @@ const Client::Options& Client::options() const { return impl_->options(); }
 
 template <class T, class Work>
 Async<T> Client::on_loop(Work work) {
-  return env::on_loop<T>(impl_->env(), std::weak_ptr<const void>(impl_), gone(),
+  return env::on_loop<T>(impl_->env(), std::weak_ptr<const void>(impl_), impl_->stopping,
                          [impl = impl_.get(), work = std::move(work)](
                              typename Async<T>::Callback done) mutable { work(*impl, std::move(done)); });
 }

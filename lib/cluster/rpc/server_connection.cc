@@ -162,7 +162,9 @@ std::unique_ptr<ServerConnection::Ticket> ServerConnection::call(RequestHead hea
   head.number = ++last_number_;
   head.wants_details = true;
   head.max_reply_bytes = limits_.max_reply_bytes;
+  constexpr std::size_t kUsualHeadBytes = 96;
   std::string request;
+  request.reserve(kUsualHeadBytes + arguments.size());
   append(request, head);
   request += arguments;
   auto call = std::make_unique<Call>(*this, last_number_, std::move(request), timeout, std::move(on_large),

@@ -33,6 +33,25 @@ Async<T> and_then_at_once(Async<First> first, Next next) {
   return next(**std::move(result));
 }
 
+/// Observes an operation with one allocation. `begin()` runs when it starts, and returns a function that runs
+/// when it completes, before its callback. Threads: where the operation starts and completes.
+template <class T, class Begin>
+Async<T> observed(Async<T> operation, Begin begin) {
+  struct Parts {
+    Async<T> operation;
+    typename Async<T>::Callback done{};
+  };
+  return Async<T>::pending([begin = std::move(begin), parts = std::make_unique<Parts>(Parts{std::move(operation)})](
+                               typename Async<T>::Callback done) mutable {
+    Async<T> begun = std::move(parts->operation);
+    parts->done = std::move(done);
+    begun.then([end = begin(), parts = std::move(parts)](Result<T> result) mutable {
+      end();
+      parts->done(std::move(result));
+    });
+  });
+}
+
 /// Several operations side by side, and their lists as one. The first failure is that of all. Threads: they
 /// complete on one. REQUIRES: there is one at least.
 template <class List>

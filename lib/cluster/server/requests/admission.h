@@ -14,6 +14,7 @@
 
 #include <discovery/env.h>
 
+#include "lib/foundation/base/and_then.h"
 #include "lib/foundation/metrics/registry.h"
 #include "lib/model/backend.h"
 
@@ -36,19 +37,8 @@ class Gate {
   template <class T>
   Async<T> track(Async<T> operation) {
     if (operation.ready()) return operation;
-    struct Tracked {
-      Async<T> operation;
-      typename Async<T>::Callback done{};
-    };
-    return Async<T>::pending(
-        [this, tracked = std::make_unique<Tracked>(Tracked{std::move(operation)})](auto done) mutable {
-          Async<T> inner = std::move(tracked->operation);
-          tracked->done = std::move(done);
-          inner.then([ticket = enter(), tracked = std::move(tracked)](Result<T> result) mutable {
-            ticket.reset();
-            tracked->done(std::move(result));
-          });
-        });
+    return base::observed(std::move(operation),
+                          [this] { return [ticket = enter()]() mutable { ticket.reset(); }; });
   }
 
  private:

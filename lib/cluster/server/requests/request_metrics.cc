@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "lib/foundation/base/and_then.h"
 #include "lib/model/command_rules.h"
 
 namespace discovery::server {
@@ -31,13 +32,8 @@ Async<model::Outcome> RequestMetrics::time_write(const model::Command& command, 
     record(timer, began);
     return proposal;
   }
-  return Async<model::Outcome>::pending(
-      [this, timer, began, proposal = std::move(proposal)](auto done) mutable {
-        proposal.then([this, timer, began, done = std::move(done)](Result<model::Outcome> outcome) mutable {
-          record(timer, began);
-          done(std::move(outcome));
-        });
-      });
+  return base::observed(std::move(proposal),
+                        [this, timer, began] { return [this, timer, began] { record(timer, began); }; });
 }
 
 }  // namespace discovery::server
