@@ -6,13 +6,22 @@ namespace discovery::env {
 
 void Channel::send(Task task) {
   if (closed_) return;
-  {
-    const std::lock_guard lock(mutex_);
-    queued_.push_back(std::move(task));
-    if (std::exchange(scheduled_, true)) return;
+  std::unique_lock lock(mutex_);
+  queued_.push_back(std::move(task));
+  const bool first = !std::exchange(scheduled_, true);
+  lock.unlock();
+  if (!sender_.on_loop()) {
+    if (first) post_drain();
+  } else if (first) {
+    wake_by_ = sender_.clock().monotonic() + kMaxWakeDelay;
+    sender_.post([self = shared_from_this()] { self->wake_if_deferred(); });
+  } else if (wake_by_ && sender_.clock().monotonic() >= *wake_by_) {
+    wake_if_deferred();
   }
-  if (!sender_.on_loop()) return post_drain();
-  sender_.post([self = shared_from_this()] { self->post_drain(); });
+}
+
+void Channel::wake_if_deferred() {
+  if (std::exchange(wake_by_, std::nullopt)) post_drain();
 }
 
 void Channel::close() {

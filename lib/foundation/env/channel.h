@@ -3,6 +3,7 @@
 #include <chrono>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <vector>
 
 #include "lib/foundation/env/env.h"
@@ -16,6 +17,8 @@ class Channel : public std::enable_shared_from_this<Channel> {
   using Task = UniqueFunction<void()>;
   /// After running tasks for this long, the receiver serves its sockets and timers.
   static constexpr Duration kTimeSlice = std::chrono::microseconds(500);
+  /// A sender that is still producing tasks after this long wakes the receiver, so that both work in parallel.
+  static constexpr Duration kMaxWakeDelay = std::chrono::microseconds(300);
 
   /// Both exist until close().
   Channel(Env& sender, Env& receiver) : sender_(sender), receiver_(receiver) {}
@@ -28,12 +31,14 @@ class Channel : public std::enable_shared_from_this<Channel> {
   void close();
 
  private:
+  void wake_if_deferred();
   void post_drain();
   void drain();
 
   Env& sender_;
   Env& receiver_;
   bool closed_ = false;
+  std::optional<Duration> wake_by_;  // the sender's; set while a wake-up is deferred
   std::vector<Task> batch_;  // the receiver's
   std::size_t next_ = 0;     // in batch_
   std::mutex mutex_;         // guards what follows

@@ -133,9 +133,9 @@ namespace {
 /// An operation on a key.
 struct KvBody {
   const std::shared_ptr<std::string>& values;  ///< of the whole transaction
+  model::KvOperation& operation;
   const std::size_t offset = values->size();
   bool present = false;
-  model::KvOperation operation{};
 };
 
 template <class Archive>
@@ -159,11 +159,11 @@ struct OperationBody {
   std::shared_ptr<const model::ServiceOperation> service{};
   std::shared_ptr<const model::CheckOperation> check{};
 
-  /// Of several the first counts, as Consul has it.
-  void append_to(model::TxnOperations& operations) && {
-    if (kv.present) {
-      operations.emplace_back(std::move(kv.operation));
-    } else if (node) {
+  /// Of several the first counts, as Consul has it. `kv` was read into the last of `operations`.
+  void finish(model::TxnOperations& operations) const {
+    if (kv.present) return;
+    operations.pop_back();
+    if (node) {
       operations.emplace_back(*node);
     } else if (service) {
       operations.emplace_back(*service);
@@ -268,9 +268,10 @@ Result<model::TxnOperations> parse_operations(std::string_view body, const TxnLi
   values->reserve(body.size() / 4 * 3);
   codec::Value element = count > 0 ? list.first() : list;
   for (std::size_t left = count; left > 0; --left, element = element.next()) {
-    OperationBody one{{values}};
+    model::TxnOperation& place = operations.emplace_back(std::in_place_type<model::KvOperation>);
+    OperationBody one{{values, std::get<model::KvOperation>(place)}};
     if (Status status = codec::read_json(element, one); !status.ok()) return undecodable(status);
-    if (!too_many) std::move(one).append_to(operations);
+    too_many ? operations.pop_back() : one.finish(operations);
   }
   if (too_many) {
     return too_large("Transaction contains too many operations (" + std::to_string(count) + " > " +
