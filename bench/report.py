@@ -3,9 +3,9 @@
 
     bench/report.py [SECTION...]      default: all sections, which takes about 20 minutes after the build
 
-`consul` (1.16.4), `go`, `nsd`, `wrk` and `gnuplot` must be on the PATH. A section stands between the comments <!-- NAME --> and
-<!-- end --> of the page. The exit status is 1 if a benchmark has failed; its section then stays as it was. A missed target is
-reported, but is no failure.
+`consul` (1.16.4), `go`, `nsd`, `wrk`, `perf` and `gnuplot` must be on the PATH. A section stands between the comments
+<!-- NAME --> and <!-- end --> of the page. The exit status is 1 if a benchmark has failed; its section then stays as it was.
+A missed target is reported, but is no failure.
 """
 
 import argparse
@@ -21,7 +21,7 @@ ROOT = pathlib.Path(__file__).resolve().parents[1]
 PAGE, PLOT = ROOT / "docs/performance.md", ROOT / "docs/images/performance.svg"
 DAEMON = "build/release/discoveryd"
 WITH_ETCD = ("tests/backend_contract/with_servers", "etcd")
-PROGRAMS = ("consul", "go", "nsd", "wrk", "gnuplot")
+PROGRAMS = ("consul", "go", "nsd", "wrk", "perf", "gnuplot")
 
 # The plot shows the last column of these sections: the peer, and how the first two columns name a row.
 PLOTTED = {"cluster": ("etcd 3.7", "Three servers: {} ({})"), "writes": ("Consul 1.16.4", "One server: {} ({})")}
@@ -32,6 +32,7 @@ def sections(consul: str) -> dict[str, list[str]]:
     return {
         "cluster": [*WITH_ETCD, "bench/beside_etcd.py", "--rounds=5", "--seconds=1.5"],
         "writes": ["bench/single_server.py", "writes", "--rounds=5"],
+        "counts": [*WITH_ETCD, "bench/write_cost.py"],
         "reads": ["bench/single_server.py", "reads"],
         "dns": ["bench/single_server.py", "dns"],
         "change": [*WITH_ETCD, "bench/change_cost.py"],
