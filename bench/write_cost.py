@@ -12,15 +12,17 @@ import contextlib
 import os
 import pathlib
 import re
+import shutil
 import struct
 import subprocess
+import sys
 import tempfile
 from collections.abc import Iterator
 from typing import NamedTuple
 
 from harness.agent import DAEMON
 from harness.check import workspace
-from harness.cluster import SERVERS, agent_flags, healthy_leader
+from harness.cluster import SERVERS, agent_flags, call, healthy_leader, wait_for
 from harness.network import enter_own_namespaces
 from harness.process import Process, run
 
@@ -46,6 +48,12 @@ def totals_path(address: str) -> pathlib.Path:
     return pathlib.Path(f"{address}.totals").resolve()
 
 
+def is_serving(server: Process) -> bool:
+    if server.process.poll() is not None:
+        sys.exit(f"{server.command[0]} ended with status {server.process.returncode}: {server.last_words()}")
+    return call(server.name, "status/leader") is not None
+
+
 @contextlib.contextmanager
 def cluster(program: str, addresses: tuple[str, ...], shim: pathlib.Path) -> Iterator[list[Process]]:
     with tempfile.TemporaryDirectory(dir=".") as folder:
@@ -57,6 +65,7 @@ def cluster(program: str, addresses: tuple[str, ...], shim: pathlib.Path) -> Ite
             variables = {"LD_PRELOAD": str(shim), "HEAP_SHIM": str(totals_path(address))}
             servers.append(Process(address, command, os.path.abspath(f"{address}.log"), env=variables))
         try:
+            wait_for("the servers' start", lambda: all(map(is_serving, servers)))
             yield servers
         finally:
             for server in servers:
@@ -104,6 +113,10 @@ def main() -> None:
     parser.add_argument("--seconds", type=float, default=1.5, help="per measurement")
     parser.add_argument("programs", nargs="*", default=[DAEMON], type=os.path.abspath, help="builds of discoveryd, a table each")
     options = parser.parse_args()
+    if not 0.1 <= options.seconds <= 20:
+        parser.error("--seconds must be between 0.1 and 20")
+    if missing := [program for program in (*options.programs, "kv_load", "perf", "cc") if not shutil.which(program)]:
+        parser.error(f"not found: {', '.join(missing)}; --help shows the command")
     enter_own_namespaces()
     with workspace() as folder:
         os.chdir(folder)

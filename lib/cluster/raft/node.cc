@@ -111,7 +111,7 @@ void Node::settle() {
   stats_.busy += now() - began;
 }
 
-/// Every message postpones a follower's deadline. An early wake-up costs less than moving the timer each time.
+/// Every message postpones a follower's deadline. An early wake-up costs less than moving the timer.
 void Node::arm() {
   if (!broken_.ok() || core_->next_wake() >= armed_) return;
   armed_ = core_->next_wake();

@@ -199,7 +199,8 @@ class TcpTransport::Link {
     });
   }
 
-  /// Times the oldest request. Later ones are due later, so the timer moves only when it expires.
+  /// Times the oldest request. The timer moves only when it expires: later requests are due later, because a
+  /// snapshot, with its longer timeout, has a link of its own.
   void watch() {
     if (asked_.empty() || std::exchange(watching_, true)) return;
     const Time due = asked_.front().due;

@@ -439,8 +439,9 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
       calling.request.repeats = false;  // it would repeat the shorter wait
     }
     if (servers_.empty()) {  // set_servers() begins anew
-      timer_of(calling).start(std::max(std::min(calling.hold_until, calling.until) - now, Duration::zero()),
-                           [this, number] { finish(number, {Status(Code::kUnavailable, options_.nobody)}); });
+      timer_of(calling).start(
+          std::max(std::min(calling.hold_until, calling.until) - now, Duration::zero()),
+          [this, number] { finish(number, {Status(Code::kUnavailable, options_.nobody)}); });
       return;
     }
     if (calling.timer) calling.timer->cancel();

@@ -8,12 +8,12 @@
 namespace discovery::rpc {
 namespace {
 
-/// What is written to keys is borrowed from the bytes that it was read from.
+/// Decoded values are borrowed from `entry`. Makes them keep it alive.
 void share_values(model::Command& command, const std::shared_ptr<const std::string>& entry) {
   const auto own = [&entry](model::KvOperation& kv) {
     const std::string_view value = kv.value;
-    kv.value = value.empty() ? model::Payload()
-                             : model::Payload::share(entry, static_cast<std::size_t>(value.data() - entry->data()), value.size());
+    const auto offset = static_cast<std::size_t>(value.empty() ? 0 : value.data() - entry->data());
+    kv.value = model::Payload::share(entry, offset, value.size());
   };
   if (auto* kv = std::get_if<model::KvOperation>(&command)) own(*kv);
   auto* txn = std::get_if<model::TxnCommand>(&command);

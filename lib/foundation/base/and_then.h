@@ -41,15 +41,16 @@ Async<T> observed(Async<T> operation, Begin begin) {
     Async<T> operation;
     typename Async<T>::Callback done{};
   };
-  return Async<T>::pending([begin = std::move(begin), parts = std::make_unique<Parts>(Parts{std::move(operation)})](
-                               typename Async<T>::Callback done) mutable {
-    Async<T> begun = std::move(parts->operation);
-    parts->done = std::move(done);
-    begun.then([end = begin(), parts = std::move(parts)](Result<T> result) mutable {
-      end();
-      parts->done(std::move(result));
-    });
-  });
+  return Async<T>::pending(
+      [begin = std::move(begin), parts = std::make_unique<Parts>(Parts{std::move(operation)})](
+          typename Async<T>::Callback done) mutable {
+        Async<T> begun = std::move(parts->operation);
+        parts->done = std::move(done);
+        begun.then([end = begin(), parts = std::move(parts)](Result<T> result) mutable {
+          end();
+          parts->done(std::move(result));
+        });
+      });
 }
 
 /// Several operations side by side, and their lists as one. The first failure is that of all. Threads: they

@@ -48,8 +48,8 @@ std::size_t plain_length(const char* text) {
 }  // namespace
 }  // namespace discovery::codec
 
-/// The parser calls this for a byte of a string that needs no decoding; it takes the whole run. RapidJSON 1.1's
-/// own SSE2 scan would accept the control characters 0x1A to 0x1F.
+/// The parser calls this for a byte of a string that needs no decoding; it takes the whole run.
+/// RapidJSON 1.1's own SSE2 scan would accept the control characters 0x1A to 0x1F.
 template <>
 struct codec_rapidjson::Transcoder<discovery::codec::PaddedUtf8, discovery::codec::PaddedUtf8> {
   using Stream = InsituStringStream;

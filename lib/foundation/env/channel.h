@@ -17,7 +17,7 @@ class Channel : public std::enable_shared_from_this<Channel> {
   using Task = UniqueFunction<void()>;
   /// After running tasks for this long, the receiver serves its sockets and timers.
   static constexpr Duration kTimeSlice = std::chrono::microseconds(500);
-  /// A sender that is still producing tasks after this long wakes the receiver, so that both work in parallel.
+  /// A sender that still produces tasks after this long wakes the receiver, so that both work in parallel.
   static constexpr Duration kMaxWakeDelay = std::chrono::microseconds(300);
 
   /// Both exist until close().
@@ -39,9 +39,9 @@ class Channel : public std::enable_shared_from_this<Channel> {
   Env& receiver_;
   bool closed_ = false;
   std::optional<Duration> wake_by_;  // the sender's; set while a wake-up is deferred
-  std::vector<Task> batch_;  // the receiver's
-  std::size_t next_ = 0;     // in batch_
-  std::mutex mutex_;         // guards what follows
+  std::vector<Task> batch_;          // the receiver's
+  std::size_t next_ = 0;             // in batch_
+  std::mutex mutex_;                 // guards what follows
   std::vector<Task> queued_;
   bool scheduled_ = false;
 };

@@ -27,7 +27,8 @@ class WorkerPool {
   WorkerPool(const WorkerPool&) = delete;
   WorkerPool& operator=(const WorkerPool&) = delete;
 
-  /// Runs `work` on a thread, destroys it, then runs `completed` there. False if no thread could be started.
+  /// Runs `work` on a thread, destroys it, then runs `completed` there, which must be quick: the next job may
+  /// wait for it. False if no thread could be started.
   bool submit(const void* owner, UniqueFunction<void()> work, UniqueFunction<void()> completed);
   /// Drops what an owner has waiting. Blocks until what it has running, `completed` included, has ended.
   void retire(const void* owner);
@@ -46,7 +47,7 @@ class WorkerPool {
 
   const std::size_t max_threads_;
   const Priority priority_;
-  std::mutex mutex_;  ///< guards all below
+  std::mutex mutex_;                ///< guards all below
   std::vector<Sleeper*> sleepers_;  ///< idle threads that wait; the last has the warmest cache
   std::condition_variable ended_;
   std::deque<Job> waiting_;

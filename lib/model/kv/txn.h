@@ -18,7 +18,6 @@
 #include <discovery/types.h>
 
 #include "lib/foundation/base/large_variant.h"
-#include "lib/foundation/base/text.h"
 #include "lib/foundation/codec/describe.h"
 #include "lib/model/catalog/describe_records.h"
 #include "lib/model/catalog/records.h"
@@ -115,11 +114,11 @@ void describe_verb(Archive& archive, std::string_view name, const KvOperation& o
 /// The same where it is read.
 template <class Archive>
 void describe_verb(Archive& archive, std::string_view name, KvOperation& operation) {
-  base::Text text;
+  std::string text;
   archive.field(name, text);
   operation.verb = parse_verb(text);
   operation.unknown_verb.clear();  // of an earlier member of that name
-  if (operation.verb == Verb::kUnknown) operation.unknown_verb = text.view();
+  if (operation.verb == Verb::kUnknown) operation.unknown_verb = std::move(text);
 }
 
 /// Something done with a node, which is found by its id when it is read, else by its name. Its modify index

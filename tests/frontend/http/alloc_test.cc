@@ -57,10 +57,12 @@ TEST_CASE("reading one key allocates its name and its text, and nothing else") {
 }
 
 TEST_CASE("the values of a transaction share one allocation") {
-  const auto allocations_for = [](std::size_t keys) {
-    const std::string set = R"({"KV":{"Verb":"set","Key":"k","Value":")" + std::string(136, 'A') + R"("}})";
-    std::string body = "[" + set;
-    for (std::size_t i = 1; i < keys; ++i) body += "," + set;
+  const std::string verb = GENERATE("set", "delete-tree", "check-session");
+  const auto allocations_for = [&verb](std::size_t keys) {
+    const std::string one =
+        R"({"KV":{"Verb":")" + verb + R"(","Key":"k","Value":")" + std::string(136, 'A') + R"("}})";
+    std::string body = "[" + one;
+    for (std::size_t i = 1; i < keys; ++i) body += "," + one;
     body += "]";
     const std::size_t before = count.allocations;
     const auto operations = http::v1::read_operations(body, {});

@@ -59,7 +59,8 @@ std::vector<std::size_t> align_lists(const Lists& lists, std::vector<model::List
     edits.back().inserted += inserted;
     at += removed;
   };
-  std::unordered_map<RowName, std::size_t, base::StringPairHash> positions;  // filled when the lists first diverge
+  // Filled when the lists first diverge.
+  std::unordered_map<RowName, std::size_t, base::StringPairHash> positions;
   const auto find_old = [&](const RowName& name) {
     if (at == old_end || lists.old_name(at) == name) return at;
     if (positions.empty()) {
