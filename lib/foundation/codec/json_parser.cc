@@ -53,6 +53,7 @@ std::size_t plain_length(const char* text) {
 template <>
 struct codec_rapidjson::Transcoder<discovery::codec::PaddedUtf8, discovery::codec::PaddedUtf8> {
   using Stream = InsituStringStream;
+  // NOLINTBEGIN(readability-identifier-naming): RapidJSON's interface
   static bool Transcode(Stream& in, Stream& out) {
     const std::size_t length = discovery::codec::plain_length(in.src_);
     if (out.dst_ != in.src_) std::memmove(out.dst_, in.src_, length);  // after an escape
@@ -61,6 +62,7 @@ struct codec_rapidjson::Transcoder<discovery::codec::PaddedUtf8, discovery::code
     return true;
   }
   static bool Validate(Stream& in, Stream& out) { return Transcode(in, out); }
+  // NOLINTEND(readability-identifier-naming)
 };
 
 namespace discovery::codec {
