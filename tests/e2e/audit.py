@@ -25,6 +25,8 @@ CLIENT, SINGLE = "127.0.0.1", "127.0.0.2"
 ANONYMOUS = "00000000-0000-0000-0000-000000000002"
 VALUE = "a-private-value"
 PEERING = "-hcl=ports { grpc_tls = 8503 }"
+# The scenario assumes one leader. With the default timeout, a sync of half a second on a busy disk makes it hand over.
+PATIENT = "-hcl=performance { raft_multiplier = 5 }"
 # They take POST or PUT, and change nothing.
 READS = ("/v1/acl/templated-policy/preview/", "/v1/agent/connect/authorize", "/v1/discovery-chain/", "/v1/internal/acl/authorize",
          "/v1/session/renew/", "/v1/watch/")
@@ -166,7 +168,7 @@ def check_rollbacks(servers, secret):
     for address, process in servers.items():
         process.terminate()
         process.wait()
-        start_server(address, DEFAULT_DENY)
+        start_server(address, DEFAULT_DENY, PATIENT)
     until("the history after a restart", lambda: call(CLIENT, "kv-history/versions/app/?recurse"), history, 60)
     cli("snapshot", "save", "state.snap")
     cli("snapshot", "restore", "state.snap")
@@ -250,7 +252,7 @@ def check_bad_path():
 
 def scenario():
     check_bad_path()
-    servers = {address: start_server(address, DEFAULT_DENY, PEERING, audited(f"{address}.audit")) for address in SERVERS}
+    servers = {address: start_server(address, DEFAULT_DENY, PATIENT, PEERING, audited(f"{address}.audit")) for address in SERVERS}
     start_agent("client", CLIENT, DEFAULT_DENY, audited("client.audit"), "-hcl=performance { event_loops = 2 }")
     check_rotation()
     check_pipe()
