@@ -11,8 +11,8 @@ done
 
 # In a session of its own, so that Ctrl-C does not stop it before the services have drained.
 setsid "$discoveryd" agent -dev -log-level=error "-http-port=$port" "$@" >/dev/null &
-agent=$! copies=()
-trap : INT TERM # interrupts the wait below
+agent=$! copies=() stopping=false
+trap 'stopping=true' INT TERM
 
 for name in greeter-1 greeter-2 greeter-3; do
   "$greeter" "$name" "127.0.0.1:$port" &
@@ -21,11 +21,14 @@ for name in greeter-1 greeter-2 greeter-3; do
 done
 echo "Try: $discoveryd kv put -http-addr=127.0.0.1:$port greeter/config/greeting Hi"
 echo "or kill the leader, with or without -9."
-status=0
-wait "$agent" || status=$?
+# Polls, because bash can lose a child's exit when a signal interrupts `wait`. The next `wait` for that child then hangs.
+while ! $stopping && kill -0 "$agent" 2>/dev/null; do sleep 0.2 || true; done
 
 trap '' INT TERM
 kill "${copies[@]}" 2>/dev/null || true
 wait "${copies[@]}" || true
-kill "$agent" 2>/dev/null || exit "$status" # it has failed
-wait "$agent" || true
+if kill "$agent" 2>/dev/null; then
+  wait "$agent" || true
+else
+  wait "$agent" # it has failed
+fi

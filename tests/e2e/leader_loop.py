@@ -200,8 +200,36 @@ def check_example_system(folder):
     eventually("all three have drained", lambda: len(found(r"^(\S+): drained")) == 3)
 
 
+def check_example_stop(folder):
+    """The script stops even if a copy exits at the moment of the signal. It reports an agent that fails."""
+
+    def stand_in(name, command):
+        path = pathlib.Path(folder, name)
+        path.write_text(f"#!/bin/sh\n{command}\n")
+        path.chmod(0o755)
+        return str(path)
+
+    idle, failing = stand_in("idle", "exec sleep 90"), stand_in("failing", "exit 7")
+
+    def start(agent):
+        return Piped("the script", [f"{ROOT}/examples/run_greeters.sh"], env={**os.environ, "DISCOVERYD": agent, "GREETER": idle})
+
+    for microseconds in range(0, 400, 20):
+        script = start(idle)
+        copy = int(script.await_line("has the process ID").split()[-1])
+        script.await_line("or kill the leader")
+        time.sleep(0.02)
+        os.kill(copy, signal.SIGTERM)
+        moment = time.perf_counter() + microseconds / 1e6
+        while time.perf_counter() < moment:
+            pass
+        expect("the exit status", script.kill(signal.SIGTERM), 0)
+    expect("the exit status after the agent failed", start(failing).wait_for_exit(), 7)
+
+
 if __name__ == "__main__":
     others = {f"{case.__name__} with {program}": functools.partial(case, program=os.path.abspath(program))
               for program in sys.argv[1:] for case in (check_refusal, check_handover)}
-    cases = check_only_death_counts, check_handover, check_endpoint, check_revoked_token, check_example_system
+    cases = (check_only_death_counts, check_handover, check_endpoint, check_revoked_token, check_example_system,
+             check_example_stop)
     run_cases("leader-loop", others or {case.__name__: case for case in cases})
