@@ -206,7 +206,8 @@ class TcpTransport::Link {
     const Time due = asked_.front().due;
     timer_->start(std::max(due - owner_.env_.clock().monotonic(), Duration::zero()), [this, due] {
       watching_ = false;
-      !asked_.empty() && asked_.front().due <= due ? fail(false) : watch();
+      if (!asked_.empty() && asked_.front().due <= due) return fail(false);
+      watch();
     });
   }
 

@@ -271,7 +271,11 @@ Result<model::TxnOperations> parse_operations(std::string_view body, const TxnLi
     model::TxnOperation& place = operations.emplace_back(std::in_place_type<model::KvOperation>);
     OperationBody one{{values, std::get<model::KvOperation>(place)}};
     if (Status status = codec::read_json(element, one); !status.ok()) return undecodable(status);
-    too_many ? operations.pop_back() : one.finish(operations);
+    if (too_many) {
+      operations.pop_back();
+    } else {
+      one.finish(operations);
+    }
   }
   if (too_many) {
     return too_large("Transaction contains too many operations (" + std::to_string(count) + " > " +
