@@ -170,6 +170,7 @@ def check_rollbacks(servers, secret):
         process.wait()
         start_server(address, DEFAULT_DENY, PATIENT)
     until("the history after a restart", lambda: call(CLIENT, "kv-history/versions/app/?recurse"), history, 60)
+    healthy_leader()  # a restore is not repeated if the leader changes
     cli("snapshot", "save", "state.snap")
     cli("snapshot", "restore", "state.snap")
     expect("the history after a restore", call(CLIENT, "kv-history/versions/app/?recurse"), history)

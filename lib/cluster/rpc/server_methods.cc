@@ -434,7 +434,10 @@ Call RemoteCalls::complete(Call call) const {
   return call;
 }
 
-Status RemoteCalls::nobody() const { return {Code::kUnavailable, client_.options().nobody}; }
+Async<std::string> RemoteCalls::find_server(const Call& call, bool stale) {
+  const bool is_local = call.datacenter.empty() || call.datacenter == client_.options().datacenter;
+  return client_.find_server(/*needs_leader=*/is_local && !stale, call);
+}
 
 Async<model::ClusterState> RemoteCalls::cluster(Call call) {
   return base::and_then<model::ClusterState>(
@@ -457,8 +460,11 @@ Async<Unit> RemoteCalls::remove_server(std::string id, std::string address, Call
 }
 
 Async<Unit> RemoteCalls::transfer_leadership(std::string id, Call call) {
-  if (client_.server().empty()) return nobody();
-  return ask_to_transfer(env_, client_.options().dial, client_.server(), id, call);
+  return base::and_then<Unit>(
+      find_server(call, /*stale=*/false),
+      [&env = env_, dial = client_.options().dial, id = std::move(id), call](std::string server) {
+        return ask_to_transfer(env, dial, std::move(server), id, call);
+      });
 }
 
 Async<Unit> RemoteCalls::fire_event(std::string name, std::string message, Call call) {
@@ -524,15 +530,19 @@ Async<acl::Uses> RemoteCalls::learn(Duration duration, bool alone, Call call) {
 }
 
 Async<model::SavedState> RemoteCalls::save_state(Call call, bool stale) {
-  if (client_.server().empty()) return nobody();
-  return fetch_snapshot(env_, client_.options().dial, client_.server(), complete(std::move(call)), stale,
-                        client_.snapshot_verifiers());
+  return base::and_then<model::SavedState>(
+      find_server(call, stale), [&env = env_, dial = client_.options().dial, call = complete(call), stale,
+                                 verifiers = client_.snapshot_verifiers()](std::string server) {
+        return fetch_snapshot(env, dial, std::move(server), call, stale, verifiers);
+      });
 }
 
 Async<Unit> RemoteCalls::restore_state(model::IncomingArchive archive, Call call) {
-  if (client_.server().empty()) return nobody();
-  return send_snapshot(env_, client_.options().dial, client_.server(), std::move(archive),
-                       complete(std::move(call)));
+  return base::and_then<Unit>(find_server(call, /*stale=*/false),
+                              [&env = env_, dial = client_.options().dial, archive = std::move(archive),
+                               call = complete(call)](std::string server) mutable {
+                                return send_snapshot(env, dial, std::move(server), std::move(archive), call);
+                              });
 }
 
 }  // namespace discovery::rpc
