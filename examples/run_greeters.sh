@@ -12,7 +12,7 @@ done
 # In a session of its own, so that Ctrl-C does not stop it before the services have drained.
 setsid "$discoveryd" agent -dev -log-level=error "-http-port=$port" "$@" >/dev/null &
 agent=$! copies=() stopping=false
-trap 'stopping=true' INT TERM
+trap 'stopping=true' HUP INT TERM
 
 for name in greeter-1 greeter-2 greeter-3; do
   "$greeter" "$name" "127.0.0.1:$port" &
@@ -24,11 +24,13 @@ echo "or kill the leader, with or without -9."
 # Polls, because bash can lose a child's exit when a signal interrupts `wait`. The next `wait` for that child then hangs.
 while ! $stopping && kill -0 "$agent" 2>/dev/null; do sleep 0.2 || true; done
 
-trap '' INT TERM
+trap '' HUP INT TERM
+if ! kill -0 "$agent" 2>/dev/null; then # it has failed, so the copies cannot drain
+  kill -KILL "${copies[@]}" 2>/dev/null || true
+  wait "$agent"
+  exit
+fi
 kill "${copies[@]}" 2>/dev/null || true
 wait "${copies[@]}" || true
-if kill "$agent" 2>/dev/null; then
-  wait "$agent" || true
-else
-  wait "$agent" # it has failed
-fi
+kill "$agent" 2>/dev/null || true
+wait "$agent" || true

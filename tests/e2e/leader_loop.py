@@ -209,10 +209,11 @@ def check_example_stop(folder):
         path.chmod(0o755)
         return str(path)
 
-    idle, failing = stand_in("idle", "exec sleep 90"), stand_in("failing", "exit 7")
+    idle, failing = stand_in("idle", "exec sleep 90"), stand_in("failing", "sleep 0.1; exit 7")
+    starting = stand_in("starting", "trap '' TERM\nexec sleep 90")  # as a copy does while it waits for its agent
 
-    def start(agent):
-        return Piped("the script", [f"{ROOT}/examples/run_greeters.sh"], env={**os.environ, "DISCOVERYD": agent, "GREETER": idle})
+    def start(agent, greeter=idle):
+        return Piped("the script", [f"{ROOT}/examples/run_greeters.sh"], env={**os.environ, "DISCOVERYD": agent, "GREETER": greeter})
 
     for microseconds in range(0, 400, 20):
         script = start(idle)
@@ -224,7 +225,7 @@ def check_example_stop(folder):
         while time.perf_counter() < moment:
             pass
         expect("the exit status", script.kill(signal.SIGTERM), 0)
-    expect("the exit status after the agent failed", start(failing).wait_for_exit(), 7)
+    expect("the exit status after the agent failed", start(failing, starting).wait_for_exit(), 7)
 
 
 if __name__ == "__main__":

@@ -39,7 +39,6 @@ constexpr std::size_t kMaxVerifiedSnapshots = 64;
 /// Half of a server's limit of streams per connection, because it sees the end of a stream later.
 constexpr std::size_t kMaxCallsPerConnection = 8192;
 constexpr std::size_t kMaxRecentReceivedBytes = std::size_t{16} << 20;
-constexpr const char* kEmptyMap = "\x80";
 
 bool says(const std::string& text, std::string_view phrase) { return text.find(phrase) != std::string::npos; }
 
@@ -50,12 +49,6 @@ bool was_not_begun(const Ending& ending) {
   return ending.reply.status().code() == Code::kNotLeader || says(text, "No cluster leader") ||
          says(text, "please resubmit call for rechunking") ||
          says(text, "rate limit exceeded, try again later or against a different server");
-}
-
-/// Whether a reply to Status.Leader is empty.
-bool names_no_leader(std::string_view reply) {
-  std::string leader;
-  return codec::from_msgpack(reply, leader).ok() && leader.empty();
 }
 
 Status gone() { return {Code::kCancelled, "the agent is stopping"}; }
@@ -102,9 +95,8 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
     Duration waits{};  ///< for how long the server may wait before it answers
     /// The arguments for a wait of so much less, and beyond a later index, if any; null: it does not wait.
     std::function<std::string(Duration passed, Index again)> shorten{};
-    bool repeats = false;       ///< see RequestHead
-    bool for_leader = false;    ///< see Options::asks_leader
-    bool needs_leader = false;  ///< for Status.Leader: an empty reply counts as "No cluster leader"
+    bool repeats = false;     ///< see RequestHead
+    bool for_leader = false;  ///< see Options::asks_leader
     /// The options of a gRPC call, whose `method` is a path; null for other calls.
     std::unique_ptr<model::Read> grpc{};
     ReplyDecoder::Format format{};  ///< `read` and `list`, for a large reply
@@ -194,6 +186,7 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
       return apply_by_grpc(*std::move(peering), call_as, std::move(done));
     const unsigned needed = model::feature_of(command).level;
     if (needed == 0) return send_command(command, std::move(call_as), std::move(done));
+    constexpr const char* kEmptyMap = "\x80";
     call({.method = "Status.RaftStats", .arguments = kEmptyMap}, call_as,
          [this, command, call_as, needed, done = std::move(done)](const Ending& ending) mutable {
            if (!ending.reply.ok()) return done(failure_of(ending, false));
@@ -372,15 +365,6 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
          });
   }
 
-  /// A call moves each server that fails to the end of the list, so the first one has answered.
-  void find_server(bool needs_leader, const Call& how, Async<std::string>::Callback done) {
-    call({.method = "Status.Leader", .arguments = kEmptyMap, .needs_leader = needs_leader}, how,
-         [this, done = std::move(done)](const Ending& ending) mutable {
-           if (!ending.reply.ok()) return done(failure_of(ending, false, {}));
-           done(server());
-         });
-  }
-
   /// Some methods fail where a Backend finds nothing.
   static Result<model::Answer> nothing_or_failure(const QueryMethod& method, const model::Query& query,
                                                   const Ending& ending) {
@@ -521,8 +505,6 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
     Calling& calling = calls_.at(number);
     if (ending.again != 0 && calling.request.repeats) return go_on(calling, std::move(ending));
     if (!ending.leader.empty()) note_leader(ending.leader);
-    if (calling.request.needs_leader && ending.reply.ok() && names_no_leader(*ending.reply))
-      ending.reply = model::no_leader();
     const Code code = ending.reply.status().code();
     const bool lost = !ending.answered && !(calling.request.writes && ending.sent) &&
                       (code == Code::kUnavailable || code == Code::kDeadlineExceeded);
@@ -625,12 +607,6 @@ Async<model::SessionPtr> Client::renew_session(std::string id, Call call) {
 
 std::unique_ptr<model::WatchHandle> Client::watch(model::Query query, model::Read read, model::Sink& sink) {
   return impl_->watches().watch(std::move(query), std::move(read), sink);
-}
-
-Async<std::string> Client::find_server(bool needs_leader, Call call) {
-  return on_loop<std::string>([needs_leader, call = std::move(call)](Impl& impl, auto done) {
-    impl.find_server(needs_leader, call, std::move(done));
-  });
 }
 
 Async<std::string> Client::call(std::string method, std::string arguments, Call call) {
