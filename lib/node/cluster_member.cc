@@ -262,9 +262,11 @@ void ClusterMember::force_leave(const std::string& name) {
 }
 
 void ClusterMember::request_leadership(UniqueFunction<void(Status)> done) {
-  if (server_ == nullptr) return done(model::no_leader());
-  transfer_leadership(core().options().id,
-                      {.token = server_->access().server_token(), .timeout = kCallTimeout})
+  const Result<rpc::Client*> leader = addressee({}, true);
+  if (!leader.ok() || *leader == nullptr) return done(model::no_leader());
+  // Without a probe: a leader that must be replaced may not answer reads.
+  rpc::ask_to_transfer(parts_.env, (*leader)->options().dial, (*leader)->server(), core().options().id,
+                       {.token = server_->access().server_token(), .timeout = kCallTimeout})
       .then([done = std::move(done)](const Result<Unit>& moved) mutable { done(moved.status()); });
 }
 

@@ -147,6 +147,12 @@ class ClusterMember final : public server::Neighbours, public rpc::ServerCalls {
   Async<Unit> restore_state(model::IncomingArchive archive, Call call) override;
   /// Whom a call is for: a server of another datacenter, the leader, or (null) this one. kUnavailable.
   Result<rpc::Client*> addressee(const Call& call, bool takes_leader);
+  /// The same for an operation that cannot be repeated. If it needs the leader, a follower first waits for
+  /// one that responds.
+  Async<rpc::Client*> await_addressee(const Call& call, bool takes_leader);
+  Async<Unit> remove_server_here(const std::string& id, const std::string& address);
+  Async<Unit> transfer_leadership_here(std::string id);
+  Async<model::SavedState> save_state_here(const Call& call, bool stale);
   rpc::RemoteCalls at(rpc::Client& client) const { return {parts_.env, client}; }
   rpc::Client& client_of(const std::string& address);
   std::unique_ptr<rpc::Client> make_client(const std::string& address) const;

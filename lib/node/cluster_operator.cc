@@ -1,6 +1,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "lib/cluster/rpc/probe.h"
+#include "lib/foundation/base/and_then.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/node/cluster_member.h"
 
@@ -30,9 +32,14 @@ Status cannot_lead(const std::string& id, const std::string& self) {
 }
 
 Async<Unit> ClusterMember::remove_server(std::string id, std::string address, Call call) {
-  const Result<rpc::Client*> other = addressee(call, true);
-  if (!other.ok()) return other.status();
-  if (*other != nullptr) return at(**other).remove_server(std::move(id), std::move(address), std::move(call));
+  return base::and_then_at_once<Unit>(await_addressee(call, true), [this, id = std::move(id),
+                                                                    address = std::move(address),
+                                                                    call](rpc::Client* other) {
+    return other != nullptr ? at(*other).remove_server(id, address, call) : remove_server_here(id, address);
+  });
+}
+
+Async<Unit> ClusterMember::remove_server_here(const std::string& id, const std::string& address) {
   const auto& servers = core().configuration().servers;
   const auto found = std::find_if(servers.begin(), servers.end(), [&](const raft::Server& each) {
     return id.empty() ? each.address == address : each.id == id;
@@ -44,9 +51,13 @@ Async<Unit> ClusterMember::remove_server(std::string id, std::string address, Ca
 }
 
 Async<Unit> ClusterMember::transfer_leadership(std::string id, Call call) {
-  const Result<rpc::Client*> other = addressee(call, true);
-  if (!other.ok()) return other.status();
-  if (*other != nullptr) return at(**other).transfer_leadership(std::move(id), std::move(call));
+  return base::and_then_at_once<Unit>(
+      await_addressee(call, true), [this, id = std::move(id), call](rpc::Client* other) {
+        return other != nullptr ? at(*other).transfer_leadership(id, call) : transfer_leadership_here(id);
+      });
+}
+
+Async<Unit> ClusterMember::transfer_leadership_here(std::string id) {
   if (id.empty() && core().configuration().voters() < 2)
     return Status(Code::kFailedPrecondition, "cannot find peer");
   if (id == core().options().id || (!id.empty() && core().configuration().find(id) == nullptr))
@@ -63,6 +74,19 @@ Result<rpc::Client*> ClusterMember::addressee(const Call& call, bool takes_leade
   const std::string leader = log_->leader_address();
   if (leader.empty() || core().role() == raft::Role::kLeader) return model::no_leader();
   return &client_of(leader);
+}
+
+Async<rpc::Client*> ClusterMember::await_addressee(const Call& call, bool takes_leader) {
+  if (!takes_leader || server_ == nullptr || server_->leader() != nullptr ||
+      !datacenters_->is_here(call.datacenter))
+    return addressee(call, takes_leader);
+  return Async<rpc::Client*>::pending([this, call](Async<rpc::Client*>::Callback done) {
+    server_->query(rpc::probe_query(), rpc::probe_options(call, Consistency::kDefault))
+        .then([this, call, done = std::move(done)](const Result<model::Answer>& answer) mutable {
+          if (!rpc::probe_arrived(answer.status())) return done(answer.status());
+          done(addressee(call, true));
+        });
+  });
 }
 
 }  // namespace discovery::node

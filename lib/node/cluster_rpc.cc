@@ -75,9 +75,13 @@ Async<acl::Uses> ClusterMember::learn(Duration duration, bool alone, Call call) 
 }
 
 Async<model::SavedState> ClusterMember::save_state(Call call, bool stale) {
-  const Result<rpc::Client*> other = addressee(call, !stale);
-  if (!other.ok()) return other.status();
-  if (*other != nullptr) return at(**other).save_state(std::move(call), stale);
+  return base::and_then_at_once<model::SavedState>(
+      await_addressee(call, !stale), [this, call, stale](rpc::Client* other) {
+        return other != nullptr ? at(*other).save_state(call, stale) : save_state_here(call, stale);
+      });
+}
+
+Async<model::SavedState> ClusterMember::save_state_here(const Call& call, bool stale) {
   return Async<model::SavedState>::pending([this, call, stale](Async<model::SavedState>::Callback done) {
     server_->save_state(call, stale)
         .then([this, call, done = std::move(done)](Result<model::SavedState> saved) mutable {
@@ -91,12 +95,12 @@ Async<model::SavedState> ClusterMember::save_state(Call call, bool stale) {
 }
 
 Async<state::LeftOut> ClusterMember::restore_archive(model::IncomingArchive archive, Call call) {
-  const Result<rpc::Client*> other = addressee(call, true);
-  if (!other.ok()) return other.status();
-  if (*other != nullptr)
-    return base::and_then<state::LeftOut>(at(**other).restore_state(std::move(archive), std::move(call)),
-                                          [](Unit) { return state::LeftOut(); });
-  return server_->restore_state(std::move(archive), call);
+  return base::and_then_at_once<state::LeftOut>(
+      await_addressee(call, true), [this, archive = std::move(archive), call](rpc::Client* other) mutable {
+        if (other == nullptr) return server_->restore_state(std::move(archive), call);
+        return base::and_then<state::LeftOut>(at(*other).restore_state(std::move(archive), call),
+                                              [](Unit) { return state::LeftOut(); });
+      });
 }
 
 Async<Unit> ClusterMember::restore_state(model::IncomingArchive archive, Call call) {

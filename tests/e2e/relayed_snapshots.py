@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Snapshots through a client agent that still lists dead servers, in a cluster with ACLs. Needs root.
+"""Snapshots through agents that still list dead servers, in a cluster with ACLs. Needs root.
 
     tests/e2e/relayed_snapshots.py
 """
@@ -12,6 +12,8 @@ from harness.process import run as command
 CLIENT = "127.0.0.1"
 # Keeps one leader on a busy disk.
 PATIENT = "-hcl=performance { raft_multiplier = 5 }"
+# Covers several rounds of such a slow election.
+LONG_HOLD = '-hcl=performance { rpc_hold_timeout = "25s" }'
 
 
 def snapshot(*arguments):
@@ -24,18 +26,26 @@ def kill(process):
 
 
 def scenario():
-    servers = {address: start_server(address, DEFAULT_DENY, PATIENT) for address in SERVERS}
+    servers = {address: start_server(address, DEFAULT_DENY, PATIENT, LONG_HOLD) for address in SERVERS}
     leader = healthy_leader()
-    victim, survivor = (address for address in SERVERS if address != leader)
     # A client agent picks its first server at random, so several make it likely that one picks the victim.
     clients = [f"127.0.0.{number}" for number in range(1, 9)]
     for address in clients:
-        start_agent(f"client-{address.rpartition('.')[2]}", address, DEFAULT_DENY)
+        start_agent(f"client-{address.rpartition('.')[2]}", address, DEFAULT_DENY, LONG_HOLD)
     wait_for("all agents", lambda: len(call(leader, "catalog/nodes") or []) == len(clients) + len(servers))
     wait_for("their members", lambda: all(len(call(address, "agent/members") or []) == len(clients) + len(servers)
                                           for address in clients))
     expect("a write", call(CLIENT, "kv/kept", 1))
 
+    # Followers name the dead leader until their election timeout.
+    for relay in (CLIENT, None):
+        kill(servers[leader])
+        follower = next(address for address in SERVERS if address != leader)
+        snapshot("save", f"-http-addr={relay or follower}:8500", "state.snap")
+        servers[leader] = start_server(leader, DEFAULT_DENY, PATIENT, LONG_HOLD)
+        leader = healthy_leader()
+
+    victim, survivor = (address for address in SERVERS if address != leader)
     kill(servers[victim])
     for address in clients:
         snapshot("save", f"-http-addr={address}:8500", "state.snap")

@@ -13,6 +13,7 @@
 #include "lib/cluster/rpc/health_versions.h"
 #include "lib/cluster/rpc/methods.h"
 #include "lib/cluster/rpc/peering_calls.h"
+#include "lib/cluster/rpc/probe.h"
 #include "lib/cluster/rpc/sharing.h"
 #include "lib/foundation/base/backoff.h"
 #include "lib/foundation/codec/msgpack.h"
@@ -101,6 +102,7 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
     std::unique_ptr<model::Read> grpc{};
     ReplyDecoder::Format format{};  ///< `read` and `list`, for a large reply
     std::shared_ptr<EditReceiver> edits{};
+    std::shared_ptr<std::string> responder{};  ///< if set, receives the address of each server that responds
   };
 
   Impl(env::Env& env, Options options) : env_(env), options_(std::move(options)) {
@@ -365,6 +367,25 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
          });
   }
 
+  void find_server(Consistency consistency, Call how, Async<std::string>::Callback done) {
+    complete(how);
+    const model::Query probe = probe_query();
+    const QueryMethod* method = method_of(probe);
+    const auto responder = std::make_shared<std::string>();
+    Request request{.method = std::string(method->name), .responder = responder};
+    method->write_arguments(request.arguments, probe, probe_options(how, consistency));
+    call(std::move(request), how,
+         [responder, consistency, done = std::move(done)](const Ending& ending) mutable {
+           if (ending.reply.ok()) return done(*responder);
+           const Status failure = failure_of(ending, false, {});
+           // A restarted Consul server refuses stale reads, but not stale snapshots.
+           const bool worth_trying = consistency == Consistency::kStale ? failure.code() != Code::kCancelled
+                                                                        : probe_arrived(failure);
+           if (responder->empty() || !worth_trying) return done(failure);
+           done(*responder);
+         });
+  }
+
   /// Some methods fail where a Backend finds nothing.
   static Result<model::Answer> nothing_or_failure(const QueryMethod& method, const model::Query& query,
                                                   const Ending& ending) {
@@ -505,6 +526,7 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
     Calling& calling = calls_.at(number);
     if (ending.again != 0 && calling.request.repeats) return go_on(calling, std::move(ending));
     if (!ending.leader.empty()) note_leader(ending.leader);
+    if (ending.answered && calling.request.responder) *calling.request.responder = calling.server;
     const Code code = ending.reply.status().code();
     const bool lost = !ending.answered && !(calling.request.writes && ending.sent) &&
                       (code == Code::kUnavailable || code == Code::kDeadlineExceeded);
@@ -607,6 +629,12 @@ Async<model::SessionPtr> Client::renew_session(std::string id, Call call) {
 
 std::unique_ptr<model::WatchHandle> Client::watch(model::Query query, model::Read read, model::Sink& sink) {
   return impl_->watches().watch(std::move(query), std::move(read), sink);
+}
+
+Async<std::string> Client::find_server(Consistency consistency, Call call) {
+  return on_loop<std::string>([consistency, call = std::move(call)](Impl& impl, auto done) mutable {
+    impl.find_server(consistency, std::move(call), std::move(done));
+  });
 }
 
 Async<std::string> Client::call(std::string method, std::string arguments, Call call) {

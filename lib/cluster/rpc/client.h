@@ -80,9 +80,9 @@ class Client final : public model::Backend {
 
   /// Calls a method that is no question or change, with its arguments. The reply is as it came.
   Async<std::string> call(std::string method, std::string arguments, Call call);
-  /// The address of a server that responds and, if required, knows a leader. For operations that open their
-  /// own connection and cannot be repeated. Waits, retries and fails like a read.
-  Async<std::string> find_server(bool needs_leader, Call call);
+  /// The address of a server that can serve a request of this consistency, for operations that open their own
+  /// connection. Sends a probe (probe.h).
+  Async<std::string> find_server(Consistency consistency, Call call);
 
  private:
   class Impl;

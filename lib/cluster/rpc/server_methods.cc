@@ -434,11 +434,6 @@ Call RemoteCalls::complete(Call call) const {
   return call;
 }
 
-Async<std::string> RemoteCalls::find_server(const Call& call, bool stale) {
-  const bool is_local = call.datacenter.empty() || call.datacenter == client_.options().datacenter;
-  return client_.find_server(/*needs_leader=*/is_local && !stale, call);
-}
-
 Async<model::ClusterState> RemoteCalls::cluster(Call call) {
   return base::and_then<model::ClusterState>(
       client_.call("Operator.AutopilotState", codec::to_msgpack(options_of(complete(call))), call),
@@ -460,8 +455,13 @@ Async<Unit> RemoteCalls::remove_server(std::string id, std::string address, Call
 }
 
 Async<Unit> RemoteCalls::transfer_leadership(std::string id, Call call) {
+  // The request has no field for a datacenter, so it would move the local leader.
+  if (complete(call).datacenter != client_.options().datacenter) {
+    return invalid_argument("a client agent cannot transfer leadership in datacenter " +
+                            base::go_quote(call.datacenter) + ": send the request to a server");
+  }
   return base::and_then<Unit>(
-      find_server(call, /*stale=*/false),
+      client_.find_server(Consistency::kDefault, call),
       [&env = env_, dial = client_.options().dial, id = std::move(id), call](std::string server) {
         return ask_to_transfer(env, dial, std::move(server), id, call);
       });
@@ -531,14 +531,15 @@ Async<acl::Uses> RemoteCalls::learn(Duration duration, bool alone, Call call) {
 
 Async<model::SavedState> RemoteCalls::save_state(Call call, bool stale) {
   return base::and_then<model::SavedState>(
-      find_server(call, stale), [&env = env_, dial = client_.options().dial, call = complete(call), stale,
-                                 verifiers = client_.snapshot_verifiers()](std::string server) {
+      client_.find_server(stale ? Consistency::kStale : Consistency::kDefault, call),
+      [&env = env_, dial = client_.options().dial, call = complete(call), stale,
+       verifiers = client_.snapshot_verifiers()](std::string server) {
         return fetch_snapshot(env, dial, std::move(server), call, stale, verifiers);
       });
 }
 
 Async<Unit> RemoteCalls::restore_state(model::IncomingArchive archive, Call call) {
-  return base::and_then<Unit>(find_server(call, /*stale=*/false),
+  return base::and_then<Unit>(client_.find_server(Consistency::kDefault, call),
                               [&env = env_, dial = client_.options().dial, archive = std::move(archive),
                                call = complete(call)](std::string server) mutable {
                                 return send_snapshot(env, dial, std::move(server), std::move(archive), call);

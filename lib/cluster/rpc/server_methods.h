@@ -81,7 +81,6 @@ class RemoteCalls final : public ClusterCalls {
 
  private:
   Call complete(Call call) const;
-  Async<std::string> find_server(const Call& call, bool stale);
 
   env::Env& env_;
   Client& client_;

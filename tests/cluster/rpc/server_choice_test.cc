@@ -17,13 +17,13 @@ namespace {
 constexpr const char* kGood = "10.0.0.1:8300";
 constexpr const char* kOther = "10.0.0.1:8301";
 
-/// The backend of a server that knows no leader.
-struct Leaderless final : model::Backend {
-  Async<model::Outcome> apply(model::Command, Call) override { return model::no_leader(); }
-  Async<model::Answer> query(model::Query, model::Read) override {
-    return model::Answer{{}, std::make_shared<const model::SharedAnswer>(model::Names{""})};
-  }
-  Async<model::SessionPtr> renew_session(std::string, Call) override { return model::no_leader(); }
+/// The backend of a server that refuses everything.
+struct Refusing final : model::Backend {
+  Status refusal = model::no_leader();
+
+  Async<model::Outcome> apply(model::Command, Call) override { return refusal; }
+  Async<model::Answer> query(model::Query, model::Read) override { return refusal; }
+  Async<model::SessionPtr> renew_session(std::string, Call) override { return refusal; }
   std::unique_ptr<model::WatchHandle> watch(model::Query, model::Read, model::Sink&) override {
     return nullptr;
   }
@@ -31,8 +31,8 @@ struct Leaderless final : model::Backend {
 
 /// A good server, and another one that is down until a test starts it.
 struct TwoServers : Calls {
-  Leaderless leaderless;
-  Service other_service{world.machine, leaderless, facts, {}};
+  Refusing refusing;
+  Service other_service{world.machine, refusing, facts, {}};
   std::vector<std::unique_ptr<env::Stream>> unanswered;
   Port other_port{world.machine, {}};
   RemoteCalls remote{other, *client};
@@ -40,7 +40,7 @@ struct TwoServers : Calls {
 
   TwoServers() : Calls({.datacenter = "dc1"}) {}
 
-  void start_without_leader() {
+  void start_refusing() {
     other_port.serve(Protocol::kManyCalls,
                      [this](auto stream) { other_service.accept_multiplexed(std::move(stream)); });
     REQUIRE(other_port.listen({"10.0.0.1", 8301}).ok());
@@ -59,6 +59,7 @@ struct TwoServers : Calls {
 
   Status run(const std::string& operation) {
     if (operation == "save") return wait(remote.save_state({}, /*stale=*/false)).status();
+    if (operation == "stale save") return wait(remote.save_state({}, /*stale=*/true)).status();
     if (operation == "transfer") return wait(remote.transfer_leadership("two", {})).status();
     const Result<model::SavedState> saved = wait(world.server->save_state({}));
     REQUIRE(saved.ok());
@@ -67,12 +68,12 @@ struct TwoServers : Calls {
 };
 
 TEST_CASE("Snapshots and leadership transfers find a working server", "[rpc][servers]") {
-  const std::string operation = GENERATE("save", "restore", "transfer");
+  const std::string operation = GENERATE("save", "stale save", "restore", "transfer");
   INFO(operation);
   TwoServers servers;
   servers.client->set_servers({kOther, kGood});
   SECTION("the first one is down") {}
-  SECTION("the first one knows no leader") { servers.start_without_leader(); }
+  SECTION("the first one knows no leader") { servers.start_refusing(); }
   SECTION("the first one is paused") {
     servers.start_paused();
     servers.list_good_server_later();
@@ -92,7 +93,7 @@ TEST_CASE("Snapshots and leadership transfers say why no server works", "[rpc][s
   std::string cause = "connection refused";
   SECTION("it is down") {}
   SECTION("it knows no leader") {
-    servers.start_without_leader();
+    servers.start_refusing();
     cause = "No cluster leader";
   }
   SECTION("none is known") {
@@ -104,17 +105,31 @@ TEST_CASE("Snapshots and leadership transfers say why no server works", "[rpc][s
   CHECK_THAT(failure.message(), Catch::EndsWith(cause));
 }
 
-TEST_CASE("A stale snapshot and one of another datacenter need no local leader", "[rpc][servers]") {
+TEST_CASE("A server that refuses reads is still asked for a snapshot", "[rpc][servers]") {
   TwoServers servers;
   servers.other_port.serve(Protocol::kSnapshot,
                            [&](auto stream) { servers.snapshots.accept(std::move(stream)); });
-  servers.start_without_leader();
-  servers.client->set_servers({kOther});
-  CHECK(servers.wait(servers.remote.save_state({}, /*stale=*/true)).ok());
-  Call elsewhere;
-  elsewhere.datacenter = "dc2";
-  CHECK(servers.wait(servers.remote.save_state(elsewhere, /*stale=*/false)).status().message() ==
-        "No path to datacenter");
+  servers.start_refusing();
+  SECTION("a stale one, if no server is better") {
+    const std::string second = GENERATE("10.0.0.1:8302", "10.0.0.1:8301");
+    servers.client->set_servers({kOther, second});
+    CHECK(servers.run("stale save").ok());
+  }
+  SECTION("at its rate limit") {
+    servers.refusing.refusal = {Code::kResourceExhausted,
+                                "rate limit exceeded, try again later or against a different server"};
+    servers.client->set_servers({kOther});
+    CHECK(servers.run("save").ok());
+  }
+}
+
+TEST_CASE("A leadership transfer for another datacenter does not move the local leader", "[rpc][servers]") {
+  TwoServers servers;
+  const Status refusal =
+      servers.wait(servers.remote.transfer_leadership("two", {.datacenter = "dc2"})).status();
+  CHECK(refusal.code() == Code::kInvalidArgument);
+  CHECK(servers.facts.successor.empty());
+  CHECK(servers.wait(servers.remote.transfer_leadership("two", {.datacenter = "dc1"})).ok());
 }
 
 }  // namespace

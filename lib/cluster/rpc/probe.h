@@ -1,0 +1,36 @@
+#pragma once
+
+/// \file
+/// Snapshots and changes of the Raft configuration cannot be repeated. A probe precedes them: a read with the
+/// same destination, which waits and fails over like any other.
+
+#include <utility>
+
+#include <discovery/status.h>
+#include <discovery/types.h>
+
+#include "lib/model/backend.h"
+
+namespace discovery::rpc {
+
+/// Finds nothing and needs no permission.
+inline model::Query probe_query() { return model::GetSession{"00000000-0000-0000-0000-000000000000"}; }
+
+/// Anonymous, so that a bad token is reported and audited for the operation itself.
+inline model::Read probe_options(Call call, Consistency consistency) {
+  call.token.clear();
+  model::Read read;
+  read.consistency = consistency;
+  read.call = std::move(call);
+  return read;
+}
+
+/// Whether a probe with this result reached its destination. A refusal counts: a limit on reads must not
+/// prevent a backup.
+inline bool probe_arrived(const Status& result) {
+  const Code code = result.code();
+  return code != Code::kUnavailable && code != Code::kNotLeader && code != Code::kDeadlineExceeded &&
+         code != Code::kCancelled;
+}
+
+}  // namespace discovery::rpc
