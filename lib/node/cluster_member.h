@@ -107,7 +107,7 @@ class ClusterMember final : public server::Neighbours, public rpc::ServerCalls {
   Async<Unit> remove_server(std::string id, std::string address, Call call) override;
   Async<Unit> transfer_leadership(std::string id, Call call) override;
   Async<model::SavedState> save_state(Call call, bool stale) override;
-  Async<state::LeftOut> restore_archive(model::IncomingArchive archive, Call call);
+  Async<state::LeftOut> restore_archive(model::IncomingArchive archive, const Call& call);
   /// @}
   const raft::Core& core() const { return log_->node().core(); }
   model::LogStanding standing() const { return log_->standing(); }

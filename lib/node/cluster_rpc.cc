@@ -94,7 +94,7 @@ Async<model::SavedState> ClusterMember::save_state_here(const Call& call, bool s
   });
 }
 
-Async<state::LeftOut> ClusterMember::restore_archive(model::IncomingArchive archive, Call call) {
+Async<state::LeftOut> ClusterMember::restore_archive(model::IncomingArchive archive, const Call& call) {
   return base::and_then_at_once<state::LeftOut>(
       await_addressee(call, true), [this, archive = std::move(archive), call](rpc::Client* other) mutable {
         if (other == nullptr) return server_->restore_state(std::move(archive), call);
@@ -104,7 +104,7 @@ Async<state::LeftOut> ClusterMember::restore_archive(model::IncomingArchive arch
 }
 
 Async<Unit> ClusterMember::restore_state(model::IncomingArchive archive, Call call) {
-  return base::and_then<Unit>(restore_archive(std::move(archive), std::move(call)),
+  return base::and_then<Unit>(restore_archive(std::move(archive), call),
                               [](const state::LeftOut&) { return Unit(); });
 }
 

@@ -213,7 +213,8 @@ def check_example_stop(folder):
     starting = stand_in("starting", "trap '' TERM\nexec sleep 90")  # as a copy does while it waits for its agent
 
     def start(agent, greeter=idle):
-        return Piped("the script", [f"{ROOT}/examples/run_greeters.sh"], env={**os.environ, "DISCOVERYD": agent, "GREETER": greeter})
+        variables = {**os.environ, "DISCOVERYD": agent, "GREETER": greeter}
+        return Piped("the script", [f"{ROOT}/examples/run_greeters.sh"], env=variables)
 
     for microseconds in range(0, 400, 20):
         script = start(idle)
