@@ -151,7 +151,7 @@ Async<std::map<std::string, std::size_t>> Control::restore_state(model::Incoming
   if (parts_.server == nullptr)
     return base::and_then<state::LeftOut>(parts_.servers->restore_state(std::move(archive), std::move(call)),
                                           [](Unit) { return state::LeftOut(); });
-  return parts_.cluster != nullptr ? parts_.cluster->restore_archive(std::move(archive), std::move(call))
+  return parts_.cluster != nullptr ? parts_.cluster->restore_archive(std::move(archive), call)
                                    : parts_.server->restore_state(std::move(archive), call);
 }
 
