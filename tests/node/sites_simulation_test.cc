@@ -58,6 +58,8 @@ struct PeeredSites : Sites {
   std::string divergence() {
     for (std::size_t at = 0; at < size(); ++at) {
       if (get(at, "unset") != "nothing") return "no leader at " + machine(at).name();
+      // Until then it forwards stale reads, which would compare the leader's state with itself.
+      if (!agent(at).readiness().ok()) return "not caught up at " + machine(at).name();
     }
     for (std::size_t at = 0; at < size(); ++at) {
       const std::string where = " at " + machine(at).name();
