@@ -16,7 +16,18 @@ import urllib.parse
 from closed_doors import routes
 from harness.agent import DAEMON
 from harness.check import eventually, expect, until
-from harness.cluster import DEFAULT_DENY, ROOT_TOKEN, SERVERS, call, healthy_leader, run, start_agent, start_server, wait_for
+from harness.cluster import (
+    DEFAULT_DENY,
+    PATIENT,
+    ROOT_TOKEN,
+    SERVERS,
+    call,
+    healthy_leader,
+    run,
+    start_agent,
+    start_server,
+    wait_for,
+)
 from harness.network import attempt, connect, exchange
 from harness.process import run as command
 
@@ -25,8 +36,6 @@ CLIENT, SINGLE = "127.0.0.1", "127.0.0.2"
 ANONYMOUS = "00000000-0000-0000-0000-000000000002"
 VALUE = "a-private-value"
 PEERING = "-hcl=ports { grpc_tls = 8503 }"
-# The scenario assumes one leader. With the default timeout, a sync of half a second on a busy disk makes it hand over.
-PATIENT = "-hcl=performance { raft_multiplier = 5 }"
 # They take POST or PUT, and change nothing.
 READS = ("/v1/acl/templated-policy/preview/", "/v1/agent/connect/authorize", "/v1/discovery-chain/", "/v1/internal/acl/authorize",
          "/v1/session/renew/", "/v1/watch/")

@@ -6,13 +6,22 @@
 
 from harness.agent import DAEMON
 from harness.check import expect
-from harness.cluster import DEFAULT_DENY, ROOT_TOKEN, SERVERS, call, healthy_leader, run, start_agent, start_server, wait_for
+from harness.cluster import (
+    DEFAULT_DENY,
+    PATIENT,
+    ROOT_TOKEN,
+    SERVERS,
+    call,
+    healthy_leader,
+    run,
+    start_agent,
+    start_server,
+    wait_for,
+)
 from harness.process import run as command
 
 CLIENT = "127.0.0.1"
-# Keeps one leader on a busy disk.
-PATIENT = "-hcl=performance { raft_multiplier = 5 }"
-# Covers several rounds of such a slow election.
+# Covers several rounds of an election with PATIENT.
 LONG_HOLD = '-hcl=performance { rpc_hold_timeout = "25s" }'
 
 

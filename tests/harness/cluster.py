@@ -61,6 +61,8 @@ DEFAULT_DENY = f"""-hcl=acl {{
   default_policy = "deny"
   tokens {{ initial_management = "{ROOT_TOKEN}" agent = "{ROOT_TOKEN}" }}
 }}"""
+# For scenarios that assume one leader. With the default timeout, a sync of half a second makes it hand over.
+PATIENT = "-hcl=performance { raft_multiplier = 5 }"
 
 
 def run(scenario):
