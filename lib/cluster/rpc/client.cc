@@ -378,7 +378,7 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
          [responder, consistency, done = std::move(done)](const Ending& ending) mutable {
            if (ending.reply.ok()) return done(*responder);
            const Status failure = failure_of(ending, false, {});
-           // A restarted Consul server refuses stale reads, but not stale snapshots.
+           // A restarted server of release 0.2 refuses stale reads, but not stale snapshots.
            const bool worth_trying = consistency == Consistency::kStale ? failure.code() != Code::kCancelled
                                                                         : probe_arrived(failure);
            if (responder->empty() || !worth_trying) return done(failure);
