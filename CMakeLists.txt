@@ -6,7 +6,7 @@ endif()
 
 project(
   discovery
-  VERSION 0.3.0
+  VERSION 0.4.0
   DESCRIPTION "Embeddable service discovery: registry, health checks, key/value store, locks, Raft"
   LANGUAGES CXX)
 
