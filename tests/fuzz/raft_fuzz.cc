@@ -7,7 +7,7 @@
 #include <string_view>
 
 #include "lib/cluster/raft/core.h"
-#include "lib/cluster/raft/leveldb_tail.h"
+#include "lib/cluster/raft/leveldb_wal.h"
 #include "lib/cluster/raft/messages.h"
 #include "lib/cluster/raft/staged_files.h"
 #include "lib/cluster/raft/wire.h"

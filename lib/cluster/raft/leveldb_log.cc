@@ -9,7 +9,7 @@
 #include <leveldb/db.h>
 #include <leveldb/write_batch.h>
 
-#include "lib/cluster/raft/leveldb_tail.h"
+#include "lib/cluster/raft/leveldb_wal.h"
 #include "lib/cluster/raft/log_store.h"
 #include "lib/foundation/base/signal_mask.h"
 #include "lib/foundation/deflate/crc32.h"

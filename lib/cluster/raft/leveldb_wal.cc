@@ -1,4 +1,4 @@
-#include "lib/cluster/raft/leveldb_tail.h"
+#include "lib/cluster/raft/leveldb_wal.h"
 
 #include <bit>
 #include <cstdint>
