@@ -164,13 +164,11 @@ Status RaftStack::start() {
   options.core.id = options_.id;
   options.core.election_timeout = options_.election_timeout;
   options.directory = options_.data_dir;
+  options.address = options_.address.empty() ? std::string(kNoAddress) : options_.address;
   options.snapshot_bytes = options_.snapshot_bytes;
   options.snapshot_rate = options_.snapshot_rate;
   if (options_.snapshot_store) options.snapshots = raft::adapt(options_.snapshot_store);
-  if (options_.log_store)
-    options.open_store = [this](const std::string&) {
-      return raft::OpenedLog{raft::adapt(options_.log_store), {}};
-    };
+  if (options_.log_store) options.log = raft::adapt(options_.log_store);
   options.on_fatal = [this](Status why) {
     env_.post([broken = broken_, why = std::move(why)] {
       if (broken) broken(why);
@@ -178,12 +176,16 @@ Status RaftStack::start() {
   };
   for (const RaftMember& member : options_.first_members) options.bootstrap.push_back(to_server(member));
   if (options_.address.empty()) {
-    options.bootstrap = {{raft::Server::kVoter, options_.id, std::string(kNoAddress)}};
+    options.bootstrap = {{raft::Server::kVoter, options_.id, options.address}};
   } else {
     auto opened = open_transport(env_, options_, credentials_);
     if (!opened.ok()) return opened.status();
     transport_ = *std::move(opened);
   }
+  // A founder with contacts may be the replacement of a server whose cluster has grown.
+  std::vector<raft::Server> founders;
+  if (options.bootstrap.size() == 1 && !options_.contacts.empty()) founders = options.bootstrap;
+  options.bootstraps_new = founders.empty();
   *place_ = this;
   metrics_.on_collect([this] { collect(); });
   raft::Consumer& consumer = *this;
@@ -192,7 +194,8 @@ Status RaftStack::start() {
   router_ = std::make_unique<raft::Router>(env_, *node_, transport_.get(), options_.transport != nullptr);
   membership_ = std::make_unique<raft::Membership>(
       env_, *node_, *router_,
-      raft::Membership::Options{transport_ != nullptr, options_.contacts, [this] { publish(); }});
+      raft::Membership::Options{transport_ != nullptr, options_.contacts, [this] { publish(); },
+                                std::move(founders)});
   return {};
 }
 

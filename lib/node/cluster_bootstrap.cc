@@ -1,7 +1,9 @@
+#include <algorithm>
 #include <chrono>
 
 #include "lib/foundation/base/backoff.h"
 #include "lib/node/cluster_member.h"
+#include "lib/node/settings.h"
 
 namespace discovery::node {
 namespace {
@@ -13,9 +15,31 @@ constexpr base::Backoff kPeersBackoff{std::chrono::seconds(1), std::chrono::seco
 
 }  // namespace
 
+/// Data without an ID belongs to the cluster that another of its members has since announced.
+bool ClusterMember::may_join(raft::ClusterId cluster) const {
+  if (pools_ == nullptr || log_ == nullptr) return false;
+  const std::string id = raft::format_cluster_id(cluster);
+  if (core().recovering()) return pools_->cluster().empty() || pools_->cluster() == id;
+  if (core().last().index <= 1) return true;  // it has only voted for a founder
+  return std::ranges::any_of(server::known_servers(*this, parts_.config.datacenter), [&](const auto& server) {
+    return server.agent.cluster == id && core().configuration().find(server.agent.id) != nullptr;
+  });
+}
+
+/// This server may be the replacement of a founder whose cluster has grown.
+void ClusterMember::found_alone() {
+  if (log_ == nullptr || log_->node().has_cluster()) return;
+  std::vector<raft::Server> others;
+  for (const server::KnownServer& server : server::known_servers(*this, parts_.config.datacenter)) {
+    if (server.status == gossip::Member::Status::kAlive)
+      others.push_back({raft::Server::kVoter, server.agent.id, server.address});
+  }
+  ask_first(others, 0, 0);
+}
+
 void ClusterMember::begin_cluster() {
   if (expect_ == 0 || asking_ || log_ == nullptr || pools_ == nullptr) return;
-  if (log_->has_cluster()) {
+  if (log_->node().has_cluster()) {
     expect_ = 0;
     return;
   }
@@ -49,12 +73,16 @@ void ClusterMember::ask_first(const std::vector<raft::Server>& servers, std::siz
   }
   asking_ = false;
   expect_ = 0;
-  if (log_->has_cluster()) return;
+  if (log_->node().has_cluster()) return;
+  if (seeks_cluster_) {
+    parts_.env.log().write(Level::kInfo, "agent.server", "retry_join found no cluster, bootstrapping alone");
+    return log_->node().bootstrap(
+        {{raft::Server::kVoter, core().options().id, server_address(parts_.config)}});
+  }
   parts_.env.log().write(
       Level::kInfo, "agent.server",
       "Found expected number of peers, attempting bootstrap: " + std::to_string(servers.size()));
-  if (Status begun = log_->bootstrap(servers); !begun.ok())
-    parts_.env.log().write(Level::kError, "agent.server", "Failed to bootstrap cluster: " + begun.message());
+  log_->node().bootstrap(servers);
 }
 
 }  // namespace discovery::node

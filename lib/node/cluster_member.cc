@@ -139,10 +139,15 @@ std::unique_ptr<server::RaftLog> ClusterMember::make_log() {
   recovery_ = read_peers(parts_.env.files(), peers_file(config), options.core.id);
   if (recovery_.ok()) options.recover = *recovery_;
   // Data from a time before there were clusters name nobody: they are this server's own.
-  options.bootstraps_new = config.bootstrap || expect_ == 1;
+  seeks_cluster_ = bootstraps() && !config.lan.retry_join.empty();
+  options.bootstraps_new = bootstraps() && !seeks_cluster_;
+  options.may_join = std::bind_front(&ClusterMember::may_join, this);
   if (expect_ == 1) expect_ = 0;
   auto log = std::make_unique<server::RaftLog>(parts_.env, std::move(options), &transport_);
   log_ = log.get();
+  log_->on_change([this] {
+    if (pools_ != nullptr) pools_->set_cluster(cluster_id());
+  });
   return log;
 }
 
@@ -229,6 +234,7 @@ void ClusterMember::set_pools(Pools* pools) {
   if (parts_.config.auto_encrypt.allow_tls || parts_.config.auto_config.authorizes)
     admissions_ = std::make_unique<Admissions>(Admissions::Parts{
         parts_.env, parts_.config, parts_.tls, *server_, *pools_, parts_.count_unknown_field, parts_.audit});
+  if (seeks_cluster_) pools_->after_first_join([this] { found_alone(); });
   begin_cluster();
 }
 
@@ -255,6 +261,10 @@ void ClusterMember::on_member(gossip::PoolKind pool, const gossip::Member& membe
 const std::map<base::Text, gossip::Member, std::less<>>& ClusterMember::members() const {
   static const std::map<base::Text, gossip::Member, std::less<>> nobody;
   return pools_ == nullptr ? nobody : pools_->lan_members();
+}
+
+std::string ClusterMember::cluster_id() const {
+  return log_ == nullptr ? std::string() : raft::format_cluster_id(core().cluster_id());
 }
 
 void ClusterMember::force_leave(const std::string& name) {

@@ -115,6 +115,7 @@ class ClusterMember final : public server::Neighbours, public rpc::ServerCalls {
   bool bootstraps() const { return parts_.config.bootstrap || parts_.config.bootstrap_expect == 1; }
 
   const std::map<base::Text, gossip::Member, std::less<>>& members() const override;
+  std::string cluster_id() const override;
   void announce_leader() override {
     if (pools_ != nullptr) parts_.announce_leader();
   }
@@ -156,7 +157,9 @@ class ClusterMember final : public server::Neighbours, public rpc::ServerCalls {
   rpc::RemoteCalls at(rpc::Client& client) const { return {parts_.env, client}; }
   rpc::Client& client_of(const std::string& address);
   std::unique_ptr<rpc::Client> make_client(const std::string& address) const;
+  bool may_join(raft::ClusterId cluster) const;
   void begin_cluster();
+  void found_alone();
   void ask_first(const std::vector<raft::Server>& servers, std::size_t next, int attempt);
 
   const Parts parts_;
@@ -173,6 +176,7 @@ class ClusterMember final : public server::Neighbours, public rpc::ServerCalls {
   std::set<std::string> left_;  ///< IDs of Raft members that gossip last reported as leaving or left
   unsigned expect_;      ///< servers that begin a cluster together; 0: it is not for this one to begin one
   bool asking_ = false;  ///< whether others know of a cluster
+  bool seeks_cluster_ = false;  ///< it founds a cluster alone only if `retry_join` finds none
   bool leaves_ = false;
   const std::unique_ptr<env::Timer> timer_, leaving_, draining_;
   UniqueFunction<void()> drained_;

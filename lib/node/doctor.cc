@@ -7,6 +7,7 @@
 
 #include <discovery/version.h>
 
+#include "lib/cluster/server/log/raft_log.h"
 #include "lib/foundation/env/log_tap.h"
 #include "lib/foundation/env/posix_files.h"
 #include "lib/model/mesh/authority.h"
@@ -63,6 +64,14 @@ std::vector<diagnosis::Certificate> mesh_certificates(const model::CaRoot& root)
   if (auto signer = read_validity(diagnosis::Symptom::kMeshIntermediate, root.intermediate_certs.back()))
     certificates.push_back(*std::move(signer));
   return certificates;
+}
+
+/// What gossip or Raft has seen of another cluster. Both arguments may be null.
+std::string cluster_conflict(const Pools* pools, const server::Server* server) {
+  const auto* const log = server != nullptr ? dynamic_cast<const server::RaftLog*>(&server->log()) : nullptr;
+  std::string conflict = pools != nullptr ? pools->cluster_conflict() : std::string();
+  if (conflict.empty() && log != nullptr) conflict = log->node().conflict();
+  return conflict;
 }
 
 std::vector<model::Finding> to_findings(const std::vector<diagnosis::Problem>& problems) {
@@ -148,6 +157,8 @@ std::vector<diagnosis::Condition> Doctor::check_self() {
     conditions.push_back({Symptom::kBackup, Severity::kWarning, {}, backup.message()});
   if (const Status audit = parts_.audit_health(); !audit.ok())
     conditions.push_back({Symptom::kAudit, Severity::kCritical, {}, audit.message()});
+  if (std::string conflict = cluster_conflict(parts_.pools, parts_.server); !conflict.empty())
+    conditions.push_back({Symptom::kOtherCluster, Severity::kCritical, {}, std::move(conflict)});
   const bool has_gossip_key = parts_.pools != nullptr && parts_.pools->encrypted();
   for (diagnosis::Condition& risk : diagnosis::check_settings(exposure_of(parts_.config, has_gossip_key)))
     conditions.push_back(std::move(risk));

@@ -157,11 +157,19 @@ Status Pools::open(Part& part) {
   const std::vector<std::string> keys = options.keys;
   if (const auto keyring = gossip::Keyring::create(keys); !keyring.ok())
     return invalid_argument("Failed to configure keyring: " + keyring.status().message());
+  if (!own_cluster_.empty()) options.serf.tags.set(gossip::kClusterTag, own_cluster_);
   if (part.kind == PoolKind::kLan) {
     // Known from the start, so they need no announcement of their own.
     const auto risks = diagnosis::check_settings(exposure_of(parts_.config, !keys.empty()));
     options.serf.tags = with_conditions(std::move(options.serf.tags), risks);
   }
+  options.serf.swim.admit = [this, &part,
+                             consul = options.serf.swim.admit](std::span<const gossip::Node> nodes) {
+    Status status = consul(nodes);
+    if (status.ok()) status = part.clusters.admit(nodes);
+    if (!status.ok()) note_refusal(status);
+    return status;
+  };
   options.serf.swim.admit = Door(parts_.env, parts_.config, part.kind, parts_.member == nullptr, options);
   auto pool = gossip::Pool::start(parts_.env, std::move(options),
                                   [this, &part](const gossip::SerfEvent& event) { take(part, event); });
@@ -197,7 +205,13 @@ void Pools::join_at_start(Part& part) {
   };
   part.joining = std::make_unique<gossip::RetryJoin>(
       parts_.env, std::move(options),
-      [&part, join_pool](const auto&, auto done) { part.joiner->attempt(join_pool, std::move(done)); },
+      [this, &part, join_pool](const auto&, auto done) {
+        part.joiner->attempt(join_pool,
+                             [this, &part, done = std::move(done)](Result<std::size_t> joined) mutable {
+                               end_join_attempt(part);
+                               done(std::move(joined));
+                             });
+      },
       [this, wan, &part](const Result<std::size_t>& joined) {
         if (joined.ok()) return schedule_rejoin(part);
         give_up({joined.status().code(),
@@ -214,13 +228,14 @@ void Pools::schedule_rejoin(Part& part) {
   part.rejoining->start(interval, [this, wan, &part] {
     if (!part.joining) return;  // the agent is leaving
     const bool lost = wan ? !knows_other_datacenter() : parts_.lacks_servers && parts_.lacks_servers();
-    if (!lost) return schedule_rejoin(part);
+    if (!lost && (wan || cluster_conflict().empty())) return schedule_rejoin(part);
     parts_.env.log().write(Level::kInfo, "agent",
                            std::string("Looking for servers with retry_join cluster=") + title(part.kind));
     const auto join_pool = [&part](const std::vector<std::string>& addresses, cloud::Joiner::Done done) {
       part.pool->join(addresses, true, std::move(done));
     };
     part.joiner->attempt(join_pool, [this, &part](const Result<std::size_t>& joined) {
+      end_join_attempt(part);
       if (!joined.ok())
         parts_.env.log().write(
             Level::kWarn, "agent",
@@ -228,6 +243,32 @@ void Pools::schedule_rejoin(Part& part) {
       schedule_rejoin(part);
     });
   });
+}
+
+void Pools::after_first_join(UniqueFunction<void()> done) {
+  if (tried_join_) return done();
+  after_first_join_ = std::move(done);
+}
+
+void Pools::end_join_attempt(const Part& part) {
+  if (part.kind != PoolKind::kLan) return;
+  note_refusal(part.pool->join_failure());
+  tried_join_ = true;
+  if (after_first_join_) std::exchange(after_first_join_, nullptr)();
+}
+
+/// A refusal by the other side arrives only as text. `retry_join` is repeated meanwhile, and renews it.
+void Pools::note_refusal(const Status& status) {
+  const std::size_t end = status.message().find(". " + std::string(gossip::ClusterChoice::kRemedy));
+  if (end == std::string::npos) return;
+  refusal_ = status.message().substr(0, end);
+  refusal_expires_ =
+      parts_.env.clock().monotonic() + parts_.config.lan.retry_interval + std::chrono::seconds(30);
+}
+
+std::string Pools::cluster_conflict() const {
+  if (parts_.env.clock().monotonic() < refusal_expires_) return refusal_;
+  return lan_.clusters.conflict(parts_.config.datacenter);
 }
 
 Status Pools::join_failure() const {
@@ -252,6 +293,11 @@ void Pools::give_up(const Status& why) {
 
 // --- what comes from them -----------------------------------------------------------------------------
 
+void Pools::report_members(const Part& part, const std::vector<Member>& members) const {
+  if (!parts_.member) return;
+  for (const Member& member : members) parts_.member(part.kind, member);
+}
+
 void Pools::count(std::string_view what) {
   parts_.metrics.add(parts_.metrics.series(metrics::Kind::kCounter, what));
 }
@@ -269,7 +315,7 @@ void Pools::take(Part& part, const gossip::SerfEvent& event) {
     using Kind = gossip::MemberEvent::Kind;
     if (change->kind == Kind::kLeave) count("serf.member.left");
     if (change->kind == Kind::kFailed) count("serf.member.failed");
-    if (parts_.member) parts_.member(part.kind, change->member);
+    report_members(part, part.clusters.update(change->member));
     if (change->kind != Kind::kJoin) return;
     count("serf.member.join");
     const auto server = gossip::read_server(change->member);
@@ -384,13 +430,30 @@ Status Pools::fire(std::string name, std::string payload) {
 }
 
 void Pools::announce(const std::vector<diagnosis::Condition>& conditions) {
-  const auto self = lan_members().find(std::string_view(parts_.config.node_name));
-  if (self == lan_members().end() || self->second.status != Member::Status::kAlive || lan_.left ||
-      !leaving_.empty())
-    return;
+  update_tags(lan_, [&](base::Labels tags) { return with_conditions(std::move(tags), conditions); });
+}
+
+void Pools::update_tags(Part& part, const std::function<base::Labels(base::Labels)>& change) {
+  if (part.pool == nullptr || part.left || !leaving_.empty()) return;
+  const auto& members = part.pool->serf().members();
+  const auto self = members.find(std::string_view(part.pool->serf().options().swim.name));
+  if (self == members.end() || self->second.status != Member::Status::kAlive) return;
   const base::Labels before = self->second.tags();
-  const base::Labels tags = with_conditions(before, conditions);
-  if (tags != before) lan_.pool->act([&](Serf& serf, Time now) { return serf.set_tags(now, tags).ok(); });
+  const base::Labels tags = change(before);
+  if (tags != before) part.pool->act([&](Serf& serf, Time now) { return serf.set_tags(now, tags).ok(); });
+}
+
+void Pools::set_cluster(const std::string& id) {
+  if (std::exchange(own_cluster_, id) == id) return;
+  for (Part* part : {&lan_, &wan_}) {
+    update_tags(*part, [&](base::Labels tags) {
+      const base::Text* const conditions = tags.find(kConditionsTag);
+      const auto kept = diagnosis::decode_conditions(conditions != nullptr ? conditions->view() : "");
+      tags.set(gossip::kClusterTag, id);
+      return with_conditions(std::move(tags), kept);
+    });
+    report_members(*part, part->clusters.set_own(parts_.config.datacenter, id));
+  }
 }
 
 Async<Unit> Pools::join(std::string address, bool wan) {

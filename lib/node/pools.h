@@ -17,6 +17,7 @@
 #include "lib/agent/diagnosis/condition.h"
 #include "lib/agent/local/config.h"
 #include "lib/agent/local/own_requests.h"
+#include "lib/cluster/gossip/cluster_choice.h"
 #include "lib/cluster/gossip/consul_pool.h"
 #include "lib/cluster/gossip/pool.h"
 #include "lib/cluster/gossip/retry_join.h"
@@ -49,7 +50,8 @@ class Pools {
     std::function<void(const gossip::UserEventMessage&)> hear;
     /// It was told to join somebody, and cannot, however often it tries. Null: it goes on alone.
     std::function<void(Status)> join_failed{};
-    /// Something has happened to a member of a pool. Null: this agent's server is alone.
+    /// Something has happened to a member of a pool; a server of another cluster shows as failed. Null: this
+    /// agent's server is alone.
     std::function<void(PoolKind, const gossip::Member&)> member{};
     /// Whether the agent has lost its datacenter's servers; `retry_join` is repeated while it has.
     std::function<bool()> lacks_servers{};
@@ -89,6 +91,15 @@ class Pools {
   void announce(const std::vector<diagnosis::Condition>& conditions);
   /// members() omits this tag, because reading it takes operator:read.
   static constexpr std::string_view kConditionsTag = "doctor";
+  /// Announces this server's cluster ID, and keeps servers with another one out. Also before start().
+  void set_cluster(const std::string& id);
+  /// The ID of the cluster that this agent takes for its datacenter's; empty: it knows none.
+  std::string cluster() const { return lan_.clusters.chosen(parts_.config.datacenter); }
+  /// Describes a server of another cluster that is in the LAN pool or was recently kept out; otherwise empty.
+  std::string cluster_conflict() const;
+  /// Calls `done` once the first attempt of `retry_join` has ended. REQUIRES: start(), and `retry_join` is
+  /// set.
+  void after_first_join(UniqueFunction<void()> done);
   /// Fires a user event in the datacenter's pool. kInvalidArgument with Serf's text.
   Status fire(std::string name, std::string payload);
   /// The datacenter's pool; null before start().
@@ -114,6 +125,7 @@ class Pools {
     std::unique_ptr<gossip::RetryJoin> joining{};
     std::unique_ptr<env::Timer> rejoining{};
     bool left = false;
+    gossip::ClusterChoice clusters{};
   };
   struct KeyChange {
     std::vector<model::KeyringReport> reports{};
@@ -124,6 +136,10 @@ class Pools {
   Part& part(bool wan) { return wan ? wan_ : lan_; }
   Status open(Part& part);
   void join_at_start(Part& part);
+  void end_join_attempt(const Part& part);
+  void note_refusal(const Status& status);
+  void update_tags(Part& part, const std::function<base::Labels(base::Labels)>& change);
+  void report_members(const Part& part, const std::vector<gossip::Member>& members) const;
   void schedule_rejoin(Part& part);
   bool knows_other_datacenter() const;
   void give_up(const Status& why);
@@ -143,6 +159,11 @@ class Pools {
   std::map<std::pair<PoolKind, std::uint64_t>, std::pair<std::shared_ptr<KeyChange>, std::size_t>> changes_;
   std::unique_ptr<env::Timer> place_timer_, flood_timer_;
   std::optional<model::Coordinate> told_place_;
+  std::string own_cluster_;
+  std::string refusal_;  ///< the latest between clusters, by either side
+  Duration refusal_expires_{};
+  bool tried_join_ = false;
+  UniqueFunction<void()> after_first_join_;
   base::Lifetime lifetime_;
 };
 

@@ -253,8 +253,9 @@ raft::NodeOptions raft_options(const Config& config, const std::string& node_id)
   // Whoever has not heard from its leader for twice as long is taken for ill by autopilot.
   options.core.heartbeat = std::chrono::milliseconds(100);
   options.directory = config.data_dir + "/raft";
-  if (config.raft_log_store == "leveldb") options.open_store = raft::open_leveldb_log;
-  options.bootstrap = {{raft::Server::kVoter, node_id, server_address(config)}};
+  if (config.raft_log_store == "leveldb") options.log = raft::leveldb_log_backend();
+  options.address = server_address(config);
+  options.bootstrap = {{raft::Server::kVoter, node_id, options.address}};
   return options;
 }
 

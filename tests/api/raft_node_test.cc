@@ -411,13 +411,14 @@ struct HostedCluster {
     host.journal = std::make_shared<Journal>();
     auto node = world.start({.id = name,
                              .address = name,
-                             .data_dir = "/data",
+                             .data_dir = data_dir,
                              .first_members = std::move(first),
                              .snapshot_bytes = 100,
                              .snapshot_rate = kMebibyte,
                              .log_store = host.log,
                              .snapshot_store = host.snapshots,
-                             .transport = host.wire},
+                             .transport = host.wire,
+                             .contacts = contacts},
                             host.journal, name);
     if (!node.ok()) return node.status();
     host.node = *std::move(node);
@@ -428,6 +429,8 @@ struct HostedCluster {
   testing::Simulation world;
   std::mt19937 random;
   unsigned loss = 0;  // percent
+  std::string data_dir = "/data";
+  std::vector<std::string> contacts;
   std::map<std::string, Host> hosts;
 };
 
@@ -473,6 +476,59 @@ TEST_CASE("a host's store that throws or rots is found out", "[raft_node]") {
   std::string& last = host.log->entries.rbegin()->second;
   last.at(last.find("kept")) = 'w';
   CHECK(cluster.start("a").code() == Code::kDataLoss);
+}
+
+TEST_CASE("a server repairs its host's damaged stores from the others", "[raft_node]") {
+  HostedCluster cluster;
+  const std::vector<RaftMember> members = {{"a", "a"}, {"b", "b"}, {"c", "c"}};
+  for (const RaftMember& member : members) REQUIRE(cluster.start(member.id, members).ok());
+  HostedCluster::Host& host = cluster.hosts["a"];
+  for (const std::string& command : {std::string(200, 'x'), std::string("kept")}) {
+    REQUIRE(cluster.world.wait(host.node->propose(command)).ok());
+    cluster.world.run_for(1s);
+  }
+  const std::string text = host.journal->text();
+  cluster.world.crash(std::move(host.node));
+  host.log->entries.rbegin()->second.back() ^= 1;
+  if (GENERATE(false, true))
+    for (auto& [index, snapshot] : host.snapshots->snapshots) snapshot.resize(snapshot.size() / 2);
+  REQUIRE(cluster.start("a", members).ok());
+  cluster.world.run_for(10s);
+  CHECK(host.journal->text() == text);
+}
+
+TEST_CASE("a server of another cluster is not added", "[raft_node]") {
+  HostedCluster cluster;
+  for (const char* name : {"a", "b"}) {
+    REQUIRE(cluster.start(name, {{name, name}}).ok());
+    REQUIRE(cluster.world.wait(cluster.hosts[name].node->propose(name)).ok());
+  }
+  const Status refused = cluster.world.wait(cluster.hosts["a"].node->set_member({"b", "b"})).status();
+  CHECK(refused.code() == Code::kFailedPrecondition);
+  CHECK_THAT(refused.message(), Catch::Contains("belongs to cluster"));
+  for (const auto& [name, host] : cluster.hosts) {
+    auto watch = host.node->watch();
+    CHECK(cluster.world.wait(watch.first())->value->members.size() == 1);
+    CHECK(cluster.world.wait(host.node->propose("more")).ok());
+  }
+}
+
+TEST_CASE("a replaced founder with contacts joins its cluster", "[raft_node]") {
+  HostedCluster cluster;
+  for (const char* name : {"b", "c"}) REQUIRE(cluster.start(name).ok());
+  cluster.contacts = {"b", "c"};
+  REQUIRE(cluster.start("a", {{"a", "a"}}).ok());
+  HostedCluster::Host& founder = cluster.hosts["a"];
+  for (const char* name : {"b", "c"})
+    REQUIRE(cluster.world.wait(founder.node->set_member({name, name})).ok());
+  REQUIRE(cluster.world.wait(founder.node->propose("kept")).ok());
+  const std::string text = founder.journal->text();
+  cluster.world.crash(std::move(founder.node));
+  founder = {};
+  cluster.data_dir = "/replaced";
+  REQUIRE(cluster.start("a", {{"a", "a"}}).ok());
+  cluster.world.run_for(10s);
+  CHECK(founder.journal->text() == text);
 }
 
 TEST_CASE("a large state travels in pieces, at its rate, and goes on where it broke off", "[raft_node]") {

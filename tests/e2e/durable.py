@@ -213,7 +213,7 @@ def full_disk(folder, log, _chance, _rounds):
 
 
 def damage(folder, log, chance, rounds):
-    """A file that ends early lacks its end only; one with flipped bits is reported, with what to do."""
+    """A file that ends early or has flipped bits is reported, with what to do."""
     ledger = Ledger()
     agent = start(folder, log)
     ledger.write(agent, 1, 50)
@@ -223,18 +223,13 @@ def damage(folder, log, chance, rounds):
         good = file.read()
     end = len(good.rstrip(b"\0"))  # behind it are zeros that are to be written over
     for _ in range(rounds):
-        with open(path, "wb") as file:
-            file.write(good[:chance.randrange(end // 2, end)])
-        agent = start(folder, log)
-        if not 0 < number(agent, "left/1") <= 50:
-            raise AssertionError("a cut log has lost more than its end")
-        agent.end(signal.SIGKILL)
         at = chance.randrange(end)
-        with open(path, "wb") as file:
-            file.write(good[:at] + bytes([good[at] ^ 1 << chance.randrange(8)]) + good[at + 1:])
-        ended = subprocess.run([*agent.process.args], capture_output=True, text=True, timeout=20, check=False)
-        if ended.returncode != 1 or "damaged" not in ended.stderr or "start again" not in ended.stderr:
-            raise AssertionError(f"a flipped bit at {at} was met with {ended.returncode}: {ended.stderr}")
+        for bad in good[:at], good[:at] + bytes([good[at] ^ 1 << chance.randrange(8)]) + good[at + 1:]:
+            with open(path, "wb") as file:
+                file.write(bad)
+            ended = subprocess.run([*agent.process.args], capture_output=True, text=True, timeout=20, check=False)
+            if ended.returncode != 1 or "log ends at" not in ended.stderr or "start again" not in ended.stderr:
+                raise AssertionError(f"damage at {at} was met with {ended.returncode}: {ended.stderr}")
     with open(path, "wb") as file:
         file.write(good)
     agent = start(folder, log)

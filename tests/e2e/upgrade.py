@@ -6,7 +6,7 @@ import os
 import subprocess
 import sys
 
-from harness.cluster import SERVERS, Load, call, healthy_leader, run, start_agent, start_server, wait_for
+from harness.cluster import SERVERS, Load, call, cluster_ids, healthy_leader, run, start_agent, start_server, wait_for
 
 CLIENT = "127.0.0.1"
 MULTI_PORT = {
@@ -34,6 +34,7 @@ def scenario(old):
     client.wait()
     start_agent("client", CLIENT)
     wait_for("new features", lambda: call(CLIENT, "catalog/register", MULTI_PORT))
+    wait_for("one cluster ID", lambda: len(ids := cluster_ids(CLIENT)) == 1 and None not in ids)
     load.await_progress()
     load.stop()
     for address in SERVERS:

@@ -53,6 +53,10 @@ void drive(Core& core, Time now) {
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   std::string_view stream(reinterpret_cast<const char*>(data), size);
+  read_leveldb_wal(stream, [&](const LevelDbWrite& write) { require(write.key.size() <= size); });
+  if (const auto row = read_leveldb_row(stream, {})) require(row->key.size() < size);
+  if (const ClusterId id = parse_cluster_id(stream); id != 0)
+    require(parse_cluster_id(format_cluster_id(id)) == id);
   Core core = make_core();
   Time now = std::chrono::hours(1);
   while (stream.size() > 1) {

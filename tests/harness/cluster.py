@@ -161,6 +161,12 @@ def healthy_leader(peers=SERVERS):
     return wait_for("a healthy cluster", probe)
 
 
+def cluster_ids(address):
+    """The cluster IDs of the live servers that this agent knows; None stands for a server without one."""
+    members = call(address, "agent/members") or []
+    return {row["Tags"].get("cluster") for row in members if row["Tags"]["role"] == "consul" and row["Status"] == 1}
+
+
 class Load:
     """Writes, sessions, and consistent and blocking reads at each address, until stop()."""
 

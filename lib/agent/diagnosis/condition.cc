@@ -11,10 +11,10 @@ namespace discovery::diagnosis {
 namespace {
 
 /// By Symptom. Other releases read these codes, so none may change its meaning.
-constexpr std::array<std::string_view, 15> kCodes = {"cert", "ca",     "issued",   "root",   "signer",
-                                                     "disk", "backup", "audit",    "api",    "http",
-                                                     "rpc",  "acl",    "hostname", "gossip", "script"};
-static_assert(kCodes.size() == static_cast<std::size_t>(Symptom::kRemoteScripts) + 1);
+constexpr std::array<std::string_view, 16> kCodes = {
+    "cert", "ca",   "issued", "root", "signer",   "disk",   "backup", "audit",
+    "api",  "http", "rpc",    "acl",  "hostname", "gossip", "script", "cluster"};
+static_assert(kCodes.size() == static_cast<std::size_t>(Symptom::kOtherCluster) + 1);
 
 constexpr std::array<std::string_view, 3> kSeverityCodes = {"a", "w", "c"};
 

@@ -37,6 +37,7 @@ enum class Symptom : std::uint8_t {
   kUnverifiedServers,
   kOpenGossip,
   kRemoteScripts,
+  kOtherCluster,
 };
 
 struct Condition {

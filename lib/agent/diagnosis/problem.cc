@@ -14,7 +14,7 @@ struct Wording {
 };
 
 /// By Symptom. The message of a certificate is continued by its expiry.
-constexpr std::array<Wording, 15> kWordings = {{
+constexpr std::array<Wording, 16> kWordings = {{
     {"certificate", "The agent's TLS certificate",
      "Issue a new one with `discoveryd tls cert create`, replace cert_file and key_file, and send the agent "
      "SIGHUP."},
@@ -47,8 +47,12 @@ constexpr std::array<Wording, 15> kWordings = {{
     {"setting", "Callers without a token can run programs by registering script checks",
      "Replace enable_script_checks with enable_local_script_checks, or enable ACLs with default_policy = "
      "\"deny\"."},
+    {"server", "The agent is in contact with a server of another cluster",
+     "The agent's log names both clusters. Stop the server that does not belong here; to make it join, "
+     "rename "
+     "its raft directory and start it again."},
 }};
-static_assert(kWordings.size() == static_cast<std::size_t>(Symptom::kRemoteScripts) + 1);
+static_assert(kWordings.size() == static_cast<std::size_t>(Symptom::kOtherCluster) + 1);
 
 std::string describe_expiry(Time expires, Time now) {
   const std::string date = base::format_timestamp(std::max(expires, Time()).time_since_epoch());

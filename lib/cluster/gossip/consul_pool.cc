@@ -153,6 +153,7 @@ std::optional<PoolAgent> read_server(std::string_view name, const base::Labels& 
   agent.id = tag(tags, "id");
   agent.build = tag(tags, "build");
   agent.release = tag(tags, kReleaseTag);
+  agent.cluster = tag(tags, kClusterTag);
   agent.acls = tag(tags, "acls");
   agent.bootstrap = tags.find("bootstrap") != nullptr;
   agent.voter = tags.find("nonvoter") == nullptr && tags.find("read_replica") == nullptr;

@@ -35,6 +35,7 @@ struct PoolAgent {
   unsigned expect = 0;  ///< servers that begin a cluster together
   bool bootstrap = false, voter = true, tls = false;
   std::map<std::string, int> features{};  ///< "fs": 1
+  std::string cluster{};  ///< the ID of its cluster; empty: it has none yet, or cannot have one
   /// @}
   std::string acls = "0";  ///< 0 off, 1 on
   std::string release{};   ///< of discoveryd, "0.3.0"; empty for Consul and releases before that
@@ -42,6 +43,8 @@ struct PoolAgent {
 
 /// The tag with PoolAgent::release.
 inline constexpr std::string_view kReleaseTag = "discoveryd";
+/// The tag with PoolAgent::cluster.
+inline constexpr std::string_view kClusterTag = "cluster";
 
 /// The name that an agent has in a pool: in the WAN pool with its datacenter's.
 std::string pool_name(const PoolAgent& agent, PoolKind pool);

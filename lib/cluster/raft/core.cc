@@ -42,7 +42,10 @@ Core::Core(CoreOptions options, HardState hard, SnapshotMark snapshot, Log log, 
     staged_->durable = log_.last().index;
     restages_ = false;
   }
-  if (log_.last().term > hard_.term) hard_ = {log_.last().term, {}, hard_.recovering, hard_.staging};
+  if (log_.last().term > hard_.term) {
+    hard_.term = log_.last().term;
+    hard_.voted_for.clear();
+  }
   note_staging();
   const Duration timeout = options_.election_timeout;
   // Before it stopped it may have let a leader count on it.
@@ -74,6 +77,7 @@ Output Core::take() {
 }
 
 void Core::post(Message message, Index needs) {
+  message.cluster = claim();
   if (is_safe(needs) && is_promise_safe()) {
     output_.messages.push_back(std::move(message));
   } else if (waiting_.size() < kMaxWaiting) {
@@ -163,6 +167,7 @@ void Core::not_written(Time now) {
 void Core::applied(Index index) {
   base::check_invariant(index <= given_, "only committed Raft entries are applied");
   applied_ = std::max(applied_, index);
+  freshness_.applied(applied_);
   stored_log().release(std::min(applied_, durable_), options_.kept_bytes);
 }
 
@@ -246,6 +251,7 @@ void Core::handle(Message& message, AppendRequest& request) {
     output_.forsaken = true;
     return answer(message, reply);
   }
+  note_freshness(request);
   if (staged_ && any_position([&](const Position& entry) { return excludes_staged(entry); })) {
     discard_staged();
     reply.last = log_.last().index;
@@ -296,7 +302,7 @@ bool Core::is_sound(const Message& message, const AppendRequest& request) const 
 /// would abstain after a restart.
 void Core::finish_recovery() {
   if (!hard_.recovering || recovered_at_ == 0 || durable_ < recovered_at_) return;
-  hard_.recovering = false;
+  hard_.recovering = hard_.repairing = false;
   promise(hard_.term, hard_.voted_for.empty() ? leader_ : hard_.voted_for);  // it may have voted in this term
   for (Waiting& each : waiting_) each.promises = promises_;
 }
@@ -308,6 +314,7 @@ void Core::commit_up_to(Index index) {
   if (staged_) install_staged();
   commit_ = index;
   if (role_ != Role::kLeader) return;
+  if (log_.identity().index <= commit_) adopt_cluster(log_.identity().id);
   commit_at_ = std::min(commit_at_, now_ + options_.commit_delay);
   if (changing && is_settled()) finish_change();
 }
@@ -336,6 +343,7 @@ void Core::follow(std::uint64_t term, const std::string& leader) {
   role_ = Role::kFollower;
   leader_ = leader;
   pace_ = heartbeat_ = {};
+  leader_commit_ = 0;
   votes_.clear();
   own_reads_.insert(own_reads_.begin(), asked_reads_.begin(), asked_reads_.end());
   asked_reads_.clear();
@@ -349,6 +357,7 @@ void Core::step_back() {
 }
 
 void Core::hear_leader(const Message& message, bool heartbeat) {
+  if (message.cluster.committed) adopt_cluster(message.cluster.id);
   if (heartbeat) {
     const Duration interval = now_ - heartbeat_;
     if (pace_ > Duration::zero()) {
@@ -362,6 +371,19 @@ void Core::hear_leader(const Message& message, bool heartbeat) {
   promised_until_ = now_ + patience();
   promised_to_ = message.from;
   election_at_ = promised_until_ + up_to(patience());
+}
+
+/// A heartbeat without an index vouches for the last announced commit index, unless the leader is waiting for
+/// this server's disk before it sends more.
+void Core::note_freshness(const AppendRequest& request) {
+  const Index announced = std::max(request.commit, request.current);
+  leader_commit_ = std::max(leader_commit_, announced);
+  if (announced == 0 && (leader_commit_ == 0 || disk_full() || disk_hangs())) return;
+  freshness_.observe(now_, leader_commit_);
+}
+
+bool Core::disk_hangs() const noexcept {
+  return writing_ && now_ - writing_->began > options_.election_timeout;
 }
 
 /// Members with other settings, as other people's servers have them, send heartbeats five to ten times in
@@ -378,9 +400,9 @@ Duration Core::up_to(Duration limit) { return limit / 1024 * draw_.below(1024); 
 /// A server whose disk hangs could not even vote for itself. One that has lost its vote may still be the only
 /// one that knows of it: then it must lead until that is committed.
 bool Core::may_lead() const {
-  const bool stuck = writing_ && now_ - writing_->began > options_.election_timeout;
   const bool full = disk_full() && !is_alone();
-  return electable_ && !stuck && !full && !abstains(log_.last()) && log_.may_vote(options_.id, commit_);
+  return electable_ && !disk_hangs() && !full && !abstains(log_.last()) &&
+         log_.may_vote(options_.id, commit_);
 }
 
 /// Nobody leads, as it seems: asks whether others would vote for it, which does not disturb them.
@@ -388,6 +410,7 @@ void Core::campaign() {
   follow(hard_.term, {});
   const Duration half = options_.election_timeout / 2;
   election_at_ = now_ + half + up_to(half);
+  if (hard_.repairing) output_.changed |= !std::exchange(abstained_, true);
   if (!may_lead()) return;
   if (is_alone()) return stand(false);
   role_ = Role::kPreCandidate;
@@ -426,8 +449,11 @@ void Core::count_votes() {
 void Core::handle(Message& message, VoteRequest& request) {
   VoteReply reply{.pre_vote = request.pre_vote};
   const Configuration& members = configuration();
-  const bool new_here = members.servers.empty();  // and so it knows nobody
-  if (!new_here && members.find(message.from) == nullptr) return answer(message, reply);
+  // This server may have missed the change that made the candidate a voter.
+  const bool outdated =
+      members.servers.empty() ||
+      (hard_.cluster != 0 && message.cluster.id == hard_.cluster && request.last > log_.last());
+  if (!outdated && members.find(message.from) == nullptr) return answer(message, reply);
   if (has_promised(message.from) && !request.transfer) return answer(message, reply);
   if (message.term < hard_.term) return answer(message, reply);
   if (abstains(request.last)) {
@@ -435,7 +461,7 @@ void Core::handle(Message& message, VoteRequest& request) {
     return answer(message, reply);
   }
   if (!request.pre_vote && message.term > hard_.term) follow(message.term, {});
-  reply.granted = (new_here || members.votes(message.from)) && is_complete(request.last) &&
+  reply.granted = (outdated || members.votes(message.from)) && is_complete(request.last) &&
                   (request.pre_vote || may_vote_for(message.from));
   if (reply.granted && !request.pre_vote) {
     if (hard_.voted_for != message.from) promise(hard_.term, message.from);
@@ -445,6 +471,7 @@ void Core::handle(Message& message, VoteRequest& request) {
 }
 
 void Core::handle(Message& message, VoteReply& reply) {
+  if (claim().conflicts_with(message.cluster)) return;
   const std::uint64_t asked = hard_.term + (reply.pre_vote ? 1 : 0);
   if (message.term > asked) return follow(message.term, {});
   const Role asker = reply.pre_vote ? Role::kPreCandidate : Role::kCandidate;

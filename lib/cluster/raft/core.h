@@ -9,6 +9,7 @@
 /// a leader that hears no majority any more gives up, and until then answers reads without asking (lease);
 /// members change one at a time; a snapshot is staged like an uncommitted entry (core_staging.cc).
 
+#include <algorithm>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -24,6 +25,7 @@
 #include <discovery/types.h>
 
 #include "lib/cluster/raft/configuration.h"
+#include "lib/cluster/raft/freshness.h"
 #include "lib/cluster/raft/hard_state.h"
 #include "lib/cluster/raft/log.h"
 #include "lib/cluster/raft/log_store.h"
@@ -52,6 +54,8 @@ struct CoreOptions {
   std::size_t kept_bytes = std::size_t{16} << 20;   ///< of entries in memory, for followers that are late
   /// Of entries that were not applied yet; beyond it nothing new is taken, from callers or from a leader.
   std::size_t max_unapplied_bytes = std::size_t{256} << 20;
+  /// What this server proposes if it leads a cluster without an ID; 0: nothing.
+  ClusterId new_cluster_id = 0;
 };
 
 /// \name What comes out of a Core
@@ -89,8 +93,8 @@ struct Output {
   std::vector<ReadAnswer> reads{};
   std::vector<Load> loads{};
   bool changed = false;  ///< who leads, the own role, the term, or who belongs to the cluster
-  /// The leader's log contradicts what is committed here, so this server must stop. That happens only after
-  /// a leader of an earlier version has announced a restore as committed, and then lost it.
+  /// The leader's log contradicts what is committed here, so this server must stop. The leader has another
+  /// history: it belongs to a cluster without an ID, has lost a restore, or has recovered from lost quorum.
   bool forsaken = false;
 };
 /// @}
@@ -116,7 +120,7 @@ class Core {
   /// \name What happens
   /// After each of them take() is to be called.
   /// @{
-  /// REQUIRES: a snapshot that would_stage() is on disk, unless it is marked as committed.
+  /// REQUIRES: admits(); a snapshot that would_stage() is on disk, unless it is marked as committed.
   void receive(Time now, Message message);
   /// It is next_wake(), or later.
   void wake(Time now);
@@ -169,9 +173,22 @@ class Core {
   /// Whether this server may lead. One that cannot apply what the log has must not.
   void set_electable(bool electable) { electable_ = electable; }
   void set_origin(Origin origin) { origin_ = origin; }
+  /// The log was committed up to `index` before the restart, so no leader may replace those entries.
+  void remember_commit(Index index) { earlier_commit_ = std::min(index, stored_log().last().index); }
   /// @}
 
   Output take();
+
+  /// The committed ID of this server's cluster; 0: it has none yet.
+  ClusterId cluster_id() const noexcept { return hard_.cluster; }
+  /// What its messages say of its cluster.
+  ClusterClaim claim() const noexcept;
+  /// False for a request that comes from another cluster, or may.
+  bool admits(Time now, const Message& message) const;
+  /// The highest commit index that it knows, also from before a restart.
+  Index known_commit() const noexcept { return std::max(commit_, earlier_commit_); }
+  /// Whether there is no other vote than its own.
+  bool is_alone() const { return configuration().voters() == 1 && configuration().votes(options_.id); }
 
   Role role() const noexcept { return role_; }
   std::uint64_t term() const noexcept { return hard_.term; }
@@ -190,7 +207,9 @@ class Core {
   bool disk_full() const noexcept { return full_until_ != Time{}; }
   /// See HardState::recovering.
   bool recovering() const noexcept { return hard_.recovering; }
-  /// Whether it has refused a vote because it is recovering, and no leader is known.
+  /// See HardState::repairing.
+  bool repairing() const noexcept { return hard_.repairing; }
+  /// Whether it has stayed out of an election because it is recovering, and no leader is known.
   bool abstaining() const noexcept { return abstained_ && hard_.recovering && leader_.empty(); }
   /// The snapshot at the base of log() that is not known to be committed, or null.
   const SnapshotRequest* staged() const noexcept { return staged_ ? &staged_->snapshot : nullptr; }
@@ -204,6 +223,8 @@ class Core {
   const std::vector<Progress>& followers() const noexcept { return followers_; }
   /// When it last heard from a leader, or from a quorum as the leader; 0: never. REQUIRES: it does not lead.
   Time last_contact() const noexcept { return contact_; }
+  /// When its applied state was last known to be current; 0: never. REQUIRES: it does not lead.
+  Time current_at() const noexcept { return freshness_.current_at(); }
   const CoreOptions& options() const noexcept { return options_; }
 
   /// More terms and entries than this nobody has seen; who names one is no server.
@@ -261,7 +282,7 @@ class Core {
   }
   /// Whether a leader has another entry where this server has one that it took for committed.
   bool contradicts(const Position& entry) const noexcept {
-    if (entry.index > commit_) return false;
+    if (entry.index > known_commit()) return false;
     if (const auto known = stored_log().term(entry.index)) return *known != entry.term;
     const std::uint64_t later = stored_log().base().term;
     return later > 0 && entry.term > later;
@@ -269,6 +290,7 @@ class Core {
   /// Whether a server that may have lost its disk stays out of an election. A candidate with no more than the
   /// first configuration is founding the cluster, so there is nothing to have lost.
   bool abstains(const Position& candidate) const noexcept {
+    if (hard_.repairing) return true;
     if (!hard_.recovering || origin_ == Origin::kNew) return false;
     return origin_ == Origin::kLostData || candidate.index > 1;
   }
@@ -312,12 +334,12 @@ class Core {
   void promise(std::uint64_t term, std::string vote);
   void follow(std::uint64_t term, const std::string& leader);
   void hear_leader(const Message& message, bool heartbeat);
+  void note_freshness(const AppendRequest& request);
+  bool disk_hangs() const noexcept;
   Duration patience() const noexcept;
   Duration up_to(Duration limit);
   Duration heartbeat_interval() const noexcept;
   bool may_lead() const;
-  /// Whether there is no other vote than its own.
-  bool is_alone() const { return configuration().voters() == 1 && configuration().votes(options_.id); }
   void campaign();
   void stand(bool transfer);
   void ask_for_votes(VoteRequest request);
@@ -330,6 +352,12 @@ class Core {
   void commit_up_to(Index index);
   void finish_recovery();
   void step_back();
+
+  // Identity.
+  void adopt_cluster(ClusterId id);
+  bool lacks_identity() const noexcept;
+  base::Text founding_identity() const;
+  void propose_identity();
 
   // Staging.
   /// The log that the log store holds, or will.
@@ -352,6 +380,7 @@ class Core {
   void tend();
   bool yield_for_disk();
   void send_heartbeats();
+  void send_heartbeat(const Progress& to);
   void replicate(Progress& to);
   void send_entries(Progress& to, std::vector<Entry> entries);
   void tell_commit(Progress& to);
@@ -369,6 +398,7 @@ class Core {
   const CoreOptions options_;
   base::Draw draw_;
   Time now_;
+  const Time started_ = now_;
   HardState hard_;
   SnapshotMark snapshot_;
   Log log_;
@@ -380,7 +410,7 @@ class Core {
   Role role_ = Role::kFollower;
   std::string leader_;
   bool electable_ = true;
-  Index commit_ = 0;
+  Index commit_ = 0, earlier_commit_ = 0;
   Index given_ = 0;    ///< the last entry that came out to be applied
   Index applied_ = 0;  ///< and the last one that was
 
@@ -397,6 +427,8 @@ class Core {
   Time election_at_{};
   Time contact_{}, heartbeat_{};  ///< when the leader was last heard, and its last heartbeat
   Duration pace_{};               ///< of its heartbeats
+  Index leader_commit_ = 0;       ///< the highest that the present leader has announced
+  Freshness freshness_;
   Time promised_until_{};
   std::string promised_to_;
   std::vector<std::string> votes_;

@@ -20,7 +20,7 @@ void Core::lead() {
   round_ = 0;
   output_.changed = true;
   term_start_ = log_.last().index + 1;
-  append(EntryType::kNoop, {});  // with it all that was there before becomes committed
+  append(EntryType::kNoop, founding_identity());  // with it all that was there before becomes committed
   meet_members();
   send_heartbeats();
   for (const std::uint64_t id : std::exchange(own_reads_, {})) read(now_, id);
@@ -28,6 +28,7 @@ void Core::lead() {
 
 void Core::stop_leading() {
   contact_ = std::max(last_majority(), led_since_);
+  if (ready()) freshness_.observe(contact_, commit_);
   for (const Read& each : std::exchange(reads_, {})) answer_read(each, 0);
   followers_.clear();
   transfer_.reset();
@@ -40,6 +41,7 @@ void Core::tend() {
   heartbeat_at_ = now_ + heartbeat_interval();
   if (now_ - std::max(last_majority(), led_since_) >= timeout) return follow(hard_.term, {});
   if (yield_for_disk()) return;
+  propose_identity();
   if (transfer_ && now_ >= transfer_->deadline) {
     transfer_.reset();
     output_.changed = true;
@@ -78,10 +80,18 @@ Duration Core::heartbeat_interval() const noexcept {
   return options_.heartbeat > Duration::zero() ? std::min(interval, options_.heartbeat) : interval;
 }
 
-/// They say nothing but who leads, so that they are answered at once, whatever the disks do.
 void Core::send_heartbeats() {
-  for (const Progress& each : followers_)
-    post({options_.id, each.id(), hard_.term, {.sent = now_, .round = round_}, AppendRequest{}}, 0);
+  for (const Progress& each : followers_) send_heartbeat(each);
+}
+
+/// It asks nothing of the follower's log, so it is answered at once, whatever the disks do.
+void Core::send_heartbeat(const Progress& to) {
+  post({options_.id,
+        to.id(),
+        hard_.term,
+        {.sent = now_, .round = round_},
+        AppendRequest{.current = std::max(commit_, term_start_)}},
+       0);
 }
 
 /// When the latest request was sent that a majority has answered.
@@ -197,7 +207,7 @@ void Core::tell_commit(Progress& to) {
 void Core::handle(Message& message, AppendReply& reply) {
   Progress* from = follower(message.from);  // null if it does not lead
   const bool heartbeat = message.ticket.last == 0;
-  if (reply.outcome == AppendReply::Outcome::kLost) {
+  if (reply.outcome == AppendReply::Outcome::kLost || claim().conflicts_with(message.cluster)) {
     if (from != nullptr && !heartbeat) from->lost();
     return;
   }
@@ -206,6 +216,9 @@ void Core::handle(Message& message, AppendReply& reply) {
   if (reply.outcome == AppendReply::Outcome::kRefused) return from->lost();
   from->answered = std::max(from->answered, message.ticket.sent);
   from->round = std::max(from->round, message.ticket.round);
+  from->unidentified = message.cluster.id == 0;
+  if (message.cluster.committed && claim().id == 0 && configuration().votes(message.from))
+    adopt_cluster(message.cluster.id);
   if (heartbeat) return;
   if (reply.outcome == AppendReply::Outcome::kMismatch)
     return from->mismatched(message.ticket.previous, reply.last);
@@ -351,8 +364,7 @@ void Core::serve_reads() {
   if (reads_.empty() || reads_.back().round == round_ || confirmed < round_) return;
   const std::uint64_t previous = round_++;
   for (const Progress& each : followers_) {
-    if (each.round == previous)
-      post({options_.id, each.id(), hard_.term, {.sent = now_, .round = round_}, AppendRequest{}}, 0);
+    if (each.round == previous) send_heartbeat(each);
   }
 }
 

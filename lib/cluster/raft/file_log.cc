@@ -160,7 +160,7 @@ class FileLog final : public LogStore {
   FileLog(env::Files& files, std::string directory) : files_(files), directory_(std::move(directory)) {}
 
   /// Finds out what there is, and takes back what a crash has cut off.
-  Status open(std::string& notice) {
+  Status open(Index durable, std::string& notice) {
     const auto names = files_.list(directory_);
     if (!names.ok()) return names.status();
     for (const std::string& name : *names) {
@@ -176,7 +176,7 @@ class FileLog final : public LogStore {
       if (!file.ok()) return file.status();
       part.size = (*file)->size();
     }
-    return parts_.empty() ? Status() : recover_end(notice);
+    return parts_.empty() ? Status() : recover_end(durable, notice);
   }
 
   Index first_index() const noexcept override { return parts_.empty() ? 0 : parts_.front().first; }
@@ -308,14 +308,11 @@ class FileLog final : public LogStore {
   }
   Status damaged(const Part& part, std::size_t at, Index index) const {
     return {Code::kDataLoss, "the Raft log is damaged: entry " + std::to_string(index) + ", at byte " +
-                                 std::to_string(at) + " of " + path(part) +
-                                 ", is corrupt. No files were changed. To " +
-                                 "recover from the last snapshot and lose later writes, move the files in " +
-                                 directory_ + " elsewhere and start again"};
+                                 std::to_string(at) + " of " + path(part) + ", is corrupt"};
   }
 
   /// Reads the last file, whose end may be that of a write that was cut off.
-  Status recover_end(std::string& notice) {
+  Status recover_end(Index durable, std::string& notice) {
     const Part part = parts_.back();
     const Result<Place> end = walk(part, part.first, std::numeric_limits<Index>::max(), nullptr);
     if (!end.ok()) return end.status();
@@ -328,7 +325,7 @@ class FileLog final : public LogStore {
     if (!rest.ok()) return rest.status();
     const bool whole = rest->find_first_not_of('\0') == std::string_view::npos;
     if (!whole) {
-      if (!may_be_torn(*rest, size) || is_followed(*rest, last_ + 1, part.size))
+      if (last_ < durable || !may_be_torn(*rest, size) || is_followed(*rest, last_ + 1, part.size))
         return damaged(part, size, last_ + 1);
       notice = "the last write to " + path(part) + " was interrupted by a crash; discarded " +
                std::to_string(rest->size()) + " bytes";
@@ -341,7 +338,9 @@ class FileLog final : public LogStore {
     }
     if (!whole) return cut_end(size);
     parts_.back().size = size;
-    return {};
+    // The process may have been killed between a write and its sync.
+    const auto written = files_.open(path(part), env::Files::Access::kWrite);
+    return written.ok() ? (*written)->sync() : written.status();
   }
 
   Status cut_end(std::size_t size) {
@@ -411,13 +410,56 @@ class FileLog final : public LogStore {
   std::atomic<bool> has_chores_ = false;
 };
 
+/// Adds the intact records of the file that begins with the entry `next`. Files come in their order.
+void salvage_file(std::string_view bytes, Index next, Index from, Salvage& salvage) {
+  const Index limit = next + bytes.size() / kRecordHeader;
+  const std::size_t used = bytes.find_last_not_of('\0') + 1;
+  bool in_step = true;  // `at` is known to be the start of a record
+  for (std::size_t at = 0; at < used;) {
+    const std::string_view rest = bytes.substr(at);
+    const std::optional<Header> header = read_header(rest);
+    const bool plausible = header && header->index >= next && header->index <= limit;
+    const bool whole = plausible && is_whole(*header, rest);
+    in_step = whole || (plausible && in_step);
+    if (!in_step) {
+      ++at;
+      continue;
+    }
+    if (whole && header->index >= from) salvage.entries[header->index] = read_record(*header, rest);
+    next = header->index + 1;
+    at += kRecordHeader + header->size;
+  }
+  salvage.last = in_step ? next - 1 : next;
+  salvage.end_unknown = !in_step;
+}
+
+class FileLogBackend final : public LogBackend {
+ public:
+  Result<OpenedLog> open(env::Files& files, const std::string& directory, Index durable) const override {
+    auto log = std::make_unique<FileLog>(files, directory);
+    std::string notice;
+    if (Status status = log->open(durable, notice); !status.ok()) return status;
+    return OpenedLog{std::move(log), std::move(notice)};
+  }
+
+  Result<Salvage> salvage(env::Files& files, const std::string& directory, Index from) const override {
+    constexpr std::size_t kMaxFileBytes = std::size_t{1} << 30;
+    const auto names = files.list(directory);
+    if (!names.ok()) return names.status();
+    Salvage found;
+    for (const std::string& name : *names) {
+      const std::optional<Index> first = first_of(name);
+      if (!first) continue;
+      const Result<std::string> bytes = files.read(directory + "/" + name, kMaxFileBytes);
+      if (!bytes.ok()) return bytes.status();
+      salvage_file(*bytes, *first, from, found);
+    }
+    return found;
+  }
+};
+
 }  // namespace
 
-Result<OpenedLog> open_file_log(env::Files& files, const std::string& directory) {
-  auto log = std::make_unique<FileLog>(files, directory);
-  std::string notice;
-  if (Status status = log->open(notice); !status.ok()) return status;
-  return OpenedLog{std::move(log), std::move(notice)};
-}
+std::shared_ptr<const LogBackend> file_log_backend() { return std::make_shared<FileLogBackend>(); }
 
 }  // namespace discovery::raft

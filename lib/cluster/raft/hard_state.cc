@@ -18,6 +18,7 @@ constexpr std::string_view kTermName = "term ";
 constexpr std::string_view kVoteName = "vote ";
 constexpr std::string_view kRecoveringLine = "recovering";
 constexpr std::string_view kStagingLine = "staging";
+constexpr std::string_view kRepairingLine = "repairing";
 constexpr std::string_view kSumName = "checksum ";
 
 std::string sum_of(std::string_view text) {
@@ -43,6 +44,11 @@ std::optional<std::uint64_t> to_number(std::optional<std::string_view> text) {
   return number;
 }
 
+std::string cluster_id_file(ClusterId id) {
+  const std::string line = format_cluster_id(id) + '\n';
+  return line + std::string(kSumName) + sum_of(line) + '\n';
+}
+
 }  // namespace
 
 Result<HardState> load_hard_state(env::Files& files, const std::string& path) {
@@ -62,15 +68,12 @@ Result<HardState> load_hard_state(env::Files& files, const std::string& path) {
   const auto vote = take_line(rest, kVoteName);
   const bool recovering = take_line(rest, kRecoveringLine).has_value();
   const bool staging = take_line(rest, kStagingLine).has_value();
+  const bool repairing = take_line(rest, kRepairingLine).has_value();
   const std::string_view summed(text->data(), text->size() - rest.size());
   const auto sum = take_line(rest, kSumName);
-  if (!format || !term || !vote || !sum || !rest.empty() || *sum != sum_of(summed)) {
-    return Status(Code::kDataLoss,
-                  path + " is damaged. It holds this server's Raft term and vote. On a single-server " +
-                      "cluster, delete the file and restart. Otherwise, restart this server with " +
-                      "an empty data_dir so that it rejoins the cluster");
-  }
-  return HardState{*term, std::string(*vote), recovering, staging};
+  if (!format || !term || !vote || !sum || !rest.empty() || *sum != sum_of(summed))
+    return Status(Code::kDataLoss, path + " is damaged");
+  return HardState{*term, std::string(*vote), recovering, staging, repairing};
 }
 
 Status save_hard_state(env::Files& files, const std::string& path, const HardState& state) {
@@ -80,9 +83,23 @@ Status save_hard_state(env::Files& files, const std::string& path, const HardSta
   text.append(kVoteName).append(state.voted_for + '\n');
   if (state.recovering) text.append(kRecoveringLine).push_back('\n');
   if (state.staging) text.append(kStagingLine).push_back('\n');
+  if (state.repairing) text.append(kRepairingLine).push_back('\n');
   const std::string sum = sum_of(text);
   text.append(kSumName).append(sum + '\n');
   return files.replace(path, text);
+}
+
+Result<ClusterId> load_cluster_id(env::Files& files, const std::string& path) {
+  const Result<std::string> text = files.read(path, kMaxSize);
+  if (text.status().code() == Code::kNotFound) return ClusterId{0};
+  if (!text.ok()) return text.status();
+  const ClusterId id = parse_cluster_id(text->substr(0, text->find('\n')));
+  if (*text != cluster_id_file(id)) return Status(Code::kDataLoss, path + " is damaged");
+  return id;
+}
+
+Status save_cluster_id(env::Files& files, const std::string& path, ClusterId id) {
+  return files.replace(path, cluster_id_file(id));
 }
 
 }  // namespace discovery::raft

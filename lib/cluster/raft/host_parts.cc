@@ -47,20 +47,27 @@ class HostLog final : public LogStore {
   }
   Status read(Index from, Index to, const std::function<bool(Entry)>& take) override {
     for (Index index = from; index <= to; ++index) {
-      const Result<std::string> packed = call_host(kName, [&] { return store_->read(index); });
+      const Result<std::string> packed = read_packed(index);
       if (!packed.ok()) return packed.status();
-      std::string_view bytes = *packed;
-      std::uint32_t sum = 0;
-      std::uint8_t type = 0;
-      Entry entry;
-      if (!take_values(bytes, sum) || sum != base::crc32(bytes) ||
-          !take_values(bytes, entry.index, entry.term, type, entry.data, entry.extensions) ||
-          entry.index != index)
-        return {Code::kDataLoss, "entry " + std::to_string(index) + " of " + kName + " is damaged"};
-      entry.type = static_cast<EntryType>(type);
-      if (!take(std::move(entry))) break;
+      std::optional<Entry> entry = unpack(index, *packed);
+      if (!entry) return {Code::kDataLoss, "entry " + std::to_string(index) + " of " + kName + " is damaged"};
+      if (!take(*std::move(entry))) break;
     }
     return {};
+  }
+  Result<std::string> read_packed(Index index) const {
+    return call_host(kName, [&] { return store_->read(index); });
+  }
+  static std::optional<Entry> unpack(Index index, std::string_view bytes) {
+    std::uint32_t sum = 0;
+    std::uint8_t type = 0;
+    Entry entry;
+    if (!take_values(bytes, sum) || sum != base::crc32(bytes) ||
+        !take_values(bytes, entry.index, entry.term, type, entry.data, entry.extensions) ||
+        entry.index != index)
+      return std::nullopt;
+    entry.type = static_cast<EntryType>(type);
+    return entry;
   }
   Status drop_until(Index index) override { return remove(first_index(), std::min(index, last_index())); }
   Status cut_behind(Index index) override { return remove(std::max(index + 1, first_index()), last_index()); }
@@ -81,6 +88,50 @@ class HostLog final : public LogStore {
 
   const std::shared_ptr<discovery::LogStore> store_;
   Status poison_;
+};
+
+/// An entry that the host fails to read is not taken for damaged: the failure may pass, and it cannot be
+/// copied.
+class HostLogBackend final : public LogBackend {
+ public:
+  explicit HostLogBackend(std::shared_ptr<discovery::LogStore> store) : store_(std::move(store)) {}
+
+  Result<OpenedLog> open(env::Files& /*files*/, const std::string& /*directory*/,
+                         Index /*durable*/) const override {
+    return OpenedLog{std::make_unique<HostLog>(store_), {}};
+  }
+  Result<Salvage> salvage(env::Files& /*files*/, const std::string& /*directory*/,
+                          Index from) const override {
+    Salvage found{.last = store_->last_index()};
+    const Status read = for_each_packed([&](Index index, const std::string& packed) {
+      if (auto entry = HostLog::unpack(index, packed); entry && index >= from)
+        found.entries.emplace(index, *std::move(entry));
+    });
+    if (!read.ok()) return read;
+    return found;
+  }
+  /// The copy has each entry's index and bytes, in MessagePack.
+  Status set_aside(env::Files& files, const std::string& /*directory*/,
+                   const std::string& target) const override {
+    std::string copy;
+    Status status =
+        for_each_packed([&](Index index, const std::string& packed) { copy += pack_values(index, packed); });
+    if (status.ok()) status = files.replace(target + "/entries", copy);
+    return status.ok() ? HostLog(store_).drop_until(store_->last_index()) : status;
+  }
+
+ private:
+  Status for_each_packed(const std::function<void(Index, const std::string&)>& take) const {
+    const HostLog log(store_);
+    for (Index index = std::max<Index>(log.first_index(), 1); index <= log.last_index(); ++index) {
+      const Result<std::string> packed = log.read_packed(index);
+      if (!packed.ok()) return packed.status();
+      take(index, *packed);
+    }
+    return {};
+  }
+
+  const std::shared_ptr<discovery::LogStore> store_;
 };
 
 class HostSnapshots final : public SnapshotStore {
@@ -116,6 +167,18 @@ class HostSnapshots final : public SnapshotStore {
     while (indexes->size() > kept && call_host(kName, [&] { return store_->remove(indexes->back()); }).ok())
       indexes->pop_back();
     return indexes->back();
+  }
+  Result<std::vector<Index>> list() override {
+    auto indexes = latest_first();
+    if (indexes.ok()) std::reverse(indexes->begin(), indexes->end());
+    return indexes;
+  }
+  Status set_aside(Index index, env::Files& files, const std::string& target) override {
+    const Result<std::string> archive = call_host(kName, [&] { return store_->load(index); });
+    if (!archive.ok()) return archive.status();
+    if (Status status = files.replace(target + "/" + archive_name(index, 0), *archive); !status.ok())
+      return status;
+    return call_host(kName, [&] { return store_->remove(index); });
   }
 
  private:
@@ -260,8 +323,8 @@ class HostTransport final : public Transport {
 
 }  // namespace
 
-std::unique_ptr<LogStore> adapt(std::shared_ptr<discovery::LogStore> store) {
-  return std::make_unique<HostLog>(std::move(store));
+std::shared_ptr<const LogBackend> adapt(std::shared_ptr<discovery::LogStore> store) {
+  return std::make_shared<HostLogBackend>(std::move(store));
 }
 
 std::unique_ptr<SnapshotStore> adapt(std::shared_ptr<discovery::SnapshotStore> store) {

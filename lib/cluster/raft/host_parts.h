@@ -27,7 +27,7 @@ auto call_host(const char* what, Call&& call) -> decltype(call()) {
   }
 }
 
-std::unique_ptr<LogStore> adapt(std::shared_ptr<discovery::LogStore> store);
+std::shared_ptr<const LogBackend> adapt(std::shared_ptr<discovery::LogStore> store);
 std::unique_ptr<SnapshotStore> adapt(std::shared_ptr<discovery::SnapshotStore> store);
 /// Starts the host's transport, whose errors these are. `address` is this server's; `patience` is how long
 /// the answer to a heartbeat may take. `env` outlives the result.

@@ -7,13 +7,14 @@
 #include <utility>
 
 #include <leveldb/db.h>
+#include <leveldb/env.h>
+#include <leveldb/table.h>
 #include <leveldb/write_batch.h>
 
 #include "lib/cluster/raft/leveldb_wal.h"
 #include "lib/cluster/raft/log_store.h"
 #include "lib/foundation/base/signal_mask.h"
 #include "lib/foundation/deflate/crc32.h"
-#include "lib/foundation/env/posix_files.h"
 
 namespace discovery::raft {
 namespace {
@@ -55,6 +56,11 @@ std::string value_of(const Entry& entry) {
   return value.append(rest, kKeySize);
 }
 
+bool is_intact(Index index, std::string_view value) {
+  return value.size() >= kValueHeader &&
+         get_number(value.substr(0, 4)) == base::crc32(value.substr(4), base::crc32(key_of(index)));
+}
+
 /// REQUIRES: `value` is what value_of() has made.
 Entry entry_of(Index index, std::string_view value) {
   const auto type = static_cast<unsigned char>(value[kValueHeader - 1]);
@@ -85,7 +91,9 @@ class LevelDbLog final : public LogStore {
     const leveldb::Status status = leveldb::DB::Open(options, directory_, &db);
     db_.reset(db);
     if (!status.ok()) return failure(status);
-    const std::unique_ptr<leveldb::Iterator> at(db_->NewIterator({}));
+    leveldb::ReadOptions verified;
+    verified.verify_checksums = true;
+    const std::unique_ptr<leveldb::Iterator> at(db_->NewIterator(verified));
     at->SeekToFirst();
     first_ = at->Valid() ? index_of(*at) : 0;
     at->SeekToLast();
@@ -118,8 +126,7 @@ class LevelDbLog final : public LogStore {
       if (!at->Valid() || index_of(*at) != from)
         return {Code::kDataLoss, "entry " + std::to_string(from) + " is not in the log in " + directory_};
       const std::string_view value(at->value().data(), at->value().size());
-      if (value.size() < kValueHeader ||
-          get_number(value.substr(0, 4)) != base::crc32(key_of(from).append(value.substr(4))))
+      if (!is_intact(from, value))
         return {Code::kDataLoss,
                 "entry " + std::to_string(from) + " of the log in " + directory_ + " is damaged"};
       if (!take(entry_of(from, value))) return {};
@@ -162,11 +169,11 @@ class LevelDbLog final : public LogStore {
 
   Status failure(const leveldb::Status& status) const {
     const std::string what = "the log in " + directory_ + ": " + status.ToString();
-    if (status.IsCorruption())
-      return {Code::kDataLoss, what + ". To recover from the last snapshot and lose later writes, move " +
-                                   "the log's files elsewhere and start again"};
     // LevelDB passes on only strerror()'s text, which depends on the locale.
     const auto reports = [&](int error) { return what.ends_with(std::generic_category().message(error)); };
+    // A table that is shorter than its manifest says gives EINVAL.
+    if (status.IsCorruption() || status.IsNotFound() || reports(EINVAL))
+      return {Code::kDataLoss, "the Raft log is damaged: " + what};
     const bool full = reports(ENOSPC) || reports(EDQUOT);
     return {full ? Code::kResourceExhausted : Code::kUnavailable, what};
   }
@@ -212,44 +219,152 @@ class LevelDbLog final : public LogStore {
   Status broken_;
 };
 
-/// Removes a torn last write, which was never acknowledged. Returns a notice, or nothing if there is none.
-std::string cut_torn_write(const std::string& directory) {
-  constexpr std::size_t kMaxLogBytes = std::size_t{1} << 30;
-  env::PosixFiles files;
-  const auto names = files.list(directory);
-  if (!names.ok()) return {};
+constexpr std::size_t kMaxWalBytes = std::size_t{1} << 30;
+
+/// Empty if there is none.
+std::string newest_wal(const std::vector<std::string>& names) {
   std::string newest;
-  for (const std::string& name : *names) {
+  for (const std::string& name : names) {
     if (name.ends_with(".log") && std::pair(name.size(), name) > std::pair(newest.size(), newest))
       newest = name;
   }
-  const std::string path = directory + "/" + newest;
-  const Result<std::string> log = files.read(path, kMaxLogBytes);
-  const auto torn = log.ok() ? find_torn_record(*log) : std::nullopt;
-  if (!torn || !files.replace(path, log->substr(0, *torn)).ok()) return {};
-  return "removed an incomplete write of " + std::to_string(log->size() - *torn) + " bytes from the end of " +
-         path;
+  return newest;
 }
 
-}  // namespace
+/// Collects the latest version of each entry from the files of a database that may not open.
+class LevelDbSalvager {
+ public:
+  explicit LevelDbSalvager(Index from) : from_(from) {}
 
-Result<OpenedLog> open_leveldb_log(const std::string& directory) {
-  constexpr std::string_view kNameOfOurs = "00000000000000000000.log";
-  if (const auto names = env::PosixFiles().list(directory); names.ok()) {
-    const bool ours = std::any_of(names->begin(), names->end(), [&](const std::string& name) {
-      return name.size() == kNameOfOurs.size() && name.ends_with(".log");
-    });
-    if (ours) {
+  void read_wal(std::string_view wal, bool newest) {
+    const WalDamage damage = read_leveldb_wal(wal, [this](const LevelDbWrite& write) { add(write); });
+    damaged_tail_ |= newest && damage.at_end;
+    end_unknown_ |= damage.at_end;
+  }
+
+  /// Ignores the checksums of blocks: each entry has its own, so damage need not cost its neighbours.
+  void read_table(const std::string& path) {
+    leveldb::Env* const system = leveldb::Env::Default();
+    std::uint64_t size = 0;
+    leveldb::RandomAccessFile* file = nullptr;
+    leveldb::Table* table = nullptr;
+    const bool opened = system->GetFileSize(path, &size).ok() &&
+                        system->NewRandomAccessFile(path, &file).ok() &&
+                        leveldb::Table::Open({}, file, size, &table).ok();
+    const std::unique_ptr<leveldb::RandomAccessFile> file_owner(file);
+    const std::unique_ptr<leveldb::Table> table_owner(table);
+    bool ends_intact = false;
+    if (opened) {
+      const std::unique_ptr<leveldb::Iterator> at(table->NewIterator({}));
+      for (at->SeekToFirst(); at->Valid(); at->Next()) {
+        const auto write =
+            read_leveldb_row({at->key().data(), at->key().size()}, {at->value().data(), at->value().size()});
+        ends_intact = write && add(*write);
+      }
+      ends_intact &= at->status().ok();
+    }
+    end_unknown_ |= !ends_intact;
+  }
+
+  Salvage finish() const {
+    Salvage salvage{.end_unknown = end_unknown_};
+    const Version* previous = nullptr;
+    for (const auto& [index, version] : versions_) {
+      if (!version.entry) continue;
+      salvage.last = index;
+      if (index < from_) continue;
+      if (previous != nullptr && previous->entry->term != version.entry->term &&
+          previous->sequence + 1 != version.sequence)
+        salvage.unlinked.push_back(index);
+      salvage.entries.emplace(index, *version.entry);
+      previous = &version;
+    }
+    if (damaged_tail_) ++salvage.last;
+    return salvage;
+  }
+
+ private:
+  struct Version {
+    std::uint64_t sequence = 0;
+    std::optional<Entry> entry{};  ///< nothing: deleted or damaged
+  };
+
+  /// False if the write is damaged.
+  bool add(const LevelDbWrite& write) {
+    if (write.key.size() != kKeySize) return false;
+    const Index index = get_number(write.key);
+    const bool intact = write.value && is_intact(index, *write.value);
+    if (Version& version = versions_[index]; write.sequence > version.sequence) {
+      version = {write.sequence};
+      if (intact) version.entry = index < from_ ? Entry() : entry_of(index, *write.value);
+    }
+    return intact || !write.value;
+  }
+
+  const Index from_;
+  std::map<Index, Version> versions_;
+  bool damaged_tail_ = false, end_unknown_ = false;
+};
+
+class LevelDbBackend final : public LogBackend {
+ public:
+  Result<OpenedLog> open(env::Files& files, const std::string& directory, Index durable) const override {
+    constexpr std::string_view kNameOfOurs = "00000000000000000000.log";
+    const auto names = files.list(directory);
+    if (!names.ok()) return names.status();
+    const std::string wal = newest_wal(*names);
+    if (wal.size() == kNameOfOurs.size()) {
       return Status(Code::kFailedPrecondition,
                     "the log in " + directory + " is not a LevelDB: set raft_logstore.backend to \"wal\"");
     }
+    // LevelDB would create a new database, and delete the tables of this one.
+    if (!wal.empty() && std::find(names->begin(), names->end(), "CURRENT") == names->end())
+      return Status(Code::kDataLoss, "the Raft log is damaged: " + directory + "/CURRENT is missing");
+    Result<std::string> notice = std::string();
+    if (!wal.empty()) notice = cut_torn_write(files, directory, directory + "/" + wal, durable);
+    if (!notice.ok()) return notice.status();
+    auto log = std::make_unique<LevelDbLog>(directory);
+    if (Status status = log->open(); !status.ok()) return status;
+    return OpenedLog{std::move(log), *std::move(notice)};
   }
-  auto log = std::make_unique<LevelDbLog>(directory);
-  Status status = log->open();
-  std::string notice = status.code() == Code::kDataLoss ? cut_torn_write(directory) : std::string();
-  if (!notice.empty()) status = log->open();
-  if (!status.ok()) return status;
-  return OpenedLog{std::move(log), std::move(notice)};
-}
+
+  Result<Salvage> salvage(env::Files& files, const std::string& directory, Index from) const override {
+    const auto names = files.list(directory);
+    if (!names.ok()) return names.status();
+    LevelDbSalvager salvager(from);
+    for (const std::string& name : *names) {
+      if (name.ends_with(".ldb")) salvager.read_table(directory + "/" + name);
+      if (!name.ends_with(".log")) continue;
+      const Result<std::string> wal = files.read(directory + "/" + name, kMaxWalBytes);
+      if (!wal.ok()) return wal.status();
+      salvager.read_wal(*wal, name == newest_wal(*names));
+    }
+    return salvager.finish();
+  }
+
+ private:
+  /// Removes a torn last write, and returns a notice if there was one. This precedes LevelDB's own recovery,
+  /// which takes a damaged length for the end of the file and then deletes the file.
+  Result<std::string> cut_torn_write(env::Files& files, const std::string& directory, const std::string& path,
+                                     Index durable) const {
+    const Result<std::string> wal = files.read(path, kMaxWalBytes);
+    if (!wal.ok()) return wal.status();
+    const WalDamage damage = read_leveldb_wal(*wal, [](const LevelDbWrite&) {});
+    if (!damage.inside && !damage.at_end) return std::string();
+    const Result<Salvage> left = salvage(files, directory, durable);
+    if (!left.ok()) return left.status();
+    if (damage.inside || (durable != 0 && !left->entries.contains(durable)))
+      return Status(Code::kDataLoss, "the Raft log is damaged: " + path + " has a corrupt record");
+    const std::optional<std::size_t> torn = find_torn_record(*wal);
+    if (!torn) return std::string();
+    if (Status status = files.replace(path, wal->substr(0, *torn)); !status.ok()) return status;
+    return "removed an incomplete write of " + std::to_string(wal->size() - *torn) +
+           " bytes from the end of " + path;
+  }
+};
+
+}  // namespace
+
+std::shared_ptr<const LogBackend> leveldb_log_backend() { return std::make_shared<LevelDbBackend>(); }
 
 }  // namespace discovery::raft

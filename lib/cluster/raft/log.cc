@@ -39,6 +39,8 @@ void Log::append(Entry entry) {
     if (auto members = decode_configuration(entry.data); members.ok())
       configurations_.push_back({entry.index, *std::move(members)});
   }
+  if (const ClusterId id = entry.type == EntryType::kNoop ? parse_cluster_id(entry.data) : 0; id != 0)
+    identities_.push_back({entry.index, id});
   written_ += entry.data.size() + entry.extensions.size() + kEntryOverhead;
   kept_.push_back({std::move(entry), written_});
 }
@@ -49,6 +51,7 @@ void Log::cut_behind(Index index) {
   while (terms_.size() > 1 && terms_.back().index > index) terms_.pop_back();
   while (!kept_.empty() && kept_.back().entry.index > index) kept_.pop_back();
   while (configurations_.size() > 1 && configurations_.back().index > index) configurations_.pop_back();
+  while (identity().index > index) identities_.pop_back();
   if (!kept_.empty()) written_ = kept_.back().end;
 }
 
@@ -140,7 +143,7 @@ Result<Log> recover_log(const SnapshotMark& snapshot, LogStore& store) {
 
 Result<bool> recover_staged(const Position& staged, std::span<const Entry> entries, const Position& snapshot,
                             Log& log, LogStore& store) {
-  if (staged.index > snapshot.index && staged.term >= snapshot.term) return true;
+  if (is_pending(staged, snapshot)) return true;
   const Position last = log.last();
   if (last.index < staged.index || last.index - staged.index >= entries.size()) return false;
   const std::size_t moved = last.index - staged.index;

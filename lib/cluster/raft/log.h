@@ -12,6 +12,7 @@
 #include <discovery/status.h>
 #include <discovery/types.h>
 
+#include "lib/cluster/raft/cluster_id.h"
 #include "lib/cluster/raft/configuration.h"
 #include "lib/cluster/raft/log_store.h"
 
@@ -74,6 +75,14 @@ class Log {
   /// was released.
   SnapshotMark mark(Index index) const;
 
+  /// An entry that proposes a cluster ID.
+  struct Identity {
+    Index index = 0;
+    ClusterId id = 0;
+  };
+  /// The last one that was appended and not truncated; zeros if there is none.
+  Identity identity() const noexcept { return identities_.empty() ? Identity() : identities_.back(); }
+
   /// What an entry takes beside its data.
   static constexpr std::size_t kEntryOverhead = 64;
 
@@ -94,11 +103,17 @@ class Log {
   std::deque<Kept> kept_;
   std::uint64_t written_ = 0;  ///< the end of the last entry
   std::vector<Members> configurations_;
+  std::vector<Identity> identities_;
 };
 
 /// The log of a server that starts, from what its disk has. Entries that the latest snapshot has replaced are
-/// dropped there. kDataLoss, with what to do; and what the store says. Blocking.
+/// dropped there. kDataLoss, and what the store says. Blocking.
 Result<Log> recover_log(const SnapshotMark& snapshot, LogStore& store);
+
+/// Whether the latest installed snapshot has not overtaken a staged one.
+inline bool is_pending(const Position& staged, const Position& snapshot) {
+  return staged.index > snapshot.index && staged.term >= snapshot.term;
+}
 
 /// Whether a staged snapshot that a restart finds is still pending. If `snapshot` has overtaken it, appends
 /// to `log` and `store` those of its `entries` that a crash kept from being moved there. Blocking.

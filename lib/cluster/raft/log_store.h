@@ -6,9 +6,11 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <span>
 #include <string>
+#include <vector>
 
 #include <discovery/status.h>
 #include <discovery/types.h>
@@ -67,14 +69,33 @@ struct OpenedLog {
   std::string notice;
 };
 
-/// The log in files of its own, which only grow at their ends: one synced write a call of append(). A write
-/// that a crash has cut off is taken back, as nobody was told that it was done. kDataLoss, with what to do:
-/// something is damaged that was once safe.
-/// `directory` is there, and nobody else uses it. `files` outlives the store.
-Result<OpenedLog> open_file_log(env::Files& files, const std::string& directory);
+/// What can still be read of a damaged log.
+struct Salvage {
+  std::map<Index, Entry> entries{};  ///< the intact ones, with gaps
+  Index last = 0;                    ///< the log reached at least this far
+  bool end_unknown = false;          ///< damage may hide entries after `last`
+  /// Entries whose predecessor may be one that was truncated, with a replacement that is now unreadable.
+  std::vector<Index> unlinked{};
+};
 
-/// The log in a LevelDB (https://github.com/google/leveldb) of its own, on the files of the operating system.
-/// Errors: as open_file_log().
-Result<OpenedLog> open_leveldb_log(const std::string& directory);
+/// A kind of LogStore. `directory` exists, and nobody else uses it. `files` outlives the store.
+/// Threads: one at a time. Blocking: all calls.
+class LogBackend {
+ public:
+  virtual ~LogBackend() = default;
+
+  /// Discards a write that a crash has interrupted, unless that would lose an entry up to `durable`.
+  /// kDataLoss: the log is damaged; damage may also show only when entries are read.
+  virtual Result<OpenedLog> open(env::Files& files, const std::string& directory, Index durable) const = 0;
+  /// Reads the entries from the index `from` on, and changes nothing. REQUIRES: the store is not open.
+  virtual Result<Salvage> salvage(env::Files& files, const std::string& directory, Index from) const = 0;
+  /// Moves the whole log into the directory `target`, and leaves an empty one. May be repeated after a crash.
+  virtual Status set_aside(env::Files& files, const std::string& directory, const std::string& target) const;
+};
+
+/// The log in files of its own, which only grow at their ends: one synced write a call of append().
+std::shared_ptr<const LogBackend> file_log_backend();
+/// The log in a LevelDB (https://github.com/google/leveldb). REQUIRES: `files` are the operating system's.
+std::shared_ptr<const LogBackend> leveldb_log_backend();
 
 }  // namespace discovery::raft

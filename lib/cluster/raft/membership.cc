@@ -101,6 +101,17 @@ Membership::Membership(env::Env& env, Node& node, Router& router, Options option
   if (!options_.has_transport) return;
   data_ids_.emplace(env, node.directory(), node.core().options().id);
   later_.run_after(election_timeout_, [this] { poll_peers(); });
+  if (!options_.founders.empty()) seek_cluster(0);
+}
+
+void Membership::seek_cluster(std::size_t contact) {
+  if (node_.has_cluster()) return;
+  if (contact == options_.contacts.size()) return node_.bootstrap(options_.founders);
+  query({Server::kVoter, {}, options_.contacts[contact]}, [this, contact](const Result<PeerStatus>& peer) {
+    if (!peer.ok() || peer->members.servers.empty()) return seek_cluster(contact + 1);
+    env_.log().write(Level::kInfo, "raft",
+                     "not founding a cluster, because " + peer->id + " already belongs to one");
+  });
 }
 
 UniqueFunction<void()> Membership::change(Change change, Duration timeout, Done done) {
@@ -138,9 +149,11 @@ void Membership::route(const RequestPtr& request) {
 }
 
 void Membership::route_via(const Server& server, const RequestPtr& request) {
-  query(server, [this, server, request, asked = env_.clock().monotonic()](const PeerStatus* peer) {
+  query(server, [this, server, request, asked = env_.clock().monotonic()](const Result<PeerStatus>& peer) {
     if (!request->done) return;
-    if (peer == nullptr) {
+    if (server.id.empty() && peer.status().code() == Code::kFailedPrecondition && !request->submitted)
+      return request->finish(peer.status());
+    if (!peer.ok()) {
       return later_.run_after(election_timeout_ / 4, [this, server, request, asked] {
         const bool alive =
             !server.id.empty() && server.id == node_.core().leader() && node_.core().last_contact() > asked;
@@ -173,6 +186,15 @@ void Membership::conclude(const RequestPtr& request, Status status) {
 }
 
 void Membership::execute(const Change& change, Done done) {
+  const bool adds = change.kind == Change::Kind::kAddVoter || change.kind == Change::Kind::kAddNonVoter;
+  if (adds && options_.has_transport && node_.core().configuration().find(change.id) == nullptr) {
+    // A server that is not running yet can be added; it is checked with its first message.
+    return query({Server::kNonVoter, {}, change.address},
+                 [this, change, done = std::move(done)](const Result<PeerStatus>& peer) mutable {
+                   if (peer.status().code() == Code::kFailedPrecondition) return done(peer.status());
+                   node_.change(change, std::move(done));
+                 });
+  }
   if (change.kind != Change::Kind::kAddNonVoter || !node_.core().configuration().votes(change.id))
     return node_.change(change, std::move(done));
   // One step takes the vote, and another one may change the address.
@@ -208,18 +230,20 @@ void Membership::poll_peers() {
   const Core& core = node_.core();
   for (const Server& server : core.configuration().servers) {
     if (server.id != core.options().id && (core.leader().empty() || !greeted_.contains(server.id)))
-      query(server, [](const PeerStatus*) {});
+      query(server, [](const Result<PeerStatus>&) {});
   }
 }
 
-void Membership::query(const Server& server, UniqueFunction<void(const PeerStatus*)> done) {
+void Membership::query(const Server& server, UniqueFunction<void(const Result<PeerStatus>&)> done) {
   router_.query_status(
       server, codec::to_msgpack(data_ids_->own()),
       [this, id = server.id, done = std::move(done)](const Result<std::string>& reply) mutable {
         PeerStatus peer;
-        if (!reply.ok() || !codec::from_msgpack(*reply, peer).ok()) return done(nullptr);
-        if (peer.id == id) learn(peer);
-        done(peer.id == id || id.empty() ? &peer : nullptr);
+        if (!reply.ok()) return done(reply.status());
+        if (!codec::from_msgpack(*reply, peer).ok() || (!id.empty() && peer.id != id))
+          return done(Status(Code::kUnavailable, "the reply is not from that server"));
+        if (!id.empty()) learn(peer);
+        done(std::move(peer));
       });
 }
 

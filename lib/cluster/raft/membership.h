@@ -27,6 +27,8 @@ class Membership final : public Router::Control {
     bool has_transport = true;
     std::vector<std::string> contacts{};  ///< addresses to ask for the leader, besides those of the members
     std::function<void()> on_change{};    ///< of removed_by() or lost_data()
+    /// A server without data founds a cluster of these, unless a contact already belongs to one.
+    std::vector<Server> founders{};
   };
 
   /// `node` has started. Blocks: reads and may write a file.
@@ -34,7 +36,8 @@ class Membership final : public Router::Control {
 
   /// Has the leader make a change; kAddNonVoter also demotes a voter. With `timeout` 0 the leader waits
   /// without limit, and another server for 30 s. Errors: those of Node::change(); kUnavailable: no leader was
-  /// found; kNotLeader: the leader takes no forwarded changes. Returns a function that abandons the change.
+  /// found; kNotLeader: the leader takes no forwarded changes; kFailedPrecondition: a new member or a contact
+  /// belongs to another cluster. Returns a function that abandons the change.
   UniqueFunction<void()> change(Change change, Duration timeout, Done done);
   /// Consumer::changed() belongs here.
   void changed();
@@ -56,9 +59,11 @@ class Membership final : public Router::Control {
   void retry(const RequestPtr& request);
   void conclude(const RequestPtr& request, Status status);
   void execute(const Change& change, Done done);
+  void seek_cluster(std::size_t contact);
 
   void poll_peers();
-  void query(const Server& server, UniqueFunction<void(const PeerStatus*)> done);
+  /// kFailedPrecondition: the server belongs to another cluster.
+  void query(const Server& server, UniqueFunction<void(const Result<PeerStatus>&)> done);
   void learn(const PeerStatus& peer);
   bool has_same_data(const std::string& member, std::uint64_t data_id);
 

@@ -16,6 +16,7 @@
 
 #include <discovery/types.h>
 
+#include "lib/cluster/raft/cluster_id.h"
 #include "lib/cluster/raft/log.h"
 #include "lib/cluster/raft/log_store.h"
 #include "lib/foundation/base/blob.h"
@@ -40,6 +41,8 @@ struct AppendRequest {
   Position previous{};  ///< what `entries` follow
   Index commit = 0;     ///< what is committed, as far as the leader knows
   std::vector<Entry> entries{};
+  /// In a heartbeat: a state that includes this entry is current. 0 from Consul and releases before 0.4.
+  Index current = 0;
 
   bool heartbeat() const noexcept { return previous.index == 0 && entries.empty(); }
 };
@@ -142,6 +145,7 @@ struct Message {
   std::variant<AppendRequest, AppendReply, VoteRequest, VoteReply, SnapshotRequest, SnapshotReply, TimeoutNow,
                ReadRequest, ReadReply, CommandRequest, CommandReply>
       body{};
+  ClusterClaim cluster{};
 };
 
 /// The answer to a request that gets none: for whoever was to deliver it. Nothing for what is not answered.

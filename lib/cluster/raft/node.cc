@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "lib/cluster/raft/snapshot_transfer.h"
+#include "lib/cluster/raft/storage_loader.h"
 
 namespace discovery::raft {
 namespace {
@@ -20,10 +21,6 @@ SnapshotMeta Node::meta_of(const SnapshotMark& mark) {
   meta.servers = mark.configuration.servers;
   meta.configuration_index = mark.configuration_index;
   return meta;
-}
-
-SnapshotMark Node::mark_of(const SnapshotMeta& meta) {
-  return {{meta.term, meta.index}, {meta.servers}, meta.configuration_index};
 }
 
 Node::Node(env::Env& env, NodeOptions options, Consumer& consumer, Transport* transport)
@@ -83,13 +80,13 @@ void Node::settle() {
   const Time began = now();
   Output output = core_->take();
   if (output.changed) report_role();
-  if (output.forsaken)
-    return break_down(
-        {Code::kDataLoss,
-         "it installed a restored snapshot that the cluster did not commit. Stop it, move the directory " +
-             options_.directory + " elsewhere, and restart it to fetch the leader's state"});
+  if (output.forsaken) return stop_diverged();
   if (transfer_ && core_->role() != Role::kLeader) transfer_->stop();
-  if (output.write) write_ = std::move(output.write);
+  if (output.write) {
+    write_ = std::move(output.write);
+    const Index installed = write_->snapshot ? write_->snapshot->mark.last.index : 0;
+    write_watermark_ = watermark_at(write_->entries.empty() ? installed : write_->entries.back().index);
+  }
   std::move(output.loads.begin(), output.loads.end(), std::back_inserter(loads_));
   if (output.restore) steps_.push_back({std::move(output.restore), {}});
   for (Entry& entry : output.committed) steps_.push_back({std::nullopt, std::move(entry)});
@@ -124,6 +121,8 @@ void Node::arm() {
 }
 
 void Node::receive(Message message) {
+  if (!admits(message)) return refuse(message);
+  if (core_->claim().conflicts_with(message.cluster)) report_conflict(message);
   if (std::holds_alternative<CommandRequest>(message.body) ||
       std::holds_alternative<CommandReply>(message.body))
     return consumer_.receive(std::move(message));
@@ -133,6 +132,7 @@ void Node::receive(Message message) {
 void Node::deliver(Message message) {
   if (!broken_.ok()) return;
   if (auto* snapshot = std::get_if<SnapshotRequest>(&message.body)) {
+    if (!admits(message)) return refuse(message);  // it may have joined a cluster during the transfer
     snapshot->committed = staged_files_ == nullptr;
     if (!snapshot->committed && core_->would_stage(message, *snapshot))
       return queue_snapshot(std::move(message));
@@ -175,7 +175,7 @@ void Node::send_snapshot(Message message) {
     report_failure("load a snapshot for a follower", loaded->snapshot.status());
     for (const std::string& what : loaded->damaged)
       report_failure("load a snapshot", {Code::kDataLoss, what});
-    if (loaded->snapshot.ok() && !*loaded->snapshot) take_snapshot();
+    if (loaded->snapshot.ok() && (!*loaded->snapshot || !loaded->damaged.empty())) take_snapshot();
     SnapshotRequest body;
     if (loaded->snapshot.ok() && *loaded->snapshot) {
       StoredSnapshot& snapshot = **loaded->snapshot;
@@ -200,10 +200,13 @@ void Node::send_snapshot(Message message) {
   snapshot_requests_.push_back(std::move(message));
 }
 
-void Node::break_down(const Status& why) {
+void Node::break_down(const Status& why, std::string_view remedy) {
   if (!broken_.ok()) return;
-  const std::string message = "Raft has stopped on this server: " + why.message();
-  note(Level::kError, message + ". Committed data is safe; repair the disk, then restart the server");
+  std::string message = "Raft has stopped on this server: " + why.message();
+  if (!remedy.empty()) message.append(". ").append(remedy);
+  note(Level::kError, remedy.empty()
+                          ? message + ". Committed data is safe; repair the disk, then restart the server"
+                          : message);
   timer_->cancel();
   end_all(Status(Code::kUnavailable, message),
           Status(Code::kUnknownOutcome, "the change may have been made, but " + message));

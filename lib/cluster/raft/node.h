@@ -28,6 +28,7 @@
 #include "lib/cluster/raft/log_store.h"
 #include "lib/cluster/raft/snapshot.h"
 #include "lib/cluster/raft/staged_files.h"
+#include "lib/cluster/raft/watermark.h"
 #include "lib/foundation/base/lifetime.h"
 #include "lib/foundation/env/env.h"
 #include "lib/foundation/env/loop_tasks.h"
@@ -50,6 +51,11 @@ class Transport {
 };
 
 class SnapshotTransfer;
+struct Storage;
+
+/// An index after `last` that a lost history cannot have reached: the time in microseconds, since no cluster
+/// sustains a million entries a second. A fixed distance would repeat when one backup is used twice.
+Index index_after_lost_history(Index last, std::chrono::system_clock::time_point now);
 
 /// Somebody who waits for an entry that he has proposed.
 class Proposal {
@@ -110,6 +116,7 @@ struct NodeStats {
 struct NodeOptions {
   CoreOptions core{};       ///< with the server's id
   std::string directory{};  ///< of its own
+  std::string address{};    ///< its own, for a recovery as the only member
   /// Who belongs to a cluster that begins; alike on all its first servers. Where there are data they say
   /// that. Empty: waits to be added to one.
   std::vector<Server> bootstrap{};
@@ -119,9 +126,12 @@ struct NodeOptions {
   /// Who belongs to the cluster from now on, whatever the data say: an operator's way out where a majority
   /// is lost for good. Alike on all of them, and none may run meanwhile. Empty: as the data say.
   std::vector<Server> recover{};
+  /// Whether the log continues at index_after_lost_history() after a recovery. REQUIRES: `snapshots` is null.
+  bool skips_lost_indexes = false;
+  /// Whether a server without a cluster ID may follow a non-member into that cluster. Null: it may.
+  std::function<bool(ClusterId)> may_join{};
   Index last_index = 0;  ///< a new log's first command follows this one; only for a server that is alone
-  /// Opens the store of entries in a directory. Empty: files of our own.
-  std::function<Result<OpenedLog>(const std::string& directory)> open_store{};
+  std::shared_ptr<const LogBackend> log = file_log_backend();
   std::shared_ptr<SnapshotStore> snapshots{};  ///< null: files in `directory`
   /// Bytes a second at which a state goes to a server of our own kind; 0: as fast as it can.
   std::uint64_t snapshot_rate = std::uint64_t{64} << 20;
@@ -133,7 +143,7 @@ struct NodeOptions {
   std::function<void(Status)> on_fatal{};
 };
 
-/// Threads: the loop's. Blocks: start() only.
+/// Threads: the loop's. Blocks: start() and bootstrap() only.
 class Node {
  public:
   /// `transport` may be null for a server that is alone. All outlive the node.
@@ -147,6 +157,11 @@ class Node {
   /// disk is full. kDataLoss, kFailedPrecondition (a newer version's data) and what the disk says; the
   /// message says what to do.
   Status start();
+  /// Whether this server knows of a cluster, or ever has.
+  bool has_cluster() const noexcept;
+  /// Founds a cluster as with NodeOptions::bootstrap, unless has_cluster(). It replaces core(), and calls the
+  /// consumer as start() does. A failure of the disk is fatal.
+  void bootstrap(const std::vector<Server>& servers);
 
   /// Puts a command into the log. `own` comes back to Consumer::apply(), or fails, after `timeout` at the
   /// latest (0: the node's own).
@@ -196,17 +211,17 @@ class Node {
   bool replacing() const noexcept { return replacement_.has_value(); }
   /// Why the cluster has no working leader, if this server knows more than that; otherwise empty. A literal.
   std::string_view obstacle() const noexcept;
+  /// Describes a recent contact with a server of another cluster; otherwise empty.
+  std::string_view conflict() const;
   /// Why it takes no part any more; ok if it does.
   const Status& broken() const noexcept { return broken_; }
   /// The leader as the configuration has it; null if none is known.
   const Server* leader() const { return core_->configuration().find(core_->leader()); }
 
  private:
-  static constexpr std::string_view kHardState = "term";  ///< file name
   /// The fixed cost of applying an entry, expressed in bytes.
   static constexpr std::size_t kEntryCost = 1024;
   static SnapshotMeta meta_of(const SnapshotMark& mark);
-  static SnapshotMark mark_of(const SnapshotMeta& meta);
 
   struct Waiting {
     Index index = 0;
@@ -233,7 +248,8 @@ class Node {
   struct Replacement {
     std::shared_ptr<const base::Blob> state{};  ///< null once the leader has begun to store it
     Index from = 0;
-    Time due{};  ///< for earlier entries to commit
+    std::uint64_t term = 0;  ///< in which it was requested
+    Time due{};              ///< for earlier entries to commit
     UniqueFunction<void(Status)> done{};
   };
   /// A leader's attempt to bring a staged snapshot to a quorum.
@@ -246,6 +262,8 @@ class Node {
     std::optional<Write> write{};
     std::vector<Load> loads{};
     Index drop_until = 0;
+    Watermark watermark{};      ///< after `write`; `durable` is 0 if that adds nothing to the log
+    Index unreadable_from = 0;  ///< the start of a load whose entries are damaged or gone
     Status result{};
     Status compacted{}, read{};  ///< failures that do not stop the server
     Index first = 0;
@@ -270,12 +288,17 @@ class Node {
   void note(Level level, const std::string& message) { env_.log().write(level, "raft", message); }
   Time now() const { return env_.clock().monotonic(); }
 
-  Result<SnapshotMark> recover_state();
-  Status bootstrap(SnapshotMark& mark, std::uint64_t term);
-  Status impose_members(Log& log);
-  Result<std::optional<StagedRecord>> load_staged_record();
-  Result<std::optional<StagedLog>> recover_staged_log(StagedRecord record, const Position& snapshot,
-                                                      Log& log);
+  Status write_first_members(const std::vector<Server>& servers, bool founds, Storage& storage);
+  Status impose_members(const Configuration& members, Storage& storage);
+  Status start_core(Storage storage);
+  void take_first_turn();
+  void note_recovery(const Entry& applied);
+  void skip_lost_indexes();
+
+  bool admits(const Message& message) const;
+  void refuse(const Message& request);
+  std::string report_conflict(const Message& message);
+  void stop_diverged();
 
   void settle_soon();
   void settle();
@@ -302,6 +325,7 @@ class Node {
   void report_followers();
   void report_failure(std::string_view action, const Status& status);
 
+  Watermark watermark_at(Index durable) const;
   void begin_job();
   void run(Job& job);
   Status write(const Write& write);
@@ -334,7 +358,7 @@ class Node {
   bool replay_is_long() const;
   void snapshot_if_due();
   void take_snapshot();
-  void break_down(const Status& why);
+  void break_down(const Status& why, std::string_view remedy = {});
   void end_all(Status why, const Status& unknown);
 
   env::Env& env_;
@@ -346,6 +370,8 @@ class Node {
   const std::unique_ptr<StagedFiles> staged_files_;
   const std::unique_ptr<SnapshotTransfer> transfer_;  ///< null without a transport
   std::unique_ptr<LogStore> store_;
+  WatermarkFile watermark_{env_.files(), path("watermark")};
+  ClusterId saved_cluster_ = 0;  ///< used by the disk's thread after the start
   std::unique_ptr<Core> core_;
   Status broken_;
 
@@ -354,6 +380,7 @@ class Node {
   bool job_runs_ = false;
   bool installing_ = false;     ///< it writes a snapshot from a leader
   std::optional<Write> write_;  ///< what waits for the disk
+  Watermark write_watermark_;
   std::vector<Load> loads_;
   Index drop_until_ = 0;
 
@@ -377,6 +404,9 @@ class Node {
   bool sweep_due_ = true;
   Position swept_for_{};  ///< the staged snapshot at the last sweep
   Index installed_ = 0;   ///< the latest snapshot that replaced the log
+  /// A recovery was applied, and its indexes are not skipped yet. No snapshot may hide that from a restart.
+  bool skip_due_ = false;
+  bool skipping_ = false;
   bool leads_ = false;
   std::uint64_t ready_in_ = 0;  ///< the term of the latest leadership here
   Index ready_at_ = 0;          ///< what was accepted before it
@@ -397,6 +427,8 @@ class Node {
   std::uint64_t reported_term_ = 0;
   std::string reported_leader_;
   Time role_since_{}, next_failure_report_{};
+  std::string conflict_;
+  Time conflict_at_{}, next_conflict_report_{};
   std::set<std::string> unreachable_;  ///< IDs of followers that were logged as such
 
   Time armed_ = kNever;

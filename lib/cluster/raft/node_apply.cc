@@ -54,6 +54,7 @@ Status Node::restore_next() {
   state_bytes_ = snapshot.content().size();
   bytes_since_snapshot_ = bytes_between_snapshots_ = 0;
   applied_ = last;
+  skip_due_ = false;
   return {};
 }
 
@@ -86,6 +87,7 @@ void Node::finish(const Entry& entry) {
   base::check_invariant(entry.index == applied_ + 1, "Raft entries are applied in order, without gaps");
   bytes_since_snapshot_ += std::max<std::size_t>(entry.data.size(), 1);
   applied_ = entry.index;
+  note_recovery(entry);
   while (!waiting_.empty() && waiting_.front().index <= entry.index) {
     const Waiting ended = std::move(waiting_.front());
     waiting_.pop_front();

@@ -24,7 +24,8 @@ void Node::follow_leadership() {
   }
   if (!ready || leads_) return;
   if (std::exchange(ready_in_, core_->term()) != core_->term()) ready_at_ = core_->commit();
-  if (applied_ < ready_at_) return;
+  if (applied_ < ready_at_ || replacement_) return;
+  if (skip_due_) return skip_lost_indexes();
   leads_ = true;
   consumer_.lead(true);
 }

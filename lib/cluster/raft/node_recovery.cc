@@ -1,142 +1,184 @@
+// How a node starts: from its data, as the founder of a cluster, or by an operator's recovery.
+
 #include <algorithm>
 #include <utility>
 
 #include "lib/cluster/raft/node.h"
+#include "lib/cluster/raft/spool.h"
+#include "lib/cluster/raft/storage_loader.h"
+#include "lib/foundation/env/computed_by.h"
 
 namespace discovery::raft {
 namespace {
 
-constexpr std::string_view kLog = "log";
+/// The extensions of the configuration entry that a recovery writes.
+constexpr std::string_view kRecoveryMark = "recovery";
 
 }  // namespace
 
+Index index_after_lost_history(Index last, std::chrono::system_clock::time_point now) {
+  constexpr std::int64_t kLatestClock = std::int64_t{1} << 52;  // JSON numbers are exact up to twice this
+  constexpr Index kSkipWithoutClock = Index{1} << 32;
+  const std::int64_t clock =
+      std::chrono::duration_cast<std::chrono::microseconds>(now.time_since_epoch()).count();
+  const auto by_clock = static_cast<Index>(std::clamp<std::int64_t>(clock, 0, kLatestClock));
+  return by_clock > last ? by_clock : std::max(last, last + kSkipWithoutClock);
+}
+
 Status Node::start() {
-  if (Status status = env_.files().make_directory(path(kLog)); !status.ok()) return status;
-  Result<HardState> hard = load_hard_state(env_.files(), path(kHardState));
-  if (!hard.ok()) return hard.status();
-  if (!options_.recover.empty()) hard->recovering = false;
-  Result<std::optional<StagedRecord>> record = load_staged_record();
-  if (!record.ok()) return record.status();
-  Result<SnapshotMark> mark = recover_state();
-  if (!mark.ok()) return mark.status();
-  Result<OpenedLog> opened =
-      options_.open_store ? options_.open_store(path(kLog)) : open_file_log(env_.files(), path(kLog));
-  if (!opened.ok()) return opened.status();
-  if (!opened->notice.empty()) note(Level::kWarn, opened->notice);
-  store_ = std::move(opened->store);
-  if (Status status = bootstrap(*mark, hard->term); !status.ok()) return status;
-  Result<Log> log = recover_log(*mark, *store_);
-  if (!log.ok()) {
-    return {log.status().code(),
-            log.status().message() + ", in " + path(kLog) +
-                ". To continue without the later entries, move those files elsewhere and restart"};
+  Configuration imposed{options_.recover};
+  const bool recovers_alone = env_.files().open(path(kRecoverAloneFile), env::Files::Access::kRead).ok();
+  if (recovers_alone && imposed.servers.empty())
+    imposed.servers = {{Server::kVoter, options_.core.id, options_.address}};
+  const bool recovers = !imposed.servers.empty();
+  if (Status valid = recovers ? decode_configuration(encode(imposed)).status() : Status(); !valid.ok())
+    return valid;
+  Result<Storage> storage =
+      StorageLoader({env_.files(), env_.log(), options_.directory, options_.core.id, *options_.log,
+                     *snapshots_, staged_files_.get(), watermark_, options_.last_index,
+                     options_.bootstraps_new && options_.bootstrap.size() == 1, recovers})
+          .load();
+  if (!storage.ok()) return storage.status();
+  store_ = std::move(storage->store);
+  if (storage->snapshot) {
+    const Time began = now();
+    if (Status status = consumer_.restore(storage->mark.last.index, storage->snapshot->state); !status.ok())
+      return status;
+    stats_.last_restore = now() - began;
+    state_bytes_ = storage->snapshot->state.size();
   }
-  Result<std::optional<StagedLog>> staged = std::optional<StagedLog>();
-  if (*record) staged = recover_staged_log(**std::move(record), mark->last, *log);
-  if (!staged.ok()) return staged.status();
-  if (Status status = impose_members(*log); !status.ok()) return status;
+  Status status = recovers ? impose_members(imposed, *storage)
+                           : write_first_members(options_.bootstrap, options_.bootstraps_new, *storage);
+  if (!status.ok()) return status;
   keep_reserve();
-  applied_ = mark->last.index;
-  core_ = std::make_unique<Core>(options_.core, *std::move(hard), *std::move(mark), *std::move(log),
-                                 env_.random().next(), now(), *std::move(staged));
-  if (transport_ != nullptr) {
+  status = start_core(*std::move(storage));
+  if (status.ok() && recovers_alone) status = env_.files().remove(path(kRecoverAloneFile));
+  if (status.ok() && transport_ != nullptr) {
     transport_->start(options_.core.id,
                       lifetime_.guard([this](Message message) { receive(std::move(message)); }));
   }
+  if (!status.ok()) return status;
+  take_first_turn();
+  return broken_;
+}
+
+bool Node::has_cluster() const noexcept {
+  return core_->last().index > 0 || core_->term() > 0 || core_->repairing() || core_->cluster_id() != 0;
+}
+
+void Node::bootstrap(const std::vector<Server>& servers) {
+  if (has_cluster() || !broken_.ok()) return;
+  Storage storage;
+  Status status = write_first_members(servers, true, storage);
+  if (status.ok()) status = start_core(std::move(storage));
+  if (!status.ok()) return break_down(status);
+  take_first_turn();
+}
+
+Status Node::start_core(Storage storage) {
+  std::optional<StagedLog> staged;
+  if (storage.staged) {
+    note(Level::kInfo, "the snapshot at index " + std::to_string(storage.staged->meta.index) +
+                           " is staged, and waits for a leader to commit or discard it");
+    staged = {{.mark = mark_of(storage.staged->meta),
+               .stored = std::make_shared<const base::Blob>(std::move(storage.staged->state))},
+              std::move(storage.staged_entries)};
+  }
+  const std::uint64_t seed = env_.random().next();
+  // The time and the server's ID tell clusters apart when the host fixes the random seed.
+  const auto time = static_cast<std::uint64_t>(env_.clock().wall().time_since_epoch().count());
+  CoreOptions options = options_.core;
+  options.new_cluster_id = base::mix(seed ^ time ^ std::hash<std::string>()(options.id)) / 2 + 1;
+  applied_ = storage.mark.last.index;
+  saved_cluster_ = storage.hard.cluster;
+  const Index durable = storage.log.last().index;
+  core_ = std::make_unique<Core>(std::move(options), std::move(storage.hard), std::move(storage.mark),
+                                 std::move(storage.log), seed, now(), std::move(staged));
+  core_->remember_commit(storage.watermark.committed);
+  return watermark_.set(watermark_at(durable));
+}
+
+void Node::take_first_turn() {
   starting_ = settling_ = true;
   if (core_->next_wake() <= now()) core_->wake(now());
   settle();
   starting_ = false;
-  return broken_;
-}
-
-/// An operator's recovery takes the whole log for committed, and so a staged snapshot too.
-Result<std::optional<StagedRecord>> Node::load_staged_record() {
-  if (staged_files_ == nullptr) return std::optional<StagedRecord>();
-  Result<std::optional<StagedRecord>> record = staged_files_->load_record();
-  if (record.ok() && *record && !options_.recover.empty()) {
-    if (Status status = staged_files_->install((*record)->snapshot); !status.ok()) return status;
-    note(Level::kWarn, "the recovery commits the staged snapshot at index " +
-                           std::to_string((*record)->snapshot.index) + ", which replaces the previous state");
-  }
-  return record;
-}
-
-Result<std::optional<StagedLog>> Node::recover_staged_log(StagedRecord record, const Position& snapshot,
-                                                          Log& log) {
-  const Result<bool> pending = recover_staged(record.snapshot, record.entries, snapshot, log, *store_);
-  if (!pending.ok()) return pending.status();
-  if (!*pending) {
-    if (Status status = staged_files_->save_record(std::nullopt); !status.ok()) return status;
-    return std::optional<StagedLog>();
-  }
-  Result<StoredSnapshot> stored = staged_files_->open(record.snapshot);
-  if (!stored.ok()) return stored.status();
-  note(Level::kInfo, "the snapshot at index " + std::to_string(record.snapshot.index) +
-                         " is staged, and waits for a leader to commit or discard it");
-  return std::optional(StagedLog{
-      {.mark = mark_of(stored->meta), .stored = std::make_shared<const base::Blob>(std::move(stored->state))},
-      std::move(record.entries)});
-}
-
-Result<SnapshotMark> Node::recover_state() {
-  if (Status status = snapshots_->open(); !status.ok()) return status;
-  std::vector<std::string> damaged;
-  Result<std::optional<StoredSnapshot>> snapshot = snapshots_->load(damaged);
-  if (!snapshot.ok()) return snapshot.status();
-  for (const std::string& what : damaged) note(Level::kError, what);
-  if (!*snapshot && damaged.empty()) return SnapshotMark();
-  if (!*snapshot) {
-    return Status(Code::kDataLoss, damaged.front() +
-                                       ", and no other snapshot exists. Restore a backup: start with an "
-                                       "empty data_dir, then PUT it to /v1/snapshot");
-  }
-  const SnapshotMeta& meta = (*snapshot)->meta;
-  const Time began = now();
-  if (Status status = consumer_.restore(meta.index, (*snapshot)->state); !status.ok()) return status;
-  stats_.last_restore = now() - began;
-  state_bytes_ = (*snapshot)->state.size();
-  if (!damaged.empty())
-    note(Level::kWarn, "continuing with the snapshot at index " + std::to_string(meta.index));
-  return mark_of(meta);
 }
 
 /// Sees to it that the data say who belongs to the cluster: as their first entry, which is alike on all first
 /// servers; or, where they are from a time before there were others, behind the last one.
-Status Node::bootstrap(SnapshotMark& mark, std::uint64_t term) {
-  const Index first = store_->first_index();
-  const bool is_new = first == 0 && mark.last.index == 0 && term == 0;
-  if (mark.last.index == 0 && first > 1 && first <= options_.last_index + 1) mark.last.index = first - 1;
-  if (options_.bootstrap.empty() || !mark.configuration.servers.empty()) return {};
-  bool known = false;
-  if (first != 0) {
-    const auto look = [&](const Entry& entry) { return !(known |= entry.type == EntryType::kConfiguration); };
-    if (Status status = store_->read(first, store_->last_index(), look); !status.ok()) return status;
-  }
+Status Node::write_first_members(const std::vector<Server>& servers, bool founds, Storage& storage) {
+  Log& log = storage.log;
+  if (servers.empty() || !log.configuration().servers.empty() || storage.hard.repairing) return {};
+  const bool is_empty = log.last().index == 0;
   // A server without entries that has voted before waits to be taken up by those who asked it.
-  if (known || (is_new ? !options_.bootstraps_new : first == 0 || options_.bootstrap.size() > 1)) return {};
+  if (is_empty ? !founds || storage.hard.term > 0 || storage.hard.cluster != 0 : servers.size() > 1)
+    return {};
   // Behind it comes the first entry of the leader, and then the first command.
-  if (is_new && options_.last_index > 1) mark.last.index = options_.last_index - 2;
-  const Entry entry{std::max(store_->last_index(), mark.last.index) + 1, std::max<std::uint64_t>(term, 1),
-                    EntryType::kConfiguration, encode({options_.bootstrap})};
+  if (is_empty && options_.last_index > 1) {
+    storage.mark.last.index = options_.last_index - 2;
+    log = Log(storage.mark);
+  }
+  const Entry entry{log.last().index + 1, std::max<std::uint64_t>(storage.hard.term, 1),
+                    EntryType::kConfiguration, encode({servers})};
+  log.append(entry);
   return store_->append(std::span(&entry, 1));
 }
 
 /// Each survivor writes the entry behind his own last one. Its term is far beyond all that there were, and
 /// follows from that entry's: so the most complete log still wins the election, and where two have the
 /// entry at the same place and term they have the same before it.
-Status Node::impose_members(Log& log) {
+Status Node::impose_members(const Configuration& members, Storage& storage) {
   constexpr std::uint64_t kLeap = 1'000'000;
-  const Configuration members{options_.recover};
-  if (members.servers.empty()) return {};
-  if (log.last().index == 0)
-    return {Code::kFailedPrecondition,
-            "refused to recover a cluster from " + options_.directory + ", which has no data"};
-  Entry entry{log.last().index + 1, log.last().term + kLeap, EntryType::kConfiguration, encode(members)};
-  if (const auto readable = decode_configuration(entry.data); !readable.ok()) return readable.status();
-  if (Status status = store_->append(std::span(&entry, 1)); !status.ok()) return status;
-  log.append(std::move(entry));
-  return {};
+  const Position last = storage.log.last();
+  note(Level::kWarn, "recovering with the entries up to " + std::to_string(last.index) + ", as one of " +
+                         std::to_string(members.servers.size()) + " servers");
+  const Entry entry{last.index + 1, last.term + kLeap, EntryType::kConfiguration, encode(members),
+                    kRecoveryMark};
+  storage.log.append(entry);
+  storage.watermark.committed = 0;  // a survivor with a shorter log may be elected
+  return store_->append(std::span(&entry, 1));
+}
+
+// --- skipping the indexes that lost servers may have used
+// ---------------------------------------------------
+
+/// A command after the recovery means that a leader of an earlier release has gone on without skipping.
+void Node::note_recovery(const Entry& applied) {
+  if (applied.type == EntryType::kCommand) {
+    skip_due_ = false;
+  } else if (applied.extensions.view() == kRecoveryMark) {
+    skip_due_ = options_.skips_lost_indexes;
+  }
+}
+
+/// A log has no gaps, so the leader restores its own state at the later index, before it accepts writes.
+void Node::skip_lost_indexes() {
+  if (std::exchange(skipping_, true)) return;
+  const auto end = [this](const Status& status) {
+    if (!broken_.ok()) return;
+    report_failure("complete the recovery", status);
+    later_.run_after(options_.core.election_timeout, [this] {
+      skipping_ = false;
+      settle_soon();
+    });
+  };
+  const auto copy = [this, write = consumer_.snapshot()]() -> Result<base::Blob> {
+    const auto spool = std::make_shared<Spool>(env_.files(), path("recovery.tmp"));
+    Status status;
+    const bool whole = write && write([&](std::string_view piece) {
+                         status = spool->append(piece);
+                         return status.ok() && !ending_;
+                       });
+    if (status.ok()) status = whole ? spool->finish() : Status(Code::kCancelled, "the state was not saved");
+    if (!status.ok()) return status;
+    return base::Blob(spool->content().size(), [spool] { return spool->content().open(); });
+  };
+  env::computed_by<base::Blob>(*snapshot_worker_, copy)
+      .then([this, end, term = core_->term()](Result<base::Blob> state) {
+        if (!state.ok() || core_->term() != term || !skip_due_) return end(state.status());
+        replace(*std::move(state), index_after_lost_history(applied_, env_.clock().wall()), end);
+      });
 }
 
 }  // namespace discovery::raft

@@ -7,6 +7,10 @@
 namespace discovery::raft {
 
 std::string_view Node::obstacle() const noexcept {
+  if (core_->abstaining() && core_->repairing()) {
+    return "this server has lost damaged data, and does not vote until it has caught up. Start a majority of "
+           "the servers that have intact data, or recover from the lost quorum";
+  }
   if (core_->abstaining()) {
     return "this server started with an empty disk, and does not vote until it has caught up. Start a "
            "majority of "

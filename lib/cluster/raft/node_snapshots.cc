@@ -41,6 +41,7 @@ void Node::snapshot_if_due() {
 
 void Node::take_snapshot() {
   if (snapshotting_ || installing_ || starting_ || !broken_.ok() || now() < no_snapshot_before_) return;
+  if (skip_due_) return;
   if (applied_ == 0 || applied_ < core_->log().base().index) return;  // another state is about to come
   struct Taken {
     WriteState write;

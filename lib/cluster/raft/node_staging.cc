@@ -84,6 +84,7 @@ void Node::store_incoming() {
   const SnapshotRequest snapshot = std::get<SnapshotRequest>(message.body);
   if (!core_->would_stage(message, snapshot)) return deliver(std::move(message));
   store_staged(snapshot, [this, message = std::move(message)](const Status& stored) mutable {
+    if (!admits(message)) return refuse(message);
     if (stored.ok()) return core_->receive(now(), std::move(message));
     report_failure("store a snapshot from the leader", stored);
     store_again_at_ = now() + kStoreRetryInterval;
@@ -131,7 +132,7 @@ void Node::watch_spreading() {
 void Node::replace(base::Blob state, Index from, UniqueFunction<void(Status)> done) {
   if (!broken_.ok()) return done(broken_);
   if (replacement_) return done({Code::kFailedPrecondition, "another restore is in progress"});
-  replacement_.emplace(Replacement{std::make_shared<const base::Blob>(std::move(state)), from,
+  replacement_.emplace(Replacement{std::make_shared<const base::Blob>(std::move(state)), from, core_->term(),
                                    now() + options_.timeout, std::move(done)});
   settle_soon();
 }
@@ -147,6 +148,8 @@ void Node::begin_replacement() {
     return;
   }
   if (!mark.ok()) return end_replacement(mark.status());
+  if (mark->last.term != replacement_->term)
+    return end_replacement({Code::kNotLeader, "leadership was lost; nothing was changed"});
   const SnapshotRequest snapshot{.mark = *std::move(mark),
                                  .stored = std::exchange(replacement_->state, nullptr)};
   store_staged(snapshot, [this, snapshot](const Status& stored) {

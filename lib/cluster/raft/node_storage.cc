@@ -2,6 +2,7 @@
 #include <utility>
 
 #include "lib/cluster/raft/node.h"
+#include "lib/cluster/raft/storage_loader.h"
 
 namespace discovery::raft {
 namespace {
@@ -12,6 +13,11 @@ constexpr std::size_t kReserveBytes = std::size_t{1} << 20;
 
 }  // namespace
 
+/// A server that is catching up may hold an old configuration.
+Watermark Node::watermark_at(Index durable) const {
+  return {durable, core_->known_commit(), core_->is_alone() && !core_->recovering()};
+}
+
 void Node::begin_job() {
   if (job_runs_ || !broken_.ok() || (!write_ && loads_.empty() && drop_until_ == 0)) return;
   if (write_ && write_->snapshot && !staged_files_ && snapshotting_) return;  // both would write snapshots
@@ -21,6 +27,7 @@ void Node::begin_job() {
   job->drop_until = std::exchange(drop_until_, 0);
   job_runs_ = true;
   installing_ = job->write && job->write->snapshot;
+  job->watermark = std::exchange(write_watermark_, {});
   if (starting_) {
     run(*job);
     return land(*job);
@@ -37,6 +44,7 @@ void Node::run(Job& job) {
   if (job.write && job.result.code() == Code::kResourceExhausted && make_room(*job.write).ok())
     job.result = write(*job.write);
   if (!job.result.ok()) return;
+  if (job.watermark.durable > 0) watermark_.raise(job.watermark);
   if (job.drop_until > 0) job.compacted = store_->drop_until(job.drop_until);
   for (const Load& load : job.loads) {
     std::vector<Entry>& entries = job.loaded.emplace_back();
@@ -47,8 +55,12 @@ void Node::run(Job& job) {
       entries.push_back(std::move(entry));
       return true;
     };
-    if (load.from < store_->first_index()) continue;
+    if (load.from < store_->first_index() || store_->last_index() == 0) {
+      job.unreadable_from = std::max(job.unreadable_from, load.from);
+      continue;
+    }
     if (Status status = store_->read(load.from, store_->last_index(), take); !status.ok()) {
+      if (status.code() == Code::kDataLoss) job.unreadable_from = std::max(job.unreadable_from, load.from);
       job.read = std::move(status);
       entries.clear();
     }
@@ -58,14 +70,22 @@ void Node::run(Job& job) {
 
 Status Node::write(const Write& write) {
   if (write.hard_state) {
-    if (Status status = save_hard_state(env_.files(), path(kHardState), *write.hard_state); !status.ok())
+    if (Status status = save_hard_state(env_.files(), path(kHardStateFile), *write.hard_state); !status.ok())
       return status;
   }
+  if (write.hard_state && write.hard_state->cluster != saved_cluster_) {
+    if (Status status = save_cluster_id(env_.files(), path(kClusterIdFile), write.hard_state->cluster);
+        !status.ok())
+      return status;
+    saved_cluster_ = write.hard_state->cluster;
+  }
   if (write.snapshot) {
+    if (Status status = watermark_.lower(write.snapshot->mark.last.index); !status.ok()) return status;
     if (Status status = install(*write.snapshot); !status.ok()) return status;
     if (Status status = store_->drop_until(store_->last_index()); !status.ok()) return status;
   }
   if (write.cut_behind) {
+    if (Status status = watermark_.lower(*write.cut_behind); !status.ok()) return status;
     if (Status status = store_->cut_behind(*write.cut_behind); !status.ok()) return status;
   }
   if (!write.entries.empty()) {
@@ -139,6 +159,9 @@ void Node::land(Job& job) {
   }
   if (!job.result.ok() && !full) return break_down(job.result);
   if (job.drop_until > 0 && job.first > 1) core_->dropped(job.first - 1);
+  // The follower gets a snapshot instead of a damaged or compacted entry.
+  if (job.unreadable_from > 0) core_->dropped(core_->snapshot_index());
+  if (job.unreadable_from > core_->snapshot_index()) take_snapshot();
   job.loaded.resize(job.loads.size());
   for (std::size_t i = 0; i < job.loads.size(); ++i)
     core_->loaded(now(), job.loads[i].to, std::move(job.loaded[i]));

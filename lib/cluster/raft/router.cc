@@ -86,7 +86,8 @@ void Router::query_status(const Server& server, base::Text request, Done done) {
                             server.id,
                             0,
                             {.round = last_},
-                            CommandRequest{std::move(request), CommandRequest::Kind::kStatus}});
+                            CommandRequest{std::move(request), CommandRequest::Kind::kStatus},
+                            node_.core().claim()});
 }
 
 void Router::route(Order order) {
@@ -117,8 +118,12 @@ void Router::transmit(std::uint64_t number, Sent& sent) {
   sent.sent_at = now();
   sent.unanswered = false;
   CommandRequest request{sent.order.command, sent.kind, sent.resent, session_, number, sent_.begin()->first};
-  transport_->send(sent.to,
-                   {node_.core().options().id, sent.to.id, sent.term, {.round = number}, std::move(request)});
+  transport_->send(sent.to, {node_.core().options().id,
+                             sent.to.id,
+                             sent.term,
+                             {.round = number},
+                             std::move(request),
+                             node_.core().claim()});
 }
 
 bool Router::needs_resend(const Sent& sent) const {
@@ -169,6 +174,8 @@ void Router::take_reply(std::uint64_t number, CommandReply reply) {
   using Outcome = CommandReply::Outcome;
   if (auto query = queries_.extract(number)) {
     if (reply.outcome == Outcome::kApplied) return query.mapped()(std::move(reply.text));
+    if (reply.outcome == Outcome::kRefused)
+      return query.mapped()(Status(Code::kFailedPrecondition, std::move(reply.text)));
     return query.mapped()(Status(Code::kUnavailable, "the server did not reply"));
   }
   const auto sent = sent_.find(number);

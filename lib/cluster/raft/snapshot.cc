@@ -46,6 +46,7 @@ void describe(Archive& archive, R& file) {
   archive.field("Configuration", file.configuration);
   archive.field("ConfigurationIndex", file.meta.configuration_index);
   archive.field("Size", file.meta.size);
+  archive.field("ClusterID", file.meta.cluster_id, {.omit_empty = true});
 }
 
 /// Writes an archive as a row of gzip members. A tar says the size of a file before it, and that of the state
@@ -86,6 +87,7 @@ class ArchiveWriter {
     meta.size = static_cast<std::int64_t>(size_);
     MetaFile file{std::move(meta), {}, {}};
     std::vector<std::string> addresses;
+    addresses.reserve(file.meta.servers.size());
     for (const Server& server : file.meta.servers) addresses.push_back(server.address);
     file.peers = codec::to_msgpack(addresses);
     file.configuration.servers = file.meta.servers;
@@ -393,6 +395,26 @@ Result<std::optional<StoredSnapshot>> SnapshotFiles::load(std::vector<std::strin
     damaged.push_back("the snapshot " + path + " is damaged: " + meta.status().message());
   }
   return std::optional<StoredSnapshot>();
+}
+
+Result<std::vector<Index>> SnapshotFiles::list() {
+  const auto names = files_.list(directory_);
+  if (!names.ok()) return names.status();
+  std::vector<Index> indexes;
+  for (const std::string& name : *names)
+    if (const auto index = archive_index(name)) indexes.push_back(*index);
+  return indexes;
+}
+
+Status SnapshotFiles::set_aside(Index index, env::Files& files, const std::string& target) {
+  const auto names = files_.list(directory_);
+  if (!names.ok()) return names.status();
+  for (const std::string& name : *names) {
+    if (archive_index(name) != index) continue;
+    if (Status status = files.rename(directory_ + "/" + name, target + "/" + name); !status.ok())
+      return status;
+  }
+  return {};
 }
 
 Result<Index> SnapshotFiles::save(SnapshotMeta meta, std::chrono::system_clock::time_point now,

@@ -31,7 +31,8 @@ struct SnapshotMeta {
   std::uint64_t term = 0;
   std::vector<Server> servers;
   Index configuration_index = 0;
-  std::int64_t size = 0;  ///< of the state
+  std::int64_t size = 0;   ///< of the state
+  std::string cluster_id;  ///< in a backup, of the cluster that saved it; empty: unknown
 };
 
 /// Takes the next bytes of a state. False: no more are wanted.
@@ -112,6 +113,10 @@ class SnapshotStore {
   /// Returns the index of the oldest that stays. kCancelled: the state was not given whole.
   virtual Result<Index> save(SnapshotMeta meta, std::chrono::system_clock::time_point now,
                              const WriteState& write_state, std::size_t kept) = 0;
+  /// The indexes of all that are stored, intact or not, in ascending order.
+  virtual Result<std::vector<Index>> list() = 0;
+  /// Moves those at `index` into the directory `target` of `files`.
+  virtual Status set_aside(Index index, env::Files& files, const std::string& target) = 0;
   /// Whether save(), also one under way, is to be over soon rather than unfelt. Threads: any.
   virtual void hurry(bool /*wanted*/) noexcept {}
 };
@@ -126,6 +131,8 @@ class SnapshotFiles final : public SnapshotStore {
   Result<std::optional<StoredSnapshot>> load(std::vector<std::string>& damaged) override;
   Result<Index> save(SnapshotMeta meta, std::chrono::system_clock::time_point now,
                      const WriteState& write_state, std::size_t kept) override;
+  Result<std::vector<Index>> list() override;
+  Status set_aside(Index index, env::Files& files, const std::string& target) override;
   void hurry(bool wanted) noexcept override { pace_.haste.store(wanted, std::memory_order_relaxed); }
 
  private:

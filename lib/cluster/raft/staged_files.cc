@@ -94,9 +94,7 @@ Result<StoredSnapshot> StagedFiles::open(const Position& snapshot) {
   const std::string path = path_of(snapshot).append(kStagedSuffix);
   auto opened = files_.open(path, env::Files::Access::kRead);
   const auto unreadable = [&](const Status& why) {
-    return Status(Code::kDataLoss,
-                  "cannot read the staged snapshot " + path + ": " + why.message() +
-                      ". Restart this server with an empty data_dir so that it rejoins the cluster");
+    return Status(Code::kDataLoss, "cannot read the staged snapshot " + path + ": " + why.message());
   };
   if (!opened.ok()) return unreadable(opened.status());
   const std::shared_ptr<const env::File> file = *std::move(opened);
@@ -125,9 +123,18 @@ Result<std::optional<StagedRecord>> StagedFiles::load_record() {
   if (!bytes.ok()) return bytes.status();
   Result<StagedRecord> record = decode_staged_record(*bytes);
   if (record.ok()) return std::optional(*std::move(record));
-  return Status(Code::kDataLoss,
-                record.status().message() + ": " + record_path_ +
-                    ". Restart this server with an empty data_dir so that it rejoins the cluster");
+  return Status(Code::kDataLoss, record.status().message() + ": " + record_path_);
+}
+
+Status StagedFiles::set_aside(const std::string& target) {
+  const auto names = files_.list(directory_);
+  if (!names.ok()) return names.status();
+  for (const std::string& name : *names) {
+    const std::string path = directory_ + "/" + name;
+    if (!name.ends_with(kStagedSuffix) && path != record_path_) continue;
+    if (Status status = files_.rename(path, target + "/" + name); !status.ok()) return status;
+  }
+  return {};
 }
 
 void StagedFiles::sweep(const Position& kept, Index installed) {

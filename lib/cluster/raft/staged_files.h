@@ -48,6 +48,8 @@ class StagedFiles {
   Status save_record(const std::optional<StagedRecord>& record);
   Result<std::optional<StagedRecord>> load_record();
 
+  /// Moves the record and all stored archives into the directory `target`.
+  Status set_aside(const std::string& target);
   /// Removes all stored archives but `kept`, and the snapshots before the index `installed`.
   void sweep(const Position& kept, Index installed);
 

@@ -16,7 +16,7 @@ constexpr std::int64_t kOldestProtocol = 2;
 constexpr std::string_view kUnsupported = "operation not supported with current protocol version";
 constexpr std::string_view kUnexpected = "unexpected command";
 /// Enough for a reply, with a node ID and an address.
-constexpr std::size_t kUsualReplyBytes = 192;
+constexpr std::size_t kUsualReplyBytes = 208;
 /// Go's time.Time{} in its binary form.
 constexpr std::string_view kNoTime("\1\0\0\0\0\0\0\0\0\0\0\0\0\xff\xff", 15);
 
@@ -49,6 +49,20 @@ class MapWriter {
  private:
   codec::MsgpackWriter writer_;
 };
+
+/// Adds a field that Consul ignores to a finished message. REQUIRES: its map starts at the second byte, and
+/// has fewer than 15 fields, so that this byte holds their count.
+void add_extension(std::string& message, std::string_view name, std::uint64_t value) {
+  if (value == 0 || message.size() < 2) return;
+  ++message[1];
+  codec::MsgpackWriter writer(message);
+  writer.raw(name);
+  writer.integer(value);
+}
+
+void add_claim(std::string& message, const ClusterClaim& claim) {
+  add_extension(message, claim.committed ? "Cluster" : "ProposedCluster", claim.id);
+}
 
 struct SentEntry {
   const Entry& entry;
@@ -92,6 +106,7 @@ struct RequestWriter {
         .number("PrevLogTerm", request.previous.term)
         .number("ProtocolVersion", kProtocol)
         .number("Term", message.term);
+    add_extension(out, "CurrentIndex", request.current);
   }
   void operator()(const VoteRequest& request) const {
     begin(request.pre_vote ? Rpc::kRequestPreVote : Rpc::kRequestVote);
@@ -211,6 +226,7 @@ struct RequestFields {
   std::uint64_t term = 0, previous = 0, previous_term = 0, commit = 0, last = 0, last_term = 0;
   std::uint64_t configuration_index = 0, read = 0, offset = 0, total = 0;
   std::uint64_t kind = 0, session = 0, sequence = 0, floor = 0;
+  std::uint64_t current = 0, cluster = 0, proposed_cluster = 0;
   bool transfer = false, resent = false;
   base::Text command;
   std::vector<Entry> entries;
@@ -242,13 +258,16 @@ void describe(Archive& archive, RequestFields& request) {
   archive.field("Size", request.size);
   archive.field("Term", request.term);
   archive.field("Total", request.total);
+  archive.field("CurrentIndex", request.current);
+  archive.field("Cluster", request.cluster);
+  archive.field("ProposedCluster", request.proposed_cluster);
 }
 
 /// And any answer.
 struct AnswerFields {
   std::uint64_t term = 0, last = 0, index = 0;
   bool success = false, mismatch = false, granted = false, recorded = false;
-  std::uint64_t outcome = 0;
+  std::uint64_t outcome = 0, cluster = 0;
   std::optional<std::uint64_t> received;
   std::string_view text, id;
 };
@@ -267,6 +286,7 @@ void describe(Archive& archive, AnswerFields& answer) {
   archive.field("Success", answer.success);
   archive.field("Term", answer.term);
   archive.field("Text", answer.text);
+  archive.field("Cluster", answer.cluster);
 }
 
 Result<ReceivedRequest> to_request(Rpc kind, RequestFields& fields) {
@@ -274,12 +294,13 @@ Result<ReceivedRequest> to_request(Rpc kind, RequestFields& fields) {
   Message& message = received.message;
   message.from = std::move(fields.id);
   message.term = fields.term;
+  message.cluster = {fields.cluster != 0 ? fields.cluster : fields.proposed_cluster, fields.cluster != 0};
   received.address = std::move(fields.address);
   const Position last{fields.last_term, fields.last};
   switch (kind) {
     case Rpc::kAppendEntries:
-      message.body =
-          AppendRequest{{fields.previous_term, fields.previous}, fields.commit, std::move(fields.entries)};
+      message.body = AppendRequest{
+          {fields.previous_term, fields.previous}, fields.commit, std::move(fields.entries), fields.current};
       return received;
     case Rpc::kRequestVote:
     case Rpc::kRequestPreVote:
@@ -393,6 +414,7 @@ Result<std::size_t> ValueScanner::scan(std::string_view stream) {
 std::string encode_request(const Message& request, std::string_view address, std::uint64_t state_bytes) {
   std::string out;
   std::visit(RequestWriter{out, request, address, state_bytes}, request.body);
+  add_claim(out, request.cluster);
   return out;
 }
 
@@ -401,6 +423,7 @@ std::string encode_answer(const Message& answer, std::string_view address) {
   out.reserve(kUsualReplyBytes);
   codec::MsgpackWriter(out).raw("");
   std::visit(AnswerWriter{out, answer, address}, answer.body);
+  add_claim(out, answer.cluster);
   return out;
 }
 
@@ -438,6 +461,7 @@ Status decode_answer(std::string_view bytes, Message& answer, const std::set<std
       return {Code::kUnavailable, "server " + id + " responded at the address of server " + answer.from};
   }
   answer.term = fields.term;
+  answer.cluster = {fields.cluster, fields.cluster != 0};
   std::visit([&](auto& body) { fill_in(body, fields); }, answer.body);
   return {};
 }

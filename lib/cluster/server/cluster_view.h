@@ -24,6 +24,8 @@ class Neighbours {
   /// All members of the datacenter's pool that are remembered, this agent among them, by name. Valid until
   /// the next event.
   virtual const std::map<base::Text, gossip::Member, std::less<>>& members() const = 0;
+  /// The ID of this server's cluster; empty: it has none yet.
+  virtual std::string cluster_id() const = 0;
   /// Says to all agents that this server leads: what they have to tell it they tell again.
   virtual void announce_leader() = 0;
   /// Says of a failed member that it has left.
@@ -46,7 +48,9 @@ struct KnownServer {
   gossip::Member::Status status = gossip::Member::Status::kNone;
   std::string address{};  ///< for other servers
 };
-/// The servers among the members, by name.
+/// Whether `server` belongs to another cluster than this server.
+bool is_foreign(const Neighbours& neighbours, const gossip::PoolAgent& server);
+/// The servers among the members, by name, without those of other clusters.
 std::vector<KnownServer> known_servers(const Neighbours& neighbours, std::string_view datacenter);
 
 }  // namespace discovery::server

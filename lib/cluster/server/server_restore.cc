@@ -5,6 +5,7 @@
 #include <string>
 #include <utility>
 
+#include "lib/cluster/raft/node.h"
 #include "lib/cluster/raft/snapshot.h"
 #include "lib/cluster/server/feature_use.h"
 #include "lib/cluster/server/server.h"
@@ -46,7 +47,12 @@ Async<state::LeftOut> Server::restore_archive(const base::Blob& archive) {
                                   " has not reported: upgrade, start or remove that server first");
         }
         if (Status status = use->vault_ca ? check_vault_support() : Status(); !status.ok()) return status;
-        return log_->replace_state(std::move(good.state), good.meta.index);
+        // The cluster that saved the archive went on to later indexes, which are the fences of its locks.
+        const std::optional<std::string> own = log_->cluster_id();
+        Index from = good.meta.index;
+        if (own && (own->empty() || *own != good.meta.cluster_id || from > log_->last_index()))
+          from = raft::index_after_lost_history(from, env_.clock().wall());
+        return log_->replace_state(std::move(good.state), from);
       });
 }
 

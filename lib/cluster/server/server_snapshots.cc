@@ -72,6 +72,7 @@ Async<model::SavedState> Server::archive_state() {
   raft::SnapshotMeta meta;
   meta.index = log_->last_index();
   meta.term = log_->term();
+  meta.cluster_id = log_->cluster_id().value_or("");
   for (std::string& address : log_->peer_addresses())
     meta.servers.push_back({0, options_.node.id.str(), std::move(address)});
   const std::string path = temporary_path();

@@ -126,7 +126,7 @@ TEST_CASE("Any set of conditions survives the tag", "[diagnosis]") {
   std::mt19937 random(Catch::rngSeed());
   for (int round = 0; round < 200; ++round) {
     std::vector<Condition> conditions;
-    for (int symptom = 0; symptom <= static_cast<int>(Symptom::kRemoteScripts); ++symptom) {
+    for (int symptom = 0; symptom <= static_cast<int>(Symptom::kOtherCluster); ++symptom) {
       if (random() % 2 == 0) continue;
       conditions.push_back(
           {static_cast<Symptom>(symptom), static_cast<Severity>(random() % 3), Time(seconds(random()))});

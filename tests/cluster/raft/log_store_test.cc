@@ -52,12 +52,13 @@ std::string expected(Index from, Index to) {
 struct InFiles {
   test::TemporaryDirectory directory;
   env::PosixFiles files;
-  Result<OpenedLog> open() { return open_file_log(files, directory.path()); }
+  Result<OpenedLog> open() { return file_log_backend()->open(files, directory.path(), 0); }
 };
 
 struct InLevelDb {
   test::TemporaryDirectory directory;
-  Result<OpenedLog> open() { return open_leveldb_log(directory.path()); }
+  env::PosixFiles files;
+  Result<OpenedLog> open() { return leveldb_log_backend()->open(files, directory.path(), 0); }
 };
 
 TEMPLATE_TEST_CASE("a store keeps entries over its end", "[raft][log]", InFiles, InLevelDb) {
@@ -176,7 +177,7 @@ TEST_CASE("what was confirmed outlives a loss of power at any moment", "[raft][l
     Index confirmed = 0;
     Index next = 1;
     {
-      auto opened = open_file_log(machine.files(), "/log");
+      auto opened = file_log_backend()->open(machine.files(), "/log", 0);
       while (opened.ok()) {
         std::vector<Entry> go;
         for (std::size_t left = 1 + random() % 5; left > 0; --left, ++next)
@@ -187,7 +188,7 @@ TEST_CASE("what was confirmed outlives a loss of power at any moment", "[raft][l
       world.crash(machine);
     }
     world.restart(machine);
-    const auto opened = open_file_log(machine.files(), "/log");
+    const auto opened = file_log_backend()->open(machine.files(), "/log", 0);
     REQUIRE(opened.ok());
     const Index last = opened->store->last_index();
     REQUIRE(last >= confirmed);
@@ -241,7 +242,7 @@ TEST_CASE("a bit that flips anywhere is noticed", "[raft][log]") {
   env::SimEnv& machine = world.add_env("a");
   REQUIRE(machine.files().make_directory("/log").ok());
   {
-    const auto opened = open_file_log(machine.files(), "/log");
+    const auto opened = file_log_backend()->open(machine.files(), "/log", 0);
     for (Index index = 1; index <= 12; index += 3)
       REQUIRE(opened->store->append(entries(index, index + 2)).ok());
   }
@@ -250,12 +251,12 @@ TEST_CASE("a bit that flips anywhere is noticed", "[raft][log]") {
   for (std::size_t at = 0; at <= good.find_last_not_of('\0'); ++at) {
     CAPTURE(at);
     machine.sim_files().rot(path, at);
-    const auto opened = open_file_log(machine.files(), "/log");
+    const auto opened = file_log_backend()->open(machine.files(), "/log", 0);
     REQUIRE(opened.status().code() == Code::kDataLoss);
-    REQUIRE(opened.status().message().find("move the files") != std::string::npos);
+    REQUIRE(opened.status().message().find(path) != std::string::npos);
     REQUIRE(machine.files().replace(path, good).ok());
   }
-  CHECK(open_file_log(machine.files(), "/log").ok());
+  CHECK(file_log_backend()->open(machine.files(), "/log", 0).ok());
 }
 
 TEST_CASE("a full disk refuses, and takes up again where it was", "[raft][log]") {
@@ -267,7 +268,7 @@ TEST_CASE("a full disk refuses, and takes up again where it was", "[raft][log]")
     env::FileFaults full;
     full.capacity = capacity;
     machine.sim_files().set_faults(full);
-    const auto opened = open_file_log(machine.files(), "/log");
+    const auto opened = file_log_backend()->open(machine.files(), "/log", 0);
     REQUIRE(opened.ok());
     Index next = 1;
     while (opened->store->append(entries(next, next + 2)).ok()) next += 3;
@@ -276,7 +277,7 @@ TEST_CASE("a full disk refuses, and takes up again where it was", "[raft][log]")
     machine.sim_files().set_faults({});
     REQUIRE(opened->store->append(entries(next, next)).ok());
     REQUIRE(all(*opened->store) == expected(1, next));
-    const auto again = open_file_log(machine.files(), "/log");
+    const auto again = file_log_backend()->open(machine.files(), "/log", 0);
     REQUIRE(again.ok());
     REQUIRE(all(*again->store) == expected(1, next));
   }
@@ -286,7 +287,7 @@ TEST_CASE("after a failed sync nothing more is taken", "[raft][log]") {
   env::Simulation world(3);
   env::SimEnv& machine = world.add_env("a");
   REQUIRE(machine.files().make_directory("/log").ok());
-  const auto opened = open_file_log(machine.files(), "/log");
+  const auto opened = file_log_backend()->open(machine.files(), "/log", 0);
   REQUIRE(opened->store->append(entries(1, 3)).ok());
   env::FileFaults faults;
   faults.fail_sync = 1;

@@ -305,8 +305,11 @@ class Simulator {
     ++machine.life;
     machine.wake_at = kNever;
     machine.led = false;
-    const CoreOptions options{.election_timeout = machine.timeout,
-                              .shortest_timeout = lies_.lease_of_own ? Duration() : millis(1000)};
+    const CoreOptions options{
+        .election_timeout = machine.timeout,
+        .shortest_timeout = lies_.lease_of_own ? Duration() : millis(1000),
+        // Some propose no ID, like earlier releases, so that a cluster may get it late.
+        .new_cluster_id = (at + machine.life) % 3 == 0 ? at * 1'000'000 + machine.life : 0};
     if (!machine.start(options, draw_.next(), clock(machine)))
       return fail(machine.id + " cannot start again");
     note_installed(machine, machine.disk.snapshot.last);
@@ -377,6 +380,9 @@ class Simulator {
     machine.backlog.insert(machine.backlog.end(), output.committed.begin(), output.committed.end());
     if (now_ >= machine.slow_until) apply_backlog(machine);
     if (output.forsaken) fail(machine.id + " has diverged from its leader");
+    if (cluster_id_ == 0) cluster_id_ = core.cluster_id();
+    if (core.cluster_id() != 0 && core.cluster_id() != cluster_id_)
+      fail(machine.id + " has another cluster ID");
     for (const ReadAnswer& answer : output.reads) check_read(answer);
     for (Load& wanted : output.loads) {
       Message note{{}, wanted.to, wanted.from, {.last = wanted.bytes}, {}};
@@ -488,6 +494,7 @@ class Simulator {
     }
     if (auto* snapshot = std::get_if<SnapshotRequest>(&message.body))
       snapshot->committed = lies_.trust_restores;
+    if (!machine.core->admits(clock(machine), message)) return lose(std::move(message));
     machine.core->receive(clock(machine), std::move(message));
     settle(at);
   }
@@ -820,6 +827,7 @@ class Simulator {
   std::vector<Event> events_;
   std::uint64_t numbers_ = 0, events_run_ = 0, trace_ = 0;
   std::vector<Simulated> machines_;
+  ClusterId cluster_id_ = 0;
   std::vector<Message> messages_;
   std::vector<std::uint32_t> free_;
   std::array<std::array<bool, kMostServers>, kMostServers> blocked_{};

@@ -251,7 +251,7 @@ TEST_CASE("snapshots take the place of the log, and one that rots is made good b
   for (const std::string& name : world.files("snapshots")) rot(name);
   const Status lost = world.start();
   CHECK(lost.code() == Code::kDataLoss);
-  CHECK(lost.message().find("Restore a backup") != std::string::npos);
+  CHECK(lost.message().find("restore a backup") != std::string::npos);
 }
 
 TEST_CASE("the log of a burst goes though nothing is written behind it", "[server][durable]") {

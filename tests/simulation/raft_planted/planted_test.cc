@@ -44,9 +44,10 @@ Bug planted = Bug::kNone;
 #define is_settled() (planted == Bug::kChangesTwice || is_settled())
 #define ready() (planted == Bug::kChangesEarly || ready())
 
-#include "lib/cluster/raft/core.cc"          // NOLINT(bugprone-suspicious-include)
-#include "lib/cluster/raft/core_leader.cc"   // NOLINT(bugprone-suspicious-include)
-#include "lib/cluster/raft/core_staging.cc"  // NOLINT(bugprone-suspicious-include)
+#include "lib/cluster/raft/core.cc"           // NOLINT(bugprone-suspicious-include)
+#include "lib/cluster/raft/core_identity.cc"  // NOLINT(bugprone-suspicious-include)
+#include "lib/cluster/raft/core_leader.cc"    // NOLINT(bugprone-suspicious-include)
+#include "lib/cluster/raft/core_staging.cc"   // NOLINT(bugprone-suspicious-include)
 
 #undef has
 #undef is_complete

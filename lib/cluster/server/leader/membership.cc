@@ -256,11 +256,13 @@ void Membership::look() {
   for (std::size_t looked = 0; looked < kMembersPerTurn && !due_.empty(); ++looked) {
     const std::string name = std::move(due_.extract(due_.begin()).value());
     const auto member = members.find(name);
-    const Member* const known = member == members.end() ? nullptr : &member->second;
+    const auto server = member == members.end() ? std::nullopt : gossip::read_server(member->second);
+    const bool foreign = server && is_foreign(parts_.neighbours, *server);
+    const Member* const known = member == members.end() || foreign ? nullptr : &member->second;
     // Of this server another one says that it has gone, once it has.
     const bool gone = known == nullptr || known->status == Member::Status::kLeft;
     if (gone && base::equal_ignoring_case(name, self_)) continue;
-    if (known == nullptr && !knows_all_) continue;
+    if (known == nullptr && !foreign && !knows_all_) continue;
     if (auto command = settle_member(state, name, known, datacenter_))
       commands.emplace_back(name, *std::move(command));
   }
@@ -294,16 +296,42 @@ void Membership::look() {
 void Membership::settle_servers() {
   if (changing_) return;
   const raft::Configuration& cluster = parts_.log.node().core().configuration();
-  const std::vector<KnownServer> known = known_servers(parts_.neighbours, datacenter_);
+  const Duration now = env_.clock().monotonic();
+  std::vector<KnownServer> known = known_servers(parts_.neighbours, datacenter_);
+  std::erase_if(known, [&](const KnownServer& server) {
+    const auto deferred = led_elsewhere_.find(server.agent.id);
+    return deferred != led_elsewhere_.end() && now < deferred->second;
+  });
   const std::string& self = parts_.log.node().core().options().id;
-  if (const auto step = next_change(cluster, known, self)) return change(*step);
+  if (const auto step = next_change(cluster, known, self))
+    return step->kind == raft::Change::Kind::kAddNonVoter ? add_unless_led(*step) : change(*step);
   if (const auto step = pruned_server(known)) return change(*step);
   if (const auto step = promotion()) return change(*step);
-  const Duration now = env_.clock().monotonic();
   if (now - looked_at_servers_ < kServerInterval || !parts_.autopilot.config().cleanup_dead_servers) return;
   if (const auto step = clean_up()) return change(*step);
   looked_at_servers_ = now;
   dismiss_removed(known);
+}
+
+/// Tells apart clusters without an ID: this leader does not call a non-member, so whoever does leads another
+/// cluster. A server that was just removed is added at a later try.
+void Membership::add_unless_led(const raft::Change& addition) {
+  static constexpr Duration kRecentContact = std::chrono::seconds(2);
+  changing_ = true;
+  parts_.neighbours.ask_standing(
+      addition.address, lifetime_.guard([this, addition](const Result<model::LogStanding>& standing) {
+        if (!standing.ok() || standing->last_contact.value_or(kRecentContact) >= kRecentContact) {
+          led_elsewhere_.erase(addition.id);
+          return change(addition);
+        }
+        if (led_elsewhere_.insert_or_assign(addition.id, env_.clock().monotonic() + kRecentContact).second) {
+          env_.log().write(
+              Level::kWarn, "leader",
+              "not adding server " + addition.id + " " + addition.address + " while it has another leader");
+        }
+        changing_ = false;
+        servers_->start({}, [this] { settle_servers(); });
+      }));
 }
 
 void Membership::record_servers() {

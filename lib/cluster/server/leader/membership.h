@@ -3,6 +3,7 @@
 #include <chrono>
 #include <cstddef>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <set>
@@ -71,6 +72,7 @@ class Membership {
   void look();
   void settle_servers();
   void change(const raft::Change& change);
+  void add_unless_led(const raft::Change& addition);
   void record_servers();
   std::optional<raft::Change> pruned_server(const std::vector<KnownServer>& known) const;
   std::optional<raft::Change> promotion();
@@ -88,6 +90,8 @@ class Membership {
   std::size_t pending_ = 0;    ///< commands on their way
   bool changing_ = false;      ///< a change of the servers is
   std::size_t recording_ = 0;  ///< pending writes of server records
+  /// Servers outside the configuration that have another leader, by ID, and when to ask them again.
+  std::map<std::string, Duration> led_elsewhere_;
   Duration looked_at_servers_{};
   base::Lifetime lifetime_;
   const std::unique_ptr<env::Timer> all_, timer_, servers_;

@@ -27,9 +27,10 @@ class RaftLog::Pending final : public raft::Proposal {
 };
 
 RaftLog::RaftLog(env::Env& env, raft::NodeOptions options, raft::Transport* transport)
-    : env_(env), options_(std::move(options)), transport_(transport) {
+    : env_(env), transport_(transport) {
+  options.skips_lost_indexes = true;  // indexes are the fences of locks
   raft::Consumer& consumer = *this;
-  node_ = std::make_unique<raft::Node>(env_, options_, consumer, transport_);
+  node_ = std::make_unique<raft::Node>(env_, std::move(options), consumer, transport_);
 }
 
 RaftLog::~RaftLog() = default;
@@ -39,20 +40,8 @@ Status RaftLog::start(ReplicatedLog::Consumer& consumer) {
   return node_->start();
 }
 
-bool RaftLog::has_cluster() const {
-  const raft::Core& core = node_->core();
-  return core.last().index > 0 || core.term() > 0 || !core.configuration().servers.empty();
-}
-
-/// A node that has nothing yet gives way to one that begins.
-Status RaftLog::bootstrap(std::vector<raft::Server> servers) {
-  if (has_cluster()) return {Code::kFailedPrecondition, "this server already belongs to a cluster"};
-  options_.bootstrap = std::move(servers);
-  options_.bootstraps_new = true;
-  node_.reset();
-  raft::Consumer& consumer = *this;
-  node_ = std::make_unique<raft::Node>(env_, options_, consumer, transport_);
-  return node_->start();
+std::optional<std::string> RaftLog::cluster_id() const {
+  return raft::format_cluster_id(node_->core().cluster_id());
 }
 
 Async<model::Outcome> RaftLog::propose(std::string entry, Duration timeout) {
@@ -89,7 +78,7 @@ std::string RaftLog::leader_address() const {
 Duration RaftLog::last_contact() const {
   const raft::Core& core = node_->core();
   const Duration now = env_.clock().monotonic();
-  if (core.role() != raft::Role::kLeader) return now - std::max(core.last_contact(), started_);
+  if (core.role() != raft::Role::kLeader) return now - std::max(core.current_at(), started_);
   // A leader that resumes from a pause may answer before it notices that it was deposed.
   const Duration overdue = now - std::min(now, core.next_heartbeat());
   return !core.followers().empty() && overdue > core.options().election_timeout ? overdue : Duration::zero();
@@ -97,9 +86,14 @@ Duration RaftLog::last_contact() const {
 
 model::LogStanding RaftLog::standing() const {
   const raft::Core& core = node_->core();
-  const bool heard = core.role() == raft::Role::kLeader || core.last_contact() > Duration::zero();
-  return {heard ? std::optional(last_contact()) : std::nullopt,
-          core.log().term(core.durable()).value_or(core.last().term), core.durable(), model::kFeatureLevel};
+  std::optional<Duration> contact;
+  if (core.role() == raft::Role::kLeader) {
+    contact = last_contact();
+  } else if (core.last_contact() > Duration::zero()) {
+    contact = env_.clock().monotonic() - core.last_contact();
+  }
+  return {contact, core.log().term(core.durable()).value_or(core.last().term), core.durable(),
+          model::kFeatureLevel};
 }
 
 std::vector<std::string> RaftLog::peer_addresses() const {
@@ -118,6 +112,7 @@ Status RaftLog::apply(std::span<const raft::Accepted>& commands) {
   for (std::size_t count = 1; !commands.empty(); commands = commands.subspan(1), ++count) {
     if (count % kEntriesPerClockRead == 0 && env_.clock().monotonic() >= until) break;
     const raft::Entry& entry = *commands.front().entry;
+    command_term_ = entry.term;
     auto* const own = static_cast<Pending*>(commands.front().own);
     std::optional<Result<model::CommandResult>> result;
     try {
@@ -145,6 +140,8 @@ Status RaftLog::apply(std::span<const raft::Accepted>& commands) {
 
 /// Pieces of a command are not in the state: there is no snapshot as long as some wait for others.
 raft::WriteState RaftLog::snapshot() {
+  if (node_->core().log().term(node_->applied()) > command_term_ && !unfinished_)
+    chunks_.clear();  // abandoned
   if (chunks_.pending() || unfinished_) return nullptr;
   return [image = std::make_shared<state::Image>(consumer_->snapshot())](const raft::StateSink& sink) {
     return std::move(*image).write_once(sink);
@@ -174,6 +171,9 @@ void RaftLog::lead(bool leads) {
   if (!leads) node_->cancel_barriers({Code::kNotLeader, "leadership lost"});
 }
 
-void RaftLog::changed() { consumer_->changed(); }
+void RaftLog::changed() {
+  consumer_->changed();
+  if (on_change_) on_change_();
+}
 
 }  // namespace discovery::server

@@ -27,10 +27,8 @@ class RaftLog final : public ReplicatedLog, private raft::Consumer {
   RaftLog(const RaftLog&) = delete;
   RaftLog& operator=(const RaftLog&) = delete;
 
-  /// Begins a cluster with these servers, alike on all of them. kFailedPrecondition: there is one already.
-  Status bootstrap(std::vector<raft::Server> servers);
-  /// Whether this server knows of a cluster, or has ever.
-  bool has_cluster() const;
+  /// `changed` is called after the term, the leader, the members or the cluster ID have changed.
+  void on_change(UniqueFunction<void()> changed) { on_change_ = std::move(changed); }
 
   /// How this server's log stands, as it tells others.
   model::LogStanding standing() const;
@@ -44,6 +42,7 @@ class RaftLog final : public ReplicatedLog, private raft::Consumer {
   Async<Unit> read_barrier() override;
   Async<state::LeftOut> replace_state(base::Blob image, Index from) override;
   void resume() override { node_->resume_applying(); }
+  std::optional<std::string> cluster_id() const override;
   std::string leader_address() const override;
   Duration last_contact() const override;
   Index last_index() const noexcept override { return node_->applied(); }
@@ -63,10 +62,11 @@ class RaftLog final : public ReplicatedLog, private raft::Consumer {
 
   env::Env& env_;
   const Duration started_ = env_.clock().monotonic();
-  raft::NodeOptions options_;
   raft::Transport* const transport_;
   ReplicatedLog::Consumer* consumer_ = nullptr;
+  UniqueFunction<void()> on_change_;
   Chunks chunks_;
+  std::uint64_t command_term_ = 0;        ///< of the last applied command
   std::optional<base::Text> unfinished_;  ///< the next entry's command, if it was offered before
   state::LeftOut left_out_;               ///< of the latest state that took the place of another
   std::unique_ptr<raft::Node> node_;

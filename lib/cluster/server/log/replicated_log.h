@@ -77,9 +77,11 @@ class ReplicatedLog {
   /// See Consumer::try_apply().
   virtual void resume() {}
 
+  /// Empty while the cluster has no ID; nothing for a log that does not outlast its process.
+  virtual std::optional<std::string> cluster_id() const { return std::nullopt; }
   /// The leader's RPC address, or empty.
   virtual std::string leader_address() const = 0;
-  /// How long ago this server heard from the leader, led, or else started; 0: it leads.
+  /// How long ago this server's state was last known to be current, or else it started; 0: it leads.
   virtual Duration last_contact() const { return {}; }
   /// The index of the last command in the order, as far as it is known here, and the term that it is from.
   virtual Index last_index() const noexcept = 0;

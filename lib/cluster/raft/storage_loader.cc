@@ -1,0 +1,280 @@
+#include "lib/cluster/raft/storage_loader.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace discovery::raft {
+namespace {
+
+constexpr std::string_view kLogDirectory = "log";
+/// Holds the intact entries of a damaged log until the new log has them.
+constexpr std::string_view kSalvagedFile = "salvaged";
+constexpr std::size_t kMaxSalvagedBytes = std::size_t{1} << 36;
+
+}  // namespace
+
+SnapshotMark mark_of(const SnapshotMeta& meta) {
+  return {{meta.term, meta.index}, {meta.servers}, meta.configuration_index};
+}
+
+Result<Storage> StorageLoader::load() {
+  if (Status status = files_.make_directory(path(kLogDirectory)); !status.ok()) return status;
+  using Self = StorageLoader;
+  for (const auto step : {&Self::load_watermark, &Self::load_small_files, &Self::load_staged_record,
+                          &Self::load_snapshot, &Self::load_log, &Self::open_staged, &Self::judge,
+                          &Self::set_files_aside, &Self::rebuild_log, &Self::finish_staging}) {
+    if (Status status = (this->*step)(); !status.ok()) return status;
+  }
+  return std::move(storage_);
+}
+
+Status StorageLoader::tolerate(const Status& status) {
+  if (status.code() != Code::kDataLoss) return status;
+  findings_.push_back(status.message());
+  return {};
+}
+
+// --- reading ----------------------------------------------------------------------------------------------
+
+Status StorageLoader::load_watermark() {
+  const Result<std::optional<Watermark>> found = parts_.watermark.load();
+  if (!found.ok()) return found.status();
+  has_watermark_ = found->has_value();
+  storage_.watermark = found->value_or(Watermark());
+  expected_ = storage_.watermark.durable;
+  return {};
+}
+
+Status StorageLoader::load_small_files() {
+  const Result<HardState> hard = load_hard_state(files_, path(kHardStateFile));
+  if (Status status = tolerate(hard.status()); !status.ok()) return status;
+  lost_vote_ = !hard.ok();
+  if (hard.ok()) {
+    storage_.hard = *hard;
+  } else {
+    damaged_files_.push_back(kHardStateFile);
+  }
+  const Result<ClusterId> cluster = load_cluster_id(files_, path(kClusterIdFile));
+  if (cluster.ok()) {
+    storage_.hard.cluster = *cluster;
+  } else {
+    damaged_files_.push_back(kClusterIdFile);
+  }
+  return tolerate(cluster.status());
+}
+
+/// An operator's recovery takes the whole log for committed, and so a staged snapshot too.
+Status StorageLoader::load_staged_record() {
+  if (parts_.staged_files == nullptr) return {};
+  Result<std::optional<StagedRecord>> record = parts_.staged_files->load_record();
+  damaged_staging_ = !record.ok();
+  if (!record.ok()) return tolerate(record.status());
+  staged_record_ = *std::move(record);
+  if (!staged_record_ || !parts_.accepts_loss || !parts_.staged_files->open(staged_record_->snapshot).ok())
+    return {};
+  parts_.log.write(Level::kWarn, "raft",
+                   "the recovery commits the staged snapshot at index " +
+                       std::to_string(staged_record_->snapshot.index) +
+                       ", which replaces the previous state");
+  return parts_.staged_files->install(staged_record_->snapshot);
+}
+
+Status StorageLoader::load_snapshot() {
+  if (Status status = parts_.snapshots.open(); !status.ok()) return status;
+  const std::size_t earlier_findings = findings_.size();
+  Result<std::optional<StoredSnapshot>> snapshot = parts_.snapshots.load(findings_);
+  if (!snapshot.ok()) return snapshot.status();
+  storage_.snapshot = *std::move(snapshot);
+  if (storage_.snapshot) storage_.mark = mark_of(storage_.snapshot->meta);
+  if (findings_.size() == earlier_findings) return {};
+  const Result<std::vector<Index>> stored = parts_.snapshots.list();
+  if (!stored.ok()) return stored.status();
+  for (const Index index : *stored) {
+    if (index > storage_.mark.last.index) damaged_snapshots_.push_back(index);
+    expected_ = std::max(expected_, index);
+  }
+  return {};
+}
+
+Status StorageLoader::load_log() {
+  const Result<std::string> interrupted = files_.read(path(kSalvagedFile), kMaxSalvagedBytes);
+  Status status = interrupted.status();
+  if (interrupted.ok()) {
+    Result<StagedRecord> record = decode_staged_record(*interrupted);
+    if (record.ok()) salvaged_ = *std::move(record);
+    status = salvaged_ ? rebuild_log() : Status(Code::kDataLoss, path(kSalvagedFile) + " is damaged");
+  } else if (status.code() == Code::kNotFound) {
+    status = open_log();
+  }
+  if (status.code() != Code::kDataLoss) return status;
+  findings_.push_back(status.message());
+  return salvage_log();
+}
+
+/// The log of a standalone server begins at a later index than 1.
+void StorageLoader::skip_reserved_indexes(Index first) {
+  if (!storage_.snapshot && first > 1 && first <= parts_.last_index + 1) storage_.mark.last.index = first - 1;
+}
+
+Status StorageLoader::open_log() {
+  const Index durable =
+      storage_.watermark.durable > storage_.mark.last.index ? storage_.watermark.durable : 0;
+  Result<OpenedLog> opened = parts_.backend.open(files_, path(kLogDirectory), durable);
+  if (!opened.ok()) return opened.status();
+  if (!opened->notice.empty()) parts_.log.write(Level::kWarn, "raft", opened->notice);
+  skip_reserved_indexes(opened->store->first_index());
+  Result<Log> log = recover_log(storage_.mark, *opened->store);
+  if (!log.ok()) return log.status();
+  storage_.log = *std::move(log);
+  storage_.store = std::move(opened->store);
+  return {};
+}
+
+Status StorageLoader::salvage_log() {
+  const Position& base = storage_.mark.last;
+  Result<Salvage> found = parts_.backend.salvage(files_, path(kLogDirectory), base.index);
+  if (!found.ok()) return found.status();
+  if (!found->entries.empty()) skip_reserved_indexes(found->entries.begin()->first);
+  Log& log = storage_.log = Log(storage_.mark);
+  for (const auto& [index, entry] : found->entries) {
+    if (entry.type == EntryType::kConfiguration && Log::readable(entry))
+      latest_members_ = *decode_configuration(entry.data);
+  }
+  // The only voter never replaces entries.
+  if (was_alone()) found->unlinked.clear();
+  salvaged_ = StagedRecord{base};
+  for (const auto& [index, entry] : found->entries) {
+    if (Position{entry.term, index} == base) continue;
+    const bool unlinked = index > base.index + 1 && std::ranges::binary_search(found->unlinked, index);
+    if (index != log.last().index + 1 || entry.term < log.last().term || !Log::readable(entry) || unlinked)
+      break;
+    salvaged_->entries.push_back(entry);
+    log.append(entry);
+  }
+  expected_ = std::max(expected_, found->last);
+  if (found->end_unknown && !has_watermark_) expected_ = std::max(expected_, log.last().index + 1);
+  return {};
+}
+
+Status StorageLoader::open_staged() {
+  if (!staged_record_ || !is_pending(staged_record_->snapshot, storage_.mark.last)) return {};
+  Result<StoredSnapshot> stored = parts_.staged_files->open(staged_record_->snapshot);
+  damaged_staging_ = !stored.ok();
+  if (stored.ok()) {
+    storage_.staged = *std::move(stored);
+    storage_.staged_entries = std::move(staged_record_->entries);
+  }
+  staged_record_.reset();
+  return tolerate(stored.status());
+}
+
+// --- deciding ---------------------------------------------------------------------------------------------
+
+bool StorageLoader::was_alone() const {
+  if (storage_.hard.repairing) return false;
+  if (has_watermark_) return storage_.watermark.alone;
+  const Configuration& members =
+      latest_members_.servers.empty() ? storage_.log.configuration() : latest_members_;
+  return members.servers.empty() ? parts_.starts_alone : members.voters() == 1 && members.votes(parts_.id);
+}
+
+Status StorageLoader::refusal() const {
+  std::string message;
+  for (const std::string& finding : findings_) message += finding + "; ";
+  message += "no other voter has a copy, and nothing was discarded. ";
+  if (const Position last = storage_.log.last(); last.term > 0) {
+    message += "To keep the entries up to " + std::to_string(last.index) +
+               " and lose later writes, create the empty file " + path(kRecoverAloneFile) +
+               " and start again. ";
+  }
+  return {Code::kDataLoss, message + "To start empty and restore a backup, rename the directory " +
+                               parts_.directory + " and start again"};
+}
+
+Status StorageLoader::judge() {
+  HardState& hard = storage_.hard;
+  const Position last = storage_.log.last();
+  // Only a server with a log can have been a candidate.
+  if (hard.voted_for == parts_.id && !hard.repairing && !storage_.staged)
+    expected_ = std::max<Index>(expected_, 1);
+  if (last.index < expected_) {
+    findings_.push_back("the intact Raft log ends at entry " + std::to_string(last.index) +
+                        ", but had reached entry " + std::to_string(expected_));
+  }
+  if (hard.term == 0 && last.term > 1 && !hard.repairing && !std::exchange(lost_vote_, true))
+    findings_.push_back(path(kHardStateFile) + " is missing");
+  const bool lost_entries = last.index < expected_ || damaged_staging_;
+  if (lost_entries && (parts_.accepts_loss ? last.term == 0 : was_alone())) return refusal();
+  if (parts_.accepts_loss && last.term == 0) {
+    return {Code::kFailedPrecondition,
+            "refused to recover a cluster from " + parts_.directory + ", which has no data"};
+  }
+  for (const std::string& finding : findings_) parts_.log.write(Level::kError, "raft", finding);
+  const HardState found = hard;
+  if (parts_.accepts_loss) {
+    hard.recovering = hard.repairing = false;
+  } else if ((lost_entries || lost_vote_) && !was_alone()) {
+    hard.recovering = hard.repairing = true;
+    parts_.log.write(Level::kWarn, "raft",
+                     "this server does not vote until the leader has replaced the data that it lost");
+  }
+  // Copies, so that the originals still show the damage if the server crashes before it has recorded it.
+  for (const std::string_view name : damaged_files_) {
+    const Result<std::string> bytes = files_.read(path(name), kMaxSalvagedBytes);
+    Status status = bytes.ok() ? make_quarantine() : bytes.status();
+    if (status.ok()) status = files_.replace(quarantine_ + "/" + std::string(name), *bytes);
+    if (status.ok() && name != kHardStateFile) status = files_.remove(path(name));
+    if (!status.ok()) return status;
+  }
+  if (lost_vote_) hard.term = last.term;
+  return hard == found && !lost_vote_ ? Status() : save_hard_state(files_, path(kHardStateFile), hard);
+}
+
+// --- repairing --------------------------------------------------------------------------------------------
+
+Status StorageLoader::make_quarantine() {
+  for (unsigned number = 1; quarantine_.empty(); ++number) {
+    const std::string candidate = path("damaged/" + std::to_string(number));
+    if (Status status = files_.make_directory(candidate); !status.ok()) return status;
+    const auto names = files_.list(candidate);
+    if (!names.ok()) return names.status();
+    if (!names->empty()) continue;
+    quarantine_ = candidate;
+    parts_.log.write(Level::kWarn, "raft", "damaged files are kept in " + quarantine_);
+  }
+  return {};
+}
+
+Status StorageLoader::set_files_aside() {
+  if (damaged_snapshots_.empty() && !damaged_staging_ && !salvaged_) return {};
+  Status status = make_quarantine();
+  if (status.ok() && salvaged_) status = files_.replace(path(kSalvagedFile), encode(*salvaged_));
+  if (status.ok() && damaged_staging_) status = parts_.staged_files->set_aside(quarantine_);
+  for (const Index index : damaged_snapshots_)
+    if (status.ok()) status = parts_.snapshots.set_aside(index, files_, quarantine_);
+  return status;
+}
+
+Status StorageLoader::rebuild_log() {
+  if (!salvaged_) return {};
+  const StagedRecord salvaged = *std::exchange(salvaged_, std::nullopt);
+  Status status = make_quarantine();
+  if (status.ok()) status = parts_.backend.set_aside(files_, path(kLogDirectory), quarantine_);
+  quarantine_.clear();  // another log may have files of the same names
+  if (status.ok()) {
+    const Result<OpenedLog> opened = parts_.backend.open(files_, path(kLogDirectory), 0);
+    status = opened.ok() ? opened->store->append(salvaged.entries) : opened.status();
+  }
+  if (status.ok()) status = files_.remove(path(kSalvagedFile));
+  return status.ok() ? open_log() : status;
+}
+
+/// Completes the installation of a staged snapshot that a crash has interrupted.
+Status StorageLoader::finish_staging() {
+  if (!staged_record_) return {};
+  const Result<bool> pending = recover_staged(staged_record_->snapshot, staged_record_->entries,
+                                              storage_.mark.last, storage_.log, *storage_.store);
+  return pending.ok() ? parts_.staged_files->save_record(std::nullopt) : pending.status();
+}
+
+}  // namespace discovery::raft

@@ -1,0 +1,214 @@
+#!/usr/bin/env python3
+"""Damaged data directories and those of other clusters. Each remedy is taken from the server's message. Needs root.
+
+    tests/e2e/data_directories.py [SCENARIO...]
+"""
+
+import functools
+import json
+import os
+import re
+import signal
+import subprocess
+import sys
+from pathlib import Path
+
+from harness.agent import DAEMON
+from harness.check import Run, expect, step
+from harness.cluster import SERVERS, agent_flags, call, cluster_ids, healthy_leader, own_keys, run_scenarios, wait_for
+from harness.process import Process
+from harness.process import run as command
+
+SETTINGS = ("-hcl=performance { raft_multiplier = 2 }", '-hcl=autopilot { server_stabilization_time = "1s" }')
+OTHER = "127.0.0.14"
+
+
+class Server(Process):
+    def __init__(self, address, *flags, join=SERVERS, store="wal"):
+        self.address, name = address, f"s{address.rpartition('.')[2]}"
+        self.raft = Path(name, "raft")
+        flags = (*agent_flags(name, address, name, join), *flags, f'-hcl=raft_logstore {{ backend = "{store}" }}')
+        super().__init__(name, [DAEMON, "agent", "-server", *SETTINGS, *flags], os.path.abspath(f"{name}.log"))
+
+    def put(self, key, value=1):
+        wait_for(f"a write at {self.name}", lambda: call(self.address, f"kv/{key}", value), 60)
+
+    def keys(self):
+        self.put("ready")
+        return [key.removeprefix("data/") for key in call(self.address, "kv/data/?keys&consistent") or []]
+
+    def index(self):
+        """The index of a new write, which is what a lock's fence is."""
+        self.put("index", os.urandom(8).hex())
+        return call(self.address, "kv/index")[0]["ModifyIndex"]
+
+    def snapshot(self, *arguments):
+        command(DAEMON, "snapshot", arguments[0], f"-http-addr={self.address}:8500", *arguments[1:])
+
+    def archives(self):
+        return sorted(self.raft.glob("snapshots/*.tgz"))
+
+    def take_raft_snapshot(self):
+        before = self.archives()
+        wait_for("a Raft snapshot", lambda: self.put("filler", "f" * 500_000) or self.archives() != before)
+
+    def damage(self, text):
+        """Flips a bit of this text in the log, and returns the file's new content."""
+        path = next(path for path in self.raft.glob("log/*") if path.suffix in (".log", ".ldb") and text in path.read_bytes())
+        return flip(path, path.read_bytes().index(text))
+
+    def has_kept(self, content):
+        return any(path.read_bytes() == content for path in self.raft.glob("damaged/*/*"))
+
+    def refusal(self):
+        self.log.unlink()
+        self.start()
+        expect("the exit status", self.wait_for_exit(), 1)
+        return self.log.read_text()
+
+    def doctor(self):
+        return subprocess.run([DAEMON, "doctor", f"-http-addr={self.address}:8500"], capture_output=True, text=True, timeout=30).stdout
+
+    def await_log(self, text):
+        wait_for(f"{text!r} in the log of {self.name}", lambda: text in self.log.read_text(), 30)
+
+
+def flip(path, offset):
+    content = bytearray(path.read_bytes())
+    content[offset] ^= 1
+    path.write_bytes(content)
+    return content
+
+
+def cluster(store="wal"):
+    """The leader comes first."""
+    servers = [Server(address, "-bootstrap-expect=3", store=store) for address in SERVERS]
+    leader = healthy_leader()
+    return sorted(servers, key=lambda server: server.address != leader)
+
+
+def single_server(store):
+    server = Server(OTHER, "-bootstrap", join=(), store=store)
+    with step("damage below a snapshot costs nothing", needed=True):
+        server.take_raft_snapshot()
+        server.put("data/early", "obsolete-value")
+        server.take_raft_snapshot()
+        server.put("data/later")
+        server.kill(signal.SIGTERM)
+        damaged = server.damage(b"obsolete-value"), flip(server.raft / "term", 20)
+        server.start()
+        expect("the keys", server.keys(), ["early", "later"])
+        expect("the damaged files are kept", all(map(server.has_kept, damaged)))
+        server.snapshot("save", "backup.snap")
+    for _ in range(2):
+        with step("lost entries are given up only on request, and indexes rise", needed=True):
+            server.put("data/lost", "precious-value")
+            index = max(server.index() for _ in range(30))
+            server.kill()
+            damaged = server.damage(b"precious-value")
+            server.refusal()
+            Path(re.search(r"create the empty file (\S+) and start again", server.refusal())[1]).touch()
+            server.start()
+            expect("the keys", server.keys(), ["early", "later"])
+            expect("a higher index", server.index() > index)
+            expect("the damaged file is kept", server.has_kept(damaged))
+    for attempt in range(2):
+        with step("one backup replaces a lost state, and indexes rise", needed=True):
+            index = max(server.index() for _ in range(30))
+            server.kill()
+            for archive in server.archives():
+                flip(archive, archive.stat().st_size // 2)
+            Path(re.search(r"rename the directory (\S+) and start again", server.refusal())[1]).rename(f"lost{attempt}")
+            server.start()
+            expect("the keys of the new cluster", server.keys(), [])
+            identity = cluster_ids(OTHER)
+            server.snapshot("restore", "backup.snap")
+            expect("the restored keys", server.keys(), ["early", "later"])
+            expect("a higher index", server.index() > index)
+            expect("the cluster ID", cluster_ids(OTHER), identity)
+
+
+def damaged_voter(store):
+    leader, damaged, behind = cluster(store)
+    with step("it elects nobody, and is repaired once a majority has intact data", needed=True):
+        behind.kill()
+        leader.put("data/acknowledged", "precious-value")
+        leader.kill()
+        damaged.kill()
+        content = damaged.damage(b"precious-value")
+        damaged.start()
+        behind.start()
+        damaged.await_log("Start a majority of the servers that have intact data")
+        expect("a write without the intact copy", call(behind.address, "kv/early", 1, timeout=3), None)
+        leader.start()
+        healthy_leader()
+        expect("the keys", damaged.keys(), ["acknowledged"])
+        expect("the damaged file is kept", damaged.has_kept(content))
+    with step("a damaged survivor recovers from the lost quorum, and indexes rise"):
+        damaged.put("data/lost", "second-value")
+        wait_for("the entry on its disk", lambda: any(b"second-value" in log.read_bytes() for log in damaged.raft.glob("log/*.log")))
+        damaged.kill()
+        index = max(leader.index() for _ in range(30))
+        leader.kill()
+        behind.kill()
+        damaged.damage(b"second-value")
+        node_id = (damaged.raft.parent / "node-id").read_text()
+        (damaged.raft / "peers.json").write_text(json.dumps([{"id": node_id, "address": f"{damaged.address}:8300"}]))
+        damaged.start()
+        expect("the keys", damaged.keys(), ["acknowledged"])
+        expect("a higher index", damaged.index() > index)
+
+
+def other_cluster():
+    stranger = Server(OTHER, "-bootstrap", join=())
+    stranger.put("data/theirs")
+    (theirs,) = cluster_ids(OTHER)
+    stranger.kill()
+    leader, *_ = cluster()
+    leader.put("data/ours")
+    with step("both sides keep their data and report the other", needed=True):
+        stranger = Server(OTHER, "-bootstrap-expect=3", join=(*SERVERS, OTHER))
+        for server in (leader, stranger):
+            server.await_log(theirs)
+            expect("the doctor's finding", "a server of another cluster" in (report := server.doctor()), seen=report)
+        expect("the keys", (leader.keys(), stranger.keys()), (["ours"], ["theirs"]))
+        expect("the peers", [len(call(server.address, "status/peers")) for server in (leader, stranger)], [3, 1])
+    with step("it joins without its raft directory"):
+        stranger.await_log("rename its raft directory and start it again")
+        stranger.kill()
+        stranger.raft.rename("former")
+        stranger.start()
+        wait_for("the cluster's data", lambda: own_keys(OTHER, "data/") == {"data/ours"})
+
+
+def replaced_founder():
+    with step("it joins the cluster that it has founded"):
+        founder = Server(SERVERS[0], "-bootstrap-expect=1")
+        founder.put("data/first")
+        identity = cluster_ids(founder.address)
+        for address in SERVERS[1:]:
+            Server(address)
+        healthy_leader()
+        founder.kill()
+        founder.raft.parent.rename("former")
+        founder.start()
+        expect("the keys", founder.keys(), ["first"])
+        wait_for("one cluster", lambda: cluster_ids(founder.address) == identity)
+
+
+SCENARIOS = {
+    f"{scenario.__name__}-{store}": functools.partial(scenario, store)
+    for scenario in (single_server, damaged_voter)
+    for store in ("wal", "leveldb")
+} | {"other_cluster": other_cluster, "replaced_founder": replaced_founder}
+
+
+def play(name):
+    os.chdir(Run.folder)
+    SCENARIOS[name]()
+
+
+if __name__ == "__main__":
+    if not SCENARIOS.keys() >= set(sys.argv[1:]):
+        sys.exit(f"{__doc__}\nScenarios: {' '.join(SCENARIOS)}")
+    sys.exit(run_scenarios(sys.argv[1:] or SCENARIOS, play, keep=False))
