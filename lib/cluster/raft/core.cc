@@ -16,6 +16,7 @@ namespace {
 constexpr Duration kFullPause = std::chrono::milliseconds(100);
 /// Answers that wait for the disk. Who asks more than this gets none.
 constexpr std::size_t kMaxWaiting = 65536;
+constexpr Duration kShortestSilence = std::chrono::milliseconds(500);
 constexpr std::size_t kNoLimit = std::size_t{1} << 62;
 
 }  // namespace
@@ -358,6 +359,9 @@ void Core::step_back() {
 
 void Core::hear_leader(const Message& message, bool heartbeat) {
   if (message.cluster.committed) adopt_cluster(message.cluster.id);
+  // After a pause or a partition, the first messages have waited in a socket.
+  if (contact_ > Time{} && now_ - contact_ > std::max(kShortestSilence, 3 * pace_))
+    backlog_until_ = now_ + 2 * heartbeat_interval();
   if (heartbeat) {
     const Duration interval = now_ - heartbeat_;
     if (pace_ > Duration::zero()) {
@@ -379,7 +383,7 @@ void Core::note_freshness(const AppendRequest& request) {
   const Index announced = std::max(request.commit, request.current);
   leader_commit_ = std::max(leader_commit_, announced);
   if (announced == 0 && (leader_commit_ == 0 || disk_full() || disk_hangs())) return;
-  freshness_.observe(now_, leader_commit_);
+  if (now_ >= backlog_until_) freshness_.observe(now_, leader_commit_);
 }
 
 bool Core::disk_hangs() const noexcept {

@@ -428,6 +428,7 @@ class Core {
   Time contact_{}, heartbeat_{};  ///< when the leader was last heard, and its last heartbeat
   Duration pace_{};               ///< of its heartbeats
   Index leader_commit_ = 0;       ///< the highest that the present leader has announced
+  Time backlog_until_{};          ///< until then, messages may be as old as the silence before them
   Freshness freshness_;
   Time promised_until_{};
   std::string promised_to_;
