@@ -170,6 +170,7 @@ Status Pools::open(Part& part) {
     if (!status.ok()) note_refusal(status);
     return status;
   };
+  options.would_refuse = [&part](const gossip::Node& peer) { return !part.clusters.admit({&peer, 1}).ok(); };
   options.serf.swim.admit = Door(parts_.env, parts_.config, part.kind, parts_.member == nullptr, options);
   auto pool = gossip::Pool::start(parts_.env, std::move(options),
                                   [this, &part](const gossip::SerfEvent& event) { take(part, event); });
@@ -252,7 +253,11 @@ void Pools::after_first_join(UniqueFunction<void()> done) {
 
 void Pools::end_join_attempt(const Part& part) {
   if (part.kind != PoolKind::kLan) return;
+  const bool was_known = !cluster_conflict().empty();
   note_refusal(part.pool->join_failure());
+  // A join counts as successful if any address answers, even this agent's own.
+  if (!was_known && !cluster_conflict().empty())
+    parts_.env.log().write(Level::kError, "agent", part.pool->join_failure().message());
   tried_join_ = true;
   if (after_first_join_) std::exchange(after_first_join_, nullptr)();
 }

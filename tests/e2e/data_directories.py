@@ -117,7 +117,7 @@ def single_server(store):
             index = max(server.index() for _ in range(30))
             server.kill()
             for archive in server.archives():
-                flip(archive, archive.stat().st_size // 2)
+                os.truncate(archive, archive.stat().st_size // 2)
             Path(re.search(r"rename the directory (\S+) and start again", server.refusal())[1]).rename(f"lost{attempt}")
             server.start()
             expect("the keys of the new cluster", server.keys(), [])

@@ -163,7 +163,7 @@ def healthy_leader(peers=SERVERS):
 
 def cluster_ids(address):
     """The cluster IDs of the live servers that this agent knows; None stands for a server without one."""
-    members = call(address, "agent/members") or []
+    members = call(address, "agent/members?releases") or []
     return {row["Tags"].get("cluster") for row in members if row["Tags"]["role"] == "consul" and row["Status"] == 1}
 
 

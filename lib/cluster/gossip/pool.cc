@@ -153,7 +153,8 @@ class Pool::Conversation {
       case MessageType::kPushPull: {
         const auto remote = read_push_pull(body);
         if (!remote || exchange_.seq_no != 0) break;
-        if (only_looks_) return finish(pool_.serf_->swim().admits(*remote));
+        if (only_looks_)
+          return finish(peer_would_refuse(*remote) ? Status() : pool_.serf_->swim().admits(*remote));
         const Status merged = merge(*remote);
         if (merged.ok()) pool_.check_own_name(*remote);
         return finish(merged);
@@ -173,6 +174,16 @@ class Pool::Conversation {
         break;
     }
     finish(invalid_argument("invalid response"));
+  }
+
+  bool peer_would_refuse(const PushPull& remote) const {
+    bool refuses = false;
+    remote.each_node([&](const NodeState& node) {
+      if (pool_.options_.would_refuse && Address(node.address, node.port) == exchange_.to)
+        refuses |= pool_.options_.would_refuse(
+            {.name = node.name, .meta = node.meta, .state = static_cast<Node::State>(node.state)});
+    });
+    return refuses;
   }
 
   Status merge(const PushPull& remote) {

@@ -32,6 +32,9 @@ struct PoolOptions {
   bool rejoin_after_leave = false;
   /// Looks first who is there, and tells nothing of itself where SwimOptions::admit refuses somebody.
   bool look_before_joining = false;
+  /// Whether a member would refuse this one in turn. It is then asked all the same, so that both can report
+  /// it.
+  std::function<bool(const Node&)> would_refuse{};
   Duration stream_timeout = std::chrono::seconds(10);
   std::string log_unit = "serf";  ///< who speaks in its log lines
 };
