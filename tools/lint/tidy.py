@@ -9,8 +9,17 @@ from collections import defaultdict
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-PROGRAM = "clang-tidy-14"
+PROGRAM = "clang-tidy-22"
+SYSTEM_HEADERS = Path("/usr/include")
 FLAGS = ["-std=c++20", "-I.", "-Iinclude", "-DASIO_STANDALONE", "-DASIO_NO_DEPRECATED", '-DDISCOVERY_VERSION="0"']
+
+
+def write_patched_headers(folder: Path) -> None:
+    """RapidJSON 1.1.0 has an unused operator that assigns to constant members, which this clang rejects."""
+    header = Path("rapidjson/document.h")
+    (folder / header).parent.mkdir()
+    text = (SYSTEM_HEADERS / header).read_text().replace("{ s = rhs.s; length = rhs.length; }", "= delete;")
+    (folder / header).write_text(text.replace('#include "', '#include "rapidjson/'))
 
 
 def batches(paths: list[str]) -> list[list[str]]:
@@ -35,12 +44,13 @@ def findings(paths: list[str]) -> str:
         for number, line in enumerate(Path(path).read_text().split("\n"), 1)
     ]
     lines += [(f"{path}:1", f'#include "{path}"') for path in headers]
-    with tempfile.NamedTemporaryFile("w", suffix=".cc") as unit:
+    with tempfile.NamedTemporaryFile("w", suffix=".cc") as unit, tempfile.TemporaryDirectory() as patched:
+        write_patched_headers(Path(patched))
         unit.write("\n".join(line for _, line in lines))
         unit.flush()
         header_filter = "|".join(f"{re.escape(path)}$" for path in headers)
         options = ["--quiet", "--config-file=.clang-tidy", "--warnings-as-errors=*", f"--header-filter={header_filter}"]
-        run = subprocess.run([PROGRAM, *options, unit.name, "--", *FLAGS], capture_output=True, text=True)
+        run = subprocess.run([PROGRAM, *options, unit.name, "--", *FLAGS, "-isystem", patched], capture_output=True, text=True)
     if run.returncode == 0:
         return ""
     report = run.stdout or f"{PROGRAM} exited with {run.returncode}\n{run.stderr}"
