@@ -36,6 +36,7 @@ option(DISCOVERY_COVERAGE "Instrument for coverage (gcov)" OFF)
 option(DISCOVERY_FUZZ "Build the fuzz targets as libFuzzer programs; needs clang" OFF)
 set(DISCOVERY_BATCH 64 CACHE STRING "Maximum number of sources of one module that are compiled together")
 set(DISCOVERY_SANITIZE "" CACHE STRING "Sanitizers, separated by commas: address,undefined or thread")
+set(DISCOVERY_SANITIZE_EXCEPT "" CACHE STRING "Checks of those sanitizers to leave out, separated by commas")
 
 foreach(part DAEMON TESTS BENCH EXAMPLES)
   if(DISCOVERY_CLIENT_ONLY AND DISCOVERY_BUILD_${part})

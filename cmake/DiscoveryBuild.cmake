@@ -59,6 +59,9 @@ endif()
 
 if(DISCOVERY_SANITIZE)
   set(sanitize "-fsanitize=${DISCOVERY_SANITIZE}" -fno-sanitize-recover=all -fno-omit-frame-pointer)
+  if(DISCOVERY_SANITIZE_EXCEPT)
+    list(APPEND sanitize "-fno-sanitize=${DISCOVERY_SANITIZE_EXCEPT}")
+  endif()
   if(CMAKE_CXX_COMPILER_ID MATCHES "Clang")
     # Relative, as ccache makes the other paths: objects serve every checkout.
     file(RELATIVE_PATH ignored "${CMAKE_BINARY_DIR}" "${PROJECT_SOURCE_DIR}/cmake/sanitizer_ignore.txt")
