@@ -40,7 +40,6 @@ Feature feature_of(const Command& command);
 Status feature_level_missing(const Command& command, const std::string& address);
 /// Whether a secondary datacenter forwards the command to the primary. kInvalidArgument if it refuses it.
 Result<bool> is_written_in_primary(const Command& command);
-bool may_end_sessions(const Command& command);
 bool may_acquire_lock(const Command& command);
 /// Whether a leader may answer from its state without a log entry, as when nothing would change.
 bool may_skip_log(const Command& command);

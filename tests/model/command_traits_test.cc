@@ -21,7 +21,7 @@ struct Named {
 /// One named rule for each member of a declaration.
 using AllRules =
     std::tuple<ValidatedWithState, NeedsWrite<Resource::kOperator>, KnownToConsul, WrittenLocally,
-               EndsNoSession, AcquiresNoLock, AlwaysLogged, NeverStamped, RateLimited, Untimed, Named>;
+               AcquiresNoLock, AlwaysLogged, NeverStamped, RateLimited, Untimed, Named>;
 constexpr std::size_t kRuleCount = std::tuple_size_v<AllRules>;
 
 struct Omitted {};
@@ -60,11 +60,9 @@ TEST_CASE("A transaction has the lock effects of its operations", "[command]") {
   TxnCommand txn;
   txn.operations.emplace_back(key_command(Verb::kSet));
   CHECK_FALSE(may_acquire_lock(txn));
-  CHECK_FALSE(may_end_sessions(txn));
   txn.operations.emplace_back(key_command(Verb::kLock));
   txn.operations.emplace_back(NodeOperation{"delete", {}});
   CHECK(may_acquire_lock(txn));
-  CHECK(may_end_sessions(txn));
 }
 
 TEST_CASE("A secondary forwards config entries, except for exported services", "[command]") {

@@ -90,7 +90,8 @@ Status check_readable(const model::Command& command, std::string_view entry) {
 }
 
 /// Which operations want a lock that is delayed.
-void note_delayed(const model::TxnCommand& txn, LockDelays& delays, std::vector<model::TxnError>& errors) {
+void note_delayed(const model::TxnCommand& txn, const LockDelays& delays,
+                  std::vector<model::TxnError>& errors) {
   for (std::size_t at = 0; at < txn.operations.size(); ++at) {
     if (!model::is_lock(txn.operations[at])) continue;
     const std::string& key = std::get<model::KvOperation>(txn.operations[at]).key;
@@ -103,7 +104,7 @@ void note_delayed(const model::TxnCommand& txn, LockDelays& delays, std::vector<
 
 /// Fills in what a transaction leaves open. What is wrong with it is an outcome too; the log never sees it.
 std::optional<model::Outcome> complete(model::TxnCommand& txn, const std::string& datacenter,
-                                       LockDelays& delays) {
+                                       const LockDelays& delays) {
   txn.rollback.reset();  // not for callers
   for (model::TxnOperation& operation : txn.operations) {
     auto* node = std::get_if<model::NodeOperation>(&operation);
@@ -141,6 +142,11 @@ Server::Server(env::Env& env, ServerOptions options, std::unique_ptr<ReplicatedL
       logins_(
           env, machine_.store(), options_.datacenter,
           [this](model::Command command) { return apply_here(std::move(command), {}); }, options_.proxies),
+      delays_(env, machine_.store(),
+              [this](const model::Command& command) -> Async<model::Outcome> {
+                if (!leader_) return model::no_leader();
+                return append(command, {});
+              }),
       tidying_(env.make_timer()),
       archivist_(env.make_background_workers(kMaxArchives)),
       archive_readers_(env.make_waiting_workers(kMaxArchiveReaders)),
@@ -222,6 +228,7 @@ void Server::lead(bool leads) {
     env_.log().write(Level::kInfo, "agent.server",
                      leads ? "cluster leadership acquired" : "cluster leadership lost");
   leader_.reset();
+  delays_.lead(leads && unreadable_.ok());
   if (!leads || !unreadable_.ok()) return changed();
   std::optional<Membership::Parts> cluster;
   if (autopilot_) cluster.emplace(Membership::Parts{*options_.raft_log, *options_.neighbours, *autopilot_});
@@ -264,8 +271,8 @@ Async<model::Outcome> Server::apply(model::Command command, Call call) {
       });
 }
 
-Async<model::Outcome> Server::apply_here(model::Command&& command, const Call& call,
-                                         std::string_view author) {
+Async<model::Outcome> Server::apply_here(model::Command&& command, const Call& call, std::string_view author,
+                                         bool flushed) {
   if (stopping_) return stopped();
   if (!is_local(call.datacenter) || !is_local(datacenter_of(command))) return model::no_path();
   if (!leader_) {
@@ -282,8 +289,6 @@ Async<model::Outcome> Server::apply_here(model::Command&& command, const Call& c
     if (!options_.peering_enabled) return no_peering();
     if (peering->change->is_request()) return leader_->peerings()->carry_out(*peering->change);
   }
-  if (!leader_->settled() && model::may_acquire_lock(command))
-    return apply_behind_barrier(std::move(command), call, std::string(author));
   if (Status status = prepare(command); !status.ok()) return status;
   if (const auto* rollback = std::get_if<model::RollbackCommand>(&command))
     return roll_back(*rollback, call, author);
@@ -293,6 +298,12 @@ Async<model::Outcome> Server::apply_here(model::Command&& command, const Call& c
   Decision early = decide(command);
   if (!early.ok()) return early.status();
   if (*early) return **std::move(early);
+  if (model::may_acquire_lock(command)) return acquire(std::move(command), call, author, flushed);
+  return append_as(author, command, call);
+}
+
+Async<model::Outcome> Server::append_as(std::string_view author, const model::Command& command,
+                                        const Call& call) {
   if (author.empty() || !records_author(command)) return append(command, call);
   std::string entry = model::encode(command);
   model::add_author(entry, author);
@@ -314,21 +325,9 @@ Async<model::Outcome> Server::append(const model::Command& command, const Call& 
   }
   if (Status status = check_readable(command, entry); !status.ok()) return status;
   leader_->clock().stamp(command);
-  const bool ends_sessions = model::may_end_sessions(command);
   const Duration began = env_.clock().monotonic();
   Async<model::Outcome> proposal = log_->propose(std::move(entry), call.timeout);
-  if (!proposal.ready() && ends_sessions) leader_->note_ending();
   return metrics_.time_write(command, began, std::move(proposal));
-}
-
-/// For a lock that is wanted while commands are under way that may end its holder's session.
-Async<model::Outcome> Server::apply_behind_barrier(model::Command command, const Call& call,
-                                                   std::string author) {
-  return after_barrier<model::Outcome>([this, endings = leader_->endings(), command = std::move(command),
-                                        call, author = std::move(author)]() mutable {
-    if (leader_) leader_->settle(endings);
-    return apply_here(std::move(command), call, author);
-  });
 }
 
 /// Checks a command, and decides what depends on chance or configuration.

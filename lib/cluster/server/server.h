@@ -12,11 +12,12 @@
 #include "lib/cluster/server/acl/logins.h"
 #include "lib/cluster/server/history.h"
 #include "lib/cluster/server/leader/leader.h"
-#include "lib/cluster/server/leader/lock_delays.h"
+#include "lib/cluster/server/lock_delays.h"
 #include "lib/cluster/server/log/archive_receiver.h"
 #include "lib/cluster/server/log/replicated_log.h"
 #include "lib/cluster/server/log/state_machine.h"
 #include "lib/cluster/server/published_state.h"
+#include "lib/cluster/server/requests/acquire_gate.h"
 #include "lib/cluster/server/requests/leader_route.h"
 #include "lib/cluster/server/requests/request_metrics.h"
 #include "lib/foundation/base/lifetime.h"
@@ -155,7 +156,16 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
   Async<model::Answer> query_as(acl::IdentityPtr who, model::Query&& query, model::Read&& read);
   void await_while_permitted(std::unique_ptr<BlockedQuery> blocked, Async<model::Answer>::Callback done);
   /// `author`: the caller's accessor ID, for key history; empty without ACLs and for the server's own writes.
-  Async<model::Outcome> apply_here(model::Command&& command, const Call& call, std::string_view author = {});
+  /// `flushed`: all entries that were proposed before the command arrived have been applied.
+  Async<model::Outcome> apply_here(model::Command&& command, const Call& call, std::string_view author = {},
+                                   bool flushed = false);
+  Async<model::Outcome> acquire(model::Command&& command, const Call& call, std::string_view author,
+                                bool flushed);
+  Async<model::Outcome> acquire_after_flush(model::Command command, const Call& call, std::string author);
+  Async<model::Outcome> append_through_gate(const model::Command& command, const Call& call,
+                                            std::string_view author);
+  bool all_entries_applied();
+  Async<model::Outcome> append_as(std::string_view author, const model::Command& command, const Call& call);
   /// Whether key history would record who made this change.
   bool records_author(const model::Command& command) const;
   /// `entry`: the command's encoding, if it is at hand.
@@ -172,7 +182,6 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
   Async<model::Outcome> append_for_peering(const model::Command& command);
   Async<model::Answer> query_peerings(model::Query&& query, model::Read&& read);
   Async<model::Answer> query_state(model::Query&& query, model::Read&& read, const Meta& meta);
-  Async<model::Outcome> apply_behind_barrier(model::Command command, const Call& call, std::string author);
   Status prepare(model::Command& command);
   Result<std::optional<model::Outcome>> decide(model::Command& command);
   const model::ClusterServer* server_below(unsigned level);
@@ -240,7 +249,8 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
   AccessControl access_;
   Logins logins_;
   const std::shared_ptr<Chronicle> chronicle_ = std::make_shared<Chronicle>();
-  LockDelays delays_{env_.clock()};  ///< on followers too, so that they survive an election
+  LockDelays delays_;
+  AcquireGate acquires_;
   std::optional<Drafting> drafting_;
   std::weak_ptr<const void> write_hold_;  ///< callers' writes wait while it is alive
   const std::unique_ptr<env::Timer> tidying_;

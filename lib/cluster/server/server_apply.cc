@@ -99,6 +99,7 @@ Result<state::LeftOut> Server::commit_image(Index last_index, StateMachine::Draf
   unreadable_ = {};
   applied_ = last_index;
   access_.forget();
+  delays_.on_restore();
   engine_.on_restore(++epoch_);
   published_.epoch = epoch_;
   if (machine_.store().pending_garbage() > 0) tidy_in(Duration::zero());
@@ -144,14 +145,7 @@ StateMachine::Draft Server::take_draft() {
 
 void Server::on_commit(Index index, const state::Touched& touched, const state::Aftermath& aftermath) {
   access_.on_commit(touched);
-  // A replayed entry can be recent, and its holder still running while another server led. A lone server
-  // does not delay its own restart for that.
-  if (index > replayed_until_ || options_.neighbours != nullptr) {
-    for (const auto& [key, held] : aftermath.locks) {
-      if (held) delays_.clear(key);
-    }
-    for (const auto& [key, delay] : aftermath.delays) delays_.set(key, delay);
-  }
+  delays_.on_commit(index, aftermath);
   if (leader_) leader_->on_commit(index, touched, aftermath);
   // First: who is woken may want to know since when.
   if (index > replayed_until_) chronicle_->note(aftermath, env_.clock().wall());

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "lib/cluster/state/catalog.h"
+#include "lib/cluster/state/delay_records.h"
 #include "lib/cluster/state/kv.h"
 #include "lib/cluster/state/prepared_queries.h"
 #include "lib/foundation/base/strings.h"
@@ -81,6 +82,7 @@ void let_go(Transaction& tx, const SessionPtr& session, const SessionKey& key) {
     return true;
   });
   const Duration delay = std::min(session->lock_delay, model::kMaxLockDelay);
+  if (delay > Duration::zero() && !held.empty()) record_delay(tx, session_row(key), delay, held);
   for (std::string& name : held) {
     if (session->behavior == model::kDeleteKeys) {
       delete_key(tx, name);

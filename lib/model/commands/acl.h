@@ -16,7 +16,7 @@ namespace discovery::model::commands {
 /// Whether a change goes to the primary depends on stored tokens, so the server's access control forwards it.
 template <>
 struct Traits<AclCommand>
-    : ValidatedWithState, WrittenLocally, NoLockEffect, MaySkipLog, NeverStamped, RateLimited {
+    : ValidatedWithState, WrittenLocally, AcquiresNoLock, MaySkipLog, NeverStamped, RateLimited {
   static constexpr std::string_view kTimer = "acl.apply";
   static Status permit(const AclCommand& command, const WriteCheck& check) {
     switch (command.change->verb) {

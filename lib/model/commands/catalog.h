@@ -60,10 +60,6 @@ struct Traits<RegisterCommand> : Validated, WrittenLocally, AcquiresNoLock, Alwa
     if (found.level == 0 && command.check) found = check_feature(*command.check);
     return found.level > 0 ? found : first_feature(command.checks, check_feature);
   }
-  static bool ends_sessions(const RegisterCommand& command) {
-    return std::any_of(command.checks.begin(), command.checks.end(),
-                       [](const HealthCheck& check) { return check.status == kCritical; });
-  }
   static ClockUse clock_use(const RegisterCommand& command) {
     const bool fails = std::any_of(command.checks.begin(), command.checks.end(),
                                    [](const HealthCheck& check) { return check.status != kPassing; });
@@ -84,7 +80,6 @@ struct Traits<DeregisterCommand>
     return {command.check_id.empty() ? "node.delete" : "check.delete",
             catalog_target(command.node, command.check_id)};
   }
-  static bool ends_sessions(const DeregisterCommand& /*command*/) { return true; }
 };
 
 /// The leader batches the updates, and answers before they are logged; the answer depends on no state.
@@ -92,7 +87,7 @@ template <>
 struct Traits<UpdateCoordinatesCommand> : ValidatedWithState,
                                           KnownToConsul,
                                           WrittenLocally,
-                                          NoLockEffect,
+                                          AcquiresNoLock,
                                           AlwaysLogged,
                                           NeverStamped,
                                           RateLimited,

@@ -65,10 +65,6 @@ Result<bool> is_written_in_primary(const Command& command) {
   return with_command_traits(command, [](auto traits, const auto& one) { return traits.in_primary(one); });
 }
 
-bool may_end_sessions(const Command& command) {
-  return with_command_traits(command, [](auto traits, const auto& one) { return traits.ends_sessions(one); });
-}
-
 bool may_acquire_lock(const Command& command) {
   return with_command_traits(command, [](auto traits, const auto& one) { return traits.acquires_lock(one); });
 }

@@ -61,7 +61,7 @@ inline Activity::Change change_of(const SessionOperation& one) {
 }
 
 template <>
-struct Traits<KvOperation> : Validated, KnownToConsul, WrittenLocally, EndsNoSession, AlwaysLogged {
+struct Traits<KvOperation> : Validated, KnownToConsul, WrittenLocally, AlwaysLogged {
   static constexpr std::string_view kTimer = "kvs.apply";
   static Status permit(const KvOperation& command, const WriteCheck& check) {
     return check.write_keys(command.key, command.verb == Verb::kDeleteTree);
@@ -95,10 +95,6 @@ struct Traits<TxnCommand> : ValidatedWithState, WrittenLocally, AlwaysLogged, St
   }
   static Feature feature(const TxnCommand& command) {
     return command.rollback ? Feature{4, "rollbacks"} : first_feature(command.operations, feature_in);
-  }
-  static bool ends_sessions(const TxnCommand& command) {
-    return std::any_of(command.operations.begin(), command.operations.end(),
-                       [](const TxnOperation& one) { return !std::holds_alternative<KvOperation>(one); });
   }
   static bool acquires_lock(const TxnCommand& command) {
     return std::any_of(command.operations.begin(), command.operations.end(), is_lock);
@@ -134,7 +130,6 @@ struct Traits<SessionCommand> : ValidatedWithState,
     if (command.verb == SessionVerb::kDestroy) return {"session.delete", command.session.id.str()};
     return {.operation = "session.create", .target = command.session.node.str(), .makes_id = true};
   }
-  static bool ends_sessions(const SessionCommand& command) { return command.verb == SessionVerb::kDestroy; }
 };
 
 template <>

@@ -34,8 +34,7 @@ concept Declared = requires(C& command, const WriteCheck& check) {
   { Traits<C>::feature(command) } -> std::same_as<Feature>;
   // Whether a secondary datacenter forwards it to the primary; an error if it refuses it.
   { Traits<C>::in_primary(command) } -> std::same_as<Result<bool>>;
-  // A command that may acquire a lock waits for those that may end a session, so that lock-delay applies.
-  { Traits<C>::ends_sessions(command) } -> std::same_as<bool>;
+  // Whether lock delays apply to it.
   { Traits<C>::acquires_lock(command) } -> std::same_as<bool>;
   // Whether the leader may answer without a log entry. If so, it first confirms that it still leads.
   { Traits<C>::kMaySkipLog } -> std::convertible_to<bool>;
@@ -76,15 +75,9 @@ struct WrittenInPrimary {
   static Result<bool> in_primary(const auto& /*command*/) { return true; }
 };
 
-struct EndsNoSession {
-  static bool ends_sessions(const auto& /*command*/) { return false; }
-};
-
 struct AcquiresNoLock {
   static bool acquires_lock(const auto& /*command*/) { return false; }
 };
-
-struct NoLockEffect : EndsNoSession, AcquiresNoLock {};
 
 struct AlwaysLogged {
   static constexpr bool kMaySkipLog = false;
@@ -116,7 +109,7 @@ struct Untimed {
 };
 
 /// An infrequent change of configuration, which touches no key, session or check.
-struct Administrative : NoLockEffect, MaySkipLog, RateLimited, Untimed {};
+struct Administrative : AcquiresNoLock, MaySkipLog, RateLimited, Untimed {};
 
 /// The first feature above level 0 that `feature_in` finds in the records.
 Feature first_feature(const auto& records, const auto& feature_in) {

@@ -165,11 +165,68 @@ TEST_CASE("a lock that is wanted behind the end of its holder's session does not
   CHECK(world.apply(lock(next))->result);
 }
 
+TEST_CASE("a lock delay holds if the holder's own acquire is still in flight") {
+  ReplicatedWorld world;
+  const std::string holder = world.session("", 15s);
+  const std::string next = world.session();
+  const auto first = world.propose(lock(holder));
+  world.propose(end_of(holder));
+  CHECK_FALSE(world.apply(lock(next))->result);
+  CHECK(first->value()->result);
+}
+
+TEST_CASE("an acquire behind a release succeeds") {
+  ReplicatedWorld world;
+  const std::string holder = world.session("", 15s);
+  const std::string next = world.session();
+  REQUIRE(world.apply(lock(holder))->result);
+  KvOperation release = lock(holder);
+  release.verb = Verb::kUnlock;
+  model::TxnCommand txn;
+  SECTION("in flight") { world.propose(release); }
+  SECTION("in the same transaction") { txn.operations.emplace_back(release); }
+  txn.operations.emplace_back(lock(next));
+  CHECK(world.apply(txn)->result);
+}
+
+TEST_CASE("a transaction that ends the holder's session gets the lock only without a delay") {
+  const Duration delay = GENERATE(0s, 15s);
+  ReplicatedWorld world;
+  const std::string holder = world.session("", delay);
+  REQUIRE(world.apply(lock(holder))->result);
+  model::TxnCommand txn;
+  txn.operations.emplace_back(model::SessionOperation{"delete", end_of(holder).session});
+  txn.operations.emplace_back(lock(world.session()));
+  CHECK(world.apply(txn)->result == (delay == 0s));
+}
+
+TEST_CASE("a snapshot has the lock delays that are pending, and no others") {
+  ReplicatedWorld world;
+  const std::string holder = world.session("", 15s);
+  const std::string next = world.session();
+  REQUIRE(world.apply(lock(holder))->result);
+  REQUIRE(world.apply(end_of(holder)).ok());
+  const bool ended = GENERATE(false, true);
+  const bool follows = GENERATE(false, true);
+  if (follows) world.log->step_down();
+  world.simulation.run_for(ended ? 15s : 5s);
+  if (follows) world.log->step_up();
+  world.simulation.run_for(1s);
+
+  ReplicatedWorld other;
+  REQUIRE(other.log->restore(world.log->image()).ok());
+  CHECK(other.apply(lock(next))->result == ended);
+  other.simulation.run_for(15s);
+  CHECK(other.apply(lock(next))->result);
+}
+
 TEST_CASE("who waits for a lock when leadership goes is told") {
   ReplicatedWorld world;
   const std::string holder = world.session("", 15s);
+  const std::string next = world.session();
+  REQUIRE(world.apply(lock(holder))->result);
   world.propose(end_of(holder));
-  const auto wanted = world.propose(lock(holder));
+  const auto wanted = world.propose(lock(next));
   world.log->step_down();
   REQUIRE(wanted->has_value());
   CHECK((*wanted)->status().message() == "No cluster leader");

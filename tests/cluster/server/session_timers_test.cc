@@ -7,7 +7,6 @@
 
 #include <catch2/catch.hpp>
 
-#include "lib/cluster/server/leader/lock_delays.h"
 #include "lib/foundation/sim/sim_env.h"
 
 namespace discovery::server {
@@ -117,26 +116,6 @@ TEST_CASE("a session that comes again is counted anew", "[session]") {
   CHECK(world.ended.empty());
   world.simulation.run_for(1s);
   CHECK(world.ended.size() == 1);
-}
-
-TEST_CASE("lock-delays are kept no longer than they count", "[session]") {
-  env::Simulation simulation{3};
-  env::SimEnv& machine = simulation.add_env("one");
-  LockDelays delays(machine.clock());
-  CHECK_FALSE(delays.holds("a"));
-  delays.set("a", 5s);
-  delays.set("b", 1s);
-  delays.set("a", 2s);  // the longer one stays
-  simulation.run_for(2s);
-  CHECK(delays.holds("a"));
-  CHECK_FALSE(delays.holds("b"));
-  CHECK(delays.size() == 1);
-  delays.set("a", 4s);
-  simulation.run_for(4s - 1ns);
-  CHECK(delays.holds("a"));
-  simulation.run_for(1ns);
-  CHECK_FALSE(delays.holds("a"));
-  CHECK(delays.size() == 0);
 }
 
 }  // namespace

@@ -215,7 +215,7 @@ TEST_CASE("keys that a session's end deletes are forgotten as others") {
   const Index index = world.server->log().last_index();
   CHECK(world.ask(model::ListKeysWithValues{"a/"})->meta.index == index);
   world.simulation.run_for(16min);
-  CHECK(world.server->log().last_index() == index + 1);  // the reaping
+  CHECK(world.server->log().last_index() == index + 2);  // the end of the lock delay, and the reaping
 }
 
 }  // namespace

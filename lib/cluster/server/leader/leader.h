@@ -100,18 +100,6 @@ class Leader {
   /// Empty in the primary datacenter.
   const std::list<Replication>& replications() const noexcept { return replications_; }
 
-  /// \name Lock-delays
-  /// Which keys may not be locked is known once every command that may end a session has been applied:
-  /// whoever wants a lock passes a barrier behind those that were proposed before.
-  /// @{
-  /// How many such commands were proposed, and not applied at once.
-  std::uint64_t endings() const noexcept { return endings_; }
-  void note_ending() noexcept { ++endings_; }
-  /// The first `endings` of them are applied.
-  void settle(std::uint64_t endings) noexcept { settled_ = std::max(settled_, endings); }
-  bool settled() const noexcept { return settled_ == endings_; }
-  /// @}
-
  private:
   Async<model::Outcome> propose(model::Command command);
   Async<std::string> sign_in_primary(std::string request);
@@ -129,8 +117,6 @@ class Leader {
   const Propose propose_;
   base::Lifetime lifetime_;
   SessionTimers timers_;
-  std::uint64_t endings_ = 0;
-  std::uint64_t settled_ = 0;
   bool letting_go_ = false;
   Index buried_at_ = 0;  ///< the latest tombstone; 0: none since they were forgotten
   const std::unique_ptr<env::Timer> registering_, releasing_, reaping_;

@@ -5,6 +5,7 @@
 #include <string>
 #include <variant>
 
+#include "lib/cluster/state/delay_records.h"
 #include "lib/cluster/state/sessions.h"
 #include "lib/model/log/message_type.h"
 
@@ -59,7 +60,8 @@ class FanOut {
     return many<state::TombstoneTable>();
   }
   /// History policies, purges and the clock that expires versions are logged as metadata.
-  bool operator()(const model::SystemMetadataCommand& /*command*/) const {
+  bool operator()(const model::SystemMetadataCommand& command) const {
+    if (command.key.starts_with(state::kLockDelayPrefix)) return false;
     return many<state::VersionTable>() || many<state::KvTable>();
   }
   template <class Other>
