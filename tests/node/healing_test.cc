@@ -68,15 +68,15 @@ TEST_CASE("a leader that loses its quorum says so to queries that were blocked",
   const auto blocked = Fleet::begin(fleet.backend(leader).query(model::GetKey{"a"}, read));
   fleet.world.run_for(1s);
   fleet.isolate(leader);
-  REQUIRE(fleet.world.run_until([&] { return blocked->has_value(); }, 40s));
+  REQUIRE(fleet.world.run_until([&] { return blocked->has_value(); }, 10s));
   const Result<model::Answer>& answer = **blocked;
-  if (read.consistency == Consistency::kConsistent) {
+  if (read.consistency != Consistency::kStale) {
     CHECK(answer.status().message() == "No cluster leader");
   } else {
     REQUIRE(answer.ok());
     CHECK_FALSE(answer->meta.known_leader);
-    CHECK(answer->meta.last_contact >= 19s);
-    CHECK(answer->meta.last_contact < 22s);
+    CHECK(answer->meta.last_contact >= 3s);
+    CHECK(answer->meta.last_contact < 4s);
   }
 }
 

@@ -325,12 +325,13 @@ void Engine::land(Shared& shared) {
   }
   std::vector<std::uint64_t> woken;
   bool some_wait = false;
-  shared.waiters.for_each([&](const Waiter& waiter) {
+  shared.waiters.for_each([&](Waiter& waiter) {
     const bool asked_before = current || waiter.since_flight <= shared.flights;
     if (asked_before && (!answer.ok() || waiter.wants(answer->meta.index))) {
       woken.push_back(waiter.id);
     } else {
       some_wait = true;
+      if (asked_before) limit_obsolete_wait(waiter, answer->meta.index);
     }
   });
   if (!current && some_wait) launch_or_queue(shared);
@@ -350,11 +351,32 @@ void Engine::on_commit(const state::Touched& touched) {
   registry_.notify(touched);
 }
 
-void Engine::on_restore(std::uint64_t epoch) {
+void Engine::on_restore(std::uint64_t epoch, Index index) {
+  restored_at_ = index;
   for (auto& [id, waiter] : waiters_) {
     waiter.min_index = 0;  // indexes of another epoch say nothing
     waiter.meta.epoch = epoch;
   }
+  invalidate();
+}
+
+void Engine::end_waits() {
+  for (auto& [id, waiter] : waiters_) {
+    if (owner_.serves(waiter.consistency)) waiter.min_index = 0;
+  }
+  invalidate();
+}
+
+void Engine::reroute_unserved() {
+  std::vector<std::uint64_t> unserved;
+  for (const auto& [id, waiter] : waiters_) {
+    if (waiter.min_index != 0 && !owner_.serves(waiter.consistency)) unserved.push_back(id);
+  }
+  std::sort(unserved.begin(), unserved.end());
+  hand_out(Status(Code::kNotLeader, "this server no longer serves the query"), std::move(unserved));
+}
+
+void Engine::invalidate() {
   for (const auto& [canonical, shared] : shared_) shared->needs_evaluation = true;
   for (Flight* const flight : recording_) flight->changes.reset();
   registry_.notify_all();
@@ -369,6 +391,8 @@ constexpr std::size_t kWakeBatch = 4;
 constexpr std::size_t kCancelBatch = 4;
 /// Waits that end within about such a part of their length end together, as one slot.
 constexpr std::int64_t kSlotsInWait = 4096;
+/// See limit_obsolete_wait(). Not zero, or a caller that never lowers its index would spin.
+constexpr Duration kObsoleteWait = std::chrono::milliseconds(500);
 
 }  // namespace
 
@@ -391,7 +415,7 @@ void Engine::wait(const Asked& asked, Done done) {
     return done(std::move(answer));
   }
   use(shared);
-  park(shared, read, meta, std::move(done));
+  limit_obsolete_wait(park(shared, read, meta, std::move(done)), answer->meta.index);
 }
 
 void Engine::wait_for_flight(Shared& shared, const model::Read& read, const Meta& meta, Done done) {
@@ -413,6 +437,9 @@ Engine::Waiter& Engine::park(Shared& shared, const model::Read& read, const Meta
   waiter.min_index = read.min_index;
   waiter.since_flight = shared.flights + 1;
   waiter.meta = meta;
+  waiter.consistency = read.consistency;
+  waiter.token = read.call.token;
+  waiter.stop = read.call.stop;
   waiter.done = std::move(done);
   shared.waiters.push_back(waiter.in_question);
   statistics_.waiting = waiters_.size();
@@ -435,6 +462,15 @@ void Engine::wait_at_most(Waiter& waiter, Duration wait) {
   arm_timer();
 }
 
+/// Only a restore lowers the `index` of a result, and every restore lies at or before the last snapshot that
+/// was loaded. A caller with a higher index from before that snapshot has therefore seen a replaced state.
+void Engine::limit_obsolete_wait(Waiter& waiter, Index index) {
+  if (waiter.min_index <= index || waiter.min_index > restored_at_) return;
+  if (waiter.due <= env_.clock().monotonic() + 2 * kObsoleteWait) return;
+  leave_slot(waiter);
+  wait_at_most(waiter, kObsoleteWait);
+}
+
 void Engine::leave_slot(Waiter& waiter) {
   if (!waiter.in_slot.linked()) return;
   waiter.in_slot.unlink();
@@ -442,14 +478,39 @@ void Engine::leave_slot(Waiter& waiter) {
 }
 
 void Engine::finish(Waiter& waiter, Result<model::Answer> result) {
+  // A leader that resumes from a pause can get here before it learns that it was deposed.
+  const bool unserved = result.ok() ? waiter.consistency != Consistency::kStale && waiter.min_index != 0 &&
+                                          owner_.serves && !owner_.serves(waiter.consistency)
+                                    : result.status().code() == Code::kNotLeader;
+  if (unserved) return reroute(waiter);
+  Done done = remove(waiter);
+  if (result.ok() && owner_.update_meta) owner_.update_meta(result->meta);
+  done(std::move(result));
+}
+
+void Engine::reroute(Waiter& waiter) {
+  const Question& question = waiter.shared->question;
+  model::Query query = question.query;
+  model::Read read;
+  read.wait = std::max(waiter.due - env_.clock().monotonic(), Duration::zero());
+  read.min_index = read.wait > Duration::zero() ? waiter.min_index : 0;
+  read.consistency = waiter.consistency;
+  read.near = question.near.str();
+  read.filter = question.filter.str();
+  read.viewer = question.reader;
+  read.call.token = waiter.token.str();
+  read.call.stop = waiter.stop;
+  owner_.reroute(std::move(query), std::move(read), remove(waiter));
+}
+
+Engine::Done Engine::remove(Waiter& waiter) {
   Shared& shared = *waiter.shared;
   leave_slot(waiter);
   Done done = std::move(waiter.done);
   waiters_.erase(waiters_.find(waiter.id));
   statistics_.waiting = waiters_.size();
   keep(shared);
-  if (result.ok() && update_meta_) update_meta_(result->meta);
-  done(std::move(result));
+  return done;
 }
 
 void Engine::schedule_wake(Shared& shared) {

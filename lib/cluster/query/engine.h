@@ -83,13 +83,25 @@ class Engine {
   /// here. kInvalidArgument (filter), kResourceExhausted, kCancelled (read.call.stop, or the engine ends).
   Async<model::Answer> query(model::Query query, model::Read read, const Meta& meta);
 
-  /// `update` brings the metadata of a query that had to wait up to date when it is answered.
-  void on_late_answer(UniqueFunction<void(Meta&)> update) { update_meta_ = std::move(update); }
+  /// How the server takes part in queries that have to wait.
+  struct Owner {
+    /// Brings the metadata up to date when such a query is answered.
+    UniqueFunction<void(Meta&)> update_meta{};
+    /// Whether this state is still the right one to wait on.
+    UniqueFunction<bool(Consistency)> serves{};
+    /// Takes over a blocking query for which it is not, with the rest of its wait.
+    UniqueFunction<void(model::Query, model::Read, Done)> reroute{};
+  };
+  void set_owner(Owner owner) { owner_ = std::move(owner); }
+  /// Hands the blocking queries that the owner no longer serves back to it, a few in each turn.
+  void reroute_unserved();
+  /// Ends the wait of the others. Also supersedes all kept answers, and so the caches made from them.
+  void end_waits();
 
   /// Wakes whom a commit concerns. Answers that it made untrue are marked so before this returns.
   void on_commit(const state::Touched& touched);
-  /// The state was replaced: all who wait get what there is now, in the new `epoch`.
-  void on_restore(std::uint64_t epoch);
+  /// The state was replaced by a snapshot at `index`: all who wait get what there is now, in the new `epoch`.
+  void on_restore(std::uint64_t epoch, Index index);
 
   /// The index rule of `answer` if that is kept under this canonical form, and so will be superseded; or
   /// null.
@@ -115,6 +127,7 @@ class Engine {
   void keep(Shared& shared);
   void use(Shared& shared);
   void evict();
+  void invalidate();
 
   Status launch(Shared& shared);
   void launch_or_queue(Shared& shared);
@@ -127,8 +140,11 @@ class Engine {
   void wait_for_flight(Shared& shared, const model::Read& read, const Meta& meta, Done done);
   Waiter& park(Shared& shared, const model::Read& read, const Meta& meta, Done done);
   void wait_at_most(Waiter& waiter, Duration wait);
+  void limit_obsolete_wait(Waiter& waiter, Index index);
   void leave_slot(Waiter& waiter);
   void finish(Waiter& waiter, Result<model::Answer> result);
+  void reroute(Waiter& waiter);
+  Done remove(Waiter& waiter);
   void schedule_wake(Shared& shared);
   void post_wake();
   void wake();
@@ -143,7 +159,8 @@ class Engine {
   env::Env& env_;
   const state::Store& store_;
   Limits limits_;
-  UniqueFunction<void(Meta&)> update_meta_;
+  Owner owner_;
+  Index restored_at_ = 0;  ///< the index of the last snapshot that was loaded
   Statistics statistics_;
   model::SharedAnswer::Ledger answer_bytes_;
   state::WatchRegistry registry_;

@@ -52,6 +52,12 @@ struct Engine::Waiter {
   Index min_index = 0;                   ///< 0: any answer will do
   std::uint64_t since_flight = 0;        ///< the first flight that began after it asked
   Meta meta;
+  /// \name The rest of its model::Read, for Engine::Owner::reroute
+  /// @{
+  Consistency consistency = Consistency::kDefault;
+  base::Text token;
+  std::stop_token stop;
+  /// @}
   Done done;
   std::optional<std::stop_callback<Cancel>> on_stop;
 };

@@ -31,7 +31,8 @@ struct alignas(64) PublishedState {
   /// the store for which that is complete.
   std::atomic<std::uint64_t> settled_version = 0;
   std::atomic<std::uint64_t> epoch = 1;
-  /// Whether this is a follower that has caught up and knows its leader; and when it last heard from it.
+  /// Whether this is a follower that has caught up and keeps up with its leader; and when its state was last
+  /// known to be current.
   std::atomic<bool> follows = false;
   std::atomic<Duration> contact_at{Duration::zero()};
 };

@@ -156,11 +156,7 @@ Server::Server(env::Env& env, ServerOptions options, std::unique_ptr<ReplicatedL
       route_(env, *this, options_.dial, options_.hold_timeout),
       log_(std::move(log)) {
   published_.caught_up = options_.raft_log == nullptr;
-  engine_.on_late_answer([this](Meta& meta) {
-    const Meta current = current_meta();
-    meta.known_leader = current.known_leader;
-    meta.last_contact = current.last_contact;
-  });
+  engine_.set_owner(engine_owner());
 }
 
 Server::~Server() {
@@ -187,6 +183,7 @@ Status Server::start() {
   if (status.ok() && autopilot_) {
     autopilot_->start();
     follower_reads_ = std::make_unique<FollowerReads>(env_, *options_.raft_log, *autopilot_);
+    check_contact();
   }
   return status;
 }
@@ -209,12 +206,15 @@ void Server::set_lease(Duration until) {
   route_.explain(node.obstacle());
   const bool follows =
       node.core().role() == raft::Role::kFollower && node.broken().ok() && node.leader() != nullptr;
-  if (follows) published_.contact_at = node.core().last_contact();
+  if (follows) {
+    const Duration now = env_.clock().monotonic();
+    published_.contact_at = now - log_->last_contact();
+  }
   // The leader may have truncated the end of the log, or discarded a staged snapshot.
   replayed_until_ = std::min(replayed_until_, node.core().last().index);
   const bool replayed = node.applied() >= std::max<Index>(replayed_until_, 1) && !node.core().recovering();
   if (leader_ || (follows && replayed)) published_.caught_up = true;
-  published_.follows = follows && published_.caught_up;
+  published_.follows = follows && published_.caught_up && contact_ == Contact::kCurrent;
 }
 
 bool Server::stages_snapshots(const std::string& id) const {
@@ -229,7 +229,14 @@ void Server::lead(bool leads) {
                      leads ? "cluster leadership acquired" : "cluster leadership lost");
   leader_.reset();
   delays_.lead(leads && unreadable_.ok());
-  if (!leads || !unreadable_.ok()) return changed();
+  if (!leads || !unreadable_.ok()) {
+    contact_check_->start(Duration::zero(), [this] {
+      engine_.reroute_unserved();
+      check_contact();
+    });
+    return changed();
+  }
+  contact_ = Contact::kCurrent;
   std::optional<Membership::Parts> cluster;
   if (autopilot_) cluster.emplace(Membership::Parts{*options_.raft_log, *options_.neighbours, *autopilot_});
   std::optional<Replication::Source> primary;

@@ -98,7 +98,7 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
   Async<acl::IdentityPtr> identify(const std::string& secret);
 
   /// Asks this server's own state for the agent's own figures: nobody's rights are looked at, and no other
-  /// server is asked. Threads: the loop's.
+  /// server is asked, except by a blocking query while this one lags. Threads: the loop's.
   Async<model::Answer> ask_itself(model::Query query, model::Read read = {});
   /// An entry of this server's own state, whoever asks; null if there is none. Threads: any.
   model::KvEntryRef find_key(std::string_view key) const {
@@ -135,6 +135,12 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
   class Watch;
   class Applying;
   struct BlockedQuery;
+  /// Whether the state keeps up with the leader's; see model::kMaxLag.
+  enum class Contact : std::uint8_t {
+    kCurrent,
+    kLagging,  ///< it does not, though the leader is heard: stale reads go there
+    kCutOff    ///< no leader is heard: stale reads report their age, and block only briefly
+  };
   struct RunningRollback;
   /// What a worker has made of a slow entry or an image.
   struct Drafting {
@@ -212,12 +218,17 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
   std::string leader_address() const;
   void on_commit(Index index, const state::Touched& touched, const state::Aftermath& aftermath);
   void tidy_in(Duration pause);
-  /// `own_state`: a stale read is answered here even before this server has caught up.
+  /// `own_state`: a stale read is answered here even if this server has not caught up, or lags.
   Async<model::Answer> query_here(model::Query&& query, model::Read&& read, bool own_state = false);
   Async<model::Answer> query_behind(Async<Unit> barrier, model::Query query, model::Read read);
   Async<model::Answer> query_with_authority(model::Query query, model::Read read);
   Async<model::Answer> evaluate_confirmed(model::Query query, model::Read read);
+  Async<model::Answer> forward(model::Query query, model::Read read, Duration hold);
+  Async<model::Answer> query_while_lagging(model::Query query, model::Read read);
   Meta current_meta() const;
+  query::Engine::Owner engine_owner();
+  Contact measure_contact() const;
+  void check_contact();
   /// Whether a barrier failed because leadership moved, so that the request is to be forwarded.
   bool deposed(const Status& barrier) const { return barrier.code() == Code::kNotLeader && !leader_; }
   static Status stopped() { return {Code::kCancelled, "the server has stopped"}; }
@@ -269,6 +280,9 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
   std::uint64_t refused_for_memory_ = 0;
   Status unreadable_;  ///< why nothing more of the log is applied here
   const std::unique_ptr<env::Timer> stepping_down_;
+  Contact contact_ = Contact::kCurrent;
+  Duration waits_ended_at_{};  ///< by check_contact()
+  const std::unique_ptr<env::Timer> contact_check_ = env_.make_timer();
   std::unique_ptr<Autopilot> autopilot_;           ///< null: it is alone
   std::unique_ptr<Leader> leader_;                 ///< null: it does not lead
   std::unique_ptr<FollowerReads> follower_reads_;  ///< null: it is alone

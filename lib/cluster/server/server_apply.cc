@@ -76,7 +76,7 @@ Result<model::CommandResult> Server::conclude_entry(Index index, std::string_vie
       Level::kError,
       "cannot be decoded, so this server has stopped participating in Raft; a newer version may read it: " +
           unreadable_.to_string());
-  stepping_down_->start(Duration::zero(), [this] { leader_.reset(); });
+  stepping_down_->start(Duration::zero(), [this] { lead(false); });
   return unreadable_;
 }
 
@@ -100,7 +100,7 @@ Result<state::LeftOut> Server::commit_image(Index last_index, StateMachine::Draf
   applied_ = last_index;
   access_.forget();
   delays_.on_restore();
-  engine_.on_restore(++epoch_);
+  engine_.on_restore(++epoch_, last_index);
   published_.epoch = epoch_;
   if (machine_.store().pending_garbage() > 0) tidy_in(Duration::zero());
   if (leader_) lead(true);  // its duties begin anew

@@ -325,8 +325,9 @@ Async<model::Answer> Server::query_if_permitted(acl::IdentityPtr who, model::Que
   if (options_.acl.conceal) conceal_template(*who, machine_.store(), query);
   if (Status status = access_.permit(*who, query); !status.ok()) {
     // The state of a server that has not caught up may lack a permission, and callers act on a denial.
-    if (leader_ || may_answer(Consistency::kStale) || !is_local(read.call.datacenter)) return status;
-    return route_.query(std::move(query), std::move(read), stale_hold());
+    const bool is_behind = !may_answer(Consistency::kStale) || contact_ == Contact::kLagging;
+    if (leader_ || !is_behind || !is_local(read.call.datacenter)) return status;
+    return forward(std::move(query), std::move(read), stale_hold());
   }
   if (auto* txn = std::get_if<model::ReadTxn>(&query))
     return read_txn_as(std::move(who), std::move(*txn), std::move(read));

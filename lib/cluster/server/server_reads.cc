@@ -14,6 +14,7 @@
 #include "lib/cluster/state/prepared_queries.h"
 #include "lib/foundation/base/and_then.h"
 #include "lib/model/catalog/prepared_query.h"
+#include "lib/model/staleness.h"
 
 namespace discovery::server {
 Async<model::Answer> Server::query(model::Query query, model::Read read) {
@@ -91,7 +92,10 @@ Async<model::Answer> Server::query_as_follower(model::Query&& query, model::Read
 
 Async<model::Answer> Server::ask_itself(model::Query query, model::Read read) {
   read.consistency = Consistency::kStale;
-  return query_here(std::move(query), std::move(read), /*own_state=*/true);
+  const bool blocks = read.min_index != 0;
+  if (blocks) read.call.token = access_.server_token();
+  return query_here(std::move(query), std::move(read),
+                    /*own_state=*/!blocks || contact_ != Contact::kLagging);
 }
 
 Async<model::SavedState> Server::save_state(const Call& call, bool stale) {
@@ -141,9 +145,11 @@ Async<model::Answer> Server::query_here(model::Query&& query, model::Read&& read
   };
   if (!leader_ && (!(own_state || may_answer(read.consistency)) || lacks_ca())) {
     const bool waits_to_catch_up = read.consistency == Consistency::kStale && !may_answer(read.consistency);
-    return route_.query(std::move(query), std::move(read),
-                        waits_to_catch_up ? stale_hold() : options_.hold_timeout);
+    return forward(std::move(query), std::move(read),
+                   waits_to_catch_up ? stale_hold() : options_.hold_timeout);
   }
+  if (contact_ == Contact::kLagging && !own_state)
+    return query_while_lagging(std::move(query), std::move(read));
   if (needs != Needs::kNothing && !options_.connect_enabled) return no_mesh();
   if (auto* chain = std::get_if<model::CompileChain>(&query); chain && chain->datacenter.empty())
     chain->datacenter = options_.datacenter;
@@ -153,6 +159,14 @@ Async<model::Answer> Server::query_here(model::Query&& query, model::Read&& read
       std::holds_alternative<model::ListTrustBundles>(query))
     return query_peerings(std::move(query), std::move(read));
   return query_state(std::move(query), std::move(read), meta);
+}
+
+Async<model::Answer> Server::forward(model::Query query, model::Read read, Duration hold) {
+  return base::and_then_at_once<model::Answer>(route_.query(std::move(query), std::move(read), hold),
+                                               [this](model::Answer answer) {
+                                                 answer.meta.epoch = epoch_;
+                                                 return answer;
+                                               });
 }
 
 /// Evaluates a query here, as fresh as its consistency mode requires.
@@ -236,12 +250,15 @@ class Server::Watch final : public model::WatchHandle {
 
  private:
   static constexpr Duration kRetry = std::chrono::seconds(1);
+  static constexpr Duration kEarlyEndPause = std::chrono::milliseconds(100);
 
   struct State {
     State(Server& owner, model::Query question, model::Read how, model::Sink& watcher)
         : server(owner), query(std::move(question)), read(std::move(how)), sink(&watcher) {
       read.call.stop = stop.get_token();
       read.min_index = 0;
+      const query::Limits& limits = server.options_.query_limits;
+      read.wait = std::min(read.wait > Duration::zero() ? read.wait : limits.default_wait, limits.max_wait);
     }
     Server& server;
     env::Env& env = server.env_;
@@ -249,8 +266,12 @@ class Server::Watch final : public model::WatchHandle {
     model::Query query;
     model::Read read;
     model::Sink* sink;
-    std::uint64_t epoch = 0;  ///< of the latest answer
-    std::stop_token revoked;  ///< likewise
+    Duration asked_at{};
+    std::uint64_t asked_in = 0;  ///< the server's epoch at that time
+    std::uint64_t falls = 0;     ///< of the index, by restores that this server had not loaded yet
+    Index index = 0;             ///< of the latest answer
+    std::uint64_t epoch = 0;     ///< likewise
+    std::stop_token revoked;     ///< likewise
     std::stop_source stop;
     std::recursive_mutex mutex;
     std::unique_ptr<env::Timer> pause;
@@ -258,27 +279,45 @@ class Server::Watch final : public model::WatchHandle {
 
   static void ask(const std::shared_ptr<State>& state) {
     if (state->stop.stop_requested() || state->life.expired()) return;
-    if (state->revoked.stop_requested()) state->read.min_index = 0;
+    const std::uint64_t epoch = state->server.epoch_;
+    const bool restored = std::exchange(state->asked_in, epoch) != epoch && state->epoch != epoch;
+    if (state->revoked.stop_requested() || restored) state->read.min_index = 0;
+    state->asked_at = state->env.clock().monotonic();
     state->server.query_for_caller(model::Query(state->query), model::Read(state->read))
-        .then([state](const Result<model::Answer>& answer) { show(state, answer); });
+        .then([state](Result<model::Answer> answer) { show(state, std::move(answer)); });
   }
 
-  static void show(const std::shared_ptr<State>& state, const Result<model::Answer>& answer) {
+  static bool has_moved(const State& state, const Meta& meta) {
+    return std::max<Index>(meta.index, 1) != state.read.min_index || meta.epoch != state.epoch ||
+           state.revoked.stop_requested();
+  }
+
+  static void show(const std::shared_ptr<State>& state, Result<model::Answer> answer) {
+    if (Status status = answer.ok() ? model::check_current(answer->meta, state->index) : Status();
+        !status.ok())
+      answer = std::move(status);
+    const bool moved = answer.ok() && has_moved(*state, answer->meta);
+    // After a restore at the leader, the same index may stand for other rows.
+    const bool ended_early =
+        !moved && state->env.clock().monotonic() - state->asked_at < state->read.wait / 2;
     {
       const std::lock_guard lock(state->mutex);
       if (state->sink == nullptr) return;
       if (!answer.ok()) {
         state->read.min_index = 0;  // recovery is reported even if nothing has changed
         state->sink->on_error(answer.status());
-      } else if (state->read.min_index == 0 || answer->meta.index > state->read.min_index ||
-                 answer->meta.epoch != state->epoch || state->revoked.stop_requested()) {
+      } else if (moved || (ended_early && answer->meta.index != 0)) {
+        const Index index = std::max<Index>(answer->meta.index, 1);
+        if (index < state->index && answer->meta.epoch == state->epoch) ++state->falls;
         state->revoked = answer->revoked;
         state->epoch = answer->meta.epoch;
-        state->read.min_index = std::max<Index>(answer->meta.index, 1);
+        state->read.min_index = state->index = index;
+        answer->meta.epoch += state->falls;
         state->sink->on_answer(*answer);
       }
     }
-    const Duration pause = answer.ok() ? state->read.pace : kRetry;
+    const Duration pause =
+        !answer.ok() ? kRetry : std::max(state->read.pace, ended_early ? kEarlyEndPause : Duration::zero());
     if (pause <= Duration::zero()) return state->env.post([state] { ask(state); });
     if (!state->pause) state->pause = state->env.make_timer();
     state->pause->start(pause, [weak = std::weak_ptr(state)] {

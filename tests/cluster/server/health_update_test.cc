@@ -216,7 +216,7 @@ TEST_CASE_METHOD(WatchedFleet, "an answer from before a restore is never updated
                  "[server][health_update]") {
   follow(health_of_web());
   report(1, "web", false);
-  engine.on_restore(2);
+  engine.on_restore(2, 0);
   report(2, "web", false);
   follow(health_of_web());
   CHECK(engine.statistics().updates == 0);

@@ -280,6 +280,31 @@ TEST_CASE("what no server could read does not come into the log") {
   CHECK(world.put("k").ok());
 }
 
+TEST_CASE("only an index from before a restore shortens a blocking query") {
+  ReplicatedWorld world;
+  const Index restored = world.put("k", "good")->index;
+  const std::string image = world.log->image();
+  const Index replaced = world.put("k", "bad")->index;
+  REQUIRE(world.log->restore(image).ok());
+  const Waiting obsolete(world, model::GetKey{"k"}, replaced);
+  const Waiting current(world, model::GetKey{"k"}, restored);
+  const Waiting ahead(world, model::GetKey{"k"}, replaced + 1000);
+  world.simulation.run_for(1s);
+  REQUIRE(obsolete.result.has_value());
+  CHECK((*obsolete.result)->meta.index == restored);
+  CHECK_FALSE(current.result.has_value());
+  CHECK_FALSE(ahead.result.has_value());
+}
+
+TEST_CASE("no default query keeps waiting at a former leader") {
+  ReplicatedWorld world;
+  const Waiting waiting(world, model::GetKey{"k"}, world.put("k")->index);
+  world.log->step_down();
+  world.simulation.run_for(1ms);
+  REQUIRE(waiting.result.has_value());
+  CHECK(waiting.result->status() == kNoLeader);
+}
+
 TEST_CASE("who waits when the state is replaced gets what there is then, in a new epoch") {
   ReplicatedWorld world;
   const std::string image = world.log->image();

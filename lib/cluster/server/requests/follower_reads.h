@@ -47,7 +47,6 @@ class FollowerReads {
   static void mark_current(Meta& meta) {
     meta.known_leader = true;
     meta.last_contact = {};
-    meta.epoch = 1;
   }
 
  private:
