@@ -46,6 +46,32 @@ TEST_CASE("who has left tells a new leader nothing of its services", "[node][cli
   CHECK(fleet.find(0, "web") == "");
 }
 
+TEST_CASE("a client leaves a server that the other servers cannot reach", "[node][client]") {
+  const std::size_t frozen = GENERATE(0U, 1U, 2U);
+  Fleet fleet(2);
+  const std::size_t client = fleet.add("c1");
+  (void)fleet.await_leader();
+  REQUIRE(fleet.put(client, "a", "old").ok());
+  struct : model::Sink {
+    Index index = 0;
+    void on_answer(const model::Answer& answer) override { index = answer.meta.index; }
+    void on_error(const Status& /*status*/) override { index = 0; }
+  } shown;
+  model::Read read;
+  read.consistency = GENERATE(Consistency::kStale, Consistency::kDefault);
+  const auto watch = fleet.backend(client).watch(model::GetKey{"a"}, read, shown);
+  fleet.world.run_for(20s);
+  for (const std::size_t step : {1U, 2U}) {
+    fleet.part(frozen, (frozen + step) % 3);
+    fleet.part((frozen + step) % 3, frozen);
+  }
+  fleet.world.run_for(5s);
+  const auto written = fleet.put((frozen + 1) % 3, "a", "new");
+  REQUIRE(written.ok());
+  CHECK(fleet.eventually([&] { return shown.index == written->index; }, 10s));
+  CHECK(fleet.get(client, "a", Consistency::kStale) == "new");
+}
+
 TEST_CASE("a wait outlives whichever server it was with", "[node][client]") {
   const std::size_t lost = GENERATE(0U, 1U, 2U);
   Fleet fleet(2);

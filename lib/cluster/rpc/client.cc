@@ -8,6 +8,7 @@
 #include <string_view>
 #include <utility>
 
+#include "lib/cluster/rpc/blocking_call.h"
 #include "lib/cluster/rpc/grpc_connection.h"
 #include "lib/cluster/rpc/grpc_metadata.h"
 #include "lib/cluster/rpc/health_versions.h"
@@ -23,6 +24,7 @@
 #include "lib/model/command_rules.h"
 #include "lib/model/errors.h"
 #include "lib/model/kv/key_page.h"
+#include "lib/model/staleness.h"
 
 namespace discovery::rpc {
 namespace {
@@ -36,6 +38,8 @@ constexpr Duration kLastWord = std::chrono::seconds(2);
 /// So long it is believed who leads, and so long he may take before he is asked through another server.
 constexpr Duration kLeaderKnown = std::chrono::minutes(1);
 constexpr Duration kLeaderPatience = std::chrono::seconds(1);
+/// The timeout and the least interval of probes for a server with a current state.
+constexpr Duration kSearchInterval = std::chrono::seconds(1);
 constexpr std::size_t kMaxVerifiedSnapshots = 64;
 /// Half of a server's limit of streams per connection, because it sees the end of a stream later.
 constexpr std::size_t kMaxCallsPerConnection = 8192;
@@ -94,8 +98,8 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
     std::string arguments{};
     bool writes = false;
     Duration waits{};  ///< for how long the server may wait before it answers
-    /// The arguments for a wait of so much less, and beyond a later index, if any; null: it does not wait.
-    std::function<std::string(Duration passed, Index again)> shorten{};
+    /// The arguments for another attempt; null: the same.
+    std::function<std::string(Duration now)> retry{};
     bool repeats = false;     ///< see RequestHead
     bool for_leader = false;  ///< see Options::asks_leader
     /// The options of a gRPC call, whose `method` is a path; null for other calls.
@@ -123,6 +127,7 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
       const auto& [number, calling] = *calls_.begin();
       finish(number, calling.request.writes && calling.ticket ? unanswered() : Ending{gone()});
     }
+    search_.reset();
     connections_.clear();
     grpc_connections_.clear();
   }
@@ -283,45 +288,38 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
                          read.consistency != Consistency::kStale &&
                          read.call.datacenter == options_.datacenter;
     method->write_arguments(request.arguments, query, read);
+    auto asked = std::make_shared<const model::Query>(std::move(query));
+    std::shared_ptr<BlockingCall> blocking;
     if (read.min_index > 0) {
-      request.shorten = [method, query, rest = read, wait = read.wait](Duration passed, Index again) mutable {
+      blocking = std::make_shared<BlockingCall>(read, env_.clock().monotonic());
+      request.retry = [method, asked, blocking](Duration now) {
         std::string arguments;
-        rest.min_index = std::max(rest.min_index, again);
-        rest.wait = std::max(wait - passed, Duration(1));
-        method->write_arguments(arguments, query, rest);
+        method->write_arguments(arguments, *asked, blocking->retry(now));
         return arguments;
       };
       request.repeats = repeats && !has_second_part && read.consistency != Consistency::kConsistent;
     }
     if (has_versions(*method))
-      request.edits = std::make_shared<EditReceiver>(versions_, sharing_key(query, read), query);
+      request.edits = std::make_shared<EditReceiver>(versions_, sharing_key(*asked, read), *asked);
     std::shared_ptr<EditReceiver> edits = request.edits;
-    auto asked = std::make_shared<const model::Query>(std::move(query));
     request.format.list = method->list;
     request.format.read = [method, asked](std::string_view bytes) {
       return as_decoded(method->read_reply(bytes, *asked));
     };
     call(std::move(request), read.call,
          [this, method, asked = std::move(asked), call_as = read.call, has_second_part,
-          edits = std::move(edits), done = std::move(done)](Ending ending) mutable {
+          blocking = std::move(blocking), edits = std::move(edits),
+          done = std::move(done)](Ending ending) mutable {
            if (!ending.reply.ok()) return done(nothing_or_failure(*method, *asked, ending), false);
-           Result<model::Answer> answer =
-               ending.decoded ? Result<model::Answer>(std::get<model::Answer>(*std::move(ending.decoded)))
-                              : method->read_reply(*ending.reply, *asked);
+           if (blocking && ending.again != 0) blocking->renew(ending.again, env_.clock().monotonic());
+           Result<model::Answer> answer = answer_in(ending, *method, *asked, edits.get());
            if (!answer.ok()) return done(std::move(answer), ending.again != 0);
-           if (model::page_of(*asked) != nullptr) {
-             model::Value rows = answer->value();
-             model::cut_to_page(*asked, rows);
-             answer->shared = std::make_shared<const model::SharedAnswer>(std::move(rows), nullptr,
-                                                                          answer->shared->filtered());
+           if (model::is_outdated(answer->meta) && call_as.datacenter == options_.datacenter)
+             search_current_server();
+           if (blocking && ending.again == 0) {
+             if (auto next = blocking->follow_up(*answer, env_.clock().monotonic()))
+               return query_by_method(false, model::Query(*asked), *std::move(next), std::move(done));
            }
-           answer->meta.epoch = 1;
-           if (!ending.decoded) answer->reply_bytes = ending.reply->size();
-           if (Status status =
-                   edits ? edits->complete(ending.list.value_or(ListResponse()), *answer) : Status();
-               !status.ok())
-             return done(std::move(status), ending.again != 0);
-           answer->shared->supersede();  // nobody will say when it is
            if (!has_second_part) return done(std::move(answer), ending.again != 0);
            add_configuration(*std::move(answer), call_as, std::move(done));
          });
@@ -386,6 +384,28 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
          });
   }
 
+  static Result<model::Answer> answer_in(Ending& ending, const QueryMethod& method, const model::Query& query,
+                                         EditReceiver* edits) {
+    Result<model::Answer> answer =
+        ending.decoded ? Result<model::Answer>(std::get<model::Answer>(*std::move(ending.decoded)))
+                       : method.read_reply(*ending.reply, query);
+    if (!answer.ok()) return answer;
+    if (model::page_of(query) != nullptr) {
+      model::Value rows = answer->value();
+      model::cut_to_page(query, rows);
+      answer->shared =
+          std::make_shared<const model::SharedAnswer>(std::move(rows), nullptr, answer->shared->filtered());
+    }
+    answer->meta.epoch = 1;
+    if (!ending.decoded) answer->reply_bytes = ending.reply->size();
+    if (edits != nullptr) {
+      if (Status status = edits->complete(ending.list.value_or(ListResponse()), *answer); !status.ok())
+        return status;
+    }
+    answer->shared->supersede();  // nobody will say when it is
+    return answer;
+  }
+
   /// Some methods fail where a Backend finds nothing.
   static Result<model::Answer> nothing_or_failure(const QueryMethod& method, const model::Query& query,
                                                   const Ending& ending) {
@@ -428,7 +448,6 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
     std::string server{};
     bool shortcut = false;  ///< `server` is asked because he leads
     std::uint64_t retries = 0;
-    Index again = 0;  ///< where the server has asked again
     std::shared_ptr<Done> done{};
     std::unique_ptr<env::Timer> timer{};
     std::optional<std::stop_callback<std::function<void()>>> stop{};
@@ -454,9 +473,8 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
   void begin(std::uint64_t number) {
     Calling& calling = calls_.at(number);
     const Duration now = env_.clock().monotonic();
-    if (!calling.server.empty() && calling.request.shorten) {
-      calling.request.arguments =
-          calling.request.shorten(calling.timeout - (calling.until - now), calling.again);
+    if (!calling.server.empty() && calling.request.retry) {
+      calling.request.arguments = calling.request.retry(now);
       calling.request.repeats = false;  // it would repeat the shorter wait
     }
     if (servers_.empty()) {  // set_servers() begins anew
@@ -490,8 +508,62 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
         first, last, [](const auto& known) { return known.second->calls() < kMaxCallsPerConnection; });
     if (found == last)
       found = connections_.emplace(
-          server, std::make_unique<ServerConnection>(env_, options_.dial, server, options_.connection));
+          server, std::make_unique<ServerConnection>(env_, options_.dial, server, options_.connection,
+                                                     [this, server] { on_silence(server); }));
     return *found->second;
+  }
+
+  /// Writes stay with the server, because they cannot be repeated.
+  void on_silence(const std::string& server) {
+    const auto self = shared_from_this();
+    pass_over(server);
+    std::vector<std::uint64_t> reads;
+    for (const auto& [number, calling] : calls_) {
+      if (calling.ticket && calling.server == server && !calling.request.writes) reads.push_back(number);
+    }
+    for (const std::uint64_t number : reads) {
+      if (calls_.contains(number))
+        on_ending(number,
+                  {Status(Code::kUnavailable, "the server at " + server + " does not respond"), true});
+    }
+  }
+
+  void pass_over(const std::string& server) {
+    if (!servers_.empty() && servers_.front() == server)
+      std::rotate(servers_.begin(), servers_.begin() + 1, servers_.end());
+  }
+
+  /// Another server is probed before it gets the calls: without a quorum, the others may be down.
+  void search_current_server() {
+    const Duration now = env_.clock().monotonic();
+    if (servers_.size() < 2 || now < next_search_) return;
+    next_search_ = now + kSearchInterval;
+    const std::string server = servers_[1 + searches_++ % (servers_.size() - 1)];
+    const QueryMethod* method = method_of(probe_query());
+    std::string arguments;
+    method->write_arguments(arguments, probe_query(),
+                            probe_options({.datacenter = options_.datacenter}, Consistency::kStale));
+    search_ = connection_to(server).call(
+        {.method = std::string(method->name)}, arguments, kSearchInterval, [this] { return large_reply({}); },
+        [this, method, server](const Ending& ending) {
+          search_.reset();
+          if (!ending.reply.ok()) return;
+          const Result<model::Answer> answer = method->read_reply(*ending.reply, probe_query());
+          if (answer.ok() && !model::is_outdated(answer->meta)) move_to(server);
+        });
+  }
+
+  /// Prefers `server`, also for the blocking queries that wait at the server preferred so far.
+  void move_to(const std::string& server) {
+    const auto found = std::find(servers_.begin(), servers_.end(), server);
+    if (found == servers_.end() || found == servers_.begin()) return;
+    const std::string before = servers_.front();
+    std::rotate(servers_.begin(), found, servers_.end());
+    for (auto& [number, calling] : calls_) {
+      if (calling.server != before || calling.request.waits == Duration::zero()) continue;
+      calling.ticket.reset();
+      begin(number);
+    }
   }
 
   /// A server that has begun to answer gets more time than kLeaderPatience, or than the kGrace after a wait.
@@ -537,12 +609,11 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
       return begin(number);
     }
     // Somebody else may do better.
-    if (!servers_.empty() && servers_.front() == calling.server)
-      std::rotate(servers_.begin(), servers_.begin() + 1, servers_.end());
+    pass_over(calling.server);
     const Duration now = env_.clock().monotonic();
     // The time for which a blocking query was with a server is no time without one.
     if (calling.request.waits > Duration::zero() && !ending.answered && ending.sent &&
-        now - calling.asked > kCallBackoff.max) {
+        (calling.retries == 0 || !calling.request.retry) && now - calling.asked > kCallBackoff.max) {
       calling.hold_until = now + options_.hold;
       calling.retries = 0;
     }
@@ -555,7 +626,6 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
   /// From here on it is as a call that was just made.
   void go_on(Calling& calling, Ending ending) {
     start_clock(calling);
-    calling.again = ending.again;
     const std::shared_ptr<Done> done = calling.done;  // it may end the call
     (*done)(std::move(ending));
   }
@@ -580,6 +650,9 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
   RecentVersions versions_{env_, kMaxRecentReceivedBytes};
   std::multimap<std::string, std::unique_ptr<ServerConnection>> connections_;
   std::map<std::string, std::unique_ptr<GrpcConnection>> grpc_connections_;
+  std::unique_ptr<ServerConnection::Ticket> search_;  ///< of search_current_server()
+  Duration next_search_{};
+  std::size_t searches_ = 0;
   std::uint64_t last_number_ = 0;
   std::map<std::uint64_t, Calling> calls_;
   SharedWaits waits_{env_, std::bind_front(&Impl::query, this, true)};

@@ -25,6 +25,8 @@ namespace discovery::rpc {
 /// kUnknownOutcome. Failures of servers come with kRelayedFailure before their text. Watches and waits of the
 /// same question share one blocking query.
 ///
+/// Reads leave a server that does not answer pings, and one whose state is outdated while another's is not.
+///
 /// A reply over Limits::max_reply_bytes gives kResourceExhausted and is not requested elsewhere.
 ///
 /// What no method is there for gives kInvalidArgument. Outcome::index is 0 where Consul's servers answer.

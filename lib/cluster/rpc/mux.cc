@@ -53,6 +53,7 @@ class Mux::Impl : public std::enable_shared_from_this<Impl> {
   void begin() {
     read();
     ping_later();
+    if (probing_) probe();
   }
 
   /// Nobody is told any more, but those who wait at streams.
@@ -252,10 +253,28 @@ class Mux::Impl : public std::enable_shared_from_this<Impl> {
     });
   }
 
+  void probe() {
+    const Duration left = heard_ + options_.probe_interval - env_.clock().monotonic();
+    if (left > Duration::zero()) return probing_->start(left, [this] { probe(); });
+    yamux_.ping(++pings_);
+    flush_soon();
+    await_probe();
+  }
+
+  void await_probe() {
+    probing_->start(options_.probe_timeout, [this, heard = heard_] {
+      if (heard_ != heard) return probe();
+      const auto self = shared_from_this();  // the callback may destroy the Mux
+      await_probe();
+      options_.on_silence();
+    });
+  }
+
   void fail(const Status& why) {
     if (over()) return;
     const auto self = shared_from_this();
     pinging_->cancel();
+    if (probing_) probing_->cancel();
     connection_.reset();
     std::vector<std::uint32_t> ids;
     for (auto& [id, channel] : channels_) {
@@ -275,6 +294,7 @@ class Mux::Impl : public std::enable_shared_from_this<Impl> {
   std::unique_ptr<env::Stream> connection_;  ///< null: it is over
   const env::Endpoint remote_ = connection_->remote();
   const std::unique_ptr<env::Timer> pinging_;
+  const std::unique_ptr<env::Timer> probing_ = options_.on_silence ? env_.make_timer() : nullptr;
   Duration heard_ = env_.clock().monotonic();
   std::uint32_t pings_ = 0;
   std::map<std::uint32_t, Channel> channels_;

@@ -2,6 +2,7 @@
 
 #include <chrono>
 #include <cstddef>
+#include <functional>
 #include <memory>
 #include <string>
 
@@ -43,6 +44,11 @@ class Mux {
     std::shared_ptr<Ledger> unread{};
     Duration ping_interval = std::chrono::seconds(30);
     Duration ping_timeout = std::chrono::seconds(10);
+    /// An early warning that leaves the connection open. If set, the other side is also pinged after
+    /// `probe_interval` of silence, and this is called after each further `probe_timeout` of it.
+    std::function<void()> on_silence{};
+    Duration probe_interval = std::chrono::seconds(3);
+    Duration probe_timeout = std::chrono::seconds(2);
   };
   using Accepted = UniqueFunction<void(std::unique_ptr<env::Stream>)>;
   using Ended = UniqueFunction<void(const Status&)>;

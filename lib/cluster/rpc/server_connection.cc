@@ -150,8 +150,14 @@ class ServerConnection::Call final : public Ticket {
   std::uint64_t connection_ = 0;         ///< that it belongs to
 };
 
-ServerConnection::ServerConnection(env::Env& env, const Dial& dial, std::string address, const Limits& limits)
-    : env_(env), dial_(dial), address_(std::move(address)), limits_(limits), idle_(env.make_timer()) {}
+ServerConnection::ServerConnection(env::Env& env, const Dial& dial, std::string address, const Limits& limits,
+                                   std::function<void()> on_silence)
+    : env_(env),
+      dial_(dial),
+      address_(std::move(address)),
+      limits_(limits),
+      on_silence_(std::move(on_silence)),
+      idle_(env.make_timer()) {}
 
 ServerConnection::~ServerConnection() = default;
 
@@ -192,7 +198,8 @@ void ServerConnection::dial() {
 void ServerConnection::connected(std::unique_ptr<env::Stream> stream) {
   const Mux::Options options{.side = Yamux::Side::kDialler,
                              .greeting = std::string(1, static_cast<char>(Protocol::kManyCalls)),
-                             .max_streams = 0};
+                             .max_streams = 0,
+                             .on_silence = on_silence_};
   ++connections_;
   spare_.clear();
   mux_ = std::make_unique<Mux>(

@@ -67,7 +67,9 @@ class ServerConnection {
     virtual ~Ticket() = default;
   };
 
-  ServerConnection(env::Env& env, const Dial& dial, std::string address, const Limits& limits);
+  /// `on_silence`: see Mux::Options.
+  ServerConnection(env::Env& env, const Dial& dial, std::string address, const Limits& limits,
+                   std::function<void()> on_silence = {});
   ~ServerConnection();
   ServerConnection(const ServerConnection&) = delete;
   ServerConnection& operator=(const ServerConnection&) = delete;
@@ -92,6 +94,7 @@ class ServerConnection {
   const Dial& dial_;
   const std::string address_;
   const Limits limits_;
+  const std::function<void()> on_silence_;
   base::Lifetime lifetime_;
   bool dialing_ = false;
   std::uint64_t last_number_ = 0;

@@ -10,6 +10,7 @@
 #include "lib/foundation/base/backoff.h"
 #include "lib/foundation/base/lifetime.h"
 #include "lib/model/catalog/prepared_query.h"
+#include "lib/model/staleness.h"
 
 namespace discovery::rpc {
 namespace {
@@ -149,6 +150,10 @@ void WatchedQuestion::ask() {
 }
 
 void WatchedQuestion::on_answer(Result<model::Answer> answer) {
+  if (answer.ok() && latest_) {
+    if (Status status = model::check_current(answer->meta, latest_->meta.index); !status.ok())
+      answer = std::move(status);
+  }
   const bool was_denied = acl::is_denial(std::exchange(failure_, answer.status()));
   if (!answer.ok()) {
     const bool denied = acl::is_denial(failure_);
