@@ -114,7 +114,8 @@ class Acquisition : public Attached, public std::enable_shared_from_this<Acquisi
   template <class Next>
   void ask(model::Query query, Index beyond, Consistency consistency, Next next) {
     model::Read read;
-    read.min_index = beyond;
+    // A wait that ends without news may have met a restore at a Consul server, which lowers the index.
+    read.min_index = waited_on_ = beyond == waited_on_ ? 0 : beyond;
     read.consistency = consistency;
     read.call = scope();
     read.call.stop = stop_.get_token();
@@ -163,6 +164,7 @@ class Acquisition : public Attached, public std::enable_shared_from_this<Acquisi
   std::stop_source stop_;
   std::unique_ptr<env::Timer> pause_;
   std::uint64_t retries_ = 0;
+  Index waited_on_ = 0;    // by the last query
   bool applying_ = false;  // a command is under way; what it comes to must be known before it is taken back
   bool over_ = false;
 };

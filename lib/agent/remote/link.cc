@@ -192,7 +192,8 @@ void Link::on_pulse_time() {
 
 void Link::send_pulse() {
   Request request;
-  request.message.target = "/v1/status/leader";
+  // Any response will do, and no agent asks a server for this one. Consul answers 404.
+  request.message.target = "/v1/status/ready";
   request.timeout = options_.limits.pulse_timeout;
   pulse_ = connections_.send(std::move(request), [this](const Ending& ending) { on_pulse(ending); });
 }

@@ -9,6 +9,7 @@
 #include "lib/agent/remote/spelling.h"
 #include "lib/foundation/codec/json_writer.h"
 #include "lib/model/catalog/prepared_query.h"
+#include "lib/model/staleness.h"
 
 namespace discovery::remote {
 namespace {
@@ -163,6 +164,9 @@ void Question::on_ending(Ending ending) {
   head.has_index = head.has_index && can_wait(*query_);
   const bool is_answer = response.status == 404 && may_be_missing(*query_);
   if (const Status failure = failure_of(response, false); !failure.ok() && !is_answer) return fail(failure);
+  if (const Status outdated = model::check_current(head.meta, latest_ ? latest_->meta.index : 0);
+      !outdated.ok())
+    return fail(outdated);
   phase_ = Phase::kDecoding;
   KeptAnswer raw{env().clock().wall(), head.meta.index, response.status,
                  std::make_shared<const std::string>(std::move(response.body)), head.meta.filtered_by_acls};
@@ -234,6 +238,8 @@ void Question::go_on(bool fell, bool progress) {
     if (now() - fell_at_ > 2 * limits().max_retry) stalls_ = 0;
     return ask();
   }
+  // At a restore, Consul ends a query early with the rows and the index of the replaced state.
+  if (wait_ > Duration::zero()) wait_index_ = 0;
   pause(world_.link.retry_delay(stalls_++));
 }
 

@@ -1,5 +1,6 @@
 #include "lib/agent/remote/stream_waits.h"
 
+#include <chrono>
 #include <functional>
 #include <stop_token>
 #include <utility>
@@ -33,10 +34,18 @@ class StreamWaits::Wait final : private Subscription::Observer {
   Done take_callback() { return std::move(done_); }
 
  private:
+  static constexpr Duration kCatchUp = std::chrono::seconds(1);
+
   void give_back() { owner_.finish(id_, std::nullopt); }
 
   void on_update(Subscription::Update update) override {
-    if (update.meta.index <= min_index_) return;
+    if (update.meta.index <= min_index_ && !reached_) {
+      reached_ = update.meta.index == min_index_;
+      if (reached_) return catching_up_.reset();
+      // The watch lags behind the caller's read, or a restore has lowered the index. The server knows which.
+      if (!catching_up_) catching_up_ = owner_.env_.make_timer();
+      return catching_up_->start(kCatchUp, [this] { give_back(); });
+    }
     update.meta.epoch = 1;
     owner_.finish(id_, model::Answer{update.meta, std::move(update.result)});
   }
@@ -47,6 +56,8 @@ class StreamWaits::Wait final : private Subscription::Observer {
   StreamWaits& owner_;
   const std::uint64_t id_;
   const Index min_index_;
+  bool reached_ = false;  ///< the stream has shown the result at that index
+  std::unique_ptr<env::Timer> catching_up_;
   Done done_;
   Subscription subscription_;
   const std::unique_ptr<env::Timer> timer_;

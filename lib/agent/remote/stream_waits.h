@@ -23,7 +23,7 @@ class StreamWaits {
   StreamWaits(const StreamWaits&) = delete;
   StreamWaits& operator=(const StreamWaits&) = delete;
 
-  /// Waits for an index above `read.min_index`, for at most `read.wait`. Errors: kCancelled and
+  /// Waits for a result other than that at `read.min_index`, for at most `read.wait`. Errors: kCancelled and
   /// kDeadlineExceeded, by `read.call`.
   void wait(Subscription::Spec spec, const model::Read& read, Done done);
 

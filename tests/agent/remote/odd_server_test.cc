@@ -94,8 +94,8 @@ struct OddWorld {
       const std::string head = session.in.substr(0, end + 4);
       session.in.clear();  // bodies come together with their heads here
       heads.push_back(head);
-      const bool pulse = gives_signs_of_life && head.find("/v1/status/leader") != std::string::npos;
-      send(session, pulse ? Script{http(200, "\"10.0.0.1:8300\"")} : answer(head));
+      const bool pulse = gives_signs_of_life && head.find("/v1/status/ready") != std::string::npos;
+      send(session, pulse ? Script{http(404, "")} : answer(head));
       if (session.stream) read(session);
     });
   }
@@ -279,6 +279,18 @@ TEST_CASE("an index that falls begins a new epoch, and is asked from the beginni
   CHECK(it.heads[3].find("index") == std::string::npos);
 }
 
+TEST_CASE("an early reply without news is followed by a read without an index") {
+  OddWorld it;
+  it.answer = [&](const std::string& head) {
+    if (it.heads.size() <= 2) return Script{http(200, kEntry, at_index(7))};
+    return head.find("index=") == std::string::npos ? Script{http(200, kEntry, at_index(4))} : Script{};
+  };
+  Seen seen;
+  const auto watch = it.backend->watch(model::GetKey{"k"}, {}, seen);
+  it.world.run_for(2s);
+  CHECK(seen.meta().index == 4);
+}
+
 TEST_CASE("indexes that rise and fall all the time are not followed all the time") {
   OddWorld it;
   Index index = 1;
@@ -356,6 +368,18 @@ TEST_CASE("a server that gives signs of life but breaks off one question is not 
   CHECK(it.count("/v1/catalog/nodes") > 50);
 }
 
+TEST_CASE("an agent that holds all requests for its servers is not taken for unreachable") {
+  OddWorld it;
+  it.answer = [&](const std::string&) {
+    return it.heads.size() == 1 ? Script{http(200, kEntry, at_index(7))} : Script{};
+  };
+  Seen seen;
+  const auto watch = it.backend->watch(model::GetKey{"k"}, {}, seen);
+  it.world.run_for(1min);
+  CHECK(seen.errors.empty());
+  CHECK(seen.meta().live);
+}
+
 TEST_CASE("a watch of a silent server is told of it soon") {
   OddWorld it;
   it.answer = [](const std::string& head) {
@@ -365,7 +389,7 @@ TEST_CASE("a watch of a silent server is told of it soon") {
   const auto watch = it.backend->watch(model::GetKey{"k"}, {}, seen);
   it.world.run_for(1min);
   CHECK(seen.errors.empty());
-  CHECK(it.count("/v1/status/leader") >= 4);
+  CHECK(it.count("/v1/status/ready") >= 4);
   it.gives_signs_of_life = false;
   it.answer = [](const std::string&) { return Script{}; };
   REQUIRE(it.world.run_until([&] { return seen.answers.size() == 2; }, 20s));

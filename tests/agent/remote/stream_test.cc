@@ -156,6 +156,29 @@ TEST_CASE("the saved result follows the edits") {
   CHECK(listing(restarted.answers.back()) == listing(seen.answers.back()));
 }
 
+TEST_CASE("a blocking query on the stream ends when a restore lowers the index") {
+  RemoteWorld it;
+  it.put("k", "good");
+  const std::string archive = it.wait_for(it.agent->control().save_state({}, false))->archive;
+  it.put("k", "bad");
+  Seen seen;
+  const auto watch = it.backend->watch(model::GetKey{"other"}, {}, seen);
+  it.simulation.run_for(1s);
+  model::Read read;
+  read.min_index = it.query(model::GetKey{"k"})->meta.index;
+  const auto restore = [&] { REQUIRE(it.wait_for(it.agent->control().restore_state({archive}, {})).ok()); };
+  const bool waits_first = GENERATE(true, false);
+  if (!waits_first) restore();
+  const auto shown = std::make_shared<std::string>();
+  it.backend->query(model::GetKey{"k"}, read).then([shown](const Result<model::Answer>& answer) {
+    if (answer.ok()) *shown = std::get<model::KvEntries>(answer->value()).at(0)->value();
+  });
+  it.simulation.run_for(1s);
+  if (waits_first) restore();
+  it.simulation.run_for(2s);
+  CHECK(*shown == "good");
+}
+
 TEST_CASE("blocking queries wait on an open stream, and end by a change, their wait, a timeout or a stop") {
   RemoteWorld it;
   it.put("k", "v");
