@@ -1,0 +1,247 @@
+#!/usr/bin/env python3
+"""Watches show the current state or an error, and lock delays hold, across restores and faults. Needs root and cc.
+
+    tests/e2e/lasting_watches.py [--daemon PATH] [--consul PATH] [--keep] [SCENARIO...]
+"""
+
+import argparse
+import base64
+import contextlib
+import functools
+import http.client
+import json
+import os
+import pathlib
+import signal
+import socket
+import struct
+import subprocess
+import sys
+import threading
+import time
+import urllib.parse
+import uuid
+
+from harness.agent import DAEMON
+from harness.check import Run, eventually, expect, step, until
+from harness.cluster import SERVERS, agent_flags, call, healthy_leader, run_scenarios, wait_for
+from harness.network import attempt, connect
+from harness.process import Process
+
+CLIENT = "127.0.0.21"
+ERROR = "an error"
+NOERROR, NXDOMAIN = 0, 3
+WITHIN = 25  # seconds; a blocking query that misses a change lasts 300, and a silent connection 40
+# Gossip is too slow to declare a server failed, as in a large cluster.
+SETTINGS = """-hcl=disable_update_check = true
+performance { raft_multiplier = 3, rpc_hold_timeout = "3s" }
+gossip_lan { suspicion_mult = 100 }"""
+options = argparse.Namespace()
+
+
+def start(address, *flags, join=SERVERS, program=None, **variables):
+    command = [program or options.daemon, "agent", *agent_flags(f"n{address[-2:]}", address, str(Run.folder / address), join)]
+    return Process(address, [*command, SETTINGS, *flags], Run.folder / f"{address}.log", env=os.environ | variables)
+
+
+def start_cluster(variables=lambda _: {}):
+    """Returns the processes by address, and the addresses with the leader's first."""
+    processes = {address: start(address, "-server", "-bootstrap-expect=3", **variables(address)) for address in SERVERS}
+    leader = healthy_leader()
+    return processes, sorted(SERVERS, key=lambda address: address != leader)
+
+
+def write(address, path, body=""):
+    return wait_for(f"PUT {path}", lambda: call(address, path, body))
+
+
+def value_in(rows):
+    return json.loads(base64.b64decode(rows[0]["Value"])) if rows else None
+
+
+def dns_code(address):
+    with socket.socket(type=socket.SOCK_DGRAM) as udp, contextlib.suppress(OSError):
+        udp.settimeout(2)
+        udp.sendto(struct.pack("!6H", 1, 0, 1, 0, 0, 0) + b"\3web\7service\6consul\0\0\1\0\1", (address, 8600))
+        return udp.recv(4096)[3] & 15
+    return None
+
+
+class Watch:
+    """The key `key` on the watch stream. `shown` is its value, or ERROR."""
+
+    def __init__(self, role, address, mode=""):
+        self.name, self.shown = f"a {mode or 'default'} watch at {role}", None
+        wait_for("a first read", lambda: call(address, "kv/key"))
+        connection = connect(address, timeout=None)
+        connection.request("GET", "/v1/watch?path=" + urllib.parse.quote(f"/v1/kv/key?{mode}"))
+        threading.Thread(target=self._follow, args=(connection.getresponse(),), daemon=True).start()
+        eventually("a first result", lambda: self.shown)
+
+    def _follow(self, response):
+        value = None
+        with contextlib.suppress(OSError, http.client.HTTPException):
+            for line in map(json.loads, filter(bytes.strip, response)):
+                if line.get("whole") or line.get("edits"):
+                    value = value_in(line["value"])
+                self.shown = ERROR if line.get("error") else value
+
+
+def expect_shown(watches, wanted, when):
+    with step(f"watches show {wanted!r} {when}"):
+        until("those that differ", lambda: [watch.name for watch in watches if watch.shown != wanted], [], WITHIN)
+
+
+def watches_at(**places):
+    return [Watch(f"the {role}", address, mode) for role, address in places.items() for mode in ("", "stale", "consistent")]
+
+
+def save_then_spoil(address):
+    write(address, "kv/key", "good")
+    backup = wait_for("a snapshot", lambda: (reply := attempt(address, "GET", "/v1/snapshot")).status == 200 and reply.body)
+    write(address, "kv/key", "bad")
+    return lambda: wait_for("the restore", lambda: attempt(address, "PUT", "/v1/snapshot", backup).status == 200)
+
+
+def restore():
+    _, (leader, follower, _) = start_cluster()
+    start(CLIENT)
+    put_back = save_then_spoil(leader)
+    watches = watches_at(leader=leader, follower=follower, client=CLIENT)
+    index = call(leader, "kv/key")[0]["ModifyIndex"]
+    put_back()
+    expect_shown(watches, "good", "after a restore")
+    with step("a blocking query with an index from before the restore returns"):
+        for address, mode in ((leader, ""), (follower, "&stale"), (CLIENT, "")):
+            expect(address, value_in(call(address, f"kv/key?index={index}{mode}")), "good")
+
+
+def restore_at_consul():
+    start(SERVERS[0], "-server", "-bootstrap", join=(), program=options.consul)
+    start(CLIENT, join=SERVERS[:1])
+    put_back = save_then_spoil(SERVERS[0])
+    watches = watches_at(client=CLIENT)
+    time.sleep(1)  # nothing tells that the queries have reached the server
+    put_back()
+    expect_shown(watches, "good", "after a restore")
+
+
+def full_disk():
+    shim = Run.folder / "shim.so"
+    subprocess.run(["cc", "-shared", "-fPIC", "-o", shim, pathlib.Path(__file__).with_name("disk_shim.c"), "-ldl"], check=True)
+    _, (full, other, _) = start_cluster(lambda address: {
+        "LD_PRELOAD": str(shim), "DISK_SHIM": f"{Run.folder}/{address}.disk", "ASAN_OPTIONS": "verify_asan_link_order=0"})
+    write(full, "kv/key", "old")
+    write(full, "catalog/register", {"Node": "host", "Address": "127.0.0.99", "Service": {"Service": "web"}})
+    until("DNS has the instance", lambda: {dns_code(full) for _ in range(20)}, {NOERROR})
+    watches = watches_at(server=full)
+    (Run.folder / f"{full}.disk").write_text("full")
+    write(other, "kv/filler", "f" * 400_000)
+    write(other, "kv/key", "new")
+    write(other, "catalog/deregister", {"Node": "host"})
+    expect_shown(watches, "new", "at a former leader with a full disk")
+    with step("its DNS and its stale reads follow"):
+        until("DNS", lambda: {dns_code(full) for _ in range(20)}, {NXDOMAIN})
+        until("a stale read", lambda: value_in(call(full, "kv/key?stale")), "new")
+
+
+def lost_quorum():
+    processes, (leader, *followers) = start_cluster()
+    write(leader, "kv/key", "old")
+    watches = watches_at(leader=leader)
+    for address in followers:
+        processes[address].process.send_signal(signal.SIGSTOP)
+    expect_shown(watches, ERROR, "without a quorum")
+    with step("a stale blocking query ends early, and tells its age"):
+        reply = attempt(leader, "GET", "/v1/kv/key?stale&index=999999")
+        expect("the status", reply.status, 200)
+        expect("the last contact is long ago", int(reply.headers["X-Consul-LastContact"]) >= 3000, seen=reply.headers)
+    for address in followers:
+        processes[address].process.send_signal(signal.SIGCONT)
+    expect_shown(watches, "old", "with a quorum again")
+
+
+def hung_server():
+    server = start(SERVERS[0], "-server", "-bootstrap", join=())
+    start(CLIENT, join=SERVERS[:1])
+    write(CLIENT, "kv/key", "old")
+    watches = watches_at(client=CLIENT)
+    server.process.send_signal(signal.SIGSTOP)
+    expect_shown(watches, ERROR, "while the only server hangs")
+    server.process.send_signal(signal.SIGCONT)
+    expect_shown(watches, "old", "when it continues")
+
+
+def new_session(address, delay="60s"):
+    """Returns its ID, and the registration of the node that it has to itself."""
+    node = {"ID": (name := str(uuid.uuid4())), "Node": name, "Address": "127.0.0.99"}
+    write(address, "catalog/register", node | {"Check": {"Name": "alive", "Status": "passing"}})
+    return write(address, "session/create", {"Node": name, "NodeChecks": ["alive"], "LockDelay": delay})["ID"], node
+
+
+def concurrent_acquire():
+    _, (leader, *_) = start_cluster()
+    contender, _ = new_session(leader)
+    endings = {
+        "a destroyed session": lambda session, _: (f"session/destroy/{session}", None),
+        "a deregistered node": lambda _, node: ("catalog/deregister", {"Node": node["Node"]}),
+        "a failed check": lambda _, node: ("catalog/register", node | {"Check": {"Name": "alive", "Status": "critical"}}),
+        "a renamed node": lambda session, node: ("catalog/register", node | {"Node": session}),
+    }
+    for name, ending in endings.items():
+        with step(f"no acquire overtakes the delay of {name}"), contextlib.ExitStack() as stack:
+            connections = [stack.enter_context(contextlib.closing(connect(leader))) for _ in range(3)]
+            for _ in range(15):
+                holder, node = new_session(leader)
+                write(leader, f"kv/{holder}?acquire={holder}")
+                requests = (ending(holder, node), (f"kv/{holder}?acquire={contender}", ""),
+                            ("txn", [{"KV": {"Verb": "lock", "Key": holder, "Session": contender}}]))
+                for connection, (path, body) in zip(connections, requests, strict=True):
+                    connection.request("PUT", f"/v1/{path}", json.dumps(body).encode())
+                for connection in connections:
+                    connection.getresponse().read()
+                rows = wait_for("the key", functools.partial(call, leader, f"kv/{holder}"))
+                expect("the holder", rows[0].get("Session"), None)
+
+
+def delay_and_restart():
+    address = SERVERS[0]
+    server = start(address, "-server", "-bootstrap", join=())
+    contender, _ = new_session(address)
+
+    def lose_locks(delay, *keys):
+        holder, _ = new_session(address, delay)
+        for key in keys:
+            write(address, f"kv/{key}?acquire={holder}")
+        write(address, f"session/destroy/{holder}")
+
+    lose_locks("60s", "pending")
+    snapshots = Run.folder / address / "raft/snapshots"
+    before = set(snapshots.glob("*.tgz"))
+    eventually("a Raft snapshot", lambda: write(address, "kv/filler", "f" * 400_000) and set(snapshots.glob("*.tgz")) - before)
+    lose_locks("3s", "ended", "witness")
+    write(address, f"kv/witness?acquire={contender}")
+    write(address, "kv/filler")
+    server.kill()
+    server.start()
+    write(address, "kv/filler")
+    with step("a pending delay survives a snapshot and a restart"):
+        expect("acquired", call(address, f"kv/pending?acquire={contender}", ""), False)
+    with step("an ended delay stays ended"):
+        expect("acquired", call(address, f"kv/ended?acquire={contender}", ""), True)
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--daemon", type=os.path.abspath, default=DAEMON)
+    parser.add_argument("--consul", type=os.path.abspath, help="adds the scenario restore_at_consul")
+    parser.add_argument("--keep", action="store_true", help="keep logs and data")
+    parser.add_argument("scenarios", nargs="*")
+    parser.parse_args(namespace=options)
+    scenarios = [restore, full_disk, lost_quorum, hung_server, concurrent_acquire, delay_and_restart]
+    by_name = {each.__name__: each for each in scenarios + ([restore_at_consul] if options.consul else [])}
+    return run_scenarios(options.scenarios or by_name, lambda name: by_name[name](), options.keep)
+
+
+if __name__ == "__main__":
+    sys.exit(main())
