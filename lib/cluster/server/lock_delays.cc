@@ -28,23 +28,19 @@ void LockDelays::on_commit(Index index, const state::Aftermath& aftermath) {
 }
 
 void LockDelays::on_restore() {
-  for (state::DelayRecord& record : state::delay_records(state_.snapshot())) start(std::move(record));
+  for (state::DelayRecord& record : untimed()) start(std::move(record));
   arm();
 }
 
 void LockDelays::lead(bool leads) {
   if (std::exchange(leads_, leads) || !leads) return;
   const state::Snapshot snapshot = state_.snapshot();
-  std::set<std::string_view> timed;
   for (auto delay = running_.begin(); delay != running_.end();) {
     const bool ended = snapshot.table<state::SystemMetadataTable>().find(delay->second.row) == nullptr;
-    if (!ended) timed.insert(delay->second.row);
     delay = ended ? erase(delay) : std::next(delay);
   }
   // These ran out while another server led.
-  for (state::DelayRecord& record : state::delay_records(snapshot)) {
-    if (!timed.contains(record.row)) start({std::move(record.row)});
-  }
+  for (state::DelayRecord& record : untimed()) start({std::move(record.row)});
   arm();
 }
 
@@ -52,6 +48,14 @@ bool LockDelays::holds(std::string_view key) const {
   const auto [first, last] = by_key_.equal_range(key);
   return std::any_of(first, last,
                      [this](const auto& each) { return each.second->first > env_.clock().monotonic(); });
+}
+
+std::vector<state::DelayRecord> LockDelays::untimed() const {
+  std::set<std::string_view> timed;
+  for (const auto& [end, record] : running_) timed.insert(record.row);
+  std::vector<state::DelayRecord> records = state::delay_records(state_.snapshot());
+  std::erase_if(records, [&](const state::DelayRecord& record) { return timed.contains(record.row); });
+  return records;
 }
 
 void LockDelays::start(state::DelayRecord record) {

@@ -6,6 +6,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "lib/cluster/state/delay_records.h"
 #include "lib/foundation/base/lifetime.h"
@@ -38,6 +39,8 @@ class LockDelays {
  private:
   using Running = std::multimap<Duration, state::DelayRecord>;
 
+  /// The records of the state that are not running.
+  std::vector<state::DelayRecord> untimed() const;
   void start(state::DelayRecord record);
   Running::iterator erase(Running::iterator delay);
   void arm();

@@ -129,7 +129,7 @@ TEST_CASE("what was under way when leadership went may have happened or not, and
   CHECK(std::get<model::KvEntries>(world.ask(model::GetKey{"second"})->value()).empty());
 }
 
-TEST_CASE("a lock delay survives a change of leadership") {
+TEST_CASE("a lock delay keeps its end through a change of leadership and a loaded snapshot") {
   ReplicatedWorld world;
   const std::string holder = world.session("", 15s);
   const std::string next = world.session();
@@ -137,6 +137,8 @@ TEST_CASE("a lock delay survives a change of leadership") {
   REQUIRE(world.apply(end_of(holder)).ok());
   world.log->step_down();
   world.simulation.run_for(5s);
+  const bool loads = GENERATE(false, true);
+  if (loads) REQUIRE(world.log->restore(world.log->image()).ok());
   world.log->step_up();
   CHECK_FALSE(world.apply(lock(next))->result);
   world.simulation.run_for(10s);
