@@ -29,10 +29,12 @@ model::AgentControl* control_of(const Request& request, Reply& reply) {
   return control;
 }
 
-/// The tag with the member's release is shown only for `?releases`, so that other responses equal Consul's.
+/// The tags with the member's release and cluster ID are shown only for `?releases`, so that other responses
+/// equal Consul's.
 void hide_release(model::Member& member) {
   std::vector<model::Labels::value_type> tags(member.tags.begin(), member.tags.end());
-  if (std::erase_if(tags, [](const auto& tag) { return tag.first == "discoveryd"; }) > 0)
+  if (std::erase_if(tags,
+                    [](const auto& tag) { return tag.first == "discoveryd" || tag.first == "cluster"; }) > 0)
     member.tags = model::Labels(std::move(tags));
 }
 
