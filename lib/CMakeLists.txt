@@ -79,7 +79,7 @@ discovery_module(cluster/ca BACKEND DEPENDS base dial env hcl model state tls)
 discovery_module(cluster/query BACKEND DEPENDS base codec env filter model state)
 discovery_module(cluster/peering BACKEND DEPENDS audit base codec dial env grpc model state tls)
 discovery_module(cluster/server BACKEND DEPENDS auth base ca codec env gossip http1 metrics model peering query raft state tls)
-discovery_module(cluster/client BACKEND DEPENDS auth base codec env gossip metrics model rpc)
+discovery_module(cluster/client BACKEND DEPENDS auth base codec env gossip metrics model raft rpc)
 
 discovery_module(agent/remote_mesh BACKEND DEPENDS base codec env model remote rules)
 discovery_module(agent/proxycfg BACKEND DEPENDS base codec env hcl model tls)

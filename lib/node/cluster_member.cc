@@ -167,7 +167,8 @@ ClusterMember::Answering::Answering(env::Env& env, server::Server& server, Clust
             {.datacenter = member.parts_.config.datacenter,
              .default_allow = default_policies(member.parts_.config).intention_allow,
              .count_unknown_field = member.parts_.count_unknown_field,
-             .audit = member.parts_.audit}),
+             .audit = member.parts_.audit,
+             .cluster = [&member] { return member.core().cluster_id(); }}),
       snapshots(env, guarded, {.max_archive_bytes = agent::snapshot_limit(member.parts_.config)},
                 member.parts_.count_unknown_field, member.parts_.audit),
       subscriptions(env, *member.datacenters_, guarded, member.parts_.count_unknown_field,
@@ -284,6 +285,7 @@ std::unique_ptr<rpc::Client> ClusterMember::make_client(const std::string& addre
   rpc::Client::Options options;
   options.datacenter = parts_.config.datacenter;
   options.dial = parts_.tls.dial(options.datacenter);
+  options.cluster = [this] { return log_ != nullptr ? core().cluster_id() : 0; };
   options.hold = {};  // whoever asks knows when to ask again, and whom
   if (server_ != nullptr) options.find_key = std::bind_front(&server::Server::find_key, server_);
   auto client = std::make_unique<rpc::Client>(parts_.env, std::move(options));

@@ -9,7 +9,8 @@
 namespace discovery::client {
 namespace {
 
-rpc::Client::Options asking_leader(rpc::Client::Options options) {
+rpc::Client::Options asking_leader(rpc::Client::Options options, const raft::ClusterId& cluster) {
+  options.cluster = [&cluster] { return cluster; };
   options.asks_leader = true;
   return options;
 }
@@ -17,7 +18,7 @@ rpc::Client::Options asking_leader(rpc::Client::Options options) {
 }  // namespace
 
 ServerList::ServerList(env::Env& env, rpc::Client::Options options)
-    : env_(env), timer_(env.make_timer()), rpc_(env, asking_leader(std::move(options))) {
+    : env_(env), timer_(env.make_timer()), rpc_(env, asking_leader(std::move(options), cluster_)) {
   rebalance_later();
 }
 
@@ -29,6 +30,7 @@ void ServerList::on_member(const gossip::Member& member) {
   if (!serves && !was_known) return;
   std::string first = rpc_.server();
   if (serves) {
+    if (!server->cluster.empty()) cluster_ = raft::parse_cluster_id(server->cluster);
     const std::string address =
         env::Endpoint{gossip::to_endpoint(member.address).address, server->port}.to_string();
     addresses_[member.name.str()] = address;

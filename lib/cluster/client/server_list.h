@@ -37,6 +37,7 @@ class ServerList {
 
   env::Env& env_;
   std::map<std::string, std::string> addresses_;  ///< by the members' names
+  raft::ClusterId cluster_ = 0;                   ///< the latest that one of them has announced
   const std::unique_ptr<env::Timer> timer_;
   rpc::Client rpc_;
 };

@@ -75,7 +75,8 @@ Status ClusterChoice::admit(std::span<const Node> nodes) const {
     const auto agent = read_server(Member{.name = node.name, .meta = node.meta});
     if (!agent || agent->datacenter != own_datacenter_ || agent->cluster.empty()) continue;
     if (agent->cluster == own_cluster_) return {};
-    if (node.gone() || servers_.contains(node.name.view())) continue;
+    if (node.gone()) continue;
+    if (servers_.contains(node.name.view())) return {};
     status = {Code::kPermissionDenied,
               describe_foreign(node.name, agent->cluster, own_cluster_) + ". " + std::string(kRemedy)};
   }

@@ -31,7 +31,8 @@ class ClusterChoice {
   /// Empty: no server of the datacenter has had an ID.
   std::string chosen(const std::string& datacenter) const;
   /// Refuses `nodes` if they would bring in another cluster than this server's, and nothing of its own.
-  /// Changes to live members pass, so that their tags stay current. kPermissionDenied.
+  /// Changes to live members pass, so that their tags stay current; that includes a record of this server,
+  /// which it must refute. kPermissionDenied.
   Status admit(std::span<const Node> nodes) const;
   /// Names a live server of the datacenter that belongs to another cluster; empty if there is none.
   std::string conflict(const std::string& datacenter) const;

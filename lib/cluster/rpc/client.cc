@@ -488,7 +488,8 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
         .method = calling.request.method,
         .repeats = calling.request.repeats,
         .wants_leader = calling.request.for_leader && now >= leader_until_,
-        .list = calling.request.edits ? std::optional(calling.request.edits->request()) : std::nullopt};
+        .list = calling.request.edits ? std::optional(calling.request.edits->request()) : std::nullopt,
+        .cluster = options_.cluster ? options_.cluster() : 0};
     calling.shortcut = calling.request.for_leader && !head.wants_leader && calling.server.empty() &&
                        !leader_.empty() && leader_ != servers_.front() &&
                        calling.until - now > 2 * kLeaderPatience;

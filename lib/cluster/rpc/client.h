@@ -58,6 +58,8 @@ class Client final : public model::Backend {
     /// Set by a server that forwards, so that a large reply does not duplicate the keys in its own state.
     FindKey find_key{};
     WatchPermissions watch_permissions{};  ///< see SharedWatches
+    /// The cluster that calls are for: another one may answer at an address before gossip shows that.
+    std::function<raft::ClusterId()> cluster{};
   };
 
   Client(env::Env& env, Options options);

@@ -31,6 +31,7 @@ void describe(Archive& archive, R& response) {
 
 template <class Archive, codec::Described<RequestHead> R>
 void describe(Archive& archive, R& head) {
+  archive.field("Cluster", head.cluster, {.omit_empty = true});
   archive.field("List", head.list, {.omit_empty = true});
   archive.field("MaxReply", head.max_reply_bytes, {.omit_empty = true});
   archive.field("Repeats", head.repeats, {.omit_empty = true});

@@ -53,6 +53,7 @@ struct RequestHead {
   bool wants_leader = false;          ///< ours, of a query: see ResponseHead::leader
   std::uint64_t max_reply_bytes = 0;  ///< ours, since 0.3: the caller's limit for a list of rows
   std::optional<ListRequest> list{};
+  raft::ClusterId cluster = 0;  ///< ours, since 0.4: a server with another ID refuses the call
 };
 
 struct ResponseHead {

@@ -168,7 +168,7 @@ std::unique_ptr<ServerConnection::Ticket> ServerConnection::call(RequestHead hea
   head.number = ++last_number_;
   head.wants_details = true;
   head.max_reply_bytes = limits_.max_reply_bytes;
-  constexpr std::size_t kUsualHeadBytes = 96;
+  constexpr std::size_t kUsualHeadBytes = 112;
   std::string request;
   request.reserve(kUsualHeadBytes + arguments.size());
   append(request, head);

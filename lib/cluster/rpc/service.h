@@ -8,6 +8,7 @@
 #include <memory>
 #include <string>
 
+#include "lib/cluster/raft/cluster_id.h"
 #include "lib/cluster/rpc/health_versions.h"
 #include "lib/cluster/rpc/mux.h"
 #include "lib/cluster/rpc/server_methods.h"
@@ -39,6 +40,7 @@ class Service {
     Duration max_wait = std::chrono::minutes(10);             ///< of a blocking query
     std::function<void()> count_unknown_field{};              ///< see UnknownFields
     audit::Log* audit = nullptr;                              ///< null: calls are not recorded
+    std::function<raft::ClusterId()> cluster{};               ///< the server's own; null: it has none
   };
 
   /// All of it outlives the service.

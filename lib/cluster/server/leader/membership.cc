@@ -320,7 +320,9 @@ void Membership::add_unless_led(const raft::Change& addition) {
   changing_ = true;
   parts_.neighbours.ask_standing(
       addition.address, lifetime_.guard([this, addition](const Result<model::LogStanding>& standing) {
-        if (!standing.ok() || standing->last_contact.value_or(kRecentContact) >= kRecentContact) {
+        const bool is_led = standing.ok() ? standing->last_contact.value_or(kRecentContact) < kRecentContact
+                                          : standing.status().code() == Code::kNotLeader;
+        if (!is_led) {
           led_elsewhere_.erase(addition.id);
           return change(addition);
         }
