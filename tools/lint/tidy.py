@@ -1,5 +1,6 @@
 """Runs clang-tidy on one translation unit per module, and remembers the files that passed."""
 
+import functools
 import hashlib
 import os
 import re
@@ -20,6 +21,20 @@ def write_patched_headers(folder: Path) -> None:
     (folder / header).parent.mkdir()
     text = (SYSTEM_HEADERS / header).read_text().replace("{ s = rhs.s; length = rhs.length; }", "= delete;")
     (folder / header).write_text(text.replace('#include "', '#include "rapidjson/'))
+
+
+@functools.cache
+def accepted_checks(path: str) -> list[str]:
+    rows = [line.split() for line in Path(__file__).with_name("accepted.txt").read_text().splitlines()]
+    return [row[1] for row in rows if row[:1] == [path]]
+
+
+def without_accepted(report: str) -> str:
+    def is_accepted(finding: str) -> bool:
+        head = re.match(r"(?:\./)?(\S+?):\d+:\d+: error: .*\[([\w-]+),-warnings-as-errors\]\n", finding)
+        return head is not None and head[2] in accepted_checks(head[1])
+
+    return "".join(part for part in re.split(r"(?m)^(?=(?:\S+ )?error: )", report) if not is_accepted(part))
 
 
 def batches(paths: list[str]) -> list[list[str]]:
@@ -54,14 +69,17 @@ def findings(paths: list[str]) -> str:
     if run.returncode == 0:
         return ""
     report = run.stdout or f"{PROGRAM} exited with {run.returncode}\n{run.stderr}"
-    return re.sub(re.escape(unit.name) + r":(\d+)", lambda place: lines[int(place[1]) - 1][0], report)
+    return without_accepted(re.sub(re.escape(unit.name) + r":(\d+)", lambda place: lines[int(place[1]) - 1][0], report))
 
 
 def check(paths: list[str], cache: Path) -> bool:
     """Skips each file that has passed with the same content, configuration and version of clang-tidy."""
     cache.mkdir(parents=True, exist_ok=True)
     settings = subprocess.check_output([PROGRAM, "--version"]) + Path(".clang-tidy").read_bytes() + Path(__file__).read_bytes()
-    stamps = {path: cache / hashlib.sha256(settings + Path(path).read_bytes()).hexdigest() for path in paths}
+    stamps = {
+        path: cache / hashlib.sha256(settings + repr(accepted_checks(path)).encode() + Path(path).read_bytes()).hexdigest()
+        for path in paths
+    }
     pending = batches([path for path in paths if not stamps[path].exists()])
     passed = True
     with ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
