@@ -50,7 +50,7 @@ constexpr std::array<Wording, 16> kWordings = {{
     {"server", "The agent is in contact with a server of another cluster",
      "The agent's log names both clusters. Stop the server that does not belong here; to make it join, "
      "rename "
-     "its raft directory and start it again."},
+     "its raft directory and start it again with retry_join."},
 }};
 static_assert(kWordings.size() == static_cast<std::size_t>(Symptom::kOtherCluster) + 1);
 

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "lib/foundation/base/strings.h"
+#include "lib/model/staleness.h"
 
 namespace discovery::proxycfg {
 namespace {
@@ -37,6 +38,8 @@ void CatalogProxy::read_after(Duration delay, Index index) {
             return read_after(std::chrono::seconds(1), 0);
           }
           read_after(Duration::zero(), std::max<Index>(answer->meta.index, 1));
+          if (!model::check_current(answer->meta, index_).ok()) return;
+          index_ = answer->meta.index;
           update(std::get<model::NodeServices>(answer->value()));
         }));
   });

@@ -43,6 +43,7 @@ class CatalogProxy final : public Directory::Subscription, private Observer {
   const std::unique_ptr<env::Timer> timer_ = env_.make_timer();
   std::stop_source stop_;
   model::ServicePtr service_;
+  Index index_ = 0;  ///< of the registration that is in use
   std::unique_ptr<ProxyWatch> watch_;
   std::string logged_;
   base::Lifetime lifetime_;

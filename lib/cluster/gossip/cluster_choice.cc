@@ -44,6 +44,10 @@ std::vector<Member> ClusterChoice::choose(const std::string& datacenter) {
   sizes.emplace(best, 0);
   for (const auto& [cluster, size] : sizes)
     if (size > sizes.at(best)) best = cluster;
+  if (!best.empty()) {
+    const auto first = sizes.find(first_chosen_.try_emplace(datacenter, best).first->second);
+    if (first != sizes.end() && first->second == sizes.at(best)) best = first->first;
+  }
   if (datacenter == own_datacenter_ && !own_cluster_.empty()) best = own_cluster_;
   std::vector<Member> changed;
   if (best == previous) return changed;

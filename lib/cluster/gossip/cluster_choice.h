@@ -14,12 +14,14 @@
 namespace discovery::gossip {
 
 /// Decides which cluster stands for each datacenter when a pool has servers of several: the agent's own, or
-/// else the one with the most live servers. A tie keeps the choice. Servers without an ID always count. Pure.
+/// else the one with the most live servers. A tie goes to the one that was chosen first. Servers without an
+/// ID always count. Pure.
 class ClusterChoice {
  public:
   /// How the message of admit() ends, also when another agent passes it on.
   static constexpr std::string_view kRemedy =
-      "To move a server into the other cluster, stop it, rename its raft directory and start it again";
+      "To move a server into the other cluster, stop it, rename its raft directory and start it again with "
+      "retry_join set to that cluster";
 
   /// \name Each returns the members whose status has changed; a server of another cluster shows as failed.
   /// @{
@@ -49,6 +51,7 @@ class ClusterChoice {
 
   std::map<std::string, LiveServer, std::less<>> servers_;  ///< by name
   std::map<std::string, std::string> chosen_;               ///< by datacenter
+  std::map<std::string, std::string> first_chosen_;         ///< likewise
   std::string own_datacenter_, own_cluster_;
 };
 

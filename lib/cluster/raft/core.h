@@ -54,7 +54,8 @@ struct CoreOptions {
   std::size_t kept_bytes = std::size_t{16} << 20;   ///< of entries in memory, for followers that are late
   /// Of entries that were not applied yet; beyond it nothing new is taken, from callers or from a leader.
   std::size_t max_unapplied_bytes = std::size_t{256} << 20;
-  /// What this server proposes if it leads a cluster without an ID; 0: nothing.
+  /// A random number for the ID that this server proposes if it leads a cluster without one; 0: it proposes
+  /// none.
   ClusterId new_cluster_id = 0;
 };
 
@@ -103,6 +104,12 @@ enum class Role : std::uint8_t { kFollower, kPreCandidate, kCandidate, kLeader }
 
 /// What the peers of a server that started with an empty disk say about it.
 enum class Origin : std::uint8_t { kUnknown, kNew, kLostData };
+
+/// The lowest bit of a cluster ID says whether it is in the first entry after the founding configuration.
+inline ClusterId make_cluster_id(std::uint64_t random, bool at_founding) {
+  return random << 1 | (at_founding ? 1 : 0);
+}
+inline bool dates_from_founding(ClusterId id) { return (id & 1) != 0; }
 
 /// The refusal of a change during a restore.
 inline Status restore_in_progress() {
@@ -184,7 +191,7 @@ class Core {
   /// What its messages say of its cluster.
   ClusterClaim claim() const noexcept;
   /// False for a request that comes from another cluster, or may.
-  bool admits(Time now, const Message& message) const;
+  bool admits(const Message& message) const;
   /// The highest commit index that it knows, also from before a restart.
   Index known_commit() const noexcept { return std::max(commit_, earlier_commit_); }
   /// Whether there is no other vote than its own.
@@ -398,7 +405,6 @@ class Core {
   const CoreOptions options_;
   base::Draw draw_;
   Time now_;
-  const Time started_ = now_;
   HardState hard_;
   SnapshotMark snapshot_;
   Log log_;

@@ -17,17 +17,16 @@ ClusterClaim Core::claim() const noexcept {
   return {role_ == Role::kLeader ? log_.identity().id : 0, false};
 }
 
-/// A leader without an ID that is no voter here either belongs to another cluster, or was promoted while this
-/// server was away. In the second case no other leader will call, so the server follows it after a while.
-bool Core::admits(Time now, const Message& message) const {
-  constexpr int kTimeoutsWithoutLeader = 10;
+/// A leader without an ID proves its cluster only by being a member. This server may have missed its
+/// promotion, and one that is still catching up may have missed more.
+bool Core::admits(const Message& message) const {
   if (is_answer(message)) return true;
   if (message.cluster.id != 0 || hard_.cluster == 0) return !claim().conflicts_with(message.cluster);
   const bool from_leader = std::holds_alternative<AppendRequest>(message.body) ||
                            std::holds_alternative<SnapshotRequest>(message.body);
   if (!from_leader || message.from == leader_ || configuration().votes(message.from)) return true;
-  return role_ != Role::kLeader &&
-         now >= std::max(contact_, started_) + kTimeoutsWithoutLeader * options_.election_timeout;
+  return leader_.empty() &&
+         (configuration().find(message.from) != nullptr || (hard_.recovering && !hard_.repairing));
 }
 
 /// Later messages wait until the ID is on disk.
@@ -46,14 +45,14 @@ bool Core::lacks_identity() const noexcept {
 base::Text Core::founding_identity() const {
   const bool has_whole_log = log_.base().term == 0;
   if (!lacks_identity() || (!has_whole_log && configuration().servers.size() > 1)) return {};
-  return format_cluster_id(options_.new_cluster_id);
+  return format_cluster_id(make_cluster_id(options_.new_cluster_id, log_.last().index == 1));
 }
 
 void Core::propose_identity() {
   if (lacks_identity() && ready() && may_append(0).ok() &&
       std::all_of(followers_.begin(), followers_.end(),
                   [](const Progress& each) { return each.unidentified; }))
-    append(EntryType::kNoop, format_cluster_id(options_.new_cluster_id));
+    append(EntryType::kNoop, format_cluster_id(make_cluster_id(options_.new_cluster_id, false)));
 }
 
 }  // namespace discovery::raft

@@ -12,7 +12,7 @@
 namespace discovery::raft {
 namespace {
 
-constexpr std::size_t kMaxSize = 4096;
+constexpr std::size_t kMaxSize = std::size_t{64} << 20;  // damage can make a file long
 constexpr std::string_view kFormatName = "format ";
 constexpr std::string_view kTermName = "term ";
 constexpr std::string_view kVoteName = "vote ";

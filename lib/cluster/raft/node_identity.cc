@@ -17,9 +17,14 @@ std::string describe_cluster(ClusterId id) {
 }  // namespace
 
 bool Node::admits(const Message& message) const {
-  if (!core_->admits(now(), message)) return false;
-  if (core_->cluster_id() != 0 || !options_.may_join || is_answer(message)) return true;
-  return message.cluster.id == 0 || message.from == core_->leader() ||
+  if (!core_->admits(message)) return false;
+  if (core_->cluster_id() != 0 || message.cluster.id == 0 || is_answer(message)) return true;
+  // The members' IDs may match, but a whole log of that cluster would contain the cluster's ID.
+  const Log& log = core_->log();
+  if (dates_from_founding(message.cluster.id) && log.base().term == 0 && log.last().index > 2 &&
+      log.identity().id == 0)
+    return false;
+  return !options_.may_join || message.from == core_->leader() ||
          core_->configuration().find(message.from) != nullptr || options_.may_join(message.cluster.id);
 }
 

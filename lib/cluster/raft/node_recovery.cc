@@ -36,7 +36,8 @@ Status Node::start() {
   Result<Storage> storage =
       StorageLoader({env_.files(), env_.log(), options_.directory, options_.core.id, *options_.log,
                      *snapshots_, staged_files_.get(), watermark_, options_.last_index,
-                     options_.bootstraps_new && options_.bootstrap.size() == 1, recovers})
+                     options_.bootstraps_new && options_.bootstrap.size() == 1, recovers,
+                     imposed.servers.size() > 1})
           .load();
   if (!storage.ok()) return storage.status();
   store_ = std::move(storage->store);
@@ -88,7 +89,7 @@ Status Node::start_core(Storage storage) {
   // The time and the server's ID tell clusters apart when the host fixes the random seed.
   const auto time = static_cast<std::uint64_t>(env_.clock().wall().time_since_epoch().count());
   CoreOptions options = options_.core;
-  options.new_cluster_id = base::mix(seed ^ time ^ std::hash<std::string>()(options.id)) / 2 + 1;
+  options.new_cluster_id = base::mix(seed ^ time ^ std::hash<std::string>()(options.id)) / 4 + 1;
   applied_ = storage.mark.last.index;
   saved_cluster_ = storage.hard.cluster;
   const Index durable = storage.log.last().index;

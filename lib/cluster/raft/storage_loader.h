@@ -54,6 +54,7 @@ class StorageLoader {
     Index last_index = 0;       ///< see NodeOptions
     bool starts_alone = false;  ///< by its options; counts only if the data no longer names the members
     bool accepts_loss = false;  ///< an operator has asked for a recovery
+    bool recovers_with_others = false;  ///< that recovery lists other servers
   };
 
   explicit StorageLoader(const Parts& parts) : parts_(parts), files_(parts.files) {}

@@ -9,6 +9,7 @@
 #include "lib/cluster/rpc/methods.h"
 #include "lib/foundation/base/backoff.h"
 #include "lib/foundation/base/lifetime.h"
+#include "lib/foundation/env/loop_tasks.h"
 #include "lib/model/catalog/prepared_query.h"
 #include "lib/model/staleness.h"
 
@@ -103,6 +104,7 @@ class WatchedQuestion {
   Duration asked_at_{};
   const std::unique_ptr<env::Timer> timer_;
   std::unique_ptr<model::WatchHandle> permissions_;
+  env::DelayedTasks later_{env_};
   base::Lifetime lifetime_;
 };
 
@@ -130,7 +132,14 @@ void WatchedQuestion::add(const WatcherPtr& watcher) {
   watchers_.push_back(watcher);
   const std::lock_guard lock(watcher->mutex);
   if (watcher->sink != nullptr && latest_) watcher->sink->on_answer(*latest_);
-  if (watcher->sink != nullptr && !failure_.ok()) watcher->sink->on_error(failure_);
+  if (failure_.ok()) return;
+  const auto report = [this, watcher] {
+    const std::lock_guard again(watcher->mutex);
+    if (watcher->sink != nullptr && !failure_.ok()) watcher->sink->on_error(failure_);
+  };
+  if (!latest_ || !model::is_outdated(latest_->meta)) return report();
+  // As for the first watcher: a stream sends no result once it has an error.
+  later_.run_after(model::kMaxLag, report);
 }
 
 bool WatchedQuestion::remove(const WatcherPtr& watcher) {
@@ -151,8 +160,11 @@ void WatchedQuestion::ask() {
 
 void WatchedQuestion::on_answer(Result<model::Answer> answer) {
   if (answer.ok() && latest_) {
-    if (Status status = model::check_current(answer->meta, latest_->meta.index); !status.ok())
+    if (Status status = model::check_current(answer->meta, latest_->meta.index); !status.ok()) {
+      latest_->meta.last_contact = answer->meta.last_contact;
+      latest_->meta.known_leader = answer->meta.known_leader;
       answer = std::move(status);
+    }
   }
   const bool was_denied = acl::is_denial(std::exchange(failure_, answer.status()));
   if (!answer.ok()) {

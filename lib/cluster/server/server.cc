@@ -237,6 +237,7 @@ void Server::lead(bool leads) {
     return changed();
   }
   contact_ = Contact::kCurrent;
+  access_.set_lagging(false);
   std::optional<Membership::Parts> cluster;
   if (autopilot_) cluster.emplace(Membership::Parts{*options_.raft_log, *options_.neighbours, *autopilot_});
   std::optional<Replication::Source> primary;

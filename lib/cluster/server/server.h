@@ -170,6 +170,7 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
   Async<model::Outcome> acquire_after_flush(model::Command command, const Call& call, std::string author);
   Async<model::Outcome> append_through_gate(const model::Command& command, const Call& call,
                                             std::string_view author);
+  void flush_for_acquires();
   bool all_entries_applied();
   Async<model::Outcome> append_as(std::string_view author, const model::Command& command, const Call& call);
   /// Whether key history would record who made this change.
@@ -262,6 +263,8 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
   const std::shared_ptr<Chronicle> chronicle_ = std::make_shared<Chronicle>();
   LockDelays delays_;
   AcquireGate acquires_;
+  std::vector<UniqueFunction<void(const Status&)>> awaiting_flush_;  ///< they share the next one
+  bool flushing_ = false;
   std::optional<Drafting> drafting_;
   std::weak_ptr<const void> write_hold_;  ///< callers' writes wait while it is alive
   const std::unique_ptr<env::Timer> tidying_;

@@ -11,7 +11,7 @@ namespace discovery::server {
 namespace {
 
 constexpr Duration kContactCheckInterval = std::chrono::milliseconds(250);
-/// How long a stale query blocks at a lagging server after the leader has failed to answer it.
+/// How long a stale query blocks at a lagging server: for a leader, and again if none answers it.
 constexpr Duration kLaggingWait = std::chrono::seconds(1);
 
 }  // namespace
@@ -36,7 +36,8 @@ query::Engine::Owner Server::engine_owner() {
 Server::Contact Server::measure_contact() const {
   if (log_->last_contact() <= model::kMaxLag) return Contact::kCurrent;
   const Duration silence = env_.clock().monotonic() - options_.raft_log->node().core().last_contact();
-  return !leader_address().empty() && silence < model::kMaxLag / 2 ? Contact::kLagging : Contact::kCutOff;
+  const bool has_leader = !leader_address().empty() || contact_ == Contact::kLagging;  // also in a handover
+  return has_leader && silence < model::kMaxLag / 2 ? Contact::kLagging : Contact::kCutOff;
 }
 
 /// Repeats until this server leads.
@@ -46,6 +47,7 @@ void Server::check_contact() {
   const Contact before = std::exchange(contact_, measure_contact());
   const Duration now = env_.clock().monotonic();
   if (contact_ != before) set_lease({});
+  access_.set_lagging(contact_ == Contact::kLagging);
   if (contact_ == Contact::kCurrent || (contact_ == before && now - waits_ended_at_ < model::kMaxLag)) return;
   waits_ended_at_ = now;
   engine_.reroute_unserved();
@@ -58,7 +60,7 @@ Async<model::Answer> Server::query_while_lagging(model::Query query, model::Read
       [this, query = std::move(query), read = std::move(read)](Async<model::Answer>::Callback done) mutable {
         model::Read current = read;
         current.consistency = Consistency::kDefault;
-        Async<model::Answer> forwarded = forward(query, std::move(current), Duration::zero());
+        Async<model::Answer> forwarded = forward(query, std::move(current), kLaggingWait);
         forwarded.then([this, query = std::move(query), read = std::move(read),
                         done = std::move(done)](Result<model::Answer> answer) mutable {
           const Code code = answer.status().code();

@@ -32,23 +32,36 @@ Async<model::Outcome> Server::acquire(model::Command&& command, const Call& call
   return append_through_gate(command, call, author);
 }
 
-/// A read barrier would wait only for committed entries, so an entry without effect is logged. It also
-/// confirms the leadership that a refusal relies on.
 Async<model::Outcome> Server::acquire_after_flush(model::Command command, const Call& call,
                                                   std::string author) {
   return Async<model::Outcome>::pending(
       [this, command = std::move(command), call,
        author = std::move(author)](Async<model::Outcome>::Callback done) mutable {
         if (!leader_) return done(model::no_leader());
-        append_through_gate(model::SystemMetadataCommand{std::string(state::kLockDelayPrefix), ""}, call, {})
-            .then([this, command = std::move(command), call, author = std::move(author),
-                   done = std::move(done)](const Result<model::Outcome>& flush) mutable {
-              if (flush.ok() || !leader_)
-                return apply_here(std::move(command), call, author, flush.ok()).then(std::move(done));
-              // The acquire itself was not logged, so its outcome is known.
-              done(flush.status().code() == Code::kUnknownOutcome ? model::no_leader() : flush.status());
-            });
+        awaiting_flush_.emplace_back([this, command = std::move(command), call, author = std::move(author),
+                                      done = std::move(done)](const Status& flush) mutable {
+          if (flush.ok() || !leader_)
+            return apply_here(std::move(command), call, author, flush.ok()).then(std::move(done));
+          // The acquire itself was not logged, so its outcome is known.
+          done(flush.code() == Code::kUnknownOutcome ? model::no_leader() : flush);
+        });
+        flush_for_acquires();
       });
+}
+
+/// A read barrier would wait only for committed entries, so an entry without effect is logged. It also
+/// confirms the leadership that a refusal relies on, and so serves only the acquires that came before it.
+void Server::flush_for_acquires() {
+  if (awaiting_flush_.empty() || std::exchange(flushing_, true)) return;
+  auto resume = [this,
+                 waiting = std::exchange(awaiting_flush_, {})](const Result<model::Outcome>& flush) mutable {
+    for (auto& each : waiting) each(flush.status());
+    flushing_ = false;
+    flush_for_acquires();
+  };
+  if (!leader_ || stopping_) return resume(model::no_leader());
+  append_through_gate(model::SystemMetadataCommand{std::string(state::kLockDelayPrefix), ""}, {}, {})
+      .then(std::move(resume));
 }
 
 /// A proposal that has failed may still be applied, so the gate keeps it until a later one succeeds.

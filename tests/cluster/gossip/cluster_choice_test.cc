@@ -32,6 +32,10 @@ TEST_CASE("An agent uses the servers of one cluster for each datacenter", "[goss
   };
   CHECK(uses(choice.update(server_of("y", "a"))) == "a");
   CHECK(uses(choice.update(server_of("x", "b"))) == "a");
+  Member failed = server_of("y", "a");
+  failed.status = Member::Status::kFailed;
+  CHECK(uses(choice.update(failed)) == "b");
+  CHECK(uses(choice.update(server_of("y", "a"))) == "a");
   CHECK_THAT(choice.conflict("dc1"), Catch::Contains("\"b\""));
   CHECK(uses(choice.update(server_of("", "c"))) == "ac");
   CHECK(uses(choice.update(server_of("z", "d", "dc2"))) == "acd");

@@ -120,6 +120,9 @@ TEST_CASE("A leader without an ID cannot replace committed entries", "[raft][ide
   CHECK(world.places[0].fatal.ok());
 
   for (const std::size_t at : {1, 2}) world.stop(at);
+  world.simulation.run_for(60s);
+  send_without_id(world, "stranger", other);
+  CHECK(world.places[0].node->core().term() == last.term);
   for (int restarts = 0; restarts < 2; ++restarts) {
     send_without_id(world, World::id(1), other);
     CHECK_THAT(std::exchange(world.places[0].fatal, {}).message(), Catch::Contains("contradicts"));
@@ -134,6 +137,28 @@ TEST_CASE("A leader without an ID cannot replace committed entries", "[raft][ide
   }
   for (const std::size_t at : {1, 2}) REQUIRE(world.start(at).ok());
   CHECK(world.agreed("one "));
+}
+
+TEST_CASE("A log without an ID is not taken for that of a cluster founded with one", "[raft][identity]") {
+  World world(3);
+  world.write("ours");
+  world.write("later");
+  const std::size_t stranger = (world.await_leader() + 1) % 3;
+  Place& place = world.places[stranger];
+  const std::vector<Entry> former = {
+      {1, 1, EntryType::kConfiguration, encode(place.node->core().configuration())},
+      {2, 2, EntryType::kNoop},
+      {3, 2, EntryType::kCommand, "theirs"}};
+  world.stop(stranger);
+  place.directory = "/former";
+  env::Files& files = place.machine->files();
+  REQUIRE(files.make_directory("/former/log").ok());
+  REQUIRE(save_hard_state(files, "/former/term", {2}).ok());
+  REQUIRE(file_log_backend()->open(files, "/former/log", 0)->store->append(former).ok());
+  REQUIRE(world.start(stranger).ok());
+  world.simulation.run_for(10s);
+  CHECK(place.words->text.empty());
+  CHECK(world.has_logged(stranger, "a cluster without an ID"));
 }
 
 TEST_CASE("A server votes for a member that was added while it was away", "[raft][identity]") {

@@ -122,6 +122,21 @@ TEST_CASE("A recovery skips the indexes of the lost servers, however it is inter
   }
 }
 
+TEST_CASE("A damaged server takes part in no recovery with others", "[raft][repair]") {
+  World world(3);
+  world.write("precious");
+  REQUIRE(world.agreed("precious "));
+  world.simulation.run_for(1s);
+  world.places[0].recover = world.places[0].node->core().configuration().servers;
+  for (std::size_t at = 0; at < 3; ++at) world.stop(at);
+  damage_word(world, 0, "precious");
+  CHECK_THAT(world.start(0).message(), Catch::Contains("List only the server with the most data"));
+  world.stop(0);
+  world.places[1].recover = {{Server::kVoter, World::id(1), World::address(1)}};
+  REQUIRE(world.start(1).ok());
+  CHECK(world.agreed("precious "));
+}
+
 TEST_CASE("The index after a lost history rises with each use of one backup", "[raft][repair]") {
   const std::chrono::system_clock::time_point now(1'800'000'000s);
   const Index first = index_after_lost_history(200, now);

@@ -494,7 +494,7 @@ class Simulator {
     }
     if (auto* snapshot = std::get_if<SnapshotRequest>(&message.body))
       snapshot->committed = lies_.trust_restores;
-    if (!machine.core->admits(clock(machine), message)) return lose(std::move(message));
+    if (!machine.core->admits(message)) return lose(std::move(message));
     machine.core->receive(clock(machine), std::move(message));
     settle(at);
   }

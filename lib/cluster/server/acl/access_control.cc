@@ -126,6 +126,7 @@ Result<acl::IdentityPtr> AccessControl::identify(const std::string& secret) {
   }
   if (secret == "allow" || secret == "deny" || secret == "manage")
     return Status(Code::kInternal, "Cannot resolve root ACL");
+  if (lagging_ && state::find_token_by_secret(state_.snapshot(), secret)) return not_found();
   Known known;
   Result<acl::Identity> identity = look_up(secret, known.records);
   if (!identity.ok()) return identity.status();
@@ -137,6 +138,10 @@ Result<acl::IdentityPtr> AccessControl::identify(const std::string& secret) {
   await_expiry(identity->expires);
   known.identity = std::make_shared<const acl::Identity>(*std::move(identity));
   return identities_.asking(known_.emplace(secret, std::move(known)).first->second.identity);
+}
+
+void AccessControl::set_lagging(bool lagging) {
+  if (std::exchange(lagging_, lagging) != lagging) forget();
 }
 
 void AccessControl::revoke_if(const std::function<bool(const Known&)>& ended) {
@@ -182,6 +187,7 @@ Async<acl::IdentityPtr> AccessControl::resolve(const std::string& secret, bool f
   Result<acl::IdentityPtr> who = identify(secret);
   if (who.status().code() != Code::kUnauthenticated) return who;
   if (!has_tokens()) return primarys_.identify(secret);
+  if (lagging_) return leaders_.identify(secret);
   if (state::find_token_by_secret(state_.snapshot(), secret)) return who;  // it has expired
   return follows ? leaders_.identify(secret) : std::move(who);
 }

@@ -93,6 +93,8 @@ class AccessControl {
     options_.replication_token = std::move(replication);
     forget();
   }
+  /// While the state lags behind a leader, it may hold a deleted token; resolve() then asks that leader.
+  void set_lagging(bool lagging);
   /// Revokes all identities.
   void forget();
   /// Revokes the identities that depend on an ACL record that a commit has changed.
@@ -139,6 +141,7 @@ class AccessControl {
   const std::string node_;
   const std::string absent_name_ = options_.conceal ? "absent-" + env::random_uuid(env_.random()) : "";
   absl::flat_hash_map<std::string, Known> known_;
+  bool lagging_ = false;
   std::size_t sweep_at_ = kMostKnown;
   const std::unique_ptr<env::Timer> expiry_ = env_.make_timer();
   std::chrono::nanoseconds next_expiry_{};  ///< 0: the timer is not running

@@ -299,12 +299,18 @@ void Membership::settle_servers() {
   const Duration now = env_.clock().monotonic();
   std::vector<KnownServer> known = known_servers(parts_.neighbours, datacenter_);
   std::erase_if(known, [&](const KnownServer& server) {
-    const auto deferred = led_elsewhere_.find(server.agent.id);
-    return deferred != led_elsewhere_.end() && now < deferred->second;
+    const auto deferred = deferred_.find(server.agent.id);
+    return deferred != deferred_.end() && now < deferred->second.until;
   });
   const std::string& self = parts_.log.node().core().options().id;
-  if (const auto step = next_change(cluster, known, self))
-    return step->kind == raft::Change::Kind::kAddNonVoter ? add_unless_led(*step) : change(*step);
+  if (const auto step = next_change(cluster, known, self)) {
+    const bool has_own_id = std::ranges::any_of(known, [&](const KnownServer& server) {
+      return server.agent.id == step->id && !server.agent.cluster.empty() &&
+             server.agent.cluster == parts_.neighbours.cluster_id();
+    });
+    return step->kind == raft::Change::Kind::kAddNonVoter && !has_own_id ? add_unless_led(*step)
+                                                                         : change(*step);
+  }
   if (const auto step = pruned_server(known)) return change(*step);
   if (const auto step = promotion()) return change(*step);
   if (now - looked_at_servers_ < kServerInterval || !parts_.autopilot.config().cleanup_dead_servers) return;
@@ -314,22 +320,26 @@ void Membership::settle_servers() {
 }
 
 /// Tells apart clusters without an ID: this leader does not call a non-member, so whoever does leads another
-/// cluster. A server that was just removed is added at a later try.
+/// cluster. A server that was just removed reports a leader only briefly; any other stays out until it is
+/// empty.
 void Membership::add_unless_led(const raft::Change& addition) {
   static constexpr Duration kRecentContact = std::chrono::seconds(2);
   changing_ = true;
   parts_.neighbours.ask_standing(
       addition.address, lifetime_.guard([this, addition](const Result<model::LogStanding>& standing) {
-        const bool is_led = standing.ok() ? standing->last_contact.value_or(kRecentContact) < kRecentContact
-                                          : standing.status().code() == Code::kNotLeader;
-        if (!is_led) {
-          led_elsewhere_.erase(addition.id);
+        const auto [entry, is_new] = deferred_.try_emplace(addition.id);
+        Deferred& deferred = entry->second;
+        const bool is_led = standing.ok() && standing->last_contact.value_or(kRecentContact) < kRecentContact;
+        deferred.times_led += is_led ? 1 : 0;
+        if (standing.ok() && !is_led && (deferred.times_led < 3 || standing->index == 0)) {
+          deferred_.erase(entry);
           return change(addition);
         }
-        if (led_elsewhere_.insert_or_assign(addition.id, env_.clock().monotonic() + kRecentContact).second) {
-          env_.log().write(
-              Level::kWarn, "leader",
-              "not adding server " + addition.id + " " + addition.address + " while it has another leader");
+        deferred.until = env_.clock().monotonic() + kRecentContact;
+        if (is_new) {
+          env_.log().write(Level::kWarn, "leader",
+                           "not adding server " + addition.id + " " + addition.address + ": " +
+                               (is_led ? "it has another leader" : standing.status().message()));
         }
         changing_ = false;
         servers_->start({}, [this] { settle_servers(); });

@@ -90,8 +90,12 @@ class Membership {
   std::size_t pending_ = 0;    ///< commands on their way
   bool changing_ = false;      ///< a change of the servers is
   std::size_t recording_ = 0;  ///< pending writes of server records
-  /// Servers outside the configuration that have another leader, by ID, and when to ask them again.
-  std::map<std::string, Duration> led_elsewhere_;
+  /// A server without this cluster's ID that was not added.
+  struct Deferred {
+    Duration until{};
+    int times_led = 0;  ///< how often it has reported another leader
+  };
+  std::map<std::string, Deferred> deferred_;  ///< by server ID
   Duration looked_at_servers_{};
   base::Lifetime lifetime_;
   const std::unique_ptr<env::Timer> all_, timer_, servers_;
