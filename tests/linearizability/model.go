@@ -11,7 +11,8 @@ import (
 )
 
 // The keys of a history. Every write has a value of its own; only a restore repeats values.
-// The value of the lock ends with "@SESSION" while that session holds it.
+// The value of the lock ends with "@SESSION" while that session holds it. When the session ends, that
+// becomes "/SESSION".
 var keys = [...]string{"a", "b", "c", "lock"}
 
 const (
@@ -34,6 +35,7 @@ type Operation struct {
 	Expect  map[string]string `json:"expect,omitempty"`  // check-and-set
 	Acquire string            `json:"acquire,omitempty"` // a session
 	Release string            `json:"release,omitempty"`
+	Destroy string            `json:"destroy,omitempty"`
 	Write   map[string]string `json:"write,omitempty"`
 
 	unseen bool
@@ -74,6 +76,13 @@ func step(s state, op *Operation) (bool, state) {
 		}
 		return true, s
 	}
+	if op.Destroy != "" {
+		at := position("lock")
+		if value, holder, _ := strings.Cut(s.values[at], "@"); holder == op.Destroy {
+			s.values[at] = value + "/" + holder
+		}
+		return true, s
+	}
 	holds, deciding := op.condition(s)
 	if op.Outcome == rejected {
 		if !holds {
@@ -111,8 +120,8 @@ var model = porcupine.Model{
 //
 // A write whose value was seen took effect before it was first seen. Any other can show only as
 // the rejection of a later operation, since a successful condition names the value that it saw:
-// it is counted in the state from its call on. A restore stays open until the end of the history,
-// where it has no effect on any other operation.
+// it is counted in the state from its call on. A restore or the end of a session stays open until
+// the end of the history, where it has no effect on any other operation.
 func prepare(history []Operation) []porcupine.Operation {
 	firstSeen := map[[2]string]int64{}
 	for _, op := range history {
@@ -139,7 +148,7 @@ func prepare(history []Operation) []porcupine.Operation {
 
 func (op *Operation) resolve(firstSeen map[[2]string]int64) {
 	op.Return = math.MaxInt64
-	if op.Kind == "restore" {
+	if op.Kind == "restore" || op.Destroy != "" {
 		return
 	}
 	for key, value := range op.Write {

@@ -28,6 +28,8 @@ func release(session, outcome string) Operation {
 	return Operation{Outcome: outcome, Release: session, Write: values{"lock": "2"}}
 }
 
+func destroy(session, outcome string) Operation { return Operation{Outcome: outcome, Destroy: session} }
+
 func write(kind, outcome, a, b string) Operation {
 	return Operation{Kind: kind, Outcome: outcome, Write: values{"a": a, "b": b}}
 }
@@ -52,6 +54,8 @@ func TestHistories(t *testing.T) {
 		"a CAS against an unseen write": inTurn(one, put("a", "2", unknown), cas("1", "3", rejected)),
 		"a lock that changes hands":     inTurn(acquire("x", succeeded), acquire("y", rejected), release("y", rejected), release("x", succeeded), acquire("y", succeeded)),
 		"a lock after unknown changes":  inTurn(acquire("x", succeeded), release("x", unknown), acquire("y", unknown), get(values{"lock": "1@y"})),
+		"a session that ends":           inTurn(acquire("x", succeeded), destroy("x", succeeded), get(values{"lock": "1/x"}), acquire("y", succeeded)),
+		"an unknown session end, late":  inTurn(acquire("x", succeeded), destroy("x", unknown), acquire("y", rejected), acquire("y", succeeded)),
 		"a restore":                     inTurn(one, two, write("restore", succeeded, "1", ""), sawOne),
 		"an unknown restore, late":      inTurn(one, two, write("restore", unknown, "1", ""), sawTwo, sawOne),
 		"an unknown restore, never":     inTurn(one, two, write("restore", unknown, "1", ""), sawTwo),
@@ -70,6 +74,9 @@ func TestHistories(t *testing.T) {
 		"two holders of a lock":           inTurn(acquire("x", succeeded), acquire("z", unknown), acquire("y", succeeded)),
 		"a release by another session":    inTurn(acquire("x", succeeded), release("y", succeeded)),
 		"a free lock that is refused":     inTurn(acquire("x", rejected)),
+		"a lock that outlives its holder": inTurn(acquire("x", succeeded), destroy("x", succeeded), get(values{"lock": "1@x"})),
+		"a lock freed by another's end":   inTurn(acquire("x", succeeded), destroy("z", succeeded), acquire("y", succeeded)),
+		"a session that ends by itself":   inTurn(acquire("x", succeeded), get(values{"lock": "1/x"})),
 		"a restore without effect":        inTurn(one, two, write("restore", succeeded, "1", ""), sawTwo),
 		"half of a restore":               inTurn(one, write("txn", succeeded, "2", "2"), write("restore", unknown, "1", ""), get(values{"a": "1", "b": "2"})),
 		"a restore at one server only":    inTurn(one, two, write("restore", unknown, "1", ""), sawOne, sawTwo),

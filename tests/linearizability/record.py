@@ -15,7 +15,7 @@ import sys
 
 from faults import FAULTS, Cluster
 from harness.cluster import SERVERS, call, run, wait_for
-from workload import KEYS, Client, History, Workload
+from workload import KEYS, LASTING_SESSIONS, Client, History, Workload
 
 
 def prepare(cluster):
@@ -23,7 +23,7 @@ def prepare(cluster):
     cluster.leader()
     history = cluster.history
     wait_for("a node", lambda: call(SERVERS[0], "catalog/register", {"Node": "holder", "Address": "127.0.0.99"}))
-    for name in ("x", "y"):
+    for name in LASTING_SESSIONS:
         session = wait_for("a session", lambda: call(SERVERS[0], "session/create", {"Node": "holder", "NodeChecks": []}))
         history.sessions[name] = session["ID"]
     client = Client(history, SERVERS[0])

@@ -16,6 +16,7 @@ from harness.network import NO_REPLY, connect, exchange
 
 REGISTERS = ("a", "b", "c")
 KEYS = (*REGISTERS, "lock")
+LASTING_SESSIONS = ("x", "y")
 WRITE_TIMEOUT, READ_TIMEOUT = 8, 0.7
 
 
@@ -35,6 +36,11 @@ class History:
     def writes_since(self, moment):
         recent = itertools.takewhile(lambda op: op["return"] >= moment, reversed(self.operations[:]))
         return sum(op["call"] >= moment and op["outcome"] == "ok" and "write" in op for op in recent)
+
+
+def _ended(value):
+    """The model's value of a lock whose session has ended."""
+    return value.replace("@", "/")
 
 
 class Client:
@@ -77,6 +83,8 @@ class Client:
         stored = base64.b64decode(entry["Value"] or "").decode()
         value = stored.removeprefix(f"<{entry['Key']}=").removesuffix(">")
         holder = self.history.sessions.get(value.partition("@")[2], "")
+        if holder and not entry.get("Session"):
+            return _ended(value)
         return value if holder == entry.get("Session", "") else f"{value} held by {entry.get('Session')}"
 
     def _fresh(self):
@@ -130,7 +138,9 @@ class Client:
             results = json.loads(body)["Results"][:len(reads)]
             self._record(kind, call, "ok", read={row["KV"]["Key"]: self._seen(row["KV"]) for row in results}, **fields)
         elif status == 409:
-            self._record(kind, call, "rejected", **fields)
+            # The model does not track which sessions a restore removes; every backup has the lasting ones.
+            if b"invalid session" not in body or fields.get(kind) in LASTING_SESSIONS:
+                self._record(kind, call, "rejected", **fields)
         elif writes:
             self._record(kind, call, "unknown", **fields)
 
@@ -143,6 +153,29 @@ class Client:
         kind, value = ("acquire", f"{self._fresh()}@{session}") if acquire else ("release", self._fresh())
         self._txn(kind, ["lock"], {"lock": value}, verb, **{kind: session})
 
+    def lock_with_new_session(self):
+        """The session tries once, and never releases the lock."""
+        status, body = self.request("PUT", "session/create", json.dumps({"Node": "holder", "NodeChecks": [], "LockDelay": "0s"}))
+        if status == 200:
+            session = f"s{self._fresh()}"
+            self.history.sessions[session] = json.loads(body)["ID"]
+            self.lock(session, acquire=True)
+
+    def destroy(self, session):
+        call = self.history.now()
+        status, _ = self.request("PUT", f"session/destroy/{self.history.sessions[session]}")
+        self._record("destroy", call, "ok" if status == 200 else "unknown", destroy=session)
+
+    def cycle_session(self):
+        """Takes a free lock with a new session, or ends such a holder. Reading first tells the checker that it held the lock."""
+        if not (seen := self.get("lock")):
+            return
+        holder = seen[0].partition("@")[2]
+        if not holder:
+            self.lock_with_new_session()
+        elif holder not in LASTING_SESSIONS:
+            self.destroy(holder)
+
     def save(self):
         """A backup is a read of all keys. Returns its files and its values, or None."""
         call = self.history.now()
@@ -153,6 +186,9 @@ class Client:
             files = {member.name: archive.extractfile(member).read() for member in archive}
         found = re.findall(rb"<(a|b|c|lock)=([0-9]+(?:@\w+)?)>", files["state.bin"])
         values = dict.fromkeys(KEYS, "") | {key.decode(): value.decode() for key, value in found}
+        holder = values["lock"].partition("@")[2]
+        if holder and self.history.sessions[holder].encode() not in files["state.bin"]:
+            values["lock"] = _ended(values["lock"])
         self._record("save", call, "ok", read=values)
         return files, values
 
@@ -181,13 +217,14 @@ def _archive(files, index_ahead):
 
 
 def _write(client, chance):
-    key, session = chance.choice(REGISTERS), chance.choice(sorted(client.history.sessions))
+    key, session = chance.choice(REGISTERS), chance.choice(LASTING_SESSIONS)
     chance.choice([
         lambda: client.put(key),
         lambda: client.cas(key),
         lambda: client.txn(chance.sample(KEYS, 2), chance.sample(REGISTERS, 2)),
         lambda: client.lock(session, acquire=True),
         lambda: client.lock(session, acquire=False),
+        client.cycle_session,
     ])()
 
 
