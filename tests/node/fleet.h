@@ -91,16 +91,20 @@ class Fleet {
   }
 
   void start(std::size_t number) {
+    const Status started = try_start(number);
+    INFO(started.message());
+    REQUIRE(started.ok());
+  }
+  /// After a failure, call crash() before the next start.
+  Status try_start(std::size_t number) {
     Host& host = hosts_[number];
     host.failure.clear();
     AgentHost around{.dns_over_udp = false};
     around.broken = [&host](const Status& why) { host.failure = why.message(); };
     auto made = AgentStack::create(host.machine, host.config, std::move(around));
-    REQUIRE(made.ok());
+    if (!made.ok()) return made.status();
     host.agent = *std::move(made);
-    const Status started = host.agent->start();
-    INFO(started.message());
-    REQUIRE(started.ok());
+    return host.agent->start();
   }
   /// The power goes.
   void crash(std::size_t number) {
