@@ -4,6 +4,7 @@
 
 #include "lib/cluster/raft/snapshot.h"
 #include "lib/cluster/server/log/state_machine.h"
+#include "tests/simulation/cluster/registers.h"
 
 namespace discovery::node {
 namespace {
@@ -29,6 +30,11 @@ Result<std::map<std::string, std::string>> values_in_archive(const std::string& 
   const state::Snapshot state = loaded.machine.store().snapshot();
   std::map<std::string, std::string> values;
   for (const std::string& key : keys) {
+    if (key == kProbe) {
+      const auto* const node = state.table<state::NodeTable>().find(key);
+      values[key] = node == nullptr ? std::string() : register_value(*node->value());
+      continue;
+    }
     const auto* const leaf = state.table<state::KvTable>().find(key);
     values[key] = leaf == nullptr ? std::string() : std::string(leaf->value());
   }
@@ -40,8 +46,7 @@ Result<std::string> rewrite_archive(const std::string& archive, const std::vecto
   LoadedArchive loaded;
   if (Status status = loaded.load(archive); !status.ok()) return status;
   for (const std::string& key : keys) {
-    const auto set =
-        loaded.machine.apply(++loaded.meta.index, model::KvOperation{.key = key, .value = value});
+    const auto set = loaded.machine.apply(++loaded.meta.index, write_command(key, value));
     if (!set.ok()) return set.status();
   }
   loaded.meta.index = std::max(loaded.meta.index, min_index);

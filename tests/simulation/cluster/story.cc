@@ -1,6 +1,5 @@
 #include "tests/simulation/cluster/story.h"
 
-#include <algorithm>
 #include <iostream>
 
 namespace discovery::node {
@@ -8,14 +7,10 @@ namespace discovery::node {
 Story::Story(Options options)
     : options_(std::move(options)),
       random_(options_.seed),
-      fleet_(options_.seed, kServers, [this](agent::Config& config) {
-        if (!options_.faults.contains("timeouts")) return;
-        if (config.node_name == "s1") config.raft_multiplier = 5;
-        if (config.node_name == "s2") config.raft_multiplier = 1 + static_cast<int>(options_.seed % 3);
-      }) {
+      fleet_(options_.seed, kServers, [this](agent::Config& config) { configure(config); }) {
   for (std::size_t i = kServers; i < kFar; ++i) fleet_.add("c" + std::to_string(i));
   fleet_.add_datacenter("dc2");
-  for (int i = 0; i < 4; ++i) {
+  for (int i = 0; i < 2; ++i) {
     fleet_.add("d" + std::to_string(i), [](agent::Config& config) {
       config.datacenter = "dc2";
       config.lan.retry_join = {"dc2"};
@@ -23,16 +18,41 @@ Story::Story(Options options)
   }
 }
 
+void Story::configure(agent::Config& config) const {
+  config.dns_config.max_stale = kDnsMaxStale;
+  config.acl.enabled = options_.acls;
+  if (options_.acls) config.acl.tokens.initial_management = config.acl.tokens.agent = kManagementToken;
+  if (options_.faults.contains("first-server") && config.node_name == "s1") config.bootstrap_expect = 1;
+  if (!options_.faults.contains("timeouts")) return;
+  if (config.node_name == "s1") config.raft_multiplier = 5;
+  if (config.node_name == "s2") config.raft_multiplier = 1 + static_cast<int>(options_.seed % 3);
+}
+
 std::string Story::run() {
-  if (!set_up()) return "no cluster begins";
-  for (const Duration end = fleet_.world.now() + 70s; fleet_.world.now() < end && broken_.empty();) {
-    if (draw(15) == 0) go_wrong();
-    if (draw(12) == 0) heal(draw(2) == 0 ? draw(kServers) : draw(fleet_.size()));
-    work_for(1ms);
+  try {
+    if (!set_up()) return "no cluster begins";
+    for (faults_end_ = now() + 70s; now() < faults_end_ && broken_.empty();) {
+      if (draw(10) == 0) go_wrong();
+      if (draw(12) == 0) heal(draw(2) == 0 ? draw(kServers) : draw(fleet_.size()));
+      work_for(1ms);
+    }
+    check_histories();
+    if (broken_.empty() && recover()) check_end();
+  } catch (const Stopped&) {
+    // broken_ has the cause.
   }
-  check_histories();
-  if (broken_.empty() && recover()) check_end();
   return broken_;
+}
+
+void Story::stop(const std::string& why) {
+  check_histories();
+  fail(why);
+  throw Stopped();
+}
+
+void Story::require(const std::string& otherwise, Duration limit, const std::function<bool()>& reached) {
+  if (!fleet_.eventually([&] { return !broken_.empty() || reached(); }, limit) || !broken_.empty())
+    stop(otherwise);
 }
 
 bool Story::set_up() {
@@ -43,10 +63,14 @@ bool Story::set_up() {
   const model::HistoryCommand policy{.policy = {.prefix = "history/", .max_age = 48h}};
   const bool has_history = options_.faults.contains("purge") || options_.faults.contains("clock-jump");
   if (has_history && !fleet_.eventually([&] { return attempt(policy).has_value(); })) return false;
-  if (!fleet_.put(0, kEra, "first").ok()) return false;
-  histories_[kEra].push_back({Operation::Kind::kWrite, "first", 0, 0, "the setup"});
+  fleet_.config_of(0).bootstrap_expect = kServers;
+  for (const char* key : {kEra, kProbe}) must_apply(0, write_command(key, "first"));
+  begin_history({{kEra, "first"}, {kProbe, "first"}});
+  for (std::size_t at = 0; at < fleet_.size(); ++at) open_watches(at);
+  watch_timer_ = fleet_.machine(kSteady).make_timer();
+  check_watches();
   fleet_.world.run_for(1s);  // until all servers have stored it
-  const auto saved = fleet_.wait_for(fleet_.agent(fleet_.await_leader()).control().save_state({}, false));
+  const auto saved = fleet_.wait_for(fleet_.agent(fleet_.await_leader()).control().save_state(home(), false));
   if (saved.ok()) backup_ = saved->archive;
   return saved.ok();
 }
@@ -56,7 +80,8 @@ void Story::check_end() {
     return fail("the catalog lacks or invents something: " + untrue_);
   for (std::size_t at = 0; at <= kSteady; ++at)
     for (const std::string& key : checked_keys()) read(at, key, "consistent");
-  if (!fleet_.eventually([&] { return pending_ == 0; }, 3min)) return fail("somebody is never answered");
+  await_calls();
+  check_final_watches();
   check_histories();
   if (!fleet_.eventually([&] { return fleet_.all_alike(); })) fail("the servers differ");
 }
@@ -66,10 +91,9 @@ void Story::check_histories() {
     if (const std::string violation = find_violation(history); !violation.empty())
       fail("key " + key + " is not linearizable: " + violation);
   }
-  const auto by_fence = [](const auto& a, const auto& b) { return a.second < b.second; };
-  for (const auto& [era, writes] : guarded_) {
-    if (!std::is_sorted(writes.begin(), writes.end(), by_fence))
-      fail("a former holder of the lock has written");
+  for (const auto& [lock, writes] : lock_histories_) {
+    if (const std::string violation = find_lock_violation(writes); !violation.empty())
+      fail(lock + ": " + violation);
   }
 }
 
@@ -78,7 +102,11 @@ bool Story::recover() {
   fleet_.world.set_link({});
   for (std::size_t i = 0; i < fleet_.size(); ++i) heal(i);
   std::string defect;
-  if (fleet_.eventually([&] { return (defect = liveness_defect()).empty(); }, 10min)) return true;
+  if (fleet_.eventually([&] { return (defect = liveness_defect()).empty(); }, 10min)) {
+    incomplete_.clear();
+    moved_ = false;
+    return true;
+  }
   check_histories();
   fail("the cluster does not recover: " + defect);
   return false;

@@ -18,17 +18,19 @@ void Story::work_for(Duration span) {
 
 /// A request to a paused agent waits in its socket, among the timers and messages that are due.
 void Story::on_machine(std::size_t at, UniqueFunction<void()> task) {
-  if (fleet_.runs(at)) fleet_.machine(at).post(std::move(task));
+  if (fleet_.runs(at) && outsider_ != at) fleet_.machine(at).post(std::move(task));
 }
 
 void Story::work(std::size_t at) {
-  const std::size_t what = draw(20);
+  const std::size_t what = draw(21);
   const std::string key = any_key();
   if (what < 6) return write(at, key);
   if (what < 15) return read(at, what == 13 ? kEra : key, any_read_mode(), what == 14);
-  if (what == 15) return await(at, fleet_.offer(at, "web" + key), [](const auto&) {});
+  if (what == 20) return look_up(at);
+  const std::string service = "web" + std::to_string(draw(kKeys));
+  if (what == 15) return await(at, fleet_.offer(at, service), [](const auto&) {});
   if (what == 16)
-    return await(at, fleet_.agent(at).parts().local->deregister_service("web" + key, {}), [](const auto&) {});
+    return await(at, fleet_.agent(at).parts().local->deregister_service(service, {}), [](const auto&) {});
   if (at >= kFar) return;
   if (what > 17) return contend(at);
   if (draw(3) == 0) return back_up(at, draw(2) == 0);
@@ -43,18 +45,45 @@ void Story::write(std::size_t at, const std::string& key) {
   const std::string value = std::to_string(++moment_);
   histories_[key].push_back(
       {Operation::Kind::kWrite, value, moment_, Operation::kOpen, "a put at " + name_of(at)});
-  await(at, fleet_.backend(at).apply(model::KvOperation{.key = key, .value = value}, home()),
+  await(at, fleet_.backend(at).apply(write_command(key, value), home()),
         [this, key, value](const Result<model::Outcome>& outcome) {
           std::vector<Operation>& history = histories_[key];
           const auto own = std::find_if(history.begin(), history.end(),
                                         [&](const Operation& each) { return each.value == value; });
           if (outcome.ok()) {
             own->ended = ++moment_;
+            freshness_[key].record(*own, now());
             acknowledged_ = std::max(acknowledged_, own->began);
           } else if (outcome.status().code() != Code::kUnknownOutcome) {
             history.erase(own);  // any other failure promises that nobody will ever read it
           }
         });
+}
+
+/// Returns once a new value of each key but the era is acknowledged.
+void Story::write_all(std::size_t at) {
+  for (const std::string& key : checked_keys()) {
+    if (key == kEra) continue;
+    require("a connected majority takes no write at " + name_of(at), 30s, [&] {
+      const std::int64_t began = moment_;
+      write(at, key);
+      return fleet_.world.run_until([&] { return acknowledged_ > began; }, 3s);
+    });
+  }
+}
+
+void Story::record_read(const std::string& key, const Operation& read) {
+  histories_[key].push_back(read);
+  freshness_[key].record(read, now());
+}
+
+model::Read Story::read_options(std::string_view mode) const {
+  model::Read how;
+  how.consistency = mode == "stale"     ? Consistency::kStale
+                    : mode == "default" ? Consistency::kDefault
+                                        : Consistency::kConsistent;
+  how.call = home();
+  return how;
 }
 
 std::string_view Story::any_read_mode() {
@@ -64,27 +93,23 @@ std::string_view Story::any_read_mode() {
 }
 
 void Story::read(std::size_t at, const std::string& key, std::string_view mode, bool blocking) {
-  model::Read how;
+  model::Read how = read_options(mode);
   if (blocking) {
-    how.min_index = Index{1} << 40;  // only the timeout ends it
+    how.min_index = Index{1} << 62;  // only the timeout ends it
     how.wait = std::chrono::milliseconds(50 + draw(10'000));
   }
-  how.consistency = mode == "stale"     ? Consistency::kStale
-                    : mode == "default" ? Consistency::kDefault
-                                        : Consistency::kConsistent;
-  how.call = home();
   // A blocking default read may share an RPC that began before it.
   const bool stale =
       (mode == "stale" && !options_.stale_counts_as_current) || (mode == "default" && blocking);
   Operation operation{stale ? Operation::Kind::kStaleRead : Operation::Kind::kRead, "", ++moment_, 0,
                       "a " + std::string(mode) + " read at " + name_of(at)};
-  await(at, fleet_.backend(at).query(model::GetKey{key}, how),
-        [this, key, operation](const Result<model::Answer>& answer) mutable {
-          if (!answer.ok()) return;
-          const auto& entries = std::get<model::KvEntries>(answer->value());
-          if (!entries.empty()) operation.value = entries[0]->value();
+  await(at, fleet_.backend(at).query(read_query(key), how),
+        [this, key, stale, operation, began = now()](const Result<model::Answer>& answer) mutable {
+          if (!answer.ok() || rewinding_) return;
+          operation.value = register_value(*answer);
           operation.ended = ++moment_;
-          histories_[key].push_back(operation);
+          record_read(key, operation);
+          if (stale) check_age(key, operation, began, answer->meta.last_contact);
         });
 }
 
@@ -94,7 +119,7 @@ void Story::back_up(std::size_t at, bool stale) {
   if (!options_.reads.contains("backup")) return;
   const Operation read{stale ? Operation::Kind::kStaleRead : Operation::Kind::kRead, "", ++moment_, 0,
                        (stale ? "a stale backup at " : "a backup at ") + name_of(at)};
-  await(at, fleet_.agent(at).control().save_state({}, stale),
+  await(at, fleet_.agent(at).control().save_state(home(), stale),
         [this, at, read](const Result<model::SavedState>& saved) {
           if (saved.ok()) download(at, *saved, read);
         });
@@ -123,7 +148,7 @@ void Story::check_backup(const std::string& archive, Operation read) {
   for (const auto& [key, value] : *values) {
     if (value.starts_with("restore") && value != era) fail(read.what + " has only a part of " + value);
     read.value = value;
-    histories_[key].push_back(read);
+    record_read(key, read);
   }
 }
 
@@ -137,81 +162,59 @@ Async<Unit> Story::restore(std::size_t at) {
     histories_[key].push_back(
         {Operation::Kind::kWrite, value, moment_, Operation::kOpen, "a restore at " + name_of(at)});
   return Async<Unit>::pending([this, at, value, archive = *archive](Async<Unit>::Callback done) {
-    await(at, fleet_.agent(at).control().restore_state({archive}, {}),
+    await(at, fleet_.agent(at).control().restore_state({archive}, home()),
           [this, value, done = std::move(done)](const auto& restored) mutable {
             if (!restored.ok()) return done(restored.status());
             ++moment_;
-            for (auto& [key, history] : histories_)
-              for (Operation& each : history)
-                if (each.kind == Operation::Kind::kWrite && each.value == value) each.ended = moment_;
+            for (auto& [key, history] : histories_) {
+              for (Operation& each : history) {
+                if (each.kind != Operation::Kind::kWrite || each.value != value) continue;
+                each.ended = moment_;
+                freshness_[key].record(each, now());
+              }
+            }
             done(Unit{});
           });
   });
 }
 
-// --- locks ------------------------------------------------------------------------------------------------
-
-/// Takes the lock by a session that nobody renews; and one who has ever had it writes as if he still did.
-void Story::contend(std::size_t at) {
-  using model::Verb;
-  const auto with_lock = [](Verb verb, const std::string& session) {
-    return model::TxnCommand{
-        {model::KvOperation{.verb = verb, .key = "lock", .value = "", .session = session},
-         model::KvOperation{.key = "guarded", .value = session},
-         model::KvOperation{.verb = Verb::kGet, .key = kEra, .value = ""}}};
-  };
-  const auto fence_of = [](const model::Outcome& outcome) {
-    const auto& rows = std::get<model::TxnResults>(outcome.details->value()).rows;
-    return Fence(std::get<model::TxnKey>(rows.back()).entry->value(),
-                 std::get<model::TxnKey>(rows.at(0)).entry->lock_index());
-  };
-  if (!holders_.empty()) {
-    const auto holder = std::next(holders_.begin(), static_cast<std::ptrdiff_t>(draw(holders_.size())));
-    await(at, fleet_.backend(at).apply(with_lock(Verb::kCheckSession, holder->second), {}),
-          [this, fence_of, fence = holder->first](const Result<model::Outcome>& outcome) {
-            if (outcome.ok() && outcome->result && fence_of(*outcome).first == fence.first)
-              guarded_[fence.first][outcome->index] = fence.second;
-          });
-  }
-  model::SessionCommand create;
-  create.session.node = name_of(at);
-  create.session.ttl = "10s";
-  create.session.lock_delay = 1s;
-  await(at, fleet_.backend(at).apply(create, {}),
-        [this, at, with_lock, fence_of](const Result<model::Outcome>& made) {
-          if (!made.ok()) return;
-          await(at, fleet_.backend(at).apply(with_lock(Verb::kLock, made->id.str()), {}),
-                [this, fence_of, session = made->id.str()](const Result<model::Outcome>& outcome) {
-                  if (!outcome.ok() || !outcome->result) return;
-                  const Fence fence = fence_of(*outcome);
-                  guarded_[fence.first][outcome->index] = fence.second;
-                  if (!holders_.emplace(fence, session).second) fail("two hold the lock with one fence");
-                });
-        });
-}
-
 // --- single steps of an operator; nothing: the step failed or took too long -------------------------------
 
-std::optional<model::Outcome> Story::attempt(model::Command command, Status* failure) {
-  const auto outcome = Fleet::begin(fleet_.backend(kSteady).apply(std::move(command), {}));
+std::optional<model::Outcome> Story::attempt(model::Command command, Status* failure, std::size_t at) {
+  const auto outcome = Fleet::begin(fleet_.backend(at).apply(std::move(command), {}));
   if (!fleet_.world.run_until([&] { return outcome->has_value(); }, 3s)) return std::nullopt;
   if (failure != nullptr) *failure = (*outcome)->status();
   return (*outcome)->ok() ? std::optional(***outcome) : std::nullopt;
 }
 
-std::optional<model::Answer> Story::ask(model::Query query) {
+std::optional<model::Answer> Story::ask(model::Query query, std::size_t at) {
   model::Read how;
   how.consistency = Consistency::kConsistent;
-  const auto answer = Fleet::begin(fleet_.backend(kSteady).query(std::move(query), how));
+  const auto answer = Fleet::begin(fleet_.backend(at).query(std::move(query), how));
   const bool answered = fleet_.world.run_until([&] { return answer->has_value(); }, 3s);
   return answered && (*answer)->ok() ? std::optional(***answer) : std::nullopt;
 }
 
-std::optional<std::string> Story::value_of(const std::string& key) {
-  const std::optional<model::Answer> answer = ask(model::GetKey{key});
-  if (!answer) return std::nullopt;
-  const auto& entries = std::get<model::KvEntries>(answer->value());
-  return entries.empty() ? std::string() : std::string(entries[0]->value());
+std::optional<std::string> Story::value_of(const std::string& key, std::size_t at) {
+  const std::optional<model::Answer> answer = ask(read_query(key), at);
+  return answer ? std::optional(register_value(*answer)) : std::nullopt;
+}
+
+// --- steps that must succeed, because a majority is connected ---------------------------------------------
+
+model::Outcome Story::must_apply(std::size_t at, const model::Command& command) {
+  std::optional<model::Outcome> outcome;
+  Status failure;
+  if (!fleet_.eventually([&] { return (outcome = attempt(command, &failure, at)).has_value(); }, 30s))
+    stop("a connected majority takes no write at " + name_of(at) + ": " + failure.message());
+  return *outcome;
+}
+
+std::string Story::current_value(std::size_t at, const std::string& key) {
+  std::optional<std::string> value;
+  require("a connected majority answers no read at " + name_of(at), 30s,
+          [&] { return (value = value_of(key, at)).has_value(); });
+  return *value;
 }
 
 }  // namespace discovery::node

@@ -41,7 +41,7 @@ std::span<const Story::Fault> Story::all_faults() {
        }},
       {"clock",
        [](Story& s, N at, N) {
-         s.fleet_.machine(at).set_wall_skew(std::chrono::minutes(s.draw(120)) - 1h);
+         s.fleet_.machine(at).set_wall_skew(s.wall_offset_ + std::chrono::minutes(s.draw(120)) - 1h);
          s.fleet_.machine(at).set_clock_drift(static_cast<double>(s.draw(1000)) - 500);
        }},
       {"transfer",
@@ -61,6 +61,21 @@ std::span<const Story::Fault> Story::all_faults() {
       {"clock-jump", [](Story& s, N, N server) { s.maintain(&Story::jump_clock, server); }, 1},
       {"purge", [](Story& s, N, N) { s.purge_and_roll_back(); }},
       {"rolling-restart", [](Story& s, N, N server) { s.maintain(&Story::restart_in_turn, server); }, 1},
+      {"session-end", [](Story& s, N, N server) { s.end_holders_session(server); }},
+      {"power-loss", [](Story& s, N, N server) { s.lose_power(server); }, 2},
+      {"bare-majority", [](Story& s, N, N server) { s.leave_bare_majority(server); }, 2},
+      {"long-outage", nullptr, 1, &Story::cut_off_for_long},
+      {"lock-race", nullptr, 1, &Story::race_for_lock},
+      {"lock-restart", nullptr, 1, &Story::restart_in_lock_delay},
+      {"damaged-log", nullptr, 1, &Story::damage_acknowledged_write},
+      {"damaged-snapshot", nullptr, 1, &Story::damage_snapshots},
+      {"damaged-prefix", nullptr, 1, &Story::damage_below_snapshots},
+      {"damaged-sole-voter", nullptr, 1, &Story::damage_sole_voter},
+      {"missed-membership", nullptr, 1, &Story::miss_membership_changes},
+      {"first-server", nullptr, 1, &Story::replace_first_server},
+      {"foreign", nullptr, 1, &Story::join_with_foreign_directory},
+      {"rebuild", nullptr, 1, &Story::rebuild},
+      {"peers-json", nullptr, 1, &Story::recover_with_peers},
   };
   return kFaults;
 }
@@ -76,11 +91,15 @@ void Story::go_wrong() {
   const std::size_t at = draw(3) > 0 ? draw(kServers) : draw(fleet_.size());
   const std::size_t server = draw(kServers);
   if (!options_.faults.contains(fault.name) || at == kSteady || at == server || !awake(at)) return;
-  if (injected_[fault.name]++ >= fault.most) return;
-  ++faults_;
-  fleet_.machine(at).log().write(Level::kInfo, "story",
-                                 std::string(fault.name) + ", with " + name_of(server));
-  fault.inject(*this, at, server);
+  if (injected_[fault.name] >= fault.most || (fault.scenario != nullptr && scenarios_ == kScenarios)) return;
+  ++injected_[fault.name];
+  note(at, std::string(fault.name) + ", with " + name_of(server));
+  if (fault.scenario == nullptr) return fault.inject(*this, at, server);
+  ++scenarios_;
+  const Duration began = now();
+  maintain(fault.scenario, server);
+  check_histories();
+  faults_end_ += now() - began;  // scenarios take no time from the random faults
 }
 
 // --- machines ---------------------------------------------------------------------------------------------
@@ -89,7 +108,17 @@ void Story::crash(std::size_t at) {
   if (!fleet_.runs(at)) return;
   ++lives_[at];
   pending_ -= std::exchange(pending_at_[at], 0);
+  observers_.erase(at);
   fleet_.crash(at);
+  note(at, "down");
+}
+
+void Story::start(std::size_t at) {
+  note(at, "starting");
+  fleet_.world.restart(fleet_.machine(at));
+  if (const Status started = fleet_.try_start(at); !started.ok())
+    stop(name_of(at) + " does not start: " + started.message());
+  if (outsider_ != at) open_watches(at);
 }
 
 void Story::heal(std::size_t at) {
@@ -97,12 +126,32 @@ void Story::heal(std::size_t at) {
   fleet_.machine(at).sim_files().set_faults({});
   fleet_.machine(at).set_computation_delay({});
   if (fleet_.runs(at) && !fleet_.failure(at).empty()) crash(at);  // as its supervisor would
-  if (!fleet_.runs(at)) fleet_.restart(at);
+  if (!fleet_.runs(at)) start(at);
+}
+
+void Story::crash_servers() {
+  for (std::size_t at = 0; at < kServers; ++at) crash(at);
+}
+
+void Story::heal_servers() {
+  for (std::size_t at = 0; at < kServers; ++at) heal(at);
+}
+
+void Story::mark_incomplete(std::size_t at) {
+  wiped_ = true;
+  incomplete_.insert(at);
+}
+
+void Story::erase_server(std::size_t at) {
+  crash(at);
+  fleet_.wipe(at);
+  mark_incomplete(at);
 }
 
 void Story::move(std::size_t at) {
   crash(at);
   ++moves_;
+  moved_ = true;
   fleet_.move(at, "10.1." + std::to_string(moves_ / 250) + "." + std::to_string(moves_ % 250 + 1));
 }
 
@@ -115,7 +164,7 @@ void Story::move_all_servers() {
     move(at);
     if (rotate) fleet_.move(at, std::exchange(previous, own));
   }
-  for (std::size_t at = 0; at < kServers; ++at) heal(at);
+  heal_servers();
 }
 
 /// Runs an action that starts from a healthy cluster: one that must succeed, or that loses a disk, which Raft
@@ -125,9 +174,8 @@ void Story::maintain(void (Story::*action)(std::size_t), std::size_t at) {
 }
 
 void Story::wipe(std::size_t at) {
-  wiped_ = true;
-  draw(2) == 0 ? move(at) : crash(at);
-  fleet_.wipe(at);
+  if (draw(2) == 0) move(at);
+  erase_server(at);
   fleet_.world.run_for(2s);
   heal(at);
 }
@@ -146,6 +194,7 @@ void Story::slow_down(std::size_t at) {
 void Story::restart_in_turn(std::size_t slowest) {
   for (std::size_t at = 0; at < kServers; ++at) {
     const auto stopped = std::make_shared<bool>(false);
+    observers_.erase(at);
     fleet_.agent(at).shutdown(1s, [stopped] { *stopped = true; });
     if (!fleet_.world.run_until([&] { return *stopped; }, 10s)) return fail(name_of(at) + " does not stop");
     crash(at);
@@ -225,16 +274,51 @@ void Story::fill_leaders_disk(std::size_t via) {
                                        [&](const auto& each) { return each.healthy == (each.id != id); });
   };
   if (!fleet_.eventually(is_unhealthy, 20s)) fail("the server with the full disk is not the unhealthy one");
+  write_all(follower);
+  read_during_fault();
+}
+
+/// A server, often the leader, hangs or is cut off from the servers, from the other agents or from both.
+void Story::cut_off_for_long(std::size_t via) {
+  const std::size_t victim = draw(2) == 0 ? awake_leader(via).value_or(via) : via;
+  constexpr std::string_view kKinds[] = {"paused", "isolated", "cut off from servers",
+                                         "cut off from clients"};
+  const std::size_t kind = draw(std::size(kKinds));
+  note(victim, std::string(kKinds[kind]));
+  if (kind == 0) fleet_.world.pause(fleet_.machine(victim), kWatchLag + 5s);
+  for (std::size_t at = 0; at < fleet_.size(); ++at)
+    if (at != victim && (kind == 1 || kind == (at < kServers ? 2U : 3U))) fleet_.part(victim, at);
+  const std::size_t healthy = server_after(victim, 1);
+  write_all(healthy);
+  if (draw(2) == 0) (void)fleet_.wait_for(restore(healthy));
+  read_during_fault();
+  heal(victim);
+}
+
+/// Keeps the current faults until each watch, stale read and DNS lookup has to show or admit the latest
+/// writes.
+void Story::read_during_fault() {
+  const Duration overdue_at = now() + kUnreportedAge + kDnsMaxStale + 500ms;
+  await_watches();
+  if (now() < overdue_at) fleet_.world.run_for(overdue_at - now());
+  for (std::size_t at = 0; at < kFar; ++at) {
+    on_machine(at, [this, at] {
+      if (options_.reads.contains("stale")) read(at, any_key(), "stale");
+      look_up(at);
+    });
+  }
+  fleet_.world.run_for(100ms);
 }
 
 // --- restores ---------------------------------------------------------------------------------------------
 
 void Story::restore_snapshot(std::size_t at) {
-  const auto saved = fleet_.wait_for(fleet_.agent(fleet_.await_leader()).control().save_state({}, false));
+  const auto saved = fleet_.wait_for(fleet_.agent(fleet_.await_leader()).control().save_state(home(), false));
   if (saved.ok() && !saved->more && draw(2) == 0) backup_ = saved->archive;
   for (int i = 0; i < 20; ++i) work(draw(fleet_.size()));
   const auto restored = fleet_.wait_for(restore(at));
   if (!restored.ok()) fail("a restore failed: " + restored.status().message());
+  await_watches();
 }
 
 void Story::interrupt_restore(std::size_t via) {
@@ -265,7 +349,7 @@ void Story::jump_clock(std::size_t via) {
   fleet_.machine(*leader).set_wall_skew(draw(3) == 0 ? -72h : 72h);
   (void)put("third");
   work_for(4s);
-  fleet_.machine(*leader).set_wall_skew({});
+  fleet_.machine(*leader).set_wall_skew(wall_offset_);
   work_for(2s);
   const std::optional<model::Answer> answer = ask(model::ListKeyVersions{key});
   if (!answer || value_of(kEra) != era) return;
