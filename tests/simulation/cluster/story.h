@@ -223,6 +223,8 @@ class Story {
   void replace_first_server(std::size_t server);
   void found_other_cluster(std::size_t at);
   void run_beside_outsider();
+  void replace_with_foreign_server(std::size_t at);
+  void run_foreign_server(std::size_t at);
   void join_with_foreign_directory(std::size_t at);
 
   // story_recovery.cc

@@ -36,12 +36,13 @@ void Story::lose_power(std::size_t first) {
   heal_servers();
 }
 
-/// Fills a whole log file, because a simulated sync copies the file that is being written.
+/// Writes enough for two snapshots. That also completes a log file, which keeps later writes cheap: a
+/// simulated sync copies the whole file.
 void Story::force_snapshots(std::size_t via) {
   const model::KvOperation rejected{
-      .verb = model::Verb::kCas, .key = "bulk/absent", .value = std::string(500'000, 'x'), .index = 1};
+      .verb = model::Verb::kCas, .key = "bulk/absent", .value = std::string(470'000, 'x'), .index = 1};
   const Index first = must_apply(via, rejected).index;
-  for (int i = 0; i < 16; ++i) must_apply(via, rejected);
+  for (int i = 0; i < 17; ++i) must_apply(via, rejected);
   for (std::size_t at = 0; at < kServers; ++at) {
     require(name_of(at) + " takes no snapshot", 2min,
             [&] { return std::stoull(raft_stat(at, "last_snapshot_index")) >= first; });
@@ -98,6 +99,7 @@ void Story::damage_acknowledged_write(std::size_t at) {
 
 /// Damages the newest snapshot of a server, or all of them. Faults resume during the repair.
 void Story::damage_snapshots(std::size_t at) {
+  if (draw(3) == 0) force_snapshots(at);
   if (raft_stat(at, "last_snapshot_index") == "0") restore_snapshot(at);
   require(name_of(at) + " has no snapshot", 10s,
           [&] { return !raft_files(at, "/snapshots", ".tgz").empty(); });

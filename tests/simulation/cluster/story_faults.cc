@@ -74,6 +74,7 @@ std::span<const Story::Fault> Story::all_faults() {
       {"missed-membership", nullptr, 1, &Story::miss_membership_changes},
       {"first-server", nullptr, 1, &Story::replace_first_server},
       {"foreign", nullptr, 1, &Story::join_with_foreign_directory},
+      {"foreign-in-place", nullptr, 1, &Story::replace_with_foreign_server},
       {"rebuild", nullptr, 1, &Story::rebuild},
       {"peers-json", nullptr, 1, &Story::recover_with_peers},
   };

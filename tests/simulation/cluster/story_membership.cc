@@ -111,13 +111,8 @@ void Story::run_beside_outsider() {
   write_all(server_after(outsider, 1));
 }
 
-/// A host that ran a single server joins with that directory: as a new node, or in the place of a server.
-void Story::join_with_foreign_directory(std::size_t at) {
-  const agent::Config own = fleet_.config_of(at);
-  const bool replaces = draw(2) == 0;
-  note(at, replaces ? "a foreign server takes this address" : "a foreign server joins as a new node");
-  replaces ? crash(at) : move(at);
-  if (!replaces) fleet_.config_of(at).node_name = "stranger" + std::to_string(++moment_);
+/// A host that ran a single server tries to join with that directory, and then stops.
+void Story::run_foreign_server(std::size_t at) {
   outsider_ = at;
   found_other_cluster(at);
   run_beside_outsider();
@@ -125,14 +120,27 @@ void Story::join_with_foreign_directory(std::size_t at) {
     if (current_value(at, key) != "foreign") fail("the server of another cluster has lost its key " + key);
   crash(at);
   outsider_.reset();
-  if (replaces) {
-    for (const char* folder : {"", "/log", "/snapshots"})
-      for (const std::string& path : raft_files(at, folder, "")) REQUIRE(disk(at).remove(path).ok());
-    mark_incomplete(at);
-  } else {
-    fleet_.config_of(at) = own;
-    fleet_.move(at, own.bind_addr);
-  }
+}
+
+/// The foreign server has a name and an address of its own. It borrows the machine of a server that is down.
+void Story::join_with_foreign_directory(std::size_t at) {
+  const agent::Config own = fleet_.config_of(at);
+  move(at);
+  fleet_.config_of(at).node_name = "stranger";
+  run_foreign_server(at);
+  fleet_.config_of(at) = own;
+  fleet_.move(at, own.bind_addr);
+  recover();
+}
+
+/// The foreign server takes the name and address of a member. It can join once its Raft data is removed.
+void Story::replace_with_foreign_server(std::size_t at) {
+  crash(at);
+  if (draw(2) == 0) work_for(10s);
+  run_foreign_server(at);
+  for (const char* folder : {"", "/log", "/snapshots"})
+    for (const std::string& path : raft_files(at, folder, "")) REQUIRE(disk(at).remove(path).ok());
+  mark_incomplete(at);
   recover();
 }
 
