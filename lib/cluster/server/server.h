@@ -12,11 +12,12 @@
 #include "lib/cluster/server/acl/logins.h"
 #include "lib/cluster/server/history.h"
 #include "lib/cluster/server/leader/leader.h"
-#include "lib/cluster/server/leader/lock_delays.h"
+#include "lib/cluster/server/lock_delays.h"
 #include "lib/cluster/server/log/archive_receiver.h"
 #include "lib/cluster/server/log/replicated_log.h"
 #include "lib/cluster/server/log/state_machine.h"
 #include "lib/cluster/server/published_state.h"
+#include "lib/cluster/server/requests/acquire_gate.h"
 #include "lib/cluster/server/requests/leader_route.h"
 #include "lib/cluster/server/requests/request_metrics.h"
 #include "lib/foundation/base/lifetime.h"
@@ -97,7 +98,7 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
   Async<acl::IdentityPtr> identify(const std::string& secret);
 
   /// Asks this server's own state for the agent's own figures: nobody's rights are looked at, and no other
-  /// server is asked. Threads: the loop's.
+  /// server is asked, except by a blocking query while this one lags. Threads: the loop's.
   Async<model::Answer> ask_itself(model::Query query, model::Read read = {});
   /// An entry of this server's own state, whoever asks; null if there is none. Threads: any.
   model::KvEntryRef find_key(std::string_view key) const {
@@ -134,6 +135,12 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
   class Watch;
   class Applying;
   struct BlockedQuery;
+  /// Whether the state keeps up with the leader's; see model::kMaxLag.
+  enum class Contact : std::uint8_t {
+    kCurrent,
+    kLagging,  ///< it does not, though the leader is heard: stale reads go there
+    kCutOff    ///< no leader is heard: stale reads report their age, and block only briefly
+  };
   struct RunningRollback;
   /// What a worker has made of a slow entry or an image.
   struct Drafting {
@@ -155,7 +162,16 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
   Async<model::Answer> query_as(acl::IdentityPtr who, model::Query&& query, model::Read&& read);
   void await_while_permitted(std::unique_ptr<BlockedQuery> blocked, Async<model::Answer>::Callback done);
   /// `author`: the caller's accessor ID, for key history; empty without ACLs and for the server's own writes.
-  Async<model::Outcome> apply_here(model::Command&& command, const Call& call, std::string_view author = {});
+  /// `flushed`: all entries that were proposed before the command arrived have been applied.
+  Async<model::Outcome> apply_here(model::Command&& command, const Call& call, std::string_view author = {},
+                                   bool flushed = false);
+  Async<model::Outcome> acquire(model::Command&& command, const Call& call, std::string_view author,
+                                bool flushed);
+  Async<model::Outcome> acquire_after_flush(model::Command command, const Call& call, std::string author);
+  Async<model::Outcome> append_through_gate(const model::Command& command, const Call& call,
+                                            std::string_view author);
+  bool all_entries_applied();
+  Async<model::Outcome> append_as(std::string_view author, const model::Command& command, const Call& call);
   /// Whether key history would record who made this change.
   bool records_author(const model::Command& command) const;
   /// `entry`: the command's encoding, if it is at hand.
@@ -172,7 +188,6 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
   Async<model::Outcome> append_for_peering(const model::Command& command);
   Async<model::Answer> query_peerings(model::Query&& query, model::Read&& read);
   Async<model::Answer> query_state(model::Query&& query, model::Read&& read, const Meta& meta);
-  Async<model::Outcome> apply_behind_barrier(model::Command command, const Call& call, std::string author);
   Status prepare(model::Command& command);
   Result<std::optional<model::Outcome>> decide(model::Command& command);
   const model::ClusterServer* server_below(unsigned level);
@@ -203,12 +218,17 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
   std::string leader_address() const;
   void on_commit(Index index, const state::Touched& touched, const state::Aftermath& aftermath);
   void tidy_in(Duration pause);
-  /// `own_state`: a stale read is answered here even before this server has caught up.
+  /// `own_state`: a stale read is answered here even if this server has not caught up, or lags.
   Async<model::Answer> query_here(model::Query&& query, model::Read&& read, bool own_state = false);
   Async<model::Answer> query_behind(Async<Unit> barrier, model::Query query, model::Read read);
   Async<model::Answer> query_with_authority(model::Query query, model::Read read);
   Async<model::Answer> evaluate_confirmed(model::Query query, model::Read read);
+  Async<model::Answer> forward(model::Query query, model::Read read, Duration hold);
+  Async<model::Answer> query_while_lagging(model::Query query, model::Read read);
   Meta current_meta() const;
+  query::Engine::Owner engine_owner();
+  Contact measure_contact() const;
+  void check_contact();
   /// Whether a barrier failed because leadership moved, so that the request is to be forwarded.
   bool deposed(const Status& barrier) const { return barrier.code() == Code::kNotLeader && !leader_; }
   static Status stopped() { return {Code::kCancelled, "the server has stopped"}; }
@@ -240,7 +260,8 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
   AccessControl access_;
   Logins logins_;
   const std::shared_ptr<Chronicle> chronicle_ = std::make_shared<Chronicle>();
-  LockDelays delays_{env_.clock()};  ///< on followers too, so that they survive an election
+  LockDelays delays_;
+  AcquireGate acquires_;
   std::optional<Drafting> drafting_;
   std::weak_ptr<const void> write_hold_;  ///< callers' writes wait while it is alive
   const std::unique_ptr<env::Timer> tidying_;
@@ -259,6 +280,9 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
   std::uint64_t refused_for_memory_ = 0;
   Status unreadable_;  ///< why nothing more of the log is applied here
   const std::unique_ptr<env::Timer> stepping_down_;
+  Contact contact_ = Contact::kCurrent;
+  Duration waits_ended_at_{};  ///< by check_contact()
+  const std::unique_ptr<env::Timer> contact_check_ = env_.make_timer();
   std::unique_ptr<Autopilot> autopilot_;           ///< null: it is alone
   std::unique_ptr<Leader> leader_;                 ///< null: it does not lead
   std::unique_ptr<FollowerReads> follower_reads_;  ///< null: it is alone

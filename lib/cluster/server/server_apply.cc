@@ -76,7 +76,7 @@ Result<model::CommandResult> Server::conclude_entry(Index index, std::string_vie
       Level::kError,
       "cannot be decoded, so this server has stopped participating in Raft; a newer version may read it: " +
           unreadable_.to_string());
-  stepping_down_->start(Duration::zero(), [this] { leader_.reset(); });
+  stepping_down_->start(Duration::zero(), [this] { lead(false); });
   return unreadable_;
 }
 
@@ -99,7 +99,8 @@ Result<state::LeftOut> Server::commit_image(Index last_index, StateMachine::Draf
   unreadable_ = {};
   applied_ = last_index;
   access_.forget();
-  engine_.on_restore(++epoch_);
+  delays_.on_restore();
+  engine_.on_restore(++epoch_, last_index);
   published_.epoch = epoch_;
   if (machine_.store().pending_garbage() > 0) tidy_in(Duration::zero());
   if (leader_) lead(true);  // its duties begin anew
@@ -144,14 +145,7 @@ StateMachine::Draft Server::take_draft() {
 
 void Server::on_commit(Index index, const state::Touched& touched, const state::Aftermath& aftermath) {
   access_.on_commit(touched);
-  // A replayed entry can be recent, and its holder still running while another server led. A lone server
-  // does not delay its own restart for that.
-  if (index > replayed_until_ || options_.neighbours != nullptr) {
-    for (const auto& [key, held] : aftermath.locks) {
-      if (held) delays_.clear(key);
-    }
-    for (const auto& [key, delay] : aftermath.delays) delays_.set(key, delay);
-  }
+  delays_.on_commit(index, aftermath);
   if (leader_) leader_->on_commit(index, touched, aftermath);
   // First: who is woken may want to know since when.
   if (index > replayed_until_) chronicle_->note(aftermath, env_.clock().wall());

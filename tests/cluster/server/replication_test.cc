@@ -129,7 +129,7 @@ TEST_CASE("what was under way when leadership went may have happened or not, and
   CHECK(std::get<model::KvEntries>(world.ask(model::GetKey{"second"})->value()).empty());
 }
 
-TEST_CASE("a lock delay survives a change of leadership") {
+TEST_CASE("a lock delay keeps its end through a change of leadership and a loaded snapshot") {
   ReplicatedWorld world;
   const std::string holder = world.session("", 15s);
   const std::string next = world.session();
@@ -137,6 +137,8 @@ TEST_CASE("a lock delay survives a change of leadership") {
   REQUIRE(world.apply(end_of(holder)).ok());
   world.log->step_down();
   world.simulation.run_for(5s);
+  const bool loads = GENERATE(false, true);
+  if (loads) REQUIRE(world.log->restore(world.log->image()).ok());
   world.log->step_up();
   CHECK_FALSE(world.apply(lock(next))->result);
   world.simulation.run_for(10s);
@@ -165,11 +167,68 @@ TEST_CASE("a lock that is wanted behind the end of its holder's session does not
   CHECK(world.apply(lock(next))->result);
 }
 
+TEST_CASE("a lock delay holds if the holder's own acquire is still in flight") {
+  ReplicatedWorld world;
+  const std::string holder = world.session("", 15s);
+  const std::string next = world.session();
+  const auto first = world.propose(lock(holder));
+  world.propose(end_of(holder));
+  CHECK_FALSE(world.apply(lock(next))->result);
+  CHECK(first->value()->result);
+}
+
+TEST_CASE("an acquire behind a release succeeds") {
+  ReplicatedWorld world;
+  const std::string holder = world.session("", 15s);
+  const std::string next = world.session();
+  REQUIRE(world.apply(lock(holder))->result);
+  KvOperation release = lock(holder);
+  release.verb = Verb::kUnlock;
+  model::TxnCommand txn;
+  SECTION("in flight") { world.propose(release); }
+  SECTION("in the same transaction") { txn.operations.emplace_back(release); }
+  txn.operations.emplace_back(lock(next));
+  CHECK(world.apply(txn)->result);
+}
+
+TEST_CASE("a transaction that ends the holder's session gets the lock only without a delay") {
+  const Duration delay = GENERATE(0s, 15s);
+  ReplicatedWorld world;
+  const std::string holder = world.session("", delay);
+  REQUIRE(world.apply(lock(holder))->result);
+  model::TxnCommand txn;
+  txn.operations.emplace_back(model::SessionOperation{"delete", end_of(holder).session});
+  txn.operations.emplace_back(lock(world.session()));
+  CHECK(world.apply(txn)->result == (delay == 0s));
+}
+
+TEST_CASE("a snapshot has the lock delays that are pending, and no others") {
+  ReplicatedWorld world;
+  const std::string holder = world.session("", 15s);
+  const std::string next = world.session();
+  REQUIRE(world.apply(lock(holder))->result);
+  REQUIRE(world.apply(end_of(holder)).ok());
+  const bool ended = GENERATE(false, true);
+  const bool follows = GENERATE(false, true);
+  if (follows) world.log->step_down();
+  world.simulation.run_for(ended ? 15s : 5s);
+  if (follows) world.log->step_up();
+  world.simulation.run_for(1s);
+
+  ReplicatedWorld other;
+  REQUIRE(other.log->restore(world.log->image()).ok());
+  CHECK(other.apply(lock(next))->result == ended);
+  other.simulation.run_for(15s);
+  CHECK(other.apply(lock(next))->result);
+}
+
 TEST_CASE("who waits for a lock when leadership goes is told") {
   ReplicatedWorld world;
   const std::string holder = world.session("", 15s);
+  const std::string next = world.session();
+  REQUIRE(world.apply(lock(holder))->result);
   world.propose(end_of(holder));
-  const auto wanted = world.propose(lock(holder));
+  const auto wanted = world.propose(lock(next));
   world.log->step_down();
   REQUIRE(wanted->has_value());
   CHECK((*wanted)->status().message() == "No cluster leader");
@@ -221,6 +280,31 @@ TEST_CASE("what no server could read does not come into the log") {
   World world;
   CHECK(world.put("k", std::string(std::size_t{65} << 20, 'v')).status().code() == Code::kResourceExhausted);
   CHECK(world.put("k").ok());
+}
+
+TEST_CASE("only an index from before a restore shortens a blocking query") {
+  ReplicatedWorld world;
+  const Index restored = world.put("k", "good")->index;
+  const std::string image = world.log->image();
+  const Index replaced = world.put("k", "bad")->index;
+  REQUIRE(world.log->restore(image).ok());
+  const Waiting obsolete(world, model::GetKey{"k"}, replaced);
+  const Waiting current(world, model::GetKey{"k"}, restored);
+  const Waiting ahead(world, model::GetKey{"k"}, replaced + 1000);
+  world.simulation.run_for(1s);
+  REQUIRE(obsolete.result.has_value());
+  CHECK((*obsolete.result)->meta.index == restored);
+  CHECK_FALSE(current.result.has_value());
+  CHECK_FALSE(ahead.result.has_value());
+}
+
+TEST_CASE("no default query keeps waiting at a former leader") {
+  ReplicatedWorld world;
+  const Waiting waiting(world, model::GetKey{"k"}, world.put("k")->index);
+  world.log->step_down();
+  world.simulation.run_for(1ms);
+  REQUIRE(waiting.result.has_value());
+  CHECK(waiting.result->status() == kNoLeader);
 }
 
 TEST_CASE("who waits when the state is replaced gets what there is then, in a new epoch") {
