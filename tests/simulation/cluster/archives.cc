@@ -42,9 +42,10 @@ Result<std::map<std::string, std::string>> values_in_archive(const std::string& 
 }
 
 Result<std::string> rewrite_archive(const std::string& archive, const std::vector<std::string>& keys,
-                                    const std::string& value, Index min_index) {
+                                    const std::string& value, Index skipped, Index min_index) {
   LoadedArchive loaded;
   if (Status status = loaded.load(archive); !status.ok()) return status;
+  loaded.meta.index += skipped;
   for (const std::string& key : keys) {
     const auto set = loaded.machine.apply(++loaded.meta.index, write_command(key, value));
     if (!set.ok()) return set.status();

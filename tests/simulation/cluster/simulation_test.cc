@@ -51,7 +51,7 @@ Story::Options options_of(std::uint64_t seed) {
   std::mt19937_64 random(seed);
   for (const std::string& name : Story::fault_names()) {
     all.insert(name);
-    if (random() % 2 == 0) options.faults.insert(name);
+    if (random() % 2 == 0 || name == Story::first_scenario(seed)) options.faults.insert(name);
   }
   options.faults = names_in("CLUSTER_FAULTS", all, options.faults);
   for (const std::string& name : names_in("CLUSTER_SKIP", all, {})) options.faults.erase(name);
@@ -72,7 +72,7 @@ TEST_CASE("Whatever goes wrong, a cluster keeps its promises and recovers", "[cl
 #ifdef DISCOVERY_SANITIZED
   constexpr std::uint64_t kSeeds = 1;
 #else
-  constexpr std::uint64_t kSeeds = 20;
+  constexpr std::uint64_t kSeeds = 14;  // one for each scenario
 #endif
   const std::uint64_t first = setting("CLUSTER_SEED", 1);
   const std::uint64_t seeds = setting("CLUSTER_SEEDS", std::getenv("CLUSTER_SEED") != nullptr ? 1 : kSeeds);

@@ -37,6 +37,8 @@ class Story {
     bool stale_counts_as_current = false;  ///< plants a violation, to test the checks
   };
   static std::vector<std::string> fault_names();
+  /// The scenario that a seed runs first, if it is among its faults. Consecutive seeds cover all scenarios.
+  static std::string_view first_scenario(std::uint64_t seed);
 
   explicit Story(Options options);
   ~Story() { over_ = true; }
@@ -147,7 +149,7 @@ class Story {
   void back_up(std::size_t at, bool stale);
   void download(std::size_t at, model::SavedState saved, const Operation& read);
   void check_backup(const std::string& archive, Operation read);
-  Async<Unit> restore(std::size_t at);
+  Async<Unit> restore(std::size_t at, bool same_indexes = false);
   std::optional<model::Outcome> attempt(model::Command command, Status* failure = nullptr,
                                         std::size_t at = kSteady);
   std::optional<model::Answer> ask(model::Query query, std::size_t at = kSteady);
@@ -176,6 +178,7 @@ class Story {
 
   // story_faults.cc
   static std::span<const Fault> all_faults();
+  const Fault& draw_fault();
   void go_wrong();
   void crash(std::size_t at);
   void start(std::size_t at);
@@ -195,6 +198,7 @@ class Story {
   void depose_leader(std::size_t via, bool paused);
   void depose_slow_leader(std::size_t via);
   void restore_snapshot(std::size_t at);
+  void restore_same_indexes(std::size_t at);
   void interrupt_restore(std::size_t via);
   void fill_leaders_disk(std::size_t via);
   void slow_down(std::size_t at);

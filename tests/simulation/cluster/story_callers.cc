@@ -153,9 +153,11 @@ void Story::check_backup(const std::string& archive, Operation read) {
 }
 
 /// The backup's index is below the cluster's or far above it. A restore that fails may still take effect.
-Async<Unit> Story::restore(std::size_t at) {
+/// With `same_indexes`, the new values have the indexes that those of the previous restore had.
+Async<Unit> Story::restore(std::size_t at, bool same_indexes) {
   const std::string value = "restore" + std::to_string(++restores_);
-  const auto archive = rewrite_archive(backup_, checked_keys(), value, draw(2) * restores_ * 1'000'000);
+  const auto archive = rewrite_archive(backup_, checked_keys(), value, restores_ - (same_indexes ? 1 : 0),
+                                       draw(2) * restores_ * 1'000'000);
   REQUIRE(archive.ok());
   ++moment_;
   for (const std::string& key : checked_keys())

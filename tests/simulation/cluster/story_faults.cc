@@ -65,6 +65,7 @@ std::span<const Story::Fault> Story::all_faults() {
       {"power-loss", [](Story& s, N, N server) { s.lose_power(server); }, 2},
       {"bare-majority", [](Story& s, N, N server) { s.leave_bare_majority(server); }, 2},
       {"long-outage", nullptr, 1, &Story::cut_off_for_long},
+      {"same-index-restore", nullptr, 1, &Story::restore_same_indexes},
       {"lock-race", nullptr, 1, &Story::race_for_lock},
       {"lock-restart", nullptr, 1, &Story::restart_in_lock_delay},
       {"damaged-log", nullptr, 1, &Story::damage_acknowledged_write},
@@ -87,12 +88,28 @@ std::vector<std::string> Story::fault_names() {
   return names;
 }
 
+std::string_view Story::first_scenario(std::uint64_t seed) {
+  std::vector<std::string_view> names;
+  for (const Fault& fault : all_faults())
+    if (fault.scenario != nullptr) names.push_back(fault.name);
+  return names[seed % names.size()];
+}
+
+const Story::Fault& Story::draw_fault() {
+  const Fault& drawn = all_faults()[draw(all_faults().size())];
+  const std::string_view first = first_scenario(options_.seed);
+  if (drawn.scenario == nullptr || scenarios_ > 0 || !options_.faults.contains(first)) return drawn;
+  return *std::ranges::find(all_faults(), first, &Fault::name);
+}
+
 void Story::go_wrong() {
-  const Fault& fault = all_faults()[draw(all_faults().size())];
+  const Fault& fault = draw_fault();
   const std::size_t at = draw(3) > 0 ? draw(kServers) : draw(fleet_.size());
   const std::size_t server = draw(kServers);
   if (!options_.faults.contains(fault.name) || at == kSteady || at == server || !awake(at)) return;
   if (injected_[fault.name] >= fault.most || (fault.scenario != nullptr && scenarios_ == kScenarios)) return;
+  // The last scenario meets a cluster that has been through other faults.
+  if (fault.scenario != nullptr && scenarios_ + 1 == kScenarios && faults_end_ - now() > 35s) return;
   ++injected_[fault.name];
   note(at, std::string(fault.name) + ", with " + name_of(server));
   if (fault.scenario == nullptr) return fault.inject(*this, at, server);
@@ -320,6 +337,15 @@ void Story::restore_snapshot(std::size_t at) {
   const auto restored = fleet_.wait_for(restore(at));
   if (!restored.ok()) fail("a restore failed: " + restored.status().message());
   await_watches();
+}
+
+/// Backups of two clusters can have different values at the same index.
+void Story::restore_same_indexes(std::size_t at) {
+  for (const bool same_indexes : {false, true}) {
+    const auto restored = fleet_.wait_for(restore(at, same_indexes));
+    if (!restored.ok()) return fail("a restore failed: " + restored.status().message());
+    await_watches();
+  }
 }
 
 void Story::interrupt_restore(std::size_t via) {
