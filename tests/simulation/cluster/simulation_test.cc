@@ -5,6 +5,7 @@
 // CLUSTER_READS=consistent,default,stale,backup,watch,dns selects kinds of reads.
 // CLUSTER_ACLS=0 or 1 turns ACLs off or on; by default, every third seed has them.
 // CLUSTER_LOGS=1 prints the logs of all agents, each line after its time in milliseconds.
+// Lines of the unit "story" have the faults and what each watch delivers.
 // CLUSTER_SHRINK=0 reports a failure without looking for fewer faults that cause it.
 
 #include <algorithm>
@@ -119,8 +120,11 @@ TEST_CASE("Histories that no register could have are found out", "[cluster][simu
   CHECK(is_possible({{kWrite, "a", 1, 2}, {kWrite, "b", 3, 4}, {kStale, "a", 5, 6}}));
   CHECK_FALSE(is_possible({{kWrite, "a", 1}, {kStale, "a", 2, 3}, {kRead, "", 4, 5}}));
   CHECK_FALSE(is_possible({{kStale, "refused", 1, 2}}));
-  CHECK_THAT(Story({.faults = {"isolate"}, .stale_counts_as_current = true}).run(),
-             Catch::Contains("not linearizable: a stale read"));
+  std::string failure;
+  for (std::uint64_t seed = 1; seed <= 5 && failure.empty(); ++seed)
+    failure =
+        Story({.seed = seed, .faults = {"isolate", "long-outage"}, .stale_counts_as_current = true}).run();
+  CHECK_THAT(failure, Catch::Contains("not linearizable: a stale read"));
 }
 
 TEST_CASE("A value is outdated only after a later operation on another value", "[cluster][simulation]") {

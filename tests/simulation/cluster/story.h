@@ -87,9 +87,10 @@ class Story {
   };
   struct Watch final : model::Sink {
     void on_answer(const model::Answer& answer) override;
-    void on_error(const Status& /*status*/) override { failed = true; }
+    void on_error(const Status& status) override;
 
     Story* story = nullptr;
+    std::size_t at = 0;
     std::string key, what;
     bool failed = false;
     std::optional<std::string> value;

@@ -8,10 +8,16 @@ namespace discovery::node {
 
 void Story::Watch::on_answer(const model::Answer& answer) {
   value = register_value(answer);
+  story->note(at, what + " shows \"" + *value + "\" at index " + std::to_string(answer.meta.index));
   if (std::exchange(failed, !answer.meta.live)) excused_at = story->now();
   if (story->rewinding_ || failed || story->freshness_[key].has_seen(*value)) return;
   const std::int64_t moment = ++story->moment_;
   story->record_read(key, {Operation::Kind::kStaleRead, *value, moment, moment, what});
+}
+
+void Story::Watch::on_error(const Status& status) {
+  failed = true;
+  story->note(at, what + " reports: " + status.message());
 }
 
 /// Each server, three client agents and one agent of dc2 have a watch in each mode, and one of the era.
@@ -22,6 +28,7 @@ void Story::open_watches(std::size_t at) {
     if (!options_.reads.contains("watch") || !options_.reads.contains(mode)) return;
     Watch& watch = observer.watches.emplace_back();
     watch.story = this;
+    watch.at = at;
     watch.key = key;
     watch.what = "a " + std::string(mode) + " watch of key " + key + " at " + name_of(at);
     watch.excused_at = now();
