@@ -108,6 +108,10 @@ model::Member to_model(const Member& from) {
   member.address = at.address;
   member.port = at.port;
   member.tags = without_conditions(from.tags());
+  if (const auto server = gossip::read_server(from); server && !server->cluster.empty()) {
+    member.tags.set(gossip::kReleaseTag, server->release);
+    member.tags.set("cluster", server->cluster);
+  }
   member.status = static_cast<int>(from.status);
   member.protocol_min = from.versions[0];
   member.protocol_max = from.versions[1];
@@ -157,7 +161,7 @@ Status Pools::open(Part& part) {
   const std::vector<std::string> keys = options.keys;
   if (const auto keyring = gossip::Keyring::create(keys); !keyring.ok())
     return invalid_argument("Failed to configure keyring: " + keyring.status().message());
-  if (!own_cluster_.empty()) options.serf.tags.set(gossip::kClusterTag, own_cluster_);
+  if (!own_cluster_.empty()) gossip::set_cluster_id(options.serf.tags, own_cluster_);
   if (part.kind == PoolKind::kLan) {
     // Known from the start, so they need no announcement of their own.
     const auto risks = diagnosis::check_settings(exposure_of(parts_.config, !keys.empty()));
@@ -454,7 +458,7 @@ void Pools::set_cluster(const std::string& id) {
     update_tags(*part, [&](base::Labels tags) {
       const base::Text* const conditions = tags.find(kConditionsTag);
       const auto kept = diagnosis::decode_conditions(conditions != nullptr ? conditions->view() : "");
-      tags.set(gossip::kClusterTag, id);
+      gossip::set_cluster_id(tags, id);
       return with_conditions(std::move(tags), kept);
     });
     report_members(*part, part->clusters.set_own(parts_.config.datacenter, id));

@@ -524,8 +524,9 @@ TEST_CASE("a replaced founder with contacts joins its cluster", "[raft_node]") {
   REQUIRE(cluster.world.wait(founder.node->propose("kept")).ok());
   const std::string text = founder.journal->text();
   cluster.world.crash(std::move(founder.node));
-  founder = {};
   cluster.data_dir = "/replaced";
+  CHECK_THAT(cluster.start("a").message(), Catch::Contains("empty the log and snapshot stores"));
+  founder = {};
   REQUIRE(cluster.start("a", {{"a", "a"}}).ok());
   cluster.world.run_for(10s);
   CHECK(founder.journal->text() == text);

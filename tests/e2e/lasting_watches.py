@@ -24,7 +24,7 @@ import uuid
 
 from harness.agent import DAEMON
 from harness.check import Run, eventually, expect, step, until
-from harness.cluster import SERVERS, agent_flags, call, healthy_leader, run_scenarios, wait_for
+from harness.cluster import DEFAULT_DENY, ROOT_TOKEN, SERVERS, agent_flags, call, healthy_leader, run_scenarios, wait_for
 from harness.network import attempt, connect
 from harness.process import Process
 
@@ -44,9 +44,9 @@ def start(address, *flags, join=SERVERS, program=None, **variables):
     return Process(address, [*command, SETTINGS, *flags], Run.folder / f"{address}.log", env=os.environ | variables)
 
 
-def start_cluster(variables=lambda _: {}):
+def start_cluster(variables=lambda _: {}, flags=()):
     """Returns the processes by address, and the addresses with the leader's first."""
-    processes = {address: start(address, "-server", "-bootstrap-expect=3", **variables(address)) for address in SERVERS}
+    processes = {address: start(address, "-server", "-bootstrap-expect=3", *flags, **variables(address)) for address in SERVERS}
     leader = healthy_leader()
     return processes, sorted(SERVERS, key=lambda address: address != leader)
 
@@ -126,11 +126,29 @@ def restore_at_consul():
     expect_shown(watches, "good", "after a restore")
 
 
-def full_disk():
+def start_on_faulty_disks(*flags):
     shim = Run.folder / "shim.so"
     subprocess.run(["cc", "-shared", "-fPIC", "-o", shim, pathlib.Path(__file__).with_name("disk_shim.c"), "-ldl"], check=True)
-    _, (full, other, _) = start_cluster(lambda address: {
-        "LD_PRELOAD": str(shim), "DISK_SHIM": f"{Run.folder}/{address}.disk", "ASAN_OPTIONS": "verify_asan_link_order=0"})
+    return start_cluster(lambda address: {
+        "LD_PRELOAD": str(shim), "DISK_SHIM": f"{Run.folder}/{address}.disk", "ASAN_OPTIONS": "verify_asan_link_order=0"}, flags)
+
+
+def revoked_token():
+    _, (leader, full, _) = start_on_faulty_disks(DEFAULT_DENY)
+    token = write(leader, "acl/token", {"Policies": [{"Name": "global-management"}]})
+    wait_for("the token at the follower", lambda: len(call(full, "acl/tokens?stale") or []) == 3)
+    (Run.folder / f"{full}.disk").write_text("full")
+    for _ in range(30):  # more than the leader sends ahead
+        write(leader, "kv/filler", "f" * 400_000)
+    headers = {"X-Consul-Token": ROOT_TOKEN}
+    until("the deletion", lambda: attempt(leader, "DELETE", f"/v1/acl/token/{token['AccessorID']}", None, headers).status, 200)
+    with step("a server with a full disk refuses a deleted token, and accepts others"):
+        until("the status", lambda: attempt(full, "GET", "/v1/agent/self", None, {"X-Consul-Token": token["SecretID"]}).status, 403)
+        wait_for("another token", lambda: call(full, "agent/self"), WITHIN)
+
+
+def full_disk():
+    _, (full, other, _) = start_on_faulty_disks()
     write(full, "kv/key", "old")
     write(full, "catalog/register", {"Node": "host", "Address": "127.0.0.99", "Service": {"Service": "web"}})
     until("DNS has the instance", lambda: {dns_code(full) for _ in range(20)}, {NOERROR})
@@ -156,6 +174,8 @@ def lost_quorum():
         reply = attempt(leader, "GET", "/v1/kv/key?stale&index=999999")
         expect("the status", reply.status, 200)
         expect("the last contact is long ago", int(reply.headers["X-Consul-LastContact"]) >= 3000, seen=reply.headers)
+    with step("max_stale applies to a single key"):
+        expect("the status", attempt(leader, "GET", "/v1/kv/key?max_stale=1s").status, 500)
     for address in followers:
         processes[address].process.send_signal(signal.SIGCONT)
     expect_shown(watches, "old", "with a quorum again")
@@ -202,6 +222,16 @@ def concurrent_acquire():
                     connection.getresponse().read()
                 rows = wait_for("the key", functools.partial(call, leader, f"kv/{holder}"))
                 expect("the holder", rows[0].get("Session"), None)
+    with step("contested transactions log a few entries each"), contextlib.ExitStack() as stack:
+        rivals = {new_session(leader)[0]: stack.enter_context(contextlib.closing(connect(leader))) for _ in range(40)}
+        first = int(call(leader, "agent/self")["Stats"]["raft"]["commit_index"])
+        for session, connection in rivals.items():
+            operations = [{"KV": {"Verb": verb, "Key": "busy", "Session": session}} for verb in ("lock", "unlock")]
+            connection.request("PUT", "/v1/txn", json.dumps(operations).encode())
+        for connection in rivals.values():
+            connection.getresponse().read()
+        entries = int(call(leader, "agent/self")["Stats"]["raft"]["commit_index"]) - first
+        expect("at most four each", entries <= 4 * len(rivals), seen=entries)
 
 
 def delay_and_restart():
@@ -238,7 +268,7 @@ def main():
     parser.add_argument("--keep", action="store_true", help="keep logs and data")
     parser.add_argument("scenarios", nargs="*")
     parser.parse_args(namespace=options)
-    scenarios = [restore, full_disk, lost_quorum, hung_server, concurrent_acquire, delay_and_restart]
+    scenarios = [restore, full_disk, revoked_token, lost_quorum, hung_server, concurrent_acquire, delay_and_restart]
     by_name = {each.__name__: each for each in scenarios + ([restore_at_consul] if options.consul else [])}
     return run_scenarios(options.scenarios or by_name, lambda name: by_name[name](), options.keep)
 

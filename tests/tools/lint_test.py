@@ -82,3 +82,10 @@ class LintTest(unittest.TestCase):
         self.assertEqual(check(), (True, ""))
         write("lib/b.cc", "int BadAgain;\n")
         self.assertFalse(check()[0])
+
+
+class AcceptedTest(unittest.TestCase):
+    def test_only_the_listed_check_of_the_listed_file_is_dropped(self):
+        accepted = "./include/discovery/status.h:1:2: error: used [bugprone-use-after-move,-warnings-as-errors]\n  code\n"
+        others = accepted.replace("status.h", "other.h") + accepted.replace("use-after-move", "other") + "error: too many\n"
+        self.assertEqual(tidy.without_accepted(accepted + others + accepted), others)

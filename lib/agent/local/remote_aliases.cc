@@ -34,7 +34,10 @@ class RemoteAliases::Follower {
       answer = seen;
       follower_.report();
     }
-    void on_error(const Status& status) override { follower_.report_failure(status); }
+    void on_error(const Status& status) override {
+      // An outage of the servers says nothing about the target, and a critical check would end sessions.
+      if (!answer || status.code() != Code::kUnavailable) follower_.report_failure(status);
+    }
 
     std::optional<model::Answer> answer;
     std::unique_ptr<model::WatchHandle> watch;

@@ -102,6 +102,11 @@ Status admit_servers(std::span<const Node> nodes) {
 
 }  // namespace
 
+void set_cluster_id(base::Labels& tags, const std::string& id) {
+  const std::string_view release = tag(tags, kReleaseTag);
+  tags.set(kReleaseTag, std::string(release.substr(0, release.find('+'))) + '+' + id);
+}
+
 std::string pool_name(const PoolAgent& agent, PoolKind pool) {
   return pool == PoolKind::kWan ? agent.name + "." + agent.datacenter : agent.name;
 }
@@ -152,8 +157,9 @@ std::optional<PoolAgent> read_server(std::string_view name, const base::Labels& 
   agent.datacenter = tag(tags, "dc");
   agent.id = tag(tags, "id");
   agent.build = tag(tags, "build");
-  agent.release = tag(tags, kReleaseTag);
-  agent.cluster = tag(tags, kClusterTag);
+  const std::string_view release = tag(tags, kReleaseTag);
+  agent.release = release.substr(0, release.find('+'));
+  if (agent.release.size() < release.size()) agent.cluster = release.substr(agent.release.size() + 1);
   agent.acls = tag(tags, "acls");
   agent.bootstrap = tags.find("bootstrap") != nullptr;
   agent.voter = tags.find("nonvoter") == nullptr && tags.find("read_replica") == nullptr;

@@ -43,8 +43,9 @@ struct PoolAgent {
 
 /// The tag with PoolAgent::release.
 inline constexpr std::string_view kReleaseTag = "discoveryd";
-/// The tag with PoolAgent::cluster.
-inline constexpr std::string_view kClusterTag = "cluster";
+/// Adds PoolAgent::cluster to that tag as build metadata, "0.4.0+ID", so that Consul's agents list no further
+/// tag.
+void set_cluster_id(base::Labels& tags, const std::string& id);
 
 /// The name that an agent has in a pool: in the WAN pool with its datacenter's.
 std::string pool_name(const PoolAgent& agent, PoolKind pool);

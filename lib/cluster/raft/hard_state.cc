@@ -57,7 +57,10 @@ Result<HardState> load_hard_state(env::Files& files, const std::string& path) {
   if (!text.ok()) return text.status();
   std::string_view rest = *text;
   const auto format = to_number(take_line(rest, kFormatName));
-  if (format && *format > kDataFormat) {
+  // The number itself may be what is damaged.
+  const std::string as_ours = std::string(kFormatName) + std::to_string(kDataFormat) + '\n' +
+                              std::string(rest.substr(0, rest.rfind(kSumName)));
+  if (format && *format > kDataFormat && !rest.ends_with(sum_of(as_ours) + '\n')) {
     return Status(Code::kFailedPrecondition,
                   "this data was written by a newer version: " + path + " has format " +
                       std::to_string(*format) + ", but this version supports format " +

@@ -188,7 +188,8 @@ Status StorageLoader::refusal() const {
                " and start again. ";
   }
   return {Code::kDataLoss, message + "To start empty and restore a backup, rename the directory " +
-                               parts_.directory + " and start again"};
+                               parts_.directory +
+                               " and start again as a single server, with any custom stores emptied"};
 }
 
 Status StorageLoader::judge() {
@@ -200,6 +201,14 @@ Status StorageLoader::judge() {
   if (last.index < expected_) {
     findings_.push_back("the intact Raft log ends at entry " + std::to_string(last.index) +
                         ", but had reached entry " + std::to_string(expected_));
+  }
+  if (hard == HardState() && !lost_vote_ && !has_watermark_ && last.term > 1 && !was_alone() &&
+      !parts_.accepts_loss) {
+    return {
+        Code::kFailedPrecondition,
+        "there is a Raft log or snapshot, but " + parts_.directory +
+            " does not say to which cluster it belongs. Put back that directory's files, or empty the log "
+            "and snapshot stores too"};
   }
   if (hard.term == 0 && last.term > 1 && !hard.repairing && !std::exchange(lost_vote_, true))
     findings_.push_back(path(kHardStateFile) + " is missing");

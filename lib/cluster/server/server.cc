@@ -212,7 +212,8 @@ void Server::set_lease(Duration until) {
   }
   // The leader may have truncated the end of the log, or discarded a staged snapshot.
   replayed_until_ = std::min(replayed_until_, node.core().last().index);
-  const bool replayed = node.applied() >= std::max<Index>(replayed_until_, 1) && !node.core().recovering();
+  const bool replayed = node.applied() >= std::max<Index>(replayed_until_, 1) && !node.core().recovering() &&
+                        node.core().current_at() > raft::Time{};
   if (leader_ || (follows && replayed)) published_.caught_up = true;
   published_.follows = follows && published_.caught_up && contact_ == Contact::kCurrent;
 }

@@ -79,14 +79,18 @@ TEST_CASE("A remote alias follows a service there", "[alias]") {
   CHECK(f.output() == "Service web could not be found on node far");
 }
 
-TEST_CASE("A remote alias is critical while its node cannot be looked at", "[alias]") {
+TEST_CASE("A remote alias is critical while its node cannot be read, except in an outage", "[alias]") {
   AliasFixture f;
   f.mirror({}, "secret");
   CHECK(f.catalog.tokens.back() == "secret");
   f.catalog.fate = [] { return Status(Code::kUnavailable, "no leader"); };
   f.show();
+  CHECK(f.status() == "passing");
+  f.catalog.fate = [] { return Status(Code::kPermissionDenied, "denied"); };
+  f.show();
+  f.world.run_for(1min);
   CHECK(f.status() == "critical");
-  CHECK(f.output() == "Failure checking aliased node or service: no leader");
+  CHECK(f.output() == "Failure checking aliased node or service: denied");
   f.catalog.fate = [] { return Status(); };
   f.world.run_for(1min);
   CHECK(f.status() == "passing");

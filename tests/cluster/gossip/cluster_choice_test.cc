@@ -14,7 +14,7 @@ namespace {
 Member server_of(const std::string& cluster, const std::string& name, const std::string& datacenter = "dc1") {
   base::Labels tags =
       pool_tags({.datacenter = datacenter, .build = "1.16.4:", .server = true}, PoolKind::kLan);
-  if (!cluster.empty()) tags.set(kClusterTag, cluster);
+  if (!cluster.empty()) set_cluster_id(tags, cluster);
   return {.name = name, .meta = encode_tags(tags), .status = Member::Status::kAlive};
 }
 

@@ -318,6 +318,8 @@ TEST_CASE("term and vote are kept, and damage and newer formats are told", "[raf
     REQUIRE(files.replace("/term", good.substr(0, at)).ok());
     CHECK(load_hard_state(files, "/term").status().code() == Code::kDataLoss);
   }
+  REQUIRE(files.replace("/term", "format 3" + good.substr(8)).ok());
+  CHECK(load_hard_state(files, "/term").status().code() == Code::kDataLoss);
   REQUIRE(files.replace("/term", "format 2\nsomething else\n").ok());
   const Status newer = load_hard_state(files, "/term").status();
   CHECK(newer.code() == Code::kFailedPrecondition);

@@ -83,11 +83,24 @@ void show_entry(Reply reply, const model::Answer& answer, const model::KvEntry& 
   std::move(reply).send(std::move(response));
 }
 
-void get_entry(Request& request, Reply reply, std::string key, model::Read read) {
-  const bool raw = request.params.has("raw");
-  ask(request.context, std::move(reply), model::GetKey{std::move(key)}, std::move(read),
-      [raw](Reply held, Result<model::Answer> answer) {
+void get_entry(Context& context, bool raw, Reply reply, std::string key, model::Read read,
+               Duration max_stale) {
+  struct Retry {
+    std::string key;
+    model::Read read;
+    Duration max_stale;
+  };
+  std::unique_ptr<Retry> retry;
+  if (max_stale > Duration::zero() && read.consistency == Consistency::kStale)
+    retry = std::make_unique<Retry>(Retry{key, read, max_stale});
+  ask(context, std::move(reply), model::GetKey{std::move(key)}, std::move(read),
+      [&context, raw, retry = std::move(retry)](Reply held, Result<model::Answer> answer) {
         if (!answer.ok()) return std::move(held).fail(answer.status());
+        if (retry && answer->meta.last_contact > retry->max_stale) {
+          retry->read.consistency = Consistency::kDefault;
+          retry->read.accept_last_known = false;
+          return get_entry(context, raw, std::move(held), std::move(retry->key), std::move(retry->read), {});
+        }
         const auto* entries = std::get_if<model::KvEntries>(&answer->value());
         if (entries != nullptr && !entries->empty()) {
           return show_entry(std::move(held), *answer, *entries->front(), raw);
@@ -134,7 +147,8 @@ void get(Request& request, Reply reply, ReadParams params, model::KeyPage page) 
   if (key.empty()) return refuse_missing_key(std::move(reply));
   if (request.watched != nullptr)
     return show(request, std::move(reply), model::GetKey{std::move(key)}, std::move(params), kEntries);
-  get_entry(request, std::move(reply), std::move(key), std::move(params.read));
+  get_entry(request.context, request.params.has("raw"), std::move(reply), std::move(key),
+            std::move(params.read), params.max_stale);
 }
 
 /// Answers 400 if more than one of the parameters is there; returns whether.
