@@ -54,7 +54,8 @@ class Server(Process):
 
     def damage(self, text):
         """Flips a bit of this text in the log, and returns the file's new content."""
-        path = next(path for path in self.raft.glob("log/*") if path.suffix in (".log", ".ldb") and text in path.read_bytes())
+        # A table of LevelDB counts only once the write-ahead log with the same entries is gone.
+        path = next(path for kind in ("log", "ldb") for path in self.raft.glob(f"log/*.{kind}") if text in path.read_bytes())
         return flip(path, path.read_bytes().index(text))
 
     def has_kept(self, content):
