@@ -134,7 +134,7 @@ def start_on_faulty_disks(*flags):
 
 
 def revoked_token():
-    _, (leader, full, _) = start_on_faulty_disks(DEFAULT_DENY)
+    processes, (leader, full, _) = start_on_faulty_disks(DEFAULT_DENY)
     token = write(leader, "acl/token", {"Policies": [{"Name": "global-management"}]})
     wait_for("the token at the follower", lambda: len(call(full, "acl/tokens?stale") or []) == 3)
     (Run.folder / f"{full}.disk").write_text("full")
@@ -145,6 +145,12 @@ def revoked_token():
     with step("a server with a full disk refuses a deleted token, and accepts others"):
         until("the status", lambda: attempt(full, "GET", "/v1/agent/self", None, {"X-Consul-Token": token["SecretID"]}).status, 403)
         wait_for("another token", lambda: call(full, "agent/self"), WITHIN)
+    with step("it does the same without a leader"):
+        processes[leader].kill()
+        for _ in range(12):
+            for secret, status in (ROOT_TOKEN, 200), (token["SecretID"], 403):
+                expect("the status", attempt(full, "GET", "/v1/catalog/nodes?stale", None, {"X-Consul-Token": secret}).status, status)
+            time.sleep(0.25)  # spans the time in which the server notices the loss
 
 
 def full_disk():

@@ -44,10 +44,6 @@ std::vector<Member> ClusterChoice::choose(const std::string& datacenter) {
   sizes.emplace(best, 0);
   for (const auto& [cluster, size] : sizes)
     if (size > sizes.at(best)) best = cluster;
-  if (!best.empty()) {
-    const auto first = sizes.find(first_chosen_.try_emplace(datacenter, best).first->second);
-    if (first != sizes.end() && first->second == sizes.at(best)) best = first->first;
-  }
   if (datacenter == own_datacenter_ && !own_cluster_.empty()) best = own_cluster_;
   std::vector<Member> changed;
   if (best == previous) return changed;
@@ -80,7 +76,8 @@ Status ClusterChoice::admit(std::span<const Node> nodes) const {
     if (!agent || agent->datacenter != own_datacenter_ || agent->cluster.empty()) continue;
     if (agent->cluster == own_cluster_) return {};
     if (node.gone()) continue;
-    if (servers_.contains(node.name.view())) return {};
+    const auto live = servers_.find(node.name.view());
+    if (live != servers_.end() && live->second.member.address == node.address) return {};
     status = {Code::kPermissionDenied,
               describe_foreign(node.name, agent->cluster, own_cluster_) + ". " + std::string(kRemedy)};
   }

@@ -14,7 +14,7 @@
 namespace discovery::gossip {
 
 /// Decides which cluster stands for each datacenter when a pool has servers of several: the agent's own, or
-/// else the one with the most live servers. A tie goes to the one that was chosen first. Servers without an
+/// else the one with the most live servers. A tie keeps the choice. Servers without an
 /// ID always count. Pure.
 class ClusterChoice {
  public:
@@ -51,7 +51,6 @@ class ClusterChoice {
 
   std::map<std::string, LiveServer, std::less<>> servers_;  ///< by name
   std::map<std::string, std::string> chosen_;               ///< by datacenter
-  std::map<std::string, std::string> first_chosen_;         ///< likewise
   std::string own_datacenter_, own_cluster_;
 };
 

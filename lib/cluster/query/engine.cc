@@ -352,7 +352,10 @@ void Engine::on_commit(const state::Touched& touched) {
 }
 
 void Engine::on_restore(std::uint64_t epoch, Index index) {
+  // Longer than a caller can be between two servers without reporting an outage.
+  constexpr Duration kRecheckPeriod = std::chrono::seconds(20);
   restored_at_ = index;
+  recheck_until_ = env_.clock().monotonic() + kRecheckPeriod;
   for (auto& [id, waiter] : waiters_) {
     waiter.min_index = 0;  // indexes of another epoch say nothing
     waiter.meta.epoch = epoch;
@@ -393,6 +396,7 @@ constexpr std::size_t kCancelBatch = 4;
 constexpr std::int64_t kSlotsInWait = 4096;
 /// See limit_obsolete_wait(). Not zero, or a caller that never lowers its index would spin.
 constexpr Duration kObsoleteWait = std::chrono::milliseconds(500);
+constexpr Duration kRecheckWait = std::chrono::seconds(5);
 
 }  // namespace
 
@@ -464,11 +468,15 @@ void Engine::wait_at_most(Waiter& waiter, Duration wait) {
 
 /// Only a restore lowers the `index` of a result, and every restore lies at or before the last snapshot that
 /// was loaded. A caller with a higher index from before that snapshot has therefore seen a replaced state.
+/// One with the same index may have too: a backup of another cluster can hold other rows under it.
 void Engine::limit_obsolete_wait(Waiter& waiter, Index index) {
-  if (waiter.min_index <= index || waiter.min_index > restored_at_) return;
-  if (waiter.due <= env_.clock().monotonic() + 2 * kObsoleteWait) return;
+  if (waiter.min_index < index || waiter.min_index > restored_at_) return;
+  const Duration now = env_.clock().monotonic();
+  if (waiter.min_index == index && now >= recheck_until_) return;
+  const Duration wait = waiter.min_index == index ? kRecheckWait : kObsoleteWait;
+  if (waiter.due <= now + 2 * wait) return;
   leave_slot(waiter);
-  wait_at_most(waiter, kObsoleteWait);
+  wait_at_most(waiter, wait);
 }
 
 void Engine::leave_slot(Waiter& waiter) {

@@ -46,10 +46,13 @@ std::string Node::report_conflict(const Message& message) {
                          options_.core.id + " to " + describe_cluster(core_->claim().id);
   if (now() >= next_conflict_report_) {
     next_conflict_report_ = now() + kConflictReportInterval;
-    note(Level::kError, conflict +
-                            ". Both keep their data. To move a server into the other cluster, stop it, "
-                            "rename its Raft directory (here " +
-                            options_.directory + ") and start it again");
+    std::string remedy =
+        "To move a server into the other cluster, stop it, rename its Raft directory (here " +
+        options_.directory + "), empty any custom stores, and let it join again";
+    if (message.cluster.id == 0)
+      remedy =
+          "If that server joined this cluster while this one was away, transfer its leadership. " + remedy;
+    note(Level::kError, conflict + ". Both keep their data. " + remedy);
   }
   conflict_ = conflict;
   conflict_at_ = now();

@@ -160,12 +160,11 @@ Status StorageLoader::open_staged() {
   if (!staged_record_ || !is_pending(staged_record_->snapshot, storage_.mark.last)) return {};
   Result<StoredSnapshot> stored = parts_.staged_files->open(staged_record_->snapshot);
   damaged_staging_ = !stored.ok();
-  if (stored.ok()) {
-    storage_.staged = *std::move(stored);
-    storage_.staged_entries = std::move(staged_record_->entries);
-  }
-  staged_record_.reset();
-  return tolerate(stored.status());
+  std::vector<Entry> entries = std::exchange(staged_record_, std::nullopt)->entries;
+  if (!stored.ok()) return tolerate(stored.status());
+  storage_.staged = *std::move(stored);
+  storage_.staged_entries = std::move(entries);
+  return {};
 }
 
 // --- deciding ---------------------------------------------------------------------------------------------

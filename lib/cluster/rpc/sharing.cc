@@ -19,8 +19,6 @@ namespace {
 constexpr base::Backoff kWatchBackoff{std::chrono::milliseconds(100), std::chrono::seconds(10), 0.5};
 /// When an answer comes at once and says nothing new, the next one is asked for only after this.
 constexpr Duration kNothingNew = std::chrono::milliseconds(100);
-/// An answer that took this long ended by its timeout of five minutes, not by a change of permissions.
-constexpr Duration kLongWait = std::chrono::minutes(5);
 constexpr Duration kPolling = std::chrono::seconds(1);
 
 /// By so much the other side may have begun a wait before its word of that is here.
@@ -44,7 +42,8 @@ std::set<std::string> findings(const model::Answer& answer) {
   return rows;
 }
 
-/// Whether two answers with the same index have the same rows. They differ if permissions have changed.
+/// Whether two answers with the same index have the same rows. A change of permissions or a restore can
+/// make them differ.
 bool same_rows(const model::Query& query, const model::Answer& a, const model::Answer& b) {
   if (model::value_rows(a.value()) != model::value_rows(b.value())) return false;
   const QueryMethod* const method = method_of(query);
@@ -101,7 +100,6 @@ class WatchedQuestion {
   std::uint64_t failures_ = 0;  ///< in a row
   Status failure_;              ///< of the last query
   std::chrono::system_clock::time_point answered_at_{};
-  Duration asked_at_{};
   const std::unique_ptr<env::Timer> timer_;
   std::unique_ptr<model::WatchHandle> permissions_;
   env::DelayedTasks later_{env_};
@@ -152,7 +150,6 @@ void WatchedQuestion::ask_in(Duration delay) {
 }
 
 void WatchedQuestion::ask() {
-  asked_at_ = env_.clock().monotonic();
   ask_(query_, read_, lifetime_.guard([this, stop = read_.call.stop](Result<model::Answer> answer) {
     if (!stop.stop_requested()) on_answer(std::move(answer));
   }));
@@ -186,9 +183,8 @@ void WatchedQuestion::on_answer(Result<model::Answer> answer) {
   if (!polls) read_.min_index = index;
   const bool fell = index < before;
   if (fell) ++epoch_;  // the state was replaced
-  const bool timed_out = env_.clock().monotonic() - asked_at_ >= kLongWait;
-  const bool is_new = !latest_ || index != before || recovered ||
-                      (!polls && !timed_out && !same_rows(query_, *latest_, *answer));
+  const bool is_new =
+      !latest_ || index != before || recovered || (!polls && !same_rows(query_, *latest_, *answer));
   Duration delay = polls ? std::max(read_.pace, kPolling) : read_.pace;
   if (is_new) {
     answer->meta.epoch = epoch_;

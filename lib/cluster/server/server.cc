@@ -239,6 +239,7 @@ void Server::lead(bool leads) {
   }
   contact_ = Contact::kCurrent;
   access_.set_lagging(false);
+  access_.on_caught_up();
   std::optional<Membership::Parts> cluster;
   if (autopilot_) cluster.emplace(Membership::Parts{*options_.raft_log, *options_.neighbours, *autopilot_});
   std::optional<Replication::Source> primary;

@@ -48,6 +48,7 @@ void Server::check_contact() {
   const Duration now = env_.clock().monotonic();
   if (contact_ != before) set_lease({});
   access_.set_lagging(contact_ == Contact::kLagging);
+  if (contact_ == Contact::kCurrent) access_.on_caught_up();
   if (contact_ == Contact::kCurrent || (contact_ == before && now - waits_ended_at_ < model::kMaxLag)) return;
   waits_ended_at_ = now;
   engine_.reroute_unserved();

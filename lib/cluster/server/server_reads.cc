@@ -162,6 +162,9 @@ Async<model::Answer> Server::query_here(model::Query&& query, model::Read&& read
 }
 
 Async<model::Answer> Server::forward(model::Query query, model::Read read, Duration hold) {
+  // A lagging server falls back to its own state, for a token that it could not confirm in time.
+  if (contact_ == Contact::kLagging && read.call.timeout > Duration::zero())
+    hold = std::min(hold, read.call.timeout);
   return base::and_then_at_once<model::Answer>(route_.query(std::move(query), std::move(read), hold),
                                                [this](model::Answer answer) {
                                                  answer.meta.epoch = epoch_;

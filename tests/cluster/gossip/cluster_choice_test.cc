@@ -32,10 +32,6 @@ TEST_CASE("An agent uses the servers of one cluster for each datacenter", "[goss
   };
   CHECK(uses(choice.update(server_of("y", "a"))) == "a");
   CHECK(uses(choice.update(server_of("x", "b"))) == "a");
-  Member failed = server_of("y", "a");
-  failed.status = Member::Status::kFailed;
-  CHECK(uses(choice.update(failed)) == "b");
-  CHECK(uses(choice.update(server_of("y", "a"))) == "a");
   CHECK_THAT(choice.conflict("dc1"), Catch::Contains("\"b\""));
   CHECK(uses(choice.update(server_of("", "c"))) == "ac");
   CHECK(uses(choice.update(server_of("z", "d", "dc2"))) == "acd");
@@ -49,7 +45,10 @@ TEST_CASE("A server keeps out pools that have only other clusters of its datacen
     std::vector<Node> nodes;
     nodes.reserve(members.size());
     for (const Member& member : members)
-      nodes.push_back({.name = member.name, .meta = member.meta, .state = Node::State::kAlive});
+      nodes.push_back({.name = member.name,
+                       .meta = member.meta,
+                       .address = member.address,
+                       .state = Node::State::kAlive});
     return choice.admit(nodes).ok();
   };
   CHECK(admits({server_of("y", "a")}));
@@ -59,6 +58,9 @@ TEST_CASE("A server keeps out pools that have only other clusters of its datacen
   CHECK(admits({server_of("y", "a", "dc2")}));
   choice.update(server_of("", "a"));
   CHECK(admits({server_of("y", "a")}));
+  Member namesake = server_of("y", "a");
+  ++namesake.address.port;
+  CHECK_FALSE(admits({namesake}));
 }
 
 }  // namespace

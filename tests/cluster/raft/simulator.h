@@ -308,6 +308,8 @@ class Simulator {
     const CoreOptions options{
         .election_timeout = machine.timeout,
         .shortest_timeout = lies_.lease_of_own ? Duration() : millis(1000),
+        // As in the daemon. Otherwise followers adapt to a slow leader, which hides a lease that is too long.
+        .heartbeat = at % 2 == 0 ? millis(100) : Duration(),
         // Some propose no ID, like earlier releases, so that a cluster may get it late.
         .new_cluster_id = (at + machine.life) % 3 == 0 ? at * 1'000'000 + machine.life : 0};
     if (!machine.start(options, draw_.next(), clock(machine)))

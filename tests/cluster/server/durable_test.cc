@@ -249,6 +249,12 @@ TEST_CASE("snapshots take the place of the log, and one that rots is made good b
   CHECK(difference(world.image(), image) == "");
   world.server.reset();
   for (const std::string& name : world.files("snapshots")) rot(name);
+  REQUIRE(world.start().ok());  // the log is still whole
+  CHECK(world.get("key/49") == std::string(500, 'j'));
+  world.server.reset();
+  for (const std::string& name : world.files("snapshots")) rot(name);
+  for (const std::string& name : world.files("log"))
+    REQUIRE(world.machine.files().remove("/data/raft/log/" + name).ok());
   const Status lost = world.start();
   CHECK(lost.code() == Code::kDataLoss);
   CHECK(lost.message().find("restore a backup") != std::string::npos);

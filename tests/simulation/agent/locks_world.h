@@ -173,7 +173,8 @@ class Witness final : public model::Backend {
     const Duration now = simulation_.now();
     if (!session.destroyed) {
       ++expiries_;
-      REQUIRE(now <= session.renewed + 2 * session.ttl + kLogDelay);
+      // The log takes one entry at a time, and the end of a lock delay may be ahead of the expiry.
+      REQUIRE(now <= session.renewed + 2 * session.ttl + 2 * kLogDelay);
       REQUIRE(now > session.renewed + 2 * session.ttl - server::SessionTimers::kTick);
     }
     for (auto& [key, lock] : locks_) {

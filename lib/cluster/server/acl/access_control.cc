@@ -17,6 +17,7 @@ using state::Snapshot;
 
 /// A primary datacenter that takes longer to tell of a token counts as down.
 constexpr Duration kPrimaryPatience = std::chrono::seconds(3);
+constexpr Duration kConfirmationPatience = std::chrono::seconds(1);
 
 Status not_found() { return {Code::kUnauthenticated, "ACL not found"}; }
 
@@ -41,7 +42,14 @@ AccessControl::AccessControl(env::Env& env, const state::Store& state, model::Ba
                  .down_policy = options_.down_policy,
                  .ttl = options_.token_ttl,
                  .datacenter = datacenter_,
-                 .patience = kPrimaryPatience}) {}
+                 .patience = kPrimaryPatience}),
+      confirmations_(env, server, identities_,
+                     {.enabled = true,
+                      .default_allow = options_.default_allow,
+                      .down_policy = "deny",
+                      .ttl = {},
+                      .datacenter = datacenter_,
+                      .patience = kConfirmationPatience}) {}
 
 std::chrono::nanoseconds AccessControl::now() const { return env_.clock().wall().time_since_epoch(); }
 
@@ -118,6 +126,28 @@ Result<acl::Identity> AccessControl::look_up(const std::string& secret, std::vec
 
 Result<acl::IdentityPtr> AccessControl::identify(const std::string& secret) {
   if (!options_.enabled) return acl::IdentityPtr();
+  if (needs_confirmation(secret)) return not_found();
+  return identify_in_state(secret);
+}
+
+bool AccessControl::needs_confirmation(const std::string& secret) const {
+  return lagging_ &&
+         state::find_token_by_secret(state_.snapshot(),
+                                     secret.empty() ? model::kAnonymousSecret : std::string_view(secret));
+}
+
+/// Stale reads must outlast the leader, so the state decides if it does not answer.
+Async<acl::IdentityPtr> AccessControl::confirm(const std::string& secret) {
+  return Async<acl::IdentityPtr>::pending([this, secret](Async<acl::IdentityPtr>::Callback done) {
+    confirmations_.identify(secret).then(
+        [this, secret, done = std::move(done)](Result<acl::IdentityPtr> who) mutable {
+          if (who.status().code() == Code::kUnauthenticated && deleted_.insert(secret).second) forget();
+          done(who.ok() ? std::move(who) : identify_in_state(secret));
+        });
+  });
+}
+
+Result<acl::IdentityPtr> AccessControl::identify_in_state(const std::string& secret) {
   if (const auto found = known_.find(secret); found != known_.end()) {
     const acl::IdentityPtr& cached = found->second.identity;
     if (cached->expires.count() == 0 || now() < cached->expires) return identities_.asking(cached);
@@ -126,7 +156,7 @@ Result<acl::IdentityPtr> AccessControl::identify(const std::string& secret) {
   }
   if (secret == "allow" || secret == "deny" || secret == "manage")
     return Status(Code::kInternal, "Cannot resolve root ACL");
-  if (lagging_ && state::find_token_by_secret(state_.snapshot(), secret)) return not_found();
+  if (deleted_.contains(secret)) return not_found();
   Known known;
   Result<acl::Identity> identity = look_up(secret, known.records);
   if (!identity.ok()) return identity.status();
@@ -187,7 +217,7 @@ Async<acl::IdentityPtr> AccessControl::resolve(const std::string& secret, bool f
   Result<acl::IdentityPtr> who = identify(secret);
   if (who.status().code() != Code::kUnauthenticated) return who;
   if (!has_tokens()) return primarys_.identify(secret);
-  if (lagging_) return leaders_.identify(secret);
+  if (needs_confirmation(secret)) return confirm(secret);
   if (state::find_token_by_secret(state_.snapshot(), secret)) return who;  // it has expired
   return follows ? leaders_.identify(secret) : std::move(who);
 }

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <set>
 #include <stop_token>
 #include <string>
 #include <string_view>
@@ -95,6 +96,8 @@ class AccessControl {
   }
   /// While the state lags behind a leader, it may hold a deleted token; resolve() then asks that leader.
   void set_lagging(bool lagging);
+  /// The state is current again. Until then, a token that the leader did not know stays refused.
+  void on_caught_up() { deleted_.clear(); }
   /// Revokes all identities.
   void forget();
   /// Revokes the identities that depend on an ACL record that a commit has changed.
@@ -102,7 +105,7 @@ class AccessControl {
   /// What identify() has cached for a token, or null.
   acl::IdentityPtr find_known(const std::string& secret) const {
     const auto found = known_.find(secret);
-    return found == known_.end() ? nullptr : found->second.identity;
+    return found == known_.end() || lagging_ ? nullptr : found->second.identity;
   }
 
   /// Whether somebody may have a command carried out. kPermissionDenied, with Consul's text. Of a transaction
@@ -129,6 +132,9 @@ class AccessControl {
     std::stop_source revocation{};
   };
 
+  bool needs_confirmation(const std::string& secret) const;
+  Async<acl::IdentityPtr> confirm(const std::string& secret);
+  Result<acl::IdentityPtr> identify_in_state(const std::string& secret);
   Result<acl::Identity> look_up(const std::string& secret, std::vector<std::string>& records);
   void revoke_if(const std::function<bool(const Known&)>& ended);
   void await_expiry(std::chrono::nanoseconds expires);
@@ -142,11 +148,12 @@ class AccessControl {
   const std::string absent_name_ = options_.conceal ? "absent-" + env::random_uuid(env_.random()) : "";
   absl::flat_hash_map<std::string, Known> known_;
   bool lagging_ = false;
+  std::set<std::string> deleted_;  ///< secrets in the outdated state
   std::size_t sweep_at_ = kMostKnown;
   const std::unique_ptr<env::Timer> expiry_ = env_.make_timer();
   std::chrono::nanoseconds next_expiry_{};  ///< 0: the timer is not running
   auth::Identities identities_{env_};
-  auth::Tokens leaders_, primarys_;
+  auth::Tokens leaders_, primarys_, confirmations_;
 };
 
 }  // namespace discovery::server

@@ -320,8 +320,8 @@ void Membership::settle_servers() {
 }
 
 /// Tells apart clusters without an ID: this leader does not call a non-member, so whoever does leads another
-/// cluster. A server that was just removed reports a leader only briefly; any other stays out until it is
-/// empty.
+/// cluster. A server that was just removed reports a leader only briefly; during this term, any other stays
+/// out until it is empty.
 void Membership::add_unless_led(const raft::Change& addition) {
   static constexpr Duration kRecentContact = std::chrono::seconds(2);
   changing_ = true;
