@@ -4,6 +4,7 @@ import functools
 import hashlib
 import os
 import re
+import shutil
 import subprocess
 import tempfile
 from collections import defaultdict
@@ -17,10 +18,9 @@ FLAGS = ["-std=c++20", "-I.", "-Iinclude", "-DASIO_STANDALONE", "-DASIO_NO_DEPRE
 
 def write_patched_headers(folder: Path) -> None:
     """RapidJSON 1.1.0 has an unused operator that assigns to constant members, which this clang rejects."""
-    header = Path("rapidjson/document.h")
-    (folder / header).parent.mkdir()
-    text = (SYSTEM_HEADERS / header).read_text().replace("{ s = rhs.s; length = rhs.length; }", "= delete;")
-    (folder / header).write_text(text.replace('#include "', '#include "rapidjson/'))
+    shutil.copytree(SYSTEM_HEADERS / "rapidjson", folder / "rapidjson")
+    header = folder / "rapidjson/document.h"
+    header.write_text(header.read_text().replace("{ s = rhs.s; length = rhs.length; }", "= delete;"))
 
 
 @functools.cache
