@@ -68,7 +68,8 @@ class Server(Process):
         return self.log.read_text()
 
     def doctor(self):
-        return subprocess.run([DAEMON, "doctor", f"-http-addr={self.address}:8500"], capture_output=True, text=True, timeout=30).stdout
+        doctor = [DAEMON, "doctor", f"-http-addr={self.address}:8500"]
+        return subprocess.run(doctor, capture_output=True, text=True, timeout=30).stdout
 
     def await_log(self, text):
         wait_for(f"{text!r} in the log of {self.name}", lambda: text in self.log.read_text(), 30)
@@ -147,7 +148,7 @@ def damaged_voter(store):
         expect("the damaged file is kept", damaged.has_kept(content))
     with step("a damaged survivor recovers from the lost quorum, and indexes rise"):
         damaged.put("data/lost", "second-value")
-        wait_for("the entry on its disk", lambda: any(b"second-value" in log.read_bytes() for log in damaged.raft.glob("log/*.log")))
+        wait_for("its copy", lambda: any(b"second-value" in log.read_bytes() for log in damaged.raft.glob("log/*.log")))
         damaged.kill()
         index = max(leader.index() for _ in range(30))
         leader.kill()

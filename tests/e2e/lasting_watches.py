@@ -140,16 +140,20 @@ def revoked_token():
     (Run.folder / f"{full}.disk").write_text("full")
     for _ in range(30):  # more than the leader sends ahead
         write(leader, "kv/filler", "f" * 400_000)
+
+    def status_for(secret, path):
+        return attempt(full, "GET", f"/v1/{path}", None, {"X-Consul-Token": secret}).status
+
     headers = {"X-Consul-Token": ROOT_TOKEN}
     until("the deletion", lambda: attempt(leader, "DELETE", f"/v1/acl/token/{token['AccessorID']}", None, headers).status, 200)
     with step("a server with a full disk refuses a deleted token, and accepts others"):
-        until("the status", lambda: attempt(full, "GET", "/v1/agent/self", None, {"X-Consul-Token": token["SecretID"]}).status, 403)
+        until("the status", lambda: status_for(token["SecretID"], "agent/self"), 403)
         wait_for("another token", lambda: call(full, "agent/self"), WITHIN)
     with step("it does the same without a leader"):
         processes[leader].kill()
         for _ in range(12):
             for secret, status in (ROOT_TOKEN, 200), (token["SecretID"], 403):
-                expect("the status", attempt(full, "GET", "/v1/catalog/nodes?stale", None, {"X-Consul-Token": secret}).status, status)
+                expect("the status", status_for(secret, "catalog/nodes?stale"), status)
             time.sleep(0.25)  # spans the time in which the server notices the loss
 
 
