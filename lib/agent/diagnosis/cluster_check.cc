@@ -89,6 +89,13 @@ void check_servers(const std::vector<AgentFacts>& agents, const RaftFacts& raft,
                           "operator autopilot state` shows how far it lags.",
                           1});
     }
+    if (member == nullptr && !agent.read_replica) {
+      problems.push_back(
+          {"server", Severity::kWarning, printable(agent.name), "The leader has not added the server.",
+           "The leader's log has the cause. Check the server's certificate and RPC port, and that "
+           "it has no data of another cluster.",
+           2});
+    }
     if ((member == nullptr || !member->votes) && !agent.read_replica) {
       problems.push_back({"non-voter", Severity::kWarning, printable(agent.name), "The server has no vote.",
                           "It is promoted after autopilot's server_stabilization_time if it stays healthy "
