@@ -10,6 +10,7 @@
 #include "lib/foundation/base/go_number.h"
 #include "lib/foundation/base/go_time.h"
 #include "lib/model/errors.h"
+#include "lib/model/staleness.h"
 #include "lib/node/backup_store.h"
 
 namespace discovery::node {
@@ -165,7 +166,7 @@ void Backups::save(bool stale) {
     if (saved.status().message().find(model::no_leader().message()) != std::string::npos)
       return wait_for_leader(saved.status(), kLeaderPoll);
     if (!saved.ok()) return fail(saved.status());
-    if (stale && !saved->known_leader) {
+    if (stale && (!saved->known_leader || saved->last_contact > model::kMaxLag)) {
       // The archive was made in vain, which only a small state can afford often.
       const bool small = !saved->more && saved->archive.size() <= model::SavedState::kPieceBytes;
       return wait_for_leader(model::no_leader(), small ? kLeaderPoll : std::min(interval_, kMaxRetry));

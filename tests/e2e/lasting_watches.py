@@ -171,6 +171,9 @@ def full_disk():
     with step("its DNS and its stale reads follow"):
         until("DNS", lambda: {dns_code(full) for _ in range(20)}, {NXDOMAIN})
         until("a stale read", lambda: value_in(call(full, "kv/key?stale")), "new")
+    with step("its stale snapshot reports its age"):
+        headers = attempt(full, "GET", "/v1/snapshot?stale").headers
+        expect("the last contact is long ago", int(headers["X-Consul-LastContact"]) >= 3000, seen=headers)
 
 
 def lost_quorum():

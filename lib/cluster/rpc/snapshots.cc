@@ -46,12 +46,14 @@ struct SnapshotAnswer {
   std::string error;
   Index index = 0;
   bool known_leader = false;
+  std::int64_t last_contact = 0;  ///< in nanoseconds
 };
 template <class Archive, codec::Described<SnapshotAnswer> R>
 void describe(Archive& archive, R& answer) {
   archive.field("Error", answer.error);
   archive.field("Index", answer.index);
   archive.field("KnownLeader", answer.known_leader);
+  archive.field("LastContact", answer.last_contact);
 }
 
 /// The size of the one value at the beginning of what has come; 0 while it is not whole.
@@ -162,7 +164,7 @@ class Snapshots::Session : public std::enable_shared_from_this<Session> {
       if (!saved.ok()) return self->answer(saved.status());
       self->bytes_ = std::move(saved->archive);
       self->more_ = std::move(saved->more);
-      self->answer({}, saved->index, saved->known_leader);
+      self->answer({}, saved->index, saved->known_leader, saved->last_contact);
     });
   }
 
@@ -182,11 +184,11 @@ class Snapshots::Session : public std::enable_shared_from_this<Session> {
         });
   }
 
-  void answer(const Status& status, Index index = 0, bool known_leader = true) {
+  void answer(const Status& status, Index index = 0, bool known_leader = true, Duration last_contact = {}) {
     if (!answer_.empty()) return;
     if (!status.ok() || head_.order == Order::kRestore) bytes_.clear();
-    answer_ = codec::to_msgpack(
-        SnapshotAnswer{status.message(), std::max<Index>(index, 1), status.ok() && known_leader});
+    answer_ = codec::to_msgpack(SnapshotAnswer{status.message(), std::max<Index>(index, 1),
+                                               status.ok() && known_leader, last_contact.count()});
     write(answer_);
     if (reader_) std::exchange(reader_, nullptr)(upload_lost());
   }
@@ -375,7 +377,8 @@ class Transfer : public std::enable_shared_from_this<Transfer> {
   }
 
   void deliver(std::string piece, bool last) {
-    model::SavedState saved{std::move(piece), answer_->index, nullptr, answer_->known_leader};
+    model::SavedState saved{std::move(piece), answer_->index, nullptr, answer_->known_leader,
+                            Duration(answer_->last_contact)};
     if (last) return end(std::move(saved));
     saved.more = [self = shared_from_this()] { return self->next(); };
     timer_->cancel();

@@ -102,8 +102,8 @@ Async<model::SavedState> Server::archive_state() {
   };
   return base::and_then<model::SavedState>(
       env::computed_by<Made>(*archivist_, std::move(make)),
-      [this, index = meta.index, led = !log_->leader_address().empty()](Made made) {
-        model::SavedState saved{std::move(made.first), index, nullptr, led};
+      [this, index = meta.index, then = current_meta()](Made made) {
+        model::SavedState saved{std::move(made.first), index, nullptr, then.known_leader, then.last_contact};
         if (made.rest) {
           const std::shared_ptr<HeldSpool> held(new HeldSpool{std::move(made.rest), archive_enders_});
           saved.more = [this, held] {

@@ -32,6 +32,7 @@ struct SavedState {
   /// loop's, while the agent runs.
   std::function<Async<std::string>()> more{};
   bool known_leader = true;  ///< to the server that made it
+  Duration last_contact{};   ///< as in Meta
 };
 
 /// An archive to restore.

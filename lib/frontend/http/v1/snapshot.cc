@@ -40,6 +40,7 @@ void save(model::AgentControl& control, const Request& request, Reply reply) {
         Meta meta;
         meta.index = saved->index;
         meta.known_leader = saved->known_leader;
+        meta.last_contact = saved->last_contact;
         add_meta(response.headers, meta);
         response.body = std::move(saved->archive);
         if (!saved->more) return std::move(reply).send_as_is(std::move(response));
