@@ -437,6 +437,8 @@ struct Read {
   /// What was last seen will do where nobody can be asked; its Meta says that it is not live. Backends that
   /// hold the state themselves have nothing older to show.
   bool accept_last_known = false;
+  /// The caller compares rows, so it wants the result after a change of server even if the index is the same.
+  bool compares_rows = false;
   /// Of a watch: answers come at most so often; who reads the latest only has nothing of those in between.
   Duration pace{};
   /// Who asks: rows that he may not see are left out, and only those who may see the same share an answer.

@@ -8,7 +8,9 @@ import argparse
 import base64
 import contextlib
 import functools
+import hashlib
 import http.client
+import io
 import json
 import os
 import pathlib
@@ -17,6 +19,7 @@ import socket
 import struct
 import subprocess
 import sys
+import tarfile
 import threading
 import time
 import urllib.parse
@@ -114,6 +117,35 @@ def restore():
     with step("a blocking query with an index from before the restore returns"):
         for address, mode in ((leader, ""), (follower, "&stale"), (CLIENT, "")):
             expect(address, value_in(call(address, f"kv/key?index={index}{mode}")), "good")
+
+
+def restore_during_pause():
+    address = SERVERS[0]
+    server = start(address, "-server", "-bootstrap", join=())
+    client = start(CLIENT, join=SERVERS[:1])
+    write(CLIENT, "kv/key", "first value")
+    archive = replace_in_archive(attempt(address, "GET", "/v1/snapshot").body, b"first value", b"other value")
+    watches = watches_at(client=CLIENT)
+    time.sleep(1)  # nothing tells that the queries have reached the server
+    client.process.send_signal(signal.SIGSTOP)
+    server.kill()
+    server.start()
+    wait_for("the restore", lambda: attempt(address, "PUT", "/v1/snapshot", archive).status == 200)
+    time.sleep(21)  # for 20 s the server ends queries of unchanged results early
+    client.process.send_signal(signal.SIGCONT)
+    expect_shown(watches, "other value", "at the same index")
+
+
+def replace_in_archive(archive, old, new):
+    with tarfile.open(fileobj=io.BytesIO(archive)) as source:
+        files = {name: source.extractfile(name).read().replace(old, new) for name in ("meta.json", "state.bin")}
+    files["SHA256SUMS"] = "".join(f"{hashlib.sha256(data).hexdigest()}  {name}\n" for name, data in files.items()).encode()
+    with tarfile.open(fileobj=(result := io.BytesIO()), mode="w:gz") as target:
+        for name, data in files.items():
+            member = tarfile.TarInfo(name)
+            member.size = len(data)
+            target.addfile(member, io.BytesIO(data))
+    return result.getvalue()
 
 
 def restore_at_consul():
@@ -281,7 +313,8 @@ def main():
     parser.add_argument("--keep", action="store_true", help="keep logs and data")
     parser.add_argument("scenarios", nargs="*")
     parser.parse_args(namespace=options)
-    scenarios = [restore, full_disk, revoked_token, lost_quorum, hung_server, concurrent_acquire, delay_and_restart]
+    scenarios = [restore_during_pause, restore, full_disk, revoked_token, lost_quorum, hung_server, concurrent_acquire,
+                 delay_and_restart]
     by_name = {each.__name__: each for each in scenarios + ([restore_at_consul] if options.consul else [])}
     return run_scenarios(options.scenarios or by_name, lambda name: by_name[name](), options.keep)
 

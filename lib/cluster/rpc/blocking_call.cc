@@ -45,8 +45,8 @@ std::optional<model::Read> BlockingCall::follow_up(const model::Answer& answer, 
   const Duration passed = now - began_;
   if (passed >= read_.wait || model::is_outdated(answer.meta)) return std::nullopt;
   const bool early = now < attempt_end_;
-  if (early ? !may_predate_restore(answer, read_.min_index) : answer.meta.index != read_.min_index)
-    return std::nullopt;
+  const bool waits_on = answer.meta.index == read_.min_index && !read_.compares_rows;
+  if (early ? !may_predate_restore(answer, read_.min_index) : !waits_on) return std::nullopt;
   model::Read read = read_;
   if (early) read.min_index = 0;
   read.wait -= passed;

@@ -113,6 +113,7 @@ WatchedQuestion::WatchedQuestion(env::Env& env, Ask ask, const WatchPermissions&
       query_(std::move(query)),
       read_(std::move(read)),
       timer_(env.make_timer()) {
+  read_.compares_rows = true;
   if (permissions) permissions_ = permissions(read_.call.token, [this] { restart(); });
   restart();
 }
@@ -288,7 +289,7 @@ void SharedWaits::board(std::uint64_t number, const std::string& key, const mode
                         const model::Read& read) {
   Waiter& waiter = waiters_.at(number);
   std::shared_ptr<Flight>& open = open_[key];
-  const bool begins = !open || open->due > waiter.due;
+  const bool begins = !open || open->due > waiter.due || (read.compares_rows && !open->read.compares_rows);
   if (begins) open = std::make_shared<Flight>(Flight{key, query, read, waiter.due});
   const std::shared_ptr<Flight> flight = waiter.flight = open;
   flight->waiters.insert(number);

@@ -34,6 +34,12 @@ TEST_CASE("a blocking call rechecks an index that a restore may have undone", "[
     CHECK(rest.min_index == 7);
     CHECK(rest.wait == 49s);
   }
+  SECTION("a watch gets the result of a retry, whose rows may differ at the same index") {
+    read.compares_rows = true;
+    BlockingCall watch(read, 0s);
+    CHECK(watch.retry(10s).wait == 1s);
+    CHECK_FALSE(watch.follow_up(result(7), 11s));
+  }
 }
 
 }  // namespace
