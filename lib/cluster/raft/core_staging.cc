@@ -79,6 +79,7 @@ bool Core::staging_written() const noexcept {
 
 void Core::stage(SnapshotRequest snapshot) {
   Log replaced = std::exchange(log_, Log(snapshot.mark));
+  log_.inherit_members(replaced);
   if (!staged_) staged_ = Staged{.previous = std::move(replaced)};
   staged_->snapshot = std::move(snapshot);
   refuse_waiting(0);

@@ -7,7 +7,12 @@
 namespace discovery::raft {
 
 Log::Log(SnapshotMark base) : terms_{base.last}, last_(base.last) {
-  configurations_.push_back({base.configuration_index, std::move(base.configuration)});
+  add_configuration(base.configuration_index, std::move(base.configuration));
+}
+
+void Log::add_configuration(Index index, Configuration members) {
+  for (const Server& server : members.servers) all_members_.insert(server.id);
+  configurations_.push_back({index, std::move(members)});
 }
 
 std::optional<std::uint64_t> Log::term(Index index) const noexcept {
@@ -37,7 +42,7 @@ void Log::append(Entry entry) {
   last_ = {entry.term, entry.index};
   if (entry.type == EntryType::kConfiguration) {
     if (auto members = decode_configuration(entry.data); members.ok())
-      configurations_.push_back({entry.index, *std::move(members)});
+      add_configuration(entry.index, *std::move(members));
   }
   if (const ClusterId id = entry.type == EntryType::kNoop ? parse_cluster_id(entry.data) : 0; id != 0)
     identities_.push_back({entry.index, id});

@@ -5,7 +5,9 @@
 #include <cstdint>
 #include <deque>
 #include <optional>
+#include <set>
 #include <span>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -71,6 +73,11 @@ class Log {
   Index configuration_index() const noexcept { return configurations_.back().index; }
   /// Whether a server has a vote, or may have it again: a configuration behind `commit` can be taken back.
   bool may_vote(std::string_view id, Index commit) const noexcept;
+  /// Whether a server was in any configuration that this object has held or inherited.
+  bool was_member(const std::string& id) const { return all_members_.contains(id); }
+  void inherit_members(const Log& earlier) {
+    all_members_.insert(earlier.all_members_.begin(), earlier.all_members_.end());
+  }
   /// What a snapshot up to `index` has to say. REQUIRES: base() <= `index` <= last(), and nothing behind it
   /// was released.
   SnapshotMark mark(Index index) const;
@@ -96,6 +103,7 @@ class Log {
     Configuration members{};
   };
 
+  void add_configuration(Index index, Configuration members);
   Index first_kept() const noexcept { return last_.index + 1 - kept_.size(); }
 
   std::vector<Position> terms_;  ///< base(), and each entry whose term is not that of the one before
@@ -103,6 +111,7 @@ class Log {
   std::deque<Kept> kept_;
   std::uint64_t written_ = 0;  ///< the end of the last entry
   std::vector<Members> configurations_;
+  std::set<std::string> all_members_;
   std::vector<Identity> identities_;
 };
 

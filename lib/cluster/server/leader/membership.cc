@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "lib/cluster/gossip/cluster_choice.h"
 #include "lib/cluster/gossip/consul_pool.h"
 #include "lib/foundation/base/strings.h"
 
@@ -115,6 +116,20 @@ std::optional<raft::Change> next_move(const raft::Configuration& cluster,
     if (!disputed) return raft::Change{raft::Change::Kind::kMove, server.agent.id, server.address};
   }
   return std::nullopt;
+}
+
+constexpr Duration kRecentContact = std::chrono::seconds(2);
+
+/// Why a server without this cluster's ID may belong to another cluster; empty if it can be added. Only
+/// members get this cluster's entries and hear its leader. The first entry is no more than an attempt to
+/// bootstrap.
+std::string reason_to_exclude(const Result<model::LogStanding>& standing, bool was_member) {
+  if (!standing.ok()) return standing.status().to_string();
+  if (standing->index > 1 && !was_member) {
+    return "it has Raft data without this cluster's ID, and is not known as a former member. " +
+           std::string(gossip::ClusterChoice::kRemedy);
+  }
+  return standing->last_contact.value_or(kRecentContact) < kRecentContact ? "it has another leader" : "";
 }
 
 }  // namespace
@@ -308,7 +323,7 @@ void Membership::settle_servers() {
       return server.agent.id == step->id && !server.agent.cluster.empty() &&
              server.agent.cluster == parts_.neighbours.cluster_id();
     });
-    return step->kind == raft::Change::Kind::kAddNonVoter && !has_own_id ? add_unless_led(*step)
+    return step->kind == raft::Change::Kind::kAddNonVoter && !has_own_id ? add_unless_foreign(*step)
                                                                          : change(*step);
   }
   if (const auto step = pruned_server(known)) return change(*step);
@@ -319,27 +334,21 @@ void Membership::settle_servers() {
   dismiss_removed(known);
 }
 
-/// Tells apart clusters without an ID: this leader does not call a non-member, so whoever does leads another
-/// cluster. A server that was just removed reports a leader only briefly; during this term, any other stays
-/// out until it is empty.
-void Membership::add_unless_led(const raft::Change& addition) {
-  static constexpr Duration kRecentContact = std::chrono::seconds(2);
+void Membership::add_unless_foreign(const raft::Change& addition) {
   changing_ = true;
   parts_.neighbours.ask_standing(
       addition.address, lifetime_.guard([this, addition](const Result<model::LogStanding>& standing) {
-        const auto [entry, is_new] = deferred_.try_emplace(addition.id);
-        Deferred& deferred = entry->second;
-        const bool is_led = standing.ok() && standing->last_contact.value_or(kRecentContact) < kRecentContact;
-        deferred.times_led += is_led ? 1 : 0;
-        if (standing.ok() && !is_led && (deferred.times_led < 3 || standing->index == 0)) {
-          deferred_.erase(entry);
+        const std::string reason =
+            reason_to_exclude(standing, parts_.log.node().core().log().was_member(addition.id));
+        if (reason.empty()) {
+          deferred_.erase(addition.id);
           return change(addition);
         }
+        Deferred& deferred = deferred_[addition.id];
         deferred.until = env_.clock().monotonic() + kRecentContact;
-        if (is_new) {
+        if (std::exchange(deferred.reason, reason) != reason) {
           env_.log().write(Level::kWarn, "leader",
-                           "not adding server " + addition.id + " " + addition.address + ": " +
-                               (is_led ? "it has another leader" : standing.status().message()));
+                           "not adding server " + addition.id + " " + addition.address + ": " + reason);
         }
         changing_ = false;
         servers_->start({}, [this] { settle_servers(); });

@@ -72,7 +72,7 @@ class Membership {
   void look();
   void settle_servers();
   void change(const raft::Change& change);
-  void add_unless_led(const raft::Change& addition);
+  void add_unless_foreign(const raft::Change& addition);
   void record_servers();
   std::optional<raft::Change> pruned_server(const std::vector<KnownServer>& known) const;
   std::optional<raft::Change> promotion();
@@ -93,7 +93,7 @@ class Membership {
   /// A server without this cluster's ID that was not added.
   struct Deferred {
     Duration until{};
-    int times_led = 0;  ///< how often it has reported another leader
+    std::string reason{};  ///< as last logged
   };
   std::map<std::string, Deferred> deferred_;  ///< by server ID
   Duration looked_at_servers_{};
