@@ -146,7 +146,7 @@ std::unique_ptr<server::RaftLog> ClusterMember::make_log() {
   auto log = std::make_unique<server::RaftLog>(parts_.env, std::move(options), &transport_);
   log_ = log.get();
   log_->on_change([this] {
-    if (pools_ != nullptr) pools_->set_cluster(cluster_id());
+    if (pools_ != nullptr) announce_cluster(*pools_);
   });
   return log;
 }
@@ -226,6 +226,13 @@ void ClusterMember::end() {
   log_ = nullptr;
   clients_.clear();
   datacenters_->end();
+}
+
+void ClusterMember::announce_cluster(Pools& pools) const {
+  std::vector<std::string> ids;
+  for (const raft::Server& server : core().configuration().servers) ids.push_back(server.id);
+  if (ids.empty()) ids.push_back(core().options().id);  // an empty list would vouch for every server
+  pools.set_cluster(cluster_id(), std::move(ids));
 }
 
 void ClusterMember::set_pools(Pools* pools) {

@@ -87,6 +87,8 @@ class ClusterMember final : public server::Neighbours, public rpc::ServerCalls {
   Status start();
   /// Answers others from now on. Errors: as env::Env::listen().
   Status listen(server::Admission& admission);
+  /// Tells `pools` to which cluster this server belongs.
+  void announce_cluster(Pools& pools) const;
   /// Knows the others from now on. `pools` is null before it goes.
   void set_pools(Pools* pools);
   /// Something has happened to a member of a pool.

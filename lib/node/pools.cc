@@ -137,7 +137,11 @@ Status no_wan() { return {Code::kFailedPrecondition, "WAN Federation is disabled
 Pools::Pools(Parts parts)
     : parts_(std::move(parts)),
       place_timer_(parts_.env.make_timer()),
-      flood_timer_(parts_.env.make_timer()) {}
+      flood_timer_(parts_.env.make_timer()),
+      challenger_timer_(parts_.env.make_timer()) {
+  if (!parts_.config.server) return;
+  for (Part* part : {&lan_, &wan_}) part->clusters.set_own(parts_.config.datacenter, {});
+}
 
 // --- the beginning ------------------------------------------------------------------------------------
 
@@ -161,7 +165,7 @@ Status Pools::open(Part& part) {
   const std::vector<std::string> keys = options.keys;
   if (const auto keyring = gossip::Keyring::create(keys); !keyring.ok())
     return invalid_argument("Failed to configure keyring: " + keyring.status().message());
-  if (!own_cluster_.empty()) gossip::set_cluster_id(options.serf.tags, own_cluster_);
+  if (!own_cluster_.empty()) gossip::set_cluster_id(options.serf.tags, own_cluster_, own_members_);
   if (part.kind == PoolKind::kLan) {
     // Known from the start, so they need no announcement of their own.
     const auto risks = diagnosis::check_settings(exposure_of(parts_.config, !keys.empty()));
@@ -307,6 +311,23 @@ void Pools::report_members(const Part& part, const std::vector<Member>& members)
   for (const Member& member : members) parts_.member(part.kind, member);
 }
 
+void Pools::check_challengers_in(Duration pause) {
+  static constexpr Duration kRecheckInterval = std::chrono::seconds(10);
+  challenger_timer_->start(pause, [this] {
+    for (Part* part : {&lan_, &wan_}) {
+      for (const auto& challenger : part->clusters.challengers()) {
+        check_challengers_in(kRecheckInterval);
+        parts_.backend.query(model::GetLeader{}, challenger.datacenter)
+            .then(lifetime_.guard([part, challenger](const Result<model::Answer>& answer) {
+              const auto* const leader = answer.ok() ? std::get_if<model::Names>(&answer->value()) : nullptr;
+              if (leader != nullptr && !leader->empty() && !leader->front().empty())
+                part->clusters.confirm_rival(challenger);
+            }));
+      }
+    }
+  });
+}
+
 void Pools::count(std::string_view what) {
   parts_.metrics.add(parts_.metrics.series(metrics::Kind::kCounter, what));
 }
@@ -325,9 +346,11 @@ void Pools::take(Part& part, const gossip::SerfEvent& event) {
     if (change->kind == Kind::kLeave) count("serf.member.left");
     if (change->kind == Kind::kFailed) count("serf.member.failed");
     report_members(part, part.clusters.update(change->member));
+    if (change->kind == Kind::kReap) report_members(part, part.clusters.forget(change->member.name));
+    const auto server = gossip::read_server(change->member);
+    if (server) check_challengers_in(Duration::zero());
     if (change->kind != Kind::kJoin) return;
     count("serf.member.join");
-    const auto server = gossip::read_server(change->member);
     if (server && parts_.member && part.kind == PoolKind::kLan) flood_in(Duration::zero());
     if (parts_.member || !server || server->datacenter == parts_.config.datacenter) return;
     parts_.env.log().write(Level::kWarn, "agent",
@@ -452,13 +475,15 @@ void Pools::update_tags(Part& part, const std::function<base::Labels(base::Label
   if (tags != before) part.pool->act([&](Serf& serf, Time now) { return serf.set_tags(now, tags).ok(); });
 }
 
-void Pools::set_cluster(const std::string& id) {
-  if (std::exchange(own_cluster_, id) == id) return;
+void Pools::set_cluster(const std::string& id, std::vector<std::string> members) {
+  if (id.empty() || (id == own_cluster_ && members == own_members_)) return;
+  own_cluster_ = id;
+  own_members_ = std::move(members);
   for (Part* part : {&lan_, &wan_}) {
     update_tags(*part, [&](base::Labels tags) {
       const base::Text* const conditions = tags.find(kConditionsTag);
       const auto kept = diagnosis::decode_conditions(conditions != nullptr ? conditions->view() : "");
-      gossip::set_cluster_id(tags, id);
+      gossip::set_cluster_id(tags, id, own_members_);
       return with_conditions(std::move(tags), kept);
     });
     report_members(*part, part->clusters.set_own(parts_.config.datacenter, id));

@@ -91,8 +91,9 @@ class Pools {
   void announce(const std::vector<diagnosis::Condition>& conditions);
   /// members() omits this tag, because reading it takes operator:read.
   static constexpr std::string_view kConditionsTag = "doctor";
-  /// Announces this server's cluster ID, and keeps servers with another one out. Also before start().
-  void set_cluster(const std::string& id);
+  /// Announces this server's cluster ID and its members' node IDs, and keeps servers of other clusters out.
+  /// Also before start().
+  void set_cluster(const std::string& id, std::vector<std::string> members);
   /// The ID of the cluster that this agent takes for its datacenter's; empty: it knows none.
   std::string cluster() const { return lan_.clusters.chosen(parts_.config.datacenter); }
   /// Describes a server of another cluster that is in the LAN pool or was recently kept out; otherwise empty.
@@ -140,6 +141,7 @@ class Pools {
   void note_refusal(const Status& status);
   void update_tags(Part& part, const std::function<base::Labels(base::Labels)>& change);
   void report_members(const Part& part, const std::vector<gossip::Member>& members) const;
+  void check_challengers_in(Duration pause);
   void schedule_rejoin(Part& part);
   bool knows_other_datacenter() const;
   void give_up(const Status& why);
@@ -157,9 +159,10 @@ class Pools {
   std::vector<UniqueFunction<void()>> leaving_;
   /// By the pool and its query; with the number of its report.
   std::map<std::pair<PoolKind, std::uint64_t>, std::pair<std::shared_ptr<KeyChange>, std::size_t>> changes_;
-  std::unique_ptr<env::Timer> place_timer_, flood_timer_;
+  std::unique_ptr<env::Timer> place_timer_, flood_timer_, challenger_timer_;
   std::optional<model::Coordinate> told_place_;
   std::string own_cluster_;
+  std::vector<std::string> own_members_;
   std::string refusal_;  ///< the latest between clusters, by either side
   Duration refusal_expires_{};
   bool tried_join_ = false;

@@ -54,7 +54,7 @@ class ServerRole final : public Role {
 
   Status join(Pools* pools, grpc::Server& grpc) override {
     if (Status status = cluster_ ? cluster_->listen(admission_) : Status(); !status.ok()) return status;
-    if (cluster_ && pools != nullptr) pools->set_cluster(cluster_->cluster_id());
+    if (cluster_ && pools != nullptr) cluster_->announce_cluster(*pools);
     if (Status status = pools != nullptr ? pools->start() : Status(); !status.ok()) return status;
     if (cluster_) cluster_->set_pools(pools);
     if (accepts_peers(parts_.config)) {

@@ -16,8 +16,10 @@ Async<model::Outcome> OwnRequests::apply(model::Command command) const {
   return backend_.apply(std::move(command), own_read().call);
 }
 
-Async<model::Answer> OwnRequests::query(model::Query query) const {
-  return backend_.query(std::move(query), own_read());
+Async<model::Answer> OwnRequests::query(model::Query query, std::string datacenter) const {
+  model::Read read = own_read();
+  read.call.datacenter = std::move(datacenter);
+  return backend_.query(std::move(query), std::move(read));
 }
 
 std::unique_ptr<model::WatchHandle> OwnRequests::watch(model::Query query, model::Sink& sink) const {

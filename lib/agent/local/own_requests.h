@@ -18,7 +18,7 @@ class OwnRequests {
   OwnRequests(model::Backend& backend, const AclTokensConfig* tokens) : backend_(backend), tokens_(tokens) {}
 
   Async<model::Outcome> apply(model::Command command) const;
-  Async<model::Answer> query(model::Query query) const;
+  Async<model::Answer> query(model::Query query, std::string datacenter = {}) const;
   std::unique_ptr<model::WatchHandle> watch(model::Query query, model::Sink& sink) const;
 
  private:

@@ -1,32 +1,55 @@
 #include "lib/cluster/gossip/cluster_choice.h"
 
+#include <set>
 #include <utility>
 
-#include "lib/cluster/gossip/consul_pool.h"
 #include "lib/foundation/base/strings.h"
 
 namespace discovery::gossip {
 namespace {
 
 std::string describe_foreign(std::string_view name, const std::string& theirs, const std::string& ours) {
-  return "server " + base::go_quote(name) + " belongs to cluster " + base::go_quote(theirs) +
-         ", not to cluster " + base::go_quote(ours);
+  const auto describe = [](const std::string& id) {
+    return id.empty() ? "a cluster without an ID" : "cluster " + base::go_quote(id);
+  };
+  return "server " + base::go_quote(name) + " belongs to " + describe(theirs) + ", not to " + describe(ours);
 }
 
 }  // namespace
 
+/// A server that could announce an ID but has none is usually waiting to be added.
+bool ClusterChoice::Record::counts() const {
+  return !cluster.empty() || agent.release.empty() || agent.release.starts_with("0.3.");
+}
+
+Member ClusterChoice::Record::shown() const {
+  Member result = member;
+  if (foreign) result.status = Member::Status::kFailed;
+  return result;
+}
+
 std::vector<Member> ClusterChoice::update(const Member& member) {
-  const std::string name = member.name.str();
-  servers_.erase(name);
   const auto agent = read_server(member);
-  if (!agent) return {member};
-  const LiveServer server{member, agent->datacenter, agent->cluster};
-  const bool alive = member.status == Member::Status::kAlive;
-  if (alive) servers_.emplace(name, server);
-  std::vector<Member> changed = choose(server.datacenter);
+  const bool stays = member.status == Member::Status::kAlive || member.status == Member::Status::kFailed;
+  if (!agent || !stays) {
+    std::vector<Member> changed = forget(member.name);
+    changed.push_back(member);
+    return changed;
+  }
+  Record& server =
+      servers_.try_emplace(member.name.str(), Record{.cluster = chosen(agent->datacenter)}).first->second;
+  server.member = member;
+  server.agent = *agent;
+  std::vector<Member> changed = choose(agent->datacenter);
   std::erase_if(changed, [&](const Member& each) { return each.name == member.name; });
-  changed.push_back(alive ? shown(server) : member);
+  changed.push_back(server.shown());
   return changed;
+}
+
+std::vector<Member> ClusterChoice::forget(std::string_view name) {
+  const auto found = servers_.find(name);
+  if (found == servers_.end()) return {};
+  return choose(servers_.extract(found).mapped().agent.datacenter);
 }
 
 std::vector<Member> ClusterChoice::set_own(const std::string& datacenter, const std::string& cluster) {
@@ -35,37 +58,83 @@ std::vector<Member> ClusterChoice::set_own(const std::string& datacenter, const 
   return choose(datacenter);
 }
 
+/// A cluster keeps its servers without an ID while no live server can announce its members.
+std::string ClusterChoice::infer_cluster(const Record& server) const {
+  if (!server.agent.cluster.empty()) return server.agent.cluster;
+  std::map<std::string, bool> listed;  // by cluster
+  for (const auto& [name, other] : servers_) {
+    if (other.alive() && !other.agent.cluster.empty() && other.agent.datacenter == server.agent.datacenter)
+      listed[other.agent.cluster] |= lists_member(other.agent, server.agent.id);
+  }
+  std::string result = listed.contains(server.cluster) ? std::string() : server.cluster;
+  for (const auto& [cluster, is_member] : listed) {
+    if (is_member && cluster == chosen(server.agent.datacenter)) return cluster;
+    if (is_member) result = cluster;
+  }
+  return result;
+}
+
+/// In a server's own datacenter, Raft decides about servers without an ID.
+bool ClusterChoice::is_left_to_raft(const Record& server) const {
+  return server.agent.datacenter == own_datacenter_ && server.agent.cluster.empty();
+}
+
+std::string ClusterChoice::largest(const std::string& datacenter) const {
+  const std::string current = chosen(datacenter);
+  std::map<std::string, int> live{{current, 0}};
+  std::set<std::string> rivals;
+  int current_size = 0;
+  for (const auto& [name, server] : servers_) {
+    if (server.agent.datacenter != datacenter || is_left_to_raft(server)) continue;
+    if (server.cluster == current) ++current_size;
+    if (server.alive() && server.counts()) ++live[server.cluster];
+    if (server.rival) rivals.insert(server.cluster);
+  }
+  std::string best = current;
+  for (const auto& [cluster, size] : live)
+    if (size > live.at(best) && (size > current_size || !rivals.contains(cluster))) best = cluster;
+  return best;
+}
+
 std::vector<Member> ClusterChoice::choose(const std::string& datacenter) {
-  std::map<std::string, int> sizes;
-  for (const auto& [name, server] : servers_)
-    if (server.datacenter == datacenter && !server.cluster.empty()) ++sizes[server.cluster];
-  const std::string previous = chosen(datacenter);
-  std::string best = previous;
-  sizes.emplace(best, 0);
-  for (const auto& [cluster, size] : sizes)
-    if (size > sizes.at(best)) best = cluster;
-  if (datacenter == own_datacenter_ && !own_cluster_.empty()) best = own_cluster_;
-  std::vector<Member> changed;
-  if (best == previous) return changed;
+  for (auto& [name, server] : servers_) {
+    if (server.agent.datacenter != datacenter) continue;
+    const std::string before = std::exchange(server.cluster, infer_cluster(server));
+    server.rival &= server.cluster == before;
+  }
+  const bool is_own = datacenter == own_datacenter_ && !own_cluster_.empty();
+  const std::string best = is_own ? own_cluster_ : largest(datacenter);
   chosen_[datacenter] = best;
-  for (const auto& [name, server] : servers_)
-    if (server.datacenter == datacenter && !server.cluster.empty()) changed.push_back(shown(server));
+  std::vector<Member> changed;
+  for (auto& [name, server] : servers_) {
+    if (server.agent.datacenter != datacenter) continue;
+    const bool was_foreign =
+        std::exchange(server.foreign, server.cluster != best && !is_left_to_raft(server));
+    server.rival &= server.foreign;
+    if (server.alive() && server.foreign != was_foreign) changed.push_back(server.shown());
+  }
   return changed;
+}
+
+std::vector<ClusterChoice::Challenger> ClusterChoice::challengers() const {
+  std::vector<Challenger> result;
+  for (const auto& [name, server] : servers_) {
+    const std::string& datacenter = server.agent.datacenter;
+    if (server.alive() && server.foreign && server.counts() && !server.rival && datacenter != own_datacenter_)
+      result.push_back({name, datacenter, chosen(datacenter)});
+  }
+  return result;
+}
+
+void ClusterChoice::confirm_rival(const Challenger& challenger) {
+  const auto found = servers_.find(challenger.name);
+  if (found != servers_.end() && chosen(challenger.datacenter) == challenger.chosen)
+    found->second.rival = found->second.foreign;
 }
 
 std::string ClusterChoice::chosen(const std::string& datacenter) const {
   const auto found = chosen_.find(datacenter);
   return found == chosen_.end() ? std::string() : found->second;
-}
-
-bool ClusterChoice::is_foreign(const LiveServer& server) const {
-  return !server.cluster.empty() && server.cluster != chosen(server.datacenter);
-}
-
-Member ClusterChoice::shown(const LiveServer& server) const {
-  Member member = server.member;
-  if (is_foreign(server)) member.status = Member::Status::kFailed;
-  return member;
 }
 
 Status ClusterChoice::admit(std::span<const Node> nodes) const {
@@ -77,7 +146,8 @@ Status ClusterChoice::admit(std::span<const Node> nodes) const {
     if (agent->cluster == own_cluster_) return {};
     if (node.gone()) continue;
     const auto live = servers_.find(node.name.view());
-    if (live != servers_.end() && live->second.member.address == node.address) return {};
+    if (live != servers_.end() && live->second.alive() && live->second.member.address == node.address)
+      return {};
     status = {Code::kPermissionDenied,
               describe_foreign(node.name, agent->cluster, own_cluster_) + ". " + std::string(kRemedy)};
   }
@@ -86,7 +156,7 @@ Status ClusterChoice::admit(std::span<const Node> nodes) const {
 
 std::string ClusterChoice::conflict(const std::string& datacenter) const {
   for (const auto& [name, server] : servers_) {
-    if (server.datacenter == datacenter && is_foreign(server))
+    if (server.agent.datacenter == datacenter && server.alive() && server.foreign && server.counts())
       return describe_foreign(name, server.cluster, chosen(datacenter));
   }
   return {};

@@ -9,13 +9,16 @@
 
 #include <discovery/status.h>
 
+#include "lib/cluster/gossip/consul_pool.h"
 #include "lib/cluster/gossip/serf.h"
 
 namespace discovery::gossip {
 
 /// Decides which cluster stands for each datacenter when a pool has servers of several: the agent's own, or
-/// else the one with the most live servers. A tie keeps the choice. Servers without an
-/// ID always count. Pure.
+/// else the one with the most live servers. A tie keeps the choice. A cluster that has run beside the chosen
+/// one is no rebuild of it, so it must also outnumber that one's failed servers.
+///
+/// A server without an ID belongs to the cluster that lists it as a member. The rest form one cluster. Pure.
 class ClusterChoice {
  public:
   /// How the message of admit() ends, also when another agent passes it on.
@@ -26,11 +29,22 @@ class ClusterChoice {
   /// \name Each returns the members whose status has changed; a server of another cluster shows as failed.
   /// @{
   std::vector<Member> update(const Member& member);
-  /// This agent is a server of that cluster.
+  /// Gossip no longer remembers the member.
+  std::vector<Member> forget(std::string_view name);
+  /// This agent is a server of that cluster; empty: it has no ID yet.
   std::vector<Member> set_own(const std::string& datacenter, const std::string& cluster);
   /// @}
 
-  /// Empty: no server of the datacenter has had an ID.
+  /// A live server of another cluster than `chosen`.
+  struct Challenger {
+    std::string name{}, datacenter{}, chosen{};
+  };
+  /// Those that are not known to have run beside the chosen cluster, which may have failed unnoticed.
+  std::vector<Challenger> challengers() const;
+  /// The chosen cluster has had a leader since challengers() returned this one.
+  void confirm_rival(const Challenger& challenger);
+
+  /// Empty: no cluster, or one without an ID.
   std::string chosen(const std::string& datacenter) const;
   /// Refuses `nodes` if they would bring in another cluster than this server's, and nothing of its own.
   /// Changes to live members pass, so that their tags stay current; that includes a record of this server,
@@ -40,17 +54,26 @@ class ClusterChoice {
   std::string conflict(const std::string& datacenter) const;
 
  private:
-  struct LiveServer {
+  /// A live or failed server.
+  struct Record {
     Member member{};
-    std::string datacenter{}, cluster{};
+    PoolAgent agent{};
+    std::string cluster{};  ///< announced or inferred
+    bool foreign = false;
+    bool rival = false;  ///< see confirm_rival()
+
+    bool alive() const { return member.status == Member::Status::kAlive; }
+    bool counts() const;
+    Member shown() const;
   };
 
-  bool is_foreign(const LiveServer& server) const;
-  Member shown(const LiveServer& server) const;
+  std::string infer_cluster(const Record& server) const;
+  bool is_left_to_raft(const Record& server) const;
+  std::string largest(const std::string& datacenter) const;
   std::vector<Member> choose(const std::string& datacenter);
 
-  std::map<std::string, LiveServer, std::less<>> servers_;  ///< by name
-  std::map<std::string, std::string> chosen_;               ///< by datacenter
+  std::map<std::string, Record, std::less<>> servers_;  ///< by name
+  std::map<std::string, std::string> chosen_;           ///< by datacenter
   std::string own_datacenter_, own_cluster_;
 };
 

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "lib/foundation/base/strings.h"
+#include "lib/foundation/deflate/crc32.h"
 
 namespace discovery::gossip {
 namespace {
@@ -100,11 +101,24 @@ Status admit_servers(std::span<const Node> nodes) {
   return {};
 }
 
+std::string member_hash(std::string_view node_id) {
+  constexpr std::uint32_t kSmallest = 10'000;  // of five digits
+  return '.' + std::to_string(kSmallest + base::crc32(node_id) % (9 * kSmallest));
+}
+
 }  // namespace
 
-void set_cluster_id(base::Labels& tags, const std::string& id) {
+void set_cluster_id(base::Labels& tags, const std::string& id, const std::vector<std::string>& members) {
+  constexpr std::size_t kMaxListedMembers = 12;  // all tags share 512 bytes
   const std::string_view release = tag(tags, kReleaseTag);
-  tags.set(kReleaseTag, std::string(release.substr(0, release.find('+'))) + '+' + id);
+  std::string value = std::string(release.substr(0, release.find('+'))) + '+' + id;
+  if (members.size() <= kMaxListedMembers)
+    for (const std::string& member : members) value += member_hash(member);
+  tags.set(kReleaseTag, value);
+}
+
+bool lists_member(const PoolAgent& server, std::string_view node_id) {
+  return server.members.empty() || server.members.find(member_hash(node_id)) != std::string::npos;
 }
 
 std::string pool_name(const PoolAgent& agent, PoolKind pool) {
@@ -159,7 +173,11 @@ std::optional<PoolAgent> read_server(std::string_view name, const base::Labels& 
   agent.build = tag(tags, "build");
   const std::string_view release = tag(tags, kReleaseTag);
   agent.release = release.substr(0, release.find('+'));
-  if (agent.release.size() < release.size()) agent.cluster = release.substr(agent.release.size() + 1);
+  if (agent.release.size() < release.size()) {
+    const std::string_view metadata = release.substr(agent.release.size() + 1);
+    agent.cluster = metadata.substr(0, metadata.find('.'));
+    agent.members = metadata.substr(agent.cluster.size());
+  }
   agent.acls = tag(tags, "acls");
   agent.bootstrap = tags.find("bootstrap") != nullptr;
   agent.voter = tags.find("nonvoter") == nullptr && tags.find("read_replica") == nullptr;

@@ -36,6 +36,7 @@ struct PoolAgent {
   bool bootstrap = false, voter = true, tls = false;
   std::map<std::string, int> features{};  ///< "fs": 1
   std::string cluster{};  ///< the ID of its cluster; empty: it has none yet, or cannot have one
+  std::string members{};  ///< of that cluster; see lists_member()
   /// @}
   std::string acls = "0";  ///< 0 off, 1 on
   std::string release{};   ///< of discoveryd, "0.3.0"; empty for Consul and releases before that
@@ -43,9 +44,12 @@ struct PoolAgent {
 
 /// The tag with PoolAgent::release.
 inline constexpr std::string_view kReleaseTag = "discoveryd";
-/// Adds PoolAgent::cluster to that tag as build metadata, "0.4.0+ID", so that Consul's agents list no further
-/// tag.
-void set_cluster_id(base::Labels& tags, const std::string& id);
+/// Adds a cluster's ID and short hashes of its members' node IDs to that tag as build metadata,
+/// "0.4.0+ID.HASH.HASH", so that Consul's agents list no further tag. The hashes vouch for members that
+/// cannot announce the ID. They are omitted if there are too many.
+void set_cluster_id(base::Labels& tags, const std::string& id, const std::vector<std::string>& members = {});
+/// Whether `server` has the node in its Raft configuration, or does not say.
+bool lists_member(const PoolAgent& server, std::string_view node_id);
 
 /// The name that an agent has in a pool: in the WAN pool with its datacenter's.
 std::string pool_name(const PoolAgent& agent, PoolKind pool);

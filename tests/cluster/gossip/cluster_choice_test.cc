@@ -11,17 +11,20 @@
 namespace discovery::gossip {
 namespace {
 
-Member server_of(const std::string& cluster, const std::string& name, const std::string& datacenter = "dc1") {
+/// `members` has one letter for each name.
+Member server_of(const std::string& cluster, const std::string& name, const std::string& datacenter = "dc1",
+                 const std::string& members = {}) {
   base::Labels tags =
-      pool_tags({.datacenter = datacenter, .build = "1.16.4:", .server = true}, PoolKind::kLan);
-  if (!cluster.empty()) set_cluster_id(tags, cluster);
+      pool_tags({.datacenter = datacenter, .id = name, .build = "1.16.4:", .server = true}, PoolKind::kLan);
+  std::vector<std::string> ids{name};
+  for (const char letter : members) ids.emplace_back(1, letter);
+  if (!cluster.empty()) set_cluster_id(tags, cluster, ids);
   return {.name = name, .meta = encode_tags(tags), .status = Member::Status::kAlive};
 }
 
-TEST_CASE("An agent uses the servers of one cluster for each datacenter", "[gossip][cluster]") {
-  ClusterChoice choice;
-  std::set<std::string> used;
-  const auto uses = [&](const std::vector<Member>& changed) {
+struct ChoosingAgent {
+  /// The names of the servers in use after these changes.
+  std::string uses(const std::vector<Member>& changed) {
     for (const Member& member : changed) {
       used.erase(member.name.str());
       if (member.status == Member::Status::kAlive) used.insert(member.name.str());
@@ -29,14 +32,60 @@ TEST_CASE("An agent uses the servers of one cluster for each datacenter", "[goss
     std::string names;
     for (const std::string& name : used) names += name;
     return names;
-  };
-  CHECK(uses(choice.update(server_of("y", "a"))) == "a");
-  CHECK(uses(choice.update(server_of("x", "b"))) == "a");
+  }
+  std::string sees(Member member, Member::Status status = Member::Status::kAlive) {
+    member.status = status;
+    return uses(choice.update(member));
+  }
+  void hears_leader() {
+    for (const auto& challenger : choice.challengers()) choice.confirm_rival(challenger);
+  }
+
+  ClusterChoice choice;
+  std::set<std::string> used;
+};
+
+TEST_CASE_METHOD(ChoosingAgent, "An agent uses the servers of one cluster for each datacenter",
+                 "[gossip][cluster]") {
+  CHECK(sees(server_of("y", "a")) == "a");
+  CHECK(sees(server_of("x", "b")) == "a");
   CHECK_THAT(choice.conflict("dc1"), Catch::Contains("\"b\""));
-  CHECK(uses(choice.update(server_of("", "c"))) == "ac");
-  CHECK(uses(choice.update(server_of("z", "d", "dc2"))) == "acd");
-  CHECK(uses(choice.update(server_of("x", "c"))) == "bcd");
+  hears_leader();
+  CHECK(sees(server_of("z", "d", "dc2")) == "ad");
+  CHECK(sees(server_of("x", "c")) == "bcd");
   CHECK(uses(choice.set_own("dc1", "y")) == "ad");
+  CHECK(sees(server_of("", "e")) == "ade");
+}
+
+TEST_CASE_METHOD(ChoosingAgent, "An outage moves an agent to a rebuilt cluster, but not to a rival",
+                 "[gossip][cluster]") {
+  const std::string other = GENERATE("y", "");
+  sees(server_of("x", "a"));
+  CHECK(sees(server_of(other, "b")) == "a");
+  SECTION("gossip was slow to notice the failure") {
+    CHECK(sees(server_of("x", "a"), Member::Status::kFailed) == "b");
+  }
+  SECTION("both clusters have run at once") {
+    hears_leader();
+    CHECK(sees(server_of("x", "a"), Member::Status::kFailed).empty());
+    CHECK(sees(server_of(other, "b"), Member::Status::kFailed).empty());
+    CHECK(sees(server_of(other, "b")).empty());
+    SECTION("the outage ends") { CHECK(sees(server_of("x", "a")) == "a"); }
+    SECTION("force-leave") { CHECK(sees(server_of("x", "a"), Member::Status::kLeft) == "b"); }
+    SECTION("gossip forgets the server") { CHECK(uses(choice.forget("a")) == "b"); }
+  }
+}
+
+TEST_CASE_METHOD(ChoosingAgent, "A server without an ID belongs to the cluster that lists it",
+                 "[gossip][cluster]") {
+  for (const char* name : {"a", "b", "c"}) sees(server_of("", name));
+  CHECK(sees(server_of("y", "s")) == "abc");
+  CHECK(sees(server_of("x", "a", "dc1", "bc")) == "abc");
+  CHECK(sees(server_of("", "d")) == "abc");
+  CHECK(sees(server_of("x", "a", "dc1", "bcd")) == "abcd");
+  // After a migration back to Consul.
+  CHECK(sees(server_of("x", "a"), Member::Status::kLeft) == "bcd");
+  CHECK(sees(server_of("", "e")) == "bcde");
 }
 
 TEST_CASE("A server keeps out pools that have only other clusters of its datacenter", "[gossip][cluster]") {
