@@ -31,8 +31,13 @@ void ClusterMember::found_alone() {
   if (log_ == nullptr || log_->node().has_cluster()) return;
   std::vector<raft::Server> others;
   for (const server::KnownServer& server : server::known_servers(*this, parts_.config.datacenter)) {
-    if (server.status == gossip::Member::Status::kAlive)
-      others.push_back({raft::Server::kVoter, server.agent.id, server.address});
+    if (server.status != gossip::Member::Status::kAlive) continue;
+    if (!server.agent.cluster.empty()) {
+      return parts_.env.log().write(
+          Level::kInfo, "agent.server",
+          "Existing cluster announced by server, disabling bootstrap mode: " + server.address);
+    }
+    others.push_back({raft::Server::kVoter, server.agent.id, server.address});
   }
   ask_first(others, 0, 0);
 }

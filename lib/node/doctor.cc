@@ -38,6 +38,7 @@ std::optional<diagnosis::AgentFacts> agent_facts(const gossip::Member& member) {
   facts.acls = server->acls == "1";
   facts.read_replica = !server->voter;
   facts.expect = server->expect;
+  facts.bootstraps_alone = server->bootstrap;
   return facts;
 }
 

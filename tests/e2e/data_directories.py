@@ -191,6 +191,7 @@ def replaced_founder():
         for address in SERVERS[1:]:
             Server(address)
         healthy_leader()
+        expect("the doctor's advice", "would found a second cluster" in (report := founder.doctor()), seen=report)
         founder.kill()
         founder.raft.parent.rename("former")
         founder.start()

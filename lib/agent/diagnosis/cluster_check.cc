@@ -89,6 +89,12 @@ void check_servers(const std::vector<AgentFacts>& agents, const RaftFacts& raft,
                           "operator autopilot state` shows how far it lags.",
                           1});
     }
+    if (member != nullptr && agent.bootstraps_alone && raft.members.size() > 1) {
+      problems.push_back(
+          {"setting", Severity::kAdvice, printable(agent.name),
+           "With an empty directory, the server would found a second cluster if it reaches no other.",
+           "Remove bootstrap, and set bootstrap_expect to the number of servers."});
+    }
     if (member == nullptr && !agent.read_replica) {
       problems.push_back(
           {"server", Severity::kWarning, printable(agent.name), "The leader has not added the server.",

@@ -25,6 +25,7 @@ struct AgentFacts {
   /// @{
   bool acls = false, read_replica = false;
   unsigned expect = 0;  ///< its bootstrap_expect
+  bool bootstraps_alone = false;
   /// @}
 };
 
