@@ -2,12 +2,15 @@
 """Damaged data directories and those of other clusters. Each remedy is taken from the server's message. Needs root.
 
     tests/e2e/data_directories.py [SCENARIO...]
+
+DISCOVERY_OLD_DAEMON, the path of a release before 0.4, adds scenarios with servers that have no cluster ID.
 """
 
 import functools
 import json
 import os
 import re
+import shutil
 import signal
 import subprocess
 import sys
@@ -21,14 +24,15 @@ from harness.process import run as command
 
 SETTINGS = ("-hcl=performance { raft_multiplier = 2 }", '-hcl=autopilot { server_stabilization_time = "1s" }')
 OTHER = "127.0.0.14"
+OLD = os.environ.get("DISCOVERY_OLD_DAEMON")
 
 
 class Server(Process):
-    def __init__(self, address, *flags, join=SERVERS, store="wal"):
+    def __init__(self, address, *flags, join=SERVERS, store="wal", program=DAEMON):
         self.address, name = address, f"s{address.rpartition('.')[2]}"
         self.raft = Path(name, "raft")
         flags = (*agent_flags(name, address, name, join), *flags, f'-hcl=raft_logstore {{ backend = "{store}" }}')
-        super().__init__(name, [DAEMON, "agent", "-server", *SETTINGS, *flags], os.path.abspath(f"{name}.log"))
+        super().__init__(name, [program, "agent", "-server", *SETTINGS, *flags], os.path.abspath(f"{name}.log"))
 
     def put(self, key, value=1):
         wait_for(f"a write at {self.name}", lambda: call(self.address, f"kv/{key}", value), 60)
@@ -61,6 +65,11 @@ class Server(Process):
     def has_kept(self, content):
         return any(path.read_bytes() == content for path in self.raft.glob("damaged/*/*"))
 
+    def recover_alone(self):
+        node_id = (self.raft.parent / "node-id").read_text()
+        (self.raft / "peers.json").write_text(json.dumps([{"id": node_id, "address": f"{self.address}:8300"}]))
+        self.start()
+
     def refusal(self):
         self.log.unlink()
         self.start()
@@ -82,9 +91,9 @@ def flip(path, offset):
     return content
 
 
-def cluster(store="wal"):
+def cluster(store="wal", program=DAEMON):
     """The leader comes first."""
-    servers = [Server(address, "-bootstrap-expect=3", store=store) for address in SERVERS]
+    servers = [Server(address, "-bootstrap-expect=3", store=store, program=program) for address in SERVERS]
     leader = healthy_leader()
     return sorted(servers, key=lambda server: server.address != leader)
 
@@ -154,9 +163,7 @@ def damaged_voter(store):
         leader.kill()
         behind.kill()
         damaged.damage(b"second-value")
-        node_id = (damaged.raft.parent / "node-id").read_text()
-        (damaged.raft / "peers.json").write_text(json.dumps([{"id": node_id, "address": f"{damaged.address}:8300"}]))
-        damaged.start()
+        damaged.recover_alone()
         expect("the keys", damaged.keys(), ["acknowledged"])
         expect("a higher index", damaged.index() > index)
 
@@ -199,11 +206,127 @@ def replaced_founder():
         wait_for("one cluster", lambda: cluster_ids(founder.address) == identity)
 
 
+def lost_server_returns(store):
+    lost, other, survivor = cluster(store)
+    lost.take_raft_snapshot()
+    survivor.kill()
+    lost.put("data/before")
+    lost.kill()
+    other.kill()
+    survivor.recover_alone()
+    survivor.put("data/after")
+    with step("it takes the recovered state", needed=True):
+        lost.start()
+        wait_for("the cluster's data", lambda: own_keys(lost.address, "data/") == {"data/after"})
+    with step("its own data can still be read"):
+        shutil.copytree(re.search(r"is copied to (\S+)", lost.log.read_text())[1], "s14/raft")
+        Path("s14/raft/recover-alone").touch()
+        expect("the keys", Server(OTHER, join=(), store=store).keys(), ["before"])
+
+
+def removed_snapshots():
+    leader, _, behind = cluster()
+    with step("a leader without its snapshots still brings a follower up to date"):
+        behind.kill()
+        leader.put("data/key")
+        leader.snapshot("save", "backup.snap")
+        leader.snapshot("restore", "backup.snap")
+        leader.put("settled")
+        shutil.rmtree(leader.raft / "snapshots")
+        behind.start()
+        wait_for("its snapshot", behind.archives, 30)
+
+
+def start_client(address, join):
+    flags = (*agent_flags(f"c{address[-2:]}", address, address, join), '-hcl=performance { rpc_hold_timeout = "1s" }')
+    Process(address, [DAEMON, "agent", *flags], os.path.abspath(f"{address}.log"))
+
+
+def live_members(address):
+    return {member["Addr"] for member in call(address, "agent/members") or [] if member["Status"] == 1}
+
+
+def client_between_clusters():
+    ours, theirs = (Server(address, "-bootstrap", join=()) for address in (SERVERS[0], OTHER))
+    ours.put("owner", "ours")
+    theirs.put("theirs")
+    start_client(client := "127.0.0.21", SERVERS[:1])
+    wait_for("a read", lambda: call(client, "kv/owner"))
+    call(client, f"agent/join/{OTHER}", "")
+    wait_for("both servers", lambda: {ours.address, OTHER} <= live_members(client))
+    wait_for("another read", lambda: call(client, "kv/owner"))
+    with step("an outage does not move it to the other cluster"):
+        ours.kill()
+        wait_for("the failure", lambda: ours.address not in live_members(client), 60)
+        expect("a write", call(client, "kv/astray", 1), None)
+    with step("force-leave does"):
+        call(client, f"agent/force-leave/{ours.name}", "")
+        wait_for("the other cluster's key", lambda: call(client, "kv/theirs"))
+
+
+def former_cluster_without_id(upgraded):
+    *rebuilt, former = cluster(program=OLD)
+    former.put("data/theirs")
+    former.snapshot("save", "backup.snap")
+    former.snapshot("restore", "backup.snap")  # compacts the log
+    wait_for("its snapshot", former.archives)
+    for server in (former, *rebuilt):
+        server.kill()
+    for server in rebuilt:
+        server.raft.rename(f"{server.name}.former")
+    servers = [Server(address, "-bootstrap-expect=3") for address in (*(server.address for server in rebuilt), OTHER)]
+    for _ in range(50):
+        servers[0].put("data/ours")
+    with step("its server is not added, although the node IDs match", needed=True):
+        former = Server(former.address, program=DAEMON if upgraded else OLD)
+        leader = next(server for server in servers if call(OTHER, "status/leader") == f"{server.address}:8300")
+        leader.await_log("rename its raft directory and start it again")
+        expect("the servers", len(call(OTHER, "operator/raft/configuration")["Servers"]), 3)
+    with step("it joins without its raft directory"):
+        former.kill()
+        former.raft.rename("former")
+        former.start()
+        wait_for("the cluster's data", lambda: own_keys(former.address, "data/") == {"data/ours"})
+
+
+def stray_server(programs):
+    stray = Server(OTHER, "-bootstrap", join=(), program=programs[0])
+    stray.put("ready")
+    leader, *_ = cluster(program=programs[1])
+    with step("client agents do not write to it"):
+        clients = [f"127.0.0.{number}" for number in range(21, 33)]
+        for client in clients:
+            start_client(client, (*SERVERS, OTHER))
+            wait_for("all servers", lambda client=client: {*SERVERS, OTHER} <= live_members(client))
+            wait_for("a write", functools.partial(call, client, f"kv/data/{client}", 1))
+        expect("the keys", leader.keys(), clients)
+
+
+def old_member_returns():
+    servers = cluster(program=OLD)
+    servers[0].put("data/key")
+    with step("servers that leave for their upgrade are added again"):
+        for server in reversed(servers):
+            call(server.address, "agent/leave", "")
+            server.wait_for_exit()
+            Server(server.address)
+            healthy_leader()
+        wait_for("one cluster ID", lambda: len(ids := cluster_ids(SERVERS[0])) == 1 and all(ids))
+
+
 SCENARIOS = {
     f"{scenario.__name__}-{store}": functools.partial(scenario, store)
-    for scenario in (single_server, damaged_voter)
+    for scenario in (single_server, damaged_voter, lost_server_returns)
     for store in ("wal", "leveldb")
-} | {"other_cluster": other_cluster, "replaced_founder": replaced_founder}
+} | {each.__name__: each for each in (other_cluster, replaced_founder, removed_snapshots, client_between_clusters)}
+if OLD:
+    SCENARIOS |= {
+        "former_cluster-old": functools.partial(former_cluster_without_id, False),
+        "former_cluster-upgraded": functools.partial(former_cluster_without_id, True),
+        "stray_server-old": functools.partial(stray_server, (OLD, DAEMON)),
+        "stray_server-new": functools.partial(stray_server, (DAEMON, OLD)),
+        "old_member_returns": old_member_returns,
+    }
 
 
 def play(name):

@@ -13,6 +13,24 @@ namespace {
 
 /// The extensions of the configuration entry that a recovery writes.
 constexpr std::string_view kRecoveryMark = "recovery";
+/// A recovery raises the term by this much.
+constexpr std::uint64_t kLeap = 1'000'000;
+
+Status copy_file(env::Files& files, const std::string& from, const std::string& to) {
+  const auto source = files.open(from, env::Files::Access::kRead);
+  if (!source.ok()) return source.status();
+  const auto target = files.open(to, env::Files::Access::kWrite);
+  if (!target.ok()) return target.status();
+  Status written = (*target)->truncate(0);
+  const std::uint64_t size = (*source)->size();
+  const Status read =
+      base::ByteWindow(read_chunks(**source, size)).forward(size, [&](std::string_view piece) {
+        if (written.ok()) written = (*target)->append(piece);
+        return written.ok();
+      });
+  if (!written.ok()) return written;
+  return read.ok() ? (*target)->sync() : read;
+}
 
 }  // namespace
 
@@ -22,7 +40,7 @@ Index index_after_lost_history(Index last, std::chrono::system_clock::time_point
   const std::int64_t clock =
       std::chrono::duration_cast<std::chrono::microseconds>(now.time_since_epoch()).count();
   const auto by_clock = static_cast<Index>(std::clamp<std::int64_t>(clock, 0, kLatestClock));
-  return by_clock > last ? by_clock : std::max(last, last + kSkipWithoutClock);
+  return by_clock > std::max(last, kSkipWithoutClock) ? by_clock : std::max(last, last + kSkipWithoutClock);
 }
 
 Status Node::start() {
@@ -130,7 +148,6 @@ Status Node::write_first_members(const std::vector<Server>& servers, bool founds
 /// follows from that entry's: so the most complete log still wins the election, and where two have the
 /// entry at the same place and term they have the same before it.
 Status Node::impose_members(const Configuration& members, Storage& storage) {
-  constexpr std::uint64_t kLeap = 1'000'000;
   const Position last = storage.log.last();
   note(Level::kWarn, "recovering with the entries up to " + std::to_string(last.index) + ", as one of " +
                          std::to_string(members.servers.size()) + " servers");
@@ -139,6 +156,30 @@ Status Node::impose_members(const Configuration& members, Storage& storage) {
   storage.log.append(entry);
   storage.watermark.committed = 0;  // a survivor with a shorter log may be elected
   return store_->append(std::span(&entry, 1));
+}
+
+/// Where this server must keep its data before it takes a leader's snapshot; empty: nowhere. One that a
+/// recovery has taken for lost may have the only copy of acknowledged writes.
+std::string Node::folder_for_lost_history(const Position& snapshot) {
+  const Position last = core_->last();
+  if (last.index <= 1 || snapshot.term / kLeap <= last.term / kLeap) return {};
+  std::string folder = path("superseded/" + std::to_string(last.index));
+  note(Level::kWarn, "the cluster was recovered without this server, whose data is copied to " + folder +
+                         " before it is replaced");
+  return folder;
+}
+
+/// On a worker's thread.
+Status Node::copy_data_to(const std::string& target) {
+  env::Files& files = env_.files();
+  for (const std::string_view part : {"log", "snapshots"}) {
+    const std::string from = path(part) + '/', to = target + '/' + std::string(part);
+    const auto names = files.list(path(part));
+    if (Status status = names.ok() ? files.make_directory(to) : names.status(); !status.ok()) return status;
+    for (const std::string& name : *names)
+      if (Status status = copy_file(files, from + name, to + '/' + name); !status.ok()) return status;
+  }
+  return copy_file(files, path(kHardStateFile), target + '/' + std::string(kHardStateFile));
 }
 
 // --- skipping the indexes that lost servers may have used

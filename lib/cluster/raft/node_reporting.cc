@@ -19,6 +19,9 @@ std::string_view Node::obstacle() const noexcept {
   if (core_->staged() != nullptr && core_->role() == Role::kLeader && !leads_)
     return "a restored snapshot is staged here, and too few servers have stored it; start them or free their "
            "disks";
+  if (skip_due_ && core_->role() == Role::kLeader)
+    return "the leader is writing a snapshot to complete a recovery; if this lasts, free its disk and see "
+           "its log";
   return {};
 }
 

@@ -375,6 +375,7 @@ Status SnapshotFiles::open() {
 
 Result<std::optional<StoredSnapshot>> SnapshotFiles::load(std::vector<std::string>& damaged) {
   const auto names = files_.list(directory_);
+  if (names.status().code() == Code::kNotFound) return std::optional<StoredSnapshot>();
   if (!names.ok()) return names.status();
   for (auto name = names->rbegin(); name != names->rend(); ++name) {
     if (!archive_index(*name)) continue;
@@ -419,6 +420,8 @@ Status SnapshotFiles::set_aside(Index index, env::Files& files, const std::strin
 
 Result<Index> SnapshotFiles::save(SnapshotMeta meta, std::chrono::system_clock::time_point now,
                                   const WriteState& write_state, std::size_t kept) {
+  if (Status status = files_.make_directory(directory_); !status.ok())
+    return status;  // it may have been removed
   const std::string name = archive_name(meta.index, meta.term);
   const std::string path = directory_ + "/" + name;
   const std::string unfinished = path + std::string(kUnfinished);

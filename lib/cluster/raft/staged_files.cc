@@ -72,6 +72,8 @@ std::string StagedFiles::path_of(const Position& snapshot) const {
 
 Status StagedFiles::store(const SnapshotMeta& meta, std::chrono::system_clock::time_point now,
                           const base::Blob& state, const std::atomic<bool>& stop) {
+  if (Status status = files_.make_directory(directory_); !status.ok())
+    return status;  // it may have been removed
   const std::string path = path_of({meta.term, meta.index}).append(kStagedSuffix);
   const std::string unfinished = path + ".tmp";
   const auto file = files_.open(unfinished, env::Files::Access::kWrite);

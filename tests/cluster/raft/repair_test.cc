@@ -141,6 +141,7 @@ TEST_CASE("The index after a lost history rises with each use of one backup", "[
   const std::chrono::system_clock::time_point now(1'800'000'000s);
   const Index first = index_after_lost_history(200, now);
   CHECK(index_after_lost_history(200, now + 1s) > first + 900'000);
+  CHECK(index_after_lost_history(200, std::chrono::system_clock::time_point(10s)) > 1'000'000'000);
   CHECK(index_after_lost_history(first, now - 1s) > first + 1'000'000'000);
   CHECK(index_after_lost_history(200, std::chrono::system_clock::time_point::max()) < Index{1} << 53);
 }
