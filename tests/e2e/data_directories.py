@@ -24,6 +24,7 @@ from harness.process import run as command
 
 SETTINGS = ("-hcl=performance { raft_multiplier = 2 }", '-hcl=autopilot { server_stabilization_time = "1s" }')
 OTHER = "127.0.0.14"
+CLIENT = "127.0.0.21"
 OLD = os.environ.get("DISCOVERY_OLD_DAEMON")
 
 
@@ -77,7 +78,7 @@ class Server(Process):
         return self.log.read_text()
 
     def doctor(self):
-        doctor = [DAEMON, "doctor", f"-http-addr={self.address}:8500"]
+        doctor = [DAEMON, "doctor", "-advice", f"-http-addr={self.address}:8500"]
         return subprocess.run(doctor, capture_output=True, text=True, timeout=30).stdout
 
     def await_log(self, text):
@@ -206,22 +207,22 @@ def replaced_founder():
         wait_for("one cluster", lambda: cluster_ids(founder.address) == identity)
 
 
-def lost_server_returns(store):
-    lost, other, survivor = cluster(store)
-    lost.take_raft_snapshot()
+def lost_servers_return():
+    *lost, survivor = cluster()
+    start_client(CLIENT, SERVERS)
+    wait_for("all servers", lambda: set(SERVERS) <= live_members(CLIENT))
     survivor.kill()
-    lost.put("data/before")
-    lost.kill()
-    other.kill()
+    lost[0].put("data/before")
+    for server in lost:
+        server.kill()
     survivor.recover_alone()
-    survivor.put("data/after")
-    with step("it takes the recovered state", needed=True):
-        lost.start()
-        wait_for("the cluster's data", lambda: own_keys(lost.address, "data/") == {"data/after"})
-    with step("its own data can still be read"):
-        shutil.copytree(re.search(r"is copied to (\S+)", lost.log.read_text())[1], "s14/raft")
-        Path("s14/raft/recover-alone").touch()
-        expect("the keys", Server(OTHER, join=(), store=store).keys(), ["before"])
+    with step("a client agent follows the recovery", needed=True):
+        wait_for("a write", lambda: call(CLIENT, "kv/data/after", 1))
+    with step("both sides keep their data, and the agent stays"):
+        lost = [Server(server.address, join=(*SERVERS, CLIENT)) for server in lost]
+        wait_for("all servers", lambda: set(SERVERS) <= live_members(CLIENT))
+        expect("the keys", (lost[0].keys(), survivor.keys()), (["before"], ["after"]))
+        expect("the agent's keys", call(CLIENT, "kv/data/?keys"), ["data/after"])
 
 
 def removed_snapshots():
@@ -246,22 +247,26 @@ def live_members(address):
     return {member["Addr"] for member in call(address, "agent/members") or [] if member["Status"] == 1}
 
 
-def client_between_clusters():
-    ours, theirs = (Server(address, "-bootstrap", join=()) for address in (SERVERS[0], OTHER))
-    ours.put("owner", "ours")
-    theirs.put("theirs")
-    start_client(client := "127.0.0.21", SERVERS[:1])
-    wait_for("a read", lambda: call(client, "kv/owner"))
-    call(client, f"agent/join/{OTHER}", "")
-    wait_for("both servers", lambda: {ours.address, OTHER} <= live_members(client))
-    wait_for("another read", lambda: call(client, "kv/owner"))
-    with step("an outage does not move it to the other cluster"):
-        ours.kill()
-        wait_for("the failure", lambda: ours.address not in live_members(client), 60)
-        expect("a write", call(client, "kv/astray", 1), None)
+def recovery_beside_cluster():
+    *others, recovered = cluster()
+    start_client(CLIENT, SERVERS)
+    wait_for("all servers", lambda: set(SERVERS) <= live_members(CLIENT))
+    with step("the cluster keeps its data and its client agent", needed=True):
+        recovered.kill()
+        recovered.recover_alone()
+        recovered.put("data/theirs")
+        wait_for("both IDs", lambda: len(cluster_ids(CLIENT)) == 2)
+        wait_for("a write", lambda: call(CLIENT, "kv/data/ours", 1))
+        expect("the keys", (others[0].keys(), recovered.keys()), (["ours"], ["theirs"]))
+    with step("an outage does not move the agent"):
+        for server in others:
+            server.kill()
+        wait_for("the failures", lambda: live_members(CLIENT) == {CLIENT, recovered.address})
+        expect("a write", call(CLIENT, "kv/astray", 1), None)
     with step("force-leave does"):
-        call(client, f"agent/force-leave/{ours.name}", "")
-        wait_for("the other cluster's key", lambda: call(client, "kv/theirs"))
+        for server in others:
+            call(CLIENT, f"agent/force-leave/{server.name}", "")
+        wait_for("the other cluster's key", lambda: call(CLIENT, "kv/data/theirs"))
 
 
 def former_cluster_without_id(upgraded):
@@ -316,9 +321,12 @@ def old_member_returns():
 
 SCENARIOS = {
     f"{scenario.__name__}-{store}": functools.partial(scenario, store)
-    for scenario in (single_server, damaged_voter, lost_server_returns)
+    for scenario in (single_server, damaged_voter)
     for store in ("wal", "leveldb")
-} | {each.__name__: each for each in (other_cluster, replaced_founder, removed_snapshots, client_between_clusters)}
+} | {
+    each.__name__: each
+    for each in (other_cluster, replaced_founder, removed_snapshots, lost_servers_return, recovery_beside_cluster)
+}
 if OLD:
     SCENARIOS |= {
         "former_cluster-old": functools.partial(former_cluster_without_id, False),

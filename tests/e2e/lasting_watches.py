@@ -8,6 +8,7 @@ import argparse
 import base64
 import contextlib
 import functools
+import gzip
 import hashlib
 import http.client
 import io
@@ -140,12 +141,12 @@ def replace_in_archive(archive, old, new):
     with tarfile.open(fileobj=io.BytesIO(archive)) as source:
         files = {name: source.extractfile(name).read().replace(old, new) for name in ("meta.json", "state.bin")}
     files["SHA256SUMS"] = "".join(f"{hashlib.sha256(data).hexdigest()}  {name}\n" for name, data in files.items()).encode()
-    with tarfile.open(fileobj=(result := io.BytesIO()), mode="w:gz") as target:
-        for name, data in files.items():
-            member = tarfile.TarInfo(name)
-            member.size = len(data)
-            target.addfile(member, io.BytesIO(data))
-    return result.getvalue()
+    tar = b""
+    for name, data in files.items():
+        member = tarfile.TarInfo(name)
+        member.size = len(data)
+        tar += member.tobuf() + data + bytes(-len(data) % tarfile.BLOCKSIZE)
+    return gzip.compress(tar + bytes(2 * tarfile.BLOCKSIZE))  # tarfile would pad more than Consul accepts
 
 
 def restore_at_consul():
@@ -211,7 +212,8 @@ def full_disk():
 def lost_quorum():
     processes, (leader, *followers) = start_cluster()
     write(leader, "kv/key", "old")
-    watches = watches_at(leader=leader)
+    start(CLIENT)
+    watches = watches_at(leader=leader, client=CLIENT)
     for address in followers:
         processes[address].process.send_signal(signal.SIGSTOP)
     expect_shown(watches, ERROR, "without a quorum")
@@ -219,6 +221,10 @@ def lost_quorum():
         reply = attempt(leader, "GET", "/v1/kv/key?stale&index=999999")
         expect("the status", reply.status, 200)
         expect("the last contact is long ago", int(reply.headers["X-Consul-LastContact"]) >= 3000, seen=reply.headers)
+    with step("a second stale watch at a client agent starts with a result"), contextlib.closing(connect(CLIENT)) as second:
+        second.request("GET", "/v1/watch?path=" + urllib.parse.quote("/v1/kv/key?stale"))
+        lines = map(json.loads, filter(bytes.strip, second.getresponse()))
+        expect("the value", value_in(next(line for line in lines if line.get("whole") or line.get("error")).get("value")), "old")
     with step("max_stale applies to a single key"):
         expect("the status", attempt(leader, "GET", "/v1/kv/key?max_stale=1s").status, 500)
     for address in followers:

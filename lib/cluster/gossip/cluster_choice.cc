@@ -1,6 +1,6 @@
 #include "lib/cluster/gossip/cluster_choice.h"
 
-#include <set>
+#include <algorithm>
 #include <utility>
 
 #include "lib/foundation/base/strings.h"
@@ -15,11 +15,28 @@ std::string describe_foreign(std::string_view name, const std::string& theirs, c
   return "server " + base::go_quote(name) + " belongs to " + describe(theirs) + ", not to " + describe(ours);
 }
 
+/// A recovery keeps the first half of an ID.
+bool have_one_origin(std::string_view first, std::string_view second) {
+  return !first.empty() && first != second && second.starts_with(first.substr(0, (first.size() + 1) / 2));
+}
+
 }  // namespace
 
-/// A server that could announce an ID but has none is usually waiting to be added.
-bool ClusterChoice::Record::counts() const {
-  return !cluster.empty() || agent.release.empty() || agent.release.starts_with("0.3.");
+/// A server that could announce an ID but has none is waiting to be added, unless an older one may be its
+/// leader.
+bool ClusterChoice::counts(const Record& server) const {
+  return !server.cluster.empty() || std::ranges::any_of(servers_, [&](const auto& entry) {
+    const PoolAgent& other = entry.second.agent;
+    return entry.second.cluster.empty() && other.datacenter == server.agent.datacenter &&
+           (other.release.empty() || other.release.starts_with("0.3."));
+  });
+}
+
+/// Whether a failed server has a successor at its address.
+bool ClusterChoice::is_replaced(const Record& server) const {
+  return !server.alive() && std::ranges::any_of(servers_, [&](const auto& entry) {
+    return entry.second.alive() && entry.second.member.address == server.member.address;
+  });
 }
 
 Member ClusterChoice::Record::shown() const {
@@ -86,13 +103,15 @@ std::string ClusterChoice::largest(const std::string& datacenter) const {
   int current_size = 0;
   for (const auto& [name, server] : servers_) {
     if (server.agent.datacenter != datacenter || is_left_to_raft(server)) continue;
-    if (server.cluster == current) ++current_size;
-    if (server.alive() && server.counts()) ++live[server.cluster];
+    if (server.cluster == current && !is_replaced(server)) ++current_size;
+    if (server.alive() && counts(server)) ++live[server.cluster];
     if (server.rival) rivals.insert(server.cluster);
   }
   std::string best = current;
-  for (const auto& [cluster, size] : live)
+  for (const auto& [cluster, size] : live) {
+    if (current_size > 0 && superseded_.contains(cluster)) continue;
     if (size > live.at(best) && (size > current_size || !rivals.contains(cluster))) best = cluster;
+  }
   return best;
 }
 
@@ -104,7 +123,13 @@ std::vector<Member> ClusterChoice::choose(const std::string& datacenter) {
   }
   const bool is_own = datacenter == own_datacenter_ && !own_cluster_.empty();
   const std::string best = is_own ? own_cluster_ : largest(datacenter);
-  chosen_[datacenter] = best;
+  const std::string previous = std::exchange(chosen_[datacenter], best);
+  const auto survives = [&](const auto& entry) {
+    return entry.second.alive() && entry.second.cluster == previous;
+  };
+  if (have_one_origin(previous, best) && std::ranges::none_of(servers_, survives))
+    superseded_.insert(previous);
+  superseded_.erase(best);
   std::vector<Member> changed;
   for (auto& [name, server] : servers_) {
     if (server.agent.datacenter != datacenter) continue;
@@ -120,7 +145,7 @@ std::vector<ClusterChoice::Challenger> ClusterChoice::challengers() const {
   std::vector<Challenger> result;
   for (const auto& [name, server] : servers_) {
     const std::string& datacenter = server.agent.datacenter;
-    if (server.alive() && server.foreign && server.counts() && !server.rival && datacenter != own_datacenter_)
+    if (server.alive() && server.foreign && counts(server) && !server.rival && datacenter != own_datacenter_)
       result.push_back({name, datacenter, chosen(datacenter)});
   }
   return result;
@@ -156,7 +181,7 @@ Status ClusterChoice::admit(std::span<const Node> nodes) const {
 
 std::string ClusterChoice::conflict(const std::string& datacenter) const {
   for (const auto& [name, server] : servers_) {
-    if (server.agent.datacenter == datacenter && server.alive() && server.foreign && server.counts())
+    if (server.agent.datacenter == datacenter && server.alive() && server.foreign && counts(server))
       return describe_foreign(name, server.cluster, chosen(datacenter));
   }
   return {};

@@ -2,6 +2,7 @@
 
 #include <functional>
 #include <map>
+#include <set>
 #include <span>
 #include <string>
 #include <string_view>
@@ -16,7 +17,8 @@ namespace discovery::gossip {
 
 /// Decides which cluster stands for each datacenter when a pool has servers of several: the agent's own, or
 /// else the one with the most live servers. A tie keeps the choice. A cluster that has run beside the chosen
-/// one is no rebuild of it, so it must also outnumber that one's failed servers.
+/// one is no rebuild of it, so it must also outnumber that one's failed servers. A cluster that the agent has
+/// left for its recovery does not win it back.
 ///
 /// A server without an ID belongs to the cluster that lists it as a member. The rest form one cluster. Pure.
 class ClusterChoice {
@@ -63,17 +65,19 @@ class ClusterChoice {
     bool rival = false;  ///< see confirm_rival()
 
     bool alive() const { return member.status == Member::Status::kAlive; }
-    bool counts() const;
     Member shown() const;
   };
 
   std::string infer_cluster(const Record& server) const;
+  bool counts(const Record& server) const;
+  bool is_replaced(const Record& server) const;
   bool is_left_to_raft(const Record& server) const;
   std::string largest(const std::string& datacenter) const;
   std::vector<Member> choose(const std::string& datacenter);
 
   std::map<std::string, Record, std::less<>> servers_;  ///< by name
   std::map<std::string, std::string> chosen_;           ///< by datacenter
+  std::set<std::string> superseded_;                    ///< IDs of clusters that a recovery has replaced
   std::string own_datacenter_, own_cluster_;
 };
 

@@ -294,8 +294,6 @@ class Node {
   void take_first_turn();
   void note_recovery(const Entry& applied);
   void skip_lost_indexes();
-  std::string folder_for_lost_history(const Position& snapshot);
-  Status copy_data_to(const std::string& target);
 
   bool admits(const Message& message) const;
   void refuse(const Message& request);

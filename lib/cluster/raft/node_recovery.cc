@@ -6,6 +6,7 @@
 #include "lib/cluster/raft/node.h"
 #include "lib/cluster/raft/spool.h"
 #include "lib/cluster/raft/storage_loader.h"
+#include "lib/foundation/deflate/crc32.h"
 #include "lib/foundation/env/computed_by.h"
 
 namespace discovery::raft {
@@ -13,23 +14,21 @@ namespace {
 
 /// The extensions of the configuration entry that a recovery writes.
 constexpr std::string_view kRecoveryMark = "recovery";
-/// A recovery raises the term by this much.
-constexpr std::uint64_t kLeap = 1'000'000;
 
-Status copy_file(env::Files& files, const std::string& from, const std::string& to) {
-  const auto source = files.open(from, env::Files::Access::kRead);
-  if (!source.ok()) return source.status();
-  const auto target = files.open(to, env::Files::Access::kWrite);
-  if (!target.ok()) return target.status();
-  Status written = (*target)->truncate(0);
-  const std::uint64_t size = (*source)->size();
-  const Status read =
-      base::ByteWindow(read_chunks(**source, size)).forward(size, [&](std::string_view piece) {
-        if (written.ok()) written = (*target)->append(piece);
-        return written.ok();
-      });
-  if (!written.ok()) return written;
-  return read.ok() ? (*target)->sync() : read;
+/// The time and the server's ID tell clusters apart when the host fixes the random seed.
+std::uint64_t unique_number(std::uint64_t seed, env::Env& env, const std::string& server) {
+  const auto time = static_cast<std::uint64_t>(env.clock().wall().time_since_epoch().count());
+  return base::mix(seed ^ time ^ std::hash<std::string>()(server)) / 4 + 1;
+}
+
+/// A recovery forks the history, so it replaces the lower half of the cluster's ID. Several survivors derive
+/// that from their list, and so agree even if one of them repeats the recovery.
+ClusterId id_after_recovery(ClusterId previous, const Configuration& members, std::uint64_t unique) {
+  const bool alone = members.servers.size() == 1;
+  if (previous == 0) return alone ? make_cluster_id(unique, false) : 0;
+  auto lower = static_cast<std::uint32_t>(alone ? unique : 0);
+  for (const Server& server : members.servers) lower += base::crc32(server.id + '@' + server.address);
+  return (previous >> 32 << 32) | make_cluster_id(lower >> 1, false);
 }
 
 }  // namespace
@@ -104,10 +103,8 @@ Status Node::start_core(Storage storage) {
               std::move(storage.staged_entries)};
   }
   const std::uint64_t seed = env_.random().next();
-  // The time and the server's ID tell clusters apart when the host fixes the random seed.
-  const auto time = static_cast<std::uint64_t>(env_.clock().wall().time_since_epoch().count());
   CoreOptions options = options_.core;
-  options.new_cluster_id = base::mix(seed ^ time ^ std::hash<std::string>()(options.id)) / 4 + 1;
+  options.new_cluster_id = unique_number(seed, env_, options.id);
   applied_ = storage.mark.last.index;
   saved_cluster_ = storage.hard.cluster;
   const Index durable = storage.log.last().index;
@@ -148,38 +145,32 @@ Status Node::write_first_members(const std::vector<Server>& servers, bool founds
 /// follows from that entry's: so the most complete log still wins the election, and where two have the
 /// entry at the same place and term they have the same before it.
 Status Node::impose_members(const Configuration& members, Storage& storage) {
-  const Position last = storage.log.last();
+  constexpr std::uint64_t kLeap = 1'000'000;
+  Position last = storage.log.last();
   note(Level::kWarn, "recovering with the entries up to " + std::to_string(last.index) + ", as one of " +
                          std::to_string(members.servers.size()) + " servers");
+  ClusterId& cluster = storage.hard.cluster;
+  cluster = id_after_recovery(cluster != 0 ? cluster : storage.log.identity().id, members,
+                              unique_number(env_.random().next(), env_, options_.core.id));
+  if (cluster != 0) {
+    if (Status saved = save_cluster_id(env_.files(), path(kClusterIdFile), cluster); !saved.ok())
+      return saved;
+  }
+  // A repeated recovery must not outrank a survivor with more entries.
+  const std::vector<Entry> tail = storage.log.copy(last.index, last.index, 1);
+  if (!tail.empty() && tail.front().extensions.view() == kRecoveryMark &&
+      storage.watermark.committed < last.index && members.servers.size() > 1) {
+    Status status = watermark_.lower(last.index - 1);
+    if (status.ok()) status = store_->cut_behind(last.index - 1);
+    if (!status.ok()) return status;
+    storage.log.cut_behind(last.index - 1);
+    last = storage.log.last();
+  }
   const Entry entry{last.index + 1, last.term + kLeap, EntryType::kConfiguration, encode(members),
                     kRecoveryMark};
   storage.log.append(entry);
   storage.watermark.committed = 0;  // a survivor with a shorter log may be elected
   return store_->append(std::span(&entry, 1));
-}
-
-/// Where this server must keep its data before it takes a leader's snapshot; empty: nowhere. One that a
-/// recovery has taken for lost may have the only copy of acknowledged writes.
-std::string Node::folder_for_lost_history(const Position& snapshot) {
-  const Position last = core_->last();
-  if (last.index <= 1 || snapshot.term / kLeap <= last.term / kLeap) return {};
-  std::string folder = path("superseded/" + std::to_string(last.index));
-  note(Level::kWarn, "the cluster was recovered without this server, whose data is copied to " + folder +
-                         " before it is replaced");
-  return folder;
-}
-
-/// On a worker's thread.
-Status Node::copy_data_to(const std::string& target) {
-  env::Files& files = env_.files();
-  for (const std::string_view part : {"log", "snapshots"}) {
-    const std::string from = path(part) + '/', to = target + '/' + std::string(part);
-    const auto names = files.list(path(part));
-    if (Status status = names.ok() ? files.make_directory(to) : names.status(); !status.ok()) return status;
-    for (const std::string& name : *names)
-      if (Status status = copy_file(files, from + name, to + '/' + name); !status.ok()) return status;
-  }
-  return copy_file(files, path(kHardStateFile), target + '/' + std::string(kHardStateFile));
 }
 
 // --- skipping the indexes that lost servers may have used

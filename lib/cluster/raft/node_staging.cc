@@ -36,10 +36,7 @@ void Node::store_staged(const SnapshotRequest& snapshot, UniqueFunction<void(Sta
     UniqueFunction<void(Status)> done;
   };
   const auto storing = std::make_shared<Storing>(Storing{{}, std::move(done)});
-  const auto work = [this, storing, snapshot, wall = env_.clock().wall(),
-                     kept_in = folder_for_lost_history(snapshot.mark.last)] {
-    if (!kept_in.empty()) storing->result = copy_data_to(kept_in);
-    if (!storing->result.ok()) return;
+  const auto work = [this, storing, snapshot, wall = env_.clock().wall()] {
     storing->result = staged_files_->store(meta_of(snapshot.mark), wall, snapshot.content(), ending_);
   };
   const auto finish = [this, storing] {

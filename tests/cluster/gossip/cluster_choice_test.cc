@@ -19,7 +19,9 @@ Member server_of(const std::string& cluster, const std::string& name, const std:
   std::vector<std::string> ids{name};
   for (const char letter : members) ids.emplace_back(1, letter);
   if (!cluster.empty()) set_cluster_id(tags, cluster, ids);
-  return {.name = name, .meta = encode_tags(tags), .status = Member::Status::kAlive};
+  Member member{.name = name, .meta = encode_tags(tags), .status = Member::Status::kAlive};
+  member.address.port = static_cast<unsigned char>(name.front());
+  return member;
 }
 
 struct ChoosingAgent {
@@ -71,6 +73,7 @@ TEST_CASE_METHOD(ChoosingAgent, "An outage moves an agent to a rebuilt cluster, 
     CHECK(sees(server_of(other, "b"), Member::Status::kFailed).empty());
     CHECK(sees(server_of(other, "b")).empty());
     SECTION("the outage ends") { CHECK(sees(server_of("x", "a")) == "a"); }
+    SECTION("a server takes over the address") { CHECK(sees(server_of("z", "a2")) == "b"); }
     SECTION("force-leave") { CHECK(sees(server_of("x", "a"), Member::Status::kLeft) == "b"); }
     SECTION("gossip forgets the server") { CHECK(uses(choice.forget("a")) == "b"); }
   }
@@ -86,6 +89,19 @@ TEST_CASE_METHOD(ChoosingAgent, "A server without an ID belongs to the cluster t
   // After a migration back to Consul.
   CHECK(sees(server_of("x", "a"), Member::Status::kLeft) == "bcd");
   CHECK(sees(server_of("", "e")) == "bcde");
+}
+
+TEST_CASE_METHOD(ChoosingAgent, "Upgraded servers count while their leader may be an older one",
+                 "[gossip][cluster]") {
+  sees(server_of("y", "s"));
+  for (const char* name : {"a", "b"}) {
+    Member upgraded = server_of("", name);
+    base::Labels tags = upgraded.tags();
+    tags.set(kReleaseTag, "0.4.0");
+    upgraded.meta = encode_tags(tags);
+    CHECK(sees(upgraded) == "s");
+  }
+  CHECK(sees(server_of("", "c")) == "abc");
 }
 
 TEST_CASE("A server keeps out pools that have only other clusters of its datacenter", "[gossip][cluster]") {

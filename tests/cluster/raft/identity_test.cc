@@ -47,6 +47,35 @@ TEST_CASE("A cluster keeps its ID through a restore and restarts", "[raft][ident
   }
 }
 
+TEST_CASE("Survivors share a new ID, and a server outside the recovery keeps its log", "[raft][identity]") {
+  World world(3);
+  world.write("one");
+  REQUIRE(world.agreed("one "));
+  world.simulation.run_for(1s);
+  const ClusterId former = cluster_of(world, 0);
+  std::vector<Server> members = world.places[0].node->core().configuration().servers;
+  world.stop(0);
+  world.write("late");
+  const auto recover = [&](std::size_t at) {
+    world.stop(at);
+    world.places[at].recover = members;
+    REQUIRE(world.start(at).ok());
+  };
+  world.stop(2);
+  members.pop_back();
+  recover(0);
+  world.simulation.run_for(20s);
+  REQUIRE_FALSE(world.leader());
+  CHECK(world.has_logged(1, "survivors need the same peers.json"));
+
+  recover(0);
+  std::swap(members.front(), members.back());
+  recover(1);
+  world.write("two");
+  CHECK(world.agreed("one late two "));
+  CHECK(cluster_of(world, 0) != former);
+}
+
 TEST_CASE("A server of a former cluster with the same members is refused", "[raft][identity]") {
   World world(3, GENERATE(1U, 2U, 3U));
   world.write("former");
