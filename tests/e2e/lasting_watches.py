@@ -137,6 +137,20 @@ def restore_during_pause():
     expect_shown(watches, "other value", "at the same index")
 
 
+def rebuild():
+    address = SERVERS[0]
+    server = start(address, "-server", "-bootstrap", join=())
+    start(CLIENT, "-hcl=gossip_lan { suspicion_mult = 8 }", join=SERVERS[:1])
+    write(CLIENT, "kv/key", "old")
+    watches = watches_at(client=CLIENT)
+    server.kill()
+    start(address, "-server", "-bootstrap", "-node=successor", f"-data-dir={Run.folder}/successor", join=())
+    write(address, "kv/key", "new")
+    expect_shown(watches, ERROR, "while another cluster has the address")
+    wait_for("the join", lambda: attempt(address, "PUT", f"/v1/agent/join/{CLIENT}").status == 200)
+    expect_shown(watches, "new", "after a rebuild")
+
+
 def replace_in_archive(archive, old, new):
     with tarfile.open(fileobj=io.BytesIO(archive)) as source:
         files = {name: source.extractfile(name).read().replace(old, new) for name in ("meta.json", "state.bin")}
@@ -320,7 +334,7 @@ def main():
     parser.add_argument("scenarios", nargs="*")
     parser.parse_args(namespace=options)
     scenarios = [restore_during_pause, restore, full_disk, revoked_token, lost_quorum, hung_server, concurrent_acquire,
-                 delay_and_restart]
+                 delay_and_restart, rebuild]
     by_name = {each.__name__: each for each in scenarios + ([restore_at_consul] if options.consul else [])}
     return run_scenarios(options.scenarios or by_name, lambda name: by_name[name](), options.keep)
 

@@ -152,8 +152,9 @@ class Service::Caller : public std::enable_shared_from_this<Caller> {
     if (service_.draining_) return fail({Code::kUnavailable, "No cluster leader"});
     const raft::ClusterClaim own{service_.options_.cluster ? service_.options_.cluster() : 0};
     if (own.conflicts_with({head_.cluster})) {
-      return fail({Code::kNotLeader, "the server belongs to cluster " + raft::format_cluster_id(own.id) +
-                                         ", not to cluster " + raft::format_cluster_id(head_.cluster)});
+      return fail({Code::kUnavailable, "No cluster leader: the server belongs to cluster " +
+                                           raft::format_cluster_id(own.id) + ", not to cluster " +
+                                           raft::format_cluster_id(head_.cluster)});
     }
     if (const QueryMethod* method = find_query_method(head_.method)) return ask(*method, arguments);
     if (const ChangeMethod* method = find_change_method(head_.method)) return change(*method, arguments);

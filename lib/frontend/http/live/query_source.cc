@@ -65,7 +65,8 @@ void QuerySource::on_answer(const model::Answer& answer) {
 
 void QuerySource::on_error(const Status& status) {
   if (!on_loop_or_post([this, status] { on_error(status); }) || trouble().ended) return;
-  const bool is_outage = status.code() == Code::kUnavailable || status.code() == Code::kDeadlineExceeded;
+  const bool is_outage = status.code() == Code::kUnavailable || status.code() == Code::kDeadlineExceeded ||
+                         status.code() == Code::kNotLeader;
   set_trouble(status.message(), http_status(status, {view_.invalid_argument}), !is_outage);
   if (is_outage) return;
   latest_ = {};
