@@ -13,6 +13,14 @@ namespace {
 constexpr int kMostAttempts = 6;
 constexpr base::Backoff kPeersBackoff{std::chrono::seconds(1), std::chrono::seconds(16)};
 
+/// Whether gossip has noticed the failure of this server of a previous cluster.
+bool is_gone(const server::Neighbours& neighbours, const std::string& datacenter, const std::string& id) {
+  return std::ranges::any_of(server::known_servers(neighbours, datacenter), [&](const auto& known) {
+    return known.agent.id == id && !known.agent.cluster.empty() &&
+           known.status != gossip::Member::Status::kAlive;
+  });
+}
+
 }  // namespace
 
 /// Data without an ID belongs to the cluster that another of its members has since announced.
@@ -32,11 +40,6 @@ void ClusterMember::found_alone() {
   std::vector<raft::Server> others;
   for (const server::KnownServer& server : server::known_servers(*this, parts_.config.datacenter)) {
     if (server.status != gossip::Member::Status::kAlive) continue;
-    if (!server.agent.cluster.empty()) {
-      return parts_.env.log().write(
-          Level::kInfo, "agent.server",
-          "Existing cluster announced by server, disabling bootstrap mode: " + server.address);
-    }
     others.push_back({raft::Server::kVoter, server.agent.id, server.address});
   }
   ask_first(others, 0, 0);
@@ -68,12 +71,26 @@ void ClusterMember::ask_first(const std::vector<raft::Server>& servers, std::siz
             "Existing Raft peers reported by server, disabling bootstrap mode: " + servers[next].address);
         asking_ = false;
         expect_ = 0;
-      } else if (peers.ok() || attempt + 1 == kMostAttempts) {
+      } else if (peers.ok() || attempt + 1 == kMostAttempts ||
+                 is_gone(*this, parts_.config.datacenter, servers[next].id)) {
         ask_first(servers, next + 1, 0);
       } else {
         timer_->start(kPeersBackoff.delay(static_cast<std::uint64_t>(attempt)),
                       [this, servers, next, attempt] { ask_first(servers, next, attempt + 1); });
       }
+    });
+  }
+  // A server that announces a cluster has not answered. Gossip will tell whether it is gone.
+  const bool in_doubt =
+      std::ranges::any_of(server::known_servers(*this, parts_.config.datacenter), [&](const auto& known) {
+        return !known.agent.cluster.empty() &&
+               (known.status == gossip::Member::Status::kAlive ||
+                std::ranges::count(servers, known.agent.id, &raft::Server::id) > 0);
+      });
+  if (in_doubt) {
+    return timer_->start(kPeersBackoff.delay(0), [this] {
+      asking_ = false;
+      seeks_cluster_ ? found_alone() : begin_cluster();
     });
   }
   asking_ = false;

@@ -99,6 +99,11 @@ FirstServers first_servers(const std::vector<server::KnownServer>& known, unsign
   std::size_t voters = 0;
   for (const server::KnownServer& each : known) {
     if (each.status == gossip::Member::Status::kLeft) continue;
+    // After a quick rebuild, gossip still lists the previous servers.
+    const bool alive = each.status == gossip::Member::Status::kAlive;
+    const bool shares_address = std::ranges::count(known, each.address, &server::KnownServer::address) > 1;
+    if (!alive && (shares_address || !each.agent.cluster.empty())) continue;
+    if (std::ranges::count(first.servers, each.address, &raft::Server::address) > 0) return {};
     if (each.agent.expect != 0 && each.agent.expect != expect)
       return {{},
               each.agent.name + " expects " + std::to_string(each.agent.expect) +

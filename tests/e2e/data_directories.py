@@ -238,6 +238,16 @@ def removed_snapshots():
         wait_for("its snapshot", behind.archives, 30)
 
 
+def renamed_server():
+    leader, _, renamed = cluster()
+    with step("it votes again under its new name"):
+        call(renamed.address, "agent/leave", "")
+        renamed.wait_for_exit()
+        Server(renamed.address, "-node=z")
+        wait_for("its vote", lambda: len(call(leader.address, "status/peers")) == 3, 30)
+        healthy_leader()
+
+
 def start_client(address, join):
     flags = (*agent_flags(f"c{address[-2:]}", address, address, join), '-hcl=performance { rpc_hold_timeout = "1s" }')
     Process(address, [DAEMON, "agent", *flags], os.path.abspath(f"{address}.log"))
@@ -325,7 +335,8 @@ SCENARIOS = {
     for store in ("wal", "leveldb")
 } | {
     each.__name__: each
-    for each in (other_cluster, replaced_founder, removed_snapshots, lost_servers_return, recovery_beside_cluster)
+    for each in (other_cluster, replaced_founder, removed_snapshots, renamed_server, lost_servers_return,
+                 recovery_beside_cluster)
 }
 if OLD:
     SCENARIOS |= {

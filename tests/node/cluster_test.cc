@@ -173,6 +173,26 @@ TEST_CASE("a server that is left alone goes on by peers.json", "[node][cluster]"
   }
 }
 
+TEST_CASE("a quick rebuild does not count on the previous servers", "[node][cluster]") {
+  const int servers = GENERATE(1, 3);
+  const bool moves = GENERATE(false, true);
+  CAPTURE(servers, moves);
+  Fleet fleet(8, servers);
+  const std::size_t client = fleet.add("client", [](agent::Config& config) { config.server = false; });
+  REQUIRE(fleet.eventually([&] { return fleet.put(client, "a", "old").ok(); }));
+  fleet.world.run_for(5s);
+  for (std::size_t at = 0; at < client; ++at) fleet.crash(at);
+  for (std::size_t at = 0; at < client; ++at) {
+    fleet.wipe(at);
+    if (moves) fleet.move(at, "10.0.9." + std::to_string(at + 1));
+    fleet.config_of(at).node_name += "-new";
+    fleet.config_of(at).lan.retry_join = {fleet.machine(client).address()};
+    fleet.restart(at);
+  }
+  REQUIRE(fleet.eventually([&] { return fleet.put(client, "a", "new").ok(); }, 2min));
+  CHECK(fleet.get(0, "a") == "new");
+}
+
 TEST_CASE("a leader that has stood still answers nothing from what it had", "[node][cluster]") {
   Fleet fleet(7);
   const std::size_t leader = fleet.await_leader();

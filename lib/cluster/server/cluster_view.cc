@@ -1,5 +1,6 @@
 #include "lib/cluster/server/cluster_view.h"
 
+#include <set>
 #include <utility>
 
 #include "lib/cluster/gossip/consul_pool.h"
@@ -20,6 +21,13 @@ std::vector<KnownServer> known_servers(const Neighbours& neighbours, std::string
     at.port = agent->port;
     servers.push_back({*std::move(agent), member.status, at.to_string()});
   }
+  // Gossip still lists a renamed server under its previous name.
+  std::set<std::string> live;
+  for (const KnownServer& server : servers)
+    if (server.status == gossip::Member::Status::kAlive) live.insert(server.agent.id);
+  std::erase_if(servers, [&](const KnownServer& server) {
+    return server.status != gossip::Member::Status::kAlive && live.contains(server.agent.id);
+  });
   return servers;
 }
 
