@@ -132,12 +132,14 @@ void Doctor::check() {
 
 std::vector<diagnosis::AgentFacts> Doctor::survey(bool includes_others) {
   const agent::Config& config = parts_.config;
-  std::vector<diagnosis::AgentFacts> agents = {{.name = config.node_name,
-                                                .release = std::string(version()),
-                                                .conditions = check_self(),
-                                                .server = config.server,
-                                                .acls = config.acl.enabled,
-                                                .expect = static_cast<unsigned>(config.bootstrap_expect)}};
+  std::vector<diagnosis::AgentFacts> agents = {
+      {.name = config.node_name,
+       .release = std::string(version()),
+       .conditions = check_self(),
+       .server = config.server,
+       .acls = config.acl.enabled,
+       .expect = static_cast<unsigned>(config.bootstrap_expect),
+       .bootstraps_alone = config.bootstrap || config.bootstrap_expect == 1}};
   if (parts_.pools == nullptr) return agents;
   parts_.pools->announce(agents.front().conditions);
   if (!includes_others) return agents;
