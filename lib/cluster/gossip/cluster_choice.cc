@@ -1,6 +1,8 @@
 #include "lib/cluster/gossip/cluster_choice.h"
 
 #include <algorithm>
+#include <charconv>
+#include <cstdint>
 #include <utility>
 
 #include "lib/foundation/base/strings.h"
@@ -15,9 +17,15 @@ std::string describe_foreign(std::string_view name, const std::string& theirs, c
   return "server " + base::go_quote(name) + " belongs to " + describe(theirs) + ", not to " + describe(ours);
 }
 
-/// A recovery keeps the first half of an ID.
-bool have_one_origin(std::string_view first, std::string_view second) {
-  return !first.empty() && first != second && second.starts_with(first.substr(0, (first.size() + 1) / 2));
+/// A recovery raises an ID by a small step.
+bool descends_from(std::string_view later, std::string_view earlier) {
+  constexpr std::uint64_t kManyRecoveries = std::uint64_t{1} << 38;
+  const auto number = [](std::string_view id) {
+    std::uint64_t value = 0;
+    (void)std::from_chars(id.data(), id.data() + id.size(), value, 16);
+    return value;
+  };
+  return number(later) > number(earlier) && number(later) - number(earlier) < kManyRecoveries;
 }
 
 }  // namespace
@@ -127,8 +135,7 @@ std::vector<Member> ClusterChoice::choose(const std::string& datacenter) {
   const auto survives = [&](const auto& entry) {
     return entry.second.alive() && entry.second.cluster == previous;
   };
-  if (have_one_origin(previous, best) && std::ranges::none_of(servers_, survives))
-    superseded_.insert(previous);
+  if (descends_from(best, previous) && std::ranges::none_of(servers_, survives)) superseded_.insert(previous);
   superseded_.erase(best);
   std::vector<Member> changed;
   for (auto& [name, server] : servers_) {

@@ -43,8 +43,8 @@ bool Core::lacks_identity() const noexcept {
 
 /// The data of a new leader's first entry.
 base::Text Core::founding_identity() const {
-  const bool has_whole_log = log_.base().term == 0;
-  if (!lacks_identity() || (!has_whole_log && configuration().servers.size() > 1)) return {};
+  const bool never_had_one = log_.base().term == 0 && log_.identity().index == 0;
+  if (!lacks_identity() || (!never_had_one && configuration().servers.size() > 1)) return {};
   return format_cluster_id(make_cluster_id(options_.new_cluster_id, log_.last().index == 1));
 }
 

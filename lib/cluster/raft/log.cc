@@ -38,6 +38,8 @@ bool Log::readable(const Entry& entry) {
 }
 
 void Log::append(Entry entry) {
+  if (entry.type == EntryType::kConfiguration && entry.term >= last_.term + kRecoveryTermLeap)
+    identities_.push_back({entry.index, 0});
   if (entry.term != last_.term) terms_.push_back({entry.term, entry.index});
   last_ = {entry.term, entry.index};
   if (entry.type == EntryType::kConfiguration) {

@@ -27,6 +27,9 @@ struct Position {
   friend auto operator<=>(const Position&, const Position&) = default;  // NOLINT(modernize-use-nullptr)
 };
 
+/// An operator's recovery appends a configuration whose term is higher by this much.
+inline constexpr std::uint64_t kRecoveryTermLeap = 1'000'000;
+
 /// What a snapshot says of the log whose place it takes.
 struct SnapshotMark {
   Position last{};  ///< the last entry that is in it
@@ -82,7 +85,7 @@ class Log {
   /// was released.
   SnapshotMark mark(Index index) const;
 
-  /// An entry that proposes a cluster ID.
+  /// An entry that proposes a cluster ID, or a recovery, after which the log does not know it.
   struct Identity {
     Index index = 0;
     ClusterId id = 0;

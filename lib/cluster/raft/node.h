@@ -290,6 +290,8 @@ class Node {
 
   Status write_first_members(const std::vector<Server>& servers, bool founds, Storage& storage);
   Status impose_members(const Configuration& members, Storage& storage);
+  Status undo_pending_recovery(Storage& storage);
+  bool awaits_survivors() const;
   Status start_core(Storage storage);
   void take_first_turn();
   void note_recovery(const Entry& applied);

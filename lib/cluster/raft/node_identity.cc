@@ -52,8 +52,7 @@ std::string Node::report_conflict(const Message& message) {
     if (message.cluster.id == 0)
       remedy =
           "If that server joined this cluster while this one was away, transfer its leadership. " + remedy;
-    if (message.cluster.id >> 32 == core_->claim().id >> 32)
-      remedy = "One was recovered without the other; survivors need the same peers.json. " + remedy;
+    if (awaits_survivors()) remedy = "All survivors need the same peers.json. " + remedy;
     note(Level::kError, conflict + ". Both keep their data. " + remedy);
   }
   conflict_ = conflict;

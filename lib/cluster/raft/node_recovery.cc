@@ -12,7 +12,7 @@
 namespace discovery::raft {
 namespace {
 
-/// The extensions of the configuration entry that a recovery writes.
+/// The extensions of the configuration entry that a recovery writes. The previous cluster ID follows.
 constexpr std::string_view kRecoveryMark = "recovery";
 
 /// The time and the server's ID tell clusters apart when the host fixes the random seed.
@@ -21,14 +21,23 @@ std::uint64_t unique_number(std::uint64_t seed, env::Env& env, const std::string
   return base::mix(seed ^ time ^ std::hash<std::string>()(server)) / 4 + 1;
 }
 
-/// A recovery forks the history, so it replaces the lower half of the cluster's ID. Several survivors derive
-/// that from their list, and so agree even if one of them repeats the recovery.
+/// A recovery forks the history, so it raises the cluster's ID by up to 2^33; gossip::ClusterChoice reads the
+/// descent from that. Several survivors derive the step from their list.
 ClusterId id_after_recovery(ClusterId previous, const Configuration& members, std::uint64_t unique) {
   const bool alone = members.servers.size() == 1;
   if (previous == 0) return alone ? make_cluster_id(unique, false) : 0;
-  auto lower = static_cast<std::uint32_t>(alone ? unique : 0);
-  for (const Server& server : members.servers) lower += base::crc32(server.id + '@' + server.address);
-  return (previous >> 32 << 32) | make_cluster_id(lower >> 1, false);
+  auto step = static_cast<std::uint32_t>(alone ? unique : 0);
+  for (const Server& server : members.servers) step += base::crc32(server.id + '@' + server.address);
+  return make_cluster_id((previous >> 1) + step + 1, false);
+}
+
+/// The cluster's previous ID, if the log ends with a recovery that no leader has followed.
+std::optional<ClusterId> pending_recovery(const Log& log) {
+  const std::vector<Entry> tail = log.copy(log.last().index, log.last().index, 1);
+  if (tail.empty() || tail.front().type != EntryType::kConfiguration) return std::nullopt;
+  const std::string_view mark = tail.front().extensions.view();
+  if (!mark.starts_with(kRecoveryMark)) return std::nullopt;
+  return parse_cluster_id(mark.substr(kRecoveryMark.size()));
 }
 
 }  // namespace
@@ -145,33 +154,35 @@ Status Node::write_first_members(const std::vector<Server>& servers, bool founds
 /// follows from that entry's: so the most complete log still wins the election, and where two have the
 /// entry at the same place and term they have the same before it.
 Status Node::impose_members(const Configuration& members, Storage& storage) {
-  constexpr std::uint64_t kLeap = 1'000'000;
-  Position last = storage.log.last();
+  if (Status undone = undo_pending_recovery(storage); !undone.ok()) return undone;
+  const Position last = storage.log.last();
   note(Level::kWarn, "recovering with the entries up to " + std::to_string(last.index) + ", as one of " +
                          std::to_string(members.servers.size()) + " servers");
   ClusterId& cluster = storage.hard.cluster;
-  cluster = id_after_recovery(cluster != 0 ? cluster : storage.log.identity().id, members,
-                              unique_number(env_.random().next(), env_, options_.core.id));
-  if (cluster != 0) {
-    if (Status saved = save_cluster_id(env_.files(), path(kClusterIdFile), cluster); !saved.ok())
-      return saved;
-  }
-  // A repeated recovery must not outrank a survivor with more entries.
-  const std::vector<Entry> tail = storage.log.copy(last.index, last.index, 1);
-  if (!tail.empty() && tail.front().extensions.view() == kRecoveryMark &&
-      storage.watermark.committed < last.index && members.servers.size() > 1) {
-    Status status = watermark_.lower(last.index - 1);
-    if (status.ok()) status = store_->cut_behind(last.index - 1);
-    if (!status.ok()) return status;
-    storage.log.cut_behind(last.index - 1);
-    last = storage.log.last();
-  }
-  const Entry entry{last.index + 1, last.term + kLeap, EntryType::kConfiguration, encode(members),
-                    kRecoveryMark};
+  const ClusterId previous = cluster != 0 ? cluster : storage.log.identity().id;
+  cluster = id_after_recovery(previous, members, unique_number(env_.random().next(), env_, options_.core.id));
+  const Entry entry{last.index + 1, last.term + kRecoveryTermLeap, EntryType::kConfiguration, encode(members),
+                    std::string(kRecoveryMark) + format_cluster_id(previous)};
   storage.log.append(entry);
   storage.watermark.committed = 0;  // a survivor with a shorter log may be elected
-  return store_->append(std::span(&entry, 1));
+  if (Status status = store_->append(std::span(&entry, 1)); !status.ok() || cluster == 0) return status;
+  return save_cluster_id(env_.files(), path(kClusterIdFile), cluster);
 }
+
+/// A survivor that is given the list twice must neither outrank one with more entries nor get another ID.
+Status Node::undo_pending_recovery(Storage& storage) {
+  const std::optional<ClusterId> previous = pending_recovery(storage.log);
+  const Index kept = storage.log.last().index - 1;
+  if (!previous || kept < storage.mark.last.index) return {};
+  storage.hard.cluster = *previous;
+  storage.log.cut_behind(kept);
+  const std::string file = path(kClusterIdFile);
+  Status status = *previous != 0 ? save_cluster_id(env_.files(), file, *previous) : env_.files().remove(file);
+  if (status.ok() || status.code() == Code::kNotFound) status = watermark_.lower(kept);
+  return status.ok() ? store_->cut_behind(kept) : status;
+}
+
+bool Node::awaits_survivors() const { return pending_recovery(core_->log()).has_value(); }
 
 // --- skipping the indexes that lost servers may have used
 // ---------------------------------------------------
@@ -180,7 +191,7 @@ Status Node::impose_members(const Configuration& members, Storage& storage) {
 void Node::note_recovery(const Entry& applied) {
   if (applied.type == EntryType::kCommand) {
     skip_due_ = false;
-  } else if (applied.extensions.view() == kRecoveryMark) {
+  } else if (applied.extensions.view().starts_with(kRecoveryMark)) {
     skip_due_ = options_.skips_lost_indexes;
   }
 }

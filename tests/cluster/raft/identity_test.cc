@@ -66,14 +66,23 @@ TEST_CASE("Survivors share a new ID, and a server outside the recovery keeps its
   recover(0);
   world.simulation.run_for(20s);
   REQUIRE_FALSE(world.leader());
-  CHECK(world.has_logged(1, "survivors need the same peers.json"));
+  CHECK(world.has_logged(0, "survivors need the same peers.json"));
 
+  world.stop(0);
+  world.places[0].recover = members;
+  world.places[0].machine->sim_files().lose_power_after(GENERATE(range(0U, 30U)));
+  (void)world.start(0);
+  world.crash(0);
   recover(0);
   std::swap(members.front(), members.back());
   recover(1);
   world.write("two");
   CHECK(world.agreed("one late two "));
   CHECK(cluster_of(world, 0) != former);
+
+  recover(0);  // the same list once more, on one server
+  world.simulation.run_for(10s);
+  CHECK_FALSE(world.leader());
 }
 
 TEST_CASE("A server of a former cluster with the same members is refused", "[raft][identity]") {
