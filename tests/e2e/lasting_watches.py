@@ -221,6 +221,8 @@ def full_disk():
     with step("its stale snapshot reports its age"):
         headers = attempt(full, "GET", "/v1/snapshot?stale").headers
         expect("the last contact is long ago", int(headers["X-Consul-LastContact"]) >= 3000, seen=headers)
+        headers = attempt(full, "GET", "/v1/snapshot?stale&max_stale=1s").headers
+        expect("the last contact with max_stale", headers["X-Consul-LastContact"], "0")
 
 
 def lost_quorum():

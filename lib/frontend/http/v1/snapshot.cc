@@ -6,6 +6,7 @@
 #include <string>
 #include <utility>
 
+#include "lib/foundation/base/strings.h"
 #include "lib/frontend/http/read.h"
 #include "lib/frontend/http/reply.h"
 #include "lib/frontend/http/request.h"
@@ -31,10 +32,14 @@ void send_more(const std::shared_ptr<Download>& download) {
   });
 }
 
-void save(model::AgentControl& control, const Request& request, Reply reply) {
-  control.save_state(request.call(), request.params.has("stale"))
-      .then([reply = std::move(reply)](Result<model::SavedState> saved) mutable {
+/// A stale archive that is older than a positive `max_stale` is requested again from the leader.
+void send_archive(model::AgentControl& control, const Call& call, bool stale, Duration max_stale,
+                  Reply reply) {
+  control.save_state(call, stale)
+      .then([&control, call, max_stale, reply = std::move(reply)](Result<model::SavedState> saved) mutable {
         if (!saved.ok()) return std::move(reply).fail(saved.status());
+        if (max_stale > Duration::zero() && saved->last_contact > max_stale)
+          return send_archive(control, call, /*stale=*/false, {}, std::move(reply));
         http1::Response response = reply.response();
         response.headers.add("Content-Type", "application/x-gzip");
         Meta meta;
@@ -47,6 +52,14 @@ void save(model::AgentControl& control, const Request& request, Reply reply) {
         send_more(std::make_shared<Download>(
             Download{std::move(reply).stream(std::move(response)), std::move(saved->more)}));
       });
+}
+
+void save(model::AgentControl& control, const Request& request, Reply reply) {
+  const std::string_view text = request.params.get("max_stale");
+  const Result<Duration> max_stale = base::parse_go_duration(text.empty() ? "0s" : text);
+  if (!max_stale.ok())
+    return std::move(reply).fail(invalid_argument("Invalid max_stale value " + base::go_quote(text)));
+  send_archive(control, request.call(), request.params.has("stale"), *max_stale, std::move(reply));
 }
 
 constexpr std::string_view kLimitHint = " Raise limits.snapshot_max_size to restore this snapshot.";
