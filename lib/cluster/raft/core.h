@@ -301,8 +301,11 @@ class Core {
     if (!hard_.recovering || origin_ == Origin::kNew) return false;
     return origin_ == Origin::kLostData || candidate.index > 1;
   }
-  /// Whether a candidate has all that may be committed.
-  bool is_complete(const Position& candidate) const noexcept { return candidate >= log_.last(); }
+  /// Whether a candidate has all that may be committed. A survivor that joins a recovery late can have the
+  /// later term without that.
+  bool is_complete(const Position& candidate) const noexcept {
+    return candidate >= log_.last() && candidate.index >= commit_;
+  }
   /// Whether the vote of this term is still there for somebody.
   bool may_vote_for(std::string_view candidate) const noexcept {
     return hard_.voted_for.empty() || hard_.voted_for == candidate;

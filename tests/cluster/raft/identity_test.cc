@@ -85,6 +85,27 @@ TEST_CASE("Survivors share a new ID, and a server outside the recovery keeps its
   CHECK_FALSE(world.leader());
 }
 
+TEST_CASE("A late survivor with a later term does not undo a recovery", "[raft][identity]") {
+  World world(5, GENERATE(range(1U, 6U)));
+  world.write("one");
+  REQUIRE(world.agreed("one "));
+  world.simulation.run_for(1s);
+  std::vector<Server> members = world.places[0].node->core().configuration().servers;
+  members.resize(3);
+  for (std::size_t at = 0; at < 5; ++at) world.stop(at);
+  for (std::size_t at = 2; at < 5; ++at) REQUIRE(world.start(at).ok());
+  world.write("lost");
+  for (std::size_t at = 2; at < 5; ++at) world.stop(at);
+  for (std::size_t at = 0; at < 3; ++at) {
+    if (at == 2) world.write("two");
+    world.places[at].recover = members;
+    REQUIRE(world.start(at).ok());
+  }
+  world.simulation.run_for(10s);
+  world.write("three");
+  CHECK(world.agreed("one two three "));
+}
+
 TEST_CASE("A server of a former cluster with the same members is refused", "[raft][identity]") {
   World world(3, GENERATE(1U, 2U, 3U));
   world.write("former");
