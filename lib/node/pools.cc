@@ -318,10 +318,13 @@ void Pools::check_challengers_in(Duration pause) {
       for (const auto& challenger : part->clusters.challengers()) {
         check_challengers_in(kRecheckInterval);
         parts_.backend.query(model::GetLeader{}, challenger.datacenter)
-            .then(lifetime_.guard([part, challenger](const Result<model::Answer>& answer) {
+            .then(lifetime_.guard([this, part, challenger](const Result<model::Answer>& answer) {
               const auto* const leader = answer.ok() ? std::get_if<model::Names>(&answer->value()) : nullptr;
               if (leader != nullptr && !leader->empty() && !leader->front().empty())
-                part->clusters.confirm_rival(challenger);
+                return part->clusters.confirm_rival(challenger);
+              if (!answer.ok() && answer.status().code() != Code::kUnavailable) return;
+              const Duration now = parts_.env.clock().monotonic();
+              report_members(*part, part->clusters.note_no_leader(challenger, answer.ok(), now));
             }));
       }
     }

@@ -2,7 +2,9 @@
 
 #include <algorithm>
 #include <charconv>
+#include <chrono>
 #include <cstdint>
+#include <set>
 #include <utility>
 
 #include "lib/foundation/base/strings.h"
@@ -17,7 +19,8 @@ std::string describe_foreign(std::string_view name, const std::string& theirs, c
   return "server " + base::go_quote(name) + " belongs to " + describe(theirs) + ", not to " + describe(ours);
 }
 
-/// A recovery raises an ID by a small step.
+}  // namespace
+
 bool descends_from(std::string_view later, std::string_view earlier) {
   constexpr std::uint64_t kManyRecoveries = std::uint64_t{1} << 38;
   const auto number = [](std::string_view id) {
@@ -27,8 +30,6 @@ bool descends_from(std::string_view later, std::string_view earlier) {
   };
   return number(later) > number(earlier) && number(later) - number(earlier) < kManyRecoveries;
 }
-
-}  // namespace
 
 /// A server that could announce an ID but has none is waiting to be added, unless an older one may be its
 /// leader.
@@ -117,7 +118,7 @@ std::string ClusterChoice::largest(const std::string& datacenter) const {
   }
   std::string best = current;
   for (const auto& [cluster, size] : live) {
-    if (current_size > 0 && superseded_.contains(cluster)) continue;
+    if (current_size > 0 && descends_from(current, cluster)) continue;
     if (size > live.at(best) && (size > current_size || !rivals.contains(cluster))) best = cluster;
   }
   return best;
@@ -131,18 +132,14 @@ std::vector<Member> ClusterChoice::choose(const std::string& datacenter) {
   }
   const bool is_own = datacenter == own_datacenter_ && !own_cluster_.empty();
   const std::string best = is_own ? own_cluster_ : largest(datacenter);
-  const std::string previous = std::exchange(chosen_[datacenter], best);
-  const auto survives = [&](const auto& entry) {
-    return entry.second.alive() && entry.second.cluster == previous;
-  };
-  if (descends_from(best, previous) && std::ranges::none_of(servers_, survives)) superseded_.insert(previous);
-  superseded_.erase(best);
+  chosen_[datacenter] = best;
   std::vector<Member> changed;
   for (auto& [name, server] : servers_) {
     if (server.agent.datacenter != datacenter) continue;
     const bool was_foreign =
         std::exchange(server.foreign, server.cluster != best && !is_left_to_raft(server));
     server.rival &= server.foreign;
+    if (!server.foreign || !server.alive()) server.unopposed_since.reset();
     if (server.alive() && server.foreign != was_foreign) changed.push_back(server.shown());
   }
   return changed;
@@ -164,6 +161,19 @@ void ClusterChoice::confirm_rival(const Challenger& challenger) {
     found->second.rival = found->second.foreign;
 }
 
+std::vector<Member> ClusterChoice::note_no_leader(const Challenger& challenger, bool answered, Duration now) {
+  constexpr Duration kLongElection = std::chrono::seconds(18);
+  const auto found = servers_.find(challenger.name);
+  if (found == servers_.end() || chosen(challenger.datacenter) != challenger.chosen) return {};
+  Record& server = found->second;
+  if (!server.alive() || server.rival || !descends_from(server.cluster, challenger.chosen)) return {};
+  const Duration since = server.unopposed_since.value_or(now);
+  server.unopposed_since = since;
+  if (answered && now - since < kLongElection) return {};
+  chosen_[challenger.datacenter] = server.cluster;
+  return choose(challenger.datacenter);
+}
+
 std::string ClusterChoice::chosen(const std::string& datacenter) const {
   const auto found = chosen_.find(datacenter);
   return found == chosen_.end() ? std::string() : found->second;
@@ -176,7 +186,7 @@ Status ClusterChoice::admit(std::span<const Node> nodes) const {
     const auto agent = read_server(Member{.name = node.name, .meta = node.meta});
     if (!agent || agent->datacenter != own_datacenter_ || agent->cluster.empty()) continue;
     if (agent->cluster == own_cluster_) return {};
-    if (node.gone()) continue;
+    if (node.gone() || descends_from(own_cluster_, agent->cluster)) continue;
     const auto live = servers_.find(node.name.view());
     if (live != servers_.end() && live->second.alive() && live->second.member.address == node.address)
       return {};
@@ -188,8 +198,12 @@ Status ClusterChoice::admit(std::span<const Node> nodes) const {
 
 std::string ClusterChoice::conflict(const std::string& datacenter) const {
   for (const auto& [name, server] : servers_) {
-    if (server.agent.datacenter == datacenter && server.alive() && server.foreign && counts(server))
-      return describe_foreign(name, server.cluster, chosen(datacenter));
+    if (server.agent.datacenter != datacenter || !server.alive() || !server.foreign || !counts(server))
+      continue;
+    const std::string ours = chosen(datacenter);
+    const bool ours_runs = server.rival || ours == own_cluster_;
+    if (!descends_from(ours, server.cluster) && (ours_runs || !descends_from(server.cluster, ours)))
+      return describe_foreign(name, server.cluster, ours);
   }
   return {};
 }

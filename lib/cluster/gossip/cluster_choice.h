@@ -2,7 +2,7 @@
 
 #include <functional>
 #include <map>
-#include <set>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -15,10 +15,13 @@
 
 namespace discovery::gossip {
 
+/// Whether the cluster `later` was recovered from `earlier`. A recovery raises an ID by a small step.
+bool descends_from(std::string_view later, std::string_view earlier);
+
 /// Decides which cluster stands for each datacenter when a pool has servers of several: the agent's own, or
 /// else the one with the most live servers. A tie keeps the choice. A cluster that has run beside the chosen
-/// one is no rebuild of it, so it must also outnumber that one's failed servers. A cluster that the agent has
-/// left for its recovery does not win it back.
+/// one is no rebuild of it, so it must also outnumber that one's failed servers. A recovered cluster does not
+/// yield to its ancestor.
 ///
 /// A server without an ID belongs to the cluster that lists it as a member. The rest form one cluster. Pure.
 class ClusterChoice {
@@ -45,6 +48,9 @@ class ClusterChoice {
   std::vector<Challenger> challengers() const;
   /// The chosen cluster has had a leader since challengers() returned this one.
   void confirm_rival(const Challenger& challenger);
+  /// The chosen cluster has named no leader, or has not answered. It yields to its own recovery then, after
+  /// the time for an election if it has answered. Returns changed members.
+  std::vector<Member> note_no_leader(const Challenger& challenger, bool answered, Duration now);
 
   /// Empty: no cluster, or one without an ID.
   std::string chosen(const std::string& datacenter) const;
@@ -52,7 +58,9 @@ class ClusterChoice {
   /// Changes to live members pass, so that their tags stay current; that includes a record of this server,
   /// which it must refute. kPermissionDenied.
   Status admit(std::span<const Node> nodes) const;
-  /// Names a live server of the datacenter that belongs to another cluster; empty if there is none.
+  /// Names a live server of the datacenter that belongs to another cluster; empty if there is none. After a
+  /// recovery gossip lists lost servers for a while, so only an agent that knows them to run reports the two
+  /// sides.
   std::string conflict(const std::string& datacenter) const;
 
  private:
@@ -62,7 +70,8 @@ class ClusterChoice {
     PoolAgent agent{};
     std::string cluster{};  ///< announced or inferred
     bool foreign = false;
-    bool rival = false;  ///< see confirm_rival()
+    bool rival = false;                         ///< see confirm_rival()
+    std::optional<Duration> unopposed_since{};  ///< see note_no_leader()
 
     bool alive() const { return member.status == Member::Status::kAlive; }
     Member shown() const;
@@ -77,7 +86,6 @@ class ClusterChoice {
 
   std::map<std::string, Record, std::less<>> servers_;  ///< by name
   std::map<std::string, std::string> chosen_;           ///< by datacenter
-  std::set<std::string> superseded_;                    ///< IDs of clusters that a recovery has replaced
   std::string own_datacenter_, own_cluster_;
 };
 

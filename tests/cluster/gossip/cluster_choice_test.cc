@@ -104,6 +104,38 @@ TEST_CASE_METHOD(ChoosingAgent, "Upgraded servers count while their leader may b
   CHECK(sees(server_of("", "c")) == "abc");
 }
 
+TEST_CASE_METHOD(ChoosingAgent, "An agent follows a recovery once its cluster has no leader",
+                 "[gossip][cluster]") {
+  sees(server_of("100", "a"));
+  sees(server_of("100", "b"));
+  CHECK(sees(server_of("108", "c")) == "ab");
+  CHECK(choice.conflict("dc1").empty());
+  const auto hears_no_leader = [&, challenger = choice.challengers().at(0)](bool answered, int second) {
+    return uses(choice.note_no_leader(challenger, answered, std::chrono::seconds(second)));
+  };
+  CHECK(hears_no_leader(true, 100) == "ab");
+  SECTION("the servers are gone") { CHECK(hears_no_leader(false, 101) == "c"); }
+  SECTION("they have no quorum") {
+    CHECK(hears_no_leader(true, 120) == "c");
+    CHECK(sees(server_of("100", "d")) == "c");
+  }
+  SECTION("it was an election") {
+    hears_leader();
+    CHECK(hears_no_leader(false, 200) == "ab");
+    CHECK_FALSE(choice.conflict("dc1").empty());
+  }
+}
+
+TEST_CASE_METHOD(ChoosingAgent, "An outage does not move an agent to the servers lost in a recovery",
+                 "[gossip][cluster]") {
+  sees(server_of("108", "c"));
+  sees(server_of("108", "c"), Member::Status::kFailed);
+  sees(server_of("100", "a"));
+  CHECK(sees(server_of("100", "b")).empty());
+  sees(server_of("108", "c"));
+  CHECK(used == std::set<std::string>{"c"});
+}
+
 TEST_CASE("A server keeps out pools that have only other clusters of its datacenter", "[gossip][cluster]") {
   ClusterChoice choice;
   const auto admits = [&](const std::vector<Member>& members) {
