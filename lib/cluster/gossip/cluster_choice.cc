@@ -4,7 +4,6 @@
 #include <charconv>
 #include <chrono>
 #include <cstdint>
-#include <set>
 #include <utility>
 
 #include "lib/foundation/base/strings.h"
@@ -114,11 +113,11 @@ std::string ClusterChoice::largest(const std::string& datacenter) const {
     if (server.agent.datacenter != datacenter || is_left_to_raft(server)) continue;
     if (server.cluster == current && !is_replaced(server)) ++current_size;
     if (server.alive() && counts(server)) ++live[server.cluster];
-    if (server.rival) rivals.insert(server.cluster);
+    if (server.rival || descends_from(current, server.cluster)) rivals.insert(server.cluster);
   }
   std::string best = current;
   for (const auto& [cluster, size] : live) {
-    if (current_size > 0 && descends_from(current, cluster)) continue;
+    if (current_size > 0 && superseded_.contains(cluster)) continue;
     if (size > live.at(best) && (size > current_size || !rivals.contains(cluster))) best = cluster;
   }
   return best;
@@ -132,7 +131,11 @@ std::vector<Member> ClusterChoice::choose(const std::string& datacenter) {
   }
   const bool is_own = datacenter == own_datacenter_ && !own_cluster_.empty();
   const std::string best = is_own ? own_cluster_ : largest(datacenter);
-  chosen_[datacenter] = best;
+  const std::string previous = std::exchange(chosen_[datacenter], best);
+  const auto survives = [&](const auto& entry) {
+    return entry.second.alive() && entry.second.cluster == previous;
+  };
+  if (descends_from(best, previous) && std::ranges::none_of(servers_, survives)) superseded_.insert(previous);
   std::vector<Member> changed;
   for (auto& [name, server] : servers_) {
     if (server.agent.datacenter != datacenter) continue;
@@ -170,6 +173,7 @@ std::vector<Member> ClusterChoice::note_no_leader(const Challenger& challenger, 
   const Duration since = server.unopposed_since.value_or(now);
   server.unopposed_since = since;
   if (answered && now - since < kLongElection) return {};
+  superseded_.insert(challenger.chosen);
   chosen_[challenger.datacenter] = server.cluster;
   return choose(challenger.datacenter);
 }

@@ -3,6 +3,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <string_view>
@@ -20,8 +21,8 @@ bool descends_from(std::string_view later, std::string_view earlier);
 
 /// Decides which cluster stands for each datacenter when a pool has servers of several: the agent's own, or
 /// else the one with the most live servers. A tie keeps the choice. A cluster that has run beside the chosen
-/// one is no rebuild of it, so it must also outnumber that one's failed servers. A recovered cluster does not
-/// yield to its ancestor.
+/// one is no rebuild of it, so it must also outnumber that one's failed servers. So must its ancestor, which
+/// does not win at all if the agent has followed the recovery.
 ///
 /// A server without an ID belongs to the cluster that lists it as a member. The rest form one cluster. Pure.
 class ClusterChoice {
@@ -86,6 +87,7 @@ class ClusterChoice {
 
   std::map<std::string, Record, std::less<>> servers_;  ///< by name
   std::map<std::string, std::string> chosen_;           ///< by datacenter
+  std::set<std::string> superseded_;  ///< IDs of clusters that the agent has left for their recovery
   std::string own_datacenter_, own_cluster_;
 };
 

@@ -130,10 +130,10 @@ TEST_CASE_METHOD(ChoosingAgent, "An outage does not move an agent to the servers
                  "[gossip][cluster]") {
   sees(server_of("108", "c"));
   sees(server_of("108", "c"), Member::Status::kFailed);
-  sees(server_of("100", "a"));
-  CHECK(sees(server_of("100", "b")).empty());
-  sees(server_of("108", "c"));
-  CHECK(used == std::set<std::string>{"c"});
+  CHECK(sees(server_of("100", "a")).empty());
+  CHECK(sees(server_of("108", "c")) == "c");
+  // This agent has not seen the recovery, which may be that of a copy.
+  CHECK(sees(server_of("100", "b")) == "ab");
 }
 
 TEST_CASE("A server keeps out pools that have only other clusters of its datacenter", "[gossip][cluster]") {
