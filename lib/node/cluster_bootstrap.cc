@@ -27,8 +27,13 @@ bool is_gone(const server::Neighbours& neighbours, const std::string& datacenter
 bool ClusterMember::may_join(raft::ClusterId cluster) const {
   if (pools_ == nullptr || log_ == nullptr) return false;
   const std::string id = raft::format_cluster_id(cluster);
-  if (const std::string chosen = pools_->cluster(); core().recovering())
-    return chosen.empty() || chosen == id || gossip::descends_from(id, chosen);
+  if (core().recovering()) {
+    // The servers that a recovery has left behind may be more, but have no leader to add this one.
+    constexpr Duration kTimeToBeAdded = std::chrono::seconds(10);
+    const std::string chosen = pools_->cluster();
+    return chosen.empty() || chosen == id ||
+           (gossip::descends_from(id, chosen) && parts_.env.clock().monotonic() > started_ + kTimeToBeAdded);
+  }
   if (core().last().index <= 1) return true;  // it has only voted for a founder
   return std::ranges::any_of(server::known_servers(*this, parts_.config.datacenter), [&](const auto& server) {
     return server.agent.cluster == id && core().configuration().find(server.agent.id) != nullptr;

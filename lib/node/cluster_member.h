@@ -165,6 +165,7 @@ class ClusterMember final : public server::Neighbours, public rpc::ServerCalls {
   void ask_first(const std::vector<raft::Server>& servers, std::size_t next, int attempt);
 
   const Parts parts_;
+  const Duration started_ = parts_.env.clock().monotonic();
   rpc::Port port_;
   raft::TcpTransport transport_;
   server::RaftLog* log_ = nullptr;

@@ -5,6 +5,7 @@
 #include <span>
 #include <string_view>
 
+#include "lib/cluster/rpc/probe.h"
 #include "lib/foundation/base/encoding.h"
 #include "lib/foundation/base/ip_address.h"
 #include "lib/foundation/base/strings.h"
@@ -306,7 +307,14 @@ void Pools::give_up(const Status& why) {
 
 // --- what comes from them -----------------------------------------------------------------------------
 
-void Pools::report_members(const Part& part, const std::vector<Member>& members) const {
+void Pools::report_members(const Part& part, const std::vector<Member>& members) {
+  const std::string chosen = cluster();
+  if (const std::string before = std::exchange(logged_cluster_, chosen);
+      !before.empty() && before != chosen) {
+    parts_.env.log().write(Level::kWarn, "agent",
+                           "now using the servers of cluster " + base::go_quote(chosen) + " instead of " +
+                               base::go_quote(before));
+  }
   if (!parts_.member) return;
   for (const Member& member : members) parts_.member(part.kind, member);
 }
@@ -317,18 +325,26 @@ void Pools::check_challengers_in(Duration pause) {
     for (Part* part : {&lan_, &wan_}) {
       for (const auto& challenger : part->clusters.challengers()) {
         check_challengers_in(kRecheckInterval);
-        parts_.backend.query(model::GetLeader{}, challenger.datacenter)
-            .then(lifetime_.guard([this, part, challenger](const Result<model::Answer>& answer) {
-              const auto* const leader = answer.ok() ? std::get_if<model::Names>(&answer->value()) : nullptr;
-              if (leader != nullptr && !leader->empty() && !leader->front().empty())
-                return part->clusters.confirm_rival(challenger);
-              if (!answer.ok() && answer.status().code() != Code::kUnavailable) return;
-              const Duration now = parts_.env.clock().monotonic();
-              report_members(*part, part->clusters.note_no_leader(challenger, answer.ok(), now));
-            }));
+        check_challenger(*part, challenger);
       }
     }
   });
+}
+
+void Pools::check_challenger(Part& part, const gossip::ClusterChoice::Challenger& challenger) {
+  const auto on_probe = [&part, challenger](const Result<model::Answer>& answer) {
+    if (rpc::probe_arrived(answer.status())) part.clusters.confirm_rival(challenger);
+  };
+  const auto on_leader = [this, &part, challenger, on_probe](const Result<model::Answer>& answer) {
+    const auto* const leader = answer.ok() ? std::get_if<model::Names>(&answer->value()) : nullptr;
+    // A follower still names a leader that has just failed.
+    if (leader != nullptr && !leader->empty() && !leader->front().empty())
+      return parts_.backend.query(rpc::probe_query(), challenger.datacenter).then(lifetime_.guard(on_probe));
+    if (!answer.ok() && answer.status().code() != Code::kUnavailable) return;
+    report_members(part,
+                   part.clusters.note_no_leader(challenger, answer.ok(), parts_.env.clock().monotonic()));
+  };
+  parts_.backend.query(model::GetLeader{}, challenger.datacenter).then(lifetime_.guard(on_leader));
 }
 
 void Pools::count(std::string_view what) {

@@ -140,8 +140,9 @@ class Pools {
   void end_join_attempt(const Part& part);
   void note_refusal(const Status& status);
   void update_tags(Part& part, const std::function<base::Labels(base::Labels)>& change);
-  void report_members(const Part& part, const std::vector<gossip::Member>& members) const;
+  void report_members(const Part& part, const std::vector<gossip::Member>& members);
   void check_challengers_in(Duration pause);
+  void check_challenger(Part& part, const gossip::ClusterChoice::Challenger& challenger);
   void schedule_rejoin(Part& part);
   bool knows_other_datacenter() const;
   void give_up(const Status& why);
@@ -161,7 +162,7 @@ class Pools {
   std::map<std::pair<PoolKind, std::uint64_t>, std::pair<std::shared_ptr<KeyChange>, std::size_t>> changes_;
   std::unique_ptr<env::Timer> place_timer_, flood_timer_, challenger_timer_;
   std::optional<model::Coordinate> told_place_;
-  std::string own_cluster_;
+  std::string own_cluster_, logged_cluster_;
   std::vector<std::string> own_members_;
   std::string refusal_;  ///< the latest between clusters, by either side
   Duration refusal_expires_{};

@@ -21,13 +21,13 @@ std::string describe_foreign(std::string_view name, const std::string& theirs, c
 }  // namespace
 
 bool descends_from(std::string_view later, std::string_view earlier) {
-  constexpr std::uint64_t kManyRecoveries = std::uint64_t{1} << 38;
+  constexpr std::uint64_t kSiblings = std::uint64_t{1} << 27, kManyRecoveries = std::uint64_t{1} << 35;
   const auto number = [](std::string_view id) {
     std::uint64_t value = 0;
     (void)std::from_chars(id.data(), id.data() + id.size(), value, 16);
     return value;
   };
-  return number(later) > number(earlier) && number(later) - number(earlier) < kManyRecoveries;
+  return number(later) > number(earlier) + kSiblings && number(later) - number(earlier) < kManyRecoveries;
 }
 
 /// A server that could announce an ID but has none is waiting to be added, unless an older one may be its

@@ -52,7 +52,11 @@ std::string Node::report_conflict(const Message& message) {
     if (message.cluster.id == 0)
       remedy =
           "If that server joined this cluster while this one was away, transfer its leadership. " + remedy;
-    if (awaits_survivors()) remedy = "All survivors need the same peers.json. " + remedy;
+    if (awaits_survivors())
+      remedy =
+          "All survivors need the same peers.json; if they have it, list only the one with the newest "
+          "data. " +
+          remedy;
     note(Level::kError, conflict + ". Both keep their data. " + remedy);
   }
   conflict_ = conflict;

@@ -108,7 +108,7 @@ TEST_CASE_METHOD(ChoosingAgent, "An agent follows a recovery once its cluster ha
                  "[gossip][cluster]") {
   sees(server_of("100", "a"));
   sees(server_of("100", "b"));
-  CHECK(sees(server_of("108", "c")) == "ab");
+  CHECK(sees(server_of("10000108", "c")) == "ab");
   CHECK(choice.conflict("dc1").empty());
   const auto hears_no_leader = [&, challenger = choice.challengers().at(0)](bool answered, int second) {
     return uses(choice.note_no_leader(challenger, answered, std::chrono::seconds(second)));
@@ -128,12 +128,19 @@ TEST_CASE_METHOD(ChoosingAgent, "An agent follows a recovery once its cluster ha
 
 TEST_CASE_METHOD(ChoosingAgent, "An outage does not move an agent to the servers lost in a recovery",
                  "[gossip][cluster]") {
-  sees(server_of("108", "c"));
-  sees(server_of("108", "c"), Member::Status::kFailed);
+  sees(server_of("10000108", "c"));
+  sees(server_of("10000108", "c"), Member::Status::kFailed);
   CHECK(sees(server_of("100", "a")).empty());
-  CHECK(sees(server_of("108", "c")) == "c");
+  CHECK(sees(server_of("10000108", "c")) == "c");
   // This agent has not seen the recovery, which may be that of a copy.
   CHECK(sees(server_of("100", "b")) == "ab");
+}
+
+TEST_CASE("Two recoveries of one cluster do not descend from each other", "[gossip][cluster]") {
+  CHECK(descends_from("10000100", "101"));
+  CHECK(descends_from("12000000", "101"));
+  CHECK_FALSE(descends_from("12000000", "10000100"));
+  CHECK_FALSE(descends_from("101", "12000000"));
 }
 
 TEST_CASE("A server keeps out pools that have only other clusters of its datacenter", "[gossip][cluster]") {
