@@ -58,6 +58,9 @@ TEST_CASE("servers come into the cluster without a vote, and go when they have l
   CHECK(step({known("a"), moved, known("c")}) == "move b-id at b2:8300");
   moved.address = "c:8300";
   CHECK(step({known("a"), moved, known("c")}) == "nothing");  // until gossip has seen one of them fail
+  KnownServer newcomer = known("d");
+  newcomer.address = "c:8300";
+  CHECK(step({known("a"), known("b"), known("c"), newcomer}) == "nothing");
   KnownServer successor = known("d");
   successor.address = "c:8300";
   CHECK(step({known("a"), known("b"), successor}) == "remove c-id");

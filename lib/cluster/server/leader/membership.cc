@@ -101,6 +101,14 @@ std::optional<model::Command> settle_forgotten(const state::Snapshot& state, std
   return command;
 }
 
+/// Two live members with one address or ID: gossip has yet to notice that one of them has failed.
+bool is_disputed(const KnownServer& server, const std::vector<KnownServer>& known) {
+  return std::any_of(known.begin(), known.end(), [&](const KnownServer& other) {
+    return &other != &server && other.status == Member::Status::kAlive &&
+           (other.address == server.address || other.agent.id == server.agent.id);
+  });
+}
+
 /// A member of the Raft configuration, the leader included, that gossip knows at another address.
 std::optional<raft::Change> next_move(const raft::Configuration& cluster,
                                       const std::vector<KnownServer>& known) {
@@ -108,12 +116,8 @@ std::optional<raft::Change> next_move(const raft::Configuration& cluster,
     const raft::Server* const listed = cluster.find(server.agent.id);
     if (server.status != Member::Status::kAlive || listed == nullptr || listed->address == server.address)
       continue;
-    // Two live members with one address or ID: gossip has yet to notice that one of them has failed.
-    const bool disputed = std::any_of(known.begin(), known.end(), [&](const KnownServer& other) {
-      return &other != &server && other.status == Member::Status::kAlive &&
-             (other.address == server.address || other.agent.id == server.agent.id);
-    });
-    if (!disputed) return raft::Change{raft::Change::Kind::kMove, server.agent.id, server.address};
+    if (is_disputed(server, known)) continue;
+    return raft::Change{raft::Change::Kind::kMove, server.agent.id, server.address};
   }
   return std::nullopt;
 }
@@ -199,7 +203,7 @@ std::optional<raft::Change> next_change(const raft::Configuration& cluster,
       continue;
     }
     if (server.status != Member::Status::kAlive) continue;
-    if (there != nullptr) continue;
+    if (there != nullptr || is_disputed(server, known)) continue;
     if (server.agent.bootstrap && bootstraps > 1) continue;  // two clusters do not mix
     const auto same_address = std::find_if(
         cluster.servers.begin(), cluster.servers.end(),
@@ -313,10 +317,11 @@ void Membership::settle_servers() {
   const raft::Configuration& cluster = parts_.log.node().core().configuration();
   const Duration now = env_.clock().monotonic();
   std::vector<KnownServer> known = known_servers(parts_.neighbours, datacenter_);
-  std::erase_if(known, [&](const KnownServer& server) {
+  // Without its ID a deferred server is not added, but still claims its address.
+  for (KnownServer& server : known) {
     const auto deferred = deferred_.find(server.agent.id);
-    return deferred != deferred_.end() && now < deferred->second.until;
-  });
+    if (deferred != deferred_.end() && now < deferred->second.until) server.agent.id.clear();
+  }
   const std::string& self = parts_.log.node().core().options().id;
   if (const auto step = next_change(cluster, known, self)) {
     const bool has_own_id = std::ranges::any_of(known, [&](const KnownServer& server) {
