@@ -71,7 +71,7 @@ discovery_module(model NAME rules BACKEND FOLDERS acl commands config log mesh p
 discovery_module(audit BACKEND DEPENDS base codec hcl logfile model rules)
 
 discovery_module(cluster/raft DEPENDS base codec deflate env)
-discovery_module(cluster/gossip BACKEND DEPENDS base codec deflate env filter model nettle tls)
+discovery_module(cluster/gossip BACKEND DEPENDS base codec deflate env filter model nettle raft tls)
 discovery_module(cluster/state BACKEND DEPENDS base codec model)
 discovery_module(cluster/rpc BACKEND DEPENDS audit base codec env http2 model raft tls grpc)
 discovery_module(cluster/auth BACKEND DEPENDS base codec dial env filter hcl model tls)

@@ -32,7 +32,7 @@ bool ClusterMember::may_join(raft::ClusterId cluster) const {
     constexpr Duration kTimeToBeAdded = std::chrono::seconds(10);
     const std::string chosen = pools_->cluster();
     return chosen.empty() || chosen == id ||
-           (gossip::descends_from(id, chosen) && parts_.env.clock().monotonic() > started_ + kTimeToBeAdded);
+           (raft::descends_from(id, chosen) && parts_.env.clock().monotonic() > started_ + kTimeToBeAdded);
   }
   if (core().last().index <= 1) return true;  // it has only voted for a founder
   return std::ranges::any_of(server::known_servers(*this, parts_.config.datacenter), [&](const auto& server) {

@@ -235,9 +235,7 @@ void ClusterMember::end() {
 
 void ClusterMember::announce_cluster(Pools& pools) const {
   // Agents must not follow a recovery that no leader has taken up.
-  const raft::Log::Identity latest = core().log().identity();
-  if (latest.id == 0 && latest.index > 0 && latest.index == core().last().index && core().leader().empty())
-    return;
+  if (core().leader().empty() && log_->node().awaits_survivors()) return;
   std::vector<std::string> ids;
   for (const raft::Server& server : core().configuration().servers) ids.push_back(server.id);
   if (ids.empty()) ids.push_back(core().options().id);  // an empty list would vouch for every server

@@ -5,10 +5,10 @@
 #include <span>
 #include <string_view>
 
-#include "lib/cluster/rpc/probe.h"
 #include "lib/foundation/base/encoding.h"
 #include "lib/foundation/base/ip_address.h"
 #include "lib/foundation/base/strings.h"
+#include "lib/node/cluster_probe.h"
 #include "lib/node/exposure.h"
 #include "lib/node/settings.h"
 
@@ -332,19 +332,13 @@ void Pools::check_challengers_in(Duration pause) {
 }
 
 void Pools::check_challenger(Part& part, const gossip::ClusterChoice::Challenger& challenger) {
-  const auto on_probe = [&part, challenger](const Result<model::Answer>& answer) {
-    if (rpc::probe_arrived(answer.status())) part.clusters.confirm_rival(challenger);
-  };
-  const auto on_leader = [this, &part, challenger, on_probe](const Result<model::Answer>& answer) {
-    const auto* const leader = answer.ok() ? std::get_if<model::Names>(&answer->value()) : nullptr;
-    // A follower still names a leader that has just failed.
-    if (leader != nullptr && !leader->empty() && !leader->front().empty())
-      return parts_.backend.query(rpc::probe_query(), challenger.datacenter).then(lifetime_.guard(on_probe));
-    if (!answer.ok() && answer.status().code() != Code::kUnavailable) return;
-    report_members(part,
-                   part.clusters.note_no_leader(challenger, answer.ok(), parts_.env.clock().monotonic()));
-  };
-  parts_.backend.query(model::GetLeader{}, challenger.datacenter).then(lifetime_.guard(on_leader));
+  probe_cluster(
+      parts_.backend, challenger.datacenter, lifetime_, [this, &part, challenger](ClusterState state) {
+        if (state == ClusterState::kHasQuorum) return part.clusters.confirm_rival(challenger);
+        const Duration now = parts_.env.clock().monotonic();
+        report_members(part,
+                       part.clusters.note_no_leader(challenger, state == ClusterState::kHasNoLeader, now));
+      });
 }
 
 void Pools::count(std::string_view what) {

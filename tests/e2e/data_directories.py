@@ -66,9 +66,9 @@ class Server(Process):
     def has_kept(self, content):
         return any(path.read_bytes() == content for path in self.raft.glob("damaged/*/*"))
 
-    def recover_alone(self):
-        node_id = (self.raft.parent / "node-id").read_text()
-        (self.raft / "peers.json").write_text(json.dumps([{"id": node_id, "address": f"{self.address}:8300"}]))
+    def recover(self, *others):
+        peers = [{"id": (each.raft.parent / "node-id").read_text(), "address": f"{each.address}:8300"} for each in (self, *others)]
+        (self.raft / "peers.json").write_text(json.dumps(peers))
         self.start()
 
     def refusal(self):
@@ -164,7 +164,7 @@ def damaged_voter(store):
         leader.kill()
         behind.kill()
         damaged.damage(b"second-value")
-        damaged.recover_alone()
+        damaged.recover()
         expect("the keys", damaged.keys(), ["acknowledged"])
         expect("a higher index", damaged.index() > index)
 
@@ -215,7 +215,7 @@ def lost_servers_return():
     lost[0].put("data/before")
     for server in lost:
         server.kill()
-    survivor.recover_alone()
+    survivor.recover()
     with step("a client agent follows the recovery", needed=True):
         wait_for("a write", lambda: call(CLIENT, "kv/data/after", 1))
     with step("both sides keep their data, and the agent stays"):
@@ -263,11 +263,14 @@ def recovery_beside_cluster():
     wait_for("all servers", lambda: set(SERVERS) <= live_members(CLIENT))
     with step("the cluster keeps its data and its client agent", needed=True):
         recovered.kill()
-        recovered.recover_alone()
+        recovered.recover()
         recovered.put("data/theirs")
         wait_for("both IDs", lambda: len(cluster_ids(CLIENT)) == 2)
         wait_for("a write", lambda: call(CLIENT, "kv/data/ours", 1))
         expect("the keys", (others[0].keys(), recovered.keys()), (["ours"], ["theirs"]))
+    with step("a new server joins the larger side", needed=True):
+        others.append(Server(OTHER, join=(CLIENT,)))
+        wait_for("the cluster's data", lambda: own_keys(OTHER, "data/") == {"data/ours"})
     with step("an outage does not move the agent"):
         for server in others:
             server.kill()
@@ -277,6 +280,21 @@ def recovery_beside_cluster():
         for server in others:
             call(CLIENT, f"agent/force-leave/{server.name}", "")
         wait_for("the other cluster's key", lambda: call(CLIENT, "kv/data/theirs"))
+
+
+def abandoned_recovery():
+    *others, recovered = servers = cluster()
+    start_client(CLIENT, SERVERS)
+    wait_for("a write", lambda: call(CLIENT, "kv/data/key", 1))
+    for server in servers:
+        server.kill()
+    with step("a client agent does not follow a recovery that has had no leader"):
+        recovered.recover(others[0])
+        wait_for("the failures", lambda: live_members(CLIENT) == {CLIENT, recovered.address}, 60)
+        for server in others:
+            Server(server.address, join=(*SERVERS, CLIENT))
+        wait_for("a write", lambda: call(CLIENT, "kv/data/later", 1), 60)
+        expect("the keys", others[0].keys(), ["key", "later"])
 
 
 def former_cluster_without_id(upgraded):
@@ -336,7 +354,7 @@ SCENARIOS = {
 } | {
     each.__name__: each
     for each in (other_cluster, replaced_founder, removed_snapshots, renamed_server, lost_servers_return,
-                 recovery_beside_cluster)
+                 recovery_beside_cluster, abandoned_recovery)
 }
 if OLD:
     SCENARIOS |= {

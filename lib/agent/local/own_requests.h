@@ -20,6 +20,8 @@ class OwnRequests {
   Async<model::Outcome> apply(model::Command command) const;
   Async<model::Answer> query(model::Query query, std::string datacenter = {}) const;
   std::unique_ptr<model::WatchHandle> watch(model::Query query, model::Sink& sink) const;
+  /// The same backend without a token.
+  OwnRequests anonymous() const { return {backend_, nullptr}; }
 
  private:
   model::Read own_read() const;

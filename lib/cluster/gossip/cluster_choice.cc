@@ -1,15 +1,16 @@
 #include "lib/cluster/gossip/cluster_choice.h"
 
 #include <algorithm>
-#include <charconv>
 #include <chrono>
-#include <cstdint>
 #include <utility>
 
+#include "lib/cluster/raft/cluster_id.h"
 #include "lib/foundation/base/strings.h"
 
 namespace discovery::gossip {
 namespace {
+
+using raft::descends_from;
 
 std::string describe_foreign(std::string_view name, const std::string& theirs, const std::string& ours) {
   const auto describe = [](const std::string& id) {
@@ -19,16 +20,6 @@ std::string describe_foreign(std::string_view name, const std::string& theirs, c
 }
 
 }  // namespace
-
-bool descends_from(std::string_view later, std::string_view earlier) {
-  constexpr std::uint64_t kSiblings = std::uint64_t{1} << 27, kManyRecoveries = std::uint64_t{1} << 35;
-  const auto number = [](std::string_view id) {
-    std::uint64_t value = 0;
-    (void)std::from_chars(id.data(), id.data() + id.size(), value, 16);
-    return value;
-  };
-  return number(later) > number(earlier) + kSiblings && number(later) - number(earlier) < kManyRecoveries;
-}
 
 /// A server that could announce an ID but has none is waiting to be added, unless an older one may be its
 /// leader.
@@ -40,10 +31,11 @@ bool ClusterChoice::counts(const Record& server) const {
   });
 }
 
-/// Whether a failed server has a successor at its address.
+/// Whether a failed server has a successor at its address that is part of a cluster.
 bool ClusterChoice::is_replaced(const Record& server) const {
   return !server.alive() && std::ranges::any_of(servers_, [&](const auto& entry) {
-    return entry.second.alive() && entry.second.member.address == server.member.address;
+    return entry.second.alive() && entry.second.member.address == server.member.address &&
+           counts(entry.second);
   });
 }
 
@@ -118,7 +110,10 @@ std::string ClusterChoice::largest(const std::string& datacenter) const {
   std::string best = current;
   for (const auto& [cluster, size] : live) {
     if (current_size > 0 && superseded_.contains(cluster)) continue;
-    if (size > live.at(best) && (size > current_size || !rivals.contains(cluster))) best = cluster;
+    const bool is_rival = rivals.contains(cluster);
+    if (is_rival && size <= current_size) continue;
+    const bool wins_tie = size == live.at(best) && best != current && rivals.contains(best) && !is_rival;
+    if (size > live.at(best) || wins_tie) best = cluster;
   }
   return best;
 }

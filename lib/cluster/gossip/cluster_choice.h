@@ -16,9 +16,6 @@
 
 namespace discovery::gossip {
 
-/// Whether the cluster `later` was recovered from `earlier`. A recovery raises an ID by a small step.
-bool descends_from(std::string_view later, std::string_view earlier);
-
 /// Decides which cluster stands for each datacenter when a pool has servers of several: the agent's own, or
 /// else the one with the most live servers. A tie keeps the choice. A cluster that has run beside the chosen
 /// one is no rebuild of it, so it must also outnumber that one's failed servers. So must its ancestor, which

@@ -8,6 +8,7 @@ namespace discovery::raft {
 namespace {
 
 constexpr std::size_t kClusterIdDigits = 16;
+constexpr ClusterId kRecoveryStep = ClusterId{1} << 28;
 
 }  // namespace
 
@@ -24,6 +25,16 @@ ClusterId parse_cluster_id(std::string_view text) noexcept {
   ClusterId id = 0;
   const char* const end = text.data() + text.size();
   return std::from_chars(text.data(), end, id, 16).ptr == end ? id : 0;
+}
+
+ClusterId recovered_cluster_id(ClusterId previous, std::uint32_t salt) noexcept {
+  return (previous & ~ClusterId{1}) + kRecoveryStep + 2 * (salt % (kRecoveryStep / 16));
+}
+
+bool descends_from(std::string_view later, std::string_view earlier) noexcept {
+  constexpr ClusterId kMaxRecoveries = 128;
+  const ClusterId from = parse_cluster_id(earlier), to = parse_cluster_id(later);
+  return to > from && to - from > kRecoveryStep / 2 && to - from < kMaxRecoveries * kRecoveryStep;
 }
 
 }  // namespace discovery::raft

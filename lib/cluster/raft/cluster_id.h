@@ -28,4 +28,10 @@ std::string format_cluster_id(ClusterId id);
 /// 0 if `text` is not an ID.
 ClusterId parse_cluster_id(std::string_view text) noexcept;
 
+/// A recovery forks the history, so it raises the ID by slightly more than 2^28. `salt` tells two recoveries
+/// of one cluster apart.
+ClusterId recovered_cluster_id(ClusterId previous, std::uint32_t salt) noexcept;
+/// Whether the cluster with the formatted ID `later` came from `earlier` by one or more recoveries.
+bool descends_from(std::string_view later, std::string_view earlier) noexcept;
+
 }  // namespace discovery::raft

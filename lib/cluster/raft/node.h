@@ -159,6 +159,8 @@ class Node {
   Status start();
   /// Whether this server knows of a cluster, or ever has.
   bool has_cluster() const noexcept;
+  /// Whether the log ends with a recovery that no leader has followed yet.
+  bool awaits_survivors() const;
   /// Founds a cluster as with NodeOptions::bootstrap, unless has_cluster(). It replaces core(), and calls the
   /// consumer as start() does. A failure of the disk is fatal.
   void bootstrap(const std::vector<Server>& servers);
@@ -291,7 +293,6 @@ class Node {
   Status write_first_members(const std::vector<Server>& servers, bool founds, Storage& storage);
   Status impose_members(const Configuration& members, Storage& storage);
   Status undo_pending_recovery(Storage& storage);
-  bool awaits_survivors() const;
   Status start_core(Storage storage);
   void take_first_turn();
   void note_recovery(const Entry& applied);

@@ -21,15 +21,13 @@ std::uint64_t unique_number(std::uint64_t seed, env::Env& env, const std::string
   return base::mix(seed ^ time ^ std::hash<std::string>()(server)) / 4 + 1;
 }
 
-/// A recovery forks the history, so it raises the cluster's ID by slightly more than 2^28;
-/// gossip::ClusterChoice reads the descent from that. Several survivors derive the step from their list.
+/// Several survivors derive the same ID from their list.
 ClusterId id_after_recovery(ClusterId previous, const Configuration& members, std::uint64_t unique) {
   const bool alone = members.servers.size() == 1;
   if (previous == 0) return alone ? make_cluster_id(unique, false) : 0;
   auto step = static_cast<std::uint32_t>(alone ? unique : 0);
   for (const Server& server : members.servers) step += base::crc32(server.id + '@' + server.address);
-  constexpr std::uint32_t kGeneration = 1U << 27;
-  return make_cluster_id((previous >> 1) + kGeneration + step % (kGeneration / 8), false);
+  return recovered_cluster_id(previous, step);
 }
 
 /// The cluster's previous ID, if the log ends with a recovery that no leader has followed.

@@ -7,9 +7,13 @@
 #include <catch2/catch.hpp>
 
 #include "lib/cluster/gossip/consul_pool.h"
+#include "lib/cluster/raft/cluster_id.h"
 
 namespace discovery::gossip {
 namespace {
+
+constexpr const char* kOriginal = "0000000000000101";
+constexpr const char* kRecovered = "0000000010000108";
 
 /// `members` has one letter for each name.
 Member server_of(const std::string& cluster, const std::string& name, const std::string& datacenter = "dc1",
@@ -73,7 +77,7 @@ TEST_CASE_METHOD(ChoosingAgent, "An outage moves an agent to a rebuilt cluster, 
     CHECK(sees(server_of(other, "b"), Member::Status::kFailed).empty());
     CHECK(sees(server_of(other, "b")).empty());
     SECTION("the outage ends") { CHECK(sees(server_of("x", "a")) == "a"); }
-    SECTION("a server takes over the address") { CHECK(sees(server_of("z", "a2")) == "b"); }
+    SECTION("a server takes over the address") { CHECK(sees(server_of("z", "a2")) == "a2"); }
     SECTION("force-leave") { CHECK(sees(server_of("x", "a"), Member::Status::kLeft) == "b"); }
     SECTION("gossip forgets the server") { CHECK(uses(choice.forget("a")) == "b"); }
   }
@@ -106,9 +110,9 @@ TEST_CASE_METHOD(ChoosingAgent, "Upgraded servers count while their leader may b
 
 TEST_CASE_METHOD(ChoosingAgent, "An agent follows a recovery once its cluster has no leader",
                  "[gossip][cluster]") {
-  sees(server_of("100", "a"));
-  sees(server_of("100", "b"));
-  CHECK(sees(server_of("10000108", "c")) == "ab");
+  sees(server_of(kOriginal, "a"));
+  sees(server_of(kOriginal, "b"));
+  CHECK(sees(server_of(kRecovered, "c")) == "ab");
   CHECK(choice.conflict("dc1").empty());
   const auto hears_no_leader = [&, challenger = choice.challengers().at(0)](bool answered, int second) {
     return uses(choice.note_no_leader(challenger, answered, std::chrono::seconds(second)));
@@ -117,7 +121,7 @@ TEST_CASE_METHOD(ChoosingAgent, "An agent follows a recovery once its cluster ha
   SECTION("the servers are gone") { CHECK(hears_no_leader(false, 101) == "c"); }
   SECTION("they have no quorum") {
     CHECK(hears_no_leader(true, 120) == "c");
-    CHECK(sees(server_of("100", "d")) == "c");
+    CHECK(sees(server_of(kOriginal, "d")) == "c");
   }
   SECTION("it was an election") {
     hears_leader();
@@ -128,19 +132,23 @@ TEST_CASE_METHOD(ChoosingAgent, "An agent follows a recovery once its cluster ha
 
 TEST_CASE_METHOD(ChoosingAgent, "An outage does not move an agent to the servers lost in a recovery",
                  "[gossip][cluster]") {
-  sees(server_of("10000108", "c"));
-  sees(server_of("10000108", "c"), Member::Status::kFailed);
-  CHECK(sees(server_of("100", "a")).empty());
-  CHECK(sees(server_of("10000108", "c")) == "c");
+  sees(server_of(kRecovered, "c"));
+  sees(server_of(kRecovered, "c"), Member::Status::kFailed);
+  CHECK(sees(server_of(kOriginal, "a")).empty());
+  CHECK(sees(server_of(kRecovered, "c")) == "c");
   // This agent has not seen the recovery, which may be that of a copy.
-  CHECK(sees(server_of("100", "b")) == "ab");
+  CHECK(sees(server_of(kOriginal, "b")) == "ab");
 }
 
 TEST_CASE("Two recoveries of one cluster do not descend from each other", "[gossip][cluster]") {
-  CHECK(descends_from("10000100", "101"));
-  CHECK(descends_from("12000000", "101"));
-  CHECK_FALSE(descends_from("12000000", "10000100"));
-  CHECK_FALSE(descends_from("101", "12000000"));
+  const std::string low = raft::format_cluster_id(raft::recovered_cluster_id(0x101, 0));
+  const std::string high = raft::format_cluster_id(raft::recovered_cluster_id(0x101, ~0U));
+  CHECK(low == "0000000010000100");
+  CHECK(high == "00000000120000fe");
+  CHECK(raft::descends_from(low, kOriginal));
+  CHECK(raft::descends_from(high, kOriginal));
+  CHECK_FALSE(raft::descends_from(high, low));
+  CHECK_FALSE(raft::descends_from(kOriginal, high));
 }
 
 TEST_CASE("A server keeps out pools that have only other clusters of its datacenter", "[gossip][cluster]") {
