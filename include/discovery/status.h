@@ -41,6 +41,10 @@ enum class Code : std::uint8_t {
 /// The code's name in lower case with underscores, e.g. "invalid_argument".
 DISCOVERY_EXPORT std::string_view to_string(Code code) noexcept;
 
+namespace detail {
+struct StatusAccess;
+}  // namespace detail
+
 /// The outcome of a call: a code and, for a failure, a readable message. Success needs no allocation.
 /// Threads: different objects may be used from different threads.
 class [[nodiscard]] Status {
@@ -63,9 +67,11 @@ class [[nodiscard]] Status {
   }
 
  private:
+  friend struct detail::StatusAccess;
   struct Failure {
     Code code;
     std::string message;
+    std::uint8_t reason = 0;
   };
   std::shared_ptr<const Failure> failure_;
 };

@@ -3,6 +3,7 @@
 #include <new>
 #include <variant>
 
+#include "lib/foundation/base/reason.h"
 #include "lib/model/acl/acl.h"
 #include "lib/model/acl/explain.h"
 
@@ -13,7 +14,7 @@ namespace {
 constexpr std::size_t kMaxRefusedChanges = 128;
 
 bool is_refusal(const Status& status) {
-  return acl::is_denial(status) && status.message().find("ACL support disabled") == std::string::npos;
+  return acl::is_denial(status) && base::reason_of(status) != base::Reason::kAclsDisabled;
 }
 
 }  // namespace

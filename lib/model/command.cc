@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "lib/foundation/base/reason.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/model/agent/check_spec.h"
 #include "lib/model/catalog/records.h"
@@ -107,13 +108,15 @@ Status check_ttl(std::string_view text, Duration ttl_min) {
   if (text.empty()) return {};
   const auto ttl = base::parse_go_duration(text);
   if (!ttl.ok()) {
-    return invalid_argument("Session TTL '" + std::string(text) +
-                            "' invalid: " + std::string(ttl.status().message()));
+    return base::failure(
+        Code::kInvalidArgument, base::Reason::kInvalidTtl,
+        "Session TTL '" + std::string(text) + "' invalid: " + std::string(ttl.status().message()));
   }
   if (*ttl == Duration::zero() || (*ttl >= ttl_min && *ttl <= kMaxSessionTtl)) return {};
-  return invalid_argument("Invalid Session TTL '" + std::to_string(ttl->count()) + "', must be between [" +
-                          base::format_go_duration(ttl_min) + "=" + base::format_go_duration(kMaxSessionTtl) +
-                          "]");
+  return base::failure(Code::kInvalidArgument, base::Reason::kInvalidTtl,
+                       "Invalid Session TTL '" + std::to_string(ttl->count()) + "', must be between [" +
+                           base::format_go_duration(ttl_min) + "=" +
+                           base::format_go_duration(kMaxSessionTtl) + "]");
 }
 
 Status check_session_names(const Session& session) {

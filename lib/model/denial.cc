@@ -1,17 +1,13 @@
 // Classifies ACL errors, also for callers that have no ACL rules themselves.
 
-#include <string>
-#include <string_view>
-
+#include "lib/foundation/base/retry.h"
 #include "lib/model/acl/identity.h"
 
 namespace discovery::acl {
 
 bool is_denial(const Status& failure) {
-  const auto says = [&](std::string_view text) { return failure.message().find(text) != std::string::npos; };
-  if (failure.code() == Code::kUnauthenticated) return !says("must be bootstrapped");
-  return failure.code() == Code::kPermissionDenied &&
-         !says("AccessorID '" + std::string(kDownPolicyAccessor));
+  const Code code = failure.code();
+  return (code == Code::kUnauthenticated || code == Code::kPermissionDenied) && !base::is_outage(failure);
 }
 
 }  // namespace discovery::acl

@@ -1,21 +1,97 @@
 #include "lib/model/errors.h"
 
 #include <algorithm>
-#include <initializer_list>
 #include <string>
+#include <utility>
+
+#include "lib/foundation/base/reason.h"
 
 namespace discovery::model {
 namespace {
 
-bool says(std::string_view text, std::initializer_list<std::string_view> phrases) {
-  return std::any_of(phrases.begin(), phrases.end(),
-                     [&](std::string_view phrase) { return text.find(phrase) != std::string_view::npos; });
+using base::Reason;
+
+/// The start of a clause in one of Consul's messages. kUnknownOutcome stands for kUnavailable in a read.
+struct KnownClause {
+  std::string_view start;
+  Code code = Code::kInternal;
+  Reason reason = Reason::kNone;
+};
+
+constexpr KnownClause kKnownClauses[] = {
+    {"leadership lost", Code::kUnknownOutcome},
+    {"timed out enqueuing", Code::kUnknownOutcome},
+    {"raft is already shutdown", Code::kUnknownOutcome},
+    {"No cluster leader", Code::kUnavailable, Reason::kNoLeader},
+    {"No path to datacenter", Code::kUnavailable, Reason::kNoPath},
+    {"No known Consul servers", Code::kUnavailable},
+    {"Remote DC has no server currently reachable", Code::kUnavailable},
+    {"rpc error getting client", Code::kUnavailable},
+    {"node is not the leader", Code::kNotLeader},
+    {"Not ready to serve consistent reads", Code::kNotLeader},
+    {"please resubmit call for rechunking", Code::kInternal, Reason::kNotBegun},
+    {"rate limit exceeded, try again later or against a different server", Code::kResourceExhausted,
+     Reason::kNotBegun},
+    {"rate limit", Code::kResourceExhausted},
+    {"RPC rate limit", Code::kResourceExhausted},
+    {"ACL system must be bootstrapped", Code::kUnauthenticated, Reason::kAclsNotReady},
+    {"ACL not found: auth method", Code::kUnauthenticated, Reason::kNoAuthMethod},
+    {"ACL not found", Code::kUnauthenticated, Reason::kAclNotFound},
+    {"Permission denied: token with AccessorID 'primary-dc-down'", Code::kPermissionDenied,
+     Reason::kAclDownPolicy},
+    {"Permission denied", Code::kPermissionDenied},
+    {"ACL support disabled", Code::kInternal, Reason::kAclsDisabled},
+    {"Connect must be enabled", Code::kInternal, Reason::kConnectDisabled},
+    {"peering must be enabled", Code::kInternal, Reason::kPeeringDisabled},
+    {"Failed to create boolean expression", Code::kInvalidArgument},
+    {"Invalid Session TTL", Code::kInvalidArgument, Reason::kInvalidTtl},
+    {"Session TTL '", Code::kInvalidArgument, Reason::kInvalidTtl},
+    {"Invalid Behavior", Code::kInvalidArgument},
+    {"Missing node registration", Code::kInternal, Reason::kNodeNotRegistered},
+    {"Missing check '", Code::kInternal, Reason::kCheckNotRegistered},
+    {"Unknown check ", Code::kInternal, Reason::kUnknownCheck},
+    {"CheckID \"", Code::kInternal, Reason::kUnknownCheck},
+    {"Unknown service ", Code::kInternal, Reason::kUnknownService},
+    {"unknown service ID", Code::kInternal, Reason::kUnknownService},
+    {"ServiceID \"", Code::kInternal, Reason::kUnknownService},
+    {"No service registered with ID", Code::kInternal, Reason::kUnknownService},
+    {"unknown service", Code::kInternal, Reason::kNoSuchMethod},
+    {"the change is too large", Code::kResourceExhausted, Reason::kTooLarge},
+};
+
+/// The text from the next clause on. Go joins an error and its cause with ": ", gRPC with "= ", and a list of
+/// errors has bullets.
+std::string_view next_clause(std::string_view text) {
+  for (std::size_t at = 0; at + 1 < text.size(); ++at) {
+    if (text[at] == '"') {
+      for (++at; at < text.size() && text[at] != '"'; ++at) at += text[at] == '\\' ? 1U : 0U;
+    } else if (text[at] == '\'' && (at == 0 || text[at - 1] == ' ')) {
+      at = text.rfind('\'');  // nothing is escaped between these
+    } else if (text[at + 1] == ' ' && (text[at] == ':' || text[at] == '=' || text[at] == '*')) {
+      return text.substr(at + 2);
+    }
+  }
+  return {};
+}
+
+/// The first known clause decides, since the later ones may repeat the request.
+KnownClause classify_message(std::string_view text) {
+  for (bool relayed = false; !text.empty(); text = next_clause(text)) {
+    const auto* const known = std::ranges::find_if(
+        kKnownClauses, [&](const KnownClause& each) { return text.starts_with(each.start); });
+    if (known != std::end(kKnownClauses)) return *known;
+    if (relayed &&
+        (text.starts_with("EOF") || text.starts_with("i/o timeout") || text.starts_with("connection reset")))
+      return {text, Code::kUnknownOutcome};
+    relayed |= text.starts_with("rpc error");
+  }
+  return {};
 }
 
 }  // namespace
 
-Status no_leader() { return {Code::kUnavailable, "No cluster leader"}; }
-Status no_path() { return {Code::kUnavailable, "No path to datacenter"}; }
+Status no_leader() { return base::failure(Code::kUnavailable, Reason::kNoLeader, "No cluster leader"); }
+Status no_path() { return base::failure(Code::kUnavailable, Reason::kNoPath, "No path to datacenter"); }
 
 Status session_not_found(std::string_view id) {
   return {Code::kNotFound, "Session id '" + std::string(id) + "' not found"};
@@ -24,25 +100,16 @@ Status no_such_query(std::string_view id) {
   return invalid_argument("Cannot modify non-existent prepared query: '" + std::string(id) + "'");
 }
 
-Code code_of_failure(std::string_view text, bool writes) {
-  // The leader was lost while it had the change in hand.
-  if (says(text, {"leadership lost", "timed out enqueuing", "raft is already shutdown", "rpc error: EOF"}) ||
-      (says(text, {"rpc error"}) && says(text, {": EOF", "i/o timeout", "connection reset"}))) {
-    return writes ? Code::kUnknownOutcome : Code::kUnavailable;
-  }
-  if (says(text, {"No cluster leader", "No path to datacenter", "No known Consul servers",
-                  "Remote DC has no server currently reachable", "rpc error getting client"})) {
-    return Code::kUnavailable;
-  }
-  if (!writes && says(text, {"node is not the leader", "Not ready to serve consistent reads"}))
-    return Code::kUnavailable;
-  if (says(text, {"ACL not found"})) return Code::kUnauthenticated;
-  if (says(text, {"Permission denied"})) return Code::kPermissionDenied;
-  if (says(text, {"Failed to create boolean expression", "Invalid Session TTL", "Session TTL '",
-                  "Invalid Behavior"}))
-    return Code::kInvalidArgument;
-  if (says(text, {"rate limit"})) return Code::kResourceExhausted;
-  return Code::kInternal;
+Status parse_failure(std::string text, bool writes) {
+  auto [start, code, reason] = classify_message(text);
+  if (code == Code::kNotLeader) code = writes ? Code::kInternal : Code::kUnavailable;
+  if (code == Code::kUnknownOutcome && !writes) code = Code::kUnavailable;
+  return base::failure(code, reason, std::move(text));
+}
+
+Status parse_failure(std::string text, Code code) {
+  const Reason reason = classify_message(text).reason;
+  return base::failure(code, reason, std::move(text));
 }
 
 }  // namespace discovery::model

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <string>
 #include <string_view>
 
 #include <discovery/status.h>
@@ -18,8 +19,11 @@ Status no_such_query(std::string_view id);
 /// What each agent and server puts before the text of a failure that another one has told it.
 inline constexpr std::string_view kRelayedFailure = "rpc error making call: ";
 
-/// What a failure of Consul's servers is about, as far as its text tells: between agents there is nothing
-/// else. `writes`: what was asked for changes something, and may have done so. Pure.
-Code code_of_failure(std::string_view text, bool writes);
+/// Classifies an error message of another agent, which is all that Consul's protocols carry. Quoted text in
+/// it is ignored. `writes`: the request may have changed something. kInternal if the message is unknown.
+/// Pure.
+Status parse_failure(std::string text, bool writes);
+/// The same where the protocol has given the code.
+Status parse_failure(std::string text, Code code);
 
 }  // namespace discovery::model

@@ -439,6 +439,8 @@ struct Read {
   bool accept_last_known = false;
   /// The caller compares rows, so it wants the result after a change of server even if the index is the same.
   bool compares_rows = false;
+  /// A lock depends on the result, so it must not wait behind the program's other requests.
+  bool for_lock = false;
   /// Of a watch: answers come at most so often; who reads the latest only has nothing of those in between.
   Duration pace{};
   /// Who asks: rows that he may not see are left out, and only those who may see the same share an answer.

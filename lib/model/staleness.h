@@ -8,6 +8,8 @@
 #include <discovery/status.h>
 #include <discovery/types.h>
 
+#include "lib/foundation/base/reason.h"
+
 namespace discovery::model {
 
 /// The longest time for which a state counts as current without the leader's confirmation.
@@ -20,7 +22,8 @@ inline bool is_outdated(const Meta& meta) { return meta.last_contact > kMaxLag; 
 /// `shown` is the index of its last result, or 0.
 inline Status check_current(const Meta& meta, Index shown) {
   if (!is_outdated(meta) || shown == 0 || meta.index > shown) return {};
-  return {Code::kUnavailable, "No cluster leader has confirmed the server's state, which may be out of date"};
+  return base::failure(Code::kUnavailable, base::Reason::kNoLeader,
+                       "No cluster leader has confirmed the server's state, which may be out of date");
 }
 
 }  // namespace discovery::model

@@ -9,6 +9,7 @@
 #include "lib/foundation/base/backoff.h"
 #include "lib/foundation/base/go_number.h"
 #include "lib/foundation/base/go_time.h"
+#include "lib/foundation/base/reason.h"
 #include "lib/model/errors.h"
 #include "lib/model/staleness.h"
 #include "lib/node/backup_store.h"
@@ -163,7 +164,7 @@ void Backups::save(bool stale) {
     // A follower of a Consul leader cannot confirm its state. In contact with that leader it is recent
     // enough.
     if (saved.status().code() == Code::kNotLeader && !stale) return save(/*stale=*/true);
-    if (saved.status().message().find(model::no_leader().message()) != std::string::npos)
+    if (base::reason_of(saved.status()) == base::Reason::kNoLeader)
       return wait_for_leader(saved.status(), kLeaderPoll);
     if (!saved.ok()) return fail(saved.status());
     if (stale && (!saved->known_leader || saved->last_contact > model::kMaxLag)) {

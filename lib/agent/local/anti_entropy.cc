@@ -4,6 +4,7 @@
 #include <utility>
 #include <variant>
 
+#include "lib/foundation/base/reason.h"
 #include "lib/foundation/env/log_tap.h"
 #include "lib/model/errors.h"
 
@@ -19,11 +20,10 @@ bool is_denied(const Status& status) {
 Status outcome_of(const Result<model::Outcome>& outcome, bool removal) {
   Status status = outcome.status();
   // A cluster's first leader takes requests a moment before it has created the initial tokens.
-  if (status.message().find("ACL system must be bootstrapped") != std::string::npos)
-    return {Code::kUnavailable, status.message()};
+  if (base::reason_of(status) == base::Reason::kAclsNotReady) return {Code::kUnavailable, status.message()};
   // Servers give the second answer to a token that may not write the node.
   const bool absent =
-      status.code() == Code::kNotFound || status.message().find("Unknown check ID '") != std::string::npos;
+      status.code() == Code::kNotFound || base::reason_of(status) == base::Reason::kUnknownCheck;
   return removal && absent ? Status() : status;
 }
 
@@ -34,7 +34,7 @@ Status transaction_status(const Result<model::Outcome>& outcome) {
   if (results == nullptr || results->errors.empty())
     return {Code::kInternal, "the catalog rejected part of the transaction"};
   const std::string& error = results->errors.front().what;
-  return {model::code_of_failure(error, true), error};
+  return model::parse_failure(error, true);
 }
 
 model::NodeOperation node_operation(const model::RegisterCommand& command) {

@@ -11,6 +11,7 @@
 #include "lib/foundation/env/loop_tasks.h"
 #include "lib/foundation/env/random.h"
 #include "lib/foundation/filter/pattern.h"
+#include "lib/model/errors.h"
 
 namespace discovery::agent {
 
@@ -125,7 +126,7 @@ Async<UserEvent> NodeEvents::fire_here(UserEvent event, const Call& call) {
   if (Status status = model::validate(event); !status.ok()) return status;
   const bool elsewhere = !call.datacenter.empty() && call.datacenter != parts_.datacenter;
   if (elsewhere && !parts_.forward) {
-    return Status(Code::kUnavailable, "No path to datacenter");
+    return model::no_path();
   }
   if (parts_.admit) {
     if (Status refused = parts_.admit(); !refused.ok()) return refused;

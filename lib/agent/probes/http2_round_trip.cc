@@ -3,6 +3,7 @@
 #include <string>
 #include <utility>
 
+#include "lib/foundation/base/reason.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/net/http2/client.h"
 
@@ -54,7 +55,8 @@ std::unique_ptr<http1::Fetch> http2_round_trip(env::Env& env, std::unique_ptr<en
   }
   fetch->connection = *std::move(opened);
   fetch->timer->start(limits.timeout, [&connection = *fetch->connection] {
-    connection.fail({Code::kDeadlineExceeded, "timed out waiting for the response"});
+    connection.fail(base::failure(Code::kDeadlineExceeded, base::Reason::kNoResponse,
+                                  "timed out waiting for the response"));
   });
   fetch->connection->ask(to_http2(request),
                          [done = std::move(done)](const Result<http2::Response>& response) mutable {

@@ -12,6 +12,7 @@
 #include "lib/agent/probes/bounded_probe.h"
 #include "lib/agent/probes/http2_round_trip.h"
 #include "lib/foundation/base/encoding.h"
+#include "lib/foundation/base/reason.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/foundation/base/text.h"
 #include "lib/foundation/filter/pattern.h"
@@ -277,8 +278,7 @@ class HttpRun {
   }
 
   void fail(const Status& status) {
-    if (status.code() == Code::kDeadlineExceeded &&
-        status.message() == "timed out waiting for the response") {
+    if (base::reason_of(status) == base::Reason::kNoResponse) {
       return fail("context deadline exceeded (Client.Timeout exceeded while awaiting headers)");
     }
     fail(std::string(status.message()));

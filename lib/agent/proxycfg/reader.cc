@@ -1,5 +1,6 @@
 #include "lib/agent/proxycfg/reader.h"
 
+#include "lib/foundation/base/reason.h"
 #include "lib/foundation/base/strings.h"
 
 namespace discovery::proxycfg {
@@ -23,8 +24,8 @@ Reader::State state_of(const Input& input) {
 
 /// Servers that have peering disabled, or that predate its gRPC service.
 bool lacks_peering(const Status& error) {
-  const auto says = [&](std::string_view text) { return error.message().find(text) != std::string::npos; };
-  return says("peering must be enabled") || says("unknown service");
+  return base::reason_of(error) == base::Reason::kPeeringDisabled ||
+         base::reason_of(error) == base::Reason::kNoSuchMethod;
 }
 
 }  // namespace

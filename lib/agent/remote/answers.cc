@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "lib/agent/remote/connections.h"
+#include "lib/foundation/base/reason.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/model/answer.h"
 #include "lib/model/answer_forms.h"
@@ -172,7 +173,8 @@ std::optional<std::uint64_t> read_number(std::string_view text) {
   return number;
 }
 
-Code code_of(int status, std::string_view text, bool writes) {
+/// `named` is the code that the body names.
+Code code_of(int status, Code named, bool writes) {
   switch (status) {
     case 400:
     case 405:
@@ -181,8 +183,7 @@ Code code_of(int status, std::string_view text, bool writes) {
     case 401:
       return Code::kUnauthenticated;
     case 403:
-      return text.find("ACL not found") != std::string_view::npos ? Code::kUnauthenticated
-                                                                  : Code::kPermissionDenied;
+      return named == Code::kUnauthenticated ? Code::kUnauthenticated : Code::kPermissionDenied;
     case 404:
       return Code::kNotFound;
     case 409:
@@ -193,7 +194,7 @@ Code code_of(int status, std::string_view text, bool writes) {
     case 412:
       return Code::kFailedPrecondition;
     case 500:
-      return model::code_of_failure(text, writes);
+      return named;
     case 502:
     case 504:  // of something between, which does not know what became of a change
       return writes ? Code::kUnknownOutcome : Code::kUnavailable;
@@ -257,10 +258,11 @@ Status failure_of(const http1::ClientResponse& response, bool writes) {
   std::string text(base::trim(std::string_view(response.body).substr(0, kMaxFailureText)));
   if (response.status == 404 && text.starts_with("Invalid URL path"))
     return invalid_argument("the agent does not support this call: " + text);
-  const Code code = code_of(response.status, text, writes);
+  const Status named = model::parse_failure(text, writes);
   if (text.empty())
     text = "the agent responded with " + std::to_string(response.status) + " " + response.reason;
-  return {code, std::move(text)};
+  const base::Reason reason = response.status == 413 ? base::Reason::kTooLarge : base::reason_of(named);
+  return base::failure(code_of(response.status, named.code(), writes), reason, std::move(text));
 }
 
 Status read_failure(const Ending& ending) {

@@ -6,7 +6,9 @@
 
 #include "lib/foundation/base/digest.h"
 #include "lib/foundation/base/go_time.h"
+#include "lib/foundation/base/reason.h"
 #include "lib/model/acl/acl.h"
+#include "lib/model/errors.h"
 
 namespace discovery::auth {
 
@@ -150,7 +152,7 @@ Result<acl::IdentityPtr> Tokens::take(const std::string& secret, const Result<mo
   const auto& found = std::get<model::AclRecords>(records->value());
   const auto* const token = found.empty() ? nullptr : std::get_if<model::AclTokenPtr>(&found.front());
   if (token == nullptr || (*token)->expired(env_.clock().wall().time_since_epoch()))
-    return Status(Code::kUnauthenticated, "ACL not found");
+    return base::failure(Code::kUnauthenticated, base::Reason::kAclNotFound, "ACL not found");
   const Result<acl::Rules> rules = model::rules_of(model::policies_in(found, options_.datacenter));
   if (!rules.ok()) return rules.status();
   if (known_.size() >= kMostKnown) {
@@ -190,10 +192,11 @@ Result<acl::IdentityPtr> Tokens::while_down(const Status& cause) {
       options_.down_policy.ends_with("-cache") ? options_.default_allow : options_.down_policy == "allow";
   if (allow) return uncached(identities_.make(std::string(acl::kDownPolicyAccessor), {}, true));
   // Other agents learn from the text alone that this is an outage.
-  const bool recognized = model::code_of_failure(cause.message(), false) == Code::kUnavailable;
-  return Status(Code::kUnavailable, "cannot verify the ACL token: " +
-                                        std::string(recognized ? "" : "No cluster leader has answered: ") +
-                                        cause.message());
+  const bool recognized = model::parse_failure(cause.message(), false).code() == Code::kUnavailable;
+  return base::failure(
+      Code::kUnavailable, recognized ? base::reason_of(cause) : base::Reason::kNoLeader,
+      "cannot verify the ACL token: " + std::string(recognized ? "" : "No cluster leader has answered: ") +
+          cause.message());
 }
 
 Tokens::Known* Tokens::find(const std::string& secret) {

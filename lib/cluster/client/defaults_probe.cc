@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "lib/foundation/base/reason.h"
 #include "lib/foundation/codec/msgpack.h"
 #include "lib/model/acl/acl.h"
 #include "lib/model/acl/authorizer.h"
@@ -95,7 +96,7 @@ class DefaultsProbe : public std::enable_shared_from_this<DefaultsProbe> {
   }
 
   void on_anonymous_token(const Result<model::Answer>& answer) {
-    if (answer.status().message().find("ACL support disabled") != std::string::npos) {
+    if (base::reason_of(answer.status()) == base::Reason::kAclsDisabled) {
       found_ = {.acls_enabled = false, .acl_allow = true};
       return match_intentions();
     }
@@ -134,8 +135,7 @@ class DefaultsProbe : public std::enable_shared_from_this<DefaultsProbe> {
       caller_ = token_;
       return match_intentions();
     }
-    if (acl::is_denial(answer.status()) ||
-        answer.status().message().find("Connect must be enabled") != std::string::npos)
+    if (acl::is_denial(answer.status()) || base::reason_of(answer.status()) == base::Reason::kConnectDisabled)
       return done_(found_);
     if (!answer.ok()) return done_(answer.status());
     for (const auto& [name, matches] : std::get<model::IntentionLists>(answer->value())) {

@@ -17,6 +17,7 @@
 #include "lib/cluster/rpc/probe.h"
 #include "lib/cluster/rpc/sharing.h"
 #include "lib/foundation/base/backoff.h"
+#include "lib/foundation/base/reason.h"
 #include "lib/foundation/codec/msgpack.h"
 #include "lib/foundation/env/env.h"
 #include "lib/foundation/env/loop_tasks.h"
@@ -45,15 +46,12 @@ constexpr std::size_t kMaxVerifiedSnapshots = 64;
 constexpr std::size_t kMaxCallsPerConnection = 8192;
 constexpr std::size_t kMaxRecentReceivedBytes = std::size_t{16} << 20;
 
-bool says(const std::string& text, std::string_view phrase) { return text.find(phrase) != std::string::npos; }
-
 /// Whether a server could not even begin with a call, so that it may be made again, also elsewhere.
 bool was_not_begun(const Ending& ending) {
   if (!ending.answered || ending.reply.ok()) return false;
-  const std::string text = ending.reply.status().message();
-  return ending.reply.status().code() == Code::kNotLeader || says(text, "No cluster leader") ||
-         says(text, "please resubmit call for rechunking") ||
-         says(text, "rate limit exceeded, try again later or against a different server");
+  const base::Reason reason = base::reason_of(ending.reply.status());
+  return ending.reply.status().code() == Code::kNotLeader || reason == base::Reason::kNoLeader ||
+         reason == base::Reason::kNotBegun;
 }
 
 Status gone() { return {Code::kCancelled, "the agent is stopping"}; }
@@ -432,8 +430,8 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
               "this request needs feature level 3 (key history and protection thresholds), "
               "and reached a server without it: upgrade or remove the older servers");
       }
-      const Code code = ending.has_code ? failure.code() : model::code_of_failure(failure.message(), writes);
-      return {code, std::string(prefix) + failure.message()};
+      return base::reworded(ending.has_code ? failure : model::parse_failure(failure.message(), writes),
+                            std::string(prefix) + failure.message());
     }
     if (writes && ending.sent && failure.code() != Code::kCancelled)
       return {Code::kUnknownOutcome, std::string(model::kRelayedFailure) + failure.message()};

@@ -167,7 +167,7 @@ Result<Application> read_application(const std::string& method, std::string_view
 Result<Admission> read_admission(bool configures, std::string_view reply) {
   ResponseHead head;
   if (Status status = take(reply, head); !status.ok()) return status;
-  if (!head.error.empty()) return Status(model::code_of_failure(head.error, false), head.error);
+  if (!head.error.empty()) return model::parse_failure(head.error, false);
   if (!configures) {
     Meta none;
     model::Leaf leaf;

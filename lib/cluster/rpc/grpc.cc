@@ -352,23 +352,22 @@ Async<Unit> ask_to_transfer(env::Env& env, const ServerConnection::Dial& dial, s
                             const std::string& id, const Call& call) {
   std::string message;
   codec::ProtobufWriter(message).field(1, id);
-  return Async<Unit>::pending([&env, dial, address = std::move(address), message,
-                               token = call.token](Async<Unit>::Callback done) {
-    const auto request = std::make_shared<TransferRequest>(env, dial, address);
-    request->done = std::move(done);
-    request->keeper->start(2 * TransferRequest::kTimeout, [request] {});
-    const auto on_end = [weak = std::weak_ptr(request)](const Ending& ending) {
-      const auto self = weak.lock();
-      self->keeper->cancel();
-      if (ending.reply.ok()) return self->done(Unit());
-      const Status failure = ending.reply.status();
-      self->done(ending.answered ? Status(model::code_of_failure(failure.message(), true), failure.message())
-                                 : failure);
-    };
-    request->ticket =
-        request->connection.call(std::string(kTransferPath), {{std::string(kTokenField), token}}, message,
-                                 TransferRequest::kTimeout, on_end);
-  });
+  return Async<Unit>::pending(
+      [&env, dial, address = std::move(address), message, token = call.token](Async<Unit>::Callback done) {
+        const auto request = std::make_shared<TransferRequest>(env, dial, address);
+        request->done = std::move(done);
+        request->keeper->start(2 * TransferRequest::kTimeout, [request] {});
+        const auto on_end = [weak = std::weak_ptr(request)](const Ending& ending) {
+          const auto self = weak.lock();
+          self->keeper->cancel();
+          if (ending.reply.ok()) return self->done(Unit());
+          const Status failure = ending.reply.status();
+          self->done(ending.answered ? model::parse_failure(failure.message(), true) : failure);
+        };
+        request->ticket =
+            request->connection.call(std::string(kTransferPath), {{std::string(kTokenField), token}}, message,
+                                     TransferRequest::kTimeout, on_end);
+      });
 }
 
 }  // namespace discovery::rpc

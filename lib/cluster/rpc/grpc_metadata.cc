@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "lib/foundation/base/go_time.h"
+#include "lib/model/errors.h"
 #include "lib/net/grpc/client_protocol.h"
 
 namespace discovery::rpc {
@@ -95,7 +96,7 @@ void finish_with_failure(grpc::ServerCall& call, const Status& failure) {
 Ending parse_grpc_response(const http2::Response& response) {
   if (const grpc::CallStatus status = grpc::status_of(response); status.code != grpc::StatusCode::kOk) {
     const std::optional<Code> code = failure_code(response, status.code);
-    return {.reply = Status(code.value_or(Code::kInternal), status.message),
+    return {.reply = model::parse_failure(status.message, code.value_or(Code::kInternal)),
             .sent = true,
             .answered = true,
             .has_code = code.has_value()};

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "lib/cluster/rpc/port.h"
+#include "lib/model/errors.h"
 
 namespace discovery::rpc {
 
@@ -107,8 +108,9 @@ class ServerConnection::Call final : public Ticket {
     } else if (head.error.empty()) {
       ending.reply = std::get<std::string>(std::move(reply));
     } else {
-      // Of others than ours the text alone says what it is about; see code_of_failure().
-      ending.reply = Status(head.code == Code::kOk ? Code::kInternal : head.code, std::move(head.error));
+      // Of others than ours the text alone says what it is about; see parse_failure().
+      ending.reply =
+          model::parse_failure(std::move(head.error), head.code == Code::kOk ? Code::kInternal : head.code);
       ending.has_code = head.code != Code::kOk;
     }
     if (is_clean && head.again != 0) {

@@ -343,8 +343,7 @@ class Transfer : public std::enable_shared_from_this<Transfer> {
     SnapshotAnswer answer;
     if (!size.ok() || *size == 0 || !codec::from_msgpack(std::string_view(in_).substr(0, *size), answer).ok())
       return lost("EOF");
-    if (!answer.error.empty())
-      return {model::code_of_failure(answer.error, order_ == Order::kRestore), answer.error};
+    if (!answer.error.empty()) return model::parse_failure(answer.error, order_ == Order::kRestore);
     in_.erase(0, *size);
     answer_ = std::move(answer);
     return {};

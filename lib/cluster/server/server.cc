@@ -13,6 +13,7 @@
 #include "lib/cluster/state/prepared_queries.h"
 #include "lib/cluster/state/sessions.h"
 #include "lib/foundation/base/and_then.h"
+#include "lib/foundation/base/reason.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/foundation/codec/tree.h"
 #include "lib/foundation/env/env.h"
@@ -326,9 +327,9 @@ Async<model::Outcome> Server::append(const model::Command& command, const Call& 
   if (entry.empty()) entry = model::encode(command);
   // No server could read it, and each would stop there.
   if (entry.size() > codec::kMaxTreeBytes)
-    return Status(Code::kResourceExhausted, "the change is too large: " + std::to_string(entry.size()) +
-                                                " bytes (limit " + std::to_string(codec::kMaxTreeBytes) +
-                                                ")");
+    return base::failure(Code::kResourceExhausted, base::Reason::kTooLarge,
+                         "the change is too large: " + std::to_string(entry.size()) + " bytes (limit " +
+                             std::to_string(codec::kMaxTreeBytes) + ")");
   if (entry.size() >= kLargeEntry && !has_memory_for(command, entry.size())) {
     ++refused_for_memory_;
     return Status(Code::kResourceExhausted, "not enough memory for such a large change");

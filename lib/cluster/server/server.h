@@ -21,6 +21,7 @@
 #include "lib/cluster/server/requests/leader_route.h"
 #include "lib/cluster/server/requests/request_metrics.h"
 #include "lib/foundation/base/lifetime.h"
+#include "lib/foundation/base/reason.h"
 #include "lib/foundation/env/env.h"
 #include "lib/model/agent/agent_control.h"
 #include "lib/model/agent/server_view.h"
@@ -234,10 +235,12 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
   bool deposed(const Status& barrier) const { return barrier.code() == Code::kNotLeader && !leader_; }
   static Status stopped() { return {Code::kCancelled, "the server has stopped"}; }
   static Status no_mesh() {
-    return {Code::kInternal, "Connect must be enabled in order to use this endpoint"};
+    return base::failure(Code::kInternal, base::Reason::kConnectDisabled,
+                         "Connect must be enabled in order to use this endpoint");
   }
   static Status no_peering() {
-    return {Code::kFailedPrecondition, "peering must be enabled to use this endpoint"};
+    return base::failure(Code::kFailedPrecondition, base::Reason::kPeeringDisabled,
+                         "peering must be enabled to use this endpoint");
   }
   bool is_secondary() const { return !options_.primary.empty() && options_.wan; }
   Status defers_writes() const;

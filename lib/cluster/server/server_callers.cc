@@ -17,6 +17,7 @@
 #include "lib/cluster/state/reads.h"
 #include "lib/foundation/base/and_then.h"
 #include "lib/foundation/base/go_number.h"
+#include "lib/foundation/base/reason.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/foundation/base/user_text.h"
 #include "lib/foundation/base/uuid.h"
@@ -33,7 +34,9 @@ namespace {
 /// The shortest wait there is: none stands for the default.
 constexpr Duration kNoWait{1};
 
-Status acls_disabled() { return {Code::kUnauthenticated, "ACL support disabled"}; }
+Status acls_disabled() {
+  return base::failure(Code::kUnauthenticated, base::Reason::kAclsDisabled, "ACL support disabled");
+}
 
 /// The kind of ACL records that is asked for, if any is.
 std::optional<model::AclKind> acl_kind_of(const model::Query& query) {
@@ -251,7 +254,8 @@ Status Server::take_up(model::AclCommand& command, const Call& call) {
       false;
   if (change->verb == model::AclVerb::kLogout) {
     const auto token = state::find_token_by_secret(machine_.store().snapshot(), call.token);
-    if (call.token.empty() || !token) return {Code::kUnauthenticated, "ACL not found"};
+    if (call.token.empty() || !token)
+      return base::failure(Code::kUnauthenticated, base::Reason::kAclNotFound, "ACL not found");
     if (token->auth_method.empty())
       return {Code::kPermissionDenied, "Permission denied: token wasn't created via login"};
     change->verb = model::AclVerb::kDelete;

@@ -10,6 +10,7 @@
 #include "lib/cluster/state/delay_records.h"
 #include "lib/cluster/state/kv.h"
 #include "lib/cluster/state/prepared_queries.h"
+#include "lib/foundation/base/reason.h"
 #include "lib/foundation/base/strings.h"
 
 namespace discovery::state {
@@ -59,7 +60,8 @@ Status check_checks(const Transaction& tx, const Session& session) {
     if (!status.ok()) return;
     const auto* leaf = tx.table<CheckTable>().find(table_key({session.node, id}));
     if (leaf == nullptr) {
-      status = refused("Missing check '" + id.str() + "' registration");
+      status = base::failure(Code::kFailedPrecondition, base::Reason::kCheckNotRegistered,
+                             "Missing check '" + id.str() + "' registration");
     } else if (leaf->value()->status == model::kCritical && !leaf->value()->follows_session()) {
       status = refused("Check '" + id.str() + "' is in critical state");
     }
@@ -164,7 +166,9 @@ Status create_session(Transaction& tx, Session session) {
   if (find_session(tx, *key) || tx.table<EndedSessionTable>().find(session_row(*key)) != nullptr) {
     return refused("session " + session.id + " exists");
   }
-  if (tx.table<NodeTable>().find(lower(session.node)) == nullptr) return refused("Missing node registration");
+  if (tx.table<NodeTable>().find(lower(session.node)) == nullptr)
+    return base::failure(Code::kFailedPrecondition, base::Reason::kNodeNotRegistered,
+                         "Missing node registration");
   if (Status status = check_checks(tx, session); !status.ok()) return status;
   session.index = {tx.index(), tx.index()};
   tx.share_texts(session);

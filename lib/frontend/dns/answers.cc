@@ -8,6 +8,7 @@
 #include <absl/container/flat_hash_map.h>
 #include <absl/container/flat_hash_set.h>
 
+#include "lib/foundation/base/reason.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/frontend/dns/instance.h"
 #include "lib/frontend/dns/lookup.h"
@@ -17,7 +18,6 @@ namespace discovery::dns {
 namespace {
 
 /// The message of a Backend that can't reach a datacenter, also of one that there isn't.
-constexpr std::string_view kNoPath = "No path to datacenter";
 
 /// Why there is no fact to build on.
 enum class Absent : std::uint8_t {
@@ -536,8 +536,7 @@ std::variant<const Value*, Absent> Builder::fact(std::string_view kind, model::Q
   if (!known->status.ok()) {
     cacheable_ = false;
     if (known->status.code() == Code::kNotFound) return Absent::kUnreachable;
-    return known->status.message().find(kNoPath) != std::string_view::npos ? Absent::kUnreachable
-                                                                           : Absent::kFailed;
+    return base::reason_of(known->status) == base::Reason::kNoPath ? Absent::kUnreachable : Absent::kFailed;
   }
   const auto* value = std::get_if<Value>(&known->answer->value());
   if (value == nullptr) return Absent::kFailed;

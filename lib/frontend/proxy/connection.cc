@@ -53,7 +53,7 @@ void Connection::on_client_secured(Opened stream) {
   if (!stream.ok()) {
     // TCP health checks connect and hang up.
     const Status& cause = stream.status();
-    const bool hung_up = cause.code() == Code::kUnavailable && !cause.message().starts_with("tls:");
+    const bool hung_up = cause.code() == Code::kUnavailable && !base::is_tls_failure(cause);
     return finish(hung_up ? Level::kDebug : Level::kWarn, cause.message());
   }
   accepted_ = *std::move(stream);
@@ -154,7 +154,7 @@ void Connection::relay() {
   relay_.emplace(proxy_.env, std::move(accepted_), std::move(dialed_), listener_->plan.idle_timeout,
                  [this](const Status& status) {
                    // With TLS 1.3, a client learns only now that its certificate was refused.
-                   finish(status.message().starts_with("tls:") ? Level::kWarn : Level::kDebug,
+                   finish(base::is_tls_failure(status) ? Level::kWarn : Level::kDebug,
                           status.ok() ? "closed" : status.message());
                  });
   handshake_.reset();

@@ -1,5 +1,6 @@
 #include "lib/model/acl/identity.h"
 
+#include "lib/foundation/base/reason.h"
 #include "lib/foundation/base/strings.h"
 
 namespace discovery::acl {
@@ -18,7 +19,9 @@ Status Identity::denied(Resource resource, Access wanted, std::string_view name)
   text += "'";
   if (!name.empty()) text += " on " + base::go_quote(name);
   if (anonymous) text += ". The anonymous token is used implicitly when a request does not specify a token.";
-  return {Code::kPermissionDenied, text};
+  return base::failure(Code::kPermissionDenied,
+                       accessor == kDownPolicyAccessor ? base::Reason::kAclDownPolicy : base::Reason::kNone,
+                       text);
 }
 
 void Identity::note(Resource resource, Access used, std::string_view name) const {

@@ -3,6 +3,8 @@
 #include <string>
 #include <string_view>
 
+#include "lib/foundation/base/reason.h"
+
 namespace discovery::model::commands {
 namespace {
 
@@ -30,7 +32,9 @@ bool hides_on(std::string_view node, std::string_view service, const WriteCheck&
 
 /// Agents treat this error as a completed deregistration.
 Status unknown_id(const std::string& what, const std::string& id) {
-  return invalid_argument("Unknown " + what + " ID '" + id + "'");
+  return base::failure(Code::kInvalidArgument,
+                       what == "check" ? base::Reason::kUnknownCheck : base::Reason::kUnknownService,
+                       "Unknown " + what + " ID '" + id + "'");
 }
 
 /// Applies to the name "consul" too, which Consul's transactions exempt. A proxy also needs the permission

@@ -3,6 +3,7 @@
 #include <memory>
 #include <utility>
 
+#include "lib/foundation/base/reason.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/model/acl/acl.h"
 #include "lib/model/mesh/authority.h"
@@ -12,11 +13,6 @@ namespace {
 
 using codec::ProtobufReader;
 using codec::ProtobufWriter;
-
-// Failures are told apart by text, since RPC carries no codes and the leader may be a Consul server.
-bool mentions(const Status& status, std::string_view text) {
-  return status.message().find(text) != std::string::npos;
-}
 
 using Respond = Result<std::string> (*)(const Result<Outcome>& outcome);
 
@@ -31,7 +27,7 @@ Async<std::string> respond_to(Async<Outcome> write, Respond respond) {
 
 Result<std::string> login_response(const Result<Outcome>& outcome) {
   const Status& status = outcome.status();
-  if (mentions(status, "ACL not found: auth method")) return invalid_argument(status.message());
+  if (base::reason_of(status) == base::Reason::kNoAuthMethod) return invalid_argument(status.message());
   if (status.code() == Code::kInternal || status.code() == Code::kInvalidArgument)
     return Status(Code::kUnauthenticated, status.message());
   if (!status.ok()) return status;
@@ -55,7 +51,7 @@ Async<std::string> login(Backend& backend, ProtobufReader& reader) {
 }
 
 Result<std::string> logout_response(const Result<Outcome>& outcome) {
-  if (outcome.ok() || mentions(outcome.status(), "ACL not found")) return std::string();
+  if (outcome.ok() || base::reason_of(outcome.status()) == base::Reason::kAclNotFound) return std::string();
   return outcome.status();
 }
 

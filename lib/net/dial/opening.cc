@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "lib/foundation/base/encoding.h"
+#include "lib/foundation/base/reason.h"
 #include "lib/net/http1/normalize.h"
 
 namespace discovery::health {
@@ -102,7 +103,8 @@ void Opening::succeed() {
 }
 
 void Opening::fail(const Status& why) {
-  const Status status(why.code(), (route_.proxy && !has_dialed_ ? "proxyconnect tcp: " : "") + why.message());
+  const Status status =
+      base::reworded(why, (route_.proxy && !has_dialed_ ? "proxyconnect tcp: " : "") + why.message());
   stream_.reset();
   tunnel_.reset();
   Done done = std::move(done_);

@@ -12,6 +12,7 @@
 
 #include "lib/foundation/base/gunzip_stream.h"
 #include "lib/foundation/base/lifetime.h"
+#include "lib/foundation/base/reason.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/foundation/env/tail_buffer.h"
 #include "lib/net/http1/normalize.h"
@@ -169,8 +170,10 @@ void ClientConnection::round_trip(const EncodedRequest& request, const ClientLim
   gzipped_ = false;
   keep_alive_ = request.keep_alive;
   response_ = {};
-  timer_->start(limits_.timeout,
-                [this] { fail(Status(Code::kDeadlineExceeded, "timed out waiting for the response")); });
+  timer_->start(limits_.timeout, [this] {
+    fail(base::failure(Code::kDeadlineExceeded, base::Reason::kNoResponse,
+                       "timed out waiting for the response"));
+  });
   write(request.bytes);
   read();
 }

@@ -6,6 +6,8 @@
 #include <span>
 #include <utility>
 
+#include "lib/foundation/base/reason.h"
+
 namespace discovery::http2 {
 namespace {
 
@@ -282,7 +284,7 @@ void ClientConnection::read() {
 void ClientConnection::on_read(const Result<std::size_t>& size) {
   if (!failure_.ok()) return;
   if (!size.ok()) {
-    fail({Code::kUnavailable, std::string(size.status().message())});
+    fail(base::failure(Code::kUnavailable, base::reason_of(size.status()), size.status().message()));
   } else if (*size == 0) {
     fail({Code::kUnavailable, "EOF"});
   } else {

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "lib/foundation/base/adaptive_buffer.h"
+#include "lib/foundation/base/reason.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/net/tls/client_sessions.h"
 #include "lib/net/tls/credentials.h"
@@ -297,7 +298,7 @@ class TlsStream final : public env::Stream, public std::enable_shared_from_this<
   void encrypt(std::string_view bytes) {
     std::size_t written = 0;
     if (!bytes.empty() && api_.SSL_write_ex(ssl_.get(), bytes.data(), bytes.size(), &written) != 1)
-      write_failure_ = Status(Code::kUnavailable, "tls: " + api_.last_error());
+      write_failure_ = api_.connection_failure();
   }
 
   /// Whether more has come from below than was handed over.
@@ -310,16 +311,17 @@ class TlsStream final : public env::Stream, public std::enable_shared_from_this<
     if (result == 1) return accept_session();
     if (api_.SSL_get_error(ssl_.get(), result) == SSL_ERROR_WANT_READ) return std::nullopt;
     const long verified = api_.SSL_get_verify_result(ssl_.get());
-    std::string why = verified == X509_V_OK ? "tls: " + api_.last_error()
-                                            : std::string("tls: failed to verify certificate: x509: ") +
-                                                  api_.X509_verify_cert_error_string(verified);
+    if (verified == X509_V_OK) return api_.connection_failure();
+    std::string why = std::string("tls: failed to verify certificate: x509: ") +
+                      api_.X509_verify_cert_error_string(verified);
     api_.ERR_clear_error();
-    return Status(Code::kUnavailable, std::move(why));
+    return base::failure(Code::kUnavailable, base::Reason::kPeerCertificate, std::move(why));
   }
 
   Status accept_session() {
     if (for_proxy_ && resumed() && peer_has_expired(api_, *api_.SSL_get_session(ssl_.get())))
-      return {Code::kUnavailable, "tls: the certificate of the resumed session has expired"};
+      return base::failure(Code::kUnavailable, base::Reason::kPeerCertificate,
+                           "tls: the certificate of the resumed session has expired");
     if (sessions_) sessions_->keep(api_, session_key_, *ssl_);
     return {};
   }
@@ -371,7 +373,8 @@ class TlsStream final : public env::Stream, public std::enable_shared_from_this<
   void refuse_plaintext(std::string_view reply) {
     below_->write({&reply, 1}, [this](const Status&) {
       below_->shutdown_send();
-      finish_handshake({Code::kUnavailable, "tls: the client sent plain HTTP"});
+      finish_handshake(
+          base::failure(Code::kUnavailable, base::Reason::kTls, "tls: the client sent plain HTTP"));
     });
   }
 
@@ -415,7 +418,7 @@ class TlsStream final : public env::Stream, public std::enable_shared_from_this<
       if (error == SSL_ERROR_ZERO_RETURN) {
         final_read_.emplace(std::size_t{0});
       } else {
-        final_read_.emplace(Status(Code::kUnavailable, "tls: " + api_.last_error()));
+        final_read_.emplace(api_.connection_failure());
       }
     }
     if (!wire_.output.empty()) flush();

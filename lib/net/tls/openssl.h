@@ -37,6 +37,8 @@ struct OpenSsl {
 
   /// What OpenSSL has to say of the last failure on this thread; its queue is empty then.
   std::string last_error() const;
+  /// The same as a kUnavailable status with its reason.
+  Status connection_failure() const;
 };
 // NOLINTEND(readability-identifier-naming)
 

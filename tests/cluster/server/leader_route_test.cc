@@ -68,7 +68,7 @@ TEST_CASE("Reads are forwarded as consistent until the new leader has answered o
   }
   SECTION("a refusal does not, and is retried") {
     const char* refusal = GENERATE("node is not the leader", "Not ready to serve consistent reads");
-    reads.front().done(Status(model::code_of_failure(refusal, /*writes=*/false), refusal));
+    reads.front().done(model::parse_failure(refusal, /*writes=*/false));
     simulation.run_for(1s);
     CHECK(reads.size() == 3);
   }

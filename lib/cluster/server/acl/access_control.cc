@@ -9,6 +9,7 @@
 #include "lib/cluster/server/acl/acl_maintenance.h"
 #include "lib/cluster/state/acl.h"
 #include "lib/foundation/base/digest.h"
+#include "lib/foundation/base/reason.h"
 
 namespace discovery::server {
 namespace {
@@ -19,7 +20,9 @@ using state::Snapshot;
 constexpr Duration kPrimaryPatience = std::chrono::seconds(3);
 constexpr Duration kConfirmationPatience = std::chrono::seconds(1);
 
-Status not_found() { return {Code::kUnauthenticated, "ACL not found"}; }
+Status not_found() {
+  return base::failure(Code::kUnauthenticated, base::Reason::kAclNotFound, "ACL not found");
+}
 
 }  // namespace
 
@@ -69,7 +72,8 @@ Result<bool> AccessControl::is_for_primary(const model::AclChange& change, const
   using model::AclKind;
   using model::AclVerb;
   if (options_.primary.empty()) return false;
-  if (change.verb == AclVerb::kBootstrap) return Status(Code::kUnauthenticated, "ACL support disabled");
+  if (change.verb == AclVerb::kBootstrap)
+    return base::failure(Code::kUnauthenticated, base::Reason::kAclsDisabled, "ACL support disabled");
   if (change.kind == AclKind::kPolicy || change.kind == AclKind::kRole) return true;
   if (change.kind != AclKind::kToken || change.verb == AclVerb::kLogin ||
       change.verb == AclVerb::kBeginLogin) {
@@ -111,9 +115,10 @@ Result<acl::Identity> AccessControl::look_up(const std::string& secret, std::vec
     if (secret.empty())  // it is not written yet
       return identities_.make(std::string(acl::kAnonymous), {}, options_.default_allow);
     if (state::acl_bootstrap_index(state) != 0 || !options_.primary.empty()) return not_found();
-    return Status(Code::kUnauthenticated,
-                  "ACL system must be bootstrapped before making any requests that require authorization: "
-                  "ACL not found");
+    return base::failure(
+        Code::kUnauthenticated, base::Reason::kAclsNotReady,
+        "ACL system must be bootstrapped before making any requests that require authorization: "
+        "ACL not found");
   }
   if (token->expired(now())) return not_found();
   const Result<acl::Rules> rules = model::rules_of(state::policies_of(state, *token, datacenter_));

@@ -12,6 +12,7 @@
 #include "lib/cluster/server/leader/decisions.h"
 #include "lib/cluster/state/acl.h"
 #include "lib/foundation/base/go_time.h"
+#include "lib/foundation/base/reason.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/foundation/base/uuid.h"
 #include "lib/foundation/env/random.h"
@@ -314,7 +315,8 @@ Status check_deletion(AclKind kind, const std::string& id, const Deciding& known
   }
   const model::AclRecords found = state::get_acl_record(known.state, {.kind = kind, .id = id});
   if (found.empty()) {
-    return {Code::kNotFound, std::string(to_string(kind)) + " does not exist: ACL not found"};
+    return base::failure(Code::kNotFound, base::Reason::kAclNotFound,
+                         std::string(to_string(kind)) + " does not exist: ACL not found");
   }
   if (id == model::kGlobalManagement)
     return invalid_argument("Delete operation not permitted on the builtin global-management policy");
@@ -353,8 +355,12 @@ Status settle_bootstrap(AclChange& change, const Deciding& known) {
 Status settle_clone(AclChange& change, const Deciding& known) {
   const AclTokenPtr model_token =
       change.ids.empty() ? nullptr : state::find_acl<AclToken>(known.state, change.ids.front());
-  if (!model_token) return {Code::kUnauthenticated, "token does not exist: ACL not found"};
-  if (model_token->expired(moment(known))) return {Code::kUnauthenticated, "token is expired: ACL not found"};
+  if (!model_token)
+    return base::failure(Code::kUnauthenticated, base::Reason::kAclNotFound,
+                         "token does not exist: ACL not found");
+  if (model_token->expired(moment(known)))
+    return base::failure(Code::kUnauthenticated, base::Reason::kAclNotFound,
+                         "token is expired: ACL not found");
   if (!model_token->auth_method.empty())
     return invalid_argument("Cannot clone a token created from an auth method");
   AclToken token = *model_token;

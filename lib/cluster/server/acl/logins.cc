@@ -6,6 +6,7 @@
 #include "lib/cluster/auth/providers.h"
 #include "lib/cluster/state/acl.h"
 #include "lib/foundation/base/and_then.h"
+#include "lib/foundation/base/reason.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/foundation/codec/json_writer.h"
 #include "lib/foundation/env/random.h"
@@ -65,8 +66,8 @@ Async<model::Outcome> Logins::begin(const model::AclChange& change) {
   const std::string name = change.ids.empty() ? "" : change.ids.front();
   const model::AuthMethodPtr method = state::find_acl<model::AuthMethod>(state_.snapshot(), name);
   if (!method)
-    return Status(Code::kUnauthenticated,
-                  "ACL not found: auth method " + base::go_quote(name) + " not found");
+    return base::failure(Code::kUnauthenticated, base::Reason::kNoAuthMethod,
+                         "ACL not found: auth method " + base::go_quote(name) + " not found");
   const bool begins = change.verb == model::AclVerb::kBeginLogin;
   if ((method->type == model::kOidc) != (begins || !change.state.empty()))
     return invalid_argument("auth method " + base::go_quote(name) + " is of the type " + method->type +

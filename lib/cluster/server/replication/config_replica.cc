@@ -8,6 +8,7 @@
 
 #include "lib/cluster/server/replication/replicas.h"
 #include "lib/foundation/base/digest.h"
+#include "lib/foundation/base/reason.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/foundation/codec/json_writer.h"
 #include "lib/model/acl/acl.h"
@@ -80,7 +81,7 @@ class ConfigReplica final : public Replica {
                 [this, &round](const Result<model::Answer>& answer) {
                   if (answer.status().code() == Code::kUnavailable)
                     return round.fail(answer.status().message());
-                  list(round, answer.status().message().find("ACL support disabled") != std::string::npos);
+                  list(round, base::reason_of(answer.status()) == base::Reason::kAclsDisabled);
                 });
   }
 
