@@ -24,6 +24,39 @@
 
 namespace discovery::inline v0 {
 
+namespace detail {
+
+/// A callback that runs none of the host's code, so it need not wait for the executor.
+template <class F>
+struct AnyThread : F {};
+template <class F>
+AnyThread(F) -> AnyThread<F>;
+
+template <class F>
+inline constexpr bool kIsAnyThread = false;
+template <class F>
+inline constexpr bool kIsAnyThread<AnyThread<F>> = true;
+
+/// Marks the coroutine whose operation this thread is starting.
+struct Suspension {
+  explicit Suspension(std::coroutine_handle<> coroutine)
+      : waiter(coroutine), outer(std::exchange(current(), this)) {}
+  ~Suspension() { current() = outer; }
+  Suspension(const Suspension&) = delete;
+  Suspension& operator=(const Suspension&) = delete;
+
+  static Suspension*& current() noexcept {
+    thread_local Suspension* innermost = nullptr;
+    return innermost;
+  }
+
+  const std::coroutine_handle<> waiter;
+  Suspension* const outer;
+  bool completed = false;
+};
+
+}  // namespace detail
+
 template <class Signature>
 class UniqueFunction;
 
@@ -60,6 +93,8 @@ class UniqueFunction<R(Args...)> {
 
   explicit operator bool() const noexcept { return ops_ != nullptr; }
   R operator()(Args... args) { return ops_->call(storage_, std::forward<Args>(args)...); }
+  /// For the library: whether the target is a detail::AnyThread.
+  bool allows_any_thread() const noexcept { return ops_ != nullptr && ops_->any_thread; }
 
  private:
   static constexpr std::size_t kCapacity = 6 * sizeof(void*);
@@ -67,6 +102,7 @@ class UniqueFunction<R(Args...)> {
     R (*call)(void*, Args&&...);
     void (*relocate)(void* to, void* from) noexcept;
     void (*destroy)(void*) noexcept;
+    bool any_thread;
   };
 
   template <class F>
@@ -82,14 +118,14 @@ class UniqueFunction<R(Args...)> {
       destroy(from);
     }
     static void destroy(void* at) noexcept { static_cast<F*>(at)->~F(); }
-    static constexpr Ops kOps = {&call, &relocate, &destroy};
+    static constexpr Ops kOps = {&call, &relocate, &destroy, detail::kIsAnyThread<F>};
   };
   template <class F>
   struct OnHeap {
     static R call(void* at, Args&&... args) { return (**static_cast<F**>(at))(std::forward<Args>(args)...); }
     static void relocate(void* to, void* from) noexcept { ::new (to) F*(*static_cast<F**>(from)); }
     static void destroy(void* at) noexcept { delete *static_cast<F**>(at); }
-    static constexpr Ops kOps = {&call, &relocate, &destroy};
+    static constexpr Ops kOps = {&call, &relocate, &destroy, detail::kIsAnyThread<F>};
   };
 
   void take(UniqueFunction& other) noexcept {
@@ -104,6 +140,21 @@ class UniqueFunction<R(Args...)> {
   alignas(std::max_align_t) std::byte storage_[kCapacity];
   const Ops* ops_ = nullptr;
 };
+
+namespace detail {
+
+/// A `Callback` that calls `adapt(done, result)`, on any thread if `done` allows that.
+template <class Callback, class Done, class Adapt>
+Callback adapt_callback(Done done, Adapt adapt) {
+  const bool any_thread = done.allows_any_thread();
+  auto call = [done = std::move(done), adapt = std::move(adapt)](auto result) mutable {
+    adapt(done, std::move(result));
+  };
+  if (any_thread) return AnyThread<decltype(call)>{std::move(call)};
+  return Callback(std::move(call));
+}
+
+}  // namespace detail
 
 /// An operation and its result. It starts when it is consumed by then(), future(), get() or `co_await`, and
 /// completes exactly once, on the instance's executor. If the result is available immediately, it completes
@@ -163,7 +214,7 @@ class [[nodiscard]] Async {
   std::future<Result<T>> future() {
     auto promise = std::make_shared<std::promise<Result<T>>>();
     auto result = promise->get_future();
-    then([promise](Result<T> value) { promise->set_value(std::move(value)); });
+    then(detail::AnyThread{[promise](Result<T> value) { promise->set_value(std::move(value)); }});
     return result;
   }
 
@@ -182,11 +233,16 @@ class [[nodiscard]] Async {
    public:
     explicit Awaiter(Async operation) : operation_(std::move(operation)) {}
     bool await_ready() const noexcept { return operation_.ready(); }
-    void await_suspend(std::coroutine_handle<> waiter) {
+    bool await_suspend(std::coroutine_handle<> waiter) {
+      detail::Suspension suspension(waiter);
       operation_.then([this, waiter](Result<T> result) {
         result_.emplace(std::move(result));
-        waiter.resume();
+        // Resuming inside await_suspend() would grow the stack with each operation of a loop.
+        detail::Suspension* const starting = detail::Suspension::current();
+        if (starting == nullptr || starting->waiter != waiter) return waiter.resume();
+        starting->completed = true;
       });
+      return !suspension.completed;
     }
     Result<T> await_resume() { return result_ ? std::move(*result_) : std::move(*operation_.ready_); }
 

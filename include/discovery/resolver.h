@@ -174,7 +174,8 @@ class DISCOVERY_EXPORT Resolver {
     return operation(std::move(function), delay, std::move(routing));
   }
 
-  /// The balancer's Balancer::options_status(). If it is an error, calls fail with it and pick() is empty.
+  /// The balancer's Balancer::options_status(), or kCancelled in a forked child. If it is an error, calls
+  /// fail with it and pick() is empty.
   Status status() const;
 
   /// Never blocks.
@@ -232,10 +233,12 @@ class DISCOVERY_EXPORT Resolver {
                                    : Result<T>(std::move(status)));
                 });
     };
-    return Async<T>::stoppable(std::move(begin), source);
+    return Async<T>::stoppable(std::move(begin), source, awaited_executor());
   }
 
   std::vector<Source> sources() const;
+  /// The watch's executor while its first view is missing, and otherwise null.
+  std::shared_ptr<Executor> awaited_executor() const;
   Status run(const Attempt& attempt, const Routing& routing);
   static void run_async(std::shared_ptr<Owner> owner, AsyncAttempt attempt,
                         std::optional<Duration> hedge_delay, const Routing& routing,

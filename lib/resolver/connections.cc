@@ -8,6 +8,7 @@
 
 #include <discovery/connections.h>
 
+#include "lib/foundation/base/fork_mark.h"
 #include "lib/resolver/thrown.h"
 
 namespace discovery::inline v0::detail {
@@ -19,6 +20,11 @@ struct ConnectionTable::State {
 
   State(std::vector<Resolver::Source> from, Open opener)
       : sources(std::move(from)), open(std::move(opener)) {}
+
+  /// In a forked child, closing a connection could shut down the parent's.
+  static void destroy(const State* state) {
+    if (!state->process.inherited()) delete state;
+  }
 
   static Key key_of(const Instance& instance) {
     return {ticket_of(instance), instance.port, instance.address};
@@ -54,6 +60,7 @@ struct ConnectionTable::State {
 
   const std::vector<Resolver::Source> sources;
   const Open open;
+  const base::ForkMark process;
   std::atomic<std::uint64_t> readings = 0;
   std::mutex mutex;           ///< guards all below
   std::uint64_t applied = 0;  ///< the latest reading, so that a slow thread cannot restore an old view
@@ -62,7 +69,7 @@ struct ConnectionTable::State {
 };
 
 ConnectionTable::ConnectionTable(Resolver resolver, Open open)
-    : state_(std::make_shared<State>(resolver.sources(), std::move(open))),
+    : state_(new State(resolver.sources(), std::move(open)), State::destroy),
       resolver_(std::make_shared<Resolver>(std::move(resolver))) {
   if (!resolver_->watch_) return;
   resolver_->watch_->on_change([weak = std::weak_ptr(state_)](const Result<Update<Instances>>& /*update*/) {
@@ -71,6 +78,7 @@ ConnectionTable::ConnectionTable(Resolver resolver, Open open)
 }
 
 Result<std::shared_ptr<void>> ConnectionTable::get(const Instance& instance) const {
+  if (state_->process.inherited()) return resolver_->status();
   if (!state_->open) return invalid_argument("Connections: open must not be empty");
   state_->follow();
   const State::Key key = State::key_of(instance);
@@ -96,6 +104,7 @@ Result<std::shared_ptr<void>> ConnectionTable::get(const Instance& instance) con
 }
 
 std::size_t ConnectionTable::size() const {
+  if (state_->process.inherited()) return 0;
   state_->follow();
   const std::lock_guard lock(state_->mutex);
   std::size_t count = 0;

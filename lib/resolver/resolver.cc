@@ -10,6 +10,7 @@
 #include <discovery/resolver.h>
 
 #include "lib/foundation/balance/retry_budget.h"
+#include "lib/foundation/base/fork_mark.h"
 #include "lib/foundation/env/random.h"
 #include "lib/resolver/thrown.h"
 #include "lib/resolver/timer_threads.h"
@@ -48,6 +49,10 @@ struct AttemptHistory {
 bool blames_instance(Code code) noexcept {
   return code == Code::kUnavailable || code == Code::kDeadlineExceeded || code == Code::kResourceExhausted ||
          code == Code::kUnknownOutcome || code == Code::kInternal;
+}
+
+Status used_after_fork() {
+  return {Code::kCancelled, "the resolver cannot be used after fork(): it belongs to the parent process"};
 }
 
 std::uint64_t seed_of(const ResolverOptions& options) {
@@ -97,6 +102,8 @@ struct Resolver::Lease::Owner {
   Duration now() const { return clock->monotonic(); }
   void note_first(const Result<View<Instances>>& view) {
     if (view.ok()) has_first = true;
+    const std::lock_guard lock(mutex);
+    first_error = view.status();
   }
 
   /// kUnavailable, kInternal, kInvalidArgument.
@@ -114,6 +121,14 @@ struct Resolver::Lease::Owner {
       }
     }
     return no_instance();
+  }
+
+  /// Adds the watch's error if that is why there is no instance.
+  Status explain(const Status& failure) const {
+    if (has_first || failure.code() != Code::kUnavailable) return failure;
+    const std::lock_guard lock(mutex);
+    return first_error.ok() ? failure
+                            : Status(Code::kUnavailable, failure.message() + ": " + first_error.message());
   }
 
   static Status no_instance() { return {Code::kUnavailable, "no instance of the service is available"}; }
@@ -150,6 +165,7 @@ struct Resolver::Lease::Owner {
   }
 
   void done(std::size_t index, std::uint64_t ticket, const CallOutcome& outcome) noexcept {
+    if (process.inherited()) return;
     const std::lock_guard lock(mutex);
     Tier& tier = tiers[index];
     tier.balancer->done(ticket, outcome);
@@ -175,6 +191,7 @@ struct Resolver::Lease::Owner {
     return count == kLossesForGrace;
   }
 
+  const base::ForkMark process;
   const First first;            ///< waits for the source's first view; null: it has one
   std::atomic<bool> has_first;  ///< it was waited for
   ResolverOptions options;
@@ -185,6 +202,7 @@ struct Resolver::Lease::Owner {
   std::vector<Tier> tiers;   ///< their number and sources are fixed, and read without the mutex
   balance::RetryBudget budget;
   ResolverStats stats;
+  Status first_error;
 };
 
 namespace {
@@ -242,7 +260,8 @@ class Journey {
     if (deadline_ && owner_.now() >= *deadline_)
       return Status(Code::kDeadlineExceeded, "the deadline passed before the first attempt");
     auto picked = owner_.pick(hash_, history_);
-    if (picked.ok()) record(*picked);
+    if (!picked.ok()) return owner_.explain(picked.status());
+    record(*picked);
     return picked;
   }
 
@@ -348,7 +367,7 @@ void Resolver::Lease::done(bool ok) noexcept {
 }
 
 std::optional<Resolver::Lease> Resolver::Lease::retry() {
-  if (!owner_) return std::nullopt;
+  if (!owner_ || owner_->process.inherited()) return std::nullopt;
   done(false);
   std::shared_ptr<Owner> owner = std::move(owner_);
   std::shared_ptr<Retries> retries = std::move(retries_);
@@ -363,6 +382,7 @@ std::optional<Resolver::Lease> Resolver::Lease::retry() {
 }
 
 std::optional<Resolver::Lease> Resolver::pick(const Routing& routing) {
+  if (owner_->process.inherited()) return std::nullopt;
   auto picked = owner_->pick(routing.hash, {});
   if (!picked.ok()) return std::nullopt;
   Lease lease(owner_, std::move(picked->view), picked->pick, picked->began, picked->tier);
@@ -373,6 +393,7 @@ std::optional<Resolver::Lease> Resolver::pick(const Routing& routing) {
 }
 
 Status Resolver::run(const Attempt& attempt, const Routing& routing) {
+  if (owner_->process.inherited()) return used_after_fork();
   Journey<Owner> journey(*owner_, routing);
   journey.wait_for_first();
   Status last;
@@ -420,21 +441,27 @@ struct Resolver::AsyncCall : std::enable_shared_from_this<AsyncCall> {
         journey(*owner, routing, stop),
         done(std::move(then)) {}
 
-  /// Waits for the first view, or for a stop request on either token.
+  /// Waits for the first view, the timeout, or a stop request on either token.
   void begin(const std::array<std::stop_token, 2>& stops) {
     if (owner->has_first) return next();
     Async<View<Instances>> first = owner->first();
-    const auto wake = [weak = weak_from_this(), executor = first.executor()] {
+    first_arrived = std::stop_source();
+    resume = [weak = weak_from_this(), executor = first.executor()] {
       const auto self = weak.lock();
       if (!self || self->resumed.exchange(true)) return;
       executor ? executor->post([self] { self->next(); }) : self->next();
     };
-    for (std::size_t i = 0; i < stops.size(); ++i) on_stop[i].emplace(stops[i], wake);
+    for (std::size_t i = 0; i < stops.size(); ++i) on_stop[i].emplace(stops[i], resume);
     first.then([self = shared_from_this()](const Result<View<Instances>>& view) {
+      self->first_arrived.request_stop();
       self->owner->note_first(view);
       if (!self->resumed.exchange(true)) self->next();
     });
+    if (!resumed && journey.left() > Duration::zero())
+      set_timer(journey.left(), &AsyncCall::end_wait, 0, first_arrived.get_token());
   }
+
+  void end_wait(std::size_t /*unused*/) { resume(); }
 
   void next() { next(Lock(mutex)); }
 
@@ -587,6 +614,8 @@ struct Resolver::AsyncCall : std::enable_shared_from_this<AsyncCall> {
   unsigned open = 0;  // attempts
   unsigned busy = 0;  // threads that start a hedged call's attempt, or stop the attempts
   bool decided = false;
+  std::function<void()> resume;
+  std::stop_source first_arrived{std::nostopstate};
   std::atomic<bool> resumed = false;  // the wait for the first view is over
   std::array<std::optional<std::stop_callback<std::function<void()>>>, 2> on_stop;
 };
@@ -594,6 +623,7 @@ struct Resolver::AsyncCall : std::enable_shared_from_this<AsyncCall> {
 void Resolver::run_async(std::shared_ptr<Owner> owner, AsyncAttempt attempt,
                          std::optional<Duration> hedge_delay, const Routing& routing,
                          const std::stop_token& stop, ResultDone done) {
+  if (owner->process.inherited()) return done(used_after_fork(), nullptr);
   if (hedge_delay && *hedge_delay <= Duration::zero())
     return done(invalid_argument("call_hedged: delay must be positive"), nullptr);
   std::make_shared<AsyncCall>(std::move(owner), std::move(attempt), hedge_delay, routing, stop,
@@ -607,9 +637,16 @@ std::vector<Resolver::Source> Resolver::sources() const {
   return all;
 }
 
-Status Resolver::status() const { return owner_->invalid; }
+std::shared_ptr<Executor> Resolver::awaited_executor() const {
+  if (owner_->has_first || owner_->process.inherited()) return nullptr;
+  const Meta meta = owner_->tiers.front().source().meta;
+  return meta.live || meta.index > 0 ? nullptr : owner_->first().executor();
+}
+
+Status Resolver::status() const { return owner_->process.inherited() ? used_after_fork() : owner_->invalid; }
 
 ResolverStats Resolver::stats() const {
+  if (owner_->process.inherited()) return {};
   const std::lock_guard lock(owner_->mutex);
   return owner_->stats;
 }
