@@ -112,6 +112,11 @@ discovery_code discovery_agent_start(const char* const* options, char* const* en
                                      discovery_log_fn log, void* user, discovery_agent** out);
 /// Waits until the agent reaches a cluster that has a leader.
 discovery_code discovery_agent_ready(discovery_agent* agent, const discovery_call* call);
+/// Replaces the token, also for running watches, locks and registrations.
+discovery_code discovery_agent_set_token(discovery_agent* agent, const char* token,
+                                         const discovery_call* call);
+/// Reads the token, certificate and configuration files again.
+discovery_code discovery_agent_reload(discovery_agent* agent, const discovery_call* call);
 /// Leaves the cluster for good. Does nothing in remote and embedded mode.
 discovery_code discovery_agent_leave(discovery_agent* agent, const discovery_call* call);
 /// The address of the `http_listen` listener, or "". Valid as long as the agent.

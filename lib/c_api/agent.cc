@@ -27,8 +27,10 @@ class CallbackLog final : public LogSink {
     try {
       const std::lock_guard lock(mutex_);
       if (callback_ == nullptr) return;
-      const CallbackScope scope;
-      callback_(user_, static_cast<int32_t>(level), std::string(unit).c_str(), std::string(message).c_str());
+      call_host([&] {
+        callback_(user_, static_cast<int32_t>(level), std::string(unit).c_str(),
+                  std::string(message).c_str());
+      });
     } catch (...) {
       // The line is dropped: there is nowhere else to report this.
     }
@@ -128,6 +130,21 @@ discovery_code discovery_agent_ready(discovery_agent* agent, const discovery_cal
     // Without a timeout, Agent::ready() would check only once.
     if (limits.timeout == discovery::Duration::zero()) limits.timeout = std::chrono::years(10);
     await(agent_of(agent).ready(limits));
+  });
+}
+
+discovery_code discovery_agent_set_token(discovery_agent* agent, const char* token,
+                                         const discovery_call* call) {
+  return guarded([&] {
+    const discovery::Call limits = begin_call(call);
+    await_write(agent_of(agent).set_token(required(token, "token")), limits);
+  });
+}
+
+discovery_code discovery_agent_reload(discovery_agent* agent, const discovery_call* call) {
+  return guarded([&] {
+    const discovery::Call limits = begin_call(call);
+    await_write(agent_of(agent).reload(), limits);
   });
 }
 

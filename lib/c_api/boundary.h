@@ -4,6 +4,7 @@
 // module a failure is thrown, and guarded() catches it before it reaches the caller.
 
 #include <cstddef>
+#include <functional>
 #include <string>
 #include <utility>
 
@@ -71,5 +72,9 @@ class CallbackScope {
 
   static bool active() noexcept;
 };
+
+/// Runs a callback of the host in a CallbackScope. It also returns if the callback calls pthread_exit(), as
+/// Python does while it shuts down: the agent needs its thread to deregister services and to stop.
+void call_host(const std::function<void()>& callback);
 
 }  // namespace discovery::c_api

@@ -60,8 +60,7 @@ discovery_view to_view(const View<std::vector<std::string>>& keys) {
 void deliver(discovery_watch_fn callback, void* user, const std::function<discovery_view()>& make) {
   std::optional<discovery_view> view;
   const discovery_code code = guarded([&] { view.emplace(make()); });
-  const CallbackScope scope;
-  callback(user, code, view ? &*view : nullptr);
+  call_host([&] { callback(user, code, view ? &*view : nullptr); });
 }
 
 }  // namespace discovery::c_api
