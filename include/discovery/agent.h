@@ -4,8 +4,11 @@
 /// Agent, the object that a program starts. Registry, KVStore and the other handles refer to it.
 
 #include <cstdint>
+#include <functional>
 #include <memory>
+#include <stop_token>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include <discovery/agent_options.h>
@@ -104,13 +107,35 @@ class DISCOVERY_EXPORT Agent {
   /// kInvalidArgument: the method or path is malformed.
   Async<ApiResponse> request(ApiRequest request, const Call& call = {});
 
+  /// `operation`, stopped after `timeout` by this agent's clock. For those that take no Call, such as
+  /// Watch::next(). A wait then fails with kDeadlineExceeded, and a write with kUnknownOutcome.
+  /// kInvalidArgument: the operation cannot be stopped, or the timeout is not positive.
+  template <class T>
+  Async<T> with_timeout(Async<T> operation, Duration timeout) const {
+    if (operation.ready()) return operation;
+    const std::stop_source stop = operation.stop_source();
+    if (!stop.stop_possible() || timeout <= Duration::zero())
+      return invalid_argument("with_timeout() needs a stoppable operation and a positive timeout");
+    std::shared_ptr<Executor> executor = operation.executor();
+    using Callback = typename Async<T>::Callback;
+    auto start = [operation = std::move(operation), arm = stop_timer(stop, timeout)](Callback done) mutable {
+      operation.then(detail::adapt_callback<Callback>(
+          std::move(done), [disarm = arm()](Callback& next, Result<T> result) {
+            const bool timed_out = disarm() && result.status().code() == Code::kCancelled;
+            timed_out ? next(Status(Code::kDeadlineExceeded, "deadline exceeded")) : next(std::move(result));
+          }));
+    };
+    return Async<T>::stoppable(std::move(start), stop, std::move(executor));
+  }
+
   /// \name Changes while running. After a failure the previous settings stay in effect.
   /// @{
   /// Replaces AgentOptions::token and token_file, also for running watches, sessions and registrations.
   Async<Unit> set_token(std::string token);
   /// Replaces AgentOptions::tls for new connections.
   Async<Unit> set_tls(TlsOptions tls);
-  /// Reads the token, certificate and configuration files again.
+  /// Reads the token, certificate and configuration files again. Changes to AgentOptions::token_file and to
+  /// the files of AgentOptions::tls are also noticed within a second.
   Async<Unit> reload();
   /// @}
 
@@ -129,6 +154,9 @@ class DISCOVERY_EXPORT Agent {
  private:
   friend class testing::Simulation;
   explicit Agent(std::unique_ptr<api::RunningAgent> running);
+  /// Calling the result starts the timer. That returns a function that ends it, and tells whether it has
+  /// fired.
+  std::function<std::function<bool()>()> stop_timer(const std::stop_source& target, Duration timeout) const;
   std::unique_ptr<api::RunningAgent> running_;
 };
 

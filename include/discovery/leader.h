@@ -79,6 +79,7 @@ class [[nodiscard]] DISCOVERY_EXPORT Leadership {
   Leadership& operator=(Leadership&& other) noexcept;
   /// Requests a stop, and waits for the function and then up to 4 s for the handover. In a callback, in the
   /// function itself and in the simulator it does not wait; the handover then continues in the background.
+  /// Elsewhere on the executor's thread it waits for the function for at most `ttl`.
   /// Neither the function nor `on_error` is called again afterwards.
   ~Leadership();
 
@@ -87,8 +88,9 @@ class [[nodiscard]] DISCOVERY_EXPORT Leadership {
   /// Ends the loop: stops the current term, and releases the key once the function has returned.
   void request_stop() noexcept;
   /// Completes when the loop has ended. Succeeds after a requested stop. Fails with kCancelled if the agent
-  /// has stopped, and with an error that retries cannot fix: kInvalidArgument, kUnauthenticated,
-  /// kPermissionDenied or kFailedPrecondition (the key has another use, or a feature is unsupported).
+  /// has stopped, and with a mistake that is found before the loop has first led or waited: kInvalidArgument,
+  /// kUnauthenticated, kPermissionDenied or kFailedPrecondition (the key has another use, or a feature is
+  /// unsupported). Later errors are reported and retried.
   Async<Unit> finished() const;
 
  private:
@@ -99,7 +101,7 @@ class [[nodiscard]] DISCOVERY_EXPORT Leadership {
 
 /// Campaigns until it is stopped, and calls `work` on a thread of its own for each term. `work` may block,
 /// and must return soon after the term has ended. When it returns or throws, the key is released, and this
-/// process campaigns again after a pause. Calls never overlap.
+/// process campaigns again after a pause. Calls never overlap. The thread has the signal mask of the caller.
 ///
 /// Fails with kInvalidArgument, which names the option. kFailedPrecondition: `fast_failover` outside of
 /// remote mode, or the agent is simulated; use lead_async() there.

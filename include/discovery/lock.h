@@ -48,10 +48,13 @@ class [[nodiscard]] DISCOVERY_EXPORT Held {
   /// Releases the lock. Fails with kNotFound if it was already lost. After kUnavailable or kUnknownOutcome,
   /// it is released at the latest when its session ends.
   Async<Unit> release();
+  /// The same with a timeout or a stop token. They end the wait, and the change may still be made.
+  Async<Unit> release(const Call& call);
 
  private:
   friend class Lock;
   friend class Semaphore;
+  friend struct api::HandleAccess;
   friend class LeaderElection;
   explicit Held(std::shared_ptr<api::HeldLock> lock);
   static Async<Held> hold(Async<std::shared_ptr<api::HeldLock>> acquired);

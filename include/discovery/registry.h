@@ -82,20 +82,27 @@ class [[nodiscard]] DISCOVERY_EXPORT Registration {
   /// Updates a TTL check of the service, asynchronously. `check_id` is required if there are several. `text`
   /// becomes the check's output, and kMaintenance counts as kCritical. Fails with kInvalidArgument (no such
   /// TTL check) or kFailedPrecondition (the registration was released).
+  /// The latest report wins, and is retried until its TTL has passed. Failures to deliver it are logged.
   Status report(Health health, std::string text = {}, std::string_view check_id = {});
 
   /// Enables or disables maintenance mode, in which lookups see the service as critical regardless of its
   /// checks. Fails with kUnavailable, kUnknownOutcome or kFailedPrecondition (the registration was released).
   Async<Unit> set_maintenance(bool enable, std::string reason = {});
+  /// The same with a timeout or a stop token. They end the wait, and the change may still be made.
+  Async<Unit> set_maintenance(bool enable, std::string reason, const Call& call);
 
   /// Shuts the service down without losing requests: enables maintenance mode, waits `grace` for clients to
   /// notice and finish their calls, and then deregisters it. Fails as deregister() does.
   Async<Unit> drain(Duration grace, std::string reason = {});
+  /// The same with a timeout or a stop token. They end the wait, and the change may still be made.
+  Async<Unit> drain(Duration grace, std::string reason, const Call& call);
 
   /// Deregisters the service now. Fails with kUnavailable or kUnknownOutcome, or with kUnauthenticated or
   /// kPermissionDenied if the catalog refuses the token. A cluster member that reaches no leader succeeds,
   /// and updates the catalog later.
   Async<Unit> deregister();
+  /// The same with a timeout or a stop token. They end the wait, and the change may still be made.
+  Async<Unit> deregister(const Call& call);
 
   /// Keeps the service registered after this object is destroyed. Its CallChecks and its lease end. With a
   /// data_dir it also survives a restart; it is saved in the background, at the latest when the Agent is

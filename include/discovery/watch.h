@@ -182,11 +182,13 @@ class [[nodiscard]] Watch {
       std::stop_source stop;
       return Async<View<T>>::stoppable(
           [channel = channel_, token = stop.get_token()](typename Async<View<T>>::Callback done) {
-            channel->first(
-                [done = std::move(done)](const Result<detail::Channel::Delivery>& delivery) mutable {
-                  delivery.ok() ? done(typed(delivery)->view) : done(delivery.status());
-                },
-                token);
+            channel->first(detail::adapt_callback<detail::Channel::Next>(
+                               std::move(done),
+                               [](auto& callback, const Result<detail::Channel::Delivery>& delivery) {
+                                 delivery.ok() ? callback(typed(delivery)->view)
+                                               : callback(delivery.status());
+                               }),
+                           token);
           },
           stop, channel_->executor());
     }
@@ -211,11 +213,12 @@ class [[nodiscard]] Watch {
     std::stop_source stop;
     return Async<Update<T>>::stoppable(
         [channel = channel_, token = stop.get_token()](typename Async<Update<T>>::Callback done) mutable {
-          channel->next(
-              [done = std::move(done)](const Result<detail::Channel::Delivery>& delivery) mutable {
-                done(typed(delivery));
-              },
-              token);
+          channel->next(detail::adapt_callback<detail::Channel::Next>(
+                            std::move(done),
+                            [](auto& callback, const Result<detail::Channel::Delivery>& delivery) {
+                              callback(typed(delivery));
+                            }),
+                        token);
         },
         stop, channel_->executor());
   }

@@ -29,6 +29,14 @@ class LoopExecutor final : public Executor {
 
 }  // namespace
 
+Status check_only_limits(const Call& call, const Call& scope) {
+  if ((call.token.empty() || call.token == scope.token) &&
+      (call.datacenter.empty() || call.datacenter == scope.datacenter))
+    return {};
+  return invalid_argument(
+      "this call uses the token and datacenter of its object; set only Call::timeout and Call::stop");
+}
+
 void report_thrown(const AgentCore* core) noexcept {
   if (core == nullptr || !core->on_loop()) return;
   LogSink& log = core->parts().env->log();
@@ -53,7 +61,8 @@ std::shared_ptr<AgentCore> AgentCore::create(std::shared_ptr<Executor> host) {
 
 bool AgentCore::forked() const noexcept { return process_.inherited(); }
 
-void AgentCore::attach(Parts parts) {
+void AgentCore::attach(Parts parts, bool has_own_thread) {
+  has_own_thread_ = has_own_thread;
   parts_ = parts;
   in_process_ = parts.in_process;
   direct_ = dynamic_cast<DirectBackend*>(parts.stack);
@@ -64,7 +73,8 @@ void AgentCore::attach(Parts parts) {
 }
 
 FunctionChecks& AgentCore::function_checks() {
-  if (!function_checks_) function_checks_ = std::make_unique<FunctionChecks>(*parts_.env, *parts_.local);
+  if (!function_checks_)
+    function_checks_ = std::make_unique<FunctionChecks>(*parts_.env, ModeStack::of(parts_).owned_checks());
   return *function_checks_;
 }
 
@@ -73,7 +83,19 @@ Views* AgentCore::cluster_views() {
   return cluster_views_.get();
 }
 
+/// A task's turn may come after the stop's, because the loop does not order posts of different threads.
+void AgentCore::run_queued() {
+  constexpr int kRounds = 4;  // a callback may queue further calls without end
+  for (int round = 0; round < kRounds; ++round) {
+    std::unique_lock lock(mutex_);
+    std::size_t queued = tasks_.size();
+    lock.unlock();
+    while (queued-- > 0) run_next();
+  }
+}
+
 void AgentCore::detach() {
+  run_queued();
   function_checks_.reset();
   delayed_.reset();
   while (!attached_.empty()) {
@@ -159,6 +181,11 @@ bool AgentCore::owns(const std::string& service_id, std::uint64_t number) const 
 
 void AgentCore::disown(const std::string& service_id, std::uint64_t number) {
   if (owns(service_id, number)) owners_.erase(service_id);
+}
+
+void AgentCore::deregister_all() {
+  for (const auto& [id, owner] : std::exchange(owners_, {}))
+    ModeStack::of(parts_).deregister_service(id, {}, [](const Result<Unit>&) {});
 }
 
 }  // namespace discovery::api

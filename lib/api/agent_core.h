@@ -21,8 +21,10 @@
 
 #include "lib/agent/stack/stack.h"
 #include "lib/api/function_checks.h"
+#include "lib/api/host_callback.h"
 #include "lib/api/views.h"
 #include "lib/foundation/base/fork_mark.h"
+#include "lib/foundation/base/retry.h"
 #include "lib/foundation/env/env.h"
 #include "lib/foundation/env/loop_tasks.h"
 
@@ -45,13 +47,17 @@ Async<U> map_async(Async<T> operation, Convert convert) {
   std::stop_source stop = operation.stop_source();
   auto start = [operation = std::move(operation),
                 convert = std::move(convert)](typename Async<U>::Callback done) mutable {
-    operation.then([convert = std::move(convert), done = std::move(done)](Result<T> result) mutable {
-      if (!result.ok()) return done(result.status());
-      done(convert(*std::move(result)));
-    });
+    operation.then(detail::adapt_callback<typename Async<T>::Callback>(
+        std::move(done), [convert = std::move(convert)](auto& next, Result<T> result) mutable {
+          if (!result.ok()) return next(result.status());
+          next(convert(*std::move(result)));
+        }));
   };
   return Async<U>::stoppable(std::move(start), stop, std::move(executor));
 }
+
+/// kInvalidArgument if `call` names another token or datacenter than its object's `scope`.
+Status check_only_limits(const Call& call, const Call& scope);
 
 /// A callback of the host has thrown, right now: the log is told. `core` may be null.
 void report_thrown(const AgentCore* core) noexcept;
@@ -140,7 +146,7 @@ class Completion {
       timer.reset();
       forward.reset();
       stop.reset();
-      if (!host) {
+      if (!host || callback.allows_any_thread()) {
         try {
           callback(std::move(result));
         } catch (...) {
@@ -153,7 +159,7 @@ class Completion {
         Result<T> result;
       };
       auto held = std::make_shared<Held>(Held{std::move(callback), std::move(result)});
-      host->post([held] { held->callback(std::move(held->result)); });
+      post_callback(*host, [held] { held->callback(std::move(held->result)); });
     }
 
     Status stopped() const {
@@ -200,8 +206,8 @@ class AgentCore : public std::enable_shared_from_this<AgentCore> {
   ~AgentCore();
 
   /// The agent is there. Threads: the loop's.
-  void attach(Parts parts);
-  /// The agent goes: ends what hangs on it, and drops what has not begun. Threads: the loop's.
+  void attach(Parts parts, bool has_own_thread = false);
+  /// The agent goes: begins the calls that are queued, and ends what hangs on it. Threads: the loop's.
   void detach();
   /// Whether this is a child of the agent's process, which has none of its threads. What the agent owns is
   /// then left alone: its descriptors are the parent's as well. Threads: any.
@@ -224,6 +230,8 @@ class AgentCore : public std::enable_shared_from_this<AgentCore> {
   std::optional<Duration> monotonic() const;
   /// Whether the state is in this process. Threads: any.
   bool in_process() const noexcept { return in_process_; }
+  /// Whether the loop runs without the host's help. Threads: any.
+  bool has_own_thread() const noexcept { return has_own_thread_; }
   /// Null unless a URL has selected a backend other than Consul's API. Threads: any may test it.
   DirectBackend* direct() const noexcept { return direct_; }
   /// Where callbacks run. Threads: any.
@@ -239,6 +247,8 @@ class AgentCore : public std::enable_shared_from_this<AgentCore> {
   void announce_settings() {
     for (Attached* attached : attached_) attached->on_settings_changed();
   }
+  /// The errors of all watches, so that a common cause is logged once.
+  base::RetryState& watch_errors() noexcept { return watch_errors_; }
   /// Whether more may hang on the agent.
   bool attached() const noexcept { return is_attached_; }
 
@@ -248,6 +258,8 @@ class AgentCore : public std::enable_shared_from_this<AgentCore> {
   std::uint64_t own(const std::string& service_id) { return owners_[service_id] = ++last_owner_; }
   bool owns(const std::string& service_id, std::uint64_t number) const;
   void disown(const std::string& service_id, std::uint64_t number);
+  /// Deregisters every service that has an owner.
+  void deregister_all();
   /// @}
 
   /// A call: runs `work(parts, completion)` on the loop, and limits how long it may take.
@@ -273,6 +285,7 @@ class AgentCore : public std::enable_shared_from_this<AgentCore> {
   explicit AgentCore(std::shared_ptr<Executor> host);
   bool enqueue(Task task);
   void run_next();
+  void run_queued();
 
   template <class T, class Work>
   void begin(const Call& call, CallKind kind, std::stop_source stop, Work work, Completion<T> completion) {
@@ -291,6 +304,7 @@ class AgentCore : public std::enable_shared_from_this<AgentCore> {
   std::shared_ptr<Executor> executor_;
   bool in_process_ = true;           // as attach() has said, before there were handles
   DirectBackend* direct_ = nullptr;  // likewise
+  bool has_own_thread_ = false;      // likewise
   bool is_attached_ = false;         // the loop's
   mutable std::mutex mutex_;         ///< guards the next two
   env::Env* env_ = nullptr;          ///< null: there is no loop (any more)
@@ -299,6 +313,7 @@ class AgentCore : public std::enable_shared_from_this<AgentCore> {
   std::unique_ptr<FunctionChecks> function_checks_;  // made when there is one
   std::unique_ptr<Views> cluster_views_;             // likewise
   std::set<Attached*> attached_;
+  base::RetryState watch_errors_;
   std::optional<env::DelayedTasks> delayed_;
   std::map<std::string, std::uint64_t> owners_;  // by the ids of services
   std::uint64_t last_owner_ = 0;

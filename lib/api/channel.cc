@@ -6,6 +6,7 @@
 
 #include <discovery/watch.h>
 
+#include "lib/api/host_callback.h"
 #include "lib/foundation/base/fork_mark.h"
 
 namespace discovery::inline v0::detail {
@@ -190,7 +191,7 @@ void Channel::answer_first(const Result<Delivery>& answer) {
   if (impl_->waiting_first.empty()) return;
   auto waiting = std::make_shared<std::vector<Impl::FirstWaiter>>(std::exchange(impl_->waiting_first, {}));
   lock.unlock();
-  impl_->executor->post([waiting, answer] {
+  api::post_callback(*impl_->executor, [waiting, answer] {
     for (Impl::FirstWaiter& waiter : *waiting) waiter.done(answer);
   });
 }
@@ -202,7 +203,7 @@ void Channel::post_delivery() {
     if (!impl_->wants_delivery() || !(impl_->has_news || impl_->trouble || impl_->closed)) return;
     impl_->posted = true;
   }
-  impl_->executor->post([channel = shared_from_this()] { channel->deliver(); });
+  api::post_callback(*impl_->executor, [channel = shared_from_this()] { channel->deliver(); });
 }
 
 void Channel::deliver() {
@@ -229,8 +230,10 @@ Channel::Next Channel::until_stopped(Next done, const std::stop_token& stop) {
   auto cancel = [weak = weak_from_this()] {
     if (const auto channel = weak.lock()) channel->cancel_stopped();
   };
-  return [on_stop = std::make_unique<std::stop_callback<decltype(cancel)>>(stop, std::move(cancel)),
-          done = std::move(done)](Result<Delivery> delivery) mutable { done(std::move(delivery)); };
+  return adapt_callback<Next>(
+      std::move(done),
+      [on_stop = std::make_unique<std::stop_callback<decltype(cancel)>>(stop, std::move(cancel))](
+          Next& next, Result<Delivery> delivery) { next(std::move(delivery)); });
 }
 
 void Channel::cancel_stopped() {
@@ -245,8 +248,13 @@ void Channel::cancel_stopped() {
     }
     std::erase_if(impl_->waiting_first, [](const Impl::FirstWaiter& waiter) { return !waiter.done; });
   }
+  // The executor's thread may be waiting for the thread that waits here.
+  for (Next& done : *stopped) {
+    if (done.allows_any_thread()) std::exchange(done, nullptr)(wait_cancelled());
+  }
+  std::erase_if(*stopped, [](const Next& done) { return !done; });
   if (stopped->empty()) return;
-  impl_->executor->post([stopped] {
+  api::post_callback(*impl_->executor, [stopped] {
     for (Next& done : *stopped) done(wait_cancelled());
   });
 }
@@ -317,7 +325,7 @@ void Channel::cancel() noexcept {
   const Status ended(Code::kCancelled, "the watch has ended");
   if (waiting) {
     auto done = std::make_shared<Next>(std::move(waiting));
-    impl_->executor->post([done, ended] { (*done)(ended); });
+    api::post_callback(*impl_->executor, [done, ended] { (*done)(ended); });
   }
   answer_first(ended);
   const std::lock_guard running(impl_->running);

@@ -17,8 +17,11 @@ using AcquiredLock = Completion<std::shared_ptr<HeldLock>>;
 /// stated otherwise.
 class ClaimRun final : public Attached, public std::enable_shared_from_this<ClaimRun>, private ClaimObserver {
  public:
-  ClaimRun(std::shared_ptr<OpenSession> session, ClaimSpec spec, AcquiredLock done)
-      : session_(std::move(session)), spec_(std::move(spec)), done_(std::move(done)) {}
+  ClaimRun(std::shared_ptr<OpenSession> session, ClaimSpec spec, WaitObserver observer, AcquiredLock done)
+      : session_(std::move(session)),
+        spec_(std::move(spec)),
+        observer_(observer ? std::move(observer) : logging_observer(core(), spec_.key)),
+        done_(std::move(done)) {}
 
   void begin() {
     self_ = shared_from_this();
@@ -84,6 +87,13 @@ class ClaimRun final : public Attached, public std::enable_shared_from_this<Clai
     deadline_.store(deadline.count(), std::memory_order_release);
   }
   void on_acquired(std::uint64_t fence) override;
+  void on_waiting() override {
+    causes_.note_success();
+    if (done_) observer_({});
+  }
+  void on_retry(const Status& cause) override {
+    if (done_ && causes_.note_failure(cause)) observer_(cause);
+  }
 
   /// A lost lock is not released, so that its holder has the lock-delay to stop.
   void on_ended(const Status& cause) override {
@@ -97,7 +107,7 @@ class ClaimRun final : public Attached, public std::enable_shared_from_this<Clai
     if (!self) return;
     core().remove(*this);
     ended_.store(true, std::memory_order_release);
-    core().executor()->post([lost = lost_]() mutable { lost.request_stop(); });
+    post_callback(*core().executor(), [lost = lost_]() mutable { lost.request_stop(); });
     const Claim::Release release = claim_ && undo == Undo::kYes ? claim_->release() : nullptr;
     claim_.reset();
     if (release) {
@@ -120,6 +130,8 @@ class ClaimRun final : public Attached, public std::enable_shared_from_this<Clai
 
   const std::shared_ptr<OpenSession> session_;
   const ClaimSpec spec_;
+  const WaitObserver observer_;
+  base::RetryState causes_;
   std::optional<AcquiredLock> done_;  // empty once the caller has its answer
   std::shared_ptr<ClaimRun> self_;    // null once it has stopped
   std::unique_ptr<Claim> claim_;
@@ -134,7 +146,7 @@ class HeldClaim final : public HeldLock {
  public:
   HeldClaim(std::shared_ptr<ClaimRun> run, std::uint64_t fence) : run_(std::move(run)), fence_(fence) {}
   ~HeldClaim() override {
-    release().then([](const Result<Unit>&) {});
+    release({}).then([](const Result<Unit>&) {});
   }
   HeldClaim(const HeldClaim&) = delete;
   HeldClaim& operator=(const HeldClaim&) = delete;
@@ -142,9 +154,10 @@ class HeldClaim final : public HeldLock {
   std::uint64_t fence() const noexcept override { return fence_; }
   bool alive() const override { return run_->alive(); }
   std::stop_token lost() const noexcept override { return run_->lost(); }
-  Async<Unit> release() override {
+  Async<Unit> release(const Call& limits) override {
+    if (Status status = check_only_limits(limits, {}); !status.ok()) return status;
     return run_->core().ask<Unit>(
-        {}, CallKind::kWrite,
+        limits, CallKind::kWrite,
         [run = run_](const AgentCore::Parts&, Completion<Unit> done) { run->release(std::move(done)); });
   }
 
@@ -161,15 +174,16 @@ void ClaimRun::on_acquired(std::uint64_t fence) {
 }  // namespace
 
 Async<std::shared_ptr<HeldLock>> claim_lock(const std::shared_ptr<OpenSession>& session, std::string key,
-                                            std::string value, bool wait, const Call& call) {
+                                            std::string value, bool wait, const Call& call,
+                                            WaitObserver observer) {
   if (key.empty()) return invalid_argument("the key of a lock must not be empty");
   ClaimSpec spec{session->state()->id(), std::move(key), std::move(value), wait};
   return session->state()->core()->ask<std::shared_ptr<HeldLock>>(
       call, CallKind::kRead,
-      [session, spec = std::move(spec), elsewhere = !call.datacenter.empty()](const AgentCore::Parts&,
-                                                                              AcquiredLock done) mutable {
+      [session, observer = std::move(observer), spec = std::move(spec), elsewhere = !call.datacenter.empty()](
+          const AgentCore::Parts&, AcquiredLock done) mutable {
         if (elsewhere) return done(session->state()->core()->direct()->unsupported("Call::datacenter"));
-        std::make_shared<ClaimRun>(session, std::move(spec), std::move(done))->begin();
+        std::make_shared<ClaimRun>(session, std::move(spec), std::move(observer), std::move(done))->begin();
       });
 }
 

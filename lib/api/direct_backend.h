@@ -38,6 +38,10 @@ class ClaimObserver {
   /// The lock may be trusted until this monotonic time. Without such a call it lasts as long as its session.
   virtual void on_deadline(Duration deadline) = 0;
   virtual void on_acquired(std::uint64_t fence) = 0;
+  /// The backend has accepted the claim, which now waits for its turn. Called again after each on_retry().
+  virtual void on_waiting() = 0;
+  /// A request has failed, and the claim will repeat it.
+  virtual void on_retry(const Status& cause) = 0;
   /// The last event: the attempt has failed, or the lock is lost.
   virtual void on_ended(const Status& cause) = 0;
 };

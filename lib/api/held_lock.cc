@@ -5,12 +5,16 @@
 #include <utility>
 
 #include "lib/foundation/base/lifetime.h"
+#include "lib/foundation/base/strings.h"
 
 namespace discovery::api {
 
-bool may_pass(const Status& failure) noexcept {
-  return failure.code() == Code::kUnavailable || failure.code() == Code::kDeadlineExceeded ||
-         failure.code() == Code::kUnknownOutcome;
+WaitObserver logging_observer(const AgentCore& core, std::string key) {
+  return [&core, key = std::move(key)](const Status& status) {
+    if (!status.ok())
+      core.parts().env->log().write(
+          Level::kWarn, "api", "cannot acquire " + base::go_quote(key) + ", retrying: " + status.message());
+  };
 }
 
 LettingGo::LettingGo(std::shared_ptr<OpenSession> session, std::string key, Release release)
@@ -23,17 +27,30 @@ void LettingGo::begin(std::shared_ptr<OpenSession> session, std::string key, Rel
       ->attempt(std::move(done));
 }
 
+bool LettingGo::should_retry(const Status& failure) const {
+  // If the program has dropped the session, closing that is the remaining way to free the key.
+  if (acl::is_denial(failure)) return was_held_ && session_.use_count() > 1;
+  return base::is_outage(failure) ||
+         (failure.code() == Code::kResourceExhausted && !base::is_rejection(failure));
+}
+
 void LettingGo::attempt(std::optional<Completion<Unit>> done) {
+  was_held_ |= done.has_value();
   AgentCore& core = *session_->state()->core();
   auto ended = [self = shared_from_this(), done = std::move(done)](const Result<Unit>& result) mutable {
     if (done) (*done)(result);
     SessionState& session = *self->session_->state();
     // A session that has ended has let go of everything; and then there may be nobody to ask any more.
-    if (!may_pass(result.status()) || !session.alive()) return session.leave_key(self->key_);
+    if (!self->should_retry(result.status()) || !session.alive()) return session.leave_key(self->key_);
     AgentCore& loop = *session.core();
     loop.add(*self);
-    if (!self->pause_) self->pause_ = loop.parts().env->make_timer();
-    self->pause_->start(kLockBackoff.delay(self->retries_++), [self, &loop] {
+    env::Env& env = *loop.parts().env;
+    if (self->retry_.note_failure(result.status()))
+      env.log().write(
+          Level::kWarn, "api",
+          "cannot release " + base::go_quote(self->key_) + ", retrying: " + result.status().message());
+    if (!self->pause_) self->pause_ = env.make_timer();
+    self->pause_->start(self->retry_.next_delay(env.random()), [self, &loop] {
       loop.remove(*self);
       self->attempt(std::nullopt);
     });
@@ -84,7 +101,7 @@ class HeldKey::Guard final : public Attached, private model::Sink {
     verification_.reset();
     core().remove(*this);
     ended_.store(true, std::memory_order_release);
-    core().executor()->post([lost = lost_]() mutable { lost.request_stop(); });
+    post_callback(*core().executor(), [lost = lost_]() mutable { lost.request_stop(); });
   }
 
   void on_answer(const model::Answer& answer) override {
@@ -100,6 +117,7 @@ class HeldKey::Guard final : public Attached, private model::Sink {
     if (!verification_) verification_ = core().parts().env->make_timer();
     verification_->start(delay, [this] {
       model::Read read;
+      read.for_lock = true;
       read.call = session_->scope();
       core()
           .parts()
@@ -132,15 +150,16 @@ HeldKey::HeldKey(std::shared_ptr<OpenSession> session, std::string key, std::uin
       guard_(std::make_shared<Guard>(std::move(session), std::move(key), fence, std::move(kind))) {}
 
 HeldKey::~HeldKey() {
-  if (guard_) release().then([](const Result<Unit>&) {});
+  if (guard_) release({}).then([](const Result<Unit>&) {});
 }
 
 bool HeldKey::alive() const { return guard_ && guard_->alive(); }
 std::stop_token HeldKey::lost() const noexcept { return guard_->lost(); }
 
-Async<Unit> HeldKey::release() {
+Async<Unit> HeldKey::release(const Call& limits) {
+  if (Status status = check_only_limits(limits, session_->scope()); !status.ok()) return status;
   return session_->state()->core()->ask<Unit>(
-      session_->scope(), CallKind::kWrite,
+      limits, CallKind::kWrite,
       [guard = guard_](const AgentCore::Parts&, Completion<Unit> done) { guard->release(std::move(done)); });
 }
 
@@ -153,7 +172,15 @@ void Acquisition::end() {
   fail({Code::kCancelled, "the agent has stopped"});
 }
 
-void Acquisition::begin(const std::string& reserved, const std::string& datacenter) {
+void Acquisition::begin(const std::string& reserved, const std::string& datacenter, WaitObserver observer) {
+  const std::shared_ptr<AgentCore>& core = session_->state()->core();
+  observer_ = observer ? std::move(observer) : logging_observer(*core, reserved);
+  on_session_lost_.emplace(session_->state()->lost(), [core, weak = weak_from_this()] {
+    (void)core->post([weak] {
+      if (const auto self = weak.lock())
+        self->fail({Code::kFailedPrecondition, "the session was lost: open a new one"});
+    });
+  });
   done_.on_given_up([weak = weak_from_this()] {
     if (const auto self = weak.lock()) self->abandon();
   });
@@ -183,8 +210,25 @@ void Acquisition::take(const std::string& reserved) {
   look(0);
 }
 
-void Acquisition::look_after_pause() {
-  pause_->start(kLockBackoff.delay(retries_++), [self = shared_from_this()] {
+void Acquisition::note_waiting() {
+  has_waited_ = true;
+  retry_.note_success();
+  observer_({});
+}
+
+void Acquisition::wait_for_change(Index index) {
+  note_waiting();
+  polls_ = 0;
+  look(index);
+}
+
+void Acquisition::wait_for_lock_delay() {
+  note_waiting();
+  look_after(kLockBackoff.delay(polls_++));
+}
+
+void Acquisition::look_after(Duration pause) {
+  pause_->start(pause, [self = shared_from_this()] {
     if (!self->over_) self->look(0);
   });
 }
@@ -192,8 +236,12 @@ void Acquisition::look_after_pause() {
 void Acquisition::fail_or_retry(const Status& status) {
   if (!session_->state()->alive())
     return fail(Status(Code::kFailedPrecondition, "the session was lost: open a new one"));
-  if (!wait_ || !may_pass(status)) return fail(status);
-  look_after_pause();
+  const bool may_pass = base::is_rejection(status) ? has_waited_ && acl::is_denial(status)
+                                                   : has_waited_ || base::is_outage(status) ||
+                                                         status.code() == Code::kResourceExhausted;
+  if (!wait_ || !may_pass) return fail(status);
+  if (retry_.note_failure(status)) observer_(status);
+  look_after(retry_.next_delay(parts_.env->random()));
 }
 
 void Acquisition::abandon() {

@@ -14,11 +14,14 @@
 
 namespace discovery::api {
 
-/// For acquiring and releasing a lock during a lock-delay, or while the servers are unreachable.
+/// For polling a lock during its lock-delay, whose end no query reports.
 inline constexpr base::Backoff kLockBackoff{std::chrono::milliseconds(20), std::chrono::seconds(1)};
 
-/// Whether what failed so may go well later.
-bool may_pass(const Status& failure) noexcept;
+/// Follows a waiting acquisition, on the loop. It gets success whenever the servers have accepted the wait,
+/// and each new cause of a failure that is retried.
+using WaitObserver = std::function<void(const Status&)>;
+/// The observer that logs the failures. It must not outlive `core`.
+WaitObserver logging_observer(const AgentCore& core, std::string key);
 
 /// Lets go of what a session holds, again and again until that has an outcome or the session has ended: what
 /// is lost on the way must not stay locked as long as its session lives. Meanwhile the session takes nothing
@@ -37,12 +40,14 @@ class LettingGo final : public Attached, public std::enable_shared_from_this<Let
 
  private:
   void attempt(std::optional<Completion<Unit>> done);
+  bool should_retry(const Status& failure) const;
 
   const std::shared_ptr<OpenSession> session_;
   const std::string key_;
   const Release release_;
   std::unique_ptr<env::Timer> pause_;
-  std::uint64_t retries_ = 0;
+  bool was_held_ = false;
+  base::RetryState retry_;
 };
 
 /// What is behind a Held. The destructor releases it. Threads: any.
@@ -52,7 +57,7 @@ class HeldLock {
   virtual std::uint64_t fence() const noexcept = 0;
   virtual bool alive() const = 0;
   virtual std::stop_token lost() const noexcept = 0;
-  virtual Async<Unit> release() = 0;
+  virtual Async<Unit> release(const Call& limits) = 0;
 };
 
 /// A lock on a key that is watched for its loss. Threads: made on the loop.
@@ -74,7 +79,7 @@ class HeldKey final : public HeldLock {
   std::uint64_t fence() const noexcept override { return fence_; }
   bool alive() const override;
   std::stop_token lost() const noexcept override;
-  Async<Unit> release() override;
+  Async<Unit> release(const Call& limits) override;
 
  private:
   class Guard;
@@ -97,7 +102,7 @@ class Acquisition : public Attached, public std::enable_shared_from_this<Acquisi
   void end() override;
 
   /// `reserved` is what the session may hold only once. `datacenter` is empty or must be the session's.
-  void begin(const std::string& reserved, const std::string& datacenter);
+  void begin(const std::string& reserved, const std::string& datacenter, WaitObserver observer = {});
 
  protected:
   /// Looks how things stand, once they have moved beyond an index, and goes on from there.
@@ -117,6 +122,7 @@ class Acquisition : public Attached, public std::enable_shared_from_this<Acquisi
     // A wait that ends without news may have met a restore at a Consul server, which lowers the index.
     read.min_index = waited_on_ = beyond == waited_on_ ? 0 : beyond;
     read.consistency = consistency;
+    read.for_lock = true;
     read.call = scope();
     read.call.stop = stop_.get_token();
     parts_.backend->query(std::move(query), std::move(read))
@@ -134,14 +140,18 @@ class Acquisition : public Attached, public std::enable_shared_from_this<Acquisi
         .then([self = shared_from_this(),
                next = std::move(next)](const Result<model::Outcome>& outcome) mutable {
           self->applying_ = false;
-          self->over_ ? self->undo() : next(outcome);
+          if (self->over_) return self->undo();
+          // Waiting has only shown that the token may read.
+          const Status status = outcome.status();
+          status.code() == Code::kPermissionDenied&& base::is_rejection(status) ? self->fail(status)
+                                                                                : next(outcome);
         });
   }
 
-  void look_after_pause();
-  void reset_pause() { retries_ = 0; }
+  /// Another session is ahead, as of `index`.
+  void wait_for_change(Index index);
+  void wait_for_lock_delay();
 
-  /// Servers that cannot be asked now may be later; all else stays as it is.
   void fail_or_retry(const Status& status);
   void fail(const Status& status);
   /// It is held, and stays so until the answer's end.
@@ -150,6 +160,8 @@ class Acquisition : public Attached, public std::enable_shared_from_this<Acquisi
  private:
   /// Begins, once the key is free of what was before.
   void take(const std::string& reserved);
+  void note_waiting();
+  void look_after(Duration pause);
   /// Ends it without success.
   void abandon();
   /// Takes back what was done, unless the session's end has; then the key may be taken again.
@@ -163,7 +175,11 @@ class Acquisition : public Attached, public std::enable_shared_from_this<Acquisi
   std::string reserved_;
   std::stop_source stop_;
   std::unique_ptr<env::Timer> pause_;
-  std::uint64_t retries_ = 0;
+  WaitObserver observer_;
+  std::optional<std::stop_callback<std::function<void()>>> on_session_lost_;
+  base::RetryState retry_;
+  bool has_waited_ = false;
+  std::uint64_t polls_ = 0;
   Index waited_on_ = 0;    // by the last query
   bool applying_ = false;  // a command is under way; what it comes to must be known before it is taken back
   bool over_ = false;
@@ -171,10 +187,12 @@ class Acquisition : public Attached, public std::enable_shared_from_this<Acquisi
 
 /// Takes the lock at a key, waiting for it or not. Errors as Lock's. Threads: any.
 Async<std::shared_ptr<HeldLock>> acquire_lock(const std::shared_ptr<OpenSession>& session, std::string key,
-                                              std::string value, bool wait, const Call& call);
+                                              std::string value, bool wait, const Call& call,
+                                              WaitObserver observer = {});
 /// The same with a DirectBackend.
 Async<std::shared_ptr<HeldLock>> claim_lock(const std::shared_ptr<OpenSession>& session, std::string key,
-                                            std::string value, bool wait, const Call& call);
+                                            std::string value, bool wait, const Call& call,
+                                            WaitObserver observer);
 /// Takes a place in a semaphore. Errors as Semaphore's. Threads: any.
 Async<std::shared_ptr<HeldLock>> acquire_permit(const std::shared_ptr<OpenSession>& session,
                                                 std::string prefix, unsigned permits, bool wait,

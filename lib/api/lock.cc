@@ -36,8 +36,7 @@ class LockAcquisition final : public Acquisition {
       // Ours without a holder: it could not be let go. Taken anew it has a fence of its own.
       if (mine || entry == nullptr || entry->session().empty()) return attempt();
       if (!wait()) return fail({Code::kConflict, "another session holds the lock \"" + key_ + "\""});
-      reset_pause();
-      look(answer->meta.index);
+      wait_for_change(answer->meta.index);
     });
   }
 
@@ -50,7 +49,7 @@ class LockAcquisition final : public Acquisition {
       tried_ = false;
       if (!wait())
         return fail({Code::kConflict, "\"" + key_ + "\" is held, or its lock-delay has not expired"});
-      look_after_pause();
+      wait_for_lock_delay();
     });
   }
 
@@ -91,16 +90,17 @@ class LockAcquisition final : public Acquisition {
 }  // namespace
 
 Async<std::shared_ptr<HeldLock>> acquire_lock(const std::shared_ptr<OpenSession>& session, std::string key,
-                                              std::string value, bool wait, const Call& call) {
+                                              std::string value, bool wait, const Call& call,
+                                              WaitObserver observer) {
   if (session->state()->core()->direct() != nullptr)
-    return claim_lock(session, std::move(key), std::move(value), wait, call);
+    return claim_lock(session, std::move(key), std::move(value), wait, call, std::move(observer));
   using Lock = std::shared_ptr<HeldLock>;
   return session->state()->core()->ask<Lock>(
       call, CallKind::kRead,
-      [session, key = std::move(key), value = std::move(value), wait, datacenter = call.datacenter](
-          const AgentCore::Parts& parts, Completion<Lock> done) mutable {
+      [session, key = std::move(key), value = std::move(value), wait, datacenter = call.datacenter,
+       observer = std::move(observer)](const AgentCore::Parts& parts, Completion<Lock> done) mutable {
         std::make_shared<LockAcquisition>(session, parts, key, std::move(value), wait, std::move(done))
-            ->begin(key, datacenter);
+            ->begin(key, datacenter, std::move(observer));
       });
 }
 
@@ -142,7 +142,8 @@ Held::~Held() = default;
 std::uint64_t Held::fence() const noexcept { return lock_->fence(); }
 bool Held::alive() const noexcept { return lock_->alive(); }
 std::stop_token Held::lost() const noexcept { return lock_->lost(); }
-Async<Unit> Held::release() { return lock_->release(); }
+Async<Unit> Held::release() { return release({}); }
+Async<Unit> Held::release(const Call& call) { return lock_->release(call); }
 
 Async<Held> Held::hold(Async<std::shared_ptr<api::HeldLock>> acquired) {
   return api::map_async<Held>(std::move(acquired),

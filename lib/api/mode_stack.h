@@ -31,6 +31,8 @@ class ModeStack : public node::Stack {
   /// What this process alone knows against being ready.
   virtual Status readiness() = 0;
   virtual void leave(UniqueFunction<void()> done) = 0;
+  /// Calls `done` once the changes that have begun have left this process, or drops it if the agent stops.
+  virtual void flush(UniqueFunction<void()> done) { done(); }
   /// Calls the HTTP API. `call.stop` is requested on the loop only, and may drop `done`.
   virtual void request(http1::ClientRequest request, const Call& call, Responded done) = 0;
   /// The token of calls that have none.
@@ -45,6 +47,8 @@ class ModeStack : public node::Stack {
   virtual void deregister_service(const std::string& id, const Call& call, Done done) = 0;
   virtual void set_maintenance(const std::string& id, bool enable, const std::string& reason,
                                const Call& call, Done done) = 0;
+  /// Takes the reports on their checks, and delivers the latest one despite outages.
+  virtual model::LocalAgent& owned_checks() { return *parts().local; }
   /// The service outlives the program from now on.
   virtual void release_service(const std::string& id) = 0;
   /// @}

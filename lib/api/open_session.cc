@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "lib/foundation/base/reason.h"
+
 namespace discovery::api {
 
 bool SessionState::alive() const {
@@ -13,7 +15,7 @@ bool SessionState::alive() const {
 
 void SessionState::end() {
   if (ended_.exchange(true, std::memory_order_acq_rel)) return;
-  core_->executor()->post([lost = lost_]() mutable { lost.request_stop(); });
+  post_callback(*core_->executor(), [lost = lost_]() mutable { lost.request_stop(); });
 }
 
 bool SessionState::is_leaving(const std::string& key) const {
@@ -80,7 +82,7 @@ void SessionKeeper::lose() {
 void SessionKeeper::on_answer(const model::Answer& answer) {
   if (!answer.meta.live) return;
   const auto* sessions = std::get_if<model::Sessions>(&answer.value());
-  if (sessions == nullptr || !sessions->empty()) return;
+  if (sessions == nullptr || !sessions->empty() || answer.meta.filtered_by_acls) return;
   // Not in here: this call comes from what detach() destroys.
   state_->core()->parts().env->post(lifetime_.guard([this] { lose(); }));
 }
@@ -99,12 +101,17 @@ void SessionKeeper::renew() {
                       {.token = scope_.token, .datacenter = scope_.datacenter, .timeout = ttl_ / kRenewals})
       .then(lifetime_.guard([this, begun](const Result<model::SessionPtr>& renewed) {
         if (renewed.ok()) {
+          retry_.note_success();
           state_->set_deadline(std::max(state_->deadline(), begun + ttl_));
           renew_in(ttl_ / kRenewals);
         } else if (renewed.status().code() == Code::kNotFound) {
           lose();
         } else {
-          renew_in(ttl_ / kRetries);
+          env::Env& env = *state_->core()->parts().env;
+          if (retry_.note_failure(renewed.status()))
+            env.log().write(Level::kWarn, "api",
+                            "cannot renew a session, retrying: " + renewed.status().message());
+          renew_in(std::min(retry_.next_delay(env.random()), ttl_ / kRetries));
         }
       }));
 }
@@ -113,9 +120,10 @@ OpenSession::~OpenSession() {
   (void)state_->core()->post([keeper = std::move(keeper_)] { keeper->close_quietly(); });
 }
 
-Async<Unit> OpenSession::close() {
+Async<Unit> OpenSession::close(const Call& limits) {
+  if (Status status = check_only_limits(limits, scope_); !status.ok()) return status;
   return state_->core()->ask<Unit>(
-      scope_, CallKind::kWrite,
+      limits, CallKind::kWrite,
       [keeper = keeper_, state = state_, scope = scope_](const AgentCore::Parts& parts,
                                                          Completion<Unit> done) mutable {
         model::SessionCommand command;
@@ -139,7 +147,9 @@ void create_session(const std::shared_ptr<AgentCore>& core, const model::Session
   core->parts()
       .backend->apply(command, wait.call)
       .then([=, done = std::move(done)](Result<model::Outcome> outcome) mutable {
-        const bool is_early = outcome.status().message().find("Missing ") != std::string::npos;
+        const base::Reason reason = base::reason_of(outcome.status());
+        const bool is_early =
+            reason == base::Reason::kNodeNotRegistered || reason == base::Reason::kCheckNotRegistered;
         if (!is_early || tries == 0 || !core->attached()) return done(std::move(outcome));
         core->parts()
             .backend->query(model::ListNodeChecks{command.session.node.str()}, wait)
@@ -173,6 +183,7 @@ Async<std::shared_ptr<OpenSession>> OpenSession::open(const std::shared_ptr<Agen
         constexpr int kTries = 8;
         model::Read wait;
         wait.call = call;
+        wait.for_lock = true;
         wait.wait = std::chrono::seconds(1);
         create_session(
             core, command, std::move(wait),
@@ -196,6 +207,7 @@ Session::Session(std::shared_ptr<api::OpenSession> session) : session_(std::move
 const std::string& Session::id() const noexcept { return session_->state()->id(); }
 bool Session::alive() const noexcept { return session_->state()->alive(); }
 std::stop_token Session::lost() const noexcept { return session_->state()->lost(); }
-Async<Unit> Session::close() { return session_->close(); }
+Async<Unit> Session::close() { return close({}); }
+Async<Unit> Session::close(const Call& call) { return session_->close(call); }
 
 }  // namespace discovery::inline v0

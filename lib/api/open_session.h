@@ -95,6 +95,7 @@ class SessionKeeper final : public Attached, private model::Sink {
   std::unique_ptr<model::WatchHandle> handle_;
   std::unique_ptr<env::Timer> renewal_;
   std::unique_ptr<env::Timer> expiry_;
+  base::RetryState retry_;
   base::Lifetime lifetime_;
 };
 
@@ -110,7 +111,7 @@ class OpenSession {
   const std::shared_ptr<SessionState>& state() const noexcept { return state_; }
   /// The token and the datacenter of every call for this session and its locks.
   const Call& scope() const noexcept { return scope_; }
-  Async<Unit> close();
+  Async<Unit> close(const Call& limits);
 
   /// Makes a session, and what keeps it. Threads: any.
   static Async<std::shared_ptr<OpenSession>> open(const std::shared_ptr<AgentCore>& core, SessionSpec spec,

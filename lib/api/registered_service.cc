@@ -15,6 +15,9 @@ constexpr int kRenewals = 3;
 /// After so many times its lease a service is removed; Consul does so after a minute at the earliest.
 constexpr int kLeasesUntilRemoval = 10;
 
+/// For each of the two requests of drain().
+constexpr Duration kDrainStepTimeout = std::chrono::seconds(5);
+
 std::string lease_id(const std::string& service_id) { return "lease:" + service_id; }
 
 void forget_result(const Result<Unit>&) {}
@@ -25,12 +28,6 @@ void remove_service(AgentCore& core, const std::string& id, std::uint64_t owner,
   if (!core.owns(id, owner)) return done(Unit());
   core.disown(id, owner);
   ModeStack::of(core.parts()).deregister_service(id, call, std::move(done));
-}
-
-/// Whether repeating the call would not help.
-bool is_refused(const Status& status) {
-  return status.code() == Code::kPermissionDenied || status.code() == Code::kUnauthenticated ||
-         status.code() == Code::kInvalidArgument;
 }
 
 }  // namespace
@@ -119,20 +116,22 @@ Status RegisteredService::report(Health health, std::string text, std::string_vi
   } else if (std::find(ttl_checks.begin(), ttl_checks.end(), check) == ttl_checks.end()) {
     return invalid_argument("\"" + id() + "\" has no TTL check \"" + check + "\"");
   }
-  const bool begun = core_->post([core = core_, check = std::move(check), health, text = std::move(text),
-                                  call = call()]() mutable {
-    core->parts()
-        .local
-        ->update_check(std::move(check), std::string(status_word(health)), std::move(text), std::move(call))
-        .then(forget_result);  // a report that is lost is made good by the next one
-  });
+  const bool begun = core_->post(
+      [self = shared_from_this(), check = std::move(check), health, text = std::move(text)]() mutable {
+        if (!self->core_->owns(self->id(), self->owner_)) return;
+        ModeStack::of(self->core_->parts())
+            .owned_checks()
+            .update_check(std::move(check), std::string(status_word(health)), std::move(text), self->call())
+            .then(forget_result);
+      });
   return begun ? Status() : Status(Code::kCancelled, "the agent has stopped");
 }
 
 /// Calls `work(local, completion)` on the loop, if the id is still this one's.
 template <class Work>
-Async<Unit> RegisteredService::change(Work work) {
-  return core_->ask<Unit>({.token = definition_.token}, CallKind::kWrite,
+Async<Unit> RegisteredService::change(const Call& limits, Work work) {
+  if (Status status = check_only_limits(limits, call()); !status.ok()) return status;
+  return core_->ask<Unit>(limits, CallKind::kWrite,
                           [self = shared_from_this(), work = std::move(work)](const AgentCore::Parts& parts,
                                                                               Completion<Unit> done) mutable {
                             self->core_->owns(self->id(), self->owner_) ? work(*parts.local, std::move(done))
@@ -140,38 +139,47 @@ Async<Unit> RegisteredService::change(Work work) {
                           });
 }
 
-void RegisteredService::change_maintenance(bool enable, const std::string& reason,
-                                           Async<Unit>::Callback done) {
-  ModeStack::of(core_->parts()).set_maintenance(id(), enable, reason, call(), std::move(done));
-}
-
-Async<Unit> RegisteredService::set_maintenance(bool enable, std::string reason) {
-  return change([this, enable, reason = std::move(reason)](model::LocalAgent&, Completion<Unit> done) {
-    change_maintenance(enable, reason, std::move(done));
+Async<Unit> RegisteredService::set_maintenance(bool enable, std::string reason, const Call& limits) {
+  return change(limits, [this, enable, reason = std::move(reason), timeout = limits.timeout](
+                            model::LocalAgent&, Completion<Unit> done) {
+    ModeStack::of(core_->parts()).set_maintenance(id(), enable, reason, call(timeout), std::move(done));
   });
 }
 
-Async<Unit> RegisteredService::deregister() {
-  return change([this](model::LocalAgent&, Completion<Unit> done) {
+Async<Unit> RegisteredService::deregister(const Call& limits) {
+  return change(limits, [this](model::LocalAgent&, Completion<Unit> done) {
     remove_service(*core_, id(), owner_, call(), std::move(done));
   });
 }
 
-Async<Unit> RegisteredService::drain(Duration grace, std::string reason) {
-  return change([this, grace, reason = std::move(reason)](model::LocalAgent&, Completion<Unit> done) {
-    // It goes in any case, but who looks for it should know first.
-    change_maintenance(
-        true, reason,
-        [self = shared_from_this(), grace, done = std::move(done)](const Result<Unit>& disabled) mutable {
-          if (!self->core_->attached()) return;
-          auto finish = [disabled, done = std::move(done)](const Result<Unit>& removed) mutable {
-            done(removed.ok() && is_refused(disabled.status()) ? disabled : removed);
-          };
-          self->core_->post_after(grace, [self, finish = std::move(finish)]() mutable {
-            remove_service(*self->core_, self->id(), self->owner_, self->call(), std::move(finish));
-          });
-        });
+Async<Unit> RegisteredService::drain(Duration grace, std::string reason, const Call& limits) {
+  return change(limits, [this, grace, reason = std::move(reason)](model::LocalAgent&, Completion<Unit> done) {
+    draining_ = shared_from_this();
+    core_->add(*this);
+    ModeStack::of(core_->parts())
+        .set_maintenance(
+            id(), true, reason, call(kDrainStepTimeout),
+            [self = shared_from_this(), grace, done = std::move(done)](const Result<Unit>& result) mutable {
+              if (self->draining_) self->finish_drain(grace, result.status(), std::move(done));
+            });
   });
+}
+
+/// The service is removed even if maintenance mode could not be enabled.
+void RegisteredService::finish_drain(Duration grace, const Status& maintenance, Completion<Unit> done) {
+  auto finish = [maintenance, done = std::move(done)](const Result<Unit>& removed) mutable {
+    removed.ok() && base::is_rejection(maintenance) ? done(maintenance) : done(removed);
+  };
+  core_->post_after(grace, [self = shared_from_this(), finish = std::move(finish)]() mutable {
+    self->core_->remove(*self);
+    self->draining_.reset();
+    remove_service(*self->core_, self->id(), self->owner_, self->call(kDrainStepTimeout), std::move(finish));
+  });
+}
+
+void RegisteredService::end() {
+  const auto self = std::move(draining_);
+  remove_service(*core_, id(), owner_, call(), forget_result);
 }
 
 void RegisteredService::keep() {
@@ -180,7 +188,7 @@ void RegisteredService::keep() {
     if (core->owns(id, owner)) ModeStack::of(core->parts()).release_service(id);
   });
   if (!has_lease()) return;
-  change([this](model::LocalAgent& local, Completion<Unit> done) {
+  change({}, [this](model::LocalAgent& local, Completion<Unit> done) {
     local.deregister_check(lease_id(id()), call()).then(std::move(done));
   }).then(forget_result);
 }

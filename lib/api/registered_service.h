@@ -15,7 +15,7 @@ namespace discovery::api {
 model::CheckSpec lease_check(const std::string& service_id, Duration lease);
 
 /// What is behind a Registration. Threads: one at a time, but for what is said to be the loop's.
-class RegisteredService : public std::enable_shared_from_this<RegisteredService> {
+class RegisteredService final : public Attached, public std::enable_shared_from_this<RegisteredService> {
  public:
   /// A check of it that is a function of this program, with the id that it has on the agent.
   struct Function {
@@ -44,28 +44,31 @@ class RegisteredService : public std::enable_shared_from_this<RegisteredService>
 
   /// \name These do nothing if the id was registered anew since.
   /// @{
-  Async<Unit> set_maintenance(bool enable, std::string reason);
-  Async<Unit> drain(Duration grace, std::string reason);
-  Async<Unit> deregister();
+  Async<Unit> set_maintenance(bool enable, std::string reason, const Call& limits);
+  Async<Unit> drain(Duration grace, std::string reason, const Call& limits);
+  Async<Unit> deregister(const Call& limits);
   /// It stays when the program goes.
   void keep();
   /// @}
 
  private:
   class Lease;
+  /// Completes a drain() in progress.
+  void end() override;
   template <class Work>
-  Async<Unit> change(Work work);
+  Async<Unit> change(const Call& limits, Work work);
   /// Threads: the loop's.
-  void change_maintenance(bool enable, const std::string& reason, Async<Unit>::Callback done);
-  Call call() const { return {.token = definition_.token}; }
+  void finish_drain(Duration grace, const Status& maintenance, Completion<Unit> done);
+  Call call(Duration timeout = {}) const { return {.token = definition_.token, .timeout = timeout}; }
   bool has_lease() const noexcept { return definition_.lease > Duration::zero(); }
 
   const std::shared_ptr<AgentCore> core_;
   const Definition definition_;
   std::uint64_t owner_ = 0;  // what AgentCore::own() gave
   bool released_ = false;
-  std::vector<std::uint64_t> running_;  // functions, by their numbers
-  std::shared_ptr<Lease> lease_;        // the loop's
+  std::shared_ptr<RegisteredService> draining_;  // this, while it is attached
+  std::vector<std::uint64_t> running_;           // functions, by their numbers
+  std::shared_ptr<Lease> lease_;                 // the loop's
 };
 
 }  // namespace discovery::api

@@ -76,7 +76,7 @@ Registration& Registration::operator=(Registration&& other) noexcept {
   return *this;
 }
 Registration::~Registration() {
-  if (service_) service_->deregister().then([](const Result<Unit>&) {});
+  if (service_) service_->deregister({}).then([](const Result<Unit>&) {});
 }
 
 const std::string& Registration::id() const noexcept {
@@ -89,19 +89,27 @@ Status Registration::report(Health health, std::string text, std::string_view ch
   return service_->report(health, std::move(text), check_id);
 }
 
-Async<Unit> Registration::deregister() {
-  if (!service_) return Status(Code::kFailedPrecondition, "the registration was released");
-  return std::exchange(service_, nullptr)->deregister();
-}
-
+Async<Unit> Registration::deregister() { return deregister({}); }
 Async<Unit> Registration::set_maintenance(bool enable, std::string reason) {
-  if (!service_) return Status(Code::kFailedPrecondition, "the registration was released");
-  return service_->set_maintenance(enable, std::move(reason));
+  return set_maintenance(enable, std::move(reason), {});
+}
+Async<Unit> Registration::drain(Duration grace, std::string reason) {
+  return drain(grace, std::move(reason), {});
 }
 
-Async<Unit> Registration::drain(Duration grace, std::string reason) {
+Async<Unit> Registration::deregister(const Call& call) {
   if (!service_) return Status(Code::kFailedPrecondition, "the registration was released");
-  return std::exchange(service_, nullptr)->drain(grace, std::move(reason));
+  return std::exchange(service_, nullptr)->deregister(call);
+}
+
+Async<Unit> Registration::set_maintenance(bool enable, std::string reason, const Call& call) {
+  if (!service_) return Status(Code::kFailedPrecondition, "the registration was released");
+  return service_->set_maintenance(enable, std::move(reason), call);
+}
+
+Async<Unit> Registration::drain(Duration grace, std::string reason, const Call& call) {
+  if (!service_) return Status(Code::kFailedPrecondition, "the registration was released");
+  return std::exchange(service_, nullptr)->drain(grace, std::move(reason), call);
 }
 
 void Registration::release() noexcept {

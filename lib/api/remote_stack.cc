@@ -46,6 +46,15 @@ Result<remote::Options> to_remote(const AgentOptions& options) {
   return remote;
 }
 
+remote::Traffic raw_traffic(std::string_view target) {
+  if (target.starts_with("/v1/session/renew/") || target.starts_with("/v1/session/monitor/"))
+    return remote::Traffic::kRenewal;
+  for (const std::string_view parameter : base::split(target.substr(target.find('?') + 1), '&')) {
+    if (parameter.starts_with("index=") || parameter.starts_with("hash=")) return remote::Traffic::kLongPoll;
+  }
+  return remote::Traffic::kProgram;
+}
+
 constexpr std::size_t kMaxVerifiedArchives = 64;
 
 Status check_archive(std::string_view archive) {
@@ -112,7 +121,8 @@ void RemoteStack::request(http1::ClientRequest request, const Call& call, Respon
       verify_archive(*verifying_, *std::move(response)).then(std::move(next));
     };
   }
-  backend_->link().call({.message = std::move(request), .repeatable = !writes}, call,
+  const remote::Traffic traffic = raw_traffic(target);
+  backend_->link().call({.message = std::move(request), .repeatable = !writes, .traffic = traffic}, call,
                         [writes, done = std::move(done)](remote::Ending ending) mutable {
                           if (ending.response.ok()) return done(std::move(ending.response));
                           done(remote::failure_of(ending.response.status(), ending.sent, writes));
@@ -150,7 +160,12 @@ void RemoteStack::shutdown(Duration grace, UniqueFunction<void()> done) {
   ended_ = std::move(done);
   patience_ = env_.make_timer();
   patience_->start(grace, [this] { end(); });
-  backend_->link().when_settled([this] { end(); });
+  flush([this] { end(); });
+}
+
+void RemoteStack::flush(UniqueFunction<void()> done) {
+  agent_->retry_now();
+  backend_->link().when_settled(std::move(done));
 }
 
 void RemoteStack::end() {

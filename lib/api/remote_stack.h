@@ -29,7 +29,8 @@ class RemoteStack final : public ModeStack {
   Status set_credentials(AgentOptions options) override;
   Status reload() override { return set_credentials(options_); }
   Status readiness() override { return {}; }
-  void leave(UniqueFunction<void()> done) override { done(); }
+  void leave(UniqueFunction<void()> done) override { flush(std::move(done)); }
+  void flush(UniqueFunction<void()> done) override;
   void request(http1::ClientRequest request, const Call& call, Responded done) override;
   std::string default_token() const override { return backend_->link().options().token; }
   std::unique_ptr<Views> make_views() override { return nullptr; }

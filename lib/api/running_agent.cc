@@ -7,6 +7,7 @@
 
 #include "lib/api/direct_backend.h"
 #include "lib/api/option_checks.h"
+#include "lib/api/process_exit.h"
 #include "lib/api/remote_stack.h"
 #include "lib/foundation/base/signal_mask.h"
 #include "lib/foundation/env/log_tap.h"
@@ -44,7 +45,18 @@ Result<std::unique_ptr<RunningAgent>> RunningAgent::start(const AgentOptions& op
                                                           Environment environment) {
   const auto log = std::make_shared<env::LogTap>(std::move(environment.log));
   environment.log = log;
-  return start(stack_maker(options, {.on_fatal = environment.on_fatal, .log = log}), environment);
+  auto files = std::make_unique<CredentialFiles>(options);
+  auto started = start(stack_maker(options, {.on_fatal = environment.on_fatal, .log = log}), environment);
+  if (!started.ok()) return started;
+  RunningAgent& self = **started;
+  self.follow(std::move(files));
+  if (self.thread_) add_exit_handling(self.core_, [&self] { self.thread_->join(); });
+  return started;
+}
+
+void RunningAgent::follow(std::unique_ptr<CredentialFiles> files) {
+  credential_files_ = std::move(files);
+  (void)core_->post([this] { credential_files_->start(*core_); });
 }
 
 Result<std::unique_ptr<RunningAgent>> RunningAgent::start(node::MakeStack make,
@@ -63,7 +75,7 @@ Result<std::unique_ptr<RunningAgent>> RunningAgent::start(node::MakeStack make,
     return self;
   }
   node::StackThread::Hooks hooks;
-  hooks.begin = [raw = self.get()](env::Env& env, node::Stack& stack) { raw->begin(env, stack); };
+  hooks.begin = [raw = self.get()](env::Env& env, node::Stack& stack) { raw->begin(env, stack, true); };
   hooks.end = [core = self->core_] { core->detach(); };
   auto thread = node::StackThread::start(environment, std::move(make), std::move(hooks));
   if (!thread.ok()) return thread.status();
@@ -73,7 +85,10 @@ Result<std::unique_ptr<RunningAgent>> RunningAgent::start(node::MakeStack make,
 
 Result<std::unique_ptr<RunningAgent>> RunningAgent::start_on(env::Env& env, const AgentOptions& options,
                                                              std::shared_ptr<Executor> executor) {
-  return start_on(env, stack_maker(options, {.dns_over_udp = false}), std::move(executor));
+  auto files = std::make_unique<CredentialFiles>(options);
+  auto started = start_on(env, stack_maker(options, {.dns_over_udp = false}), std::move(executor));
+  if (started.ok()) (*started)->follow(std::move(files));
+  return started;
 }
 
 Result<std::unique_ptr<RunningAgent>> RunningAgent::start_on(env::Env& env, node::MakeStack make,
@@ -88,17 +103,17 @@ Status RunningAgent::begin_on(env::Env& env, node::MakeStack make) {
   if (!stack.ok()) return stack.status();
   stack_ = *std::move(stack);
   if (Status status = stack_->start(); !status.ok()) return status;
-  begin(env, *stack_);
+  begin(env, *stack_, false);
   return {};
 }
 
-void RunningAgent::begin(env::Env& env, node::Stack& stack) {
+void RunningAgent::begin(env::Env& env, node::Stack& stack, bool has_own_thread) {
   http_ = stack.http_address();
   dns_ = stack.dns_address();
   node::Parts parts = stack.parts();
   parts.env = &env;
   parts.stack = &stack;
-  core_->attach(parts);
+  core_->attach(parts, has_own_thread);
 }
 
 void RunningAgent::end(std::unique_ptr<RunningAgent> running) {
@@ -123,6 +138,7 @@ Async<std::vector<Metric>> RunningAgent::metrics() const {
 }
 
 RunningAgent::~RunningAgent() {
+  if (thread_) remove_exit_handling(*core_);
   if (stack_) core_->detach();  // a thread's hooks do it there
 }
 

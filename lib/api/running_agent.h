@@ -11,6 +11,7 @@
 #include "lib/agent/stack/stack.h"
 #include "lib/agent/stack/stack_thread.h"
 #include "lib/api/agent_core.h"
+#include "lib/api/credential_files.h"
 #include "lib/foundation/env/asio_env.h"
 
 namespace discovery::api {
@@ -45,14 +46,16 @@ class RunningAgent {
 
  private:
   explicit RunningAgent(std::shared_ptr<Executor> executor) : core_(AgentCore::create(std::move(executor))) {}
-  void begin(env::Env& env, node::Stack& stack);
+  void begin(env::Env& env, node::Stack& stack, bool has_own_thread);
+  void follow(std::unique_ptr<CredentialFiles> files);
   Status begin_on(env::Env& env, node::MakeStack make);
 
   const std::shared_ptr<AgentCore> core_;
   std::string http_, dns_;
-  std::unique_ptr<env::AsioEnv> env_;          // on a host's io_context
-  std::unique_ptr<node::Stack> stack_;         // on somebody's loop
-  std::unique_ptr<node::StackThread> thread_;  // else
+  std::unique_ptr<CredentialFiles> credential_files_;  // null unless it is an Agent
+  std::unique_ptr<env::AsioEnv> env_;                  // on a host's io_context
+  std::unique_ptr<node::Stack> stack_;                 // on somebody's loop
+  std::unique_ptr<node::StackThread> thread_;          // else
 };
 
 }  // namespace discovery::api

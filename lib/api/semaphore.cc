@@ -70,6 +70,7 @@ class Departure : public std::enable_shared_from_this<Departure> {
   void look() {
     model::Read read;
     read.call = scope_;
+    read.for_lock = true;
     parts_.backend->query(model::ListKeysWithValues{keys_.prefix + "/"}, std::move(read))
         .then([self = shared_from_this()](const Result<model::Answer>& answer) {
           if (!answer.ok()) return self->finish(answer.status());
@@ -95,6 +96,7 @@ class Departure : public std::enable_shared_from_this<Departure> {
     model::KvOperation command;
     command.verb = model::Verb::kDelete;
     command.key = keys_.contender(session_);
+    command.flags = model::kSemaphoreFlags;
     parts_.backend->apply(std::move(command), scope_)
         .then([self = shared_from_this()](const Result<model::Outcome>& outcome) {
           if (!outcome.ok()) return self->finish(outcome.status());
@@ -140,12 +142,10 @@ class PermitAcquisition final : public Acquisition {
     command.key = keys_.contender(session_id());
     command.flags = model::kSemaphoreFlags;
     command.session = session_id();
-    contends_ = true;
+    has_written_ = true;
     apply(std::move(command), [this](const Result<model::Outcome>& outcome) {
-      if (!outcome.ok()) {
-        contends_ = outcome.status().code() == Code::kUnknownOutcome;
-        return fail_or_retry(outcome.status());
-      }
+      if (!outcome.ok()) return fail_or_retry(outcome.status());
+      contends_ = outcome->result;
       if (!outcome->result)
         return fail({Code::kFailedPrecondition, "the contender's key \"" + keys_.contender(session_id()) +
                                                     "\" is held by another session"});
@@ -164,8 +164,7 @@ class PermitAcquisition final : public Acquisition {
     if (mine && claimed_) return hold(standing.modified);  // the claim whose outcome was not known
     if (!mine && std::ssize(holders.holders) >= permits_) {
       if (!wait()) return fail({Code::kConflict, "all permits of \"" + keys_.prefix + "\" are held"});
-      reset_pause();
-      return look(index);
+      return wait_for_change(index);
     }
     // Also if it is ours without a holder, since it could not be let go: anew it has a fence of its own.
     holders.holders[session_id()] = true;
@@ -187,7 +186,7 @@ class PermitAcquisition final : public Acquisition {
   }
 
   LettingGo::Release release() const override {
-    if (!contends_) return nullptr;
+    if (!has_written_) return nullptr;
     return [keys = keys_, permits = permits_, session = session_id(), scope = scope()](
                const AgentCore::Parts& parts, Completion<Unit> done) {
       std::make_shared<Departure>(parts, keys, permits, session, scope)->begin(std::move(done));
@@ -196,8 +195,9 @@ class PermitAcquisition final : public Acquisition {
 
   const Keys keys_;
   const std::int64_t permits_;
-  bool contends_ = false;  // its own key may be there
-  bool claimed_ = false;   // it may be among the holders
+  bool has_written_ = false;  // its own key may be there
+  bool contends_ = false;     // it is there; otherwise others would prune this holder
+  bool claimed_ = false;      // it may be among the holders
 };
 
 }  // namespace

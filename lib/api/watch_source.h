@@ -30,7 +30,15 @@ class ChannelSource : public Attached {
 
   AgentCore& core() const noexcept { return *core_; }
   const std::shared_ptr<detail::Channel>& channel() const noexcept { return channel_; }
+  /// The backend logs outages itself.
+  void fail(const Status& status) {
+    failing_ = true;
+    if (!base::is_outage(status) && core_->watch_errors().note_failure(status))
+      core_->parts().env->log().write(Level::kWarn, "api", "a watch is failing: " + status.message());
+    channel_->fail(status);
+  }
   void publish(View<T> view) {
+    if (view.meta.live && std::exchange(failing_, false)) core_->watch_errors().note_success();
     channel_->publish(std::make_shared<detail::PublishedView<T>>(std::move(view)));
   }
 
@@ -55,6 +63,7 @@ class ChannelSource : public Attached {
   const std::shared_ptr<AgentCore> core_;
   const std::shared_ptr<detail::Channel> channel_;
   std::unique_ptr<model::WatchHandle> handle_;
+  bool failing_ = false;
 };
 
 /// The watch of `source`. `open` runs on the loop and returns its handle. Threads: any.
@@ -122,7 +131,7 @@ class WatchSource final : public ChannelSource<T>, private model::Sink {
   }
   void on_error(const Status& status) override {
     absent_in_epoch_.reset();
-    this->channel()->fail(status);
+    this->fail(status);
   }
 
   Convert convert_;
@@ -146,9 +155,8 @@ template <class T, class Open>
 Watch<T> make_direct_watch(const std::shared_ptr<AgentCore>& core, Open open) {
   const auto source = std::make_shared<ChannelSource<T>>(core);
   return start_watch<T>(source, [raw = source.get(), open = std::move(open)] {
-    return open([raw](const Result<View<T>>& view) {
-      view.ok() ? raw->publish(*view) : raw->channel()->fail(view.status());
-    });
+    return open(
+        [raw](const Result<View<T>>& view) { view.ok() ? raw->publish(*view) : raw->fail(view.status()); });
   });
 }
 

@@ -174,6 +174,9 @@ void LocalStack::set_maintenance(const std::string& id, bool enable, const std::
   node_agent().set_owned_maintenance(id, enable, reason, audited({operation, id}, call, std::move(done)));
 }
 
+/// The token was checked at registration, and is again when the catalog is updated.
+model::LocalAgent& LocalStack::owned_checks() { return node_agent(); }
+
 void LocalStack::release_service(const std::string& id) { node_agent().release_owned(id); }
 
 Result<std::unique_ptr<node::Stack>> make_local_stack(env::Env& env, const AgentOptions& options,

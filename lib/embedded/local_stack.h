@@ -38,6 +38,7 @@ class LocalStack final : public ModeStack {
   void deregister_service(const std::string& id, const Call& call, Done done) override;
   void set_maintenance(const std::string& id, bool enable, const std::string& reason, const Call& call,
                        Done done) override;
+  model::LocalAgent& owned_checks() override;
   void release_service(const std::string& id) override;
 
  private:

@@ -7,30 +7,24 @@
 #include "lib/api/handle_access.h"
 #include "lib/api/held_lock.h"
 #include "lib/api/watch_source.h"
-#include "lib/foundation/base/backoff.h"
+#include "lib/foundation/base/reason.h"
 #include "lib/model/kv/session.h"
+#include "lib/recipes/signal_wait.h"
 
 namespace discovery::recipes {
 namespace {
 
-constexpr base::Backoff kCampaignBackoff{std::chrono::milliseconds(200), std::chrono::seconds(5), 0.5};
 /// For releasing the key, and again for closing the session. The TTL covers what does not arrive.
 constexpr Duration kCleanUpTimeout = std::chrono::seconds(2);
 
-bool lacks_node(const Status& failure) {
-  return failure.message().find("Missing node registration") != std::string::npos;
-}
-
-bool has_large_value(const Status& failure) {
-  return (failure.code() == Code::kResourceExhausted || failure.code() == Code::kInvalidArgument) &&
-         failure.message().find("too large") != std::string::npos;
-}
-
 /// For the options that only the servers can judge.
 Status naming_option(const Status& failure) {
-  if (lacks_node(failure)) return invalid_argument("LeaderOptions::node: " + failure.message());
-  if (has_large_value(failure)) return invalid_argument("LeaderOptions::value: " + failure.message());
-  if (failure.message().find("Session TTL") != std::string::npos)
+  const base::Reason reason = base::reason_of(failure);
+  if (reason == base::Reason::kNodeNotRegistered)
+    return invalid_argument("LeaderOptions::node: " + failure.message());
+  if (reason == base::Reason::kTooLarge)
+    return invalid_argument("LeaderOptions::value: " + failure.message());
+  if (reason == base::Reason::kInvalidTtl)
     return invalid_argument("LeaderOptions::ttl: " + failure.message());
   return failure;
 }
@@ -39,11 +33,11 @@ Status naming_option(const Status& failure) {
 
 template <class Next>
 auto LeaderLoop::step(Next next) {
-  return [self = shared_from_this(), number = ++step_, next](auto result) {
+  return detail::AnyThread{[self = shared_from_this(), number = ++step_, next](auto result) {
     (void)self->core_->post([self, number, next, result = std::move(result)]() mutable {
       if (self->step_ == number) next(std::move(result));
     });
-  };
+  }};
 }
 
 template <class T>
@@ -68,7 +62,7 @@ Leadership LeaderLoop::start(std::shared_ptr<api::AgentCore> core, LeaderOptions
   self->core_
       ->ask<Unit>({}, api::CallKind::kRead,
                   [self](const node::Parts&, api::Completion<Unit> done) { self->begin(std::move(done)); })
-      .then([self](const Result<Unit>& result) { self->publish(result); });
+      .then(detail::AnyThread{[self](const Result<Unit>& result) { self->publish(result); }});
   return Leadership(self);
 }
 
@@ -91,29 +85,16 @@ void LeaderLoop::request_stop() noexcept {
 Async<Unit> LeaderLoop::finished() {
   if (core_->forked()) return api::agent_stopped();
   if (const std::lock_guard lock(mutex_); result_) return *result_;
-  return Async<Unit>::pending(
-      [self = shared_from_this()](Async<Unit>::Callback done) {
-        std::unique_lock lock(self->mutex_);
-        if (!self->result_) return self->waiters_.push_back(std::move(done));
-        lock.unlock();
-        done(*self->result_);
-      },
-      core_->executor());
+  return wait_for_signal(finished_.get_token(), core_->executor(),
+                         [self = shared_from_this()] { return *self->result_; });
 }
 
 void LeaderLoop::publish(const Result<Unit>& result) {
   std::unique_lock lock(mutex_);
   result_ = result;
-  std::vector<Async<Unit>::Callback> waiters = std::exchange(waiters_, {});
   lock.unlock();
+  finished_.request_stop();
   ended_.notify_all();
-  for (Async<Unit>::Callback& done : waiters) {
-    try {
-      done(result);
-    } catch (...) {
-      api::report_thrown(core_.get());
-    }
-  }
 }
 
 void LeaderLoop::close() {
@@ -126,10 +107,13 @@ void LeaderLoop::close() {
     const std::lock_guard lock(reporting_);
     closed_ = true;
   }
-  const bool may_block =
-      !core_->on_loop() && !core_->executor()->running_in_this_thread() && !runner_->is_own_thread();
-  runner_->close(may_block);
-  if (!may_block || !core_->executor()->may_wait().ok()) return;
+  const bool on_executor = core_->executor()->running_in_this_thread();
+  if (core_->on_loop() || runner_->is_own_thread() ||
+      (on_executor && (api::HostCallback::is_running() || !core_->has_own_thread())))
+    return void(runner_->close(Duration::zero()));
+  // The function may be waiting for the executor.
+  const bool has_ended = runner_->close(on_executor ? options_.ttl : Duration::max());
+  if (!(has_ended && core_->has_own_thread()) && !core_->executor()->may_wait().ok()) return;
   std::unique_lock lock(mutex_);
   ended_.wait(lock, [this] { return result_.has_value(); });
 }
@@ -226,8 +210,11 @@ void LeaderLoop::on_beacon(const Status& status) {
 
 void LeaderLoop::campaign() {
   phase_ = Phase::kCampaigning;
-  LeaderElection(*session_, options_.key, options_.value)
-      .campaign({.stop = attempt_.get_token()})
+  const auto observe = [self = shared_from_this()](const Status& status) {
+    status.ok() ? void(self->errors_.note_success()) : self->report(status);
+  };
+  api::HandleAccess::held(api::acquire_lock(api::HandleAccess::open(*session_), options_.key, options_.value,
+                                            true, {.stop = attempt_.get_token()}, observe))
       .then(step([this](Result<Held> held) {
         if (stopping_) return withdraw(std::move(held));
         if (held.ok()) return run_term(*std::move(held));
@@ -245,7 +232,7 @@ void LeaderLoop::withdraw(Result<Held> held) {
 
 void LeaderLoop::run_term(Held held) {
   phase_ = Phase::kLeading;
-  refused_before_ = false;
+  errors_.note_success();
   elected_at_ = now();
   const auto term = std::make_shared<TermState>(std::move(held), session_->id(), core_->executor());
   {
@@ -274,7 +261,7 @@ void LeaderLoop::on_returned(const Status& status) {
   lock.unlock();
   if (!status.ok()) report(status);
   if (!term->held.alive()) report({Code::kUnavailable, "leadership was lost"});
-  if (now() - elected_at_ > kCampaignBackoff.max) retries_ = 0;
+  if (now() - elected_at_ > base::kRetryBackoff.max) retries_ = 0;
   // Before the session is closed, so that no lock delay applies.
   timer_->start(kCleanUpTimeout, [this] { on_released({Code::kDeadlineExceeded, "no response"}); });
   term->held.release().then(step([this](const Result<Unit>& result) { on_released(result.status()); }));
@@ -282,22 +269,20 @@ void LeaderLoop::on_returned(const Status& status) {
 
 void LeaderLoop::on_released(const Status& status) {
   // The locks of a direct backend are not keys; only their claims can release them.
-  if (api::may_pass(status) && !stopping_ && core_->direct() == nullptr)
+  if (!status.ok() && status.code() != Code::kNotFound && !stopping_ && core_->direct() == nullptr)
     former_ = std::exchange(session_, std::nullopt);
   close_session();
 }
 
-bool LeaderLoop::is_permanent(const Status& failure) const {
+bool LeaderLoop::is_mistake(const Status& failure) const {
   // The agent's own node is missing while the agent joins or restarts.
-  if (lacks_node(failure)) return !options_.node.empty();
-  const Code code = failure.code();
-  return has_large_value(failure) || code == Code::kInvalidArgument || code == Code::kFailedPrecondition ||
-         code == Code::kUnauthenticated || code == Code::kPermissionDenied;
+  if (base::reason_of(failure) == base::Reason::kNodeNotRegistered && options_.node.empty()) return false;
+  return errors_.is_mistake(naming_option(failure));
 }
 
 void LeaderLoop::give_up(const Status& failure) {
   // A session that has just ended can cause the same errors, so a second session must confirm them.
-  const bool permanent = is_permanent(failure);
+  const bool permanent = is_mistake(failure);
   if (std::exchange(refused_before_, permanent) && permanent) fatal_ = naming_option(failure);
   if (!permanent || !fatal_.ok()) report(permanent ? fatal_ : failure);
   close_session();
@@ -318,7 +303,7 @@ void LeaderLoop::pause() {
   session_.reset();
   session_state_.reset();
   if (stopping_ || !fatal_.ok()) return finish(fatal_);
-  timer_->start(kCampaignBackoff.jittered(retries_++, core_->parts().env->random()),
+  timer_->start(base::kRetryBackoff.jittered(++retries_, core_->parts().env->random()),
                 [this] { open_session(); });
 }
 
@@ -338,10 +323,11 @@ void LeaderLoop::finish(const Status& status) {
 }
 
 void LeaderLoop::report(const Status& problem) {
-  core_->parts().env->log().write(fatal_.ok() ? Level::kWarn : Level::kError, "leader",
-                                  "election \"" + options_.key + "\": " + problem.message());
+  if (errors_.note_failure(problem))
+    core_->parts().env->log().write(fatal_.ok() ? Level::kWarn : Level::kError, "leader",
+                                    "election \"" + options_.key + "\": " + problem.message());
   if (!options_.on_error) return;
-  core_->executor()->post([self = shared_from_this(), problem] {
+  api::post_callback(*core_->executor(), [self = shared_from_this(), problem] {
     const std::lock_guard lock(self->reporting_);
     try {
       if (!self->closed_) self->options_.on_error(problem);

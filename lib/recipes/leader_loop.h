@@ -6,7 +6,6 @@
 #include <mutex>
 #include <optional>
 #include <stop_token>
-#include <vector>
 
 #include <discovery/leader.h>
 #include <discovery/lock.h>
@@ -56,7 +55,7 @@ class LeaderLoop final : public api::Attached, public std::enable_shared_from_th
   void pause();
   void finish(const Status& status);
   void report(const Status& problem);
-  bool is_permanent(const Status& failure) const;
+  bool is_mistake(const Status& failure) const;
   Duration now() const;
   Call scope() const { return {.token = options_.token, .datacenter = options_.datacenter}; }
 
@@ -73,12 +72,12 @@ class LeaderLoop final : public api::Attached, public std::enable_shared_from_th
   const LeaderOptions options_;
   const std::shared_ptr<TermRunner> runner_;
 
-  mutable std::mutex mutex_;  ///< guards the next four; only the loop changes `term_`
+  mutable std::mutex mutex_;  ///< guards the next three; only the loop changes `term_`
   std::shared_ptr<TermState> term_;
   bool stop_requested_ = false;
   std::optional<Result<Unit>> result_;
-  std::vector<Async<Unit>::Callback> waiters_;
   std::condition_variable ended_;
+  std::stop_source finished_;
 
   std::recursive_mutex reporting_;  ///< guards `closed_`; held while LeaderOptions::on_error runs
   bool closed_ = false;
@@ -91,7 +90,8 @@ class LeaderLoop final : public api::Attached, public std::enable_shared_from_th
   bool stopping_ = false;
   Status fatal_;
   std::uint64_t retries_ = 0;
-  bool refused_before_ = false;  // the previous attempt had a permanent error
+  base::RetryState errors_;
+  bool refused_before_ = false;  // the previous attempt looked like a mistake
   bool was_monitored_ = false;   // an agent has accepted `fast_failover`
 
   std::stop_source attempt_;

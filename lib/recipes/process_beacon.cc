@@ -6,6 +6,7 @@
 #include "lib/agent/remote/answers.h"
 #include "lib/api/mode_stack.h"
 #include "lib/foundation/base/encoding.h"
+#include "lib/foundation/base/reason.h"
 #include "lib/foundation/env/asio_env.h"
 #include "lib/foundation/env/posix_sockets.h"
 
@@ -17,7 +18,7 @@ constexpr Duration kAnnounceInterval = std::chrono::seconds(5);
 
 Status monitor_status(const Result<http1::ClientResponse>& response) {
   const auto named = [](const Status& failure) {
-    return Status(failure.code(), "LeaderOptions::fast_failover: " + failure.message());
+    return base::reworded(failure, "LeaderOptions::fast_failover: " + failure.message());
   };
   if (!response.ok()) return named(response.status());
   const int status = response->status;

@@ -3,11 +3,11 @@
 #include <algorithm>
 #include <chrono>
 #include <condition_variable>
-#include <functional>
 #include <mutex>
-#include <optional>
 
 #include <discovery/leader.h>
+
+#include "lib/recipes/signal_wait.h"
 
 namespace discovery::inline v0 {
 
@@ -19,20 +19,7 @@ bool Term::alive() const noexcept { return state_->alive(); }
 std::stop_token Term::stop() const noexcept { return state_->stop.get_token(); }
 
 Async<Unit> Term::stopped() const {
-  auto start = [stop = stop(), executor = state_->executor](Async<Unit>::Callback done) {
-    // Owns itself until the stop, which every term gets.
-    struct Waiter {
-      Async<Unit>::Callback done;
-      std::optional<std::stop_callback<std::function<void()>>> on_stop;
-    };
-    const auto waiter = std::make_shared<Waiter>();
-    waiter->done = std::move(done);
-    waiter->on_stop.emplace(stop, [self = waiter, callbacks = executor]() mutable {
-      const std::shared_ptr<Executor> target = std::move(callbacks);  // the task destroys this callback
-      target->post([woken = std::move(self)] { woken->done(Unit{}); });
-    });
-  };
-  return Async<Unit>::pending(std::move(start), state_->executor);
+  return recipes::wait_for_signal(stop(), state_->executor, [] { return Unit{}; });
 }
 
 bool Term::sleep_for(Duration span) const {

@@ -1,10 +1,13 @@
 #include "lib/recipes/term_runner.h"
 
+#include <condition_variable>
 #include <mutex>
+#include <optional>
 #include <system_error>
 #include <thread>
 #include <utility>
 
+#include "lib/api/host_callback.h"
 #include "lib/foundation/base/signal_mask.h"
 #include "lib/recipes/thrown.h"
 
@@ -15,7 +18,9 @@ constexpr const char* kLeaderFunction = "the leader's function";
 
 class ThreadRunner final : public TermRunner, public std::enable_shared_from_this<ThreadRunner> {
  public:
-  explicit ThreadRunner(std::function<void(const Term&)> work) : work_(std::move(work)) {}
+  explicit ThreadRunner(std::function<void(const Term&)> work) : work_(std::move(work)) {
+    pthread_sigmask(SIG_SETMASK, nullptr, &signal_mask_);
+  }
 
   void run(Term term, Returned returned) override {
     Status refusal;
@@ -31,12 +36,15 @@ class ThreadRunner final : public TermRunner, public std::enable_shared_from_thi
     returned(std::move(refusal));
   }
 
-  void close(bool may_block) override {
+  bool close(Duration patience) override {
     std::unique_lock lock(mutex_);
     closed_ = true;
+    const bool ends =
+        patience == Duration::max() || returned_.wait_for(lock, patience, [this] { return !running_; });
     std::thread last = std::move(thread_);
     lock.unlock();
-    if (last.joinable()) may_block ? last.join() : last.detach();
+    if (last.joinable()) ends&& patience > Duration::zero() ? last.join() : last.detach();
+    return ends;
   }
 
   bool is_own_thread() override {
@@ -52,19 +60,28 @@ class ThreadRunner final : public TermRunner, public std::enable_shared_from_thi
       std::thread previous = std::move(self->previous_);
       lock.unlock();
       if (previous.joinable()) previous.join();
+      pthread_sigmask(SIG_SETMASK, &self->signal_mask_, nullptr);  // child processes inherit it
       Status status;
       try {
         if (term.alive()) self->work_(term);
       } catch (...) {
         status = thrown_by(kLeaderFunction);
       }
+      lock.lock();
+      self->running_ = false;
+      lock.unlock();
+      self->returned_.notify_all();
       returned(std::move(status));
     });
+    running_ = true;
     previous_ = std::exchange(thread_, std::move(next));
   }
 
   const std::function<void(const Term&)> work_;
+  sigset_t signal_mask_{};
   std::mutex mutex_;  ///< guards all below
+  std::condition_variable returned_;
+  bool running_ = false;
   std::thread thread_;
   std::thread previous_;
   bool closed_ = false;
@@ -76,29 +93,65 @@ class ExecutorRunner final : public TermRunner, public std::enable_shared_from_t
       : executor_(std::move(executor)), work_(std::move(work)) {}
 
   void run(Term term, Returned returned) override {
-    executor_->post([self = shared_from_this(), term = std::move(term), returned = std::move(returned)] {
-      const std::lock_guard lock(self->calling_);
-      if (self->closed_ || !term.alive()) return returned({});
-      try {
-        self->work_(term).then([returned](const Result<Unit>& result) { returned(result.status()); });
-      } catch (...) {
-        returned(thrown_by(kLeaderFunction));
-      }
-    });
+    {
+      const std::lock_guard lock(mutex_);
+      returned_ = std::move(returned);
+    }
+    api::post_callback(*executor_,
+                       [self = shared_from_this(), term = std::move(term)] { self->begin(term); });
   }
 
-  void close(bool /*may_block*/) override {
-    const std::lock_guard lock(calling_);
+  bool close(Duration /*patience*/) override {
+    const std::lock_guard calling(calling_);
     closed_ = true;
+    // The executor may never run again.
+    if (executor_->running_in_this_thread()) finish_if_ended();
+    const std::lock_guard lock(mutex_);
+    return returned_ == nullptr;
   }
 
   bool is_own_thread() override { return false; }
 
  private:
+  void begin(const Term& term) {
+    const std::lock_guard calling(calling_);
+    if (closed_ || !term.alive()) return finish_if_ended();
+    set_result(std::nullopt);
+    try {
+      work_(term).then(detail::AnyThread{
+          [self = shared_from_this()](const Result<Unit>& result) { self->on_ended(result.status()); }});
+    } catch (...) {
+      on_ended(thrown_by(kLeaderFunction));
+    }
+  }
+
+  void set_result(std::optional<Status> result) {
+    const std::lock_guard lock(mutex_);
+    result_ = std::move(result);
+  }
+
+  /// The term lasts until the executor's current task, which may be the leader's work, has returned.
+  void on_ended(const Status& status) {
+    set_result(status);
+    api::post_callback(*executor_, [self = shared_from_this()] { self->finish_if_ended(); });
+  }
+
+  void finish_if_ended() {
+    std::unique_lock lock(mutex_);
+    if (!returned_ || !result_) return;
+    const Returned returned = std::exchange(returned_, nullptr);
+    const Status result = std::exchange(*result_, {});
+    lock.unlock();
+    returned(result);
+  }
+
   const std::shared_ptr<Executor> executor_;
   const std::function<Async<Unit>(const Term&)> work_;
   std::recursive_mutex calling_;  ///< guards `closed_`; held while the function runs
   bool closed_ = false;
+  std::mutex mutex_;                         ///< guards the next two
+  Returned returned_;                        ///< of the term in progress
+  std::optional<Status> result_ = Status();  ///< empty while its operation runs
 };
 
 }  // namespace

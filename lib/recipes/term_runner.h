@@ -15,14 +15,15 @@ class TermRunner {
   virtual ~TermRunner() = default;
   /// Calls `returned` once, on any thread: when the function has ended, or has been skipped.
   virtual void run(Term term, Returned returned) = 0;
-  /// Skips all later terms. Waits for the function if it is running on another thread, unless `may_block` is
-  /// false and that function may itself be waiting.
-  virtual void close(bool may_block) = 0;
+  /// Skips all later terms, and waits up to `patience` for a function that is running on its own thread.
+  /// Returns whether no term is in progress.
+  virtual bool close(Duration patience) = 0;
   /// Whether the calling thread is one that run() has started.
   virtual bool is_own_thread() = 0;
 };
 
-/// Starts a thread for each term. A pool could be exhausted by functions that run for days.
+/// Starts a thread for each term, with the caller's signal mask. A pool could be exhausted by functions that
+/// run for days.
 std::shared_ptr<TermRunner> make_thread_runner(std::function<void(const Term&)> work);
 
 std::shared_ptr<TermRunner> make_executor_runner(std::shared_ptr<Executor> executor,

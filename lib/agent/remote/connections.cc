@@ -5,20 +5,13 @@
 #include <utility>
 
 #include "lib/foundation/base/lifetime.h"
+#include "lib/foundation/base/reason.h"
 
 namespace discovery::remote {
 namespace {
 
 /// A turn that has not ended by itself after so many times its length is ended.
 constexpr int kTurnPatience = 2;
-
-/// Whether a read failed with a TLS alert about the client's certificate (RFC 8446, section 6.2).
-bool rejects_certificate(std::string_view failure) {
-  const std::size_t alert = failure.find(" alert ");
-  if (alert == std::string_view::npos) return false;
-  return failure.find("certificate", alert) != std::string_view::npos ||
-         failure.find("unknown ca", alert) != std::string_view::npos;
-}
 
 }  // namespace
 
@@ -85,10 +78,11 @@ class Connections::Sending final : public Ticket {
            ": ";
   }
 
-  /// What is left is shared among the URLs that are left.
+  /// What is left is shared among the URLs that are left. A very short timeout must not cause a failover.
   Duration connect_timeout() const {
+    constexpr Duration kShortest = std::chrono::milliseconds(250);
     const auto others = static_cast<std::int64_t>(pool_.urls_.size() - tried_);
-    return std::min(pool_.options_.limits.connect_timeout, left() / (others + 1));
+    return std::min(pool_.options_.limits.connect_timeout, std::max(left() / (others + 1), kShortest));
   }
 
   void dial_first() {
@@ -212,7 +206,8 @@ class Connections::Sending final : public Ticket {
     }
     const Code code = response.status().code();
     // In TLS 1.3 the server's verdict arrives after the request was written, but the server has not read it.
-    if (url().tls && !reused_ && !heard && rejects_certificate(response.status().message())) {
+    if (url().tls && !reused_ && !heard &&
+        base::reason_of(response.status()) == base::Reason::kCertificateRefused) {
       sent_ = sent_before_;
       return on_unreachable(
           {Code::kUnavailable, "the client certificate was refused: " + response.status().message()});
@@ -272,9 +267,11 @@ Connections::Connections(env::Env& env, const Options& options, std::vector<Serv
       urls_(std::move(urls)),
       tls_(std::move(tls)),
       dialer_(env),
-      short_{.limit = options.limits.max_connections},
       waiting_{.limit = options.limits.max_waiting},
-      turns_(env.make_timer()) {}
+      turns_(env.make_timer()) {
+  for (Lane& each : by_traffic_) each.limit = options.limits.max_connections;
+  lane({.traffic = Traffic::kLongPoll}).limit = options.limits.max_waiting;
+}
 
 Connections::~Connections() = default;
 

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -22,6 +23,17 @@
 
 namespace discovery::remote {
 
+/// Each kind has its own queue and connections, so that none waits behind another.
+enum class Traffic : std::uint8_t {
+  kProgram,       ///< the program's reads and writes
+  kLongPoll,      ///< its raw blocking queries
+  kWatch,         ///< the first read of a watch
+  kLock,          ///< opening and closing sessions, acquiring and releasing
+  kRegistration,  ///< with health reports and leases
+  kRenewal,       ///< of sessions
+  kProbe,         ///< whether the agent is alive, and which it is
+};
+
 /// One request to the agent.
 struct Request {
   http1::ClientRequest message{};  ///< its target begins with "/v1"; the host is filled in
@@ -33,6 +45,7 @@ struct Request {
   /// Makes it a stream, which has a connection of its own outside of all limits: takes the body of a response
   /// with status 200 as it arrives, and returns whether to read on. It must not destroy the ticket.
   std::function<bool(std::string_view)> on_body{};
+  Traffic traffic = Traffic::kProgram;  ///< unless it waits or is a stream
 };
 
 /// How a request ended.
@@ -116,7 +129,7 @@ class Connections {
 
   Lane& lane(const Request& request) noexcept {
     if (request.on_body) return streams_;
-    return request.waits ? waiting_ : short_;
+    return request.waits ? waiting_ : by_traffic_[static_cast<std::size_t>(request.traffic)];
   }
   void log_crowding();
   void begin_next(Lane& lane);
@@ -132,7 +145,7 @@ class Connections {
   health::Dialer dialer_;
   http1::BufferPool buffers_;
   std::size_t current_ = 0;  // the URL that was reached last
-  Lane short_;
+  std::array<Lane, static_cast<std::size_t>(Traffic::kProbe) + 1> by_traffic_;
   Lane waiting_;
   Lane streams_{.limit = SIZE_MAX};
   std::optional<Duration> crowding_logged_at_;

@@ -70,6 +70,7 @@ void Link::call(Request request, const Call& call, Done done) {
     request.timeout = call.timeout > Duration::zero() ? call.timeout : options_.limits.call_timeout;
   }
   const bool changes = request.message.method != "GET" || request.precedes_change;
+  changing_ += changes ? 1 : 0;
   Calling& calling = *calls_.emplace(id, std::make_unique<Calling>(std::move(done), changes)).first->second;
   calling.ticket =
       send(std::move(request), call.token, [this, id](Ending ending) { finish(id, std::move(ending)); });
@@ -82,21 +83,20 @@ void Link::finish(std::uint64_t id, Ending ending) {
   if (found == calls_.end()) return;
   const std::unique_ptr<Calling> calling = std::move(found->second);
   calls_.erase(found);
+  changing_ -= calling->changes ? 1 : 0;
   const base::Lifetime::Token life = lifetime_.token();
   calling->done(std::move(ending));  // may start another change
   if (!life.expired()) tell_if_settled();
 }
 
 void Link::when_settled(UniqueFunction<void()> done) {
-  settled_ = std::move(done);
+  settled_.push_back(std::move(done));
   tell_if_settled();
 }
 
 void Link::tell_if_settled() {
-  if (!settled_) return;
-  const bool changing =
-      std::any_of(calls_.begin(), calls_.end(), [](const auto& call) { return call.second->changes; });
-  if (!changing) env_.post(std::exchange(settled_, nullptr));
+  if (changing_ > 0) return;
+  for (auto& done : std::exchange(settled_, {})) env_.post(std::move(done));
 }
 
 void Link::cancel(std::uint64_t id) {
@@ -153,6 +153,7 @@ void Link::note(const Status& failure, bool sent) {
 
 void Link::come_up() {
   failures_ = 0;
+  outage_.note_success();
   if (state_ == State::kUp) return;
   if (state_ == State::kDown) env_.log().write(Level::kInfo, "remote", "the agent is reachable again");
   state_ = State::kUp;
@@ -168,7 +169,7 @@ void Link::suspect() {
 }
 
 void Link::go_down(const Status& why) {
-  const bool news = state_ != State::kDown;
+  const bool news = outage_.note_failure(why);
   state_ = State::kDown;
   why_ = why;
   if (watched() && !pulse_) arm_pulse(retry_delay(failures_++));
@@ -195,6 +196,7 @@ void Link::send_pulse() {
   // Any response will do, and no agent asks a server for this one. Consul answers 404.
   request.message.target = "/v1/status/ready";
   request.timeout = options_.limits.pulse_timeout;
+  request.traffic = Traffic::kProbe;
   pulse_ = connections_.send(std::move(request), [this](const Ending& ending) { on_pulse(ending); });
 }
 
@@ -202,7 +204,7 @@ void Link::on_pulse(const Ending& ending) {
   pulse_.reset();
   if (!ending.response.ok()) {
     connections_.try_next_url();
-    return go_down(ending.response.status());
+    return go_down({Code::kUnavailable, ending.response.status().message()});
   }
   heard_at_ = env_.clock().monotonic();
   if (state_ == State::kUp)

@@ -33,7 +33,7 @@ class Link {
     virtual ~Observer() = default;
     /// The agent answers, after there was reason to doubt it.
     virtual void on_up() = 0;
-    /// The agent cannot be reached, or has fallen silent.
+    /// The agent cannot be reached, or has fallen silent. Called again if the cause changes.
     virtual void on_down(const Status& why) = 0;
   };
   using Done = Connections::Done;
@@ -97,6 +97,7 @@ class Link {
   Connections connections_;
   State state_ = State::kUp;
   Status why_;
+  base::RetryState outage_;
   std::uint32_t failures_ = 0;  // pulses in a row
   Duration heard_at_{};
   bool watched() const noexcept { return watchers_ > 0; }
@@ -113,7 +114,8 @@ class Link {
   std::unique_ptr<Ticket> pulse_;  // under way
   std::map<std::uint64_t, std::unique_ptr<Calling>> calls_;
   std::uint64_t called_ = 0;
-  UniqueFunction<void()> settled_;
+  std::size_t changing_ = 0;  // calls
+  std::vector<UniqueFunction<void()>> settled_;
   base::Lifetime lifetime_;
 };
 

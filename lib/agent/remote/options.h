@@ -7,13 +7,14 @@
 
 #include <discovery/types.h>
 
+#include "lib/foundation/base/retry.h"
 #include "lib/net/tls/connection.h"
 
 namespace discovery::remote {
 
 /// What bounds the traffic with a remote agent; a call over a limit gets kResourceExhausted.
 struct Limits {
-  std::size_t max_connections = 8;  ///< for what is answered at once
+  std::size_t max_connections = 8;  ///< for each kind of Traffic
   /// Blocking queries that wait at a time, each on a connection of its own. If there are more, they take
   /// turns of kTurn, the longest waiting first.
   std::size_t max_waiting = 64;
@@ -30,8 +31,8 @@ struct Limits {
   /// has pulse_timeout to give it.
   Duration pulse = std::chrono::seconds(10);
   Duration pulse_timeout = std::chrono::seconds(5);
-  Duration min_retry = std::chrono::milliseconds(100);  ///< after a failure; doubled with each further one
-  Duration max_retry = std::chrono::seconds(10);
+  Duration min_retry = base::kRetryBackoff.first;  ///< after a failure; doubled with each further one
+  Duration max_retry = base::kRetryBackoff.max;
   Duration grace =
       std::chrono::seconds(1);  ///< so long a first answer is waited for before an old one is shown
 

@@ -52,11 +52,10 @@ Request owner_request(const std::string& service) {
   return request;
 }
 
-Result<Owner> read_owner(const Ending& ending, const std::string& service, const Claim& claim) {
+Result<ObservedService> read_owner(const Ending& ending, const std::string& service, const Claim& claim) {
   if (!ending.response.ok()) return ending.response.status();
   const http1::ClientResponse& response = *ending.response;
-  // A token that cannot read the service cannot change it either, and the change reports that.
-  if (response.status == 404 || response.status == 403) return Owner::kNobody;
+  if (response.status == 404) return ObservedService();
   // The status also reports the health.
   const bool has_health = response.status == 200 || response.status == 429 || response.status == 503;
   const auto health = read_health(response.body);
@@ -65,10 +64,12 @@ Result<Owner> read_owner(const Ending& ending, const std::string& service, const
     return failure.ok() ? makes_no_sense("expected a service with its checks") : failure;
   }
   const std::string lease = lease_of(service);
+  ObservedService seen{claim.notes.empty() ? Owner::kSelf : Owner::kSuccessor};
   for (const model::CheckPtr& check : health->front().checks) {
-    if (check->check_id.view() == lease) return owner_by_lease(*check, claim);
+    seen.checks[check->check_id.str()] = check->status.str();
+    if (check->check_id.view() == lease) seen.owner = owner_by_lease(*check, claim);
   }
-  return claim.notes.empty() ? Owner::kSelf : Owner::kSuccessor;
+  return seen;
 }
 
 }  // namespace discovery::remote

@@ -5,6 +5,7 @@
 /// process and the time of its registration; the latest registration wins.
 
 #include <cstdint>
+#include <map>
 #include <string>
 
 #include <discovery/status.h>
@@ -28,6 +29,12 @@ enum class Owner : std::uint8_t {
   kSuccessor,
 };
 
+/// What an agent has under a service ID.
+struct ObservedService {
+  Owner owner = Owner::kNobody;
+  std::map<std::string, std::string> checks{};  ///< their statuses, by ID
+};
+
 /// The ID of the lease check, as lib/api registers it.
 inline std::string lease_of(const std::string& service) { return "lease:" + service; }
 
@@ -41,6 +48,6 @@ Claim claim_of(const model::ServiceSpec& spec, const std::string& process);
 /// Reads a service together with its checks. Needs only service:read, which service:write includes.
 Request owner_request(const std::string& service);
 /// Interprets the response to owner_request(). Pure.
-Result<Owner> read_owner(const Ending& ending, const std::string& service, const Claim& claim);
+Result<ObservedService> read_owner(const Ending& ending, const std::string& service, const Claim& claim);
 
 }  // namespace discovery::remote

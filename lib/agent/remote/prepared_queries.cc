@@ -17,7 +17,7 @@ void apply_prepared_query(Link& link, const model::PreparedQueryCommand& command
   const std::string& id = command.query->id;
   const bool creates = !command.deletes && id.empty();
   Target target(creates ? "/v1/query" : "/v1/query/" + base::percent_encode(id));
-  Request request{.repeatable = !creates && !command.deletes};
+  Request request{.repeatable = false};
   request.message.method = creates ? "POST" : command.deletes ? "DELETE" : "PUT";
   request.message.target = std::move(target.add_if("dc", datacenter)).take();
   if (!command.deletes) request.message.body = to_lean_json(*command.query);

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "lib/agent/remote/spelling.h"
+#include "lib/foundation/base/reason.h"
 #include "lib/foundation/codec/json_writer.h"
 #include "lib/model/catalog/prepared_query.h"
 #include "lib/model/staleness.h"
@@ -91,8 +92,11 @@ void Question::ask() {
   if (waits) message = spell(*query_, read, datacenter);
   asked_at_ = now();
   // One that waits is not repeated by itself: another agent's indexes are others.
-  Request request{
-      .message = *std::move(message), .repeatable = !waits, .waits = waits, .timeout = limits().call_timeout};
+  Request request{.message = *std::move(message),
+                  .repeatable = !waits,
+                  .waits = waits,
+                  .timeout = limits().call_timeout,
+                  .traffic = Traffic::kWatch};
   if (waits) request.timeout = patience(wait_);
   ticket_ = world_.link.send(std::move(request), read_.call.token,
                              [this](Ending ending) { on_ending(std::move(ending)); });
@@ -182,6 +186,7 @@ Question::Step Question::accept(const AnswerHead& head, std::optional<std::size_
                                 bool is_fresh) {
   grace_->cancel();
   failures_ = 0;
+  causes_.note_success();
   losses_ = 0;
   const bool recovers = !std::exchange(trouble_, {}).ok();
   const Index before = latest_ ? latest_->meta.index : 0;
@@ -272,11 +277,12 @@ void Question::on_down(const Status& why) {
   trouble(why);
 }
 
-void Question::trouble(const Status& why) {
-  const bool first = trouble_.ok();
-  const bool news = first || trouble_.code() != why.code();
+void Question::trouble(const Status& cause) {
+  const bool unreachable = base::is_outage(cause);
+  const Status why =
+      unreachable ? base::failure(Code::kUnavailable, base::reason_of(cause), cause.message()) : cause;
+  const bool news = causes_.note_failure(why) || trouble_.code() != why.code();
   trouble_ = why;
-  const bool unreachable = why.code() == Code::kUnavailable || why.code() == Code::kDeadlineExceeded;
   if (unreachable) show_kept();
   // A caller that waits for the first view must get the saved one, not this error.
   trouble_deferred_ = unreachable && loading_kept_ && !latest_;

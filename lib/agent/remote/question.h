@@ -104,7 +104,7 @@ class Question final : private Link::Observer, private Subscription::Observer {
   void save(KeptAnswer raw);
   void go_on(bool fell, bool progress);
   void fail(const Status& why);
-  void trouble(const Status& why);
+  void trouble(const Status& cause);
   void show_kept();
   void finish_loading();
   void show(model::Answer answer);
@@ -139,9 +139,10 @@ class Question final : private Link::Observer, private Subscription::Observer {
   bool kept_asked_for_ = false;
   bool loading_kept_ = false;
   bool trouble_deferred_ = false;  // until the saved answer is loaded
-  std::uint32_t failures_ = 0;     // answers in a row that were none
-  std::uint32_t losses_ = 0;       // questions in a row that got no answer
-  std::uint32_t stalls_ = 0;       // answers in a row that came at once and told nothing new
+  base::RetryState causes_;
+  std::uint32_t failures_ = 0;  // answers in a row that were none
+  std::uint32_t losses_ = 0;    // questions in a row that got no answer
+  std::uint32_t stalls_ = 0;    // answers in a row that came at once and told nothing new
   base::Lifetime lifetime_;
 };
 

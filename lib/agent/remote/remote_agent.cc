@@ -1,6 +1,7 @@
 #include "lib/agent/remote/remote_agent.h"
 
 #include <algorithm>
+#include <atomic>
 #include <map>
 #include <mutex>
 #include <optional>
@@ -8,9 +9,10 @@
 #include <vector>
 
 #include "lib/agent/remote/agent_codec.h"
+#include "lib/agent/remote/agent_requests.h"
 #include "lib/agent/remote/answers.h"
 #include "lib/agent/remote/connections.h"
-#include "lib/agent/remote/registrations.h"
+#include "lib/agent/remote/service_reconciler.h"
 #include "lib/agent/remote/spelling.h"
 #include "lib/foundation/base/encoding.h"
 #include "lib/foundation/env/env.h"
@@ -21,27 +23,6 @@ namespace {
 
 /// Between attempts to register with an agent that is not there yet.
 constexpr Duration kLongestPause = std::chrono::seconds(1);
-
-/// What of an internal error's text says that there is no such thing.
-constexpr std::string_view kMissing[] = {"Unknown check ID",   "Unknown service ID",
-                                         "unknown service ID", "Unknown check \"",
-                                         "Unknown service \"", "does not have associated TTL",
-                                         "does not exist",     "No service registered with ID"};
-
-/// Why an answer of the agent is a failure; older agents say with 500 what is not there.
-Status agent_failure(const http1::ClientResponse& response, bool writes) {
-  Status failure = failure_of(response, writes);
-  if (response.status != 500) return failure;
-  const bool missing = std::any_of(std::begin(kMissing), std::end(kMissing), [&](std::string_view text) {
-    return failure.message().find(text) != std::string_view::npos;
-  });
-  return missing ? Status(Code::kNotFound, std::string(failure.message())) : failure;
-}
-
-bool in_vain(Code code) {
-  return code == Code::kUnavailable || code == Code::kDeadlineExceeded || code == Code::kUnknownOutcome ||
-         code == Code::kCancelled;
-}
 
 Request get(Target target) {
   Request request;
@@ -61,15 +42,31 @@ Request maintenance(std::string path, bool enable, const std::string& reason) {
 class RemoteAgent::Impl final : public std::enable_shared_from_this<Impl>, private Link::Observer {
  public:
   using UnitDone = Async<Unit>::Callback;
-  using Guard = Registrations::Guard;
 
-  explicit Impl(Link& link) : link_(link), registrations_(link), delayed_(link.env()) {}
+  explicit Impl(Link& link)
+      : link_(link),
+        process_(std::to_string(link.env().random().next())),
+        // Two URLs may lead to one agent, so a removed copy may have been the only one.
+        copies_(
+            link,
+            [this](const std::string& id) {
+              return services_.contains(id) && services_.at(id).desired() != nullptr;
+            },
+            [this] { for_each_service(&ServiceReconciler::verify); }),
+        delayed_(link.env()),
+        self_timer_(link.env().make_timer()) {}
   ~Impl() override { link_.forget(*this); }
   Impl(const Impl&) = delete;
   Impl& operator=(const Impl&) = delete;
 
   env::Env& env() const noexcept { return link_.env(); }
-  void on_token_changed() { registrations_.on_token_changed(); }
+  void on_token_changed() {
+    for_each_service(&ServiceReconciler::on_default_token_changed);
+    if (self_retry_.is_failing()) learn_self();
+  }
+  void for_each_service(void (ServiceReconciler::*action)()) {
+    for (auto& [id, service] : services_) (service.*action)();
+  }
 
   void start() {
     link_.observe(*this);
@@ -78,113 +75,41 @@ class RemoteAgent::Impl final : public std::enable_shared_from_this<Impl>, priva
 
   /// Registers; with a timeout again and again until the agent can be reached: it may be started after us.
   void register_service(model::ServiceSpec spec, const Call& call, UnitDone done) {
-    if (const auto removal = removals_.find(id_of(spec)); removal != removals_.end()) {
-      // The removal of the previous registration must not overtake this one.
-      removal->second.waiting.emplace_back(
-          [this, spec = std::move(spec), call, done = std::move(done)]() mutable {
-            register_service(std::move(spec), call, std::move(done));
-          });
-      return;
-    }
-    registrations_.sign(spec);
+    sign_lease(spec, process_, std::chrono::duration_cast<Duration>(env().clock().wall().time_since_epoch()));
     const Duration until = call.timeout > Duration::zero() ? now() + call.timeout : Duration::zero();
     try_to_register(std::make_shared<const model::ServiceSpec>(std::move(spec)), call, until, 0,
                     std::move(done));
   }
 
-  void register_check(model::CheckSpec spec, const Call& call, UnitDone done) {
-    Request request = register_request(spec);
-    change(std::move(request), call,
-           [spec = std::move(spec), token = call.token, done = std::move(done)](Impl* self,
-                                                                                Status status) mutable {
-             if (self != nullptr && status.ok()) self->registrations_.keep(spec, token);
-             answer(done, std::move(status));
-           });
-  }
-
   void deregister(bool is_service, const std::string& id, const Call& call, UnitDone done) {
-    const std::optional<Guard> guard = registrations_.guard_of(is_service, id);
-    if (guard) ++removals_[guard->service].running;
-    // Forgotten first: it must not come back while the request is on its way.
-    is_service ? registrations_.forget_service(id) : registrations_.forget_check(id);
-    change_own(guard, deregister_request(is_service, id), call,
-               [is_service, id, guard, token = call.token, done = std::move(done)](Impl* self,
-                                                                                   Status status) mutable {
-                 if (status.code() == Code::kNotFound) status = {};
-                 if (self != nullptr && is_service && status.ok()) self->registrations_.note_removed(id);
-                 if (self != nullptr && in_vain(status.code()))
-                   self->registrations_.owe_removal(is_service, id, token, guard);
-                 if (self != nullptr && guard) self->end_removal(guard->service);
-                 answer(done, std::move(status));
-               });
+    if (is_service && services_.contains(id)) return services_.at(id).remove(call, std::move(done));
+    if (ServiceReconciler* const service = is_service ? nullptr : service_with(id))
+      return service->remove_check(id, std::move(done));
+    change(deregister_request(is_service, id), call,
+           [done = std::move(done)](const Result<Unit>& result) mutable {
+             result.status().code() == Code::kNotFound ? done(Unit()) : done(result);
+           });
   }
 
   void set_maintenance(const std::string& id, bool enable, const std::string& reason, const Call& call,
                        UnitDone done) {
-    change_own(registrations_.guard_of(true, id), maintenance_request(id, enable, reason), call,
-               [id, kept = enable ? std::optional(reason) : std::nullopt, done = std::move(done)](
-                   Impl* self, Status status) mutable {
-                 if (self != nullptr && status.ok())
-                   self->registrations_.keep_maintenance(id, std::move(kept));
-                 answer(done, std::move(status));
-               });
+    if (!services_.contains(id))
+      return change(maintenance_request(id, enable, reason), call, std::move(done));
+    services_.at(id).set_maintenance(enable ? std::optional(reason) : std::nullopt, call, std::move(done));
   }
 
-  /// Renewing a lease also checks who owns the service.
-  void update_check(std::string id, const std::string& status, const std::string& output, const Call& call,
-                    UnitDone done) {
-    const std::optional<Guard> guard = registrations_.guard_of(false, id);
-    registrations_.keep_report(id, status, output);
-    if (!guard || id != lease_of(guard->service)) {
-      if (guard && guard->replaced) return done(Unit());
-      return send_report(std::move(id), status, output, call, std::move(done));
-    }
-    registrations_.find_owner(
-        *guard, call, false,
-        [weak = weak_from_this(), id, status, output, call,
-         done = std::move(done)](const Result<Owner>& owner) mutable {
-          const auto self = weak.lock();
-          if (!self) return done(Status(Code::kCancelled, "the agent is stopping"));
-          if (!owner.ok()) return done(owner.status());
-          if (*owner == Owner::kSuccessor) return done(Unit());
-          // A report would renew the other process's lease, so register again instead.
-          if (*owner == Owner::kPredecessor)
-            return self->registrations_.verify([done = std::move(done)]() mutable { done(Unit()); });
-          self->send_report(id, status, output, call, std::move(done));
-        });
-  }
-
-  void send_report(std::string id, const std::string& status, const std::string& output, const Call& call,
-                   UnitDone done) {
-    Request request = report_request(id, status, output);
-    change(std::move(request), call,
-           [id = std::move(id), call, done = std::move(done)](Impl* self, Status result) mutable {
-             const bool forgotten =
-                 self != nullptr && result.code() == Code::kNotFound && self->registrations_.knows_check(id);
-             if (!forgotten) return answer(done, std::move(result));
-             // What is registered again gets the latest report, which is this one.
-             self->registrations_.verify(
-                 [weak = self->weak_from_this(), id, call, done = std::move(done)]() mutable {
-                   const auto alive = weak.lock();
-                   if (!alive) return done(Status(Code::kCancelled, "the agent is stopping"));
-                   alive->repeat_report(id, call, std::move(done));
-                 });
-           });
-  }
-
-  void change(Request request, const Call& call, UniqueFunction<void(Impl*, Status)> then) {
-    link_.call(std::move(request), call,
-               [weak = weak_from_this(), then = std::move(then)](const Ending& ending) mutable {
-                 const auto self = weak.lock();
-                 then(self.get(), ending.response.ok()
-                                      ? agent_failure(*ending.response, true)
-                                      : failure_of(ending.response.status(), ending.sent, true));
-               });
+  void update_check(const std::string& id, const std::string& status, const std::string& output,
+                    const Call& call, UnitDone done) {
+    if (ServiceReconciler* const service = service_with(id))
+      return service->report(id, status, output, std::move(done));
+    change(report_request(id, status, output), call, std::move(done));
   }
 
   void change(Request request, const Call& call, UnitDone done) {
-    change(std::move(request), call,
-           [done = std::move(done)](Impl*, Status status) mutable { answer(done, std::move(status)); });
+    link_.call(std::move(request), call, [done = std::move(done)](const Ending& ending) mutable {
+      const Status status = change_result(ending);
+      status.ok() ? done(Unit()) : done(status);
+    });
   }
 
   /// Asks, and reads the answer by `read(response)`.
@@ -253,7 +178,7 @@ class RemoteAgent::Impl final : public std::enable_shared_from_this<Impl>, priva
 
   void fetch_self(const Call& call, Async<model::AgentSelf>::Callback done) {
     ask_body<model::AgentSelf>(
-        get(Target("/v1/agent/self")), call, read_self,
+        {.message = {.target = "/v1/agent/self"}, .traffic = Traffic::kProbe}, call, read_self,
         [weak = weak_from_this(), done = std::move(done)](Result<model::AgentSelf> found) mutable {
           const auto self = weak.lock();
           if (self && found.ok()) self->set_self(*found);
@@ -263,76 +188,83 @@ class RemoteAgent::Impl final : public std::enable_shared_from_this<Impl>, priva
 
   model::AgentSelf self() const {
     const std::lock_guard lock(mutex_);
+    self_wanted_ = true;
     return self_;
   }
 
-  static void answer(UnitDone& done, Status status) { status.ok() ? done(Unit()) : done(std::move(status)); }
-
  private:
-  /// The removals of a service or its checks that are in flight, and the registrations that wait for them.
-  struct Removals {
-    std::size_t running = 0;
-    std::vector<UniqueFunction<void()>> waiting;
-  };
-
   Duration now() const { return link_.env().clock().monotonic(); }
 
-  /// As change(), but succeeds without a change if another process owns the service.
-  void change_own(const std::optional<Guard>& guard, Request request, const Call& call,
-                  UniqueFunction<void(Impl*, Status)> then) {
-    if (!guard) return change(std::move(request), call, std::move(then));
-    registrations_.find_owner(*guard, call, true,
-                              [weak = weak_from_this(), request = std::move(request), call,
-                               then = std::move(then)](const Result<Owner>& owner) mutable {
-                                const auto self = weak.lock();
-                                if (!self)
-                                  return then(nullptr, Status(Code::kCancelled, "the agent is stopping"));
-                                if (!owner.ok()) return then(self.get(), owner.status());
-                                if (*owner == Owner::kSuccessor || *owner == Owner::kPredecessor)
-                                  return then(self.get(), Status());
-                                self->change(std::move(request), call, std::move(then));
-                              });
+  ServiceReconciler& reconciler(const std::string& id) {
+    return services_
+        .try_emplace(id, link_, copies_, id, process_,
+                     [this, id] {
+                       for (auto [at, end] = checks_of_.equal_range(id); at != end;
+                            at = checks_of_.erase(at)) {
+                         if (service_with(at->second) == nullptr) service_of_.erase(at->second);
+                       }
+                       services_.erase(services_.find(id));
+                     })
+        .first->second;
   }
 
-  void end_removal(const std::string& service) {
-    const auto found = removals_.find(service);
-    if (--found->second.running > 0) return;
-    auto waiting = std::move(found->second.waiting);
-    removals_.erase(found);
-    for (auto& start_registration : waiting) start_registration();
+  /// The one that has this TTL check, or null.
+  ServiceReconciler* service_with(const std::string& check) {
+    const auto id = service_of_.find(check);
+    const auto found = id == service_of_.end() ? services_.end() : services_.find(id->second);
+    const DesiredService* const desired = found == services_.end() ? nullptr : found->second.desired();
+    return desired != nullptr && desired->has_ttl_check(check) ? &found->second : nullptr;
+  }
+
+  void index_checks(const std::string& id) {
+    const DesiredService* const desired = services_.at(id).desired();
+    if (desired == nullptr) return;
+    for (const model::CheckSpec& check : desired->spec().checks) {
+      if (std::exchange(service_of_[check.id], id) != id) checks_of_.emplace(id, check.id);
+    }
   }
 
   void try_to_register(const std::shared_ptr<const model::ServiceSpec>& spec, Call call, Duration until,
                        std::uint32_t failures, UnitDone done) {
     if (until > Duration::zero()) call.timeout = std::max(until - now(), Duration(1));
-    Request request = register_request(*spec);
-    change(std::move(request), call,
-           [spec, call, until, failures, done = std::move(done)](Impl* self, Status status) mutable {
-             if (self != nullptr && status.ok()) self->registrations_.keep(*spec, call.token);
-             if (self == nullptr || status.code() != Code::kUnavailable)
-               return answer(done, std::move(status));
-             const Duration pause = std::min(self->link_.retry_delay(failures), kLongestPause);
-             if (self->now() + pause >= until) return answer(done, std::move(status));
-             auto again = [self, spec, call, until, failures, done = std::move(done)]() mutable {
-               self->try_to_register(spec, call, until, failures + 1, std::move(done));
-             };
-             self->delayed_.run_after(pause, std::move(again));
-           });
+    auto on_result = [this, weak = weak_from_this(), spec, call, until, failures,
+                      done = std::move(done)](const Result<Unit>& result) mutable {
+      if (weak.expired()) return done(result);
+      if (result.ok()) index_checks(id_of(*spec));
+      if (result.status().code() != Code::kUnavailable) return done(result);
+      const Duration pause = std::min(link_.retry_delay(failures), kLongestPause);
+      if (now() + pause >= until) return done(result);
+      delayed_.run_after(pause, [this, spec, call, until, failures, done = std::move(done)]() mutable {
+        try_to_register(spec, call, until, failures + 1, std::move(done));
+      });
+    };
+    reconciler(id_of(*spec)).add(*spec, call, std::move(on_result));
   }
 
-  void on_up() override { learn_self(); }
-  void on_down(const Status&) override {}
+  void on_up() override {
+    if (std::exchange(was_down_, false) || !self_retry_.is_failing()) learn_self();
+  }
+  void on_down(const Status&) override { was_down_ = true; }
 
   void learn_self() {
-    fetch_self({}, [weak = weak_from_this()](const Result<model::AgentSelf>& found) {
-      const auto self = weak.lock();
-      // While it cannot be reached, on_up() tells when to ask again.
-      if (!self || found.ok() || in_vain(found.status().code())) return;
+    self_timer_->cancel();
+    fetch_self({}, [this, weak = weak_from_this()](const Result<model::AgentSelf>& found) {
+      if (weak.expired()) return;
+      if (found.ok()) return void(self_retry_.note_success());
       const bool lacks_permission =
           found.status().code() == Code::kPermissionDenied;  // agent:read is optional
-      self->link_.env().log().write(
-          lacks_permission ? Level::kDebug : Level::kWarn, "remote",
-          "failed to read the agent's identity: " + std::string(found.status().message()));
+      if (self_retry_.note_failure(found.status()) && !base::is_outage(found.status())) {
+        env().log().write(lacks_permission ? Level::kDebug : Level::kWarn, "remote",
+                          "failed to read the agent's identity: " + found.status().message());
+      }
+      learn_self_later(lacks_permission);
+    });
+  }
+
+  void learn_self_later(bool only_if_wanted) {
+    self_timer_->start(self_retry_.next_delay(env().random()), [this, only_if_wanted] {
+      if (!link_.up()) return;  // on_up() follows
+      only_if_wanted && !self_wanted_.exchange(false) ? learn_self_later(true) : learn_self();
     });
   }
 
@@ -351,17 +283,18 @@ class RemoteAgent::Impl final : public std::enable_shared_from_this<Impl>, priva
     link_.observe(*this, Link::Interest::kNotice);
   }
 
-  void repeat_report(const std::string& id, const Call& call, UnitDone done) {
-    const auto report = registrations_.report(id);
-    if (!report) return done(Status(Code::kNotFound, "the check was removed concurrently"));
-    change(report_request(id, report->status, report->output), call, std::move(done));
-  }
-
   Link& link_;
-  Registrations registrations_;
+  const std::string process_;  // see Claim
+  ServiceCopies copies_;
+  std::map<std::string, ServiceReconciler> services_;
+  std::map<std::string, std::string> service_of_;      // by check
+  std::multimap<std::string, std::string> checks_of_;  // by service
   env::DelayedTasks delayed_;
-  std::map<std::string, Removals> removals_;  // by service ID
-  mutable std::mutex mutex_;                  // guards self_ and known_
+  std::unique_ptr<env::Timer> self_timer_;
+  base::RetryState self_retry_;
+  bool was_down_ = false;
+  mutable std::atomic<bool> self_wanted_ = false;
+  mutable std::mutex mutex_;  // guards self_ and known_
   model::AgentSelf self_;
   bool known_ = false;
 };
@@ -395,7 +328,7 @@ Async<Unit> RemoteAgent::deregister_service(std::string id, Call call) {
 
 Async<Unit> RemoteAgent::register_check(model::CheckSpec spec, Call call) {
   return on_loop<Unit>([spec = std::move(spec), call = std::move(call)](Impl& impl, auto done) mutable {
-    impl.register_check(std::move(spec), call, std::move(done));
+    impl.change(register_request(spec), call, std::move(done));
   });
 }
 
@@ -406,10 +339,9 @@ Async<Unit> RemoteAgent::deregister_check(std::string id, Call call) {
 }
 
 Async<Unit> RemoteAgent::update_check(std::string id, std::string status, std::string output, Call call) {
-  return on_loop<Unit>([id = std::move(id), status = std::move(status), output = std::move(output),
-                        call = std::move(call)](Impl& impl, auto done) mutable {
-    impl.update_check(std::move(id), status, output, call, std::move(done));
-  });
+  return on_loop<Unit>(
+      [id = std::move(id), status = std::move(status), output = std::move(output), call = std::move(call)](
+          Impl& impl, auto done) mutable { impl.update_check(id, status, output, call, std::move(done)); });
 }
 
 Async<std::vector<model::AgentService>> RemoteAgent::services(std::string filter, Call call) {
@@ -473,6 +405,7 @@ Async<std::vector<model::ServiceHealth>> RemoteAgent::service_health_by_name(std
 }
 
 void RemoteAgent::on_token_changed() { impl_->on_token_changed(); }
+void RemoteAgent::retry_now() { impl_->for_each_service(&ServiceReconciler::retry_now); }
 
 model::AgentSelf RemoteAgent::self() const { return impl_->self(); }
 

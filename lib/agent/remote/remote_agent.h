@@ -14,10 +14,8 @@ namespace discovery::remote {
 /// The LocalAgent of a program whose agent is another one, reached over HTTP on the connections of a
 /// RemoteBackend.
 ///
-/// What is registered through it comes back if the agent forgets it, as one in development mode does when it
-/// is started anew: after each doubt about the connection the agent is asked what it has. What was to be
-/// removed while the agent could not be reached is removed later; the caller gets the failure all the same.
-/// A report on a check that the agent has forgotten is repeated once it is there again.
+/// A ServiceReconciler maintains each service that is registered through it, with the checks of its
+/// definition. Other changes are sent once.
 ///
 /// check_history() needs a discoveryd; Consul has no such endpoint, and so gives kNotFound. A change that was
 /// sent in vain gives kUnknownOutcome.
@@ -54,6 +52,8 @@ class RemoteAgent final : public model::LocalAgent {
   Async<model::AgentSelf> fetch_self(Call call);
   /// Call this after Options::token has changed. Threads: the loop's.
   void on_token_changed();
+  /// Repeats failed changes without their pause. Threads: the loop's.
+  void retry_now();
 
  private:
   class Impl;

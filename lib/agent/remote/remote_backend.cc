@@ -19,7 +19,9 @@
 #include "lib/foundation/codec/json_reader.h"
 #include "lib/foundation/env/env.h"
 #include "lib/foundation/env/loop_tasks.h"
+#include "lib/model/errors.h"
 #include "lib/model/kv/history.h"
+#include "lib/model/kv/session.h"
 
 namespace discovery::remote {
 namespace {
@@ -71,8 +73,7 @@ Result<model::Outcome> of_one_key(const model::Outcome& outcome) {
   const auto& errors = std::get<model::TxnResults>(outcome.details->value()).errors;
   const std::string what = errors.empty() ? "the write failed" : errors.front().what;
   if (what.ends_with("index is stale")) return model::Outcome{.result = false};
-  if (what.find("ermission denied") != std::string::npos) return Status(Code::kPermissionDenied, what);
-  return Status(Code::kInternal, what);
+  return model::parse_failure(what, true);
 }
 
 /// What the making of a session is answered with.
@@ -87,6 +88,12 @@ void describe(Archive& archive, MadeSession& made) {
 bool makes_session(const model::Command& command) {
   const auto* session = std::get_if<model::SessionCommand>(&command);
   return session != nullptr && session->verb == model::SessionVerb::kCreate;
+}
+
+Traffic traffic_of(const model::Command& command) {
+  const auto* kv = std::get_if<model::KvOperation>(&command);
+  const bool locks = kv != nullptr && (kv->flags == model::kLockFlags || kv->flags == model::kSemaphoreFlags);
+  return locks || std::holds_alternative<model::SessionCommand>(command) ? Traffic::kLock : Traffic::kProgram;
 }
 
 /// What a change has come to.
@@ -167,13 +174,12 @@ class RemoteBackend::Impl : public std::enable_shared_from_this<Impl> {
     if (Status status = check(command); !status.ok()) return done(std::move(status));
     if (const auto* prepared = std::get_if<model::PreparedQueryCommand>(&command))
       return apply_prepared_query(*link_, *prepared, call, datacenter(call), std::move(done));
-    bool sets_key = false;
+    const Traffic traffic = traffic_of(command);
     auto* kv = std::get_if<model::KvOperation>(&command);
     if (kv != nullptr) {  // a transaction would take it, but nobody could read it then
       if (Status status = check_key(kv->key); !status.ok()) return done(std::move(status));
     }
     if (kv != nullptr && tells_index(*kv)) {
-      sets_key = kv->verb == model::Verb::kSet;
       command = model::TxnCommand{.operations = {std::move(*kv)}};
       done = [done = std::move(done)](Result<model::Outcome> outcome) mutable {
         done(outcome.ok() ? of_one_key(*outcome) : std::move(outcome));
@@ -181,28 +187,34 @@ class RemoteBackend::Impl : public std::enable_shared_from_this<Impl> {
     }
     Result<SpelledCommand> spelled = spell(command, datacenter(call), options_.limits.max_txn_operations);
     if (!spelled.ok()) return done(spelled.status());
-    const bool repeatable = spelled->repeatable || sets_key;
     const bool binds_session = makes_session(command);
-    link_->call(
-        {.message = std::move(spelled->message), .repeatable = repeatable, .binds_session = binds_session},
-        call, [command = std::move(command), done = std::move(done)](Ending ending) mutable {
-          if (!ending.response.ok()) return done(failure_of(ending.response.status(), ending.sent, true));
-          done(read_outcome(command, *ending.response));
-        });
+    link_->call({.message = std::move(spelled->message),
+                 .repeatable = spelled->repeatable,
+                 .binds_session = binds_session,
+                 .traffic = traffic},
+                call, [command = std::move(command), done = std::move(done)](Ending ending) mutable {
+                  if (!ending.response.ok())
+                    return done(failure_of(ending.response.status(), ending.sent, true));
+                  done(read_outcome(command, *ending.response));
+                });
   }
 
   void renew_session(const std::string& id, const Call& call, Async<model::SessionPtr>::Callback done) {
     Result<http1::ClientRequest> message = spell_renewal(id, datacenter(call));
     if (!message.ok()) return done(message.status());
-    link_->call({.message = *std::move(message)}, call, [done = std::move(done)](Ending ending) mutable {
-      if (!ending.response.ok()) return done(failure_of(ending.response.status(), ending.sent, true));
-      if (Status failure = failure_of(*ending.response, true); !failure.ok()) return done(std::move(failure));
-      const auto sessions = decode_answer(model::ListSessions{}, 200, ending.response->body);
-      if (!sessions.ok()) return done(failure_of(sessions.status(), true, true));
-      const auto* found = std::get_if<model::Sessions>(&*sessions);
-      if (found == nullptr || found->size() != 1) return done(makes_no_sense("expected exactly one session"));
-      done(found->front());
-    });
+    link_->call({.message = *std::move(message), .traffic = Traffic::kRenewal}, call,
+                [done = std::move(done)](Ending ending) mutable {
+                  if (!ending.response.ok())
+                    return done(failure_of(ending.response.status(), ending.sent, true));
+                  if (Status failure = failure_of(*ending.response, true); !failure.ok())
+                    return done(std::move(failure));
+                  const auto sessions = decode_answer(model::ListSessions{}, 200, ending.response->body);
+                  if (!sessions.ok()) return done(failure_of(sessions.status(), true, true));
+                  const auto* found = std::get_if<model::Sessions>(&*sessions);
+                  if (found == nullptr || found->size() != 1)
+                    return done(makes_no_sense("expected exactly one session"));
+                  done(found->front());
+                });
   }
 
   void query(model::Query query, model::Read read, Async<model::Answer>::Callback done) {
@@ -320,7 +332,10 @@ class RemoteBackend::Impl : public std::enable_shared_from_this<Impl> {
     if (!waits) read.min_index = 0;
     Result<http1::ClientRequest> message = spell(*asking->query, read, datacenter(read.call));
     if (!message.ok()) return asking->answer(message.status());
-    Request request{.message = *std::move(message), .waits = waits};
+    Request request{.message = *std::move(message),
+                    .waits = waits,
+                    .precedes_change = read.for_lock && !waits,
+                    .traffic = read.for_lock ? Traffic::kLock : Traffic::kProgram};
     if (waits && read.call.timeout == Duration::zero()) request.timeout = patience(read.wait);
     link_->call(std::move(request), read.call, [weak = weak_from_this(), asking](Ending ending) {
       if (const auto self = weak.lock()) return self->on_ending(asking, std::move(ending));

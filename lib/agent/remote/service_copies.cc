@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "lib/agent/remote/registrations.h"
+#include "lib/agent/remote/agent_requests.h"
 
 namespace discovery::remote {
 
@@ -51,9 +51,9 @@ void ServiceCopies::remove_next(std::size_t url, const std::string& after) {
        [this, url, &holder, id = copy->first, kept = copy->second](const Ending& ending) {
          holder.removal.reset();
          if (!ending.response.ok()) return;
-         const Result<Owner> owner = read_owner(ending, id, kept.claim);
-         if (!owner.ok() || !is_leftover(url, id)) return remove_next(url, id);
-         if (*owner == Owner::kSelf) return remove(url, id, kept.token);
+         const Result<ObservedService> seen = read_owner(ending, id, kept.claim);
+         if (!seen.ok() || !is_leftover(url, id)) return remove_next(url, id);
+         if (seen->owner == Owner::kSelf) return remove(url, id, kept.token);
          holder.copies.erase(id);
          remove_next(url, id);
        });
@@ -64,12 +64,9 @@ void ServiceCopies::remove(std::size_t url, const std::string& id, const std::st
     Holder& holder = holders_.at(url);
     holder.removal.reset();
     if (!ending.response.ok()) return;
-    const int status = ending.response->status;
-    // Older agents report an unknown service with 500.
-    const bool is_final = status == 200 || status == 403 || status == 404 ||
-                          ending.response->body.find("Unknown service") != std::string::npos;
-    if (is_final) holder.copies.erase(id);
-    if (status == 200) removed_();
+    const Status status = change_result(ending);
+    if (status.ok() || status.code() == Code::kNotFound) holder.copies.erase(id);
+    if (status.ok()) removed_();
     remove_next(url, id);
   });
 }

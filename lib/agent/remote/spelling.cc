@@ -347,9 +347,7 @@ class CommandSpeller {
     target.add_if("dc", datacenter_);
     http1::ClientRequest message{.method = erases ? "DELETE" : "PUT", .target = std::move(target).take()};
     if (!erases) message.body = command.value;
-    // Who does these again may lose against itself.
-    const bool repeatable = !compares && command.verb != model::Verb::kUnlock;
-    return SpelledCommand{std::move(message), repeatable};
+    return SpelledCommand{std::move(message)};
   }
   Spelled operator()(const model::SessionCommand& command) const {
     const bool creates = command.verb == model::SessionVerb::kCreate;
@@ -368,14 +366,14 @@ class CommandSpeller {
         .method = "PUT",
         .target = std::move(Target("/v1/coordinate/update").add_if("dc", datacenter_)).take()};
     message.body = to_lean_json(CoordinateBody{datacenter_, command.updates.front()});
-    return SpelledCommand{std::move(message), true};
+    return SpelledCommand{std::move(message)};
   }
   Spelled operator()(const model::TxnCommand& command) const {
     if (Status status = check_operations(command.operations, max_operations_); !status.ok()) return status;
     http1::ClientRequest message{.method = "PUT",
                                  .target = std::move(Target("/v1/txn").add_if("dc", datacenter_)).take()};
     message.body = txn_body(command.operations);
-    return SpelledCommand{std::move(message), false};
+    return SpelledCommand{std::move(message)};
   }
   Spelled operator()(const model::HistoryCommand& command) const {
     const std::string& name = command.policy.prefix;
@@ -413,7 +411,7 @@ class CommandSpeller {
     http1::ClientRequest message{.method = method,
                                  .target = std::move(target.add_if("dc", datacenter_)).take()};
     message.body = std::move(json);
-    return SpelledCommand{std::move(message), false};
+    return SpelledCommand{std::move(message)};
   }
   template <class Entity>
   Spelled body(std::string_view verb, const Entity& command) const {
@@ -425,7 +423,7 @@ class CommandSpeller {
     } else {
       message.body = to_lean_json(command);
     }
-    return SpelledCommand{std::move(message), true};
+    return SpelledCommand{std::move(message)};
   }
 
   const std::string_view datacenter_;

@@ -49,7 +49,7 @@ Status check_key(std::string_view key);
 /// A change as a request.
 struct SpelledCommand {
   http1::ClientRequest message;
-  bool repeatable = true;  ///< doing it twice is as good as doing it once
+  bool repeatable = false;  ///< even if another client's write comes in between
 };
 
 /// What makes a change. kInvalidArgument: it cannot be made over HTTP. kResourceExhausted: a transaction of

@@ -40,8 +40,19 @@ Async<model::Outcome> ProgramBackend::apply(model::Command command, Call call) {
 }
 
 Async<model::Answer> ProgramBackend::query(model::Query query, model::Read read) {
+  const bool may_outlast_token = read.call.token.empty() && read.min_index > 0;
   if (read.call.token.empty()) read.call.token = token_;
-  return backend_.query(std::move(query), std::move(read));
+  if (!may_outlast_token) return backend_.query(std::move(query), std::move(read));
+  return Async<model::Answer>::pending(
+      [this, query = std::move(query), read = std::move(read)](Async<model::Answer>::Callback done) mutable {
+        backend_.query(query, read)
+            .then([this, query, read, done = std::move(done)](Result<model::Answer> answer) mutable {
+              if (!acl::is_denial(answer.status()) || read.call.token == token_)
+                return done(std::move(answer));
+              read.call.token.clear();
+              this->query(std::move(query), std::move(read)).then(std::move(done));
+            });
+      });
 }
 
 Async<model::SessionPtr> ProgramBackend::renew_session(std::string id, Call call) {

@@ -59,7 +59,9 @@ Status StackThread::build(MakeStack& make) {
   return {};
 }
 
-StackThread::~StackThread() {
+StackThread::~StackThread() { join(); }
+
+void StackThread::join() {
   if (!thread_.joinable()) return;
   env_->post([this] { stop(); });
   thread_.join();

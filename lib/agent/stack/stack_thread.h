@@ -30,6 +30,8 @@ class StackThread {
                                                     Hooks hooks);
   /// Stops in order. Blocks: at most kStopGrace and some milliseconds.
   ~StackThread();
+  /// Stops as the destructor does.
+  void join();
   StackThread(const StackThread&) = delete;
   StackThread& operator=(const StackThread&) = delete;
 

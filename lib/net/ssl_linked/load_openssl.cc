@@ -1,5 +1,6 @@
 // Binds OpenSSL at link time (DISCOVERY_LINK_OPENSSL).
 
+#include "lib/net/tls/cleanup.h"
 #include "lib/net/tls/openssl.h"
 
 namespace discovery::tls {
@@ -10,6 +11,7 @@ Result<const OpenSsl*> load_openssl() {
 #include "lib/net/tls/openssl_functions.inc"
 #undef DISCOVERY_OPENSSL_FUNCTION
   };
+  [[maybe_unused]] static const bool guarded = (guard_against_cleanup(kLinked), true);
   return &kLinked;
 }
 

@@ -3,6 +3,7 @@
 #include <mutex>
 
 #include "lib/foundation/base/loaded_library.h"
+#include "lib/net/tls/cleanup.h"
 #include "lib/net/tls/openssl.h"
 
 namespace discovery::tls {
@@ -29,6 +30,7 @@ Result<const OpenSsl*> load_openssl() {
 #include "lib/net/tls/openssl_functions.inc"
 #undef DISCOVERY_OPENSSL_FUNCTION
     if (Status status = library.status("TLS needs OpenSSL 3, Debian's libssl3"); !status.ok()) return status;
+    guard_against_cleanup(api);
     resolved = true;
   }
   return &api;

@@ -1,0 +1,271 @@
+#include "lib/agent/remote/service_reconciler.h"
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+#include "lib/agent/remote/agent_requests.h"
+#include "lib/foundation/base/strings.h"
+
+namespace discovery::remote {
+namespace {
+
+/// For requests that no caller waits for. Longer than an agent waits for a leader.
+constexpr Duration kStepTimeout = std::chrono::seconds(10);
+/// How long a removal is repeated while its token is refused.
+constexpr Duration kRefusedRemovalLimit = std::chrono::hours(1);
+
+void complete(ServiceReconciler::Done done, const Status& status) {
+  if (done) status.ok() ? done(Unit()) : done(status);
+}
+
+}  // namespace
+
+ServiceReconciler::ServiceReconciler(Link& link, ServiceCopies& copies, std::string id, std::string process,
+                                     std::function<void()> on_finished)
+    : link_(link),
+      copies_(copies),
+      id_(std::move(id)),
+      on_finished_(std::move(on_finished)),
+      claim_{std::move(process)},
+      timer_(link.env().make_timer()) {
+  link_.observe(*this);
+}
+
+ServiceReconciler::~ServiceReconciler() {
+  lifetime_.end();
+  link_.forget(*this);
+  for (QueuedCall& queued : calls_)
+    queued.done(Status(queued.run ? Code::kCancelled : Code::kUnknownOutcome, "the agent is stopping"));
+  if (waiter_) waiter_(Status(Code::kCancelled, "the agent is stopping"));
+}
+
+void ServiceReconciler::add(model::ServiceSpec spec, const Call& call, Done done) {
+  enqueue(call, std::move(done), [this, spec = std::move(spec)](const Call& limits) mutable {
+    Request request = register_request(spec);
+    write(std::move(request), limits,
+          [this, spec = std::move(spec), token = limits.token,
+           default_token = link_.options().token](const Status& status) mutable {
+            on_added(std::move(spec), token, status);
+            if (default_token != link_.options().token) on_default_token_changed();
+            finish_call(status);
+          });
+  });
+}
+
+void ServiceReconciler::on_added(model::ServiceSpec spec, const std::string& token, const Status& status) {
+  if (!status.ok() && status.code() != Code::kUnknownOutcome) return;
+  if (!status.ok() && desired_) return desired_->register_again();
+  claim_ = claim_of(spec, claim_.process);
+  token_ = token;
+  // Without a lease, the registration cannot be told from another process's.
+  if (!status.ok() && claim_.notes.empty()) return;
+  copies_.note_present(id_, token_, claim_);
+  removing_since_ = status.ok() ? std::nullopt : std::optional(now());
+  if (!status.ok()) return;
+  desired_.emplace(std::move(spec), now());
+  owner_ = Owner::kSelf;
+}
+
+void ServiceReconciler::set_maintenance(std::optional<std::string> reason, const Call& call, Done done) {
+  enqueue(call, std::move(done), [this, reason = std::move(reason)](const Call& limits) {
+    read(limits, [this, reason, limits](const Status& status) {
+      status.ok() ? change_maintenance(reason, limits) : finish_call(status);
+    });
+  });
+}
+
+void ServiceReconciler::change_maintenance(const std::optional<std::string>& reason, const Call& call) {
+  if (!desired_)
+    return finish_call({Code::kNotFound, "the service " + base::go_quote(id_) + " was deregistered"});
+  if (owner_ == Owner::kSuccessor || owner_ == Owner::kPredecessor) {
+    desired_->set_maintenance(reason, false);
+    return finish_call({});
+  }
+  write(maintenance_request(id_, reason.has_value(), reason.value_or("")), call,
+        [this, reason](const Status& status) {
+          if (status.ok() || status.code() == Code::kUnknownOutcome)
+            desired_->set_maintenance(reason, status.ok());
+          finish_call(status);
+        });
+}
+
+void ServiceReconciler::remove(const Call& call, Done done) {
+  step_stop_.request_stop();
+  enqueue(call, std::move(done), [this](const Call& limits) {
+    desired_.reset();
+    removing_since_ = now();
+    deregister(limits, [this](const Status& status) { finish_call(status); });
+  });
+}
+
+void ServiceReconciler::deregister(const Call& call, Next next) {
+  auto end = [this, next = std::move(next)](const Status& result) mutable {
+    const Status status = result.code() == Code::kNotFound ? Status() : result;
+    if (status.ok()) copies_.note_absent(id_);
+    if (status.ok() || (base::is_rejection(status) && now() - *removing_since_ > kRefusedRemovalLimit))
+      removing_since_.reset();
+    next(status);
+  };
+  read(call, [this, call, end = std::move(end)](const Status& status) mutable {
+    if (!status.ok() || owner_ == Owner::kSuccessor || owner_ == Owner::kPredecessor) return end(status);
+    write(deregister_request(true, id_), call, std::move(end));
+  });
+}
+
+void ServiceReconciler::report(const std::string& check, std::string status, std::string output, Done done) {
+  desired_->report(check, std::move(status), std::move(output), now());
+  needs_read_ |= check == lease_of(id_);  // the lease may be a successor's by now
+  await(std::move(done));
+}
+
+void ServiceReconciler::remove_check(const std::string& check, Done done) {
+  desired_->remove_check(check);
+  claim_ = claim_of(desired_->spec(), claim_.process);
+  needs_read_ = true;
+  await(std::move(done));
+}
+
+void ServiceReconciler::await(Done done) {
+  complete(std::exchange(waiter_, std::move(done)), {});
+  advance();
+}
+
+void ServiceReconciler::verify() {
+  needs_read_ = true;
+  advance();
+}
+
+void ServiceReconciler::on_default_token_changed() {
+  if (!token_.empty()) return;
+  if (desired_) desired_->register_again();
+  verify();
+}
+
+void ServiceReconciler::on_up() {
+  needs_read_ = true;
+  // A failed request makes the link check the agent too, which must not cut the backoff short.
+  if (std::exchange(was_down_, false) || !retry_.is_failing()) advance();
+}
+
+void ServiceReconciler::on_down(const Status& /*why*/) {
+  was_down_ = true;
+  if (desired_) desired_->note_outage();
+}
+
+void ServiceReconciler::enqueue(const Call& call, Done done, UniqueFunction<void(const Call&)> run) {
+  constexpr Duration kLongest = std::chrono::hours(24);
+  const Duration timeout = call.timeout > Duration::zero() ? std::min(call.timeout, kLongest)
+                                                           : link_.options().limits.call_timeout;
+  calls_.push_back({std::move(run), call, now() + timeout, std::move(done)});
+  advance();
+}
+
+void ServiceReconciler::advance() {
+  if (std::exchange(busy_, true)) return;
+  timer_->cancel();
+  if (calls_.empty()) return reconcile();
+  QueuedCall& next = calls_.front();
+  next.call.timeout = std::max(next.deadline - now(), Duration(1));
+  std::exchange(next.run, nullptr)(next.call);
+}
+
+void ServiceReconciler::reconcile() {
+  const auto next = [this](const Status& status) { finish_step(status); };
+  const Call patient{.token = token_, .timeout = kStepTimeout};
+  if (recheck_at_ && now() >= *recheck_at_) {
+    recheck_at_.reset();
+    needs_read_ = true;
+    if (!desired_ && !removing_since_ && !claim_.notes.empty()) removing_since_ = now();
+  }
+  if (removing_since_) return deregister(patient, next);
+  if (!desired_) return settle();
+
+  // A lost response must neither cost the lease nor hold up a removal.
+  Call quick = patient;
+  step_stop_ = std::stop_source();
+  quick.stop = step_stop_.get_token();
+  if (const Duration lease = desired_->lease(); lease > Duration::zero())
+    quick.timeout = std::clamp<Duration>(lease / 3, std::chrono::seconds(1), kStepTimeout);
+  if (needs_read_) return read(quick, next);
+  std::optional<DesiredService::Step> step = desired_->next_step(now());
+  if (!step) return settle();
+  write(std::move(step->request), step->part.empty() ? patient : quick,
+        [this, part = step->part](const Status& status) {
+          desired_->note_result(part, status.ok());
+          if (status.ok() && part.empty()) copies_.note_present(id_, token_, claim_);
+          finish_step(status);
+        });
+}
+
+void ServiceReconciler::read(const Call& call, Next next) {
+  send(owner_request(id_), call, [this, next = std::move(next)](const Ending& ending) mutable {
+    Result<ObservedService> seen = read_owner(ending, id_, claim_);
+    needs_read_ = !seen.ok();
+    if (!seen.ok()) return next(seen.status());
+    const bool changed = std::exchange(owner_, seen->owner) != seen->owner;
+    if (!desired_) return next({});
+    if (changed && owner_ == Owner::kSuccessor)
+      log(Level::kInfo,
+          "another process has registered the service ID; this process leaves it alone while that one runs");
+    if (changed && owner_ == Owner::kNobody) log(Level::kInfo, "the agent has lost it; registering it again");
+    owner_ == Owner::kSelf ? copies_.note_present(id_, token_, claim_) : copies_.note_absent(id_);
+    desired_->observe(*std::move(seen), now());
+    next({});
+  });
+}
+
+void ServiceReconciler::write(Request request, const Call& call, Next next) {
+  send(std::move(request), call, [this, next = std::move(next)](const Ending& ending) mutable {
+    const Status status = change_result(ending);
+    needs_read_ |= !status.ok();
+    if (status.code() == Code::kUnknownOutcome) recheck_at_ = now() + kStepTimeout;
+    next(status);
+  });
+}
+
+void ServiceReconciler::send(Request request, const Call& call, Connections::Done done) {
+  request.traffic = Traffic::kRegistration;
+  request.precedes_change = true;
+  link_.call(std::move(request), call, lifetime_.guard(std::move(done)));
+}
+
+void ServiceReconciler::finish_call(const Status& status) {
+  Done done = std::move(calls_.front().done);
+  calls_.pop_front();
+  busy_ = false;
+  advance();
+  complete(std::move(done), status);
+}
+
+void ServiceReconciler::finish_step(const Status& status) {
+  busy_ = false;
+  if (status.ok() || !calls_.empty()) return advance();
+  const bool is_first = !retry_.is_failing();
+  const bool is_new = retry_.note_failure(status);
+  if (is_first && status.code() == Code::kNotFound) return advance();  // the agent has lost the service
+  if (is_new && link_.up()) log(Level::kWarn, "cannot update the agent, retrying: " + status.message());
+  timer_->start(retry_.next_delay(link_.env().random()), [this] {
+    if (link_.up()) advance();  // otherwise on_up() does
+  });
+  complete(std::exchange(waiter_, nullptr), status);
+}
+
+void ServiceReconciler::settle() {
+  busy_ = false;
+  if (retry_.note_success()) log(Level::kInfo, "the agent is up to date again");
+  std::optional<Duration> wake = desired_ ? desired_->next_expiry() : std::nullopt;
+  if (recheck_at_) wake = std::min(wake.value_or(Duration::max()), *recheck_at_);
+  if (wake) {
+    timer_->start(std::max(*wake - now(), Duration::zero()), [this] { advance(); });
+  } else if (!desired_) {
+    timer_->start(Duration::zero(), on_finished_);
+  }
+  complete(std::exchange(waiter_, nullptr), {});
+}
+
+void ServiceReconciler::log(Level level, const std::string& message) const {
+  link_.env().log().write(level, "remote", "service " + base::go_quote(id_) + ": " + message);
+}
+
+}  // namespace discovery::remote

@@ -1,0 +1,112 @@
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <list>
+#include <memory>
+#include <optional>
+#include <stop_token>
+#include <string>
+
+#include "lib/agent/remote/desired_service.h"
+#include "lib/agent/remote/link.h"
+#include "lib/agent/remote/service_copies.h"
+#include "lib/foundation/base/lifetime.h"
+#include "lib/foundation/base/retry.h"
+
+namespace discovery::remote {
+
+/// Brings one service ID on the remote agent to its desired state, or removes it. It has one request in
+/// flight at a time, so none overtakes another. It reads the agent's state with each renewal of the lease and
+/// after each failure, and leaves a service alone that another process has replaced (see ownership.h).
+///
+/// Threads: the loop's. Callbacks must not destroy it.
+class ServiceReconciler final : private Link::Observer {
+ public:
+  using Done = Async<Unit>::Callback;
+
+  /// `process` is as in Claim. `on_finished` is called from the loop once there is nothing to maintain or
+  /// remove, and may destroy this object.
+  ServiceReconciler(Link& link, ServiceCopies& copies, std::string id, std::string process,
+                    std::function<void()> on_finished);
+  ~ServiceReconciler() override;
+  ServiceReconciler(const ServiceReconciler&) = delete;
+  ServiceReconciler& operator=(const ServiceReconciler&) = delete;
+
+  /// Null unless the service should be registered.
+  const DesiredService* desired() const noexcept { return desired_ ? &*desired_ : nullptr; }
+
+  /// \name Calls, which run in order. `done` gets the result of the first attempt.
+  /// @{
+  /// After a failure the previous state stays the desired one.
+  void add(model::ServiceSpec spec, const Call& call, Done done);
+  /// Repeated after kUnknownOutcome.
+  void set_maintenance(std::optional<std::string> reason, const Call& call, Done done);
+  /// Repeated after any failure.
+  void remove(const Call& call, Done done);
+  /// @}
+
+  /// \name Changes of a TTL check of desired(). `done` is called once the agent is up to date, a request
+  /// fails or another such change follows.
+  /// @{
+  void report(const std::string& check, std::string status, std::string output, Done done);
+  void remove_check(const std::string& check, Done done);
+  /// @}
+
+  /// Compares with the agent's state now.
+  void verify();
+  /// Skips the pause after a failure.
+  void retry_now() { advance(); }
+  /// The agent syncs a service with the token that registered it, so it is registered again.
+  void on_default_token_changed();
+
+ private:
+  struct QueuedCall {
+    UniqueFunction<void(const Call&)> run;
+    Call call;
+    Duration deadline;
+    Done done;
+  };
+  using Next = UniqueFunction<void(const Status&)>;
+
+  void on_up() override;
+  void on_down(const Status& why) override;
+
+  void enqueue(const Call& call, Done done, UniqueFunction<void(const Call&)> run);
+  void advance();
+  void on_added(model::ServiceSpec spec, const std::string& token, const Status& status);
+  void change_maintenance(const std::optional<std::string>& reason, const Call& call);
+  void deregister(const Call& call, Next next);
+  void reconcile();
+  void read(const Call& call, Next next);
+  void write(Request request, const Call& call, Next next);
+  void send(Request request, const Call& call, Connections::Done done);
+  void finish_call(const Status& status);
+  void finish_step(const Status& status);
+  void await(Done done);
+  void settle();
+  void log(Level level, const std::string& message) const;
+  Duration now() const { return link_.env().clock().monotonic(); }
+
+  Link& link_;
+  ServiceCopies& copies_;
+  const std::string id_;
+  const std::function<void()> on_finished_;
+  Claim claim_;
+  std::string token_;  ///< empty: the default token
+  std::optional<DesiredService> desired_;
+  std::optional<Duration> removing_since_;
+  Owner owner_ = Owner::kNobody;  ///< by the latest read
+  bool needs_read_ = false;
+  bool busy_ = false;
+  bool was_down_ = false;
+  std::optional<Duration> recheck_at_;  ///< a request without a response may still arrive
+  std::list<QueuedCall> calls_;
+  Done waiter_;
+  std::stop_source step_stop_{std::nostopstate};
+  base::RetryState retry_;
+  std::unique_ptr<env::Timer> timer_;
+  base::Lifetime lifetime_;
+};
+
+}  // namespace discovery::remote

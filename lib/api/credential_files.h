@@ -1,0 +1,35 @@
+#pragma once
+
+#include <memory>
+#include <string>
+
+#include <discovery/agent_options.h>
+
+#include "lib/api/agent_core.h"
+#include "lib/foundation/base/retry.h"
+
+namespace discovery::api {
+
+/// Applies the token and certificate files of an agent's options whenever they change. Polling also sees the
+/// symbolic links that Kubernetes swaps, and network file systems. Threads: the loop's.
+class CredentialFiles final : public Attached {
+ public:
+  /// Create it before the agent reads the files, on any thread.
+  explicit CredentialFiles(const AgentOptions& options);
+
+  /// REQUIRES: `core` belongs to an Agent, and is detached before this object is destroyed.
+  void start(AgentCore& core);
+
+ private:
+  void end() override { timer_.reset(); }
+  void on_settings_changed() override;
+  void poll();
+
+  AgentCore* core_ = nullptr;
+  std::string applied_;  ///< the versions of the files in use
+  std::string seen_;     ///< at the latest poll
+  base::RetryState retry_;
+  std::unique_ptr<env::Timer> timer_;
+};
+
+}  // namespace discovery::api

@@ -1,0 +1,87 @@
+#include "lib/api/process_exit.h"
+
+#include <atomic>
+#include <chrono>
+#include <cstdlib>
+#include <future>
+#include <mutex>
+#include <utility>
+#include <vector>
+
+#include <discovery/agent.h>
+
+#include "lib/api/mode_stack.h"
+#include "lib/foundation/base/fork_mark.h"
+#include "lib/net/tls/cleanup.h"
+
+namespace discovery::api {
+namespace {
+
+struct LiveAgents {
+  struct Entry {
+    std::shared_ptr<AgentCore> core;
+    std::function<void()> stop;
+  };
+  const base::ForkMark process{};
+  std::mutex mutex{};  ///< guards `entries`
+  std::vector<Entry> entries{};
+};
+
+/// Never destroyed, because global agents outlive other statics. A forked child gets its own.
+LiveAgents& live_agents() {
+  static constinit std::atomic<LiveAgents*> current = nullptr;
+  LiveAgents* found = current.load();
+  if (found != nullptr && !found->process.inherited()) return *found;
+  auto fresh = std::make_unique<LiveAgents>();
+  return current.compare_exchange_strong(found, fresh.get()) ? *fresh.release() : *found;
+}
+
+/// Whether `task` has called or dropped its argument by the deadline. A callback may be blocking the loop.
+bool run_on_loop(AgentCore& core, std::chrono::steady_clock::time_point deadline,
+                 void (*task)(AgentCore&, UniqueFunction<void()>)) {
+  if (core.on_loop()) return false;
+  std::promise<void> done;
+  const std::future<void> result = done.get_future();
+  (void)core.post([&core, task, done = std::move(done)]() mutable {
+    task(core, [done = std::move(done)]() mutable { done.set_value(); });
+  });
+  return result.wait_until(deadline) == std::future_status::ready;
+}
+
+void flush_live_agents() {
+  const auto deadline = std::chrono::steady_clock::now() + Agent::kStopGrace;
+  const std::lock_guard lock(live_agents().mutex);
+  for (const LiveAgents::Entry& entry : live_agents().entries)
+    run_on_loop(*entry.core, deadline, [](AgentCore& core, UniqueFunction<void()> done) {
+      ModeStack::of(core.parts()).flush(std::move(done));
+    });
+}
+
+void stop_live_agents() {
+  const auto deregister = [](AgentCore& core, UniqueFunction<void()> done) {
+    core.deregister_all();
+    done();
+  };
+  const std::lock_guard lock(live_agents().mutex);
+  for (const LiveAgents::Entry& entry : live_agents().entries) {
+    if (run_on_loop(*entry.core, std::chrono::steady_clock::now() + Agent::kStopGrace, deregister))
+      entry.stop();
+  }
+}
+
+}  // namespace
+
+void add_exit_handling(std::shared_ptr<AgentCore> core, std::function<void()> stop) {
+  [[maybe_unused]] static const int registered = std::atexit(flush_live_agents);
+  tls::call_before_cleanup(stop_live_agents);
+  const std::lock_guard lock(live_agents().mutex);
+  live_agents().entries.push_back({std::move(core), std::move(stop)});
+}
+
+void remove_exit_handling(const AgentCore& core) {
+  const std::lock_guard lock(live_agents().mutex);
+  std::erase_if(live_agents().entries,
+                [&](const LiveAgents::Entry& entry) { return entry.core.get() == &core; });
+}
+
+}  // namespace discovery::api
