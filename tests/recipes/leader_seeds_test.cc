@@ -3,18 +3,12 @@
 
 #include <array>
 #include <cstdint>
-#include <cstdlib>
 #include <random>
 
 #include "tests/recipes/helpers.h"
 
 namespace discovery::recipes_test {
 namespace {
-
-std::uint64_t from_environment(const char* name, std::uint64_t otherwise) {
-  const char* const text = std::getenv(name);  // NOLINT(concurrency-mt-unsafe): nothing sets it
-  return text == nullptr ? otherwise : std::stoull(text);
-}
 
 class FaultyElection {
  public:
