@@ -27,6 +27,8 @@ PIN(discovery_call_free, void(discovery_call*));
 PIN(discovery_agent_start, int32_t(Options, char* const*, discovery_log_fn, void*, discovery_agent**));
 PIN(discovery_agent_ready, int32_t(discovery_agent*, Limits));
 PIN(discovery_agent_leave, int32_t(discovery_agent*, Limits));
+PIN(discovery_agent_set_token, int32_t(discovery_agent*, const char*, Limits));
+PIN(discovery_agent_reload, int32_t(discovery_agent*, Limits));
 PIN(discovery_agent_http_address, const char*(const discovery_agent*));
 PIN(discovery_agent_free, void(discovery_agent*));
 PIN(discovery_register, int32_t(discovery_agent*, const char*, Options, Limits, discovery_registration**));
