@@ -31,8 +31,10 @@ bool ClusterMember::may_join(raft::ClusterId cluster) const {
     // The servers that a recovery has left behind may be more, but have no leader to add this one.
     constexpr Duration kTimeToBeAdded = std::chrono::seconds(10);
     const std::string chosen = pools_->cluster();
-    return chosen.empty() || chosen == id ||
-           (raft::descends_from(id, chosen) && parts_.env.clock().monotonic() > started_ + kTimeToBeAdded);
+    if (chosen.empty() || chosen == id) return true;
+    const Duration now = parts_.env.clock().monotonic();
+    return raft::descends_from(id, chosen) &&
+           now > first_refused_.try_emplace(cluster, now).first->second + kTimeToBeAdded;
   }
   if (core().last().index <= 1) return true;  // it has only voted for a founder
   return std::ranges::any_of(server::known_servers(*this, parts_.config.datacenter), [&](const auto& server) {

@@ -165,7 +165,7 @@ class ClusterMember final : public server::Neighbours, public rpc::ServerCalls {
   void ask_first(const std::vector<raft::Server>& servers, std::size_t next, int attempt);
 
   const Parts parts_;
-  const Duration started_ = parts_.env.clock().monotonic();
+  mutable std::map<raft::ClusterId, Duration> first_refused_;  // by may_join()
   rpc::Port port_;
   raft::TcpTransport transport_;
   server::RaftLog* log_ = nullptr;

@@ -14,6 +14,7 @@ import shutil
 import signal
 import subprocess
 import sys
+import time
 from pathlib import Path
 
 from harness.agent import DAEMON
@@ -269,7 +270,9 @@ def recovery_beside_cluster():
         wait_for("a write", lambda: call(CLIENT, "kv/data/ours", 1))
         expect("the keys", (others[0].keys(), recovered.keys()), (["ours"], ["theirs"]))
     with step("a new server joins the larger side", needed=True):
-        others.append(Server(OTHER, join=(CLIENT,)))
+        others.append(Server(OTHER, join=()))
+        time.sleep(11)  # longer than it waits for the larger side
+        call(OTHER, f"agent/join/{CLIENT}", "")
         wait_for("the cluster's data", lambda: own_keys(OTHER, "data/") == {"data/ours"})
     with step("an outage does not move the agent"):
         for server in others:

@@ -107,9 +107,13 @@ std::string ClusterChoice::largest(const std::string& datacenter) const {
     if (server.alive() && counts(server)) ++live[server.cluster];
     if (server.rival || descends_from(current, server.cluster)) rivals.insert(server.cluster);
   }
+  const auto has_live_successor = [&](const std::string& cluster) {
+    return std::ranges::any_of(
+        live, [&](const auto& other) { return other.second > 0 && descends_from(other.first, cluster); });
+  };
   std::string best = current;
   for (const auto& [cluster, size] : live) {
-    if (current_size > 0 && superseded_.contains(cluster)) continue;
+    if (superseded_.contains(cluster) && (current_size > 0 || has_live_successor(cluster))) continue;
     const bool is_rival = rivals.contains(cluster);
     if (is_rival && size <= current_size) continue;
     const bool wins_tie = size == live.at(best) && best != current && rivals.contains(best) && !is_rival;

@@ -54,8 +54,8 @@ std::string Node::report_conflict(const Message& message) {
           "If that server joined this cluster while this one was away, transfer its leadership. " + remedy;
     if (awaits_survivors())
       remedy =
-          "All survivors need the same peers.json; if they have it, list only the one with the newest "
-          "data. " +
+          "All survivors need the same peers.json; if they have it, list only the one that recovered the "
+          "most entries, and stop the others. " +
           remedy;
     note(Level::kError, conflict + ". Both keep their data. " + remedy);
   }

@@ -122,6 +122,7 @@ TEST_CASE_METHOD(ChoosingAgent, "An agent follows a recovery once its cluster ha
   SECTION("they have no quorum") {
     CHECK(hears_no_leader(true, 120) == "c");
     CHECK(sees(server_of(kOriginal, "d")) == "c");
+    CHECK(sees(server_of("0000000020000110", "c")) == "c");  // a second recovery
   }
   SECTION("it was an election") {
     hears_leader();
