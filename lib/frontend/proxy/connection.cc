@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "lib/agent/proxycfg/authorize.h"
+#include "lib/foundation/base/reason.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/model/mesh/authority.h"
 #include "lib/model/mesh/spiffe.h"

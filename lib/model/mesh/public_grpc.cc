@@ -6,6 +6,7 @@
 #include "lib/foundation/base/reason.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/model/acl/acl.h"
+#include "lib/model/errors.h"
 #include "lib/model/mesh/authority.h"
 
 namespace discovery::model::public_grpc {
@@ -68,8 +69,10 @@ Async<std::string> logout(Backend& backend, ProtobufReader& reader) {
 
 Result<std::string> sign_response(const Result<Outcome>& outcome) {
   const Status& status = outcome.status();
-  if (mentions(status, "Rate limit reached")) return Status(Code::kResourceExhausted, status.message());
-  if (status.code() == Code::kInternal && !mentions(status, "CA is uninitialized"))
+  std::string_view message = status.message();
+  while (message.starts_with(kRelayedFailure)) message.remove_prefix(kRelayedFailure.size());
+  if (message.starts_with("Rate limit reached")) return Status(Code::kResourceExhausted, status.message());
+  if (status.code() == Code::kInternal && !message.starts_with("CA is uninitialized"))
     return invalid_argument(status.message());
   if (!status.ok()) return status;
   std::string out;
