@@ -97,12 +97,12 @@ void AgentCore::run_queued() {
 void AgentCore::detach() {
   run_queued();
   function_checks_.reset();
-  delayed_.reset();
   while (!attached_.empty()) {
     Attached* attached = *attached_.begin();
     attached_.erase(attached_.begin());
     attached->end();
   }
+  delayed_.reset();  // a task may be the last owner of an attached object
   cluster_views_.reset();
   std::deque<Task> dropped;  // not under the lock: who waits is told, and may ask again
   {

@@ -11,7 +11,7 @@ namespace discovery::recipes_test {
 namespace {
 
 struct SecuredAgent {
-  static std::string secret(char digit) { return std::string("00000000-0000-0000-0000-00000000000") + digit; }
+  static std::string secret(char digit) { return std::string("b0000000-0000-0000-0000-00000000000") + digit; }
   static std::string accessor(char digit) { return "a" + secret(digit).substr(1); }
 
   SecuredAgent() {
@@ -104,14 +104,14 @@ TEST_CASE_METHOD(SecuredAgent, "a write whose response is lost is not sent again
   auto seen = agent->kv().watch("job");
   world.set_link({.min_delay = 50ms, .max_delay = 50ms});
   auto put = program->kv().put("job", "queued").future();
-  REQUIRE(world.run_until([&] { return seen.latest().value->has_value(); }));
+  REQUIRE(world.run_until([&] { return !seen.latest().value->empty(); }));
   world.cut("agent", "program");
   take(agent->kv().put("job", "done"));
   world.run_for(16s);
   world.mend("agent", "program");
   world.run_for(1min);
   CHECK(put.get().status().code() == Code::kUnknownOutcome);
-  CHECK((*seen.latest().value)->value == "done");
+  CHECK(seen.latest().value->at(0).value == "done");
 }
 
 TEST_CASE_METHOD(SecuredAgent,

@@ -31,8 +31,8 @@ struct Limits {
   /// has pulse_timeout to give it.
   Duration pulse = std::chrono::seconds(10);
   Duration pulse_timeout = std::chrono::seconds(5);
-  Duration min_retry = base::kRetryBackoff.first;  ///< after a failure; doubled with each further one
-  Duration max_retry = base::kRetryBackoff.max;
+  Duration min_retry = base::kRetryBackoff.first;    ///< after a failure; doubled with each further one
+  Duration max_retry = 2 * base::kRetryBackoff.max;  ///< a program can have thousands of watches
   Duration grace =
       std::chrono::seconds(1);  ///< so long a first answer is waited for before an old one is shown
 

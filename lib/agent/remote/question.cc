@@ -281,7 +281,9 @@ void Question::trouble(const Status& cause) {
   const bool unreachable = base::is_outage(cause);
   const Status why =
       unreachable ? base::failure(Code::kUnavailable, base::reason_of(cause), cause.message()) : cause;
-  const bool news = causes_.note_failure(why) || trouble_.code() != why.code();
+  // The stream and a blocking query report one limit in different words.
+  const bool news =
+      (causes_.note_failure(why) && why.code() != Code::kResourceExhausted) || trouble_.code() != why.code();
   trouble_ = why;
   if (unreachable) show_kept();
   // A caller that waits for the first view must get the saved one, not this error.

@@ -227,7 +227,7 @@ TEST_CASE("what came of a write is unknown if its answer makes no sense or does 
   CHECK(it.set(model::Verb::kCas).status().code() == Code::kUnknownOutcome);
 }
 
-TEST_CASE("on a kept connection that was closed, what does no harm is repeated") {
+TEST_CASE("on a kept connection that was closed, a write is not repeated") {
   OddWorld it;
   bool closes = false;
   it.answer = [&](const std::string&) {
@@ -239,6 +239,7 @@ TEST_CASE("on a kept connection that was closed, what does no harm is repeated")
   REQUIRE(first.ok());
   CHECK(first->index == 9);
   closes = true;
+  CHECK(it.set().status().code() == Code::kUnknownOutcome);
   CHECK(it.set().ok());
   CHECK(it.count("PUT /v1/txn") == 3);
   closes = true;
