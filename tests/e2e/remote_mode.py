@@ -5,6 +5,7 @@
 """
 
 import functools
+import json
 import os
 import subprocess
 import sys
@@ -35,6 +36,11 @@ def check(program, library, folder):
     selection = [] if library == "client" else ["~[client_only]"]
     done = subprocess.run([f"{BUILD}/tests/remote_mode_{library}", *selection], env={**os.environ, **variables}, timeout=600)
     expect("the exit status", done.returncode, 0)
+    for way in ("global", "local", "openssl-first", "thread-exit") if library == "client" else ():
+        secret = {"CONSUL_HTTP_TOKEN": "replaced"} if way == "thread-exit" else {}
+        done = subprocess.run([f"{BUILD}/tests/exiting_service", way], env={**os.environ, **variables, **secret}, timeout=60)
+        services = json.loads(agent.ask("GET", "/v1/agent/services", None, token).body)
+        expect(f"the exit status and the services after {way}", (done.returncode, services.keys() & set("abcd")), (0, set()))
 
 
 if __name__ == "__main__":

@@ -1,0 +1,70 @@
+// Registers services at the agent of CONSUL_HTTP_ADDR, and exits in the way that its argument names.
+
+#include <pthread.h>
+#include <unistd.h>
+
+#include <cstdlib>
+#include <future>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include <openssl/ssl.h>
+
+#include <discovery/agent.h>
+#include <discovery/c.h>
+
+namespace {
+
+struct Service {
+  std::unique_ptr<discovery::Agent> agent;
+  std::vector<discovery::Registration> registrations;
+
+  void start() {
+    agent = *discovery::Agent::start(*discovery::options_from_environment(std::getenv));
+    // Deregistering several needs new connections.
+    for (const char* name : {"a", "b", "c", "d"})
+      registrations.push_back(*agent->registry().add({.name = name}).get());
+  }
+};
+
+Service global_service;
+
+/// As Python does while it shuts down.
+int end_callback_thread() {
+  discovery_agent* agent = nullptr;
+  discovery_registration* registration = nullptr;
+  discovery_watch* watch = nullptr;
+  std::promise<void> called;
+  const std::future<void> wait = called.get_future();
+  std::promise<void>* unanswered = &called;
+  const auto callback = [](void* user, discovery_code, const discovery_view*) {
+    if (auto* const promise = std::exchange(*static_cast<std::promise<void>**>(user), nullptr))
+      promise->set_value();
+    pthread_exit(nullptr);
+  };
+  if (discovery_agent_start(nullptr, environ, nullptr, nullptr, &agent) != DISCOVERY_OK ||
+      discovery_agent_set_token(agent, "root", nullptr) != DISCOVERY_OK ||
+      discovery_agent_reload(agent, nullptr) != DISCOVERY_OK ||
+      discovery_register(agent, "a", nullptr, nullptr, &registration) != DISCOVERY_OK ||
+      discovery_service_watch(agent, "a", nullptr, &watch) != DISCOVERY_OK ||
+      discovery_watch_on_change(watch, callback, static_cast<void*>(&unanswered)) != DISCOVERY_OK)
+    return 1;
+  wait.wait();
+  discovery_registration_free(registration);
+  discovery_watch_free(watch);
+  discovery_agent_free(agent);
+  return 0;
+}
+
+}  // namespace
+
+int main(int argc, char** argv) {
+  const std::string way = argc > 1 ? argv[1] : "";
+  if (way == "thread-exit") return end_callback_thread();
+  if (way == "openssl-first") OPENSSL_init_ssl(0, nullptr);
+  Service local;
+  (way == "local" ? local : global_service).start();
+  local.registrations.clear();
+  std::exit(0);  // NOLINT(concurrency-mt-unsafe): what is tested
+}
