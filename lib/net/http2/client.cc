@@ -99,8 +99,9 @@ struct ClientConnection::Callbacks {
     Exchange exchange = std::move(found->second);
     self.exchanges_.erase(found);
     if (error != NGHTTP2_NO_ERROR && exchange.failure.ok()) {
-      exchange.failure = Status(
-          Code::kUnavailable, "the server reset the stream with HTTP/2 error code " + std::to_string(error));
+      exchange.failure = base::failure(
+          Code::kUnavailable, error == NGHTTP2_REFUSED_STREAM ? base::Reason::kNotBegun : base::Reason::kNone,
+          "the server reset the stream with HTTP/2 error code " + std::to_string(error));
     }
     self.conclude(exchange);
     return 0;
@@ -222,7 +223,11 @@ std::int32_t ClientConnection::ask(Request request, Answered done, StreamObserve
 }
 
 void ClientConnection::cancel(std::int32_t stream) {
-  if (exchanges_.erase(stream) == 0) return;
+  auto exchange = exchanges_.extract(stream);
+  if (exchange.empty()) return;
+  // `done` may own the observer, for which events may still be queued.
+  if (exchange.mapped().observer != nullptr)
+    decided_.emplace_back([owner = std::move(exchange.mapped().done)] {});
   nghttp2_submit_rst_stream(session_.get(), NGHTTP2_FLAG_NONE, stream, NGHTTP2_CANCEL);
   send();
 }
@@ -249,6 +254,10 @@ void ClientConnection::consume(std::int32_t stream, std::size_t bytes) {
 
 bool ClientConnection::accepts_requests() const {
   return failure_.ok() && nghttp2_session_check_request_allowed(session_.get()) != 0;
+}
+
+std::size_t ClientConnection::stream_limit() const {
+  return nghttp2_session_get_remote_settings(session_.get(), NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS);
 }
 
 void ClientConnection::check_liveness() {

@@ -81,7 +81,8 @@ class ClientConnection {
 
   /// Sends a request. Errors: kUnavailable (the connection broke, or the server gave the request up),
   /// kResourceExhausted (the answer is beyond the limits), kFailedPrecondition (this is no HTTP/2).
-  /// Returns the stream's ID. With an `observer`, which outlives the connection, both bodies are streamed.
+  /// Reason::kNotBegun means that the server has not processed the request.
+  /// Returns the stream's ID. With an `observer`, which lives as long as `done`, both bodies are streamed.
   std::int32_t ask(Request request, Answered done, StreamObserver* observer = nullptr);
   /// Resets a stream. Its `done` is called only if the stream had already ended.
   void cancel(std::int32_t stream);
@@ -94,6 +95,8 @@ class ClientConnection {
   /// @}
   /// False once the connection has failed or the server has announced its end.
   bool accepts_requests() const;
+  /// How many streams the server allows at a time. Further requests wait inside the connection.
+  std::size_t stream_limit() const;
   /// Asks for a sign of life (RFC 9113, section 6.7). Errors: kUnavailable, kFailedPrecondition.
   void ping(Ponged done);
   /// Ends all requests and pings as if the connection had broken for this reason.
