@@ -31,13 +31,15 @@ class DefinitionReader {
     members(value, "service",
             [&](const std::string& key, const hcl::Value& member) { read_key(key, member); });
     if (instance_.name.empty()) fail(value, "name is required");
+    if (base::trim(instance_.name) != instance_.name)
+      fail(value, "name must not begin or end with white space");
     if (instance_.id.empty()) instance_.id = instance_.name;
     if (instance_.address == "0.0.0.0" || instance_.address == "::")
       fail(value, "address cannot be a wildcard");
     if (!instance_.address.empty() && !is_host(instance_.address))
       fail(value, "address must be an IP address or a host name, without a port");
     if (default_port_ != 0) instance_.port = default_port_;
-    if (!problem_.ok()) return {instance_.name, problem_};
+    if (!problem_.ok()) return {std::string(base::trim(instance_.name)), problem_};
     return {instance_.name, instance_, has_checks_};
   }
 
@@ -148,26 +150,45 @@ class DefinitionReader {
   Status problem_;
 };
 
+/// Whether a top-level key other than `service` holds a definition. Few settings of an agent have a name.
+bool is_misplaced_definition(const hcl::Member& setting) {
+  constexpr std::array<std::string_view, 5> kNamed = {"check", "checks", "watches", "segments", "node_meta"};
+  if (std::ranges::find(kNamed, base::to_lower(setting.key)) != kNamed.end()) return false;
+  const auto is_name = [](const hcl::Member& member) {
+    return base::equal_ignoring_case(member.key, "name");
+  };
+  bool found = is_name(setting);
+  DefinitionReader::elements(setting.value, [&](const hcl::Value& block) {
+    found = found || (block.as_object() != nullptr && std::ranges::any_of(*block.as_object(), is_name));
+  });
+  return found;
+}
+
 }  // namespace
 
 Result<std::vector<Definition>> read_definitions(const std::string& path, std::string_view bytes,
-                                                 const std::string& default_address) {
-  // What a full disk leaves of a file that was being rewritten.
-  if (bytes.empty()) return in_context(path, invalid_argument("the file is empty"));
+                                                 const std::string& default_address, bool had_services) {
   const Result<std::string> text = base::decode_user_text(bytes);
   if (!text.ok()) return in_context(path, text.status());
-  const Result<hcl::Value> root = path.ends_with(".json") ? hcl::parse_json(*text) : hcl::parse_hcl(*text);
+  // What a full disk or a failed script leaves of a file that was being rewritten.
+  if (base::trim(*text).empty()) return in_context(path, invalid_argument("the file is empty"));
+  const Result<hcl::Value> root =
+      base::to_lower(path).ends_with(".json") ? hcl::parse_json(*text) : hcl::parse_hcl(*text);
   if (!root.ok()) return in_context(path, root.status());
   if (root->as_object() == nullptr)
     return in_context(path, invalid_argument("the top level must be an object"));
 
   std::vector<Definition> definitions;
+  bool has_list = false;
   for (const hcl::Member& member : *root->as_object()) {
-    if (base::equal_ignoring_case(member.key, "name"))
-      return in_context(path, invalid_argument("a definition must be inside \"service\" or \"services\""));
     if (!base::equal_ignoring_case(member.key, "service") &&
-        !base::equal_ignoring_case(member.key, "services"))
-      continue;
+        !base::equal_ignoring_case(member.key, "services")) {
+      if (!is_misplaced_definition(member)) continue;
+      return in_context(path, invalid_argument("line " + std::to_string(member.value.line()) +
+                                               ": unknown key " + base::go_quote(member.key) +
+                                               "; a definition must be inside \"service\" or \"services\""));
+    }
+    has_list = has_list || !member.value.is_null();
     DefinitionReader::elements(member.value, [&](const hcl::Value& value) {
       Definition& definition = definitions.emplace_back(DefinitionReader().read(value));
       if (!definition.instance.ok()) {
@@ -183,6 +204,9 @@ Result<std::vector<Definition>> read_definitions(const std::string& path, std::s
       instance.node = HostPort{instance.address, instance.port}.to_string();
     });
   }
+  if (had_services && !has_list)
+    return in_context(path, invalid_argument("it no longer defines services; to remove them, write an empty "
+                                             "\"services\" list or delete the file"));
   return definitions;
 }
 

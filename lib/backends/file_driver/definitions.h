@@ -18,8 +18,10 @@ struct Definition {
 
 /// Reads the `service` and `services` keys, and skips an agent's other settings. `path` is for messages, and
 /// selects JSON if it ends in ".json". `bytes` may be in any encoding that editors write. Instances without
-/// an address get `default_address`. kInvalidArgument if the file as a whole cannot be read. Pure.
+/// an address get `default_address`. kInvalidArgument if the file as a whole cannot be read, or if it
+/// `had_services` and now has neither key. Pure.
 Result<std::vector<Definition>> read_definitions(const std::string& path, std::string_view bytes,
-                                                 const std::string& default_address);
+                                                 const std::string& default_address,
+                                                 bool had_services = false);
 
 }  // namespace discovery::backends

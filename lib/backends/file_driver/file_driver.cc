@@ -127,7 +127,7 @@ class FileDriver final : public Driver {
           std::exchange(unsettled_digest_, result->digest) == result->digest && unsettled_ > 0;
       if (index_ != 0 && !repeated && ++unsettled_ < kMaxUnsettledScans)
         return timer_->start(kSettleTime, [this] { scan(); });
-      warn_of_checks(*result);
+      warn_of_ignored(*result);
       current_ = result;
       ++index_;
     }
@@ -146,7 +146,12 @@ class FileDriver final : public Driver {
     }
   }
 
-  void warn_of_checks(const Scan& scan) {
+  void warn_of_ignored(const Scan& scan) {
+    for (const std::string& path : scan.skipped) {
+      if (!current_->skipped.contains(path))
+        host_.env.log().write(Level::kWarn, name(),
+                              "skipping " + base::go_quote(path) + ": its name must end with .json or .hcl");
+    }
     for (const auto& [path, file] : scan.files) {
       const auto before = current_->files.find(path);
       if (!file.definitions ||

@@ -7,6 +7,29 @@
 #include "lib/foundation/hcl/hcl.h"
 
 namespace discovery::backends {
+namespace {
+
+/// An edit is refused as a whole if it breaks a definition, which would remove an instance. One that was
+/// broken before does not block changes to the others.
+Status apply_edit(DefinitionFile& file, const std::string& path, const std::string& bytes,
+                  const std::string& default_address) {
+  bool had_services = false;
+  std::map<std::string_view, int> broken;  // by service
+  for (std::size_t i = 0; file.definitions && i < file.definitions->size(); ++i) {
+    const Definition& each = (*file.definitions)[i];
+    had_services = had_services || each.instance.ok();
+    if (!each.instance.ok()) ++broken[each.service];
+  }
+  Result<std::vector<Definition>> read = read_definitions(path, bytes, default_address, had_services);
+  if (!read.ok()) return read.status();
+  for (const Definition& each : *read) {
+    if (had_services && !each.instance.ok() && --broken[each.service] < 0) return each.instance.status();
+  }
+  file.definitions = std::make_shared<const std::vector<Definition>>(*std::move(read));
+  return {};
+}
+
+}  // namespace
 
 Scan scan_definitions(env::Files& files, const std::string& path, const std::string& default_address,
                       const Scan& previous) {
@@ -15,15 +38,20 @@ Scan scan_definitions(env::Files& files, const std::string& path, const std::str
     return Scan{digest_of(cause.message()), cause, previous.files};
   };
   const Result<std::vector<std::string>> names = files.list(path);
+  Scan scan{.digest = 1};
   std::vector<std::string> paths;
   if (!names.ok()) paths.push_back(path);
   for (const std::string& name : names.ok() ? *names : std::vector<std::string>()) {
     // Editors keep their drafts in hidden files.
-    if ((name.ends_with(".json") || name.ends_with(".hcl")) && !name.starts_with('.'))
+    if (name.starts_with('.')) continue;
+    if (name.ends_with(".json") || name.ends_with(".hcl")) {
       paths.push_back(path + "/" + name);
+    } else {
+      scan.skipped.insert(path + "/" + name);
+      scan.digest = scan.digest * 31 + digest_of(name);
+    }
   }
 
-  Scan scan{.digest = 1};
   std::size_t total = 0;
   for (const std::string& each : paths) {
     const Result<std::string> bytes = files.read(each, hcl::kMaxInput);
@@ -41,10 +69,7 @@ Scan scan_definitions(env::Files& files, const std::string& path, const std::str
     DefinitionFile& file = scan.files[each] =
         before == previous.files.end() ? DefinitionFile() : before->second;
     if (std::exchange(file.digest, digest) == digest && before != previous.files.end()) continue;
-    Result<std::vector<Definition>> read = bytes.ok() ? read_definitions(each, *bytes, default_address)
-                                                      : Result<std::vector<Definition>>(bytes.status());
-    file.error = read.status();
-    if (read.ok()) file.definitions = std::make_shared<const std::vector<Definition>>(*std::move(read));
+    file.error = bytes.ok() ? apply_edit(file, each, *bytes, default_address) : bytes.status();
   }
   return scan;
 }

@@ -3,6 +3,7 @@
 #include <cstddef>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -22,6 +23,7 @@ struct Scan {
   std::size_t digest = 0;
   Status error{};  ///< the path itself cannot be read
   std::map<std::string, DefinitionFile> files{};
+  std::set<std::string> skipped{};  ///< the files of the directory that have other extensions
 };
 
 /// Reads a file, or the *.json and *.hcl files of a directory. Only files that differ from `previous` are
