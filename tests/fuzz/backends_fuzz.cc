@@ -77,7 +77,7 @@ void read_kubernetes(std::string_view bytes) {
 }
 
 void read_dns(std::string_view bytes) {
-  (void)b::read_name_servers(bytes);
+  require(!b::read_resolver_config(bytes).servers.empty());
   for (const auto type : {discovery::dns::Type::kA, discovery::dns::Type::kSrv}) {
     const discovery::dns::QuestionEntry question{*discovery::dns::DomainName::parse("a"), type};
     const auto response = b::decode_response(std::string(bytes), 0, question);

@@ -1,6 +1,7 @@
 #include "lib/backends/dns_driver/dns_answers.h"
 
 #include <algorithm>
+#include <charconv>
 #include <utility>
 #include <variant>
 
@@ -18,6 +19,17 @@ void append_u16(std::string& out, std::uint16_t value) {
 
 /// RFC 2181, section 8: a TTL with its highest bit set counts as zero.
 std::uint32_t ttl_of(const dns::Record& record) { return record.ttl > INT32_MAX ? 0 : record.ttl; }
+
+void read_option(std::string_view option, ResolverConfig& config) {
+  const std::string_view digits = option.substr(option.find(':') + 1);
+  unsigned number = 0;
+  std::from_chars(digits.data(), digits.data() + digits.size(), number);
+  if (option.starts_with("timeout:")) config.timeout = std::chrono::seconds(std::clamp(number, 1U, 30U));
+  if (option.starts_with("attempts:")) config.attempts = std::clamp(number, 1U, 5U);
+  if (option == "rotate") config.rotate = true;
+  if (option == "use-vc") config.use_tcp = true;
+  if (option == "no-aaaa") config.no_aaaa = true;
+}
 
 }  // namespace
 
@@ -59,6 +71,7 @@ std::optional<dns::Message> decode_response(const std::string& bytes, std::uint1
 RecordSet answers_of(const dns::Message& response, const dns::QuestionEntry& question) {
   RecordSet set{.ttl = UINT32_MAX};
   dns::DomainName name = question.name.lower();
+  bool is_alias = false;
   for (int aliases = 0; aliases < kMaxAliases; ++aliases) {
     const auto alias =
         std::find_if(response.answers.begin(), response.answers.end(), [&](const dns::Record& record) {
@@ -67,6 +80,7 @@ RecordSet answers_of(const dns::Message& response, const dns::QuestionEntry& que
     if (alias == response.answers.end()) break;
     name = std::get<dns::DomainName>(alias->data).lower();
     set.ttl = std::min(set.ttl, ttl_of(*alias));
+    is_alias = true;
   }
   for (const dns::Record& record : response.answers) {
     if (record.type != question.type || record.owner.lower() != name) continue;
@@ -74,25 +88,33 @@ RecordSet answers_of(const dns::Message& response, const dns::QuestionEntry& que
     set.ttl = std::min(set.ttl, ttl_of(record));
   }
   if (!set.records.empty()) return set;
-  std::uint32_t absence = 0;  // RFC 2308, section 5
-  for (const dns::Record& record : response.authority) {
-    if (const auto* soa = std::get_if<dns::Soa>(&record.data))
-      absence = std::min(ttl_of(record), soa->minimum);
+  for (const dns::Record& record : response.authority) {  // RFC 2308, sections 2.2 and 5
+    const auto* soa = std::get_if<dns::Soa>(&record.data);
+    if (soa != nullptr && name.wire().ends_with(record.owner.lower().wire()))
+      return {{}, std::min({set.ttl, ttl_of(record), soa->minimum})};
   }
-  return {{}, std::min(set.ttl, absence)};
+  if (!is_alias || response.rcode() != dns::Rcode::kNoError) return {};
+  return {{}, set.ttl, name};
 }
 
-std::vector<std::string> read_name_servers(std::string_view text) {
-  constexpr std::string_view kKeyword = "nameserver";
-  std::vector<std::string> servers;
-  for (std::string_view line : base::split(text, '\n')) {
-    line = base::trim(line.substr(0, line.find_first_of("#;")));
-    if (!line.starts_with(kKeyword)) continue;
-    line = base::trim(line.substr(kKeyword.size()));
-    line = line.substr(0, line.find_first_of(" \t"));
-    if (base::is_ip_address(line)) servers.emplace_back(line);
+ResolverConfig read_resolver_config(std::string_view text) {
+  constexpr std::size_t kMaxServers = 3;
+  ResolverConfig config;
+  for (const std::string_view given : base::split(text, '\n')) {
+    std::string line(base::trim(given.substr(0, given.find_first_of("#;"))));
+    std::ranges::replace(line, '\t', ' ');
+    std::vector<std::string_view> words = base::split(line, ' ');
+    std::erase(words, std::string_view());
+    if (words.size() < 2) continue;
+    if (words[0] == "options") {
+      for (const std::string_view option : words) read_option(option, config);
+    } else if (words[0] == "nameserver" && config.servers.size() < kMaxServers &&
+               base::is_ip_address(words[1].substr(0, words[1].find('%')))) {
+      config.servers.emplace_back(words[1]);
+    }
   }
-  return servers;
+  if (config.servers.empty()) config.servers.emplace_back("127.0.0.1");
+  return config;
 }
 
 }  // namespace discovery::backends

@@ -3,6 +3,7 @@
 /// \file
 /// Queries and responses of a stub resolver. Pure.
 
+#include <chrono>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -27,12 +28,22 @@ struct RecordSet {
   std::vector<dns::Record> records{};
   /// In seconds: the shortest TTL on the way to the records or, if there are none, that of their absence.
   std::uint32_t ttl = 0;
+  /// Set if the response ends with an alias for this name, and says nothing about it.
+  std::optional<dns::DomainName> unresolved{};
 };
 
 /// The answers to `question`, after following aliases.
 RecordSet answers_of(const dns::Message& response, const dns::QuestionEntry& question);
 
-/// The addresses after "nameserver" in a resolv.conf.
-std::vector<std::string> read_name_servers(std::string_view text);
+/// The settings of resolv.conf(5) that apply to absolute names, with glibc's defaults and limits.
+struct ResolverConfig {
+  std::vector<std::string> servers{};  ///< at least one; an IPv6 address may have a zone
+  std::chrono::seconds timeout{5};     ///< of one attempt
+  std::size_t attempts = 2;            ///< for each server
+  bool rotate = false;
+  bool use_tcp = false;
+  bool no_aaaa = false;
+};
+ResolverConfig read_resolver_config(std::string_view text);
 
 }  // namespace discovery::backends

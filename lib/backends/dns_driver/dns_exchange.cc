@@ -6,8 +6,8 @@
 namespace discovery::backends {
 namespace {
 
-constexpr Duration kAttemptTimeout = std::chrono::seconds(2);
-constexpr std::size_t kMinAttempts = 2;
+constexpr std::uint16_t kSystemServerPort = 53;
+constexpr int kMaxAliasQueries = 8;
 /// Consul drops records that do not fit without setting the truncation bit.
 constexpr std::size_t kNearlyFullBytes = kUdpPayloadBytes * 2 / 3;
 
@@ -18,44 +18,69 @@ std::string name_of(dns::Rcode code) {
 
 }  // namespace
 
-DnsExchange::DnsExchange(env::Env& env, health::Dialer& dialer, std::vector<HostPort> servers,
-                         dns::QuestionEntry question, Callback<dns::Message> done)
-    : env_(env),
-      dialer_(dialer),
-      servers_(std::move(servers)),
+void NameServers::configure() {
+  const Result<std::string> text = env.files().read("/etc/resolv.conf", std::size_t{1} << 20);
+  config = read_resolver_config(text.ok() ? *text : "");
+}
+
+DnsExchange::DnsExchange(NameServers& shared, dns::QuestionEntry question, Callback<Answer> done)
+    : shared_(shared),
+      timeout_(shared.config.timeout),
+      servers_(shared.given),
       question_(std::move(question)),
       done_(std::move(done)),
-      timer_(env.make_timer()) {
-  then([this] { begin_attempt(); });
+      timer_(shared.env.make_timer()) {
+  if (servers_.empty()) {
+    for (const std::string& address : shared.config.servers) servers_.push_back({address, kSystemServerPort});
+  }
+  then([this] { begin_query(); });
+}
+
+void DnsExchange::begin_query() {
+  sockets_.clear();
+  large_.reset();
+  failure_ = {};
+  has_answer_ = false;
+  attempts_ = 0;
+  first_server_ = shared_.config.rotate ? shared_.preferred++ : shared_.preferred;
+  id_ = static_cast<std::uint16_t>(shared_.env.random().next());
+  begin_attempt();
 }
 
 void DnsExchange::begin_attempt() {
-  socket_.reset();
   stream_.reset();
-  id_ = static_cast<std::uint16_t>(env_.random().next());
-  timer_->start(kAttemptTimeout, [this] { fail_attempt(Code::kUnavailable, "no valid response"); });
-  dialing_ = dialer_.find(servers_[server_index()].host, kAttemptTimeout,
-                          [this](const Result<health::Dialer::Addresses>& addresses) {
-                            if (!addresses.ok())
-                              return fail_attempt(Code::kUnavailable, addresses.status().message());
-                            send_datagram(addresses->front());
-                          });
+  timer_->start(timeout_, [this] { fail_attempt(Code::kUnavailable, "no valid response"); });
+  dialing_ = shared_.dialer.find(
+      servers_[server_index()].host, timeout_, [this](const Result<health::Dialer::Addresses>& addresses) {
+        if (has_answer_) return;
+        if (!addresses.ok()) return fail_attempt(Code::kUnavailable, addresses.status().message());
+        addresses_ = std::max(addresses_, addresses->size());
+        server_ = {shared_.addresses.choose(*addresses), servers_[server_index()].port};
+        shared_.config.use_tcp ? then([this] { connect(); }) : send_datagram();
+      });
 }
 
 /// A new socket for each query gives it a random port.
-void DnsExchange::send_datagram(const std::string& address) {
-  server_ = {address, servers_[server_index()].port};
-  auto socket = env_.bind({address.find(':') == std::string::npos ? "0.0.0.0" : "::", 0}, {.peer = server_});
-  if (!socket.ok()) return fail_attempt(Code::kUnavailable, socket.status().message());
-  socket_ = *std::move(socket);
-  socket_->on_refused([this] { fail_attempt(Code::kUnavailable, "connection refused"); });
-  socket_->start([this](const env::Datagram& datagram) { on_datagram(datagram.bytes); });
-  socket_->send(server_, encode_query(id_, question_, edns_));
+void DnsExchange::send_datagram() {
+  auto bound = shared_.env.bind({server_.address.find(':') == std::string::npos ? "0.0.0.0" : "::", 0},
+                                {.peer = server_});
+  if (!bound.ok()) return fail_attempt(Code::kUnavailable, bound.status().message());
+  env::DatagramSocket& socket = *sockets_.emplace_back(*std::move(bound));
+  socket.on_refused([this, attempt = attempts_] {
+    if (attempt == attempts_) fail_attempt(Code::kUnavailable, "connection refused");
+  });
+  socket.start([this, attempt = attempts_](const env::Datagram& datagram) {
+    on_datagram(datagram.bytes, attempt != attempts_);
+  });
+  socket.send(server_, encode_query(id_, question_, edns_));
 }
 
-void DnsExchange::on_datagram(const std::string& bytes) {
+void DnsExchange::on_datagram(const std::string& bytes, bool is_late) {
   std::optional<dns::Message> response = decode_response(bytes, id_, question_);
-  if (!response) return;
+  if (!response || has_answer_) return;
+  // The error of an earlier attempt must not end the current one.
+  if (is_late && response->rcode() != dns::Rcode::kNoError && response->rcode() != dns::Rcode::kNameError)
+    return;
   const bool truncated = (response->flags & dns::kTruncatedFlag) != 0;
   if (!truncated && bytes.size() < kNearlyFullBytes) return on_response(*std::move(response));
   if (!truncated) large_ = std::move(response);
@@ -63,10 +88,10 @@ void DnsExchange::on_datagram(const std::string& bytes) {
 }
 
 void DnsExchange::connect() {
-  socket_.reset();
-  timer_->start(kAttemptTimeout, [this] { fail_attempt(Code::kUnavailable, "no response over TCP"); });
-  dialing_ = dialer_.dial(
-      server_.address, server_.port, kAttemptTimeout, [this](Result<std::unique_ptr<env::Stream>> stream) {
+  sockets_.clear();
+  timer_->start(timeout_, [this] { fail_attempt(Code::kUnavailable, "no response over TCP"); });
+  dialing_ = shared_.dialer.dial(
+      server_.address, server_.port, timeout_, [this](Result<std::unique_ptr<env::Stream>> stream) {
         if (!stream.ok()) return fail_attempt(Code::kUnavailable, stream.status().message());
         stream_ = *std::move(stream);
         const std::string query = encode_query(id_, question_, false);
@@ -106,20 +131,34 @@ void DnsExchange::on_response(dns::Message response) {
   const bool knows = (response.flags & (dns::kAuthoritativeFlag | dns::kRecursionAvailableFlag)) != 0;
   if (code == dns::Rcode::kNoError && response.answers.empty() && !knows)
     return fail_attempt(Code::kFailedPrecondition, "the server is neither authoritative nor recursive");
-  then([this, response = std::move(response)]() mutable {
-    std::exchange(done_, nullptr)(std::move(response));
-  });
+  has_answer_ = true;
+  then([this, response = std::move(response)]() mutable { on_answer(std::move(response)); });
+}
+
+void DnsExchange::on_answer(dns::Message response) {
+  if (!shared_.config.rotate) shared_.preferred = server_index();
+  RecordSet set = answers_of(response, question_);
+  alias_ttl_ = set.ttl = std::min(set.ttl, alias_ttl_);
+  if (!set.unresolved)
+    return std::exchange(done_, nullptr)(Answer{std::move(set), std::move(response.additional)});
+  if (++aliases_ > kMaxAliasQueries)
+    return std::exchange(
+        done_, nullptr)(Status(Code::kFailedPrecondition, "too many aliases at " + question_.name.to_text()));
+  question_.name = *set.unresolved;
+  begin_query();
 }
 
 void DnsExchange::fail_attempt(Code code, const std::string& problem) {
+  if (has_answer_) return;
   if (large_ && code == Code::kUnavailable) return on_response(*std::exchange(large_, std::nullopt));
+  shared_.addresses.note_failure(server_.address);
   // A server's error says more than another server's silence.
   if (failure_.ok() || failure_.code() == Code::kUnavailable || code != Code::kUnavailable)
     failure_ =
         in_context("looking up " + question_.name.to_text() + " at " + servers_[server_index()].to_string(),
                    {code, problem});
   then([this] {
-    if (++attempts_ < std::max(kMinAttempts, servers_.size())) return begin_attempt();
+    if (++attempts_ < std::max(shared_.config.attempts, addresses_) * servers_.size()) return begin_attempt();
     std::exchange(done_, nullptr)(Status(failure_));
   });
 }

@@ -7,40 +7,62 @@
 #include <vector>
 
 #include "lib/backends/dns_driver/dns_answers.h"
+#include "lib/backends/driver/address_rotation.h"
 #include "lib/backends/driver/driver.h"
 #include "lib/net/dial/dial.h"
 
 namespace discovery::backends {
 
-/// One question to the name servers in turn: over UDP, and over TCP if the response may be incomplete.
-/// Destroying it cancels it.
+/// What the queries of one agent share. Threads: the loop's.
+struct NameServers {
+  /// Reads resolv.conf. Call it before the first query. Blocks on the disk.
+  void configure();
+
+  env::Env& env;
+  const std::vector<HostPort> given;  ///< empty: those of resolv.conf
+  health::Dialer dialer{env};
+  AddressRotation addresses{};  ///< of servers that are given by name
+  ResolverConfig config{};
+  std::size_t preferred = 0;  ///< the server that answered last
+};
+
+/// One question to the name servers in turn: over UDP, and over TCP if the response may be incomplete. It
+/// follows aliases that a response leaves unresolved. Destroying it cancels it.
 class DnsExchange {
  public:
-  /// `done` gets a response with NOERROR or NXDOMAIN, from the loop, and may destroy this. kUnavailable: no
-  /// server responded. kFailedPrecondition: one responded with an error. REQUIRES: there is a
-  /// server.
-  DnsExchange(env::Env& env, health::Dialer& dialer, std::vector<HostPort> servers,
-              dns::QuestionEntry question, Callback<dns::Message> done);
+  struct Answer {
+    RecordSet set;
+    std::vector<dns::Record> additional;
+  };
 
-  /// The server that was asked last.
-  std::size_t server_index() const noexcept { return attempts_ % servers_.size(); }
+  /// `done` is called from the loop, and may destroy this. kUnavailable: no server responded.
+  /// kFailedPrecondition: one responded with an error. `shared` outlives it.
+  DnsExchange(NameServers& shared, dns::QuestionEntry question, Callback<Answer> done);
 
  private:
+  std::size_t server_index() const noexcept { return (first_server_ + attempts_) % servers_.size(); }
+  void begin_query();
   void begin_attempt();
-  void send_datagram(const std::string& address);
-  void on_datagram(const std::string& bytes);
+  void send_datagram();
+  void on_datagram(const std::string& bytes, bool is_late);
   void connect();
   void read_stream();
   void on_response(dns::Message response);
+  void on_answer(dns::Message response);
   void fail_attempt(Code code, const std::string& problem);
   /// Runs `next` after the running callback, whose socket it may close.
   void then(UniqueFunction<void()> next) { timer_->start({}, std::move(next)); }
 
-  env::Env& env_;
-  health::Dialer& dialer_;
-  const std::vector<HostPort> servers_;
-  const dns::QuestionEntry question_;
-  Callback<dns::Message> done_;
+  NameServers& shared_;
+  const Duration timeout_;
+  std::vector<HostPort> servers_;
+  dns::QuestionEntry question_;
+  Callback<Answer> done_;
+  std::size_t first_server_ = 0;
+  std::size_t addresses_ = 1;  // the most that a server's name has had
+  int aliases_ = 0;
+  std::uint32_t alias_ttl_ = UINT32_MAX;
+  bool has_answer_ = false;
   std::size_t attempts_ = 0;
   std::uint16_t id_ = 0;
   bool edns_ = true;
@@ -50,7 +72,7 @@ class DnsExchange {
   std::string out_, in_;
   std::array<char, 4096> buffer_{};
   std::unique_ptr<health::Dialer::Attempt> dialing_;
-  std::unique_ptr<env::DatagramSocket> socket_;
+  std::vector<std::unique_ptr<env::DatagramSocket>> sockets_;  // of all attempts, for late responses
   std::unique_ptr<env::Stream> stream_;
   const std::unique_ptr<env::Timer> timer_;
 };

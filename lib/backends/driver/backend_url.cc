@@ -130,8 +130,11 @@ Result<HostPort> parse_host_port(std::string_view text, std::uint16_t default_po
     const char lower = base::to_lower(c);
     return (lower >= 'a' && lower <= 'z') || base::is_digit(c) || c == '.' || c == '-' || c == '_';
   };
-  const bool is_host = bracketed ? end < text.size() && base::is_ip_address(host)
-                                 : !host.empty() && std::all_of(host.begin(), host.end(), is_name_byte);
+  const bool is_dotted_number =
+      host.find('.') != host.npos && host.find_first_not_of("0123456789.") == host.npos;
+  const bool is_name =
+      !bracketed && !is_dotted_number && !host.empty() && std::all_of(host.begin(), host.end(), is_name_byte);
+  const bool is_host = is_name || ((!bracketed || end < text.size()) && base::is_ip_address(host));
   const Result<std::uint64_t> number = port.empty()
                                            ? std::uint64_t{default_port}
                                            : base::parse_go_uint(port.starts_with(':') ? port.substr(1) : "");

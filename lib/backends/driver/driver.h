@@ -19,6 +19,7 @@
 
 #include "lib/api/direct_backend.h"
 #include "lib/backends/driver/backend_url.h"
+#include "lib/foundation/base/retry.h"
 #include "lib/foundation/env/env.h"
 #include "lib/model/agent/local_agent.h"
 #include "lib/model/backend.h"
