@@ -15,6 +15,13 @@
 namespace discovery::backends {
 namespace {
 
+/// Such a name is valid, but may only look like the intended one.
+bool has_unusual_name(const Definition& definition) {
+  return definition.service.ends_with('.') ||
+         base::to_lower(definition.service).find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-_.") !=
+             std::string::npos;
+}
+
 /// Scans while there are followers. It compares contents, which also works for network file systems and for
 /// the symbolic links of Kubernetes volumes.
 class FileDriver final : public Driver {
@@ -127,7 +134,7 @@ class FileDriver final : public Driver {
           std::exchange(unsettled_digest_, result->digest) == result->digest && unsettled_ > 0;
       if (index_ != 0 && !repeated && ++unsettled_ < kMaxUnsettledScans)
         return timer_->start(kSettleTime, [this] { scan(); });
-      warn_of_ignored(*result);
+      log_warnings(*result);
       current_ = result;
       ++index_;
     }
@@ -146,7 +153,7 @@ class FileDriver final : public Driver {
     }
   }
 
-  void warn_of_ignored(const Scan& scan) {
+  void log_warnings(const Scan& scan) {
     for (const std::string& path : scan.skipped) {
       if (!current_->skipped.contains(path))
         host_.env.log().write(Level::kWarn, name(),
@@ -157,6 +164,12 @@ class FileDriver final : public Driver {
       if (!file.definitions ||
           (before != current_->files.end() && before->second.definitions == file.definitions))
         continue;
+      if (const auto odd = std::ranges::find_if(*file.definitions, has_unusual_name);
+          odd != file.definitions->end()) {
+        host_.env.log().write(Level::kWarn, name(),
+                              base::go_quote(path) + ": the service name " +
+                                  base::go_quote(odd->service.substr(0, 100)) + " has unusual characters");
+      }
       if (std::none_of(file.definitions->begin(), file.definitions->end(),
                        std::mem_fn(&Definition::has_checks)))
         continue;
