@@ -26,6 +26,23 @@ TEST_CASE("the name of a Lease follows from its key alone") {
     CHECK(is_object_name(lease_name(key)));
 }
 
+TEST_CASE("a holder is respected after a gap, unless it has released the Lease or has a successor") {
+  using std::chrono::seconds;
+  const auto until = [](const LeaseRecord& next, bool after_gap) {
+    LeaseProtection protection;
+    protection.observe({.uid = "u", .holder = "a", .seconds = 10, .transitions = 1, .signature = "held"},
+                       true, {});
+    protection.observe(next, after_gap, seconds(4));
+    protection.observe(next, true, seconds(5));
+    return protection.until() / seconds(1);
+  };
+  CHECK(until({}, false) == 10);
+  CHECK(until({}, true) == 14);
+  CHECK(until({.uid = "v", .transitions = 2, .signature = "recreated"}, true) == 14);
+  CHECK(until({.uid = "u", .seconds = 1, .transitions = 1, .signature = "released"}, true) == 4);
+  CHECK(until({.uid = "u", .seconds = 1, .transitions = 2, .signature = "released by the next"}, true) == 4);
+}
+
 TEST_CASE("a term protects its Lease until its holder releases it or another elector takes over") {
   const std::string term = Term{3, 7, 16, 42, "us"}.to_text();
   CHECK(lease_with("us", 3, term).leader() == Leader{std::string("a\0", 2), "us", 7});

@@ -33,6 +33,7 @@ void read_url(std::string_view text) {
 
 void read_etcd(std::string_view bytes) {
   (void)b::etcd::decode_range(bytes);
+  (void)b::etcd::decode_cluster_id(bytes);
   (void)b::etcd::decode_txn(bytes);
   (void)b::etcd::decode_watch(bytes);
   (void)b::etcd::decode_lease(bytes);

@@ -128,7 +128,7 @@ Result<ClusterAccess> access_from_context(Lookup& lookup, const std::vector<Kube
   if (!context.ok()) return context.status();
   const Result<KubeSection> cluster = find_section(configs, "cluster", context->node["cluster"].text);
   if (!cluster.ok()) return cluster.status();
-  ClusterAccess access;
+  ClusterAccess access{.context = name};
   if (Status status = apply_cluster(lookup, *cluster, access); !status.ok()) return status;
   if (context->node["user"].empty()) return access;
   const Result<KubeSection> user = find_section(configs, "user", context->node["user"].text);
@@ -164,7 +164,7 @@ std::vector<std::string> named_kubeconfigs(const Lookup& lookup) {
 
 }  // namespace
 
-Result<ClusterAccess> load_cluster_access(Lookup& lookup) {
+Result<ClusterAccess> load_cluster_access(Lookup& lookup, const std::string& context_name) {
   std::vector<std::string> paths = named_kubeconfigs(lookup);
   const bool named = !paths.empty();
   if (!named) paths.emplace_back("~/.kube/config");
@@ -182,7 +182,7 @@ Result<ClusterAccess> load_cluster_access(Lookup& lookup) {
     configs.push_back({path, *std::move(root)});
   }
   for (const KubeSection& config : configs) {
-    const std::string& context = config.node["current-context"].text;
+    const std::string& context = context_name.empty() ? config.node["current-context"].text : context_name;
     if (context.empty()) continue;
     const Result<ClusterAccess> access = access_from_context(lookup, configs, context, named);
     return access.ok() ? access : prefixed(config.path, access.status());

@@ -23,11 +23,13 @@ struct ClusterAccess {
   std::string basic_auth{};  ///< instead of a token: the user name and password, in base64
   std::string tls_server_name{};
   std::optional<ExecPlugin> plugin{};  ///< to be run for the credentials
+  std::string context{};               ///< its name; empty for a service account
 };
 
 /// Reads the current context of the entry's `kubeconfig`, of the files in KUBECONFIG or of ~/.kube/config.
 /// Without one, it uses the pod's service account. kInvalidArgument for malformed files and unsupported
 /// settings, kFailedPrecondition if there is no source, and the errors of Files::read(). Blocks: reads files.
-Result<ClusterAccess> load_cluster_access(Lookup& lookup);
+/// `context_name`, if given, replaces the current context.
+Result<ClusterAccess> load_cluster_access(Lookup& lookup, const std::string& context_name = {});
 
 }  // namespace discovery::cloud

@@ -55,7 +55,7 @@ Status in_context(std::string_view context, const Status& failure) {
       std::string(context.substr(0, kMaxPart)) + ": " + failure.message().substr(0, kMaxPart);
   std::replace_if(
       message.begin(), message.end(), [](unsigned char c) { return c < ' ' || c == 0x7F; }, ' ');
-  return {failure.code(), std::move(message)};
+  return base::reworded(failure, std::move(message));
 }
 
 }  // namespace discovery::backends

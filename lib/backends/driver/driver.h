@@ -19,6 +19,7 @@
 
 #include "lib/api/direct_backend.h"
 #include "lib/backends/driver/backend_url.h"
+#include "lib/foundation/base/reason.h"
 #include "lib/foundation/base/retry.h"
 #include "lib/foundation/env/env.h"
 #include "lib/model/agent/local_agent.h"
@@ -102,7 +103,7 @@ class Registrar {
 struct Host {
   env::Env& env;
   const AgentOptions& options;
-  /// Returns a token to hold during a request, so that a stopping agent waits for it.
+  /// Returns a token to hold during each request of a change, so that a stopping agent waits for it.
   std::function<std::shared_ptr<void>()> begin_request;
   /// Logs and counts a record that is skipped.
   std::function<void(const Status&)> report_bad_record;
@@ -169,15 +170,9 @@ Result<std::unique_ptr<Driver>> make_kubernetes_driver(const Host& host, const B
 /// The failure for an optional backend that the client library lacks.
 Status not_built_in(const std::string& name);
 
-/// Whether a later attempt may succeed without a change of settings.
-inline bool is_transient(const Status& failure) {
-  return failure.code() == Code::kUnavailable || failure.code() == Code::kDeadlineExceeded ||
-         failure.code() == Code::kUnknownOutcome;
-}
-
-/// Whether a connection has failed in a way that rotated files may fix.
-inline bool concerns_certificate(const Status& failure) {
-  return failure.message().find("certificate") != std::string::npos;
+/// `failure` with another code, and the same message and reason. Pure.
+inline Status with_code(Code code, const Status& failure) {
+  return base::failure(code, base::reason_of(failure), failure.message());
 }
 
 /// `failure` with "context: " in front, as one line of bounded length. Pure.

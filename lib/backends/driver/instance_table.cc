@@ -81,11 +81,6 @@ void InstanceTable::erase(std::string_view record) {
   records_.erase(found);
 }
 
-const Instances* InstanceTable::find(std::string_view record) const {
-  const auto found = records_.find(record);
-  return found == records_.end() ? nullptr : &found->second.instances;
-}
-
 void InstanceTable::note_problem(std::string_view record, const Status& problem) {
   const auto found = problems_.find(record);
   if (found != problems_.end() && found->second == problem) return;
@@ -143,7 +138,7 @@ InstancePtr InstanceTable::visible(std::span<const InstancePtr> duplicates) cons
     return std::any_of(instance->tags.begin(), instance->tags.end(),
                        [&](const std::string& tag) { return base::equal_ignoring_case(tag, wanted); });
   };
-  if (query_.passing_only && instance->health != Health::kPassing) return nullptr;
+  if (query_.passing_only && instance->health != Health::kPassing && !instance->is_protected) return nullptr;
   return std::all_of(query_.tags.begin(), query_.tags.end(), has_tag) ? instance : nullptr;
 }
 

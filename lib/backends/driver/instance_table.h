@@ -36,8 +36,6 @@ class InstanceTable {
   /// stored, in the same order.
   const Instances& set(std::string_view record, Instances instances, const Status& problem = {});
   void erase(std::string_view record);
-  /// Null if there is no such record.
-  const Instances* find(std::string_view record) const;
 
   /// Emits the state, at most once a millisecond.
   void commit(Index index, const Status& stale = {});

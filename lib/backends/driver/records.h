@@ -10,7 +10,6 @@
 #include <utility>
 
 #include "lib/backends/driver/driver.h"
-#include "lib/foundation/base/backoff.h"
 
 namespace discovery::backends {
 
@@ -25,7 +24,7 @@ class RecordObserver {
   virtual void on_delete(std::string_view key) = 0;
   /// The records so far are the state at `index`.
   virtual void on_commit(Index index) = 0;
-  /// The state is no longer current. The source keeps trying, and begins with a listing.
+  /// The state is no longer current. The source keeps trying, and then lists or continues.
   virtual void on_error(const Status& cause) = 0;
 };
 
@@ -36,7 +35,7 @@ class Resync {
       : env_(env), list_(std::move(list)), report_(std::move(report)), timer_(env.make_timer()) {}
 
   void on_listing_failed(const Status& cause) {
-    timer_->start(kBackoff.jittered(failed_listings_++, env_.random()), list_);
+    timer_->start(base::kRetryBackoff.jittered(failed_listings_++, env_.random()), list_);
     report(cause);
   }
 
@@ -49,20 +48,19 @@ class Resync {
   void on_watch_lost(const Status& cause) {
     if (env_.clock().monotonic() > std::exchange(stable_at_, Duration::max())) lost_watches_ = 0;
     const Duration delay =
-        lost_watches_ == 0 ? Duration() : kBackoff.jittered(lost_watches_ - 1, env_.random());
+        lost_watches_ == 0 ? Duration() : base::kRetryBackoff.jittered(lost_watches_ - 1, env_.random());
     ++lost_watches_;
     timer_->start(delay, list_);
     if (cause.code() != Code::kUnavailable || delay > kNoticeable) report(cause);
   }
 
  private:
-  static constexpr base::Backoff kBackoff{std::chrono::milliseconds(100), std::chrono::seconds(5), 0.5};
   static constexpr Duration kStableAfter = std::chrono::seconds(10);
   static constexpr Duration kNoticeable = std::chrono::milliseconds(500);
 
   /// kDeadlineExceeded is for the caller's own timeout.
   void report(const Status& cause) {
-    report_(is_transient(cause) ? Status(Code::kUnavailable, cause.message()) : cause);
+    report_(base::is_outage(cause) ? with_code(Code::kUnavailable, cause) : cause);
   }
 
   env::Env& env_;

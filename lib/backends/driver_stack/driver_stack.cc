@@ -1,5 +1,6 @@
 // The stack of an agent whose URL selects a driver.
 
+#include <list>
 #include <memory>
 #include <optional>
 #include <string>
@@ -67,11 +68,8 @@ class DriverStack final : public api::ModeStack, public api::DirectBackend {
   }
 
   /// Waits for requests under way, such as a deregistration.
-  void shutdown(Duration grace, UniqueFunction<void()> done) override {
-    stopped_ = std::move(done);
-    grace_ = env_.make_timer();
-    grace_->start(requests_ == 0 ? Duration() : grace, [this] { std::exchange(stopped_, nullptr)(); });
-  }
+  void shutdown(Duration grace, UniqueFunction<void()> done) override { when_idle(grace, std::move(done)); }
+  void flush(UniqueFunction<void()> done) override { when_idle(kMaxFlushTime, std::move(done)); }
 
   node::Parts parts() override {
     return {.env = &env_,
@@ -89,14 +87,16 @@ class DriverStack final : public api::ModeStack, public api::DirectBackend {
   Status set_credentials(AgentOptions options) override {
     const bool sets_token = options.token != options_.token || options.token_file != options_.token_file;
     if (sets_token && !driver_->uses_token()) return unsupported("a token with this URL");
-    if (!sets_token && !driver_->uses_tls()) return unsupported("TLS options with this URL");
+    if (!sets_token && !driver_->uses_tls() &&
+        (options.token_file.empty() || api::names_certificates(options.tls)))
+      return unsupported("TLS options with this URL");
     Status status = driver_->load_credentials(options);
     if (status.ok()) options_ = std::move(options);
     return status;
   }
   Status reload() override { return driver_->load_credentials(options_); }
   Status readiness() override { return {}; }
-  void leave(UniqueFunction<void()> done) override { done(); }
+  void leave(UniqueFunction<void()> done) override { flush(std::move(done)); }
   void request(http1::ClientRequest, const Call&, Responded done) override {
     done(unsupported("Consul's HTTP API or snapshots"));
   }
@@ -136,17 +136,42 @@ class DriverStack final : public api::ModeStack, public api::DirectBackend {
   }
 
  private:
+  /// By then, each request that began earlier with the default timeout has ended.
+  static constexpr Duration kMaxFlushTime = std::chrono::seconds(20);
+
+  struct IdleWaiter {
+    UniqueFunction<void()> done;
+    std::unique_ptr<env::Timer> limit;
+  };
+
   std::shared_ptr<void> begin_request() {
     ++requests_;
     return {nullptr, lifetime_.guard([this](void*) {
-              if (--requests_ > 0 || !stopped_) return;
-              // The end of one request may start the next.
-              env_.post(lifetime_.guard([this] {
-                if (requests_ > 0 || !stopped_) return;
-                grace_->cancel();
-                std::exchange(stopped_, nullptr)();
-              }));
+              --requests_;
+              check_idle();
             })};
+  }
+
+  void when_idle(Duration limit, UniqueFunction<void()> done) {
+    const auto waiter = waiters_.insert(waiters_.end(), IdleWaiter{std::move(done), env_.make_timer()});
+    waiter->limit->start(limit, [this, waiter] { wake(waiter); });
+    check_idle();
+  }
+
+  /// Decides from the loop, because the end of one request may start the next.
+  void check_idle() {
+    if (requests_ > 0 || waiters_.empty()) return;
+    env_.post(lifetime_.guard([this] {
+      if (requests_ == 0 && !waiters_.empty()) wake(waiters_.begin());
+    }));
+  }
+
+  /// May destroy this.
+  void wake(std::list<IdleWaiter>::iterator waiter) {
+    UniqueFunction<void()> done = std::move(waiter->done);
+    waiters_.erase(waiter);
+    check_idle();
+    done();
   }
 
   void report(const Status& record) {
@@ -165,8 +190,7 @@ class DriverStack final : public api::ModeStack, public api::DirectBackend {
   metrics::Series* bad_records_ = nullptr;
   base::Lifetime lifetime_;
   std::size_t requests_ = 0;
-  UniqueFunction<void()> stopped_;  // while it shuts down
-  std::unique_ptr<env::Timer> grace_;
+  std::list<IdleWaiter> waiters_;
   const Host host_;
   std::unique_ptr<Driver> driver_;
   std::unique_ptr<remote::AnswerFiles> files_;

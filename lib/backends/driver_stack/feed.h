@@ -104,6 +104,7 @@ class Feed {
   void on_snapshot(const Snapshot<T>& snapshot) {
     grace_->cancel();
     known_.reset();
+    causes_.note_success();
     const bool live = snapshot.stale.ok();
     if (live) updated_at_ = context_.env.clock().wall();
     if (view_ && view_->value == snapshot.value && view_->meta.live == live &&
@@ -122,7 +123,7 @@ class Feed {
   }
 
   void on_error(const Status& cause) {
-    const bool is_news = error_.code() != cause.code();
+    const bool is_news = causes_.note_failure(cause) || error_.code() != cause.code();
     error_ = cause;
     if (view_ && view_->meta.live) {
       unsaved_ = !saved_name_.empty();  // with the time of the last contact
@@ -131,7 +132,7 @@ class Feed {
       tell({*view_});
     }
     if (cause.code() == Code::kPermissionDenied || cause.code() == Code::kUnauthenticated) forget();
-    if (is_transient(cause)) fall_back();
+    if (base::is_outage(cause)) fall_back();
     if (is_news && !loading_) tell({cause});
   }
 
@@ -154,7 +155,7 @@ class Feed {
     loading_ = true;
     context_.files->load(saved_name_, lifetime_.guard([this](const Result<remote::KeptAnswer>& kept) {
       loading_ = false;
-      if (!view_ && kept.ok() && (error_.ok() || is_transient(error_))) show_saved(*kept);
+      if (!view_ && kept.ok() && (error_.ok() || base::is_outage(error_))) show_saved(*kept);
       if (!error_.ok()) tell({error_});
     }));
   }
@@ -185,6 +186,7 @@ class Feed {
   std::optional<View<T>> view_;
   Status bad_record_;
   Status error_;  // why view_ is not current
+  base::RetryState causes_;
   WallTime updated_at_{};
   std::uint64_t epoch_ = 1;
   bool fell_back_ = false;

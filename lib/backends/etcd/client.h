@@ -2,26 +2,26 @@
 
 #include <chrono>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
-#include <set>
 #include <stop_token>
 #include <string>
-#include <vector>
+#include <utility>
 
 #include "lib/backends/driver/driver.h"
-#include "lib/backends/etcd/messages.h"
+#include "lib/backends/etcd/cluster.h"
+#include "lib/backends/etcd/streams.h"
 #include "lib/foundation/base/lifetime.h"
 #include "lib/net/dial/opening.h"
 #include "lib/net/grpc/client_protocol.h"
 
 namespace discovery::backends::etcd {
 
-struct Credentials {
-  std::shared_ptr<const tls::Context> tls{};  ///< null: plain text
-  std::string server_name{};
-  std::string user{};
-  std::string password{};
+enum class Work : std::uint8_t {
+  kChange,  ///< a stopping agent waits for it
+  kRead,
+  kRenewal,  ///< overtakes the others; its timeout makes the client leave a silent member
 };
 
 /// What a request is for, and how long it may take.
@@ -29,23 +29,24 @@ struct Purpose {
   std::string what{};  ///< for errors: "reading app/key"
   Duration timeout{};  ///< 0: the default
   std::stop_token stop{};
+  Work work = Work::kChange;
+  bool needs_leader = true;  ///< a member without one refuses at once
 };
 
-/// Calls an etcd cluster over one HTTP/2 connection, and moves to the next member when that one fails, stalls
-/// or has no leader. Callbacks come from the loop, and are dropped with the client. A write that may have
-/// reached a member fails with kUnknownOutcome, and is never repeated.
+/// Calls an etcd cluster over one HTTP/2 connection, and moves to the next address when that one fails,
+/// stalls or has no leader. Requests that were sent keep their connection until they end; those beyond the
+/// stream limit wait here. Callbacks come from the loop, and are dropped with the client. A write that may
+/// have reached a member fails with kUnknownOutcome, and is never repeated.
 class Client {
  public:
-  /// `probe_key` is read to see whether the member is in contact with a quorum. `reload_credentials` is
-  /// called after they were refused. `host` outlives it.
-  Client(const Host& host, std::vector<HostPort> members, Credentials credentials,
-         std::function<void()> reload_credentials, std::string probe_key);
+  /// What happens to a write when its member stalls. Callers that reconcile need not wait for its timeout.
+  enum class StalledWrites : std::uint8_t { kAwait, kFail };
+
+  /// The references outlive it.
+  Client(const Host& host, Cluster& cluster, StalledWrites stalled_writes);
   ~Client();
   Client(const Client&) = delete;
   Client& operator=(const Client&) = delete;
-
-  /// For later connections and logins.
-  void set_credentials(Credentials credentials) { credentials_ = std::move(credentials); }
 
   /// \name The views in a response are valid during its callback
   /// @{
@@ -60,10 +61,8 @@ class Client {
   /// A linearizable read.
   void confirm_quorum(Purpose purpose, Callback<Unit> done);
 
-  /// Receives the responses of a watch, and at last the cause of its end: kDeadlineExceeded if the member has
-  /// stalled. It may destroy the stream.
-  using OnWatch = std::function<void(const Result<WatchResponse>&)>;
-  /// Call it right after a response, while the connection is known to work.
+  /// Call it right after a response; null if the connection has ended since. The watch ends with
+  /// kDeadlineExceeded if the member stalls.
   FollowerPtr watch(const KeySpan& span, Index from_revision, OnWatch on_watch);
 
   WallTime last_contact() const noexcept { return heard_wall_; }
@@ -74,58 +73,59 @@ class Client {
  private:
   struct Pending;
   using PendingPtr = std::shared_ptr<Pending>;
-  class WatchStream;
-  class WatchHandle;
-  struct Link {
-    /// The connection may still have events for them, ahead of the response to any later request.
-    std::vector<std::shared_ptr<WatchStream>> cancelled;
-    std::unique_ptr<http2::ClientConnection> connection;
-    std::string token;
-    bool ready = false;  // authenticated
-  };
+  struct Link;
   using LinkPtr = std::shared_ptr<Link>;
 
-  void call(const char* method, std::string message, bool repeatable, Purpose purpose,
+  void call(std::string_view method, std::string message, bool repeatable, Purpose purpose,
             Callback<std::string_view> done);
-  void dispatch(const PendingPtr& call);
+  void enqueue(const PendingPtr& call);
+  void send_queued();
+  bool has_room(const Pending& call) const;
   void send(const PendingPtr& call);
   void arm(const PendingPtr& call);
   void on_timer(const PendingPtr& call);
-  void on_response(const PendingPtr& call, const LinkPtr& link, const Result<http2::Response>& response);
+  void on_timeout(const PendingPtr& call);
+  void on_message(const PendingPtr& call, std::string_view message);
+  void on_failure(const PendingPtr& call, const Failure& failure);
   void retry(const PendingPtr& call, const Status& cause);
   void finish(const PendingPtr& call, const Result<std::string_view>& result);
 
   void connect();
+  void dial(const Result<health::Dialer::Addresses>& addresses);
   void on_connected(Result<std::unique_ptr<env::Stream>> stream);
-  void authenticate();
-  void on_authenticated(const Result<http2::Response>& response);
+  void begin_greeting();
+  void greet();
+  void on_greeting_failed(bool was_login, const Failure& failure);
   void on_ready();
-  void on_setup_failed(const Status& cause);
-  /// Ends the connection's calls with `cause`, and turns to the next member.
-  void abandon(const Status& cause);
+  /// If `link` is the current one, ends its watches and sends further requests to the next address.
+  void leave(LinkPtr link, const Status& cause);
+  Status check_cluster(const Link& link, std::string_view message);
   void pulse();
+  void probe();
 
-  http2::Request request_for(const char* method, std::string_view message) const;
-  void note_contact();
+  http2::Request request_for(std::string_view method, std::string_view message, bool needs_leader) const;
+  void note_contact(Link& link);
+  std::size_t address_count() const { return cluster_.members.size() * cluster_.addresses_per_member; }
   Duration now() const { return host_.env.clock().monotonic(); }
 
   const Host& host_;
-  const std::vector<HostPort> members_;
-  const std::string probe_key_;
-  Credentials credentials_;
-  const std::function<void()> reload_credentials_;
+  Cluster& cluster_;
+  const StalledWrites stalled_writes_;
   health::Dialer dialer_;
-  std::size_t member_ = 0;
+  std::optional<std::size_t> next_member_;  // after a failure
   std::string member_address_;
-  Duration heard_at_{};
   WallTime heard_wall_{};
-  std::size_t watches_ = 0;
-  std::set<PendingPtr> calls_;
-  std::vector<PendingPtr> waiting_;  // for a connection
-  bool setting_up_ = false;
-  std::optional<health::Opening> opening_;
+  base::RetryState causes_;  // of failed connections
+  std::string token_;        // outlives its connection, because a login needs a leader
+  bool needs_login_ = true;
+  std::uint64_t logins_ = 0;
+  std::uint64_t watch_login_ = 0;  // whose token the watch stream has
+  bool probing_ = false;
   LinkPtr link_;
-  std::vector<LinkPtr> retired_;  // until they have delivered their failures
+  WatchStream watches_;
+  std::uint64_t last_call_ = 0;
+  std::map<std::uint64_t, PendingPtr> calls_;
+  std::map<std::pair<bool, std::uint64_t>, PendingPtr> queued_;  // renewals first, then by age
   const std::unique_ptr<env::Timer> setup_timer_;
   const std::unique_ptr<env::Timer> pulse_timer_;
   base::Lifetime lifetime_;

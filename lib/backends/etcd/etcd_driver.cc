@@ -1,5 +1,7 @@
 // etcd://[USER:PASSWORD@]HOST:PORT[,HOST:PORT...]/PREFIX
 
+#include <sys/stat.h>
+
 #include <memory>
 #include <string>
 #include <utility>
@@ -80,6 +82,20 @@ Result<Credentials> read_credentials(env::Env& env, const BackendUrl& url, const
   return credentials;
 }
 
+/// Changes with each edit of a credential file. Pipes are left out, because they can be read only once.
+std::string credential_versions(const BackendUrl& url, const AgentOptions& options) {
+  const TlsOptions tls = tls_options_of(url, options.tls);
+  std::string versions;
+  for (const std::string& path :
+       {url.parameter("password_file"), options.token_file, tls.ca_file, tls.cert_file, tls.key_file}) {
+    struct stat file {};
+    if (path.empty() || ::stat(path.c_str(), &file) != 0 || !S_ISREG(file.st_mode)) continue;
+    versions += std::to_string(file.st_ino) + ' ' + std::to_string(file.st_size) + ' ' +
+                std::to_string(file.st_ctim.tv_sec) + '.' + std::to_string(file.st_ctim.tv_nsec) + '\n';
+  }
+  return versions;
+}
+
 class ServiceFollower final : public Follower, private RecordObserver<KeyValue> {
  public:
   ServiceFollower(const Host& host, Client& client, const std::string& root, const ServiceQuery& query,
@@ -112,29 +128,32 @@ class ServiceFollower final : public Follower, private RecordObserver<KeyValue> 
 
 class EtcdDriver final : public Driver {
  public:
-  EtcdDriver(const Host& host, BackendUrl url, std::vector<HostPort> members, Credentials credentials)
+  EtcdDriver(const Host& host, BackendUrl url, std::vector<Cluster::Member> members, bool uses_tls)
       : Driver("etcd"),
         host_(host),
         url_(std::move(url)),
-        uses_tls_(credentials.tls != nullptr),
+        uses_tls_(uses_tls),
         prefix_(with_slash(url_.path)),
         root_(url_.parameters.contains("services") ? with_slash(url_.parameter("services"))
                                                    : prefix_ + "_services/"),
-        client_(
-            host, std::move(members), std::move(credentials),
-            [this] { (void)EtcdDriver::load_credentials(host_.options); }, prefix_.empty() ? "/" : prefix_),
-        locks_(client_) {}
+        cluster_{std::move(members), {}, [this] { refresh_credentials(); }, prefix_.empty() ? "/" : prefix_},
+        client_(host, cluster_, Client::StalledWrites::kAwait),
+        lease_client_(host, cluster_, Client::StalledWrites::kFail),
+        locks_(lease_client_) {}
 
   void ping(Callback<Unit> done) override {
-    client_.confirm_quorum({"checking the cluster"}, std::move(done));
+    client_.confirm_quorum({.what = "checking the cluster", .work = Work::kRead}, std::move(done));
   }
   WallTime last_contact() const override { return client_.last_contact(); }
   bool uses_token() const override { return takes_password_from_token(url_); }
   bool uses_tls() const override { return uses_tls_; }
   Status load_credentials(const AgentOptions& options) override {
+    std::string versions = credential_versions(url_, options);
     Result<Credentials> credentials = read_credentials(host_.env, url_, options, uses_tls_);
     if (!credentials.ok()) return credentials.status();
-    client_.set_credentials(*std::move(credentials));
+    cluster_.credentials = *std::move(credentials);
+    loaded_versions_ = std::move(versions);
+    load_failures_.note_success();
     return {};
   }
 
@@ -145,7 +164,7 @@ class EtcdDriver final : public Driver {
         std::make_unique<ServiceFollower>(host_, client_, root_, query, reading, std::move(emit)));
   }
   Registrar* registrar() override {
-    if (!registrations_) registrations_.emplace(host_, client_, root_);
+    if (!registrations_) registrations_.emplace(host_, lease_client_, root_);
     return &*registrations_;
   }
 
@@ -174,16 +193,27 @@ class EtcdDriver final : public Driver {
     return locks_.claim(lock, std::move(spec), observer);
   }
   Result<FollowerPtr> follow_leader(const std::string& key, Emit<std::optional<Leader>> emit) override {
-    return locks_.follow_leader(prefix_ + key, std::move(emit));
+    return etcd::follow_leader(client_, prefix_ + key, std::move(emit));
   }
 
  private:
+  void refresh_credentials() {
+    if (credential_versions(url_, host_.options) == loaded_versions_) return;
+    if (const Status status = load_credentials(host_.options);
+        !status.ok() && load_failures_.note_failure(status))
+      host_.env.log().write(Level::kWarn, name(), "keeping the previous credentials: " + status.message());
+  }
+
   const Host& host_;
   const BackendUrl url_;
   const bool uses_tls_;
   const std::string prefix_;  // of keys and locks
   const std::string root_;    // of services
-  Client client_;
+  std::string loaded_versions_;
+  base::RetryState load_failures_;
+  Cluster cluster_;
+  Client client_;        // for the program's keys, lookups and watches
+  Client lease_client_;  // for sessions, locks and registrations, which must not wait behind those
   Locks locks_;
   std::optional<Registrations> registrations_;
 };
@@ -199,18 +229,17 @@ Result<std::unique_ptr<Driver>> make_etcd_driver(const Host& host, const Backend
       !status.ok())
     return status;
   if (url.hosts.empty()) return invalid_argument("a member is required: etcd://HOST:PORT/PREFIX");
-  std::vector<HostPort> members;
+  std::vector<etcd::Cluster::Member> members;
   for (const std::string& text : url.hosts) {
     Result<HostPort> member = parse_host_port(text, etcd::kClientPort);
     if (!member.ok()) return member.status();
-    members.push_back(*std::move(member));
+    members.push_back({*std::move(member)});
   }
   const Result<bool> use_tls = etcd::wants_tls(url, host.options);
   if (!use_tls.ok()) return use_tls.status();
-  Result<etcd::Credentials> credentials = etcd::read_credentials(host.env, url, host.options, *use_tls);
-  if (!credentials.ok()) return credentials.status();
-  return std::unique_ptr<Driver>(
-      std::make_unique<etcd::EtcdDriver>(host, url, std::move(members), *std::move(credentials)));
+  auto driver = std::make_unique<etcd::EtcdDriver>(host, url, std::move(members), *use_tls);
+  if (Status status = driver->load_credentials(host.options); !status.ok()) return status;
+  return std::unique_ptr<Driver>(std::move(driver));
 }
 
 }  // namespace discovery::backends

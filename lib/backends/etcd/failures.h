@@ -21,7 +21,8 @@ struct Failure {
   Status status;
 };
 
-/// Interprets a gRPC status other than OK, by the errors of etcd's package rpctypes. Pure.
-Failure classify(const grpc::CallStatus& status);
+/// Interprets a failed transport, or a gRPC status other than OK by the errors of etcd's package rpctypes.
+/// Pure.
+Failure classify(const Result<http2::Response>& response);
 
 }  // namespace discovery::backends::etcd

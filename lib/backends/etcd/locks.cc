@@ -10,8 +10,6 @@
 namespace discovery::backends::etcd {
 namespace {
 
-constexpr base::Backoff kJoinBackoff{std::chrono::milliseconds(50), std::chrono::seconds(1), 0.5};
-
 /// Follows the contenders for a lock.
 class Queue final : private RecordObserver<KeyValue> {
  public:
@@ -125,15 +123,21 @@ class Locks::QueuedClaim final : public api::Claim {
   void retry_or_end(const Status& cause) {
     if (cause.code() == Code::kNotFound)
       return end({Code::kFailedPrecondition, "the session was lost: open a new one"});
-    if (!is_transient(cause)) return end(cause);
-    if (!spec_.wait) return end({Code::kUnavailable, cause.message()});
-    timer_->start(kJoinBackoff.jittered(retries_++, locks_.client_.env().random()), [this] { join(); });
+    on_failure(cause);
+    if (!ended_) timer_->start(retry_.next_delay(locks_.client_.env().random()), [this] { join(); });
+  }
+
+  void on_failure(const Status& cause) {
+    if (!spec_.wait || retry_.is_mistake(cause))
+      return end(base::is_outage(cause) ? with_code(Code::kUnavailable, cause) : cause);
+    waiting_ = false;
+    observer_.on_retry(cause);
   }
 
   void on_queue(const Result<Index>& index) {
     if (ended_) return;
     if (!index.ok()) {
-      if (!held_ && !(spec_.wait && is_transient(index.status()))) end(index.status());
+      if (!held_) on_failure(index.status());
       return;
     }
     if (queue_->created(key_) != created_) {
@@ -145,7 +149,10 @@ class Locks::QueuedClaim final : public api::Claim {
       });
     }
     if (queue_->first()->fence != created_) {
-      if (!spec_.wait) end({Code::kConflict, "another session holds the lock " + base::go_quote(spec_.key)});
+      if (!spec_.wait)
+        return end({Code::kConflict, "another session holds the lock " + base::go_quote(spec_.key)});
+      retry_.note_success();
+      if (!std::exchange(waiting_, true)) observer_.on_waiting();
     } else if (!std::exchange(held_, true)) {
       observer_.on_acquired(created_);
     }
@@ -163,7 +170,8 @@ class Locks::QueuedClaim final : public api::Claim {
   api::ClaimObserver& observer_;
   Index created_ = 0;  // of its key, once that is known
   int joins_in_doubt_ = 0;
-  std::uint64_t retries_ = 0;
+  base::RetryState retry_;
+  bool waiting_ = false;
   bool held_ = false;
   bool ended_ = false;
   std::optional<Queue> queue_;
@@ -182,7 +190,7 @@ void Locks::open_session(const SessionOptions& options, const Call& call, Callba
 /// any newer leader began later, and so counts the full TTL from a later time than the caller does.
 void Locks::renew_session(const std::string& id, const Call& call, Callback<Unit> done) {
   const LeaseId lease = parse_lease(id);
-  const Purpose purpose{"renewing a session", call.timeout};
+  const Purpose purpose{"renewing a session", call.timeout, {}, Work::kRenewal};
   client_.confirm_quorum(
       purpose, [this, lease, purpose, done = std::move(done)](const Result<Unit>& confirmed) mutable {
         if (!confirmed.ok()) return done(confirmed.status());
@@ -206,8 +214,8 @@ std::unique_ptr<api::Claim> Locks::claim(const std::string& lock, api::ClaimSpec
   return std::make_unique<QueuedClaim>(*this, lock, std::move(spec), observer);
 }
 
-FollowerPtr Locks::follow_leader(const std::string& lock, Emit<std::optional<Leader>> emit) {
-  return std::make_unique<LeaderFollower>(client_, lock, std::move(emit));
+FollowerPtr follow_leader(Client& client, const std::string& lock, Emit<std::optional<Leader>> emit) {
+  return std::make_unique<LeaderFollower>(client, lock, std::move(emit));
 }
 
 void Locks::withdraw(const std::string& key, Index created, Callback<Unit> done) {

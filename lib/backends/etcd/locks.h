@@ -17,6 +17,9 @@ namespace discovery::backends::etcd {
 /// Whether a key below `queue`, which ends with a slash, contends for that lock and not for one below it.
 bool is_contender(std::string_view queue, const KeyValue& entry);
 
+/// Follows the holder of `lock`, which has the URL's prefix.
+FollowerPtr follow_leader(Client& client, const std::string& lock, Emit<std::optional<Leader>> emit);
+
 class Locks {
  public:
   /// `client` outlives it.
@@ -28,7 +31,6 @@ class Locks {
   /// `lock` has the URL's prefix.
   std::unique_ptr<api::Claim> claim(const std::string& lock, api::ClaimSpec spec,
                                     api::ClaimObserver& observer);
-  FollowerPtr follow_leader(const std::string& lock, Emit<std::optional<Leader>> emit);
 
  private:
   class QueuedClaim;

@@ -58,6 +58,14 @@ LeaseId parse_lease(std::string_view text) {
   return lease_text(lease) == text ? lease : 0;
 }
 
+std::uint64_t decode_cluster_id(std::string_view message) {
+  std::string_view header;
+  std::uint64_t id = 0;
+  codec::ProtobufReader(message, kMaxFields).field(1, header);
+  codec::ProtobufReader(header, kMaxFields).field(1, id);
+  return id;
+}
+
 KeySpan KeySpan::of_prefix(std::string prefix) {
   const std::string zero(1, '\0');
   std::string end = prefix;
@@ -162,10 +170,19 @@ std::string encode_watch(const KeySpan& span, Index from_revision) {
   return message;
 }
 
+std::string encode_watch_cancellation(std::uint64_t id) {
+  std::string cancel, message;
+  codec::ProtobufWriter(cancel).field(1, id);
+  codec::ProtobufWriter(message).bytes(2, cancel);
+  return message;
+}
+
 Result<WatchResponse> decode_watch(std::string_view message) {
   codec::ProtobufReader reader(message, kMaxFields);
   WatchResponse response;
   std::vector<std::string_view> events;
+  reader.field(2, response.id);
+  reader.field(3, response.created);
   reader.field(4, response.cancelled);
   reader.field(5, response.compacted);
   reader.field(6, response.reason);

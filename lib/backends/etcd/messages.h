@@ -21,6 +21,9 @@ std::string lease_text(LeaseId lease);
 /// 0 if `text` is not such a text.
 LeaseId parse_lease(std::string_view text);
 
+/// The cluster ID in the header of any response; 0 if it has none.
+std::uint64_t decode_cluster_id(std::string_view message);
+
 /// The keys from `key` up to but not including `end`. An empty `end` means `key` alone, and "\0" no limit.
 struct KeySpan {
   std::string key{};
@@ -82,12 +85,15 @@ struct TxnResponse {
 Result<TxnResponse> decode_txn(std::string_view message);
 
 std::string encode_watch(const KeySpan& span, Index from_revision);
+std::string encode_watch_cancellation(std::uint64_t id);
 
 struct WatchEvent {
   bool deleted = false;
   KeyValue entry{};
 };
 struct WatchResponse {
+  std::uint64_t id = 0;
+  bool created = false;
   bool cancelled = false;
   Index compacted = 0;  ///< set if the revisions that the watch needs are gone
   std::string_view reason{};

@@ -38,6 +38,9 @@ class Publication {
   void leave_traffic(Index modified, const Status& refusal);
   void end_pass(const Status& result);
   void renew();
+  void on_renewed(const Status& result);
+  void revoke_lease();
+  void warn(const std::string& message) const;
   Purpose purpose() const;
   bool wants_traffic() const { return instance_.health <= Health::kWarning; }
 
@@ -54,7 +57,11 @@ class Publication {
   bool outdated_ = false;  // the state has changed during the pass
   bool settled_ = false;
   bool was_published_ = false;
-  std::uint64_t failures_ = 0;
+  bool in_doubt_ = false;  // a write without a response may still be applied
+  bool is_replaced_ = false;
+  std::uint64_t failed_withdrawals_ = 0;
+  base::RetryState passes_;
+  base::RetryState renewals_;
   std::vector<Callback<Unit>> waiting_;   // for the next pass
   std::vector<Callback<Unit>> included_;  // in this one
   const std::unique_ptr<env::Timer> retry_;

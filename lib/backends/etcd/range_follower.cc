@@ -35,7 +35,9 @@ void RangeFollower::list() {
 
 void RangeFollower::read_page() {
   next_page_.limit = options_.limit == 0 ? page_size_ : std::min(page_size_, options_.limit - listed_);
-  client_.range(next_page_, {what_},
+  // A watch must not settle on a member that is cut off, where it would see no change.
+  const bool needs_leader = !options_.reading.allow_stale || !options_.reading.once;
+  client_.range(next_page_, {.what = what_, .work = Work::kRead, .needs_leader = needs_leader},
                 lifetime_.guard([this](const Result<RangeResponse>& page) { on_page(page); }));
 }
 
@@ -72,22 +74,16 @@ void RangeFollower::on_page(const Result<RangeResponse>& page) {
                            [this](const Result<WatchResponse>& response) { on_watch(response); });
   }
   observer_.on_commit(next_page_.revision);
+  if (!options_.reading.once && !watch_) lose_watch({Code::kUnavailable, "the connection has ended"});
 }
 
 void RangeFollower::on_listing_failed(const Status& cause) {
-  const bool compacted = cause.message().ends_with("has been compacted");
+  const bool compacted = base::reason_of(cause) == base::Reason::kCompacted;
   compacted ? resync_.on_watch_lost(cause) : resync_.on_listing_failed(cause);
 }
 
 void RangeFollower::on_watch(const Result<WatchResponse>& response) {
   if (!response.ok()) return lose_watch(response.status());
-  if (response->cancelled || response->compacted != 0) {
-    const bool denied = response->reason.find("permission denied") != std::string_view::npos;
-    return lose_watch(
-        {denied ? Code::kPermissionDenied : Code::kUnavailable,
-         response->compacted != 0 ? "its revision was compacted" : std::string(response->reason)});
-  }
-  if (response->events.empty()) return;
   for (const WatchEvent& event : response->events) {
     if (!options_.span.contains(event.entry.key))
       return lose_watch({Code::kUnavailable, "an event is outside the range"});

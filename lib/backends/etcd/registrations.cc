@@ -130,6 +130,13 @@ void Registrations::publish_next(std::uint64_t number) {
     const Result<std::string> address =
         service.definition->address.empty() ? own_address() : service.definition->address.str();
     if (!address.ok()) return finish(number, address.status());
+    if (service.definition->address.empty() && (address->starts_with("127.") || *address == "::1") &&
+        !std::exchange(warned_of_loopback_, true)) {
+      host_.env.log().write(Level::kWarn, "etcd",
+                            "registering the loopback address " + *address +
+                                ", which other hosts can neither reach nor tell apart; set "
+                                "ServiceSpec::address or AgentOptions::advertise");
+    }
     auto node = std::make_shared<model::Node>();
     node->name = host_.options.node.empty() ? *address : host_.options.node;
     node->address = *address;
@@ -143,9 +150,9 @@ void Registrations::publish_next(std::uint64_t number) {
 void Registrations::on_published(std::uint64_t number, const Status& result) {
   Batch& batch = batches_.at(number);
   const bool may_retry =
-      is_transient(result) && host_.env.clock().monotonic() + kRegistrationRetry < batch.deadline;
+      base::is_outage(result) && host_.env.clock().monotonic() + kRegistrationRetry < batch.deadline;
   if (!result.ok() && !may_retry)
-    return finish(number, is_transient(result) ? Status(Code::kUnavailable, result.message()) : result);
+    return finish(number, base::is_outage(result) ? with_code(Code::kUnavailable, result) : result);
   batch.published += result.ok() ? 1U : 0U;
   if (result.ok()) return publish_next(number);
   batch.pause->start(kRegistrationRetry, [this, number] { publish_next(number); });

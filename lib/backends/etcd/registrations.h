@@ -67,6 +67,7 @@ class Registrations final : public Registrar {
   std::uint64_t last_batch_ = 0;
   std::vector<std::unique_ptr<Publication>> retired_;
   bool has_tls_ = false;
+  bool warned_of_loopback_ = false;
   health::Checker checker_;
   base::Lifetime lifetime_;
 };

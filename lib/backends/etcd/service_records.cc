@@ -13,8 +13,17 @@ namespace {
 /// Sorts directly before "/", so that one range has both parts of a service and hardly any other service.
 constexpr std::string_view kDownSuffix = ".~down";
 
+/// Ignores the case of names, as Go's decoder does.
+codec::Value go_member(codec::Value object, std::string_view name) {
+  codec::Value found;
+  for_each_child(object, [&](std::string_view key, codec::Value value) {
+    if (base::equal_ignoring_case(key, name) && value.kind() != codec::Kind::kNull) found = value;
+  });
+  return found;
+}
+
 std::string_view text_of_member(codec::Value object, std::string_view name) {
-  const codec::Value member = member_of(object, name);
+  const codec::Value member = go_member(object, name);
   return member && member.kind() == codec::Kind::kString ? member.text() : std::string_view();
 }
 
@@ -32,7 +41,7 @@ Result<Instance> decode_record_value(std::string_view value) {
   if (const codec::Value whole = member_of(tree->root(), "Instance")) return read_instance(whole);
   Result<Instance> instance = instance_at(text_of_member(tree->root(), "Addr"));
   if (!instance.ok()) return instance;
-  for_each_child(member_of(tree->root(), "Metadata"), [&](std::string_view name, codec::Value entry) {
+  for_each_child(go_member(tree->root(), "Metadata"), [&](std::string_view name, codec::Value entry) {
     if (!name.empty() && entry.kind() == codec::Kind::kString) instance->meta.emplace(name, entry.text());
   });
   return instance;
@@ -83,7 +92,7 @@ std::string_view service_of_key(std::string_view key) {
 Result<Instance> decode_record(std::string_view key, std::string_view value) {
   const std::size_t slash = key.find('/');
   if (slash == std::string_view::npos) return invalid_argument("the key must end with SERVICE/ID");
-  Result<Instance> instance = decode_record_value(value);
+  Result<Instance> instance = decode_record_value(base::trim(value));
   if (!instance.ok()) return instance;
   if (instance->address.empty()) return invalid_argument("the address is missing");
   instance->name = service_of_key(key);

@@ -1,5 +1,6 @@
 #include "lib/backends/kubernetes/access.h"
 
+#include <tuple>
 #include <utility>
 
 namespace discovery::backends::kubernetes {
@@ -11,26 +12,59 @@ Result<std::shared_ptr<const tls::Context>> make_tls(const cloud::ClusterAccess&
   return context.ok() ? context : in_context("certificates for the API server", context.status());
 }
 
+bool same_settings(const cloud::ClusterAccess& a, const cloud::ClusterAccess& b) {
+  const auto settings = [](const cloud::ClusterAccess& of) {
+    const env::ProcessOptions plugin = of.plugin.value_or(cloud::ExecPlugin()).program;
+    return std::tuple(of.tls.ca_text, of.tls.identity_text, of.tls.verify, of.tls_server_name, of.proxy_url,
+                      of.token_file, of.token, of.basic_auth, plugin.arguments, plugin.environment);
+  };
+  return settings(a) == settings(b);
+}
+
 }  // namespace
 
 AccessSource::AccessSource(env::Env& env, const std::string& kubeconfig)
     : env_(env), entry_{{{"kubeconfig", kubeconfig}}}, variables_(cloud::Variables::of_process()) {}
 
 Status AccessSource::load() {
+  expire_plugin_result();
+  return read_files();
+}
+
+Status AccessSource::refresh(std::uint64_t generation, bool expired) {
+  if (generation != generation_) return {};
+  if (expired) expire_plugin_result();
+  Status status = read_files();
+  if (status.ok()) {
+    causes_.note_success();
+  } else if (causes_.note_failure(status)) {
+    env_.log().write(Level::kWarn, "kubernetes", status.message());
+  }
+  return status;
+}
+
+void AccessSource::expire_plugin_result() {
+  if (cluster_.plugin && !std::exchange(needs_plugin_, true)) ++generation_;
+}
+
+Status AccessSource::read_files() {
   if (plugin_) return {};  // it is about to deliver new credentials
   cloud::Lookup lookup(entry_, variables_, env_);
   Result<cloud::ClusterAccess> cluster = cloud::load_cluster_access(lookup);
+  const auto has_moved = [&] { return generation_ != 0 && cluster->server.to_string() != server(); };
+  if ((!cluster.ok() || has_moved()) && !cluster_.context.empty())
+    cluster = cloud::load_cluster_access(lookup, cluster_.context);
   if (!cluster.ok()) return lookup.result(cluster.status()).status();
-  if (!cluster_.server.authority.empty() && cluster->server.to_string() != server()) {
-    Status moved{Code::kFailedPrecondition, "the kubeconfig now selects " + cluster->server.to_string() +
-                                                "; this agent stays with " + server()};
-    env_.log().write(Level::kWarn, "kubernetes", moved.message());
-    return moved;
+  if (has_moved()) {
+    return {Code::kFailedPrecondition, "the kubeconfig now selects " + cluster->server.to_string() +
+                                           "; this agent stays with " + server()};
   }
+  if (generation_ != 0 && same_settings(*cluster, configured_)) return {};
   const auto tls = make_tls(*cluster);
   if (!tls.ok()) return tls.status();
   for (const std::string& warning : lookup.warnings) env_.log().write(Level::kWarn, "kubernetes", warning);
-  cluster_ = *std::move(cluster);
+  cluster_ = configured_ = *std::move(cluster);
+  ++generation_;
   tls_ = *tls;
   needs_plugin_ = cluster_.plugin.has_value();
   return {};
@@ -59,7 +93,7 @@ void AccessSource::on_plugin_result(const Result<env::ProcessResult>& result) {
   needs_plugin_ = !status.ok();
   plugin_.reset();
   // Not kNotFound, which stands for a missing object.
-  if (!status.ok() && !is_transient(status)) status = {Code::kFailedPrecondition, status.message()};
+  if (!status.ok() && !base::is_outage(status)) status = {Code::kFailedPrecondition, status.message()};
   for (Callback<Access>& done : std::exchange(waiting_, {})) status.ok() ? done(current()) : done(status);
 }
 
@@ -79,6 +113,7 @@ Result<Access> AccessSource::current() {
   if (!proxy.ok()) return Status(Code::kFailedPrecondition, proxy.status().message());
   Access access{
       server, {server.host, server.port, server.tls, false, cluster_.tls_server_name, {}, *proxy}, tls_};
+  access.generation = generation_;
   if (!cluster_.basic_auth.empty()) access.authorization = "Basic " + cluster_.basic_auth;
   if (!cluster_.token.empty()) access.authorization = "Bearer " + cluster_.token;
   return access;

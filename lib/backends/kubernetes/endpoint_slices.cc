@@ -23,17 +23,18 @@ struct SliceHead {
   std::size_t digest = 0;
 };
 
-/// Returns whether the slice has the wanted port.
-bool choose_port(const SliceOptions& options, SliceHead& head) {
+PortChoice choose_port(const SliceOptions& options, SliceHead& head) {
+  using Rank = PortChoice::Rank;
   const auto rank = [&](const auto& port) {
     if (!options.port.empty() && (port.first == options.port || std::to_string(port.second) == options.port))
-      return 0;
-    return port.first == "http" ? 1 : head.not_tcp.contains(port.first) ? 3 : 2;
+      return Rank::kWanted;
+    return port.first == "http" ? Rank::kHttp : head.not_tcp.contains(port.first) ? Rank::kOther : Rank::kTcp;
   };
   const auto best = std::min_element(head.ports.begin(), head.ports.end(),
                                      [&](const auto& a, const auto& b) { return rank(a) < rank(b); });
-  if (best != head.ports.end()) head.port = best->second;
-  return options.port.empty() || (best != head.ports.end() && rank(*best) == 0);
+  if (best == head.ports.end()) return {};
+  head.port = best->second;
+  return {rank(*best), std::string(rank(*best) == Rank::kWanted ? "" : best->first)};
 }
 
 Result<Instance> read_endpoint(const Message& given, const SliceHead& head) {
@@ -54,8 +55,10 @@ Result<Instance> read_endpoint(const Message& given, const SliceHead& head) {
       .port = head.port};
 
   const Message conditions = endpoint.child({2, "conditions"});
-  if (!conditions.flag({1, "ready"}).value_or(true)) instance.health = Health::kCritical;
-  if (conditions.flag({3, "terminating"}).value_or(false)) instance.health = Health::kMaintenance;
+  const bool terminating = conditions.flag({3, "terminating"}).value_or(false);
+  // With publishNotReadyAddresses, a terminating endpoint is ready too.
+  if (!conditions.flag({1, "ready"}).value_or(!terminating))
+    instance.health = terminating ? Health::kMaintenance : Health::kCritical;
   instance.weight = instance.health == Health::kPassing ? 1 : 0;
   if (const std::string_view zone = endpoint.text({7, "zone"}); !zone.empty())
     instance.meta.emplace("zone", zone);
@@ -100,7 +103,8 @@ SliceInstances read_slice(const Message& given, const SliceOptions& options,
     skip(invalid_argument("it is malformed"));
     return result;
   }
-  if (!choose_port(options, head) && !endpoints.empty()) {
+  result.port = choose_port(options, head);
+  if (!options.port.empty() && result.port.rank != PortChoice::Rank::kWanted && !endpoints.empty()) {
     if (options.port_required || head.ports.size() > 1)
       skip(invalid_argument("it has no port " + base::go_quote(options.port)));
     if (options.port_required) return result;
@@ -121,6 +125,11 @@ SliceInstances read_slice(const Message& given, const SliceOptions& options,
       skip(instance.status());
       continue;
     }
+    const Health health = result.instances.back()->health;
+    result.has_ready = result.has_ready || health == Health::kPassing;
+    if (health == Health::kMaintenance &&
+        endpoint.child({2, "conditions"}).flag({2, "serving"}).value_or(true))
+      result.still_serving.push_back(result.digests.size());
     result.digests.push_back(digest);
   }
   return result;

@@ -1,5 +1,6 @@
 #include "lib/backends/kubernetes/informer.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "lib/foundation/base/encoding.h"
@@ -16,6 +17,8 @@ constexpr std::size_t kPageCost = 4096;
 constexpr std::uint64_t kWatchSeconds = 20;
 constexpr Duration kWatchMargin = std::chrono::seconds(5);
 constexpr Duration kShortestWatch = std::chrono::seconds(1);
+/// A view is not live once its watch has to wait longer than this.
+constexpr Duration kUnnoticedThrottling = std::chrono::seconds(2);
 
 }  // namespace
 
@@ -25,6 +28,7 @@ Informer::Informer(ApiClient& client, Collection collection, Reading reading,
       collection_(std::move(collection)),
       reading_(reading),
       observer_(observer),
+      resumption_(client.env().make_timer()),
       resync_(
           client.env(), [this] { list(); }, [this](const Status& cause) { observer_.on_error(cause); }) {
   list();
@@ -35,6 +39,7 @@ std::string Informer::what(const char* verb) const {
 }
 
 void Informer::list() {
+  resumption_->cancel();
   version_ = 0;
   bytes_ = 0;
   read_page({});
@@ -84,13 +89,16 @@ void Informer::watch() {
                      "&timeoutSeconds=" + std::to_string(seconds);
   if (!collection_.selector.empty()) path += "&" + collection_.selector;
   events_ = {};
+  event_pause_ = {};
   watch_failure_ = {};
   watched_at_ = client_.env().clock().monotonic();
-  request_ = client_.send({.path = std::move(path),
-                           .what = what("watching"),
-                           .timeout = std::chrono::seconds(seconds) + kWatchMargin,
-                           .on_body = [this](std::string_view bytes) { return on_events(bytes); }},
-                          [this](const Result<std::string>& body) { on_watch_ended(body.status()); });
+  request_ = client_.send(
+      {.path = std::move(path),
+       .what = what("watching"),
+       .timeout = std::chrono::seconds(seconds) + kWatchMargin,
+       .on_body = [this](std::string_view bytes) { return on_events(bytes); },
+       .on_accepted = throttled_for_ > Duration::zero() ? [this] { on_resumed(); } : std::function<void()>()},
+      [this](const Result<std::string>& body) { on_watch_ended(body.status()); });
 }
 
 bool Informer::on_events(std::string_view bytes) {
@@ -107,7 +115,11 @@ Status Informer::on_event(std::string_view bytes) {
   Document event(bytes);
   const std::string_view type = event.root().text({1, "type"});
   const Message object = event.event_object();
-  if (type == "ERROR") return failure_of(object);
+  if (type == "ERROR") {
+    const std::int64_t seconds = object.child({5, "details"}).number({5, "retryAfterSeconds"}).value_or(0);
+    event_pause_ = std::chrono::seconds(std::clamp<std::int64_t>(seconds, 0, 3600));
+    return failure_of(object);
+  }
   const ObjectMeta meta = meta_of(object);
   const bool is_change = type == "ADDED" || type == "MODIFIED" || type == "DELETED";
   if (event.malformed() || meta.version == 0 || (!is_change && type != "BOOKMARK"))
@@ -123,12 +135,25 @@ Status Informer::on_event(std::string_view bytes) {
 }
 
 void Informer::on_watch_ended(const Status& result) {
-  if (!result.ok()) return resync_.on_watch_lost(result);
-  if (watch_failure_.ok() && client_.env().clock().monotonic() - watched_at_ >= kShortestWatch)
-    return watch();
-  const Status cause =
-      watch_failure_.ok() ? Status(Code::kUnavailable, "the server has ended it at once") : watch_failure_;
-  resync_.on_watch_lost(in_context("kubernetes: " + what("watching"), cause));
+  if (result.ok() && watch_failure_.ok()) {
+    if (client_.env().clock().monotonic() - watched_at_ >= kShortestWatch) return watch();
+    watch_failure_ = {Code::kUnavailable, "the server has ended it at once"};
+  }
+  const Status cause = result.ok() ? in_context("kubernetes: " + what("watching"), watch_failure_) : result;
+  base::reason_of(cause) == base::Reason::kNotBegun ? resume_later(cause) : resync_.on_watch_lost(cause);
+}
+
+void Informer::resume_later(const Status& cause) {
+  const Duration pause = std::max(client_.retry_after(what("watching")), event_pause_) +
+                         throttling_.next_delay(client_.env().random());
+  resumption_->start(pause, [this] { watch(); });
+  throttled_for_ += pause;
+  if (throttled_for_ > kUnnoticedThrottling) observer_.on_error(cause);
+}
+
+void Informer::on_resumed() {
+  throttling_.note_success();
+  if (std::exchange(throttled_for_, {}) > kUnnoticedThrottling) observer_.on_commit(version_);
 }
 
 }  // namespace discovery::backends::kubernetes

@@ -24,14 +24,16 @@ struct Collection {
 
 /// Lists a collection page by page, and watches it from there
 /// (https://kubernetes.io/docs/reference/using-api/api-concepts/#efficient-detection-of-changes). After a 410
-/// or any other break it lists again. Records are named by their objects' names.
+/// or any other break it lists again; after throttling it resumes. Records are named by their objects' names.
 class Informer {
  public:
   /// The references outlive it.
   Informer(ApiClient& client, Collection collection, Reading reading, RecordObserver<Message>& observer);
 
- private:
+  /// Starts again with a listing. Not inside a call to the observer.
   void list();
+
+ private:
   void read_page(std::string_view token);
   void on_page(const Result<std::string>& body);
   void watch();
@@ -39,6 +41,8 @@ class Informer {
   bool on_events(std::string_view bytes);
   Status on_event(std::string_view bytes);
   void on_watch_ended(const Status& result);
+  void resume_later(const Status& cause);
+  void on_resumed();
   std::string what(const char* verb) const;
 
   ApiClient& client_;
@@ -50,6 +54,10 @@ class Informer {
   EventSplitter events_;
   Status watch_failure_;
   Duration watched_at_{};
+  Duration event_pause_{};    // what an ERROR event has asked for
+  Duration throttled_for_{};  // since the last watch that was accepted
+  base::RetryState throttling_;
+  const std::unique_ptr<env::Timer> resumption_;
   Resync resync_;
   FollowerPtr request_;
 };

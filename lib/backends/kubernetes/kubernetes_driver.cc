@@ -1,5 +1,6 @@
 // kubernetes:///NAMESPACE
 
+#include <algorithm>
 #include <map>
 #include <memory>
 #include <string>
@@ -24,33 +25,75 @@ class SliceFollower final : public Follower, private RecordObserver<Message> {
   SliceFollower(const Host& host, ApiClient& client, Collection slices, const ServiceQuery& query,
                 SliceOptions options, Reading reading, Emit<Instances> emit)
       : options_(std::move(options)),
+        is_one_service_(!query.service.empty()),
         table_(host, query, std::move(emit), merge_endpoints),
         informer_(client, std::move(slices), reading, *this) {}
 
  private:
+  enum class Use : std::uint8_t { kUndecided, kNormal, kLastResort, kLacksPort };
+  struct Slice {
+    SliceInstances read;
+    Use use = Use::kUndecided;  // as it is in the table
+  };
+
   void on_listing() override {
     table_.begin_listing();
-    digests_.clear();
+    slices_.clear();
   }
-  void on_put(const Message& slice) override {
-    const std::string name(meta_of(slice).name);
-    std::vector<std::size_t>& digests = digests_[name];
-    const Instances* const known = table_.find(name);
-    SliceInstances read =
-        known == nullptr ? read_slice(slice, options_) : read_slice(slice, options_, *known, digests);
-    digests = std::move(read.digests);
-    table_.set(name, std::move(read.instances), read.problem);
+  void on_put(const Message& object) override {
+    Slice& slice = slices_[std::string(meta_of(object).name)];
+    slice = {read_slice(object, options_, slice.read.instances, slice.read.digests)};
   }
   void on_delete(std::string_view name) override {
     table_.erase(name);
-    digests_.erase(std::string(name));
+    slices_.erase(std::string(name));
   }
-  void on_commit(Index index) override { table_.commit(index); }
   void on_error(const Status& cause) override { table_.fail(cause); }
 
+  /// The port, and whether terminating pods serve, depend on all slices of the service.
+  void on_commit(Index index) override {
+    // A service that has had the wanted port does not fall back to another one.
+    if (port_.rank != PortChoice::Rank::kWanted) port_ = {};
+    for (const auto& [name, slice] : slices_) {
+      if (!slice.read.instances.empty() && slice.read.port < port_) port_ = slice.read.port;
+    }
+    const bool has_ready = std::ranges::any_of(slices_, [&](const auto& entry) {
+      return entry.second.read.has_ready && entry.second.read.port == port_;
+    });
+    for (auto& [name, slice] : slices_) {
+      Use use = has_ready ? Use::kNormal : Use::kLastResort;
+      if (is_one_service_ && !slice.read.instances.empty() && slice.read.port != port_) use = Use::kLacksPort;
+      if (std::exchange(slice.use, use) != use) show(name, slice.read, use);
+    }
+    table_.commit(index);
+  }
+
+  void show(const std::string& name, SliceInstances& slice, Use use) {
+    if (use == Use::kNormal) {
+      slice.instances = table_.set(name, std::move(slice.instances), slice.problem);
+    } else if (use == Use::kLacksPort) {
+      const std::string& port = port_.rank == PortChoice::Rank::kWanted ? options_.port : port_.name;
+      table_.set(name, {},
+                 in_context("kubernetes: the EndpointSlice " + base::go_quote(name),
+                            invalid_argument("it has no port " + base::go_quote(port))));
+    } else {
+      Instances shown = slice.instances;
+      for (const std::size_t at : slice.still_serving) {
+        auto serving = std::make_shared<Instance>(*shown[at]);
+        serving->health = Health::kWarning;
+        serving->weight = 1;
+        serving->is_protected = true;
+        shown[at] = std::move(serving);
+      }
+      table_.set(name, std::move(shown), slice.problem);
+    }
+  }
+
   const SliceOptions options_;
+  const bool is_one_service_;
+  PortChoice port_;
   InstanceTable table_;
-  std::map<std::string, std::vector<std::size_t>> digests_;  // of the instances in table_
+  std::map<std::string, Slice> slices_;
   Informer informer_;
 };
 

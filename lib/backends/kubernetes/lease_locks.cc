@@ -11,13 +11,14 @@
 namespace discovery::backends::kubernetes {
 namespace {
 
-constexpr base::Backoff kClaimBackoff{std::chrono::milliseconds(50), std::chrono::seconds(1), 0.5};
+/// How often try_acquire() repeats a write that has failed although the Lease is free.
+constexpr int kMaxConflicts = 5;
 constexpr int kRenewalsPerTtl = 3;
 constexpr int kRetriesPerTtl = 12;
 constexpr std::size_t kMaxSightings = 4096;
 constexpr Duration kReleaseTimeout = std::chrono::seconds(10);
 
-/// Whether a JSON patch has failed because its term is over: its test fails with 422.
+/// Whether a JSON patch may have failed because its term is over: its test fails with 422.
 bool is_term_over(const Status& failure) {
   return failure.code() == Code::kInvalidArgument || failure.code() == Code::kNotFound;
 }
@@ -33,18 +34,29 @@ class LeaseLocks::Observation final : private RecordObserver<Message> {
         name_(std::move(name)),
         changed_(std::move(changed)),
         expiry_(locks.client_.env().make_timer()),
-        informer_(locks.client_, locks.leases_.named(name_), {}, *this) {}
+        informer_(locks.client_, locks.leases_.named(name_), {}, *this) {
+    if (const auto seen = locks_.sightings_.find(name_); seen != locks_.sightings_.end())
+      protection_ = seen->second;
+  }
+
+  /// Reads the Lease again, unless that is under way.
+  void verify() {
+    if (std::exchange(is_current_, false)) informer_.list();
+  }
 
   bool is_current() const noexcept { return is_current_; }
   /// Nothing if the Lease does not exist.
   const std::optional<LeaseRecord>& record() const noexcept { return record_; }
   Index index() const noexcept { return index_; }
-  bool is_protected() const { return now() < until_; }
+  bool is_protected() const { return now() < protection_.until(); }
 
  private:
   Duration now() const { return locks_.client_.env().clock().monotonic(); }
 
-  void on_listing() override { on_delete({}); }
+  void on_listing() override {
+    incoming_.reset();
+    after_gap_ = true;
+  }
   void on_put(const Message& lease) override { incoming_ = read_lease(lease); }
   void on_delete(std::string_view) override { incoming_.reset(); }
 
@@ -53,21 +65,15 @@ class LeaseLocks::Observation final : private RecordObserver<Message> {
     record_ = incoming_ ? std::optional(**incoming_) : std::nullopt;
     index_ = index;
     is_current_ = true;
-    if (record_ && (!previous_ || record_->signature != previous_->signature)) on_new_signature();
-    is_protected() ? expiry_->start(until_ - now(), [this] { changed_({}); }) : expiry_->cancel();
+    protection_.observe(record_.value_or(LeaseRecord()), std::exchange(after_gap_, false), now());
+    auto& sightings = locks_.sightings_;
+    if (sightings.size() >= kMaxSightings && !sightings.contains(name_))
+      sightings.erase(
+          std::ranges::min_element(sightings, {}, [](const auto& entry) { return entry.second.until(); }));
+    sightings[name_] = protection_;
+    is_protected() ? expiry_->start(protection_.until() - now(), [this] { changed_({}); })
+                   : expiry_->cancel();
     changed_({});
-  }
-
-  void on_new_signature() {
-    const auto seen = locks_.sightings_.find(name_);
-    const bool was_seen = seen != locks_.sightings_.end() && seen->second.signature == record_->signature;
-    const Duration until = was_seen ? seen->second.until : now() + record_->protection();
-    // A holder keeps its protection against any other change, such as a deletion or an operator's edit.
-    if (!previous_ || !record_->is_renewal_or_release_of(*previous_)) inherited_ = until_;
-    previous_ = record_;
-    until_ = std::max(until, inherited_);
-    if (locks_.sightings_.size() >= kMaxSightings) locks_.sightings_.erase(locks_.sightings_.begin());
-    locks_.sightings_[name_] = {record_->signature, until};
   }
 
   void on_error(const Status& cause) override {
@@ -83,8 +89,8 @@ class LeaseLocks::Observation final : private RecordObserver<Message> {
   std::optional<LeaseRecord> record_;
   Index index_ = 0;
   bool is_current_ = false;
-  std::optional<LeaseRecord> previous_;  // the last one that existed
-  Duration until_{}, inherited_{};
+  bool after_gap_ = false;
+  LeaseProtection protection_;
   const std::unique_ptr<env::Timer> expiry_;
   Informer informer_;
 };
@@ -135,13 +141,29 @@ class LeaseLocks::LeaseClaim final : public api::Claim {
   void on_change(const Status& status) {
     if (ended_) return;
     if (status.ok()) return held_ ? check_held() : advance();
-    if (!held_ && !(spec_.wait && is_transient(status))) end(status);
+    if (!held_) on_failure(status);
+  }
+
+  void on_failure(const Status& cause) {
+    if (!spec_.wait || retry_.is_mistake(cause))
+      return end(base::is_outage(cause) ? with_code(Code::kUnavailable, cause) : cause);
+    waiting_ = false;
+    observer_.on_retry(cause);
+  }
+
+  void wait() {
+    if (!spec_.wait) return end(conflict());
+    pause_->cancel();
+    conflicts_ = 0;
+    retry_.note_success();
+    if (!std::exchange(waiting_, true)) observer_.on_waiting();
   }
 
   /// Until the acquisition shows, the watch has the version that it replaced.
   void check_held() {
     const Index version = lease_.record() ? lease_.record()->version : lease_.index();
-    if (version > term_->fence && !is_mine()) end({Code::kNotFound, "the Lease was taken or deleted"});
+    if ((version > term_->fence || is_term_over(last_failure_)) && !is_mine())
+      end({Code::kNotFound, "the Lease was taken or deleted"});
   }
 
   void advance() {
@@ -154,7 +176,7 @@ class LeaseLocks::LeaseClaim final : public api::Claim {
                     record->version);
       return;
     }
-    if (lease_.is_protected()) return spec_.wait ? void() : end(conflict());
+    if (lease_.is_protected()) return wait();
     const Index version = record ? record->version : lease_.index();
     if (attempted_ == version) return;  // the watch will bring what has happened since
     if (!record) {
@@ -176,27 +198,39 @@ class LeaseLocks::LeaseClaim final : public api::Claim {
 
   void send(ApiRequest request, Index version) {
     attempted_ = version;
+    pause_->cancel();
     const bool creates = request.method == "POST", confirms = is_mine();
-    request_ = locks_.client_.send(
-        std::move(request), [this, creates, confirms, begun = now()](const Result<std::string>& body) {
-          request_.reset();
-          const Status failure = body.status();
-          if (body.ok() && !creates && now() < begun + session_.ttl) return hold(begun);
-          const bool is_outdated = failure.code() == Code::kConflict ||
-                                   (!creates && failure.code() == Code::kNotFound) ||
-                                   (confirms && is_term_over(failure));
-          if (body.ok() || is_outdated) return advance();
-          if (!is_transient(failure))
-            return end({failure.code() == Code::kNotFound ? Code::kFailedPrecondition : failure.code(),
-                        failure.message()});
-          if (!spec_.wait) return end({Code::kUnavailable, failure.message()});
-          pausing_ = true;
-          pause_->start(kClaimBackoff.jittered(retries_++, env_.random()), [this] {
-            pausing_ = false;
-            attempted_ = 0;
-            advance();
-          });
-        });
+    request_ = locks_.client_.send(std::move(request), [this, creates, confirms,
+                                                        begun = now()](const Result<std::string>& body) {
+      request_.reset();
+      const Status failure = body.status();
+      if (body.ok() && !creates && now() < begun + session_.ttl) return hold(begun);
+      const bool is_outdated = failure.code() == Code::kConflict ||
+                               (!creates && failure.code() == Code::kNotFound) ||
+                               (confirms && is_term_over(failure));
+      if (body.ok() || is_outdated) return await_change(failure);
+      on_failure(failure.code() == Code::kNotFound ? with_code(Code::kFailedPrecondition, failure) : failure);
+      if (ended_) return;
+      pausing_ = true;
+      pause_->start(retry_.next_delay(env_.random()), [this] {
+        pausing_ = false;
+        attempted_ = 0;
+        advance();
+      });
+    });
+  }
+
+  /// The response suggests that the Lease has changed. But a quota or an admission webhook gives the same
+  /// codes, so if the watch brings nothing, the Lease is read and the write is repeated.
+  void await_change(const Status& failure) {
+    if (!failure.ok() && ++conflicts_ > (spec_.wait ? 2 : kMaxConflicts))
+      on_failure(with_code(Code::kUnavailable, failure));
+    if (ended_) return;
+    pause_->start(retry_.next_delay(env_.random()), [this] {
+      attempted_ = 0;
+      lease_.verify();
+    });
+    advance();
   }
 
   Status conflict() const {
@@ -213,6 +247,7 @@ class LeaseLocks::LeaseClaim final : public api::Claim {
 
   /// Others count from when they see the write, which is later than `begun`.
   void extend(Duration begun) {
+    retry_.note_success();
     deadline_ = begun + session_.ttl;
     observer_.on_deadline(deadline_);
     expiry_->start(deadline_ - now(), [this] { expire(); });
@@ -225,10 +260,11 @@ class LeaseLocks::LeaseClaim final : public api::Claim {
                                    [this, begun = now()](const Result<std::string>& body) {
                                      if (ended_) return;
                                      if (now() >= deadline_) return expire();
-                                     if (body.ok()) return extend(begun);
                                      last_failure_ = body.status();
-                                     if (is_term_over(last_failure_))
-                                       return end({Code::kNotFound, "the Lease was taken or deleted"});
+                                     if (body.ok()) return extend(begun);
+                                     if (is_term_over(last_failure_)) lease_.verify();
+                                     if (retry_.note_failure(last_failure_))
+                                       env_.log().write(Level::kWarn, "kubernetes", last_failure_.message());
                                      pause_->start(session_.ttl / kRetriesPerTtl, [this] { renew(); });
                                    });
   }
@@ -264,7 +300,9 @@ class LeaseLocks::LeaseClaim final : public api::Claim {
   Index attempted_ = 0;       // the version that the latest request was based on
   Duration deadline_{};
   Status last_failure_;
-  std::uint64_t retries_ = 0;
+  base::RetryState retry_;
+  int conflicts_ = 0;
+  bool waiting_ = false;
   bool pausing_ = false;
   bool held_ = false;
   bool ended_ = false;
@@ -335,7 +373,12 @@ void LeaseLocks::release(const std::string& name, const Term& term, Callback<Uni
           std::erase_if(session->second.terms,
                         [&](const auto& held) { return held.second.claim == term.claim; });
         }
-        body.ok() ? done(Unit{}) : done(Status(Code::kNotFound, "the lock was already lost"));
+        if (!body.ok())
+          return done(Status(Code::kNotFound, "the lock was already lost: " + body.status().message()));
+        if (const auto seen = sightings_.find(name);
+            seen != sightings_.end() && seen->second.last_term() == term.claim)
+          sightings_.erase(seen);
+        done(Unit{});
       });
 }
 

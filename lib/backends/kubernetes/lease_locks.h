@@ -31,10 +31,6 @@ class LeaseLocks {
     SessionOptions options;
     std::map<std::string, Term> terms{};  ///< the latest of each Lease that it may hold
   };
-  struct Sighting {
-    std::string signature;
-    Duration until;
-  };
 
   ApiRequest patch(const std::string& name, const char* verb, std::string body, Duration timeout) const;
   void release(const std::string& name, const Term& term, Callback<Unit> done);
@@ -42,8 +38,9 @@ class LeaseLocks {
   ApiClient& client_;
   const Collection leases_;
   std::map<std::string, Session> sessions_;
-  /// By Lease. With these, repeated calls of try_acquire() see a dead holder's Lease expire.
-  std::map<std::string, Sighting> sightings_;
+  /// By Lease. With these, repeated calls of try_acquire() see a dead holder's Lease expire, and respect a
+  /// deleted one.
+  std::map<std::string, LeaseProtection> sightings_;
 };
 
 }  // namespace discovery::backends::kubernetes

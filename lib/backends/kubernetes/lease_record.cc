@@ -101,6 +101,19 @@ bool LeaseRecord::is_renewal_or_release_of(const LeaseRecord& earlier) const {
   return holder.empty() ? seconds == 1 : holder == earlier.holder && seconds >= earlier.seconds;
 }
 
+void LeaseProtection::observe(const LeaseRecord& record, bool after_gap, Duration now) {
+  if (record.signature == last_.signature) return;
+  // Whoever took over during the gap has waited for the last holder, or has seen its release.
+  const bool was_succeeded = after_gap && record.uid == last_.uid && record.transitions > last_.transitions;
+  // A holder keeps its protection against any other change, such as a deletion or an operator's edit. During
+  // a gap it may have renewed until just now.
+  if (!was_succeeded && !record.is_renewal_or_release_of(last_))
+    inherited_ = after_gap ? std::max(until_, now + last_.protection()) : until_;
+  until_ = std::max(now + record.protection(), inherited_);
+  last_ = record;
+  last_.value = std::string();
+}
+
 Result<LeaseRecord> read_lease(const Message& given) {
   bool malformed = false;
   const Message lease = given.judged_by(malformed);

@@ -55,6 +55,22 @@ struct LeaseRecord {
 /// kInvalidArgument names a malformed one.
 Result<LeaseRecord> read_lease(const Message& lease);
 
+/// How long a Lease is protected, by all that this process has seen of it.
+class LeaseProtection {
+ public:
+  /// Takes the next state; that of an absent Lease is empty. `after_gap`: states may have been missed.
+  void observe(const LeaseRecord& record, bool after_gap, Duration now);
+  /// A monotonic time.
+  Duration until() const noexcept { return until_; }
+  /// Term::claim of the last state; 0 if it has none.
+  std::uint64_t last_term() const noexcept { return last_.term ? last_.term->claim : 0; }
+
+ private:
+  LeaseRecord last_;
+  Duration until_{};
+  Duration inherited_{};  // from holders that have not released it
+};
+
 /// \name The bodies of requests
 /// @{
 std::string empty_lease(const std::string& name);

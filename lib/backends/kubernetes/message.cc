@@ -149,9 +149,10 @@ Status failure_of(const Message& status) {
 }
 
 Status failure_of(std::int64_t http_status, std::string_view explanation) {
-  const auto as = [&](Code code) {
-    return Status(code, "HTTP " + std::to_string(http_status) + (explanation.empty() ? "" : ": ") +
-                            std::string(explanation));
+  const auto as = [&](Code code, base::Reason reason = base::Reason::kNone) {
+    return base::failure(
+        code, reason,
+        "HTTP " + std::to_string(http_status) + (explanation.empty() ? "" : ": ") + std::string(explanation));
   };
   switch (http_status) {
     case 400:
@@ -166,7 +167,9 @@ Status failure_of(std::int64_t http_status, std::string_view explanation) {
     case 409:
       return as(Code::kConflict);
     case 413:
-      return as(Code::kResourceExhausted);
+      return as(Code::kResourceExhausted, base::Reason::kTooLarge);
+    case 429:
+      return as(Code::kUnavailable, base::Reason::kNotBegun);
     default:
       return as(Code::kUnavailable);
   }

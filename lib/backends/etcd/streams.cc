@@ -1,0 +1,153 @@
+#include "lib/backends/etcd/streams.h"
+
+#include <string>
+#include <utility>
+
+namespace discovery::backends::etcd {
+
+/// Shared with the connection, which may have queued events when the call is cancelled.
+struct Rpc::Receiver final : http2::StreamObserver {
+  void on_data(std::string_view data) override {
+    if (ended) return;
+    connection->consume(id, data.size());
+    input += data;
+    std::string_view rest = input;
+    while (const std::optional<grpc::Prefix> prefix = grpc::read_prefix(rest)) {
+      if (prefix->compressed || prefix->message_bytes > kMaxResponseBytes) {
+        ended = true;
+        return on_failure(
+            {Effect::kMaybeApplied, {Code::kUnavailable, "a response is compressed, or larger than 64 MiB"}});
+      }
+      if (rest.size() - grpc::Prefix::kBytes < prefix->message_bytes) break;
+      on_message(rest.substr(grpc::Prefix::kBytes, prefix->message_bytes));
+      if (ended) return;
+      rest.remove_prefix(grpc::Prefix::kBytes + prefix->message_bytes);
+    }
+    if (rest.size() < input.size()) input = std::string(rest);
+  }
+  void on_drained() override {}
+
+  void on_response(const Result<http2::Response>& response) {
+    if (std::exchange(ended, true)) return;
+    const bool succeeded = response.ok() && grpc::status_of(*response).code == grpc::StatusCode::kOk;
+    const auto message = succeeded ? grpc::only_message(response->body) : std::nullopt;
+    message ? on_message(*message) : on_failure(classify(response));
+  }
+
+  http2::ClientConnection* connection = nullptr;
+  std::int32_t id = 0;
+  OnMessage on_message;
+  OnFailure on_failure;
+  std::string input;
+  bool ended = false;
+};
+
+Rpc::Rpc(http2::ClientConnection& connection, http2::Request request, Kind kind, OnMessage on_message,
+         OnFailure on_failure)
+    : receiver_(std::make_shared<Receiver>()) {
+  receiver_->connection = &connection;
+  receiver_->on_message = std::move(on_message);
+  receiver_->on_failure = std::move(on_failure);
+  receiver_->id = connection.ask(
+      std::move(request),
+      [receiver = receiver_](const Result<http2::Response>& response) { receiver->on_response(response); },
+      kind == Kind::kStreaming ? receiver_.get() : nullptr);
+}
+
+Rpc::~Rpc() {
+  receiver_->ended = true;
+  receiver_->connection->cancel(receiver_->id);
+}
+
+void Rpc::send(std::string_view message) {
+  receiver_->connection->write(receiver_->id, grpc::frame(message), false);
+}
+
+class WatchStream::Handle final : public Follower {
+ public:
+  Handle(WatchStream& stream, std::uint64_t number) : stream_(stream), number_(number) {}
+  ~Handle() override { stream_.remove(number_); }
+  Handle(const Handle&) = delete;
+  Handle& operator=(const Handle&) = delete;
+
+ private:
+  WatchStream& stream_;
+  const std::uint64_t number_;
+};
+
+void WatchStream::open(http2::ClientConnection& connection, http2::Request request) {
+  rpc_.emplace(
+      connection, std::move(request), Rpc::Kind::kStreaming,
+      [this](std::string_view message) { on_message(message); },
+      [this](const Failure& failure) { fail(with_code(Code::kUnavailable, failure.status)); });
+  for (auto& [number, watch] : watches_) watch.id.reset();
+  numbers_.clear();
+  last_requested_ = 0;
+  creating_ = false;
+  create_next();
+}
+
+FollowerPtr WatchStream::add(const KeySpan& span, Index from_revision, OnWatch on_watch) {
+  watches_.emplace(++last_added_, Entry{span, from_revision, std::move(on_watch)});
+  create_next();
+  return std::make_unique<Handle>(*this, last_added_);
+}
+
+/// One at a time, as in etcd's client: older proxies ignore a client's IDs, and respond in any order.
+void WatchStream::create_next() {
+  const auto next = watches_.upper_bound(last_requested_);
+  if (next == watches_.end() || std::exchange(creating_, true)) return;
+  last_requested_ = next->first;
+  rpc_->send(encode_watch(next->second.span, next->second.next_revision));
+}
+
+void WatchStream::on_message(std::string_view message) {
+  const Result<WatchResponse> response = decode_watch(message);
+  if (!response.ok()) return fail(response.status());
+  on_contact_();
+  const auto known = numbers_.find(response->id);
+  const bool is_new = response->created && creating_ && (response->cancelled || known == numbers_.end());
+  if (!is_new && known == numbers_.end()) return;
+  const std::uint64_t number = is_new ? last_requested_ : known->second;
+  const auto watch = watches_.find(number);
+  if (is_new) {
+    creating_ = false;
+    create_next();
+  }
+  if (is_new && !response->cancelled) {
+    if (watch == watches_.end()) return rpc_->send(encode_watch_cancellation(response->id));
+    watch->second.id = response->id;
+    numbers_[response->id] = number;
+  }
+  if (response->compacted != 0)
+    return end(number,
+               base::failure(Code::kUnavailable, base::Reason::kCompacted, "its revision was compacted"));
+  // etcd 3.4 says "permission denied" for an expired token too. The next listing tells them apart.
+  if (response->cancelled)
+    return end(number, {Code::kUnavailable, "etcd has cancelled it: " + std::string(response->reason)});
+  if (response->events.empty()) return;
+  watch->second.next_revision = response->events.back().entry.modified + 1;
+  OnWatch(watch->second.on_watch)(response);
+}
+
+void WatchStream::fail(const Status& cause) {
+  rpc_.reset();
+  while (!watches_.empty()) end(watches_.begin()->first, cause);
+}
+
+void WatchStream::end(std::uint64_t number, const Status& cause) {
+  const auto watch = watches_.find(number);
+  if (watch == watches_.end()) return;
+  const OnWatch on_watch = std::move(watch->second.on_watch);
+  remove(number);
+  on_watch(cause);
+}
+
+void WatchStream::remove(std::uint64_t number) {
+  const auto watch = watches_.extract(number);
+  if (watch.empty() || !watch.mapped().id) return;
+  numbers_.erase(*watch.mapped().id);
+  if (rpc_) rpc_->send(encode_watch_cancellation(*watch.mapped().id));
+}
+
+}  // namespace discovery::backends::etcd

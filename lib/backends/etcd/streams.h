@@ -1,0 +1,82 @@
+#pragma once
+
+/// \file
+/// Streaming calls on a connection to etcd. Threads: the loop's.
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string_view>
+
+#include "lib/backends/driver/driver.h"
+#include "lib/backends/etcd/failures.h"
+#include "lib/backends/etcd/messages.h"
+
+namespace discovery::backends::etcd {
+
+/// One gRPC call on a shared connection, which outlives it. Destroying it cancels the call; its callbacks may
+/// do so.
+class Rpc {
+ public:
+  enum class Kind : std::uint8_t { kUnary, kStreaming };
+  using OnMessage = std::function<void(std::string_view)>;
+  using OnFailure = std::function<void(const Failure&)>;
+
+  /// A unary call gets one message or one failure. A streaming call stays open until it fails.
+  Rpc(http2::ClientConnection& connection, http2::Request request, Kind kind, OnMessage on_message,
+      OnFailure on_failure);
+  ~Rpc();
+  Rpc(const Rpc&) = delete;
+  Rpc& operator=(const Rpc&) = delete;
+
+  void send(std::string_view message);
+
+ private:
+  struct Receiver;
+  const std::shared_ptr<Receiver> receiver_;
+};
+
+/// Receives the events of a watch, and at last the cause of its end. It may destroy the watch's handle.
+using OnWatch = std::function<void(const Result<WatchResponse>&)>;
+
+/// Runs any number of watches on one stream.
+class WatchStream {
+ public:
+  /// `on_contact` is called for each response.
+  explicit WatchStream(std::function<void()> on_contact) : on_contact_(std::move(on_contact)) {}
+
+  /// Starts a stream, to which the running watches move. Call fail() before the connection ends.
+  void open(http2::ClientConnection& connection, http2::Request request);
+  bool is_open() const noexcept { return rpc_.has_value(); }
+  bool empty() const noexcept { return watches_.empty(); }
+  /// The handle must end before this object. REQUIRES: is_open().
+  FollowerPtr add(const KeySpan& span, Index from_revision, OnWatch on_watch);
+  /// Ends the stream and all watches.
+  void fail(const Status& cause);
+
+ private:
+  class Handle;
+  struct Entry {
+    KeySpan span;
+    Index next_revision;
+    OnWatch on_watch;
+    std::optional<std::uint64_t> id{};  ///< assigned by the server
+  };
+
+  void create_next();
+  void on_message(std::string_view message);
+  void end(std::uint64_t number, const Status& cause);
+  void remove(std::uint64_t number);
+
+  const std::function<void()> on_contact_;
+  std::map<std::uint64_t, Entry> watches_;          // by number, in order of creation
+  std::map<std::uint64_t, std::uint64_t> numbers_;  // by ID
+  std::uint64_t last_added_ = 0;
+  std::uint64_t last_requested_ = 0;
+  bool creating_ = false;  // last_requested_ has no response yet
+  std::optional<Rpc> rpc_;
+};
+
+}  // namespace discovery::backends::etcd
