@@ -146,7 +146,11 @@ struct Words {
   d::Call call() const {
     return {.token = text("token"), .datacenter = text("datacenter"), .timeout = time("timeout")};
   }
-  d::Read read() const { return {.filter = text("filter"), .call = call()}; }
+  d::Read read() const {
+    return {.consistency = has("stale") ? d::Consistency::kStale : d::Read().consistency,
+            .filter = text("filter"),
+            .call = call()};
+  }
   d::Lookup lookup() const {
     d::Lookup lookup{.passing_only = !has("all"),
                      .near = text("near"),
@@ -213,7 +217,7 @@ class Actor {
       for (int i = 0; i < 12 && status.ok(); ++i) {
         status = resolver.call([&](const d::Instance& at) {
           picks.push_back({at.address, at.port});
-          return d::Status();
+          return at.address == w.text("down") ? d::Status(d::Code::kUnavailable, "down") : d::Status();
         });
       }
       return status.ok() ? json(d::Result(picks)) : json(status);
@@ -295,6 +299,19 @@ class Actor {
     return at ? d::Require{key, *at} : d::Require{key, value};
   }
 
+  /// Does not wait. Prints each failure, and "puts ended" after the last.
+  std::string begin_puts(const Words& w) {
+    const auto left = std::make_shared<std::atomic<std::uint64_t>>(w.number("count"));
+    for (std::uint64_t i = 0; i < w.number("count"); ++i) {
+      kv_.put({w[1] + json(i), std::string(w.number("size"), 'x')}, w.call())
+          .then([left](const auto& result) {
+            if (!result.ok()) say("put failed " + json(result.status()));
+            if (--*left == 0) say("puts ended");
+          });
+    }
+    return json(d::Status());
+  }
+
   std::string store(const Words& w) {
     const auto condition = w.has("index") ? std::optional<d::Index>(w.number("index")) : std::nullopt;
     const d::KvPage page{w.text("after"), w.number("limit")};
@@ -308,6 +325,7 @@ class Actor {
       const std::string value = w.has("size") ? std::string(w.number("size"), 'x') : w[2];
       return json(kv_.put({w[1], value, w.number("flags"), condition}, w.call()).get());
     }
+    if (w[0] == "begin_puts") return begin_puts(w);
     if (w[0] != "commit") return {};
     std::vector<d::KvOperation> operations;
     std::transform(w.plain.begin() + 1, w.plain.end(), std::back_inserter(operations), operation_of);
@@ -380,6 +398,7 @@ class Actor {
 
   std::string other(const Words& w) {
     if (w[0] == "token") return json(agent_.set_token(w[1]).get());
+    if (w[0] == "leave") return json(agent_.leave().get());
     if (w[0] == "reload") return json(agent_.reload().get());
     if (w[0] != "consul_only") return {};
     return object({{"nodes", json(registry_.nodes().get().status())},

@@ -1,18 +1,17 @@
 """What is particular to etcd. Each case takes a directory, and starts its own servers."""
 
-import contextlib
 import json
 import pathlib
 import shutil
 import signal
 import socket
 import subprocess
-import threading
 import time
 
 from actor import Actor, addresses, values
 from contract import ONE, THREE, TWO
-from harness.check import Run, eventually, expect, until
+from faults import Relay
+from harness.check import eventually, expect, until
 from harness.network import free_ports
 from harness.process import Piped, environment
 from servers import Etcd
@@ -151,21 +150,7 @@ def reads_over_a_slow_link(folder):
     etcd = Etcd(folder)
     for number in range(3):
         Actor(etcd.url).run_once("put", f"large/{number}", "size=1000000")
-    listener = Run.cleanup.enter_context(socket.create_server(("127.0.0.1", 0)))
-
-    def copy(source, target, pause):
-        with contextlib.suppress(OSError):
-            while data := source.recv(40_000):
-                target.sendall(data)
-                time.sleep(pause * len(data))
-
-    def forward():
-        near, far = listener.accept()[0], socket.create_connection(etcd.hosts[0].split(":"))
-        threading.Thread(target=copy, args=(near, far, 0), daemon=True).start()
-        copy(far, near, 2.5e-6)
-
-    threading.Thread(target=forward, daemon=True).start()
-    actor = Actor(f"etcd://127.0.0.1:{listener.getsockname()[1]}/app")
+    actor = Actor(f"etcd://{Relay(etcd.hosts[0], seconds_per_byte=2.5e-6).address}/app")
     expect("the keys", len(actor("list", "large/", timeout=18000)["value"]), 3)
 
 

@@ -161,6 +161,19 @@ def notices_a_paused_server_and_a_410(server, _):
     expect("a lookup", addresses(actor("find", "quiet")), [TWO])
 
 
+def candidates_outlive_restarts(server, _):
+    candidates = [Actor(server.url) for _ in range(3)]
+    for each in candidates:
+        each("lead", "restarts")
+    for _ in range(3):
+        server.stop()
+        server.start()
+    while candidates:
+        leader = eventually("a term", lambda: next((each for each in candidates if "term " in "".join(each.said)), None), 60)
+        leader.exit()
+        candidates.remove(leader)
+
+
 def shares_leases_with_client_go(server, _):
     actor = Actor(server.url)
     actor("session", ttl=3000)
@@ -179,4 +192,4 @@ def shares_leases_with_client_go(server, _):
 
 
 CASES = [reads_endpoint_slices, reads_config_maps, names_missing_permissions, runs_in_a_pod, protects_the_holder_from_edits,
-         notices_a_paused_server_and_a_410, shares_leases_with_client_go]
+         notices_a_paused_server_and_a_410, candidates_outlive_restarts, shares_leases_with_client_go]

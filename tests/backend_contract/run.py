@@ -14,8 +14,11 @@ import tempfile
 
 import competition
 import contract
+import dns_faults
 import etcd_cases
+import etcd_faults
 import kubernetes_cases
+import kubernetes_faults
 import scripted_cases
 import servers
 from harness.check import Run, run_cases
@@ -26,12 +29,16 @@ SHARING = {
     "dns": (servers.Dns, []),
     "file": (servers.Files, []),
     "etcd": (servers.Etcd, []),
+    "etcd-proxy": (servers.EtcdProxy, []),
+    "etcd-narrow": (servers.NarrowEtcd, []),
     "kubernetes": (servers.Kubernetes, kubernetes_cases.CASES),
 }
 ALONE = {"etcd-cases": etcd_cases.CASES, "etcd-clusters": etcd_cases.CLUSTERS, "scripted": scripted_cases.CASES,
+         "etcd-faults": etcd_faults.CASES, "scripted-faults": kubernetes_faults.CASES + dns_faults.CASES,
+         "slow-faults": etcd_faults.LONG + kubernetes_faults.LONG + dns_faults.LONG,
          "etcd-go": etcd_cases.LONG, "etcd-competition": [competition.competes_with_etcdctl],
          "kubernetes-competition": [competition.competes_with_client_go]}
-DEFAULT = ["discoveryd", "dns", "file", "etcd", "etcd-cases", "etcd-clusters", "scripted"]
+DEFAULT = ["discoveryd", "dns", "file", "etcd", "etcd-cases", "etcd-clusters", "scripted", "etcd-faults", "scripted-faults"]
 
 
 def with_server(server, case, folder):

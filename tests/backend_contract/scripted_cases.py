@@ -12,7 +12,8 @@ import urllib.parse
 
 from actor import Actor, addresses
 from contract import ONE, THREE, TWO
-from harness.check import PATIENCE, Run, eventually, expect, until
+from faults import in_background
+from harness.check import Run, eventually, expect, until
 from harness.network import free_ports
 from servers import Dns, Files, endpoint_slice, write_kubeconfig
 
@@ -23,7 +24,7 @@ class ScriptedApi(http.server.ThreadingHTTPServer):
     class Handler(http.server.BaseHTTPRequestHandler):
         def do_GET(self):
             if self.path == "/readyz":
-                return self.answer(200, {})
+                return self.answer(*self.server.readiness)
             self.query = dict(urllib.parse.parse_qsl(urllib.parse.urlsplit(self.path).query))
             self.finished = threading.Event()
             self.server.requests.put(self)
@@ -31,7 +32,11 @@ class ScriptedApi(http.server.ThreadingHTTPServer):
 
         def do_PATCH(self):
             self.rfile.read(int(self.headers["Content-Length"]))
-            self.answer(200, {})
+            self.answer(*(self.server.write_results or [(200, {})]).pop(0))
+
+        def do_POST(self):
+            self.rfile.read(int(self.headers["Content-Length"]))
+            self.do_GET()
 
         def answer(self, status, body=None, **headers):
             self.send_response(status)
@@ -52,13 +57,14 @@ class ScriptedApi(http.server.ThreadingHTTPServer):
 
     def __init__(self, folder, user=None):
         super().__init__(("127.0.0.1", 0), self.Handler)
-        self.requests = queue.Queue()
+        self.requests, self.readiness, self.write_results = queue.Queue(), (200, {}), []
         self.url = write_kubeconfig(f"{folder}/kubeconfig", f"http://127.0.0.1:{self.server_port}", user or {"token": "t"})
         threading.Thread(target=self.serve_forever, daemon=True).start()
         Run.cleanup.callback(self.shutdown)
 
     def next(self, **wanted):
-        request = self.requests.get(timeout=PATIENCE)
+        eventually("a request", lambda: not self.requests.empty(), interval=0.005)
+        request = self.requests.get()
         expect("the request", {name: request.query.get(name) for name in wanted}, wanted)
         return request
 
@@ -122,13 +128,18 @@ def kubernetes_skips_bad_records_and_bounds_responses(folder):
         expect(text, reply["code"] == code and text in reply["message"], seen=reply)
 
 
-def kubernetes_runs_a_plugin_again_after_401(folder):
+def counting_plugin(folder):
+    """A user whose tokens are t1, t2, ..."""
     plugin = pathlib.Path(folder, "plugin")
     plugin.write_text(f"""#!/bin/sh
         echo >>{folder}/runs
         echo '{{"apiVersion": "client.authentication.k8s.io/v1", "status": {{"token": "t'$(wc -l <{folder}/runs)'"}}}}'""")
     plugin.chmod(0o755)
-    api = ScriptedApi(folder, {"exec": {"apiVersion": "client.authentication.k8s.io/v1", "command": str(plugin)}})
+    return {"exec": {"apiVersion": "client.authentication.k8s.io/v1", "command": str(plugin)}}
+
+
+def kubernetes_runs_a_plugin_again_after_401(folder):
+    api = ScriptedApi(folder, counting_plugin(folder))
     actor = Actor(api.url)
     for steps in [("t1", 200)], [("t1", 401), ("t2", 200)]:
         actor.send("find", "web")
@@ -185,14 +196,15 @@ def wire_name(name):
 
 
 class ScriptedDns:
-    """Answers over UDP from `zone`, which maps (name, type) to a response code or to records (owner, type, TTL, data)."""
+    """Answers over UDP from `zone`, which maps (name, type) to a response code, to records (owner, type, TTL, data), or to
+    None for no response."""
 
-    def __init__(self):
-        self.socket = Run.cleanup.enter_context(socket.socket(type=socket.SOCK_DGRAM))
-        self.socket.bind(("127.0.0.1", 0))
+    def __init__(self, address=("127.0.0.1", 0), family=socket.AF_INET):
+        self.socket = Run.cleanup.enter_context(socket.socket(family, socket.SOCK_DGRAM))
+        self.socket.bind(address)
         self.address, self.zone, self.asked = f"127.0.0.1:{self.socket.getsockname()[1]}", {}, []
-        self.flags = 0x8180
-        threading.Thread(target=self.serve, daemon=True).start()
+        self.flags, self.delay = 0x8180, 0
+        in_background(self.serve)
 
     def serve(self):
         while True:
@@ -204,25 +216,35 @@ class ScriptedDns:
             question = (".".join(labels), int.from_bytes(query[at + 1:at + 3], "big"))
             self.asked.append(question)
             found = self.zone.get(question, [])
+            if found is None:
+                continue
             code, records = (found, []) if isinstance(found, int) else (0, found)
             body = b"".join(
                 wire_name(owner) + struct.pack(">HHIH", kind, 1, ttl, len(data)) + data for owner, kind, ttl, data in records
             )
             response = struct.pack(">HHHHH", self.flags | code, 1, len(records), 0, 0) + query[12:at + 5] + body
-            for sent in b"junk", bytes([query[0] ^ 1, query[1]]) + response[:1] + b"\x82" + response[2:], query[:2] + response:
+            for sent in b"junk", bytes([query[0] ^ 1, query[1]]) + response[:1] + b"\x82" + response[2:]:
                 self.socket.sendto(sent, peer)
+            in_background(self.send_later, query[:2] + response, peer)
+
+    def send_later(self, response, peer):
+        time.sleep(self.delay)
+        self.socket.sendto(response, peer)
+
+
+A, CNAME, AAAA, SRV = 1, 5, 28, 33
+
+
+def host(name, address, ttl=1):
+    return {(name, A): [(name, A, ttl, socket.inet_aton(address))]}
+
+
+def service(name, *targets):
+    return {(name, SRV): [(name, SRV, 1, struct.pack(">HHH", priority, weight, 80) + wire_name(target))
+                          for priority, weight, target in targets]}
 
 
 def dns_follows_records_and_ttls(_):
-    a, cname, aaaa, srv = 1, 5, 28, 33
-
-    def host(name, address, ttl=1):
-        return {(name, a): [(name, a, ttl, socket.inet_aton(address))]}
-
-    def service(name, *targets):
-        return {(name, srv): [(name, srv, 1, struct.pack(">HHH", priority, weight, 80) + wire_name(target))
-                              for priority, weight, target in targets]}
-
     dns = ScriptedDns()
     dns.zone = {
         **service(
@@ -231,16 +253,16 @@ def dns_follows_records_and_ttls(_):
         **host("a.test", "192.0.2.1"),
         **host("b.test", "192.0.2.2"),
         **host("c.test", "192.0.2.3"),
-        ("bad.test", a): 2,
+        ("bad.test", A): 2,
         **service("none.test", (0, 0, ".")),
         **host("none.test", "192.0.2.9"),
         **host("slow.test", "192.0.2.1", 600),
-        ("db.test", a): [
-            ("db.test", cname, 1, wire_name("real.test")),
-            ("real.test", a, 60, socket.inet_aton("192.0.2.1")),
-            ("stray.test", a, 60, socket.inet_aton("192.0.2.9")),
+        ("db.test", A): [
+            ("db.test", CNAME, 1, wire_name("real.test")),
+            ("real.test", A, 60, socket.inet_aton("192.0.2.1")),
+            ("stray.test", A, 60, socket.inet_aton("192.0.2.9")),
         ],
-        ("db.test", aaaa): [("db.test", aaaa, 60, socket.inet_pton(socket.AF_INET6, "2001:db8::1"))],
+        ("db.test", AAAA): [("db.test", AAAA, 60, socket.inet_pton(socket.AF_INET6, "2001:db8::1"))],
     }
     [closed] = free_ports(1)
     actor = Actor(f"dns://127.0.0.1:{closed},{dns.address}/test?port=5432")
@@ -258,15 +280,15 @@ def dns_follows_records_and_ttls(_):
     expect("a service that is declared absent", actor.found("none"), [])
     actor.fails("invalid_argument", "DNS name", "find", "a..b")
 
-    dns.zone.update({**host("old.test", "192.0.2.1"), ("old.test", aaaa): 2, ("old.test", srv): 4, ("_old._tcp.test", srv): 4})
+    dns.zone.update({**host("old.test", "192.0.2.1"), ("old.test", AAAA): 2, ("old.test", SRV): 4, ("_old._tcp.test", SRV): 4})
     expect("a server without SRV and AAAA", actor.found("old"), ["192.0.2.1:5432"])
     Actor(f"dns://{dns.address}/test").fails("invalid_argument", "port=", "find", "db")
 
-    dns.zone[("_web._tcp.test", srv)] = 2
+    dns.zone[("_web._tcp.test", SRV)] = 2
     expect("a server failure is no empty result", "SERVFAIL" in actor.await_stale("web")["message"])
     dns.zone.update(service("_web._tcp.test", (1, 1, "c.test")))
     actor.await_addresses("web", [THREE])
-    expect("a long TTL is respected", dns.asked.count(("slow.test", a)), 1)
+    expect("a long TTL is respected", dns.asked.count(("slow.test", A)), 1)
     dns.zone, dns.flags = {}, 0x8100
     eventually("a referral is no empty result", lambda: not actor.view("web")["live"])
     expect("the last view", addresses(actor.view("web")), [THREE])
@@ -310,6 +332,33 @@ def files_survive_mistakes(folder):
     web.unlink()
     actor.await_addresses("web", [])
     until("the services", lambda: list(actor("services")["value"]), ["db"])
+
+
+def files_keep_instances_after_bad_edits(folder):
+    files = Files(folder)
+    valid = 'service { name = "NAME" address = "192.0.2.1" port = 80 }'
+    edits = [valid.replace("port", "prot"), valid.replace("service", "servcie"), "\n", "# nothing\n", valid.replace(".1", ".256"),
+             valid.replace("NAME", " NAME "), 'service { name = "db" }\n' + valid.replace("service", "sevrice")]
+    names = [f"s{number}" for number in range(len(edits))]
+
+    def write(texts):
+        for name, text in zip(names, texts, strict=True):
+            (files.folder / f"{name}.hcl").write_text(text.replace("NAME", name))
+
+    write([valid] * len(names))
+    (files.folder / "web.yaml").touch()
+    (files.folder / "odd.hcl").write_text(valid.replace("NAME", "web."))
+    actor = Actor(files.url)
+    for name in names:
+        actor("watch", name, name)
+    write(edits)
+    for name, edit in zip(names, edits, strict=True):
+        expect(edit, (f"{name}.hcl" in actor.await_stale(name)["message"], addresses(actor.view(name))), (True, [ONE]))
+    write(["services = []"] * len(names))
+    for name in names:
+        actor.await_addresses(name, [])
+    actor.await_log("web.yaml")
+    actor.await_log("unusual characters")
 
 
 def files_keep_saved_views_while_invalid(folder):
@@ -373,6 +422,7 @@ CASES = [
     dns_follows_records_and_ttls,
     dns_reads_large_services_over_tcp,
     files_survive_mistakes,
+    files_keep_instances_after_bad_edits,
     files_keep_saved_views_while_invalid,
     wrong_urls_are_named,
 ]

@@ -161,6 +161,26 @@ class Etcd(Server):
         self.ctl(*(("del", f"app/{key}") if value is None else ("put", f"app/{key}", value)))
 
 
+class EtcdProxy(Etcd):
+    """etcd behind its gRPC proxy."""
+
+    def __init__(self, folder):
+        super().__init__(folder)
+        address = f"127.0.0.1:{free_ports(1)[0]}"
+        command = ["etcd", "grpc-proxy", "start", f"--endpoints={self.hosts[0]}", f"--listen-addr={address}",
+                   f"--data-dir={folder}/proxy"]
+        self.processes.append(Process("the proxy", command, f"{folder}/proxy.log", env=environment()))
+        self.hosts, self.url = [address], f"etcd://{address}/app"
+        self.await_ready()
+
+
+class NarrowEtcd(Etcd):
+    """etcd that allows few streams on a connection."""
+
+    def __init__(self, folder):
+        super().__init__(folder, flags=["--max-concurrent-streams=4"])
+
+
 SLICES = "/apis/discovery.k8s.io/v1/namespaces/shop/endpointslices"
 LEASES = "/apis/coordination.k8s.io/v1/namespaces/shop/leases"
 CONFIG_MAPS = "/api/v1/namespaces/shop/configmaps"

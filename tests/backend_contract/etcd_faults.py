@@ -1,0 +1,203 @@
+"""etcd with limits, proxies, delays and changing credentials. Each case takes a directory, and starts its own servers."""
+
+import os
+import pathlib
+import shutil
+import subprocess
+import time
+
+from actor import Actor, addresses
+from contract import ONE, TWO
+from faults import Relay, relays_behind_a_name
+from harness.check import eventually, expect, until
+from harness.process import environment, run
+from servers import Etcd, EtcdProxy, NarrowEtcd, make_certificate
+
+
+def await_puts(actor):
+    eventually("the writes end", lambda: any(line.startswith("puts ended") for line in actor.said), 120)
+    expect("none has failed", [line for line in actor.said if line.startswith("put failed")][:3], [])
+
+
+def value_of(actor, watch):
+    return (actor.view(watch)["value"] or {}).get("value")
+
+
+def watches_share_a_stream(folder):
+    etcd = NarrowEtcd(folder)
+    actor = Actor(etcd.url)
+    for number in range(20):
+        actor("watch_key", number, f"k{number}")
+    actor.ask("unwatch", 0)
+    actor("begin_puts", "k", count=100, size=1)
+    await_puts(actor)
+    until("all views", lambda: {value_of(actor, number) for number in range(1, 20)}, {"x"})
+
+
+def leaving_sends_what_has_begun(folder):
+    etcd = Etcd(folder)
+    relay = Relay(etcd.hosts[0])
+    relay.delay = 0.2
+    actor = Actor(f"etcd://{relay.address}/app")
+    actor("begin_puts", "k", count=300, size=1000)
+    actor("leave")
+    actor.kill()
+    expect("the keys", len(etcd.entries("app/k")), 300)
+
+
+def one_timeout_harms_no_other_call(folder):
+    relay = Relay(Etcd(folder).hosts[0])
+    actor = Actor(f"etcd://{relay.address}/app")
+    actor("watch_key", "key", "patient0")
+    eventually("the watch runs", lambda: actor("put", "patient0", "1") and value_of(actor, "key"))
+    relay.delay = 1.5
+    time.sleep(0.2)
+    actor("begin_puts", "patient", count=1, size=1, timeout=20000)
+    actor.fails("unknown_outcome", "timed out", "put", "hasty", "1", timeout=1000)
+    await_puts(actor)
+    until("the watch", lambda: value_of(actor, "key"), "x")
+    expect("its errors, and the connections", (actor.ask("latest", "key")["errors"], relay.connections), ([], 1))
+
+
+def refuses_a_host_of_another_cluster(folder):
+    os.mkdir(f"{folder}/other")
+    etcd, other = Etcd(folder), Etcd(f"{folder}/other")
+    etcd.set_instances("web", [ONE])
+    actor = Actor(f"etcd://{etcd.hosts[0]},{other.hosts[0]}/app")
+    actor("watch", "web", "web")
+    etcd.stop()
+    actor.await_stale("web")
+    actor.await_log("belongs to another cluster")
+    actor.fails("unavailable", "", "put", "a", "1")
+    expect("the view and the other cluster", (addresses(actor.view("web")), other.entries("app/")), ([ONE], {}))
+
+
+def uses_a_renewed_certificate(folder):
+    etcd = Etcd(folder, tls=True)
+    certificate, key = make_certificate(folder, "client")
+    actor = Actor(f"{etcd.url}?ca_file={etcd.certificate}&cert_file={certificate}&key_file={key}")
+    expect("a refused certificate", actor.ask("get", "a")["code"], "unavailable")
+    shutil.copy(etcd.certificate, certificate)
+    shutil.copy(etcd.key, key)
+    actor("put", "a", "1")
+
+
+def a_watch_reports_each_cause(folder):
+    etcd = Etcd(folder, tls=True)
+    trusted = shutil.copy(etcd.certificate, f"{folder}/ca.crt")
+    actor = Actor(f"{etcd.url}?ca_file={trusted}&cert_file={etcd.certificate}&key_file={etcd.key}")
+    actor("watch_key", "key", "a")
+    etcd.stop()
+    actor.await_stale("key")
+    make_certificate(folder)
+    etcd.start()
+    eventually("the new cause", lambda: any("certificate" in each["message"] for each in actor.ask("latest", "key")["errors"]))
+    shutil.copy(etcd.certificate, trusted)
+    eventually("the watch uses the new files", lambda: actor.view("key")["live"])
+
+
+def reads_loose_records_and_warns_of_collisions(folder):
+    etcd = Etcd(folder)
+    etcd.ctl("put", "app/_services/web/1", f' {{"addr":"{ONE}"}}')
+    etcd.ctl("put", "app/_services/web/2", TWO + "\n")
+    first, second = Actor(etcd.url), Actor(etcd.url)
+    expect("the instances", first.found("web"), [ONE, TWO])
+    for actor in first, second:
+        actor("add", "api", name="api", port=80, lease=2000)
+    first.await_log("loopback address")
+    first.await_log("another registration has replaced")
+    etcd.stop()
+    second.await_log("renewing the registration")
+
+
+def renews_through_the_proxy(folder):
+    actor = Actor(EtcdProxy(folder).url)
+    actor("add", "web", name="web", address="192.0.2.1", port=80, lease=4000)
+    actor("watch", "web", "web")
+    actor("session", ttl=4000)
+    actor("lock", "job")
+    time.sleep(9)
+    expect("the lock and the views", (actor.ask("holds", "job")["alive"], actor.ask("latest", "web")["views"]), (True, 1))
+
+
+def renews_during_a_flood(folder):
+    relay = Relay(NarrowEtcd(folder).hosts[0])
+    relay.delay = 0.005
+    actor = Actor(f"etcd://{relay.address}/app")
+    actor("session", ttl=3000)
+    actor("lock", "job")
+    actor("begin_puts", "k", count=2000, size=1000, timeout=120000)
+    await_puts(actor)
+    expect("the lock is kept", actor.ask("holds", "job")["alive"])
+
+
+def tries_each_address_of_a_name(folder):
+    etcd = Etcd(folder)
+    name, relays = relays_behind_a_name(folder, etcd.hosts[0])
+    actor = Actor(f"etcd://{name}/app")
+    actor("watch", "web", "web")
+    actor("session", ttl=6000)
+    actor("lock", "job")
+    next(each for each in relays if each.connections).running.clear()
+    etcd.set_instances("web", [ONE])
+    actor.await_addresses("web", [ONE], 30)
+    expect("the lock is kept", actor.ask("holds", "job")["alive"])
+
+
+def reads_stale_without_a_leader(folder):
+    etcd = Etcd(folder, members=3)
+    etcd.set_key("a", "1")
+    actor = Actor(f"etcd://{etcd.hosts[0]}/app")
+    actor("get", "a")
+    for process in etcd.processes[1:]:
+        process.kill()
+    eventually("there is no leader", lambda: "no leader" in actor.ask("get", "a", timeout=500).get("message", ""))
+    expect("a stale read", actor("get", "a", stale=1)["value"]["value"], "1")
+
+
+def outlives_changes_of_roles_and_passwords(folder):
+    key = f"{folder}/jwt.key"
+    run("openssl", "genrsa", "-out", key, "2048")
+    etcd = Etcd(folder, flags=[f"--auth-token=jwt,priv-key={key},sign-method=RS256", "--bcrypt-cost=4"])
+    for words in "user add root:r", "user grant-role root root", "user add app:a", "user grant-role app root", "auth enable":
+        etcd.ctl(*words.split())
+    etcd.flags.append("--user=root:r")
+    password = pathlib.Path(folder, "password")
+    password.write_text("a")
+    relay = Relay(etcd.hosts[0])
+    actor = Actor(f"etcd://app@{relay.address}/app?password_file={password}")
+    actor("watch_key", "old", "k0")
+    relay.delay = 0.2
+    for number in range(8):
+        etcd.ctl("role", "add", f"r{number}")
+        if number == 0:
+            actor("begin_puts", "k", count=1, size=1)
+        time.sleep(0.1)
+    await_puts(actor)
+    relay.delay = 0
+    expect("it is applied once", etcd.entries("app/")["app/k0"]["version"], 1)
+    actor("watch_key", "new", "k1")
+    actor("commit", "put:k0:y", "put:k1:y")
+    until("watches from before and after the login", lambda: (value_of(actor, "old"), value_of(actor, "new")), ("y", "y"))
+
+    holder, waiter = (Actor(etcd.url.replace("//", "//root:r@")),
+                      Actor(f"{etcd.url.replace('//', '//app@')}?password_file={password}"))
+    for each in holder, waiter:
+        each("session", ttl=60000)
+    holder("lock", "job")
+    waiter.send("lock", "job")
+    eventually("it waits", lambda: len(etcd.entries("app/job/")) == 2)
+    subprocess.run(etcd.command("user", "passwd", "app", "--interactive=false"), input="b\n", text=True, check=True,
+                   capture_output=True, env=environment())
+    etcd.stop()
+    etcd.start()
+    waiter.await_log("authentication failed")
+    password.write_text("b")
+    holder("unlock", "job")
+    expect("the wait goes on with the new password", waiter.reply()["code"], "ok")
+
+
+CASES = [watches_share_a_stream, leaving_sends_what_has_begun, one_timeout_harms_no_other_call, refuses_a_host_of_another_cluster,
+         uses_a_renewed_certificate, a_watch_reports_each_cause, reads_loose_records_and_warns_of_collisions]
+LONG = [renews_through_the_proxy, renews_during_a_flood, tries_each_address_of_a_name, reads_stale_without_a_leader,
+        outlives_changes_of_roles_and_passwords]

@@ -1,0 +1,173 @@
+"""A scripted API server that starts, throttles and shuts down. Each case takes a directory."""
+
+import json
+import pathlib
+import time
+
+from actor import Actor, addresses
+from contract import ONE, TWO
+from faults import relays_behind_a_name
+from harness.check import eventually, expect
+from kubernetes_cases import pod
+from scripted_cases import ScriptedApi, counting_plugin, listing, versioned
+from servers import endpoint_slice, write_kubeconfig
+
+
+def lease(version, **spec):
+    return {"metadata": {"name": "job", "uid": "u", "resourceVersion": str(version)}, "spec": spec}
+
+
+HELD = lease(5, holderIdentity="other", leaseDurationSeconds=600)
+
+
+def next_besides_watches(api):
+    while "watch" in (request := api.next()).query:
+        pass
+    return request
+
+
+def begin_watch(api, actor, *slices):
+    """Returns the watch request, without a response."""
+    actor.send("watch", "web", "web")
+    api.next(watch=None).answer(200, listing(5, *slices or [versioned("a", 4, "192.0.2.1")]))
+    actor.reply()
+    return api.next(watch="true")
+
+
+def a_starting_server_is_an_outage(folder):
+    api = ScriptedApi(folder)
+    actor = Actor(api.url, f"{folder}/views")
+    watch = begin_watch(api, actor)
+    api.readiness = 403, {}
+    watch.answer(403, {})
+    api.next().answer(403, {})
+    expect("the error", actor.await_stale("web")["code"], "unavailable")
+    actor.exit()
+    expect("the saved view", Actor(api.url, f"{folder}/views").found("web"), [ONE])
+
+
+def a_waiting_claim_outlives_refusals(folder):
+    api = ScriptedApi(folder)
+    actor = Actor(api.url)
+    actor("session")
+    actor.send("lock", "job")
+    api.next().answer(200, listing(5, HELD))
+    for status in 403, 403, 401, 401, 400:
+        api.next().answer(status, {})
+    api.next().answer(200, listing(6, lease(6, leaseDurationSeconds=1)))
+    expect("the lock", actor.reply()["code"], "ok")
+    for status in "403", "401", "400":
+        actor.await_log(status)
+
+
+def renews_credentials_of_its_first_context(folder):
+    for user, renewed in (counting_plugin(folder), counting_plugin(folder)), ({"token": "t1"}, {"token": "t2"}):
+        api = ScriptedApi(folder, user)
+        actor = Actor(api.url)
+        actor.send("find", "web")
+        request = api.next()
+        path = pathlib.Path(folder, "kubeconfig")
+        config = json.loads(path.read_text())
+        config["users"][0]["user"] = renewed
+        config["clusters"].append({"name": "other", "cluster": {"server": "http://127.0.0.1:1"}})
+        config["contexts"].append({"name": "other", "context": {"cluster": "other"}})
+        path.write_text(json.dumps({**config, "current-context": "other"}))
+        request.answer(401, {})
+        request = api.next()
+        expect("the token", request.headers["Authorization"], "Bearer t2")
+        request.answer(200, listing(1))
+        expect("the lookup", actor.reply()["code"], "ok")
+
+
+def respects_a_deleted_lease_across_calls(folder):
+    api = ScriptedApi(folder)
+    actor = Actor(api.url)
+    actor("session")
+    for found in [HELD], []:
+        actor.send("try", "job", timeout=5000)
+        next_besides_watches(api).answer(200, listing(6, *found))
+        expect(f"with {found}", actor.reply()["code"], "conflict")
+
+
+def a_status_code_proves_nothing_about_a_lease(folder):
+    api = ScriptedApi(folder)
+    actor = Actor(api.url)
+    actor("session", ttl=6000)
+    actor.send("lock", "job")
+    for _ in range(3):
+        next_besides_watches(api).answer(200, listing(5))
+        next_besides_watches(api).answer(409, {"message": "the quota was modified"})
+    actor.await_log("the quota was modified")
+    api.write_results = [(200, {}), (422, {"message": "denied by a policy"})]
+    next_besides_watches(api).answer(200, listing(6, lease(6)))
+    expect("the lock", actor.reply()["code"], "ok")
+    actor.await_log("denied by a policy")
+    expect("a refused renewal is repeated", actor.ask("holds", "job")["alive"])
+
+
+def a_throttled_watch_waits_and_resumes(folder):
+    api = ScriptedApi(folder)
+    actor = Actor(api.url)
+    watch = begin_watch(api, actor)
+    began = time.monotonic()
+    watch.answer(429, {}, Retry_After="2")
+    watch = api.next(watch="true", resourceVersion="5")
+    expect("it has waited, and is not live", (time.monotonic() - began >= 2, actor.view("web")["live"]), (True, False))
+    watch.answer(200)
+    actor.await_addresses("web", [ONE])
+
+    actor.send("find", "db")
+    api.next().answer(429, {}, Retry_After="600")
+    expect("the lookup", actor.reply()["code"], "unavailable")
+    actor.fails("unavailable", "429", "find", "db")
+    expect("the second one sends nothing", api.requests.empty())
+
+
+def chooses_one_port_for_a_service(folder):
+    api = ScriptedApi(folder)
+    for parameter in "&port=grpc", "":
+        actor = Actor(api.url + parameter)
+        begin_watch(api, actor, endpoint_slice("a", "web", ["192.0.2.2"], {"metrics": 9090}),
+                    endpoint_slice("b", "web", ["192.0.2.1"], {"grpc": 80, "metrics": 9090}))
+        expect("the instances", addresses(actor.view("web")), [ONE])
+        actor.await_log('no port "grpc"')
+
+
+def terminating_pods_are_the_last_resort(folder):
+    api = ScriptedApi(folder)
+    actor = Actor(api.url)
+    watch = begin_watch(api, actor, versioned("a", 4, pod("a", "192.0.2.1", ready=False, serving=True, terminating=True),
+                                              pod("c", "192.0.2.3", ready=False, serving=False, terminating=True)))
+    expect("the resolver's picks", set(actor("resolve", "web")), {ONE})
+    watch.answer(200)
+    for version, kind, wanted in (6, "ADDED", TWO), (7, "DELETED", ONE):
+        watch.event(kind, versioned("b", version, "192.0.2.2"))
+        actor.await_addresses("web", [wanted])
+
+
+def a_probe_ends_no_watch_that_works(folder):
+    api = ScriptedApi(folder)
+    actor = Actor(api.url)
+    begin_watch(api, actor).answer(200)
+    api.readiness = 500, b"[+]etcd ok\n[-]shutdown failed: reason withheld\n"
+    time.sleep(7)
+    expect("no new request and no error", (api.requests.empty(), actor.ask("latest", "web")["errors"]), (True, []))
+    api.readiness = 500, b"[+]ping ok\n[-]etcd failed: reason withheld\n"
+    expect("lost storage", "storage" in actor.await_stale("web", 15)["message"])
+
+
+def tries_each_address_of_the_api_server(folder):
+    api = ScriptedApi(folder)
+    name, relays = relays_behind_a_name(folder, f"127.0.0.1:{api.server_port}")
+    actor = Actor(write_kubeconfig(f"{folder}/named", f"http://{name}", {}))
+    begin_watch(api, actor).answer(200)
+    next(each for each in relays if each.connections).running.clear()
+    eventually("it lists at the other address", lambda: not api.requests.empty(), 30)
+    api.next().answer(200, listing(9, versioned("a", 9, "192.0.2.2")))
+    actor.await_addresses("web", [TWO])
+
+
+CASES = [a_starting_server_is_an_outage, a_waiting_claim_outlives_refusals, renews_credentials_of_its_first_context,
+         respects_a_deleted_lease_across_calls, a_status_code_proves_nothing_about_a_lease, a_throttled_watch_waits_and_resumes,
+         chooses_one_port_for_a_service, terminating_pods_are_the_last_resort]
+LONG = [a_probe_ends_no_watch_that_works, tries_each_address_of_the_api_server]
