@@ -109,6 +109,11 @@ foreach(source backend_contract/actor ../examples/leader_election)
   add_dependencies(e2e_programs backend_${program})
 endforeach()
 
+add_executable(service_copy EXCLUDE_FROM_ALL service_faults/copy.cc)
+discovery_own_code(service_copy)
+target_link_libraries(service_copy PRIVATE client_with_backends)
+add_dependencies(e2e_programs service_copy)
+
 # --- unit tests ------------------------------------------------------------------------------------------------------
 
 add_library(test_main OBJECT "${support_dir}/main.cc") # no precompiled header: it configures Catch2

@@ -1,0 +1,1 @@
+../backend_contract/servers.py
