@@ -13,7 +13,7 @@ from harness.check import eventually, expect
 from harness.network import attempt
 from harness.process import Process, environment
 
-LIMIT = 150  # seconds for any recovery; Consul's anti-entropy can take two minutes
+LIMIT = 240  # seconds for any recovery; an agent can take 90 to remove an instance, and 120 more to tell the catalog
 
 
 class Backend:
