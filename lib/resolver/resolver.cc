@@ -10,6 +10,7 @@
 #include <discovery/resolver.h>
 
 #include "lib/foundation/balance/retry_budget.h"
+#include "lib/foundation/balance/standby.h"
 #include "lib/foundation/base/fork_mark.h"
 #include "lib/foundation/env/random.h"
 #include "lib/resolver/thrown.h"
@@ -76,6 +77,7 @@ struct Resolver::Lease::Owner {
     options.attempts = std::clamp(options.attempts, 1U, kMaxAttempts);
     if (!invalid.ok()) has_first = true;  // calls fail without waiting
     if (!pattern) pattern = eject_outliers(least_loaded());
+    pattern = balance::with_standbys(std::move(pattern));
     tiers.push_back({std::move(from), pattern->fresh(seed_of(options))});
     for (Source& further : options.failover)
       tiers.push_back({std::move(further), pattern->fresh(seed_of(options))});
